@@ -7,7 +7,7 @@
 import { AssertionError, DecodeError } from '@odradek/base'
 import { ApiKey, decodeRequestHeader, ErrorCode, encodeResponseFrame } from '@odradek/protocol'
 import { anonymous } from '@odradek/security'
-import type { FrameHandler, FrameResult, ServerConnection } from '@odradek/transport'
+import type { FrameHandler, FrameResult, ReleaseFrame, ServerConnection } from '@odradek/transport'
 import { sleep } from '@odradek/transport'
 import type { World } from '@odradek/world'
 import { handleAdmitted } from './access/access.ts'
@@ -79,13 +79,13 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
     context.onAbandoned?.()
   }
 
-  onFrame(frame: Buffer, connection: ServerConnection, release: () => void): FrameResult | Promise<FrameResult> {
+  onFrame(frame: Buffer, connection: ServerConnection, release: ReleaseFrame): FrameResult | Promise<FrameResult> {
     const turn = connection.identity === undefined ? this.#logins.take() : undefined
     if (turn === undefined) return this.#dispatch(frame, connection, release)
     return turn.then(() => (connection.isClosed ? 'close' : this.#dispatch(frame, connection, release)))
   }
 
-  #dispatch(frame: Buffer, connection: ServerConnection, release: () => void): FrameResult | Promise<FrameResult> {
+  #dispatch(frame: Buffer, connection: ServerConnection, release: ReleaseFrame): FrameResult | Promise<FrameResult> {
     const { identity } = connection
     if (identity === undefined || identity.sessionEndMs !== Number.POSITIVE_INFINITY) {
       const answer = this.#screen(frame, connection)
@@ -186,7 +186,7 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
   #context(
     header: { apiKey: number; apiVersion: number; correlationId: number; clientId: string | null },
     connection: ServerConnection,
-    releaseRequest: () => void
+    releaseRequest: ReleaseFrame
   ): RequestContext {
     const { socket } = connection
     const context: RequestContext = {

@@ -26,9 +26,10 @@ export interface RequestContext {
   readonly now: number
   /**
    * Called by a handler once nothing refers to the request's bytes (`records` and other buffers are views of them): the buffer may then be
-   * reused, and the next request starts if both have `mayOverlap`. A handler may await before it calls this.
+   * reused, and the next request starts if both have `mayOverlap`. A handler may await before it calls this. A later call with `stored`
+   * takes the request out of the memory for requests.
    */
-  readonly releaseRequest: () => void
+  readonly releaseRequest: (state?: 'stored') => void
   /** Set by a handler whose response contains buffers: called when they were sent. */
   onSent?: () => void
   /** Set by a handler that waits; called when the connection closes before the answer. */

@@ -42,6 +42,7 @@ export class Listeners {
   readonly #quotas: { readonly broker: ConnectionQuotas; readonly controller: ConnectionQuotas }
   readonly requestMemory: MemoryBudget
   readonly responseMemory: MemoryBudget
+  readonly #controllerMemory: { readonly requestMemory: MemoryBudget; readonly responseMemory: MemoryBudget }
   readonly #unsubscribe: () => void
   #isOpen = false
   #isClosed = false
@@ -63,6 +64,10 @@ export class Listeners {
     this.#quotas = { broker: newQuotas(), controller: newQuotas() }
     this.requestMemory = new MemoryBudget(requestMemoryFrom(config, memoryBytes))
     this.responseMemory = new MemoryBudget(responseMemoryFrom(memoryBytes))
+    this.#controllerMemory = {
+      requestMemory: new MemoryBudget(this.requestMemory.limitBytes),
+      responseMemory: new MemoryBudget(this.responseMemory.limitBytes)
+    }
     this.#unsubscribe = config.subscribe((changed) => {
       if (changed.has('listeners')) this.#changes = this.#changes.then(() => this.#follow())
       if (changed.has('max.connections.per.ip.overrides')) this.#changes = this.#changes.then(() => this.#resolveOverrides())
@@ -102,6 +107,7 @@ export class Listeners {
     const tls = await authentication.listeners.open(endpoint)
     const { listenerName, host, port } = endpoint
     const isController = config.controllerListenerNames.includes(listenerName)
+    const { requestMemory, responseMemory } = isController ? this.#controllerMemory : this
     try {
       const server = await SocketServer.listen({
         world,
@@ -112,8 +118,8 @@ export class Listeners {
         backlog: config.isSet('socket.listen.backlog.size') ? config.get('socket.listen.backlog.size') : undefined,
         handler: isController ? controllerHandler : brokerHandler,
         quotas: isController ? this.#quotas.controller : this.#quotas.broker,
-        requestMemory: this.requestMemory,
-        responseMemory: this.responseMemory,
+        requestMemory,
+        responseMemory,
         tls: tls === undefined ? undefined : () => tls.current,
         identify: (socket) => authentication.identify(endpoint, socket),
         requestBytesMax: ({ identity }) =>

@@ -2,11 +2,17 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { BrokerConfig } from '@odradek/config'
 import { type FetchRequest, FetchResponse } from '@odradek/protocol'
+import type { World } from '@odradek/world'
 import { createSimulation } from '@odradek/world/sim'
 import type { Partition } from '../src/replica/partition.ts'
 import { type LeaderLine, ReplicaFetcher } from '../src/replica/replica-fetcher.ts'
 
 const TOPIC_ID = 'AAAAAAAAAAAAAAAAAAAAZQ'
+
+function fetcherOf(world: World, line: object, get = (_setting: string) => 500): ReplicaFetcher {
+  const config = { nodeId: 2, get } as unknown as BrokerConfig
+  return new ReplicaFetcher({ world, config, leaderId: 1, line: line as LeaderLine, brokerEpoch: () => 1 })
+}
 
 test('a follower that truncates its log begins a new session: its leader reports a high watermark only once', async () => {
   const sim = createSimulation({ seed: 1 })
@@ -27,13 +33,7 @@ test('a follower that truncates its log begins a new session: its leader reports
     },
     close() {}
   }
-  const fetcher = new ReplicaFetcher({
-    world: sim.node('follower').world,
-    config: { nodeId: 2, get: () => 500 } as unknown as BrokerConfig,
-    leaderId: 1,
-    line: line as unknown as LeaderLine,
-    brokerEpoch: () => 1
-  })
+  const fetcher = fetcherOf(sim.node('follower').world, line)
   fetcher.add(partition as unknown as Partition)
   await sim.advance(1_000)
   assert.deepEqual(sessionEpochs, [0, 0])
@@ -53,13 +53,7 @@ test('a leader that is down is logged once per outage, however often its followe
     },
     close() {}
   }
-  const fetcher = new ReplicaFetcher({
-    world: sim.node('follower').world,
-    config: { nodeId: 2, get: () => 500 } as unknown as BrokerConfig,
-    leaderId: 1,
-    line: line as unknown as LeaderLine,
-    brokerEpoch: () => 1
-  })
+  const fetcher = fetcherOf(sim.node('follower').world, line)
   const log = { logStartOffset: 0, logEndOffset: 3, ackOffset: 3, latestEpoch: 0 }
   const partition = { topic: 'events', topicId: TOPIC_ID, partition: 0, leaderEpoch: 1, isLeader: false, log }
   fetcher.add(partition as unknown as Partition)
@@ -84,13 +78,7 @@ test('a follower ignores the answer to a fetch of an earlier leader epoch', asyn
     },
     close() {}
   }
-  const fetcher = new ReplicaFetcher({
-    world: sim.node('follower').world,
-    config: { nodeId: 2, get: () => 500 } as unknown as BrokerConfig,
-    leaderId: 1,
-    line: line as unknown as LeaderLine,
-    brokerEpoch: () => 1
-  })
+  const fetcher = fetcherOf(sim.node('follower').world, line)
   fetcher.add(partition as unknown as Partition)
   await sim.advance(1_000)
   fetcher.close()
@@ -138,13 +126,7 @@ test('a follower fetches from a new leader as soon as the records of the previou
   const whenWritten = (_offset: number, waiter: () => void) => waiters.push(waiter)
   let requests = 0
   const line = { request: () => new Promise(() => requests++), close() {} }
-  const fetcher = new ReplicaFetcher({
-    world: sim.node('follower').world,
-    config: { nodeId: 2, get: () => 1000 } as unknown as BrokerConfig,
-    leaderId: 1,
-    line: line as unknown as LeaderLine,
-    brokerEpoch: () => 1
-  })
+  const fetcher = fetcherOf(sim.node('follower').world, line, () => 1000)
   fetcher.add({ topic: 'events', topicId: TOPIC_ID, partition: 0, leaderEpoch: 1, log, whenWritten } as unknown as Partition)
   await sim.advance(10)
   assert.equal(requests, 0)
@@ -152,5 +134,32 @@ test('a follower fetches from a new leader as soon as the records of the previou
   for (const waiter of waiters) waiter()
   await sim.advance(10)
   assert.equal(requests, 1)
+  fetcher.close()
+})
+
+test('a follower with a slow disk fetches as soon as its write ends, not after the backoff', async () => {
+  const sim = createSimulation({ seed: 1 })
+  const { world } = sim.node('follower')
+  const log = { logStartOffset: 0, logEndOffset: 3, ackOffset: 3, latestEpoch: 0 }
+  const appendFetched = () => void log.logEndOffset++
+  const whenWritten = (offset: number, waiter: () => void) =>
+    world.timers.schedule(600, () => {
+      log.ackOffset = offset
+      waiter()
+    })
+  let requests = 0
+  const line = {
+    async request() {
+      if (requests++ > 0) return new Promise(() => undefined)
+      return FetchResponse.create({ sessionId: 7, responses: [{ topicId: TOPIC_ID, partitions: [{ partitionIndex: 0 }] }] })
+    },
+    close() {}
+  }
+  const fetcher = fetcherOf(world, line, (setting) => (setting === 'replica.fetch.backoff.ms' ? 1000 : 500))
+  fetcher.add({ topic: 'events', topicId: TOPIC_ID, partition: 0, leaderEpoch: 1, log, whenWritten, appendFetched } as unknown as Partition)
+  await sim.advance(590)
+  assert.equal(requests, 1)
+  await sim.advance(50)
+  assert.equal(requests, 2)
   fetcher.close()
 })

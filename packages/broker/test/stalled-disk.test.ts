@@ -34,7 +34,7 @@ for (const { label, acks, timeoutMs } of [
   { label: 'acks 0', acks: 0, timeoutMs: 0 },
   { label: 'acks 1 and no time', acks: 1, timeoutMs: 1 }
 ]) {
-  test(`a stalled disk stops a producer with ${label}, which continues where it was`, async () => {
+  test(`a stalled disk stops a producer with ${label}, which continues where it was, and no other client`, async () => {
     const { disk, letGo } = stallableDisk('stalled')
     const overrides = { 'queued.max.request.bytes': String(BUDGET_BYTES), 'socket.request.max.bytes': String(2 * MIB) }
     await using broker = await startBroker({ disk, overrides })
@@ -63,7 +63,12 @@ for (const { label, acks, timeoutMs } of [
       quietTurns = log.logEndOffset === before ? quietTurns + 1 : 0
       before = log.logEndOffset
     }
-    letGo()
+    // Clients that do not produce are served meanwhile, also by the controller.
+    try {
+      for (const name of ['first', 'second', 'third']) await createTopic(admin, name)
+    } finally {
+      letGo()
+    }
     assert.ok(before >= 4 && before <= 2 + (2 * BUDGET_BYTES) / MIB, `${before} MiB were taken, ${answers} answers given`)
     await sending
     while (log.logEndOffset < SENT) await new Promise((resolve) => setTimeout(resolve, 5))

@@ -28,12 +28,18 @@ export interface TimeRecorder {
   record(durationMs: number, nowMs: number): void
 }
 
+/**
+ * Tells that nothing refers to the bytes of a frame any more. They count as memory for requests until the answer, because a copy may wait
+ * for the disk. `stored` ends that earlier, for a request that waits for requests of other connections, which need memory to be read.
+ */
+export type ReleaseFrame = (state?: 'stored') => void
+
 export interface FrameHandler {
   /**
    * Call `release` when nothing refers to the bytes of the frame any more; the next frame can then be handled if it may overlap. It may be
    * called in `onFrame`, later or never: the bytes of a frame that is not released are left to the garbage collector.
    */
-  onFrame(frame: Buffer, connection: ServerConnection, release: () => void): FrameResult | Promise<FrameResult>
+  onFrame(frame: Buffer, connection: ServerConnection, release: ReleaseFrame): FrameResult | Promise<FrameResult>
   /** True when this frame may be handled before the frames in front of it, all of this kind too, are answered. */
   mayOverlap(frame: Buffer): boolean
   /** Tells whether the current request waits for something that may take long, and whose answer can be dropped. */
@@ -67,6 +73,10 @@ const PARKED_BYTES_MAX = 256 * 1024
 const OUTGOING_BYTES_PER_TURN = 512 * 1024
 const FRAMES_PER_TURN = 128
 const OVERLAPPING_MAX = 256
+/** A connection starts no request while so many of its stored bytes are unanswered, so that it stays close to the followers. */
+const STORED_BYTES_MAX = 16 * 1024 * 1024
+/** A request up to this part of the memory for requests (16 KiB of 32 MiB) is small. */
+const SMALL_REQUEST_SHARE = 1 / 2048
 /** How long a peer may take to read the last answers of a closing connection. */
 const LINGER_MS = 5_000
 
@@ -77,6 +87,8 @@ interface Slot {
   readonly sendTimes: TimeRecorder | undefined
   answeredAtMs: number
   isReleased: boolean
+  /** False once the frame no longer counts as memory for requests. */
+  isCounted: boolean
   /** The answer; undefined while the handler runs. */
   result: FrameResult | undefined
 }
@@ -100,6 +112,10 @@ export class ServerConnection implements BudgetHolder {
   #sent: (() => void)[] = []
   #unwrittenBytes = 0
   #reservedBytes = 0
+  /** The bytes of unanswered requests that no longer count as memory. */
+  #storedBytes = 0
+  /** The connection has sent a request that may overlap. */
+  #isProducer = false
   /** The principal's share of the memory for requests. */
   #share: MemoryShare
   #paused = false
@@ -341,7 +357,8 @@ export class ServerConnection implements BudgetHolder {
     if (inFlight === 0) return true
     const last = this.#slots[inFlight - 1]
     const isPassable = last.overlaps && (last.isReleased || last.result !== undefined)
-    return isPassable && inFlight < OVERLAPPING_MAX && this.#options.handler.mayOverlap(frame)
+    const hasRoom = inFlight < OVERLAPPING_MAX && this.#storedBytes < STORED_BYTES_MAX
+    return isPassable && hasRoom && this.#options.handler.mayOverlap(frame)
   }
 
   #start(frame: Buffer): void {
@@ -355,9 +372,11 @@ export class ServerConnection implements BudgetHolder {
       sendTimes: queueTimes && handler.responseSendTimes?.(frame),
       answeredAtMs: 0,
       isReleased: false,
+      isCounted: true,
       result: undefined
     }
-    const result = handler.onFrame(frame, this, () => this.#onReleased(slot, frame))
+    if (slot.overlaps) this.#isProducer = true
+    const result = handler.onFrame(frame, this, (state) => (state === 'stored' ? this.#onStored(slot) : this.#onReleased(slot, frame)))
     if (result instanceof Promise) {
       this.#slots.push(slot)
       result.then(
@@ -380,6 +399,16 @@ export class ServerConnection implements BudgetHolder {
     this.#reader.recycle(frame)
     if (this.#closed || this.#pumping) return
     this.#pump()
+    this.#resumeIfRoom()
+  }
+
+  #onStored(slot: Slot): void {
+    if (this.#closed || !slot.isCounted) return
+    slot.isCounted = false
+    this.#storedBytes += slot.frameBytes
+    this.#release(slot.frameBytes)
+    // The exemption from a full budget goes to others, because this connection may now be waiting for them.
+    this.#share.leave(this)
     this.#resumeIfRoom()
   }
 
@@ -411,7 +440,10 @@ export class ServerConnection implements BudgetHolder {
 
   #emit(slot: Slot): void {
     const result = slot.result as FrameResult
-    this.#release(slot.frameBytes)
+    const { isCounted, frameBytes } = slot
+    slot.isCounted = false
+    if (isCounted) this.#release(frameBytes)
+    else this.#storedBytes -= frameBytes
     if (result === 'none') {
       this.#settleResponseMemory()
       return
@@ -502,9 +534,15 @@ export class ServerConnection implements BudgetHolder {
     this.close('request failed')
   }
 
-  /** A connection with running requests needs no exemption from a full budget, because their responses wake it. */
+  /**
+   * A connection with running requests needs no exemption from a full budget, because their responses wake it. Small requests of
+   * connections that do not produce never wait: heartbeats and the fetches of followers must not depend on producers or on the disk.
+   */
   #mayRead(): boolean {
-    return !this.#share.isFull || (this.#slots.length === 0 && this.#share.mayGrow(this))
+    if (!this.#share.isFull) return true
+    if (this.#slots.length > 0) return false
+    const isSmall = this.#reservedBytes <= this.#options.requestMemory.limitBytes * SMALL_REQUEST_SHARE
+    return (isSmall && !this.#isProducer) || this.#share.mayGrow(this)
   }
 
   #reserve(bytes: number): void {

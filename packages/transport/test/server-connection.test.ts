@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { AssertionError, BufferPool, DecodeError } from '@odradek/base'
 import { anonymous, Identity } from '@odradek/security'
-import { type FrameHandler, type FrameResult, MemoryBudget, RateLimitedLog, ServerConnection } from '../src/index.ts'
+import { type FrameHandler, type FrameResult, MemoryBudget, RateLimitedLog, type ReleaseFrame, ServerConnection } from '../src/index.ts'
 import { FakeSocket, FakeWorld, frame, sizePrefix } from './fakes.ts'
 
 /**
@@ -12,7 +12,7 @@ import { FakeSocket, FakeWorld, frame, sizePrefix } from './fakes.ts'
 class WordHandler implements FrameHandler {
   readonly started: string[] = []
   readonly waiting = new Map<string, (result: FrameResult) => void>()
-  readonly held = new Map<string, { bytes: Buffer; release: () => void }>()
+  readonly held = new Map<string, { bytes: Buffer; release: ReleaseFrame }>()
   readonly closed: string[] = []
   readonly returned: string[] = []
 
@@ -24,7 +24,7 @@ class WordHandler implements FrameHandler {
     this.closed.push(connection.id)
   }
 
-  onFrame(bytes: Buffer, _connection: ServerConnection, release: () => void): FrameResult | Promise<FrameResult> {
+  onFrame(bytes: Buffer, _connection: ServerConnection, release: ReleaseFrame): FrameResult | Promise<FrameResult> {
     const word = bytes.toString()
     this.started.push(word)
     if (word === 'hostile') throw new DecodeError('bytes that lie')
@@ -342,6 +342,43 @@ describe('memory of requests', () => {
     handler.answer(word)
     await fake.turn()
     assert.equal(socket.isPaused, false)
+  })
+
+  test('no longer includes a stored request, which is released only once', async () => {
+    const { fake, handler, socket, requestMemory } = setUp()
+    socket.receive(Buffer.concat([frame('over1'), frame('over late')]))
+    handler.held.get('over late')?.release('stored')
+    assert.equal(requestMemory.usedBytes, 9)
+    for (const word of ['over1', 'over late']) handler.answer(word)
+    await fake.turn()
+    handler.held.get('over late')?.release('stored')
+    assert.deepEqual([socket.answers.length, requestMemory.usedBytes], [2, 0])
+  })
+
+  test('a connection with 16 MiB of stored requests starts the next one after an answer', async () => {
+    const { fake, handler, socket } = setUp()
+    const words = Array.from({ length: 18 }, (_, index) => `over late ${index}`.padEnd(999_000, '.'))
+    for (const word of words) {
+      socket.receive(frame(word))
+      for (const state of [undefined, 'stored'] as const) handler.held.get(word)?.release(state)
+    }
+    assert.equal(handler.started.length, 17)
+    handler.answer(words[0])
+    await fake.turn()
+    assert.equal(handler.started.length, 18)
+  })
+
+  test('when it is full, small requests are read, but not those of a producer', async () => {
+    const { fake, handler, connect, requestMemory, socket: consumer } = setUp()
+    const producer = connect('c2').socket
+    requestMemory.pin(1 << 20)
+    consumer.receive(frame('wait'))
+    producer.receive(frame('over'))
+    for (const word of ['wait', 'over']) handler.answer(word)
+    await fake.turn()
+    assert.deepEqual([consumer.isPaused, producer.isPaused], [false, true])
+    consumer.receive(frame('echo'.padEnd(2000, '.')).subarray(0, 1000))
+    assert.equal(consumer.isPaused, true)
   })
 
   test('is released by a closed connection, so that others continue', async () => {

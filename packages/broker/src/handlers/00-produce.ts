@@ -110,8 +110,18 @@ function append(
   if (acks === 0) return withoutAnswer(broker, waits, responses)
   const response = hasErrors ? withLeaders(broker, responses, context) : { responses }
   if (waits.length === 0) return response
+  if (acks === -1 && waits.some(({ partition }) => partition.replicas.length > 1))
+    void whenWritten(waits).then(() => context.releaseRequest('stored'))
   const timeoutMs = Math.max(LOCAL_WRITE_MS, request.timeoutMs)
   return new Promise((resolve) => broker.replicas.awaitAcks(waits, timeoutMs, () => resolve(response)))
+}
+
+/** After this, a request waits only for followers, whose fetches need the memory for requests too. */
+function whenWritten(waits: readonly AckWait[]): Promise<void> {
+  let missing = waits.length
+  return new Promise((resolve) => {
+    for (const { partition, offset } of waits) partition.whenWritten(offset, () => --missing === 0 && resolve())
+  })
 }
 
 /**

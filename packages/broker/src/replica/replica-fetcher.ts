@@ -325,7 +325,11 @@ export class ReplicaFetcher {
     if (unwritten.length === 0) return
     let timer: TimerHandle | undefined
     const tooLong = new Promise<void>((resolve) => {
-      timer = this.#options.world.timers.schedule(this.#options.config.get('replica.fetch.wait.max.ms'), resolve)
+      timer = this.#options.world.timers.schedule(this.#options.config.get('replica.fetch.wait.max.ms'), () => {
+        // A fetcher with nothing else to copy pauses, and the late write ends that pause.
+        for (const written of unwritten) void written.then(() => this.#wake?.())
+        resolve()
+      })
     })
     await Promise.race([Promise.all(unwritten), tooLong])
     timer?.cancel()

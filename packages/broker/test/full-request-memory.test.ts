@@ -1,0 +1,39 @@
+// Producers fill the memory for requests. The fetches of the followers that they wait for must still be read.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { ErrorCode, ProduceRequest, ProduceResponse } from '@odradek/protocol'
+import { batchOf, createTopic } from './support/test-broker.ts'
+import { TestCluster } from './support/test-cluster.ts'
+
+const KIB = 1024
+const SMALL_MEMORY = { 'queued.max.request.bytes': String(1024 * KIB), 'socket.request.max.bytes': String(512 * KIB) }
+
+test('producers with acks=all that send more than the memory for requests do not lock the followers out', async () => {
+  await using cluster = await TestCluster.start(['broker,controller', 'broker', 'broker'], {
+    ...SMALL_MEMORY,
+    'default.replication.factor': '3'
+  })
+  const admin = await cluster.connect(1)
+  await createTopic(admin, 'busy')
+  const leaderId = await leaderOf(cluster, 'busy')
+  const topicData = [{ name: 'busy', partitionData: [{ index: 0, records: batchOf('x'.repeat(400 * KIB)) }] }]
+  const producers = await Promise.all(Array.from({ length: 12 }, () => cluster.connect(leaderId)))
+  const errorCodes = await Promise.all(
+    producers.map(async (producer) => {
+      for (let sent = 0; sent < 4; sent++) producer.request(ProduceRequest, 12, { acks: -1, timeoutMs: 8000, topicData })
+      const codes: number[] = []
+      while (codes.length < 4 && !codes.some(Boolean))
+        codes.push((await producer.response(ProduceResponse, 12)).body.responses[0].partitionResponses[0].errorCode)
+      return codes
+    })
+  )
+  assert.deepEqual(errorCodes.flat(), Array(48).fill(ErrorCode.NONE))
+})
+
+async function leaderOf({ nodes }: TestCluster, topic: string): Promise<number> {
+  for (let tries = 0; tries < 1000; tries++) {
+    for (const { id, server } of nodes.values()) if (server.replicas.get(topic, 0)?.isLeader) return id
+    await new Promise((resolve) => setTimeout(resolve, 10))
+  }
+  throw new Error(`${topic} has no leader`)
+}
