@@ -3,20 +3,21 @@
 // collected as garbage. Sizes are powers of two; `keepBytes` limits the unused buffers.
 
 const SMALLEST = 16 * 1024
-const LARGEST = 4 * 1024 * 1024
 
 export class BufferPool {
   readonly #keepBytes: number
+  readonly #largestBytes: number
   readonly #free = new Map<number, Buffer[]>()
   #freeBytes = 0
 
-  constructor(keepBytes: number) {
+  constructor(keepBytes: number, largestBytes = 4 * 1024 * 1024) {
     this.#keepBytes = keepBytes
+    this.#largestBytes = largestBytes
   }
 
   /** A buffer of at least `size` bytes with unknown content, alone in its ArrayBuffer. */
   take(size: number): Buffer {
-    if (size > LARGEST) return Buffer.allocUnsafeSlow(size)
+    if (size > this.#largestBytes) return Buffer.allocUnsafeSlow(size)
     let length = SMALLEST
     while (length < size) length *= 2
     const buffer = this.#free.get(length)?.pop()
@@ -28,7 +29,7 @@ export class BufferPool {
   /** Takes back a buffer from `take`, or any view of it. */
   release(view: Buffer): void {
     const { byteLength: length } = view.buffer
-    if (length > LARGEST || this.#freeBytes + length > this.#keepBytes) return
+    if (length > this.#largestBytes || !this.#makeRoom(length)) return
     const buffer = view.length === length ? view : Buffer.from(view.buffer as ArrayBuffer)
     let list = this.#free.get(length)
     if (list === undefined) {
@@ -37,5 +38,14 @@ export class BufferPool {
     }
     list.push(buffer)
     this.#freeBytes += length
+  }
+
+  /** Buffers of other sizes give way, because those of an earlier load would otherwise fill the pool for good. */
+  #makeRoom(length: number): boolean {
+    if (length > this.#keepBytes) return false
+    for (const [size, list] of this.#free) {
+      while (size !== length && this.#freeBytes + length > this.#keepBytes && list.pop() !== undefined) this.#freeBytes -= size
+    }
+    return this.#freeBytes + length <= this.#keepBytes
   }
 }

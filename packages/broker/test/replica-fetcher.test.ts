@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { BrokerConfig } from '@odradek/config'
-import { type FetchRequest, FetchResponse } from '@odradek/protocol'
+import { encodeBatch, type FetchRequest, FetchResponse } from '@odradek/protocol'
+import type { SendOptions } from '@odradek/transport'
 import type { World } from '@odradek/world'
 import { createSimulation } from '@odradek/world/sim'
 import type { Partition } from '../src/replica/partition.ts'
@@ -163,3 +164,31 @@ test('a follower with a slow disk fetches as soon as its write ends, not after t
   assert.equal(requests, 2)
   fetcher.close()
 })
+
+for (const { label, logEndOffset, events } of [
+  { label: 'after the append', logEndOffset: 0, events: ['append', 'give back'] },
+  { label: 'never, when the append comes later', logEndOffset: 2, events: ['append'] }
+]) {
+  test(`a follower returns the buffer of an answer to the pool ${label}`, async () => {
+    const sim = createSimulation({ seed: 1 })
+    const seen: string[] = []
+    const log = { logStartOffset: logEndOffset, logEndOffset, ackOffset: logEndOffset, latestEpoch: 0 }
+    const appendFetched = () => void seen.push('append')
+    const records = encodeBatch({ records: ['a', 'b', 'c'].map((value) => ({ value })), timestamp: 0 })
+    let requests = 0
+    const line = {
+      async request(_request: unknown, _response: unknown, _body: unknown, { onBorrowed }: SendOptions) {
+        if (requests++ > 0) return new Promise(() => undefined)
+        onBorrowed?.(() => seen.push('give back'))
+        return FetchResponse.create({ sessionId: 7, responses: [{ topicId: TOPIC_ID, partitions: [{ partitionIndex: 0, records }] }] })
+      },
+      close() {}
+    }
+    const fetcher = fetcherOf(sim.node('follower').world, line)
+    const partition = { topic: 'events', topicId: TOPIC_ID, partition: 0, leaderEpoch: 1, log, appendFetched, async startAnewAt() {} }
+    fetcher.add(partition as unknown as Partition)
+    await sim.advance(100)
+    fetcher.close()
+    assert.deepEqual(seen, events)
+  })
+}

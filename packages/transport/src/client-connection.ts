@@ -6,7 +6,7 @@
 // WAITING_MAX wait behind them. Nothing is sent while the kernel's buffer is full or the broker throttles the client (KIP-219). Requests
 // of one turn of the event loop are sent as one vectored write. Each connection has one timer. Buffers of a request body are written
 // without a copy: the connection owns them until the promise of the request settles.
-import { OdradekError } from '@odradek/base'
+import { type BufferPool, OdradekError } from '@odradek/base'
 import {
   ApiKey,
   ApiVersionsRequest,
@@ -42,6 +42,8 @@ export interface ClientConnectionOptions {
   readonly inFlightMax?: number
   /** The largest answer; a larger one closes the connection. Default 256 MiB. */
   readonly responseBytesMax?: number
+  /** The pool for buffers of large answers, which `onBorrowed` returns. */
+  readonly buffers?: BufferPool
   /** The name and version of this client in ApiVersions (KIP-511). */
   readonly software?: { readonly name: string; readonly version: string }
   readonly observer?: ConnectionObserver
@@ -75,6 +77,8 @@ export interface SendOptions {
   readonly signal?: AbortSignal
   /** False for Produce with acks=0: resolves to undefined when the socket has accepted the bytes. */
   readonly expectsResponse?: boolean
+  /** Receives a function that returns the buffer of the answer to the pool. Call it at most once, when no view of the answer is in use. */
+  readonly onBorrowed?: (giveBack: () => void) => void
 }
 
 type Decode = (frame: Buffer, offset: number) => unknown
@@ -165,7 +169,7 @@ export class ClientConnection {
     this.#idleMs = (options.idleMs ?? 540_000) < 0 ? Infinity : (options.idleMs ?? 540_000)
     this.#inFlightMax = options.inFlightMax ?? 100
     const responseBytesMax = options.responseBytesMax ?? 256 * 1024 * 1024
-    this.#reader = new FrameReader(() => responseBytesMax)
+    this.#reader = new FrameReader(() => responseBytesMax, options.buffers)
     this.#lastActiveMs = this.#now()
     socket.setHandlers({
       onData: (chunk) => this.#onData(chunk),
@@ -224,8 +228,11 @@ export class ClientConnection {
     } catch (error) {
       return Promise.reject(error)
     }
-    const decode: Decode | undefined =
-      options.expectsResponse === false ? undefined : (frame, offset) => response.decodeAt(frame, offset, version).value
+    const decodeAnswer: Decode = (frame, offset) => {
+      options.onBorrowed?.(() => this.#reader.recycle(frame))
+      return response.decodeAt(frame, offset, version).value
+    }
+    const decode = options.expectsResponse === false ? undefined : decodeAnswer
     return this.#enqueue(request, body, version, decode, options) as Promise<R | undefined>
   }
 

@@ -4,7 +4,7 @@
 //
 // One owner: the part of the node that talks to the peer (a fetcher, a quorum member, the broker's lifecycle). Parts that must not wait for
 // each other have separate ones.
-import { OdradekError } from '@odradek/base'
+import { type BufferPool, OdradekError } from '@odradek/base'
 import type { Input, MessageCodec } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { ClientConnection, type ConnectionObserver, type SendOptions } from './client-connection.ts'
@@ -26,6 +26,8 @@ export interface PeerConnectionOptions {
   /** Between attempts to connect. Default 50 ms, doubled up to 1 s. */
   readonly backoff?: Backoff
   readonly observer?: ConnectionObserver
+  /** The pool for buffers of large answers. */
+  readonly buffers?: BufferPool
 }
 
 const DEFAULT_BACKOFF: Backoff = { initialMs: 50, maxMs: 1_000 }
@@ -89,6 +91,7 @@ export class PeerConnection {
         connectTimeoutMs,
         signal,
         observer: this.#options.observer,
+        buffers: this.#options.buffers,
         idleMs: -1
       })
       this.#failures = 0

@@ -180,8 +180,12 @@ export class ReplicaFetcher {
     const request = this.#session.next(this.#wanted, this.#renewed)
     this.#renewed.clear()
     let response: FetchResponse
+    let giveBack: (() => void) | undefined
+    const onBorrowed = (given: () => void): void => {
+      giveBack = given
+    }
     try {
-      const options = { minVersion: FETCH_VERSION_MIN, timeoutMs: config.get('replica.socket.timeout.ms') }
+      const options = { minVersion: FETCH_VERSION_MIN, timeoutMs: config.get('replica.socket.timeout.ms'), onBorrowed }
       response = await line.request(FetchRequest, FetchResponse, this.#bodyOf(request), options)
     } catch (error) {
       this.#session.onFailure()
@@ -201,7 +205,10 @@ export class ReplicaFetcher {
       await this.#pause(RETRY_MS_MIN)
       return
     }
-    await this.#whenWritten(this.#take(response))
+    const taken = this.#take(response)
+    // The logs have copied their records, except those that must first start anew.
+    if (!taken.some(({ isBusy }) => isBusy)) giveBack?.()
+    await this.#whenWritten(taken)
   }
 
   #bodyOf({ sessionId, sessionEpoch, send, forget }: SessionRequest): Input<FetchRequest> {

@@ -1,4 +1,5 @@
 // Assigns partitions to fetchers. Each leader has num.replica.fetchers fetchers, each with its own connection.
+import { BufferPool } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import type { MetadataImage } from '@odradek/metadata'
 import { ErrorCode } from '@odradek/protocol'
@@ -11,7 +12,7 @@ export interface ReplicaFetchersOptions {
   readonly config: BrokerConfig
   readonly image: () => MetadataImage
   readonly brokerEpoch: () => number
-  readonly connect: (endpoint: { readonly host: string; readonly port: number }) => LeaderLine
+  readonly connect: (endpoint: { readonly host: string; readonly port: number; readonly buffers: BufferPool }) => LeaderLine
   readonly traffic?: ReplicaFetcherOptions['traffic']
 }
 
@@ -20,8 +21,13 @@ interface Placed {
   readonly address: string
 }
 
+/** The answers of replica.fetch.response.max.bytes (10 MiB by default) fit into a pooled buffer. */
+const ANSWER_BYTES_MAX = 16 * 1024 * 1024
+
 export class ReplicaFetchers {
   readonly #options: ReplicaFetchersOptions
+  /** A new buffer for each answer would keep V8's collector busy with a third of the CPU. */
+  readonly #buffers = new BufferPool(2 * ANSWER_BYTES_MAX, ANSWER_BYTES_MAX)
   /** Fetchers by leader and number. */
   readonly #fetchers = new Map<string, Placed>()
   #isClosed = false
@@ -77,7 +83,8 @@ export class ReplicaFetchers {
     const address = `${endpoint.host}:${endpoint.port}`
     const placed = this.#fetchers.get(key)
     if (placed?.address === address) return placed.fetcher
-    const fetcher = new ReplicaFetcher({ world, config, leaderId, brokerEpoch, line: connect(endpoint), traffic: this.#options.traffic })
+    const line = connect({ host: endpoint.host, port: endpoint.port, buffers: this.#buffers })
+    const fetcher = new ReplicaFetcher({ world, config, leaderId, brokerEpoch, line, traffic: this.#options.traffic })
     this.#fetchers.set(key, { fetcher, address })
     return fetcher
   }

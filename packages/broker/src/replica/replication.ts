@@ -7,8 +7,7 @@ import { Deliveries } from '../delivery/deliveries.ts'
 import { FollowerWakeups } from './follower-wakeups.ts'
 import { IsrChanges } from './isr-changes.ts'
 import type { IsrChange, Partition, PartitionHost } from './partition.ts'
-import type { LeaderLine } from './replica-fetcher.ts'
-import { ReplicaFetchers } from './replica-fetchers.ts'
+import { ReplicaFetchers, type ReplicaFetchersOptions } from './replica-fetchers.ts'
 import type { ReplicaManager } from './replica-manager.ts'
 import { isRackAware } from './replica-selector.ts'
 import { ReplicationQuota } from './replication-quota.ts'
@@ -20,7 +19,7 @@ export interface ReplicationOptions {
   readonly replicas: ReplicaManager
   /** -1 before this broker is registered. */
   readonly brokerEpoch: () => number
-  readonly connect: (endpoint: { readonly host: string; readonly port: number }) => LeaderLine
+  readonly connect: ReplicaFetchersOptions['connect']
 }
 
 /** The first version of Fetch that has the epoch of the broker (KIP-903). */
