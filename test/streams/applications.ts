@@ -209,6 +209,50 @@ export function testApplications(name: string, startBrokers: () => Promise<Broke
       await readUntil(kafka, counts, (last) => last.get('t') === 2)
     })
 
+    test('a join continues when the records of its waiting side fill the buffer of the consumer', async () => {
+      const [early, late] = [topic('early', text), topic('late', text)]
+      await kafka.admin().createTopics([early, late].map(({ name }) => ({ name, numPartitions: 1 })))
+      const producer = kafka.producer({ batchSize: 1000 })
+      const now = Date.now()
+      for (const [side, beginMs] of [
+        [early, now - 5000],
+        [late, now - 4801]
+      ] as const)
+        await producer.sendBatch(
+          side,
+          Array.from({ length: 200 }, (_, at) => ({ key: `${beginMs + at - now}`, value: 'v'.repeat(50), timestamp: beginMs + at }))
+        )
+      const builder = new StreamsBuilder()
+      builder
+        .stream(early)
+        .join(builder.stream(late), () => 'met', new JoinWindows(1))
+        .to(topic('joined', text))
+      await using streams = open(builder.build(), 'uneven', {
+        bufferedRecordsPerPartition: 1,
+        consumer: { prefetchBytes: 1, maxPollRecords: 2 }
+      })
+      await streams.start()
+      await readUntil(kafka, topic('joined', text), (last) => last.has('-4801'))
+    })
+
+    test('topics of a join with different numbers of partitions are refused with advice', async () => {
+      const builder = new StreamsBuilder()
+      builder.stream('orders').join(builder.table('many'), () => 0)
+      const message = /same number of partitions: (orders 2, many 1|many 1, orders 2). Put repartition\(\) before the join/
+      await assert.rejects(open(builder.build(), 'unequal', { logger: {} }).start(), { code: 'TOPOLOGY_INVALID', message })
+    })
+
+    test('a changed topology that does not fit the internal topics of its application is refused with advice', async () => {
+      const counting = (source: string): Topology => {
+        const builder = new StreamsBuilder()
+        builder.stream(topic(source, text)).groupByKey().count({ store: 's' })
+        return builder.build()
+      }
+      await kafka.admin().createTopics([{ name: 'changed-s-changelog', numPartitions: 1 }])
+      const message = /changed-s-changelog has 1 partitions and needs 2: reset the application \(kafka-streams-application-reset\)/
+      await assert.rejects(open(counting('orders'), 'changed', { logger: {} }).start(), { code: 'TOPOLOGY_INVALID', message })
+    })
+
     test('a missing topic is named in the error', async () => {
       const builder = new StreamsBuilder()
       builder.stream('nowhere').to('counts')

@@ -2,7 +2,7 @@
 //
 // `collect` returns records that have arrived, in order within a partition, and alternates between partitions; `pump` sends the requests
 // that are allowed. The states of the partitions decide what is fetched and delivered, so that pause, seek and revocation take effect at
-// once. `bufferedBytes` exceeds `bufferBytesMax` by at most one answer of each broker.
+// once. `bufferedBytes` exceeds `bufferBytesMax` by at most one answer of each broker, and by the data of paused partitions.
 
 import type { Uuid } from '@odradek/base'
 import type { ConsumerSettings } from '@odradek/config'
@@ -171,7 +171,7 @@ export class Fetcher {
   /** Sends the requests that are currently allowed. */
   pump(): void {
     if (this.#isClosed) return
-    const room = this.#options.bufferBytesMax - this.bufferedBytes
+    const room = this.#room()
     if (room <= 0) return
     const now = this.#options.cluster.world.clock.monotonicMs()
     for (const [nodeId, states] of this.#wanted(now)) this.#send(nodeId, states, room, now)
@@ -205,6 +205,14 @@ export class Fetcher {
     // A broker drops sessions that are not used: nothing is lost when this fails.
     await Promise.allSettled(ends)
     this.#closing.abort()
+  }
+
+  /** Paused partitions may fill the buffer. The others keep some room, because the reader may resume only after it has got their records. */
+  #room(): number {
+    const { bufferBytesMax, partitionMaxBytes } = this.#options
+    let reserve = Math.min(bufferBytesMax, partitionMaxBytes)
+    for (const { state, sizeInBytes } of this.#arrived) if (!state.isPaused) reserve -= sizeInBytes
+    return Math.max(bufferBytesMax - this.bufferedBytes, reserve)
   }
 
   #sweep(): void {

@@ -31,7 +31,7 @@ export interface ConsumerOptions<K = Buffer, V = Buffer> extends Omit<ClientOpti
   readonly 'partition.assignment.strategy'?: Strategy
   readonly interceptorClasses?: readonly ConsumerInterceptor[]
   readonly 'interceptor.classes'?: readonly ConsumerInterceptor[]
-  /** Bytes fetched ahead of the reader, all partitions together. Default: 32 MiB, or fetch.max.bytes where that is less. */
+  /** Bytes fetched ahead of the reader, all partitions together; paused ones may exceed it. Default: 32 MiB, or fetch.max.bytes where that is less. */
   readonly prefetchBytes?: number
   /**
    * The size limit of one batch after decompression. A larger one is an error, because a few bytes may decompress to gigabytes. Default 256
