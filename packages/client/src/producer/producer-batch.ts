@@ -30,6 +30,13 @@ export interface ProducerIdentity {
 
 export type Bytes = Buffer | string | null
 
+/** Consecutive records with one callback. An object for each record would live until the answer, and make V8 enlarge its heap. */
+interface Reports {
+  readonly firstIndex: number
+  readonly timestamps: number[]
+  readonly callback: SendCallback
+}
+
 export class ProducerBatch {
   readonly queue: PartitionQueue
   readonly createdMs: number
@@ -62,7 +69,7 @@ export class ProducerBatch {
   #resolveDone: (() => void) | undefined
   #observed = 0
   #lost: Promise<never> | undefined
-  #reports: { index: number; timestamp: number; callback: SendCallback }[] | undefined
+  #reports: Reports[] | undefined
   #recordErrors: ReadonlyMap<number, KafkaError> | undefined
 
   constructor(queue: PartitionQueue, createdMs: number, settings: BatchSettings, initialBytes: number) {
@@ -200,27 +207,32 @@ export class ProducerBatch {
       this.#reports = []
       this.done().then(() => this.#tell())
     }
-    this.#reports.push({ index, timestamp, callback })
+    const last = this.#reports.at(-1)
+    if (last?.callback === callback && last.firstIndex + last.timestamps.length === index) last.timestamps.push(timestamp)
+    else this.#reports.push({ firstIndex: index, timestamps: [timestamp], callback })
   }
 
   #tell(): void {
     const reports = this.#reports ?? []
     this.#reports = undefined
-    for (const { index, timestamp, callback } of reports) {
-      const outcome = this.outcome(index, timestamp)
-      if ('batch' in outcome) {
-        // The record has moved to a smaller batch, whose `report` must not count it as observed a second time.
-        outcome.batch.#observed--
-        outcome.batch.report(outcome.index, timestamp, callback)
-        continue
-      }
-      try {
-        if (outcome instanceof KafkaError) callback(outcome, null)
-        else callback(null, outcome)
-      } catch (error) {
-        // An error in a callback is reported like that of a promise and does not affect other records.
-        Promise.reject(error)
-      }
+    for (const { firstIndex, timestamps, callback } of reports)
+      for (let at = 0; at < timestamps.length; at++) this.#tellOf(firstIndex + at, timestamps[at], callback)
+  }
+
+  #tellOf(index: number, timestamp: number, callback: SendCallback): void {
+    const outcome = this.outcome(index, timestamp)
+    if ('batch' in outcome) {
+      // The record has moved to a smaller batch, whose `report` must not count it as observed a second time.
+      outcome.batch.#observed--
+      outcome.batch.report(outcome.index, timestamp, callback)
+      return
+    }
+    try {
+      if (outcome instanceof KafkaError) callback(outcome, null)
+      else callback(null, outcome)
+    } catch (error) {
+      // An error in a callback is reported like that of a promise and does not affect other records.
+      Promise.reject(error)
     }
   }
 

@@ -14,7 +14,7 @@ interface Form {
 const forms: Readonly<Record<NumberForm, Form>> = {
   short: { bytes: 2, fits: isWholeWithin(2 ** 15), write: (b, v) => b.writeInt16BE(v), read: (b) => b.readInt16BE() },
   int: { bytes: 4, fits: isWholeWithin(2 ** 31), write: (b, v) => b.writeInt32BE(v), read: (b) => b.readInt32BE() },
-  long: { bytes: 8, fits: Number.isSafeInteger, write: (b, v) => b.writeBigInt64BE(BigInt(v)), read: readSafeLong },
+  long: { bytes: 8, fits: Number.isSafeInteger, write: writeSafeLong, read: readSafeLong },
   float: { bytes: 4, fits: isFloat, write: (b, v) => b.writeFloatBE(v), read: (b) => b.readFloatBE() },
   double: { bytes: 8, fits: () => true, write: (b, v) => b.writeDoubleBE(v), read: (b) => b.readDoubleBE() }
 }
@@ -61,9 +61,13 @@ function isFloat(value: number): boolean {
   return Number.isFinite(Math.fround(value)) || !Number.isFinite(value)
 }
 
+function writeSafeLong(target: Buffer, value: number): void {
+  target.writeInt32BE(Math.floor(value / 2 ** 32), 0)
+  target.writeInt32BE(value | 0, 4)
+}
+
 function readSafeLong(bytes: Buffer): number {
-  const value = bytes.readBigInt64BE()
-  const number = Number(value)
-  if (!Number.isSafeInteger(number)) throw serializationError(`${value} is not exact as a number: read it with bigint()`)
+  const number = bytes.readInt32BE(0) * 2 ** 32 + bytes.readUInt32BE(4)
+  if (!Number.isSafeInteger(number)) throw serializationError(`${bytes.readBigInt64BE()} is not exact as a number: read it with bigint()`)
   return number
 }

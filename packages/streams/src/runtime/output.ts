@@ -78,8 +78,9 @@ export class Output {
   /** The offset after the last record that this thread has written to the partition; 0 without one. */
   readonly endOf = (topic: string, partition: number): number => this.#written.get(topic)?.[partition] ?? 0
 
+  /** Few records wait, because V8 enlarges its young generation by the objects that outlive a collection. */
   get isFull(): boolean {
-    return this.#waiting.length >= 1000
+    return this.#waiting.length >= 50
   }
 
   async drain(): Promise<void> {

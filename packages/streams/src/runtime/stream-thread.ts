@@ -227,10 +227,10 @@ export class StreamThread {
         const count = this.#runTask(slot)
         if (hasCompleted || count > 0) hasRun = true
         total += count
+        if (this.#output.isFull) await this.#output.drain()
       }
-      if (this.#output.isFull) await this.#output.drain()
       // Async functions that need no I/O can end before the next poll.
-      else if (this.#tasks.running().some(({ task }) => task.pending > 0))
+      if (this.#tasks.running().some(({ task }) => task.pending > 0))
         await new Promise<void>((resolve) => this.#host.world.timers.defer(resolve))
     }
     if (total === 0) return
