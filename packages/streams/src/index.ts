@@ -51,7 +51,7 @@ export {
   Windowed
 } from './dsl/windows.ts'
 export { ContextualFixedKeyProcessor, ContextualProcessor } from './processor/contextual.ts'
-export type { RecordingLevel, StreamsMetrics, StreamsSensor } from './processor/own-metrics.ts'
+export type { ExtensibleSensor, MetricName, RecordingLevel, Statistic, StreamsMetrics, StreamsSensor } from './processor/own-metrics.ts'
 export { type FixedKeyRecord, type RecordContext, StreamRecord } from './processor/record.ts'
 export type { Joiner } from './processor/stream-join.ts'
 export type { ValueTransformerWithKey } from './processor/table-functions.ts'

@@ -4,9 +4,28 @@ import { topologyInvalid } from '../errors.ts'
 
 export type RecordingLevel = 'INFO' | 'DEBUG' | 'TRACE'
 
+/**
+ * `rate` is the sum of the values for each second, `countRate` their number; `total` and `count` are since the start, `value` is the last
+ * one. The others are of the recent windows (`metrics.num.samples`, `metrics.sample.window.ms`).
+ */
+export type Statistic = 'avg' | 'max' | 'min' | 'rate' | 'countRate' | 'total' | 'count' | 'value'
+
+export interface MetricName {
+  readonly name: string
+  readonly group: string
+  readonly tags?: Readonly<Record<string, string>>
+}
+
 export interface StreamsSensor {
   /** Counts one operation. `latency` has a unit of the caller's choice. */
   record(latency?: number): void
+}
+
+export interface ExtensibleSensor extends StreamsSensor {
+  /** Adds a metric of the recorded values. Adding it again has no effect; a metric of another sensor is refused. */
+  add(metric: MetricName, statistic: Statistic): void
+  /** False when `metrics.recording.level` is below the level of the sensor. */
+  shouldRecord(): boolean
 }
 
 /** `tags` are names and values in turn. The default level is `INFO`. */
@@ -14,10 +33,13 @@ type SensorArguments = [scope: string, entity: string, operation: string, level?
 
 /** The same arguments return the same sensor, which stays until it is removed or its thread ends. */
 export interface StreamsMetrics {
+  /** A sensor without metrics, which `add` gives it. Its values are also recorded by its `parents`. */
+  addSensor(name: string, level?: RecordingLevel, ...parents: StreamsSensor[]): ExtensibleSensor
   /** Adds `<operation>-rate` and `<operation>-total` to the group `stream-<scope>-metrics`, with the tag `<scope>-id` = `entity`. */
-  addRateTotalSensor(...args: SensorArguments): StreamsSensor
+  addRateTotalSensor(...args: SensorArguments): ExtensibleSensor
   /** Also adds `<operation>-latency-avg` and `<operation>-latency-max`. */
-  addLatencyRateTotalSensor(...args: SensorArguments): StreamsSensor
+  addLatencyRateTotalSensor(...args: SensorArguments): ExtensibleSensor
+  /** Also removes the sensors that have it as a parent. */
   removeSensor(sensor: StreamsSensor): void
   /** The metrics of the added sensors. */
   metrics(): MetricsSnapshot
@@ -39,13 +61,6 @@ export function spread(scope: MetricScope, name: string, sensor: Sensor): Client
   ]
 }
 
-interface Added extends MetricScope {
-  readonly operation: string
-  readonly sensor: Sensor
-  readonly handle: StreamsSensor
-  hasLatency: boolean
-}
-
 export interface OwnMetricsOptions {
   readonly thread: () => string
   readonly level: RecordingLevel
@@ -54,10 +69,68 @@ export interface OwnMetricsOptions {
 
 const levels: readonly RecordingLevel[] = ['INFO', 'DEBUG', 'TRACE']
 const SENSORS_MAX = 10_000
+const METRICS_MAX = 100_000
+
+class OwnSensor implements ExtensibleSensor {
+  readonly key: string
+  readonly parents: readonly OwnSensor[]
+  readonly #isRecorded: boolean
+  readonly #values: Sensor
+  /** Its maximum gives the lowest value. */
+  readonly #negated: Sensor
+  #last = 0
+  readonly add: ExtensibleSensor['add']
+
+  constructor(key: string, parents: readonly OwnSensor[], { level, options, add }: SensorInit) {
+    this.key = key
+    this.parents = parents
+    this.#isRecorded = levels.indexOf(level) <= levels.indexOf(options.level)
+    this.#values = options.sensor()
+    this.#negated = options.sensor()
+    this.add = add
+  }
+
+  readonly record = (value = 1): void => {
+    if (!this.#isRecorded) return
+    this.#values.record(value)
+    this.#negated.record(-value)
+    this.#last = value
+    for (const parent of this.parents) parent.record(value)
+  }
+
+  shouldRecord(): boolean {
+    return this.#isRecorded
+  }
+
+  ancestors(): OwnSensor[] {
+    return this.parents.flatMap((parent) => [parent, ...parent.ancestors()])
+  }
+
+  read(): Record<Statistic, number> {
+    const values = this.#values
+    return {
+      avg: values.average(),
+      max: values.maximum(),
+      min: -this.#negated.maximum(),
+      rate: values.rateOfSum(),
+      countRate: values.rateOfCount(),
+      total: values.sum,
+      count: values.count,
+      value: this.#last
+    }
+  }
+}
+
+interface SensorInit {
+  readonly level: RecordingLevel
+  readonly options: OwnMetricsOptions
+  readonly add: ExtensibleSensor['add']
+}
 
 export class OwnMetrics implements StreamsMetrics {
   readonly #options: OwnMetricsOptions
-  readonly #added = new Map<string, Added>()
+  readonly #sensors = new Map<string, OwnSensor>()
+  readonly #metrics = new Map<string, MetricName & { readonly statistic: Statistic; readonly sensor: OwnSensor }>()
 
   constructor(options: OwnMetricsOptions) {
     this.#options = options
@@ -68,44 +141,77 @@ export class OwnMetrics implements StreamsMetrics {
     return new OwnMetrics({ thread: () => 'test', level: 'TRACE', sensor: () => new Sensor({ samples: 2, windowMs: 30_000 }, now) })
   }
 
-  addRateTotalSensor(...args: SensorArguments): StreamsSensor {
-    return this.#add(...args).handle
+  addSensor(name: string, level: RecordingLevel = 'INFO', ...parents: StreamsSensor[]): ExtensibleSensor {
+    return this.#sensor(JSON.stringify(name), level, parents)
   }
 
-  addLatencyRateTotalSensor(...args: SensorArguments): StreamsSensor {
-    const added = this.#add(...args)
-    added.hasLatency = true
-    return added.handle
+  addRateTotalSensor(...args: SensorArguments): ExtensibleSensor {
+    return this.#ofOperation(args, { total: 'count', rate: 'countRate' })
   }
 
-  removeSensor(sensor: StreamsSensor): void {
-    for (const [key, { handle }] of this.#added) if (handle === sensor) this.#added.delete(key)
+  addLatencyRateTotalSensor(...args: SensorArguments): ExtensibleSensor {
+    return this.#ofOperation(args, { total: 'count', rate: 'countRate', 'latency-avg': 'avg', 'latency-max': 'max' })
+  }
+
+  removeSensor(removed: StreamsSensor): void {
+    const isGone = (sensor: OwnSensor): boolean => sensor === removed || sensor.parents.some(isGone)
+    for (const [key, sensor] of this.#sensors) if (isGone(sensor)) this.#sensors.delete(key)
+    for (const [key, { sensor }] of this.#metrics) if (isGone(sensor)) this.#metrics.delete(key)
   }
 
   metrics(): MetricsSnapshot {
     return new MetricsSnapshot(
-      [...this.#added.values()].flatMap(({ group, tags, operation, sensor, hasLatency }) => {
-        const scope = { group, tags: { 'thread-id': this.#options.thread(), ...tags } }
-        return [...counted(scope, operation, sensor), ...(hasLatency ? spread(scope, `${operation}-latency`, sensor) : [])]
-      })
+      [...this.#metrics.values()].map(({ name, group, tags, statistic, sensor }) => ({
+        group,
+        tags: { 'thread-id': this.#options.thread(), ...tags },
+        name,
+        value: sensor.read()[statistic],
+        isCounter: statistic === 'count' || statistic === 'total'
+      }))
     )
   }
 
-  #add(...[scope, entity, operation, level = 'INFO', ...pairs]: SensorArguments): Added {
-    if (!levels.includes(level)) throw topologyInvalid(`The sensor ${operation} has the level ${level}: it must be ${levels.join(' or ')}`)
+  #ofOperation([scope, entity, operation, level = 'INFO', ...pairs]: SensorArguments, wanted: Record<string, Statistic>): OwnSensor {
     if (pairs.length % 2 !== 0) throw topologyInvalid(`The tag ${pairs.at(-1)} of the sensor ${operation} has no value`)
-    const key = JSON.stringify([scope, entity, operation, pairs])
-    const known = this.#added.get(key)
-    if (known !== undefined) return known
-    if (this.#added.size >= SENSORS_MAX)
-      throw topologyInvalid(`A thread takes at most ${SENSORS_MAX} sensors of processors: remove those that are no longer used`)
     const tags = { [`${scope}-id`]: entity }
     for (let at = 0; at < pairs.length; at += 2) tags[pairs[at]] = pairs[at + 1]
-    const sensor = this.#options.sensor()
-    const isRecorded = levels.indexOf(level) <= levels.indexOf(this.#options.level)
-    const handle = { record: (latency = 1) => (isRecorded ? sensor.record(latency) : undefined) }
-    const added = { group: `stream-${scope}-metrics`, tags, operation, sensor, handle, hasLatency: false }
-    this.#added.set(key, added)
-    return added
+    const sensor = this.#sensor(JSON.stringify([scope, operation, sorted(tags)]), level, [])
+    for (const [suffix, statistic] of Object.entries(wanted))
+      sensor.add({ name: `${operation}-${suffix}`, group: `stream-${scope}-metrics`, tags }, statistic)
+    return sensor
   }
+
+  #sensor(key: string, level: RecordingLevel, parents: readonly StreamsSensor[]): OwnSensor {
+    if (!levels.includes(level)) throw topologyInvalid(`The sensor ${key} has the level ${level}: it must be ${levels.join(' or ')}`)
+    const known = this.#sensors.get(key)
+    if (known !== undefined) return known
+    if (this.#sensors.size >= SENSORS_MAX)
+      throw topologyInvalid(`A thread takes at most ${SENSORS_MAX} sensors of processors: remove those that are no longer used`)
+    if (!parents.every((parent) => parent instanceof OwnSensor))
+      throw topologyInvalid(`A parent of the sensor ${key} is no sensor: create it with addSensor()`)
+    const add: ExtensibleSensor['add'] = (metric, statistic) => this.#addMetric(sensor, metric, statistic)
+    const sensor: OwnSensor = new OwnSensor(key, parents, { level, options: this.#options, add })
+    const ancestors = sensor.ancestors()
+    if (new Set(ancestors).size < ancestors.length)
+      throw topologyInvalid(`The sensor ${key} reaches a parent in two ways, which would count its values twice`)
+    this.#sensors.set(key, sensor)
+    return sensor
+  }
+
+  #addMetric(sensor: OwnSensor, { name, group, tags = {} }: MetricName, statistic: Statistic): void {
+    const key = JSON.stringify([name, group, sorted(tags)])
+    const owner = this.#metrics.get(key)?.sensor
+    if (owner === sensor || this.#sensors.get(sensor.key) !== sensor) return
+    if (owner !== undefined) throw topologyInvalid(`The metric ${name} of ${group} belongs to the sensor ${owner.key}: give it other tags`)
+    const statistics = Object.keys(sensor.read())
+    if (!statistics.includes(statistic))
+      throw topologyInvalid(`The metric ${name} has the statistic ${statistic}: it must be one of ${statistics.join(', ')}`)
+    if (this.#metrics.size >= METRICS_MAX)
+      throw topologyInvalid(`A thread takes at most ${METRICS_MAX} metrics of processors: remove sensors that are no longer used`)
+    this.#metrics.set(key, { name, group, tags: { ...tags }, statistic, sensor })
+  }
+}
+
+function sorted(tags: Readonly<Record<string, string>>): [string, string][] {
+  return Object.entries(tags).sort(([a], [b]) => (a < b ? -1 : 1))
 }

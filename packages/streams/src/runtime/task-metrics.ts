@@ -12,6 +12,7 @@ import type { StateStore } from '../state/state-store.ts'
 import { SuppressBuffer } from '../state/suppress-buffer.ts'
 import { VersionedKeyValueStore } from '../state/versioned-store.ts'
 import { WindowBase } from '../state/window-store.ts'
+import { OpenIterators } from './open-iterators.ts'
 import type { ThreadMetrics } from './thread-metrics.ts'
 
 /** The records of a source or sink. */
@@ -71,11 +72,21 @@ export class TaskMetrics implements TaskObserver {
 
   /** Stores on disk have Java's tag `rocksdb-state-id`, so that existing dashboards find them. */
   watch(store: StateStore, isOnDisk: boolean): void {
-    if (!this.#thread.isDetailed) return
-    if (store instanceof SuppressBuffer) this.#watchBuffer(store)
+    if (this.#thread.isDetailed && store instanceof SuppressBuffer) this.#watchBuffer(store)
     const kind = store instanceof WindowBase ? '-window' : store instanceof SessionBase ? '-session' : ''
     if (kind === '' && !(store instanceof KeyValueBase || store instanceof VersionedKeyValueStore)) return
     const tags = { [`${isOnDisk ? 'rocksdb' : 'in-memory'}${kind}-state-id`]: store.name }
+    const iterators = new OpenIterators(store, this.#thread)
+    this.#ofStores.push({ tags, read: (scope) => [...iterators.read(scope)] })
+    if (!isOnDisk && store instanceof KeyValueBase)
+      this.#ofStores.push({
+        tags,
+        read: (scope) => [{ ...scope, name: 'num-keys', value: store.approximateNumEntries(), isCounter: false }]
+      })
+    if (this.#thread.isDetailed) this.#time(store, tags)
+  }
+
+  #time(store: StateStore, tags: MetricScope['tags']): void {
     const methods = store as unknown as Record<string, ((...args: unknown[]) => unknown) | undefined>
     // A `delete` calls `get` and `put`, and counts once.
     let depth = 0

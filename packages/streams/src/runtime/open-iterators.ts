@@ -1,0 +1,94 @@
+// The iterators of a store that are neither finished nor closed with `return()`, which `for … of` calls when it ends early. They are
+// counted and not kept, so an abandoned one is still garbage.
+import type { ClientMetric, Sensor } from '@odradek/client/world'
+import { type MetricScope, spread } from '../processor/own-metrics.ts'
+import { type Methods, queryMethods } from '../state/plain-values.ts'
+import type { ThreadMetrics } from './thread-metrics.ts'
+
+/** The open iterators that began at one time. */
+interface Begun {
+  readonly sinceMs: number
+  count: number
+}
+
+/** Beyond this number of times, further iterators count as begun at the latest one. */
+const TIMES_MAX = 1000
+
+export class OpenIterators {
+  readonly #thread: ThreadMetrics
+  /** The oldest first. */
+  readonly #begun = new Set<Begun>()
+  #latest: Begun = { sinceMs: Number.NaN, count: 0 }
+  readonly #duration: Sensor | undefined
+
+  constructor(store: object, thread: ThreadMetrics) {
+    this.#thread = thread
+    this.#duration = thread.isDetailed ? thread.sensor() : undefined
+    const methods = store as Partial<Methods>
+    for (const name of [...queryMethods, 'withPrefix', 'versions']) {
+      const plain = methods[name]
+      if (plain === undefined || name === 'get') continue
+      methods[name] = (...args) => {
+        const result = plain.apply(store, args)
+        // Some queries return the iterator of another one.
+        return result instanceof Iterator && !(result instanceof Watched) ? this.#watch(result) : result
+      }
+    }
+  }
+
+  *read(scope: MetricScope): IterableIterator<ClientMetric> {
+    const open = [...this.#begun].filter(({ count }) => count > 0)
+    yield { ...scope, name: 'num-open-iterators', value: open.reduce((sum, { count }) => sum + count, 0), isCounter: false }
+    yield { ...scope, name: 'oldest-iterator-open-since-ms', value: open[0]?.sinceMs ?? 0, isCounter: false }
+    if (this.#duration !== undefined) yield* spread(scope, 'iterator-duration', this.#duration)
+  }
+
+  #watch(iterator: Iterator<unknown>): Watched {
+    const thread = this.#thread
+    const beginMs = this.#duration === undefined ? 0 : thread.tick()
+    if (this.#latest.sinceMs !== thread.wallClockMs && this.#begun.size < TIMES_MAX) {
+      if (this.#latest.count === 0) this.#begun.delete(this.#latest)
+      this.#latest = { sinceMs: thread.wallClockMs, count: 0 }
+      this.#begun.add(this.#latest)
+    }
+    const begun = this.#latest
+    begun.count++
+    return new Watched(iterator, () => {
+      if (--begun.count === 0 && begun !== this.#latest) this.#begun.delete(begun)
+      // Durations of stores are in nanoseconds.
+      this.#duration?.record((thread.tick() - beginMs) * 1e6)
+    })
+  }
+}
+
+class Watched extends Iterator<unknown> {
+  readonly #inner: Iterator<unknown>
+  #onEnd: (() => void) | undefined
+
+  constructor(inner: Iterator<unknown>, onEnd: () => void) {
+    super()
+    this.#inner = inner
+    this.#onEnd = onEnd
+  }
+
+  next(): IteratorResult<unknown, undefined> {
+    let result: IteratorResult<unknown, undefined> | undefined
+    try {
+      result = this.#inner.next()
+      return result
+    } finally {
+      if (result?.done !== false) this.#end()
+    }
+  }
+
+  override return(): IteratorResult<unknown, undefined> {
+    this.#end()
+    this.#inner.return?.()
+    return { done: true, value: undefined }
+  }
+
+  #end(): void {
+    this.#onEnd?.()
+    this.#onEnd = undefined
+  }
+}
