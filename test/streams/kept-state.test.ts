@@ -12,7 +12,8 @@ import {
   keyValueStore,
   type ProcessorContext,
   StreamsBuilder,
-  type StreamsOptions
+  type StreamsOptions,
+  TimeWindows
 } from '@odradek/streams'
 import { type EmbeddedKafka, startKafka } from 'odradek'
 import { MapStore } from '../../packages/streams/test/map-store.ts'
@@ -152,6 +153,52 @@ describe('state that outlives an application', { timeout: 120_000 }, () => {
     store = new MapStore()
     assert.deepEqual(await run(options), ['a,2 b,1', 3])
     assert.equal(store.entries.size, 2)
+  })
+
+  test('a store of the user keeps the windows that have yet to close', async () => {
+    const store = new MapStore()
+    const results: string[] = []
+    const { open } = await application('final', (builder) =>
+      builder
+        .stream('final', text)
+        .groupByKey()
+        .windowedBy(new TimeWindows(1000))
+        .emitStrategy('onWindowClose')
+        .count({ store: 's', storeSupplier: () => store })
+        .toStream()
+        .foreach(({ key, window }, count) => void results.push(`${key}@${window.start - beginMs}=${count}`))
+    )
+    const beginMs = Math.floor(Date.now() / 1000) * 1000
+    for (const times of [[1, 2], [1500]]) {
+      await kafka.producer().sendBatch(
+        'final',
+        times.map((ms) => ({ key: 'k', value: 'v', timestamp: beginMs + ms }))
+      )
+      await using streams = open()
+      await streams.start()
+      await until(() => streams.metrics().get('process-total', { 'task-id': '0_0' }) === times.length)
+    }
+    assert.deepEqual(results, ['k@0=2'])
+  })
+
+  test('the metrics count the iterators that are open', async () => {
+    const { open, send } = await application('walked', (builder) => builder.table('walked', { ...text, store: 's' }))
+    for (const key of 'abc') await send(key, 'v')
+    const beginMs = Date.now()
+    await using streams = open({ metricsRecordingLevel: 'DEBUG' })
+    await streams.start()
+    const metric = (name: string) => streams.metrics().get(name, { 'in-memory-state-id': 's' })
+    await until(() => metric('num-keys') === 3)
+    const store = streams.keyValueStore<string, string>('s')
+    const [first, second] = [store.all(), store.prefixScan('a', text.key)]
+    for (const each of [first, second]) each.next()
+    for (const _ of store.all()) break
+    assert.equal(metric('num-open-iterators'), 2)
+    assert.ok(Number(metric('oldest-iterator-open-since-ms')) >= beginMs)
+    assert.equal([...first].length, 2)
+    second.return?.()
+    assert.deepEqual([metric('num-open-iterators'), metric('oldest-iterator-open-since-ms')], [0, 0])
+    assert.ok(Number(metric('iterator-duration-max')) > 0)
   })
 
   test('the metrics include caches, and the sensors that the tasks of a thread share', async () => {

@@ -9,10 +9,18 @@ import { createNodeWorld } from '@odradek/world/node'
 import { DiskStorage } from '../src/runtime/disk-storage.ts'
 import { keyValueStore, windowStore } from '../src/state/create-store.ts'
 import { MemoryBytes } from '../src/state/sorted-bytes.ts'
+import type { StateStore, StoreBuilder, StoreContext } from '../src/state/state-store.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'odradek-stores-'))
 after(() => rmSync(folder, { recursive: true, force: true }))
 const world = createNodeWorld({ logger: { isEnabled: () => false, log() {} }, onHalt: () => {} })
+
+function opened<S extends StateStore>(builder: StoreBuilder<S>, open: StoreContext['open']): S {
+  const store = builder.build()
+  const record = () => ({ topic: 'in', partition: 0, offset: 0, timestamp: 0, headers: [] })
+  store.init({ serdes: {}, changelogTopic: 'c', record, open, log() {} })
+  return store
+}
 
 test('a store on disk behaves like one in memory, and is there after a restart', async () => {
   const builder = keyValueStore('kept')
@@ -57,9 +65,7 @@ test('windows on disk are the same from the copy in memory, after a restart, and
   const builder = windowStore<string, string>('w', { sizeMs: 10, retentionMs: 200_000, key: string(), value: string() })
   const start = async () => {
     const storage = await DiskStorage.open(world, path)
-    const store = builder.build()
-    const record = () => ({ topic: 'in', partition: 0, offset: 0, timestamp: 0, headers: [] })
-    store.init({ serdes: {}, changelogTopic: 'c', record, open: (part) => storage.open(builder, part), log() {} })
+    const store = opened(builder, (part) => storage.open(builder, part))
     return { storage, store }
   }
   const first = await start()
@@ -148,13 +154,75 @@ test('records of a join with the same key and time are all kept over a restart',
   let found: string[] = []
   for (const value of ['before', 'after']) {
     const storage = await DiskStorage.open(world, join(folder, 'duplicates'))
-    const store = builder.build()
-    const record = () => ({ topic: 'in', partition: 0, offset: 0, timestamp: 0, headers: [] })
-    store.init({ serdes: {}, changelogTopic: 'c', record, open: (part) => storage.open(builder, part), log() {} })
+    const store = opened(builder, (part) => storage.open(builder, part))
     store.put('k', value, 5)
     found = [...store.fetch('k', 5, 5)].map(([, each]) => each)
     storage.commit(new Map())
     await storage.close()
   }
   assert.deepEqual(found, ['before', 'after'])
+})
+
+for (const retentionMs of [500, 150_000])
+  test(`windows that are kept for ${retentionMs} ms are the same on disk as in a plain list, over commits and restarts`, async () => {
+    const builder = windowStore<string, string>('w', { sizeMs: 10, retentionMs, key: string(), value: string() })
+    const start = async () => {
+      const storage = await DiskStorage.open(world, join(folder, `list-${retentionMs}`))
+      const store = opened(builder, (part) => storage.open(builder, part))
+      return { storage, store }
+    }
+    let { storage, store } = await start()
+    const list = new Map<string, { time: number; value: string }>()
+    let seed = 11
+    const next = (below: number): number => {
+      seed = (seed * 48271) % 2147483647
+      return seed % below
+    }
+    const stepMs = retentionMs / 10
+    for (let step = 0; step < 3000; step++) {
+      const now = (20 + Math.floor(step / 20)) * stepMs
+      // The first window of each start tells the store the time.
+      const [key, time] = [`k${next(4)}`, step % 20 === 0 ? now : now - next(9) * stepMs]
+      const value = next(4) === 0 ? null : String(step)
+      store.put(key, value, time)
+      if (value === null) list.delete(`${key}@${time}`)
+      else list.set(`${key}@${time}`, { time, value })
+      if (next(40) === 0 || step % 500 === 499) storage.commit(new Map())
+      if (step % 500 === 499) {
+        await storage.close()
+        ;({ storage, store } = await start())
+      } else if (step % 10 === 0) {
+        const kept = [...list].filter(([, each]) => each.time > now - retentionMs).map(([name, each]) => `${name}=${each.value}`)
+        assert.deepEqual([...store.all()].map(([at, each]) => `${at.key}@${at.window.start}=${each}`).sort(), kept.sort())
+      }
+    }
+    await storage.close()
+  })
+
+test('a short window leaves neither memory nor disk to its expired entries', async (t) => {
+  const storage = await DiskStorage.open(world, join(folder, 'short'))
+  t.after(() => storage.close())
+  const builder = windowStore<string, string>('w', { sizeMs: 10, retentionMs: 10, keepsDuplicates: true })
+  for (const map of [storage.open(builder, undefined), new MemoryBytes()]) {
+    const store = opened(builder, () => map)
+    for (let time = 0; time < 2000; time++) {
+      store.put('k', 'v', time)
+      if (time % 700 === 0) storage.commit(new Map())
+    }
+    storage.commit(new Map())
+    assert.equal(map.size, 11)
+  }
+})
+
+test('a window store that outgrows its copy in memory loses no change', async (t) => {
+  const storage = await DiskStorage.open(world, join(folder, 'outgrown'))
+  t.after(() => storage.close())
+  const builder = windowStore<string, string>('w', { sizeMs: 10, retentionMs: 100_000, key: string(), value: string() })
+  const store = opened(builder, () => storage.open(builder, undefined))
+  for (const key of ['gone', 'changed']) store.put(key, 'old', 0)
+  storage.commit(new Map())
+  store.put('gone', null, 0)
+  store.put('changed', 'new', 0)
+  for (let at = 0; at < 17; at++) store.put('large', 'x'.repeat(1_000_000), at)
+  assert.deepEqual([store.fetch('gone', 0), store.fetch('changed', 0), [...store.fetch('large', 0, 20)].length], [undefined, 'new', 17])
 })

@@ -11,6 +11,7 @@ import {
   MockProcessorContext,
   type ProcessorContext,
   SessionWindows,
+  type Statistic,
   StreamJoined,
   StreamsBuilder,
   type StreamsSensor,
@@ -45,6 +46,26 @@ const programs: Record<string, Program> = {
   aggregation: (b, store) => b.stream([input, other]).groupByKey().reduce(joined, store).toStream().to('out'),
   window: (b, store) => b.stream([input, other]).groupByKey().windowedBy(new TimeWindows(40_000)).reduce(joined, store),
   session: (b, store) => b.stream([input, other]).groupByKey().windowedBy(new SessionWindows(20_000)).reduce(joined, store),
+  'final result of a window': (b, store) =>
+    b
+      .stream([input, other])
+      .groupByKey()
+      .windowedBy(new TimeWindows(40_000))
+      .emitStrategy('onWindowClose')
+      .reduce(joined, store)
+      .toStream(String)
+      .to('out'),
+  'final result of a session': (b, store) =>
+    b
+      .stream([input, other])
+      .groupByKey()
+      .windowedBy(new SessionWindows(14_000))
+      .emitStrategy('onWindowClose')
+      .reduce(joined, store)
+      .toStream(String)
+      .to('out'),
+  'table of the last keys': (b, store) =>
+    b.stream([input, other]).groupByKey().reduce(joined, store, { entriesMax: 2 }).toStream().to('out'),
   'join of streams': (b, { storeSupplier: get }) => {
     const sides = ['l', 'r'].map((name) => (get === undefined ? { name, storeType: 'memory' as const } : { name, get }))
     const options = StreamJoined.with<string, string, string>(sides[0], sides[1])
@@ -63,6 +84,7 @@ for (const [name, program] of Object.entries(programs))
       return [...driver.producedTopicNames()].map((each) => [each, driver.createOutputTopic(each).readRecordsToList()])
     })
     assert.ok(builtIn.length > 0 && stores.length > 0)
+    if (name.startsWith('final')) assert.ok(builtIn.some(([topic]) => topic === 'out'))
     assert.deepEqual(own, builtIn)
     for (const store of stores) assert.deepEqual([store.entries.size > 0, store.isClosed], [true, true])
   })
@@ -88,8 +110,17 @@ test('a supplier that cannot work is refused with the reason', () => {
   assert.throws(run(new Map()), /returns a store without put, range, approximateNumEntries/)
   assert.throws(run(new MapStore()), /a store that is in use/)
   assert.throws(run(Object.assign(new MapStore(), { async clear() {} })), /must be synchronous/)
-  const windows = new StreamsBuilder().stream(input).groupByKey().windowedBy(new TimeWindows(10)).emitStrategy('onWindowClose')
-  assert.throws(() => windows.count({ storeSupplier: () => new MapStore() }), /onWindowClose needs a built-in store/)
+})
+
+test('the entries that a store of the user has at the start count for entriesMax', () => {
+  const store = new MapStore()
+  for (const key of 'abc') store.put(Buffer.from(key), Buffer.alloc(9))
+  using driver = driverOf((b) => b.stream(input).toTable({ store: 's', logging: false, entriesMax: 2, storeSupplier: () => store }))
+  driver.createInputTopic(input).pipeInput('d', 'D')
+  assert.deepEqual(
+    [...store.entries.keys()].map((hex) => String(Buffer.from(hex, 'hex'))),
+    ['b', 'd']
+  )
 })
 
 test('a join with a grace needs a table that keeps versions for that time', () => {
@@ -148,4 +179,22 @@ test('the sensors of a processor have the names and tags of Java', () => {
   metrics.removeSensor(metrics.addRateTotalSensor('shop', 'till', 'pay'))
   assert.deepEqual([...metrics.metrics()], [])
   assert.throws(() => metrics.addRateTotalSensor('shop', 'till', 'pay', 'INFO', 'floor'), /tag floor .* has no value/)
+})
+
+test('a general sensor has the metrics that are added to it, and its parents record its values too', () => {
+  const metrics = new MockProcessorContext().metrics()
+  const all = metrics.addSensor('all')
+  const till = metrics.addSensor('till', 'INFO', all)
+  assert.equal(metrics.addSensor('till'), till)
+  const expected = { avg: 5, max: 9, min: 2, rate: 0.5, countRate: 0.1, total: 15, count: 3, value: 4 }
+  for (const name of Object.keys(expected) as Statistic[]) till.add({ name, group: 'shop' }, name)
+  all.add({ name: 'all', group: 'shop' }, 'total')
+  for (const value of [2, 9, 4]) till.record(value)
+  all.record(100)
+  assert.deepEqual(Object.fromEntries([...metrics.metrics()].map(({ name, value }) => [name, value])), { ...expected, all: 115 })
+  assert.throws(() => all.add({ name: 'max', group: 'shop' }, 'max'), /belongs to the sensor "till"/)
+  assert.throws(() => all.add({ name: 'p99', group: 'shop' }, 'p99' as Statistic), /must be one of avg, max/)
+  assert.throws(() => metrics.addSensor('twice', 'INFO', till, all), /would count its values twice/)
+  metrics.removeSensor(all)
+  assert.deepEqual([...metrics.metrics()], [])
 })

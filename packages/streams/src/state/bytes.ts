@@ -5,8 +5,12 @@ export function textOf(bytes: Buffer): string {
   return bytes.toString('latin1')
 }
 
+/** Short text is copied here, which is faster than a native call. */
 export function bytesOf(text: string): Buffer {
-  return Buffer.from(text, 'latin1')
+  if (text.length > 32) return Buffer.from(text, 'latin1')
+  const bytes = Buffer.allocUnsafe(text.length)
+  for (let at = 0; at < text.length; at++) bytes[at] = text.charCodeAt(at)
+  return bytes
 }
 
 const LOW = 2 ** 32

@@ -39,8 +39,8 @@ export abstract class CachedStore<K, Raw, KOut, V> extends StoreBase<K, Raw> {
   protected abstract logChange(key: Buffer, stored: Buffer | null, headers?: readonly RecordHeader[]): void
 
   /** The store was changed. */
-  protected changed(key: Buffer, change: HeldChange): void {
-    if (this.context.cache === undefined) this.logChange(key, change.after, change.headers)
+  protected changed(change: HeldChange): void {
+    if (this.context.cache === undefined) this.logChange(bytesOf(change.key), change.after, change.headers)
     else this.context.cache.hold(change)
   }
 

@@ -1,5 +1,4 @@
 // Builders for the stores of this package, for the DSL and for custom processors.
-import { topologyInvalid } from '../errors.ts'
 import type { SerdeSource } from '../serdes/serde-source.ts'
 import { KeyValueStoreWithHeaders, SessionStoreWithHeaders, WindowStoreWithHeaders } from './headers-store.ts'
 import { KeyValueStore, TimestampedKeyValueStore } from './key-value-store.ts'
@@ -20,7 +19,7 @@ export interface NewStoreOptions<K, V> {
   readonly logging?: boolean | Readonly<Record<string, string>>
   /** Delays changes until the next commit, so that only the last one for each key goes to the changelog. Default false. */
   readonly caching?: boolean
-  /** For key-value stores: keeps only this number of keys, those that were used last, in memory. */
+  /** For key-value stores: keeps only this number of keys, those that were used last, in memory or in the store of `storeSupplier`. */
   readonly entriesMax?: number
   /** Opens a store of one's own, which keeps the bytes in place of the built-in storage. */
   readonly storeSupplier?: OpenBytesStore
@@ -30,14 +29,10 @@ type CommonOptions = Pick<NewStoreOptions<unknown, unknown>, 'storeType' | 'logg
 
 /** A `retentionMs` must not reach the changelog of a store that keeps its entries, or the brokers would delete them. */
 function common({ storeType, logging, caching, entriesMax, storeSupplier }: CommonOptions): CommonOptions {
-  if (storeSupplier !== undefined && entriesMax !== undefined)
-    throw topologyInvalid('A store with entriesMax is in memory: leave out entriesMax or storeSupplier')
   return { storeType: entriesMax === undefined ? storeType : 'memory', logging, caching, storeSupplier }
 }
 
 function expiring(options: CommonOptions & SessionStoreOptions): CommonOptions & { readonly retentionMs: number } {
-  if (options.storeSupplier !== undefined && options.isByTime)
-    throw topologyInvalid('onWindowClose needs a built-in store: leave out storeSupplier, or use suppress({ untilWindowCloses: true })')
   return { ...common(options), retentionMs: options.retentionMs }
 }
 

@@ -6,12 +6,20 @@ import { type Entry, inOrder, MemoryBytes, type Range, type SortedBytes } from '
 /** The interface of the embedded store. */
 export interface DiskMap {
   get(key: string): Buffer | undefined
+  /** The bytes are valid only during the call. */
   put(key: Buffer, value: Buffer): void
   remove(key: string): void
   /** The first entries of the range. */
   read(range: Range, limit: number): Entry[]
   count(): number
   clear(): void
+}
+
+/** Changes that the reader of a map keeps itself until the commit. They are newer than the changes in the map. */
+export interface OuterChanges {
+  readonly unwrittenBytes: number
+  release(write: (key: string, value: Buffer) => void): void
+  onCleared(): void
 }
 
 const PAGE_ENTRIES_MAX = 1024
@@ -25,9 +33,8 @@ export class DiskBytes implements SortedBytes {
   /** Changes in order, until the first read after a commit. A restoration reads nothing, so its entries reach the disk without being hashed or sorted. */
   readonly #unread = new ChangeList()
   #isRead = false
-  clearings = 0
-  /** The approximate memory of the changes. */
-  unwrittenBytes = 0
+  #ownBytes = 0
+  outer: OuterChanges | undefined
 
   constructor(disk: DiskMap) {
     this.#disk = disk
@@ -39,8 +46,13 @@ export class DiskBytes implements SortedBytes {
     return Math.max(0, this.#disk.count() - this.#deleted.size) + this.#written.size
   }
 
+  /** The approximate memory of the changes. */
+  get unwrittenBytes(): number {
+    return this.#ownBytes + (this.outer?.unwrittenBytes ?? 0)
+  }
+
   get isChanged(): boolean {
-    return this.#unread.bytes > 0 || this.#written.size > 0 || this.#deleted.size > 0
+    return this.unwrittenBytes > 0
   }
 
   get(key: string): Buffer | undefined {
@@ -53,13 +65,13 @@ export class DiskBytes implements SortedBytes {
     if (this.#deleted.size > 0) this.#deleted.delete(key)
     const { size } = this.#written
     this.#written.set(key, value)
-    if (this.#written.size > size) this.unwrittenBytes += ENTRY_BYTES + key.length + value.length
+    if (this.#written.size > size) this.#ownBytes += ENTRY_BYTES + key.length + value.length
   }
 
   delete(key: string): void {
     if (this.#append(key, null)) return
     this.#written.delete(key)
-    if (!this.#deleted.has(key)) this.unwrittenBytes += ENTRY_BYTES + key.length
+    if (!this.#deleted.has(key)) this.#ownBytes += ENTRY_BYTES + key.length
     this.#deleted.add(key)
   }
 
@@ -91,16 +103,19 @@ export class DiskBytes implements SortedBytes {
     this.#unread.replay((key, value) => (value === null ? this.#disk.remove(textOf(key)) : this.#disk.put(key, value)))
     for (const key of this.#deleted) this.#disk.remove(key)
     for (const [key, value] of this.#written.entries()) this.#disk.put(bytesOf(key), value)
+    this.outer?.release((key, value) => this.#disk.put(bytesOf(key), value))
     this.#forget()
   }
 
   clear(): void {
-    this.clearings++
+    this.outer?.onCleared()
     this.#forget()
     this.#disk.clear()
   }
 
   close(): void {
+    this.outer = undefined
+    this.#unread.clear()
     this.#forget()
   }
 
@@ -108,22 +123,22 @@ export class DiskBytes implements SortedBytes {
   #append(key: string, value: Buffer | null): boolean {
     if (this.#isRead) return false
     this.#unread.add(key, value)
-    this.unwrittenBytes += ENTRY_BYTES + key.length + (value?.length ?? 0)
+    this.#ownBytes += ENTRY_BYTES + key.length + (value?.length ?? 0)
     return true
   }
 
   #prepareRead(): void {
     if (this.#isRead) return
     this.#isRead = true
-    this.unwrittenBytes = 0
+    this.#ownBytes = 0
     this.#unread.replay((key, value) => (value === null ? this.delete(textOf(key)) : this.set(textOf(key), value)))
     this.#unread.clear()
   }
 
   #forget(): void {
     this.#isRead = false
-    this.#unread.clear()
-    this.unwrittenBytes = 0
+    this.#unread.rewind()
+    this.#ownBytes = 0
     this.#deleted.clear()
     this.#written.close()
   }

@@ -56,6 +56,11 @@ export abstract class KeyValueBase<K, Raw, V> extends CachedStore<K, Raw, K, V> 
 
   protected open(context: StoreContext): void {
     this.#map = context.open()
+    if (this.#entriesMax === undefined) return
+    // A store of the user may have entries from an earlier start, whose order of use is unknown.
+    for (const [key] of this.#map.entries())
+      if (this.#used.size < this.#entriesMax) this.#used.add(key)
+      else this.#map.delete(key)
   }
 
   protected abstract encode(value: V): Buffer
@@ -65,7 +70,7 @@ export abstract class KeyValueBase<K, Raw, V> extends CachedStore<K, Raw, K, V> 
   }
 
   get(key: K): V | undefined {
-    const text = textOf(this.keyBytes(key))
+    const text = this.keyText(key)
     if (this.#used.size > 0 && this.#used.delete(text)) this.#used.add(text)
     const bytes = this.#map.get(text)
     return bytes === undefined ? undefined : this.decode(bytes)
@@ -73,13 +78,12 @@ export abstract class KeyValueBase<K, Raw, V> extends CachedStore<K, Raw, K, V> 
 
   /** null deletes the key. `headers` are added to the change in the changelog. */
   put(key: K, value: V | null | undefined, headers?: readonly RecordHeader[]): void {
-    const bytes = this.keyBytes(key)
-    const text = textOf(bytes)
+    const text = this.keyText(key)
     const after = value === null || value === undefined ? null : this.encode(value)
     const before = this.context.cache?.has(text) === false ? this.#map.get(text) : undefined
     const evicted = this.write(text, after)
     if (evicted !== undefined) this.logChange(bytesOf(evicted), null)
-    this.changed(bytes, { key: text, before, after, headers })
+    this.changed({ key: text, before, after, headers })
   }
 
   /** Returns the existing value, which is kept; undefined when `value` was stored. */

@@ -4,6 +4,7 @@ import { storeUnavailable, topologyInvalid } from '../errors.ts'
 import type { TaskId } from '../processor/types.ts'
 import { bytesOf, textOf } from './bytes.ts'
 import { DiskBytes, type DiskMap } from './disk-bytes.ts'
+import { BY_TIME } from './segments.ts'
 import type { Entry, Range, SortedBytes } from './sorted-bytes.ts'
 import type { BytesStore, StoreBuilder } from './state-store.ts'
 import type { Checkpoints, TaskStorage } from './task-storage.ts'
@@ -11,10 +12,13 @@ import type { Checkpoints, TaskStorage } from './task-storage.ts'
 const required = ['get', 'put', 'delete', 'range', 'clear', 'approximateNumEntries'] as const
 /** Two tasks with one store would read and delete each other's entries. */
 const inUse = new WeakSet<BytesStore>()
+/** The index of `onWindowClose` shares the store and its commits with the entries, whose keys begin with a number that is not negative. */
+const INDEX_PREFIX = '\xff'
 
 interface Opened {
   readonly store: BytesStore
   readonly map: DiskBytes
+  readonly index: DiskBytes | undefined
   /** Empty when the store has none. */
   checkpoint: string
 }
@@ -32,7 +36,7 @@ export class OwnStorage implements TaskStorage {
 
   get unwrittenBytes(): number {
     let bytes = this.#builtIn.unwrittenBytes
-    for (const { map } of this.#opened.values()) bytes += map.unwrittenBytes
+    for (const { map, index } of this.#opened.values()) bytes += map.unwrittenBytes + (index?.unwrittenBytes ?? 0)
     return bytes
   }
 
@@ -43,18 +47,21 @@ export class OwnStorage implements TaskStorage {
   open(builder: StoreBuilder, part: string | undefined, isRestorable: boolean): SortedBytes {
     const { name, storeSupplier } = builder
     if (storeSupplier === undefined) return this.#builtIn.open(builder, part, isRestorable)
+    const known = this.#opened.get(name)
+    if (known?.index !== undefined) return known.map
     const store = settled(name, storeSupplier({ name, taskId: this.#taskId }))
     const missing = required.filter((method) => typeof store?.[method] !== 'function')
     if (missing.length > 0) throw topologyInvalid(`The storeSupplier of ${name} returns a store without ${missing.join(', ')}`)
     if (inUse.has(store))
       throw topologyInvalid(`The storeSupplier of ${name} returns a store that is in use: create a new one in each call`)
     inUse.add(store)
-    const opened = { store, map: new DiskBytes(mapOf(name, store)), checkpoint: '' }
+    const index = part === BY_TIME ? new DiskBytes(mapOf(name, store, { prefix: INDEX_PREFIX })) : undefined
+    const opened = { store, index, map: new DiskBytes(mapOf(name, store, { end: index && INDEX_PREFIX })), checkpoint: '' }
     this.#opened.set(name, opened)
     opened.checkpoint = settled(name, store.checkpoint?.()) ?? ''
     // Entries without a checkpoint may have been deleted since, and compaction removes such deletions from the changelog.
     if (isRestorable && opened.checkpoint === '') opened.map.clear()
-    return opened.map
+    return index ?? opened.map
   }
 
   isOnDisk(store: string): boolean {
@@ -76,8 +83,9 @@ export class OwnStorage implements TaskStorage {
     if (this.#opened.size === 0) return
     for (const [name, opened] of this.#opened) {
       const checkpoint = String(checkpoints.get(name) ?? opened.checkpoint)
-      if (!opened.map.isChanged && checkpoint === opened.checkpoint) continue
+      if (!opened.map.isChanged && !opened.index?.isChanged && checkpoint === opened.checkpoint) continue
       opened.map.commit()
+      opened.index?.commit()
       settled(name, opened.store.commit?.(checkpoint))
       opened.checkpoint = checkpoint
     }
@@ -91,6 +99,7 @@ export class OwnStorage implements TaskStorage {
       settled(name, opened.store.commit?.(''))
       opened.checkpoint = ''
       opened.map.clear()
+      opened.index?.clear()
     }
   }
 
@@ -113,20 +122,21 @@ function settled<T>(name: string, result: T): T {
   throw storeUnavailable(`The store ${name} returns a promise: its supplier and its methods, except close(), must be synchronous`)
 }
 
-function mapOf(name: string, store: BytesStore): DiskMap {
+/** The keys of the store that begin with `prefix`, up to `end`. */
+function mapOf(name: string, store: BytesStore, { prefix = '', end }: { readonly prefix?: string; readonly end?: string }): DiskMap {
   return {
     get(key) {
-      const value = settled(name, store.get(bytesOf(key)))
+      const value = settled(name, store.get(bytesOf(prefix + key)))
       return value === undefined || value === null ? undefined : Buffer.from(value)
     },
-    // The bytes are copied, because a view would keep all changes of its commit in memory.
-    put: (key, value) => settled(name, store.put(Buffer.from(key), Buffer.from(value))),
-    remove: (key) => settled(name, store.delete(bytesOf(key))),
-    read({ from = '', to, reverse = false }: Range, limit) {
+    put: (key, value) => settled(name, store.put(Buffer.concat([bytesOf(prefix), key]), Buffer.from(value))),
+    remove: (key) => settled(name, store.delete(bytesOf(prefix + key))),
+    read({ from = '', to = end, reverse = false }: Range, limit) {
       const found: Entry[] = []
       if (to !== undefined && to <= from) return found
-      for (const [key, value] of settled(name, store.range({ from: bytesOf(from), to: to === undefined ? to : bytesOf(to), reverse })))
-        if (found.push([textOf(Buffer.from(key)), Buffer.from(value)]) === limit) break
+      const range = { from: bytesOf(prefix + from), to: to === undefined ? to : bytesOf(prefix + to), reverse }
+      for (const [key, value] of settled(name, store.range(range)))
+        if (found.push([textOf(Buffer.from(key.subarray(prefix.length))), Buffer.from(value)]) === limit) break
       return found
     },
     count: () => settled(name, store.approximateNumEntries()),

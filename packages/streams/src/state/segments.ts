@@ -1,7 +1,11 @@
 // Entries with a time, stored in segments as in the Java library: expired entries are removed one segment at a time, and entries are
 // sorted by segment and key.
 import { longIn, longText } from './bytes.ts'
+import { DiskBytes, type OuterChanges } from './disk-bytes.ts'
 import { MemoryBytes, type SortedBytes } from './sorted-bytes.ts'
+
+/** The part of a store with its keys in the order of time. It is opened before the entries. */
+export const BY_TIME = 'by-time'
 
 const SEGMENT_MS_MIN = 60_000
 /** Memory for copies of segments, for each store on disk. */
@@ -9,10 +13,43 @@ const COPIES_BYTES_MAX = 16_000_000
 /** The approximate memory of an entry beside its key and value. */
 const ENTRY_BYTES = 100
 
-/** A complete segment in memory. */
+/** A complete segment of a store on disk, in memory. It keeps its changes until the commit, so entries that end before it cost no write. */
 class Copy {
   readonly entries = new MemoryBytes()
+  /** The keys that were set since the last commit; true when the disk has an older value. */
+  readonly unwritten = new Map<string, boolean>()
   bytes = 0
+
+  /** Returns true for a new key. */
+  set(key: string, value: Buffer): boolean {
+    const before = this.entries.lengthOf(key)
+    const isNew = before === undefined
+    this.entries.set(key, value)
+    this.bytes += value.length + (isNew ? key.length + ENTRY_BYTES : -before)
+    if (isNew || !this.unwritten.has(key)) this.unwritten.set(key, !isNew)
+    return isNew
+  }
+
+  /** Returns true when the disk has the key. */
+  delete(key: string): boolean {
+    const length = this.entries.lengthOf(key)
+    if (length === undefined) return false
+    const isOnDisk = this.isOnDisk(key)
+    this.entries.delete(key)
+    this.unwritten.delete(key)
+    this.bytes -= key.length + length + ENTRY_BYTES
+    return isOnDisk
+  }
+
+  isOnDisk(key: string): boolean {
+    return this.unwritten.get(key) !== false
+  }
+
+  /** Passes the changes on in the order of their keys, in which the disk writes the fewest pages. */
+  release(prefix: string, write: (key: string, value: Buffer) => void): void {
+    for (const key of [...this.unwritten.keys()].sort()) write(prefix + key, this.entries.get(key) as Buffer)
+    this.unwritten.clear()
+  }
 }
 
 export interface SegmentRange {
@@ -24,7 +61,15 @@ export interface SegmentRange {
   readonly reverse?: boolean
 }
 
-export class Segments {
+export interface SegmentsOptions {
+  readonly retentionMs: number
+  /** Its keys begin with the time of an entry, and are removed with its segment. */
+  readonly byTime: SortedBytes | undefined
+  /** The store never reads an entry that is older than the retention, although its segment still exists. */
+  readonly hidesExpired?: boolean
+}
+
+export class Segments implements OuterChanges {
   readonly #map: SortedBytes
   readonly #byTime: SortedBytes | undefined
   readonly #retentionMs: number
@@ -36,52 +81,48 @@ export class Segments {
    * record. The oldest copy is dropped when they need too much memory.
    */
   readonly #copies = new Map<number, Copy>()
-  readonly #isOnDisk: boolean
-  #clearings: number | undefined
+  /** The entries in memory in the order of their arrival, when a segment is longer than the retention and would be mostly expired ones. */
+  readonly #arrivals: { readonly times: number[]; readonly keys: string[]; next: number } | undefined
   observedTime = -1
 
-  /** The keys of `byTime` begin with the time of an entry, and are removed with its segment. */
-  constructor(map: SortedBytes, retentionMs: number, byTime: SortedBytes | undefined) {
+  constructor(map: SortedBytes, { retentionMs, byTime, hidesExpired }: SegmentsOptions) {
     this.#byTime = byTime
     this.#map = map
     this.#retentionMs = retentionMs
     this.#segmentMs = Math.max(Math.trunc(retentionMs / 2), SEGMENT_MS_MIN)
     this.#live = segmentsIn(map)
-    this.#isOnDisk = !(map instanceof MemoryBytes)
-    this.#clearings = map.clearings
+    if (hidesExpired && byTime === undefined && retentionMs < SEGMENT_MS_MIN) this.#arrivals = { times: [], keys: [], next: 0 }
+    if (map instanceof DiskBytes) map.outer = this
   }
 
   /** Returns false when the entry is older than the retention. */
   put(time: number, key: string, value: Buffer): boolean {
-    this.#notice()
     this.observedTime = Math.max(this.observedTime, time)
     const segment = this.#of(time)
     const oldest = this.#of(this.observedTime - this.#retentionMs)
     if (segment < oldest) return false
+    this.#expire()
     if (!this.#live.includes(segment)) this.#open(segment)
     while (this.#live[0] < oldest) this.#drop(this.#live.shift() as number)
-    this.#map.set(longText(segment) + key, value)
-    this.#copy(segment, key, value)
+    if (!this.#set(segment, key, value)) return true
+    this.#arrivals?.times.push(time)
+    this.#arrivals?.keys.push(key)
     return true
   }
 
   get(time: number, key: string): Buffer | undefined {
-    this.#notice()
     const segment = this.#of(time)
     const copy = this.#copies.get(segment)
     return copy === undefined ? this.#map.get(longText(segment) + key) : copy.entries.get(key)
   }
 
   delete(time: number, key: string): void {
-    this.#notice()
     this.observedTime = Math.max(this.observedTime, time)
     const segment = this.#of(time)
-    this.#map.delete(longText(segment) + key)
-    this.#copies.get(segment)?.entries.delete(key)
+    if (this.#copies.get(segment)?.delete(key) !== false) this.#map.delete(longText(segment) + key)
   }
 
   *entries({ fromTime, toTime, from = '', to, reverse = false }: SegmentRange): IterableIterator<[key: string, value: Buffer]> {
-    this.#notice()
     const first = this.#of(fromTime)
     const last = this.#of(toTime)
     const segments = this.#live.filter((segment) => segment >= first && segment <= last)
@@ -97,32 +138,64 @@ export class Segments {
     }
   }
 
+  // ---- for the map on disk
+
+  get unwrittenBytes(): number {
+    let bytes = 0
+    for (const copy of this.#copies.values()) if (copy.unwritten.size > 0) bytes += (copy.bytes * copy.unwritten.size) / copy.entries.size
+    return bytes
+  }
+
+  release(write: (key: string, value: Buffer) => void): void {
+    for (const [segment, copy] of this.#copies) copy.release(longText(segment), write)
+  }
+
+  onCleared(): void {
+    this.#copies.clear()
+    this.#live.length = 0
+    this.observedTime = -1
+  }
+
   #of(time: number): number {
     return Math.max(0, Math.trunc(time / this.#segmentMs))
   }
 
   #open(segment: number): void {
-    if (this.#isOnDisk) this.#copies.set(segment, new Copy())
+    if (this.#map instanceof DiskBytes) this.#copies.set(segment, new Copy())
     this.#live.push(segment)
     this.#live.sort((a, b) => a - b)
   }
 
-  #copy(segment: number, key: string, value: Buffer): void {
+  /** Returns true when the key is new and in memory. */
+  #set(segment: number, key: string, value: Buffer): boolean {
+    const map = this.#map
     const copy = this.#copies.get(segment)
-    if (copy === undefined) return
-    copy.entries.set(key, value)
-    copy.bytes += key.length + value.length + ENTRY_BYTES
+    if (copy === undefined) {
+      const size = map instanceof MemoryBytes ? map.size : undefined
+      map.set(longText(segment) + key, value)
+      return size !== undefined && map.size > size
+    }
+    const isNew = copy.set(key, value)
     let bytes = 0
     for (const each of this.#copies.values()) bytes += each.bytes
-    if (bytes > COPIES_BYTES_MAX) this.#copies.delete(Math.min(...this.#copies.keys()))
+    if (bytes <= COPIES_BYTES_MAX) return isNew
+    const oldest = Math.min(...this.#copies.keys())
+    this.#copies.get(oldest)?.release(longText(oldest), (...change) => map.set(...change))
+    this.#copies.delete(oldest)
+    return isNew
   }
 
-  /** Drops the cached segments if the storage was cleared for a restore. */
-  #notice(): void {
-    if (this.#map.clearings === this.#clearings) return
-    this.#clearings = this.#map.clearings
-    this.#copies.clear()
-    this.#live.length = 0
+  #expire(): void {
+    const arrivals = this.#arrivals
+    if (arrivals === undefined) return
+    const { times, keys } = arrivals
+    const oldest = this.observedTime - this.#retentionMs
+    for (; arrivals.next < times.length && times[arrivals.next] < oldest; arrivals.next++)
+      this.delete(times[arrivals.next], keys[arrivals.next])
+    if (arrivals.next < 256 || arrivals.next * 2 < times.length) return
+    times.splice(0, arrivals.next)
+    keys.splice(0, arrivals.next)
+    arrivals.next = 0
   }
 
   #drop(segment: number): void {
@@ -131,8 +204,8 @@ export class Segments {
     for (const [key] of this.#byTime?.entries({ to: longText((segment + 1) * this.#segmentMs) }) ?? []) this.#byTime?.delete(key)
     const prefix = longText(segment)
     // A copy has all keys of its segment, so the disk and its unwritten changes need not be read and sorted.
-    if (copy !== undefined) for (const key of copy.entries.keys()) this.#map.delete(prefix + key)
-    else for (const [key] of this.#map.entries({ from: prefix, to: longText(segment + 1) })) this.#map.delete(key)
+    if (copy === undefined) for (const [key] of this.#map.entries({ from: prefix, to: longText(segment + 1) })) this.#map.delete(key)
+    else for (const key of copy.entries.keys()) if (copy.isOnDisk(key)) this.#map.delete(prefix + key)
   }
 }
 

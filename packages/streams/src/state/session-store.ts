@@ -5,7 +5,7 @@ import type { RecordHeader } from '@odradek/protocol'
 import { Windowed } from '../dsl/windows.ts'
 import { bytesOf, longIn, longText, textOf } from './bytes.ts'
 import { CachedStore } from './cached-store.ts'
-import { Segments } from './segments.ts'
+import { BY_TIME, Segments } from './segments.ts'
 import type { SortedBytes } from './sorted-bytes.ts'
 import type { ChangelogRecord, StoreContext } from './state-store.ts'
 import type { StoreSerdes } from './store-base.ts'
@@ -44,18 +44,17 @@ export abstract class SessionBase<K, Raw, V> extends CachedStore<K, Raw, Windowe
   }
 
   protected open(context: StoreContext): void {
-    if (this.#options.isByTime) this.#byTime = context.open('by-time')
-    this.#segments = new Segments(context.open(), this.#options.retentionMs, this.#byTime)
+    if (this.#options.isByTime) this.#byTime = context.open(BY_TIME)
+    this.#segments = new Segments(context.open(), { retentionMs: this.#options.retentionMs, byTime: this.#byTime })
   }
 
   /** null removes the session. */
   put(session: Windowed<K>, value: V | null): void {
-    const bytes = this.#sessionKey(session)
-    const text = textOf(bytes)
+    const text = textOf(this.#sessionKey(session))
     const after = value === null ? null : this.encode(value)
     const before = this.context.cache?.has(text) === false ? this.#segments.get(session.window.end, text) : undefined
     this.#write(text, after)
-    this.changed(bytes, { key: text, before, after, headers: undefined })
+    this.changed({ key: text, before, after, headers: undefined })
   }
 
   protected entryKey(key: Buffer): Windowed<K> {

@@ -18,8 +18,6 @@ export interface SortedBytes {
   /** Writes are allowed during the iteration. */
   entries(range?: Range): IterableIterator<[key: string, value: Buffer]>
   readonly size: number
-  /** Grows when a storage on disk is emptied. */
-  readonly clearings?: number
   close(): void
 }
 
@@ -47,6 +45,10 @@ export class MemoryBytes implements SortedBytes {
   get(key: string): Buffer | undefined {
     const value = this.#values.get(key)
     return typeof value === 'string' ? bytesOf(value) : value
+  }
+
+  lengthOf(key: string): number | undefined {
+    return this.#values.get(key)?.length
   }
 
   set(key: string, value: Buffer): void {

@@ -20,6 +20,8 @@ export interface KeyRange {
 export abstract class StoreBase<K, V> implements StateStore {
   readonly name: string
   readonly #sources: StoreSerdes<K, V>
+  #lastKey: K | undefined
+  #lastText = ''
   protected context!: StoreContext
   protected keySerde!: Serde<K>
   protected valueSerde!: Serde<V>
@@ -45,6 +47,16 @@ export abstract class StoreBase<K, V> implements StateStore {
 
   protected keyBytes(key: K): Buffer {
     return toBytes(this.keySerde, key, this.context.changelogTopic)
+  }
+
+  /** Operators read a key and then write it, so the text of the last key is kept, unless the key is an object, which may have changed. */
+  protected keyText(key: K): string {
+    if (typeof key !== 'string' && typeof key !== 'number') return textOf(this.keyBytes(key))
+    if (!Object.is(key, this.#lastKey)) {
+      this.#lastText = textOf(this.keyBytes(key))
+      this.#lastKey = key
+    }
+    return this.#lastText
   }
 
   /** The lowest key of a range, and a test for its keys. Both ends are included, and a missing end is open. */

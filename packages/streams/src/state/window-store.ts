@@ -7,7 +7,7 @@ import { Windowed } from '../dsl/windows.ts'
 import { bytesOf, intText, longIn, longText, readLong, textOf } from './bytes.ts'
 import { CachedStore } from './cached-store.ts'
 import { timestamped, type ValueAndTimestamp } from './key-value-store.ts'
-import { Segments } from './segments.ts'
+import { BY_TIME, Segments } from './segments.ts'
 import type { SortedBytes } from './sorted-bytes.ts'
 import type { ChangelogRecord, StoreContext } from './state-store.ts'
 import type { KeyRange, StoreSerdes } from './store-base.ts'
@@ -54,15 +54,15 @@ export abstract class WindowBase<K, Raw, V> extends CachedStore<K, Raw, Windowed
   }
 
   protected open(context: StoreContext): void {
-    if (this.options.isByTime) this.#byTime = context.open('by-time')
-    this.#segments = new Segments(context.open(), this.options.retentionMs, this.#byTime)
+    if (this.options.isByTime) this.#byTime = context.open(BY_TIME)
+    this.#segments = new Segments(context.open(), { retentionMs: this.options.retentionMs, byTime: this.#byTime, hidesExpired: true })
   }
 
   protected abstract encode(value: V): Buffer
   protected abstract fromLog(value: Buffer, timestamp: number, headers: readonly RecordHeader[]): Buffer
 
   put(key: K, value: V | null, start: number, headers?: readonly RecordHeader[]): void {
-    const prefix = textOf(this.keyBytes(key)) + longText(start)
+    const prefix = this.keyText(key) + longText(start)
     // The sequence begins again after a restart with the store on disk, where a number may be taken.
     if (this.options.keepsDuplicates)
       do this.#sequence = (this.#sequence + 1) & SEQUENCE_MAX
@@ -71,7 +71,7 @@ export abstract class WindowBase<K, Raw, V> extends CachedStore<K, Raw, Windowed
     const after = value === null ? null : this.encode(value)
     const before = this.context.cache?.has(text) === false ? this.#segments.get(start, text) : undefined
     if (after !== null || !this.options.keepsDuplicates) this.#write(text, after, start)
-    this.changed(bytesOf(text), { key: text, before, after, headers })
+    this.changed({ key: text, before, after, headers })
   }
 
   fetch(key: K, start: number): V | undefined
@@ -81,7 +81,7 @@ export abstract class WindowBase<K, Raw, V> extends CachedStore<K, Raw, Windowed
     if (args.length !== 2) return this.#within(args, false)
     const [key, from] = args
     if (from < this.#oldest) return undefined
-    const bytes = this.#segments.get(from, textOf(this.keyBytes(key)) + longText(from) + intText(this.#sequence))
+    const bytes = this.#segments.get(from, this.keyText(key) + longText(from) + intText(this.#sequence))
     return bytes === undefined ? undefined : this.decode(bytes)
   }
 
@@ -148,7 +148,7 @@ export abstract class WindowBase<K, Raw, V> extends CachedStore<K, Raw, Windowed
   }
 
   *#ofKey(key: K, from: number, to: number, reverse: boolean): IterableIterator<[start: number, value: V]> {
-    const prefix = textOf(this.keyBytes(key))
+    const prefix = this.keyText(key)
     const fromTime = Math.max(from, this.#oldest, 0)
     if (to < fromTime) return
     const range = { from: prefix + longText(fromTime), to: `${prefix + longText(to) + intText(SEQUENCE_MAX)}\0`, reverse }
