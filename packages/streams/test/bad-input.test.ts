@@ -1,12 +1,13 @@
 // Unexpected records, stores and clocks.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { json, string, topic } from '@odradek/client'
 import { createNodeWorld } from '@odradek/world/node'
+import { open } from 'lmdb'
 import { StreamsBuilder } from '../src/dsl/streams-builder.ts'
 import { SessionWindows, SlidingWindows, TimeWindows } from '../src/dsl/windows.ts'
 import { processingFailed } from '../src/errors.ts'
@@ -95,6 +96,26 @@ test('a store whose type has changed is emptied for a restore', async () => {
     message: /was a keyValue store and is a timestampedKeyValue store now.*give it another name, or delete the folder/
   })
   await third.close()
+})
+
+test('a folder of another version is refused, and stays as it is', async () => {
+  const path = join(folder, 'layout')
+  await (await DiskStorage.open(world, path)).close()
+  const root = open({ path: join(path, 'stores.mdb'), noSubdir: true, maxDbs: 256 })
+  root.openDB({ name: 'formats', keyEncoding: 'binary', encoding: 'binary' }).putSync(Buffer.from([0]), Buffer.from('2'))
+  await root.close()
+  for (let tries = 0; tries < 2; tries++)
+    await assert.rejects(DiskStorage.open(world, path), {
+      code: 'STATE_STORE_FAILED',
+      message: /layout was written by another version \(its layout is 2, not 1\): use that version, or delete the folder/
+    })
+})
+
+test('the error for a file that is no store gives advice', async () => {
+  mkdirSync(join(folder, 'foreign'))
+  writeFileSync(join(folder, 'foreign/stores.mdb'), 'text'.repeat(5000))
+  const message = /stores.mdb cannot be opened \(.+\): if it is damaged or of another version, delete the folder/
+  await assert.rejects(DiskStorage.open(world, join(folder, 'foreign')), { code: 'STATE_STORE_FAILED', message })
 })
 
 test('the error for a full disk gives advice', { skip: process.platform === 'win32' }, () => {

@@ -165,7 +165,12 @@ async function openEnvironment(folder: string): Promise<RootDatabase> {
     const message = 'stateDir keeps stores on disk with the package lmdb: npm install lmdb. Without stateDir they are in memory'
     throw new KafkaError(-1, { code: 'INVALID_CONFIG', message, cause, retriable: false })
   })
-  return lmdb.open({ path: `${folder}/${STORES_FILE}`, noSubdir: true, maxDbs: MAPS_MAX, keyEncoding: 'binary', encoding: 'binary' })
+  try {
+    return lmdb.open({ path: `${folder}/${STORES_FILE}`, noSubdir: true, maxDbs: MAPS_MAX, keyEncoding: 'binary', encoding: 'binary' })
+  } catch (cause) {
+    const message = `${folder}/${STORES_FILE} cannot be opened (${(cause as Error).message}): if it is damaged or of another version, delete the folder and let stores be restored`
+    throw new KafkaError(-1, { code: STATE_STORE_FAILED, message, cause, retriable: false })
+  }
 }
 
 /** Returns undefined while another thread or process has the folder. */
