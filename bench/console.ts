@@ -7,9 +7,9 @@ import { mkdtempDisposableSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
+import { clientsOf } from '@odradek/cli/web-console'
 import { Kafka } from '@odradek/client'
 import { Catalog } from '@odradek/console'
-import { clientsOf } from '../packages/odradek/src/commands/console.ts'
 import { Browser } from '../packages/odradek/test/support/browser.ts'
 import { startConsole } from '../packages/odradek/test/support/console.ts'
 
@@ -77,7 +77,7 @@ for (const path of ['/', '/topics', '/topics?search=-77', '/topics/topic-7-7', '
 }
 
 // A console in this process has a clock that can jump past the age limit of its listing.
-const { metadata, world } = await clientsOf(kafka, {})
+const { metadata, world } = clientsOf(kafka, {})
 let aheadMs = 0
 const clock = { now: () => Date.now() + aheadMs, monotonicMs: () => performance.now() }
 await using aged = await startConsole(kafka, { catalog: new Catalog({ metadata, world: { ...world, clock } }) })

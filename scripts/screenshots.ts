@@ -5,8 +5,6 @@ import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Kafka } from '@odradek/client'
-import { History } from '@odradek/console'
-import { clientsOf } from '../packages/odradek/src/commands/console.ts'
 import { startKafka } from '../packages/odradek/src/index.ts'
 import { Browser } from '../packages/odradek/test/support/browser.ts'
 import { startConsole } from '../packages/odradek/test/support/console.ts'
@@ -19,18 +17,12 @@ mkdirSync(folder, { recursive: true })
 await using kafka = await startKafka({ brokers: 3 })
 await using _ = await startShop(kafka.bootstrapServers)
 await using client = new Kafka({ brokers: kafka.bootstrapServers })
-const own = await clientsOf(client, {})
-// The clock of the charts runs fast, so that they show a quarter of an hour.
-let minute = 1
-const history = new History({
-  ...own,
-  world: { ...own.world, clock: { now: () => minute * 60_000, monotonicMs: () => performance.now() } }
-})
-for (; minute <= 15; minute++) {
-  await own.producer.sendBatch('orders', ordersOf(Math.round(500 + 250 * Math.sin(minute / 2))))
-  await history.sample()
+// The clock of the brokers runs fast, so that the charts show a quarter of an hour.
+for (let minute = 1; minute <= 15; minute++) {
+  await client.producer().sendBatch('orders', ordersOf(Math.round(500 + 250 * Math.sin(minute / 2))))
+  await kafka.clock.advance(minute < 15 ? 60_000 : 0)
 }
-await using shown = await startConsole(client, { history })
+await using shown = await startConsole(client)
 using profile = mkdtempDisposableSync(join(tmpdir(), 'odradek-browser-'))
 const browser = await Browser.open(profile.path)
 try {

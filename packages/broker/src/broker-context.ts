@@ -3,6 +3,7 @@ import type { GroupCoordinator } from '@odradek/coordinator'
 import type { LogManager } from '@odradek/storage'
 import type { ClientSecurity, MemoryBudget } from '@odradek/transport'
 import type { FetchSessionCache } from './fetch/fetch-session.ts'
+import type { History } from './figures/history.ts'
 import type { StreamsTopics } from './groups/streams-topics.ts'
 import type { NodeContext } from './node-context.ts'
 import type { ProducerIds } from './producer-ids.ts'
@@ -19,6 +20,7 @@ export interface BrokerContext extends NodeContext {
   readonly peerSecurity: ClientSecurity | undefined
   readonly replicas: ReplicaManager
   readonly logs: LogManager
+  readonly history: History
   readonly groups: GroupCoordinator
   readonly transactions: Transactions
   readonly sharing: Sharing

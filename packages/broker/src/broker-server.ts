@@ -32,6 +32,7 @@ import { BrokerPeers } from './broker-peers.ts'
 import { controllerContext } from './controller-context.ts'
 import { Dispatcher } from './dispatcher.ts'
 import { FetchSessionCache } from './fetch/fetch-session.ts'
+import { History } from './figures/history.ts'
 import { LOGS_AWAITED_MAX } from './forwarded.ts'
 import { groupConfigFrom } from './groups/group-config.ts'
 import { ReplicatedLog } from './groups/replicated-log.ts'
@@ -106,6 +107,7 @@ export class BrokerServer implements BrokerContext {
   readonly groups: GroupCoordinator
   readonly transactions: Transactions
   readonly sharing: Sharing
+  readonly history = new History(this)
   readonly loggers: LoggerLevels | undefined
   readonly authorizer: Authorizer | undefined
   readonly audit: AuditLog | undefined
@@ -447,6 +449,8 @@ export class BrokerServer implements BrokerContext {
     this.#undo.push(() => scrubber.close())
     await applier.whenApplied()
     this.#goOn()
+    this.history.start()
+    this.#undo.push(() => this.history.close())
     await logs.setStraysAside(this.image)
   }
 

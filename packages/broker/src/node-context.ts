@@ -15,6 +15,7 @@ import type { AuditLog } from './access/audit-log.ts'
 import type { Authorizer } from './access/authorizer.ts'
 import type { Authentication } from './authentication/authentication.ts'
 import type { LoggerLevels } from './broker-loggers.ts'
+import type { History } from './figures/history.ts'
 import type { RequestContext } from './handler.ts'
 import type { ClientQuotas } from './quotas/client-quotas.ts'
 
@@ -35,6 +36,8 @@ export interface NodeContext {
   readonly audit: AuditLog | undefined
   readonly authentication: Authentication
   readonly quotas: ClientQuotas
+  /** Undefined on a controller listener. */
+  readonly history?: History
   /** Undefined when the levels of the logger cannot be changed. */
   readonly loggers: LoggerLevels | undefined
   /** A broker asks the active controller; a controller answers only for itself. */

@@ -28,8 +28,6 @@ export async function main(argv: readonly string[]): Promise<number> {
   const { overrides } = options
   const properties = readProperties(options.file)
   const given = new Map([...properties, ...settingsFromEnvironment(process.env), ...overrides])
-  if (given.get('odradek.console.listener')?.trim())
-    console.error(`kafka-server-start ignores odradek.console.listener: run odradek start --config ${options.file} for a console.`)
   if (given.has('zookeeper.connect') && !given.get('process.roles')?.trim()) {
     const { runBrokerOnZooKeeper } = await import('./zookeeper/run-broker.ts')
     return runBrokerOnZooKeeper({ properties, overrides, given })

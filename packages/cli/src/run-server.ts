@@ -18,6 +18,7 @@ import {
   makeFolder,
   nextSignal
 } from '@odradek/world/node'
+import { type ConsoleAddress, type NodeConsole, planConsole, serveNodeConsole } from './web-console/node-console.ts'
 
 export interface RunServerOptions {
   readonly properties: ReadonlyMap<string, string> | Readonly<Record<string, string>>
@@ -34,8 +35,10 @@ export interface RunServerOptions {
   readonly patienceMs?: number
   /** Called before the node starts, with its settings, for example to create a data directory. */
   readonly prepare?: (world: World, config: BrokerConfig) => Promise<void>
+  /** The address of the console unless odradek.console.listener is set (default: no console); false when another process serves it. */
+  readonly console?: ConsoleAddress | false
   /** Called when the node serves clients. */
-  readonly onStarted?: (server: BrokerServer) => void
+  readonly onStarted?: (server: BrokerServer, console?: NodeConsole) => void
 }
 
 const LOGGER = 'kafka.server.KafkaConfig'
@@ -64,9 +67,16 @@ export async function runServer(options: RunServerOptions): Promise<number> {
     measureRuntime: createRuntimeMetrics
   })
   if (server === undefined) return 0
-  options.onStarted?.(server)
-  await stopped
-  await server.shutdown({ patienceMs: options.patienceMs })
+  let shown: NodeConsole | undefined
+  try {
+    // The console binds last, so that its default port is never one that the node needs.
+    if (options.console !== false) shown = await serveNodeConsole(planConsole(server), options.console)
+    if (shown !== undefined) logger.log('INFO', 'kafka.server.Console', `Console: ${shown.text}`)
+    options.onStarted?.(server, shown)
+    await stopped
+  } finally {
+    await Promise.all([shown?.close?.(), server.shutdown({ patienceMs: options.patienceMs })])
+  }
   return 0
 }
 

@@ -49,7 +49,7 @@ export function processes(): Process[] {
 }
 
 /** Parses the options of `odradek start`, whose command may be missing. */
-const startOption = /^--(config|override|data|port|ephemeral|log-level)(=|$)/
+const startOption = /^--(config|override|data|port|ephemeral|secure|console|log-level)(=|$)/
 
 /**
  * The arguments after the program, if it is a Node that runs the file itself; a shell or npm with the name in its arguments does not count.

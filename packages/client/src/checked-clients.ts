@@ -20,7 +20,7 @@ const adminCalls: Calls<Admin> = {
   createPartitions: [2, { ...validated, ...quotaRetried }],
   listTopics: [1, { ...call, listInternal: true }],
   describeTopics: [2, { ...described, partitionSizeLimitPerResponse: true }],
-  describeConfigs: [2, { ...call, includeSynonyms: true, includeDocumentation: true }, { 0: ['type', 'name'] }],
+  describeConfigs: [2, { ...call, includeSynonyms: true, includeDocumentation: true, names: true }, { 0: ['type', 'name'] }],
   incrementalAlterConfigs: [2, validated, { 0: ['type', 'name', 'ops'] }],
   listConfigResources: [2, call],
   listClientMetricsResources: [1, call],

@@ -43,7 +43,7 @@ export const ownDocs: Readonly<Record<string, string>> = {
   'odradek.client.metrics.otlp.url':
     'OTLP/HTTP address that receives the metrics that clients push, as https://collector:4318/v1/metrics; it may contain a name and a password.',
   'odradek.console.listener':
-    'HOST:PORT at which odradek start serves the console, with a login if the node has a SASL listener; disabled unless set.',
+    'HOST:PORT of the console, or off. Unless it is set, odradek start uses 127.0.0.1:9080 or a free port, and kafka-server-start has no console.',
   'odradek.disk.reserve.bytes':
     'Free disk space below which a log directory accepts no more records, so that metadata can still be written; at most a twentieth of the disk.',
   'odradek.disk.stall.ms': 'Time that a write may hang before a broker gives up its leaderships, if another broker is available; 0: never.',

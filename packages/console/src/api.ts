@@ -6,6 +6,7 @@ import { examineCluster, examineGroup } from './checkup/checkup.ts'
 import { readBroker, readCluster } from './cluster.ts'
 import { replay } from './dead-letters.ts'
 import { causeOf, describeGroup, groupPartitions } from './groups.ts'
+import { readSeries } from './history.ts'
 import { type ConsoleRequest, HttpError, headerOf, wholeNumber } from './http.ts'
 import { type Operation, openApi } from './openapi.ts'
 import { readRebalances } from './rebalances.ts'
@@ -96,11 +97,15 @@ export const apiRoutes: readonly ApiRoute[] = [
       )
       if (kind === undefined) throw new HttpError(400, 'kind must be records, lag or latency')
       if (group === undefined && topic !== undefined && kind !== 'records') throw new HttpError(400, 'A topic has only the kind records')
-      // All visitors share the history, so the cluster is asked whether this one may see the group or the topic.
+      // All visitors share the samples, so the cluster is asked whether this one may see the group or the topic.
       if (group !== undefined) await describeGroup(clients.admin, group)
       else if (topic !== undefined) await clients.admin.describeTopics([topic])
-      const found = clients.history?.read(kind, group ?? topic)
-      if (found === undefined) throw new HttpError(404, 'Nothing has been measured there yet')
+      const found = await readSeries(clients, { kind, name: group ?? topic })
+      if (found === undefined)
+        throw new HttpError(
+          404,
+          'There is no history: it needs the permission DescribeConfigs on the cluster, and for Apache Kafka a console with credentials of its own'
+        )
       return { body: found }
     }
   },

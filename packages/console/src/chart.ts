@@ -1,27 +1,25 @@
 // Charts of a day as SVG, rendered on the server, so that the browser needs no script.
-import type { History, Series, SeriesKind } from './history.ts'
+import type { Series } from './history.ts'
 import { type Html, html } from './html.ts'
 import { number } from './page-parts.ts'
 
 const [WIDTH, HEIGHT] = [288, 60]
-/** Charts of a young console show less than a day, so that their first points are visible. */
+/** Charts of a young broker show less than a day, so that their first points are visible. */
 const SPANS = [
   [15, '15 minutes'],
   [60, 'an hour'],
   [360, '6 hours']
 ] as const
 
-export const chart = (history: History | undefined, ...[title, kind, name]: readonly [string, SeriesKind, string?]): Html | undefined =>
-  history && chartOf(title, history.read(kind, name))
-
-/** `undefined` before the first measurement. */
-function chartOf(title: string, series: Series | undefined): Html {
-  const day = series?.values ?? []
+/** A page has no chart if there is no series. */
+export function chart(title: string, series: Series | undefined): Html | undefined {
+  if (series === undefined) return undefined
+  const { values: day, missingBrokers } = series
   const minutes = day.length - day.findIndex((value) => value !== null)
   const [length, ago] = SPANS.find(([span]) => span >= minutes) ?? [day.length, 'a day']
   const values = day.slice(-length)
   const known = values.filter((value) => value !== null)
-  if (series === undefined || known.length === 0)
+  if (known.length === 0)
     return html`<figure><figcaption>${title}: none so far. The console takes a sample every minute.</figcaption></figure>`
   const most = Math.max(...known)
   const last = known.at(-1) ?? 0
@@ -34,7 +32,8 @@ function chartOf(title: string, series: Series | undefined): Html {
   return html`<figure><figcaption>${title}: <strong>${shown(last)}</strong> ${age < 2 ? 'now' : `${age} minutes ago`}, ${shown(most)} at most</figcaption>
 <div class="plot"><div class="scale"><span>${top >= 1e6 ? `${number(top / 1e6)}M` : top >= 1000 ? `${top / 1000}k` : top}</span><span>0</span></div>
 <svg viewBox="0 0 ${WIDTH} ${HEIGHT}" preserveAspectRatio="none" role="img" aria-label="${title} since ${ago} ago"><path class="area" d="${area}"/><path d="${line}"/></svg>
-<div class="scale"><span>${ago} ago</span><span>now</span></div></div></figure>`
+<div class="scale"><span>${ago} ago</span><span>now</span></div></div>
+${missingBrokers.length > 0 && html`<small>A part of this time is missing from broker ${missingBrokers.join(', ')}.</small>`}</figure>`
 }
 
 /** The top of the scale: 1, 2 or 5 times a power of ten. */

@@ -2,7 +2,7 @@ import type { Admin, Consumer, ConsumerOptions, Producer } from '@odradek/client
 import type { World } from '@odradek/world'
 import type { Catalog } from './catalog.ts'
 import type { Decoder } from './contents.ts'
-import type { History } from './history.ts'
+import type { Samples } from './samples.ts'
 
 /** The clients of the cluster that a console shows. */
 export interface Clients {
@@ -14,8 +14,8 @@ export interface Clients {
   openConsumer(settings?: ConsumerOptions): Consumer
   readonly producer: Producer
   readonly decoder?: Decoder
-  /** The data for the charts; without it there are none. */
-  readonly history?: History
+  /** The data for the charts of brokers that keep none. */
+  readonly samples?: Samples
   /** The REST interface of a Kafka Connect worker; the pages about connectors need it. */
   readonly connectUrl?: string
   /** The name that the visitor has logged in with. */

@@ -1,6 +1,7 @@
 import { chart } from './chart.ts'
 import { type Checkup, examineCluster } from './checkup/checkup.ts'
 import { type ClusterView, readBroker, readCluster } from './cluster.ts'
+import { readSeries } from './history.ts'
 import { type Html, html } from './html.ts'
 import {
   address,
@@ -39,7 +40,11 @@ ${unknown.map(({ part, why }) => html`<p class="note">Not checked: ${part} (${wh
 async function clusterPage({ clients, query }: Call): Promise<Page> {
   const view = await readCluster(clients, { isFresh: query.has('fresh'), mayBeOutdated: true })
   const { clusterId, brokers, down, quorum, topics, internalTopics, partitions, groups, problems, listedAtMs, isOutdated } = view
-  const { history } = clients
+  const silent = brokers.filter(({ isSilent }) => isSilent).map(({ id }) => id)
+  const [records, lag, latency] = await Promise.all(
+    (['records', 'lag', 'latency'] as const).map((kind) => readSeries(clients, { kind, silent }))
+  )
+  const latencyTitle = latency?.source === 'brokers' ? 'Latency of writes in ms (99 %)' : 'Latency of a small request in ms'
   const rows = brokers.map((one) => [
     html`<a href="${address('brokers', one.id)}">Broker ${one.id}</a>`,
     html`${one.address}${one.rack !== null && html` <span class="tag">rack ${one.rack}</span>`}`,
@@ -58,7 +63,7 @@ ${isOutdated && html`<p class="note">The partitions are being checked. This page
 ${problems.length > 0 ? findingList(problems) : !isOutdated && html`<p class="note good">Every partition has its leader and all its replicas.</p>`}
 ${listedAt(listedAtMs, query)}
 <p class="hint"><a href="/checkup">Run a checkup</a> of disks, the quorum, stuck groups and transactions. It takes some seconds.</p>
-<div class="charts">${chart(history, 'Records written a second', 'records')}${chart(history, 'Lag of all groups', 'lag')}${chart(history, 'Latency in ms', 'latency')}</div>
+<div class="charts">${chart('Records written a second', records)}${chart('Lag of all groups', lag)}${chart(latencyTitle, latency)}</div>
 <h2>Brokers</h2>
 ${table(['Broker', 'Address', '#Leader of', '#Replicas'], rows)}
 ${quorum && quorumPart(quorum)}`

@@ -1,10 +1,11 @@
 // The overview of the cluster: its brokers, and its current problems with advice.
 
 import type { QuorumInfo } from '@odradek/client'
-import type { SummaryQuery } from './catalog.ts'
+import type { Summary, SummaryQuery } from './catalog.ts'
 import { silentFindings, unreachableBrokers } from './checkup/brokers.ts'
 import { counted, type Finding, findingOf } from './checkup/finding.ts'
 import { BRIEFLY, type Clients } from './clients.ts'
+import { readFigures } from './figures.ts'
 import { HttpError } from './http.ts'
 import { type Setting, settingsOf } from './settings-table.ts'
 
@@ -13,6 +14,8 @@ export interface BrokerRow {
   readonly address: string
   readonly rack: string | null
   readonly isController: boolean
+  /** True when the broker accepts no connection. */
+  readonly isSilent: boolean
   readonly leaders: number
   readonly replicas: number
 }
@@ -39,12 +42,12 @@ const LONG_TRANSACTION_MS = 15 * 60_000
 
 /** A part that the cluster refuses or delays is left out, because the overview matters most while the cluster is in trouble. */
 export async function readCluster(clients: Clients, options: SummaryQuery): Promise<ClusterView> {
-  const { admin, catalog } = clients
+  const { admin } = clients
   const cluster = await admin.describeCluster()
   const unreachable = await unreachableBrokers(clients, cluster.nodes)
   const isWhole = unreachable.length === 0
   const [summary, quorum, groups, transactions = []] = await Promise.all([
-    catalog.read(options),
+    countsOf(clients, cluster.nodes.find(({ id }) => !unreachable.includes(id))?.id, options),
     admin.describeMetadataQuorum(BRIEFLY).catch(() => undefined),
     isWhole ? admin.listGroups(BRIEFLY).catch(() => undefined) : undefined,
     isWhole
@@ -60,6 +63,7 @@ export async function readCluster(clients: Clients, options: SummaryQuery): Prom
       rack: rack ?? null,
       // With a quorum, DescribeCluster names any broker as the controller.
       isController: id === (quorum?.leaderId ?? cluster.controller?.id),
+      isSilent: unreachable.includes(id),
       leaders: summary.leaders.get(id) ?? 0,
       replicas: summary.replicas.get(id) ?? 0
     })),
@@ -67,8 +71,8 @@ export async function readCluster(clients: Clients, options: SummaryQuery): Prom
       (one) => !cluster.nodes.some(({ id }) => id === one.id)
     ),
     quorum,
-    topics: summary.topics.length,
-    internalTopics: summary.topics.filter(({ name }) => name.startsWith('__')).length,
+    topics: summary.topics,
+    internalTopics: summary.internalTopics,
     partitions: summary.partitions,
     listedAtMs: summary.listedAtMs,
     isOutdated,
@@ -79,6 +83,27 @@ export async function readCluster(clients: Clients, options: SummaryQuery): Prom
       ...longTransactions(transactions.map(({ transactionalId }) => transactionalId))
     ]
   }
+}
+
+type Counts = Omit<Summary, 'topics'> & Pick<ClusterView, 'topics' | 'internalTopics'>
+
+interface Overview extends Pick<Counts, 'topics' | 'internalTopics' | 'partitions'> {
+  readonly leaders: readonly (readonly [broker: number, count: number])[]
+  readonly replicas: Overview['leaders']
+  /** True when every partition has its leader and all its replicas. */
+  readonly isHealthy: boolean
+}
+
+/** A broker of Odradek counts its partitions far faster than a client lists them. The listing is needed to name those with a problem. */
+async function countsOf({ admin, catalog }: Clients, broker: number | undefined, options: SummaryQuery): Promise<Counts> {
+  const byBroker = await readFigures<Overview>(admin, broker === undefined ? [] : [broker], ['overview'])
+  const [overview] = [...byBroker.values()].flat()
+  if (overview?.isHealthy) return { ...overview, leaders: new Map(overview.leaders), replicas: new Map(overview.replicas), problems: [] }
+  const kept = await catalog.read(options)
+  // An earlier listing must not call the cluster healthy against the broker's word.
+  const isWrong = overview !== undefined && kept.listedAtMs !== undefined && kept.problems.length === 0
+  const { topics, ...summary } = isWrong ? await catalog.read({ isFresh: true }) : kept
+  return { ...summary, topics: topics.length, internalTopics: topics.filter(({ name }) => name.startsWith('__')).length }
 }
 
 export interface LogDirectory {

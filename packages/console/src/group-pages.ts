@@ -4,7 +4,7 @@ import { chart } from './chart.ts'
 import { examineGroup } from './checkup/checkup.ts'
 import { BRIEFLY, keyOf, type Partition } from './clients.ts'
 import { describeGroup, type Group, type GroupPartition, groupPartitions } from './groups.ts'
-import type { History } from './history.ts'
+import { readSeries, type Series } from './history.ts'
 import { html, type Part } from './html.ts'
 import { wholeNumber } from './http.ts'
 import {
@@ -55,7 +55,11 @@ export const groupRoutes: readonly Route<Page | Redirect>[] = [
     path: '/groups/{group}',
     run: async ({ clients, params }) => {
       const group = await describeGroup(clients.admin, params.group)
-      return groupPage(params.group, group, { partitions: await groupPartitions(clients.admin, group), history: clients.history })
+      const [partitions, lags] = await Promise.all([
+        groupPartitions(clients.admin, group),
+        readSeries(clients, { kind: 'lag', name: params.group })
+      ])
+      return groupPage(params.group, group, { partitions, lags })
     }
   },
   {
@@ -145,10 +149,10 @@ function rebalancesPage(name: string, { rebalances, sinceMs }: Rebalances): Page
 
 interface GroupDetails {
   readonly partitions: readonly GroupPartition[]
-  readonly history: History | undefined
+  readonly lags: Series | undefined
 }
 
-function groupPage(name: string, { kind, state, members, subtopologies }: Group, { partitions, history }: GroupDetails): Page {
+function groupPage(name: string, { kind, state, members, subtopologies }: Group, { partitions, lags }: GroupDetails): Page {
   const lag = lagOf(partitions)
   const rows = partitions.map(({ topic, partition, offset, end, lag: behind, member }) => [
     html`<a href="${address('topics', topic)}">${topic}</a>`,
@@ -173,7 +177,7 @@ function groupPage(name: string, { kind, state, members, subtopologies }: Group,
     main: html`${heading('groups', name, 'Overview')}
 ${tiles({ Kind: html`${kind.replace(/ group.*/, '')} <small>${/\((.*)\)/.exec(kind)?.[1]}</small>`, State: state, Members: number(members.length), Lag: partitions.some(({ offset }) => offset !== undefined) ? number(lag) : html`<em>no offsets</em>` })}
 ${reason !== '' && html`<p class="note ${tone}">${lag !== undefined && lag > 0 && `${counted(lag, 'record')} behind. `}${reason}</p>`}
-${chart(history, 'Records behind', 'lag', name)}
+${chart('Records behind', lags)}
 ${subtopologies && html`<h2>Topology <small>dashed topics keep state</small></h2>${drawTopology(subtopologies)}`}
 <h2>Offsets</h2>
 ${table(['Topic', 'Partition', '#Committed', '#End', '#Lag', 'Member'], rows, 'The group has no offsets and no partitions.')}

@@ -1,4 +1,4 @@
-// Requests and answers of the console, independent of the server (packages/odradek/src/console-server.ts).
+// Requests and answers of the console, independent of the server (packages/cli/src/web-console/server.ts).
 
 export interface ConsoleRequest {
   readonly method: string
@@ -39,21 +39,23 @@ const IP_ADDRESS = /^(\d+\.\d+\.\d+\.\d+|\[[\da-f:.]+\])$/i
 
 /**
  * A page of another site can make a browser send requests here. It cannot choose the Host, unless its own name points here, and it cannot
- * hide the Origin. The console checks both and refuses requests from other sites.
+ * hide the Origin or the browser's verdict in Sec-Fetch-Site. Such a page may only link to a page of the console.
  */
 export function requireOwnPage(request: ConsoleRequest, hostNames: readonly string[]): void {
   const host = headerOf(request, 'host') ?? ''
   const name = host.replace(/:\d+$/, '').toLowerCase()
   if (name !== 'localhost' && !IP_ADDRESS.test(name) && !hostNames.includes(name))
-    throw new HttpError(421, `This console does not serve ${name || 'this host name'}: start it with --host-name ${name || 'NAME'}`)
-  // Browsers let any page read from a WebSocket.
-  if ((request.method === 'GET' || request.method === 'HEAD') && request.isSocket !== true) return
+    throw new HttpError(
+      421,
+      `This console does not serve ${name || 'this host name'}: use localhost or an IP address, or run odradek console --host-name ${name || 'NAME'}`
+    )
   const origin = headerOf(request, 'origin')
   const site = headerOf(request, 'sec-fetch-site') ?? 'none'
   // A proxy may replace the Host, and no page can forge the browser's own verdict.
   if (site === 'same-origin') return
-  if ((origin !== undefined && origin.replace(/^https?:\/\//, '') !== host) || site !== 'none')
-    throw new HttpError(403, 'Pages of other sites may not change anything here. A proxy must pass on the Host header with its port')
+  const isLink = request.method === 'GET' && request.isSocket !== true && headerOf(request, 'sec-fetch-dest') === 'document'
+  if ((origin !== undefined && origin.replace(/^https?:\/\//, '') !== host) || (site !== 'none' && !isLink))
+    throw new HttpError(403, 'Pages of other sites may not use this console. A proxy must pass on the Host header with its port')
 }
 
 /** A whole number of the query or of a form; `undefined` when there is none. */

@@ -17,8 +17,8 @@ import { ICON, STYLE } from './style.ts'
 export { Catalog } from './catalog.ts'
 export type { Clients } from './clients.ts'
 export type { Decoded, Decoder } from './contents.ts'
-export { History } from './history.ts'
 export type { ConsoleAnswer, ConsoleRequest, Credentials } from './http.ts'
+export { Samples } from './samples.ts'
 
 export interface ConsoleOptions {
   /** The clients of all visitors, or a login that gives each visitor's own, and undefined for a wrong password. */
@@ -33,6 +33,8 @@ const guards = {
   'content-security-policy':
     "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self'; connect-src 'self'; form-action 'self'; frame-ancestors 'none'; base-uri 'none'",
   'x-content-type-options': 'nosniff',
+  'cross-origin-resource-policy': 'same-origin',
+  'cross-origin-opener-policy': 'same-origin',
   'referrer-policy': 'same-origin'
 }
 const asset = (type: string, body: string): ConsoleAnswer => ({

@@ -78,7 +78,15 @@ const clusterSchemas = {
   Cluster: objectOf<Omit<ClusterView, 'listedAtMs' | 'isOutdated'>>({
     clusterId: text,
     brokers: listOf(
-      objectOf<BrokerRow>({ id: integer, address: text, rack: orNull(text), isController: flag, leaders: integer, replicas: integer })
+      objectOf<BrokerRow>({
+        id: integer,
+        address: text,
+        rack: orNull(text),
+        isController: flag,
+        isSilent: flag,
+        leaders: integer,
+        replicas: integer
+      })
     ),
     down: listOf(objectOf<ClusterView['down'][number]>({ id: integer, replicas: integer })),
     topics: integer,
@@ -110,7 +118,13 @@ const clusterSchemas = {
     directories: listOf(named('LogDirectory')),
     configs: listOf(named('Setting'))
   }),
-  Series: objectOf<Series>({ endMs: time, stepMs: integer, values: listOf(orNull(number)) })
+  Series: objectOf<Series>({
+    endMs: time,
+    stepMs: integer,
+    values: listOf(orNull(number)),
+    source: { enum: ['brokers', 'samples'] },
+    missingBrokers: listOf(integer)
+  })
 }
 
 const topicSchemas = {

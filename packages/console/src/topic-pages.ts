@@ -1,6 +1,6 @@
 import { topicQueryOf } from './api.ts'
 import { chart } from './chart.ts'
-import type { History } from './history.ts'
+import { readSeries, type Series } from './history.ts'
 import { html } from './html.ts'
 import { HttpError, wholeNumber } from './http.ts'
 import {
@@ -49,7 +49,8 @@ export const topicRoutes: readonly Route<Page | Redirect>[] = [
   {
     method: 'GET',
     path: '/topics/{topic}',
-    run: async ({ clients, params }) => topicPage(await readTopic(clients, params.topic), clients.history)
+    run: async ({ clients, params }) =>
+      topicPage(await readTopic(clients, params.topic), await readSeries(clients, { kind: 'records', name: params.topic }))
   },
   { method: 'GET', path: '/topics/{topic}/groups', run: readersPage },
   {
@@ -114,7 +115,7 @@ ${pager(paging, 'topic', query)}${listedAt(listedAtMs, query)}`
   }
 }
 
-function topicPage({ name, partitions }: TopicView, history: History | undefined): Page {
+function topicPage({ name, partitions }: TopicView, rates: Series | undefined): Page {
   const rows = partitions.map(({ partition, leader, replicas, isr, start, end, bytes }) => [
     html`<a href="${address('topics', name, 'records')}?partition=${partition}">${partition}</a>`,
     leader ?? html`<span class="tag error">none</span>`,
@@ -136,7 +137,7 @@ function topicPage({ name, partitions }: TopicView, history: History | undefined
     title: name,
     main: html`${heading('topics', name, 'Overview')}
 ${tiles({ Partitions: number(partitions.length), Replicas: number(partitions[0].replicas.length), Records: number(records), Size: byteSize(size) })}
-${chart(history, 'Records written a second', 'records', name)}
+${chart('Records written a second', rates)}
 <h2>Partitions</h2>
 ${table(['Partition', 'Leader', 'Replicas', '#First offset', '#Next offset', '#Size'], rows)}
 <p class="hint">Records are counted by their offsets, which include transaction markers and compacted records. Sizes are those of one replica.</p>

@@ -1,5 +1,6 @@
 // One process of the cluster that `odradek start --brokers N` runs.
 import { makePrivateFolder, runServer } from '@odradek/cli'
+import { planConsole } from '@odradek/cli/node-console'
 import { createMemoryDisk } from '@odradek/world/node'
 import { formatNewDirectories } from './format.ts'
 import type { NodeTask } from './start-cluster.ts'
@@ -26,7 +27,8 @@ export async function runNode([text]: readonly string[]): Promise<number> {
         if (!isEphemeral) for (const path of config.logDirs) makePrivateFolder(path)
         await formatNewDirectories(world, config, clusterId)
       },
-      onStarted: () => process.send?.('started')
+      console: false,
+      onStarted: (server) => process.send?.(planConsole(server))
     })
   } finally {
     process.off('disconnect', onOrphaned)

@@ -1,6 +1,7 @@
 // One broker in this process, with its data in memory or in a folder. It can be stopped and started again with the same port and data.
 import { OdradekError } from '@odradek/base'
 import { BrokerServer } from '@odradek/broker'
+import { type NodeConsole, planConsole, serveNodeConsole } from '@odradek/cli/node-console'
 import { loadBrokerConfig } from '@odradek/config'
 import type { Logger, LogLevel } from '@odradek/world'
 import {
@@ -62,6 +63,7 @@ export class BrokerInProcess implements EmbeddedBroker {
   /** The listeners of the first start, with the ports that were free then. */
   #listeners: string | undefined
   #server: BrokerServer | undefined
+  #console: NodeConsole | undefined
   /** Starts and stops run one after the other. */
   #last: Promise<void> = Promise.resolve()
   #isClosed = false
@@ -124,7 +126,7 @@ export class BrokerInProcess implements EmbeddedBroker {
       this.faults.clear()
       const server = this.#server
       this.#server = undefined
-      await server?.shutdown({ patienceMs })
+      if (server !== undefined) await Promise.all([this.#console?.close?.(), server.shutdown({ patienceMs })])
     })
   }
 
@@ -161,6 +163,14 @@ export class BrokerInProcess implements EmbeddedBroker {
     const server = await BrokerServer.start({ world, config, loggers, interceptor: this.faults })
     this.#listeners = server.listeners.map((bound) => `${bound.name}://${addressOf(bound.host)}:${bound.port}`).join()
     this.#port = server.listeners.find(({ isController }) => !isController)?.port ?? 0
+    try {
+      // One console shows the whole cluster.
+      if (this.id === 1) this.#console = await serveNodeConsole(planConsole(server))
+    } catch (error) {
+      await server.shutdown()
+      throw error
+    }
+    if (this.#console !== undefined) logger.log('INFO', 'kafka.server.Console', `Console: ${this.#console.text}`)
     return server
   }
 }

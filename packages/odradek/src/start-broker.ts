@@ -3,21 +3,16 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { OdradekError } from '@odradek/base'
 import { makePrivateFolder, readProperties, runServer } from '@odradek/cli'
-import { type BrokerConfig, developmentProperties, type HostPort, settingsFromEnvironment } from '@odradek/config'
+import { clientAddressOf } from '@odradek/cli/node-console'
+import { developmentProperties, settingsFromEnvironment } from '@odradek/config'
 import { isHalfFormatted } from '@odradek/metadata'
 import { createMemoryDisk, nodeDisk } from '@odradek/world/node'
 import { formatNewDirectories } from './format.ts'
-import type { StartOptions } from './start.ts'
-
-export interface StartedNode {
-  readonly config: BrokerConfig
-  /** HOST:PORT of each listener for clients, by its name. */
-  readonly addresses: ReadonlyMap<string, string>
-}
+import type { Started, StartOptions } from './start.ts'
 
 export interface StartBrokerOptions extends StartOptions {
   /** Called when the broker serves clients. */
-  readonly onStarted: (bootstrapServers: string, node: StartedNode) => void
+  readonly onStarted: (started: Started) => void
 }
 
 export async function startBroker(options: StartBrokerOptions): Promise<number> {
@@ -31,17 +26,12 @@ export async function startBroker(options: StartBrokerOptions): Promise<number> 
     logLevel,
     disk: isEphemeral ? createMemoryDisk() : undefined,
     prepare: formatNewDirectories,
-    onStarted: (server) => {
-      const forClients = server.listeners.filter(({ isController }) => !isController)
-      const addresses = new Map(forClients.map((listener) => [listener.name, addressOf(listener)]))
-      options.onStarted(addressOf(forClients[0] ?? server.listeners[0]), { config: server.config, addresses })
+    console: options.defaultConsole,
+    onStarted: ({ listeners, config }, shown) => {
+      const bootstrap = clientAddressOf(listeners.find(({ isController }) => !isController) ?? listeners[0])
+      options.onStarted({ bootstrap, directories: config.logDirs, console: shown?.text })
     }
   })
-}
-
-function addressOf({ host, port }: HostPort): string {
-  if (['', '0.0.0.0', '127.0.0.1'].includes(host)) return `localhost:${port}`
-  return `${host.includes(':') ? `[${host}]` : host}:${port}`
 }
 
 /** A folder with other content is left unchanged; an interrupted format does not count as other content. */

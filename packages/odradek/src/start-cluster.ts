@@ -1,5 +1,5 @@
 // odradek start --brokers N: a cluster on this machine with one process for each broker, so that each has a core of its own and can be
-// killed. This process starts them, prints their output, restarts killed ones, and stops them all at its end.
+// killed. This process starts them, prints their output, restarts killed ones, serves their console, and stops them all at its end.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
@@ -7,10 +7,12 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
 import { OdradekError, randomUuid } from '@odradek/base'
+import { type ConsoleAddress, type ConsolePlan, type NodeConsole, serveNodeConsole } from '@odradek/cli/node-console'
 import { clusterNodeProperties, controllersFor, parseProperties, portsFor } from '@odradek/config'
 import type { LogLevel } from '@odradek/world'
 import { atNextSignal, makeFolder, nextSignal } from '@odradek/world/node'
 import { freePort } from './free-port.ts'
+import type { Started } from './start.ts'
 
 export interface ClusterOptions {
   readonly brokers: number
@@ -19,8 +21,9 @@ export interface ClusterOptions {
   readonly isEphemeral: boolean
   readonly overrides: ReadonlyMap<string, string>
   readonly logLevel: LogLevel | 'OFF'
+  readonly defaultConsole: ConsoleAddress
   /** All brokers serve clients. */
-  readonly onStarted: (bootstrapServers: string) => void
+  readonly onStarted: (started: Started) => void
 }
 
 /** The task of one process of the cluster. */
@@ -50,19 +53,28 @@ export async function startCluster(options: ClusterOptions): Promise<number> {
     return new NodeProcess(nodeId, { clusterId, properties, overrides: [...overrides], logLevel, isEphemeral, brokers })
   })
   const stopped = nextSignal()
-  const hasStarted = await Promise.race([
-    Promise.all(nodes.map((node) => node.start())).then((starts) => starts.every((isUp) => isUp)),
-    stopped.then(() => false),
+  const plans = await Promise.race([
+    Promise.all(nodes.map((node) => node.start())),
+    stopped.then(() => false as const),
     ...nodes.map((node) => node.whenFailed)
   ])
-  if (hasStarted) {
-    options.onStarted(nodes.map((_, index) => `localhost:${port + index}`).join())
-    await stopped
+  let shown: NodeConsole | undefined
+  try {
+    if (plans !== false) {
+      const bootstrap = nodes.map((_, index) => `localhost:${port + index}`).join()
+      // The console must find the cluster while any one broker is down.
+      const [plan] = plans
+      const access = typeof plan.access === 'string' ? plan.access : { ...plan.access, brokers: bootstrap }
+      shown = await serveNodeConsole({ ...plan, access }, options.defaultConsole)
+      options.onStarted({ bootstrap, directories: [data], console: shown?.text })
+      await stopped
+    }
+  } finally {
+    atNextSignal(() => {
+      for (const node of nodes) node.kill()
+    })
+    await Promise.all([shown?.close?.(), ...nodes.map((node) => node.stop())])
   }
-  atNextSignal(() => {
-    for (const node of nodes) node.kill()
-  })
-  await Promise.all(nodes.map((node) => node.stop()))
   return nodes.some(({ hasFailed }) => hasFailed) ? 1 : 0
 }
 
@@ -86,7 +98,7 @@ class NodeProcess {
   }
 
   /** Resolves when the broker serves clients. */
-  start(): Promise<boolean> {
+  start(): Promise<ConsolePlan> {
     // A process group of its own: Ctrl-C then only reaches this process, which stops the brokers cleanly.
     const child = spawn(process.execPath, [...process.execArgv, process.argv[1], '__node', JSON.stringify(this.#task)], {
       detached: true,
@@ -107,9 +119,9 @@ class NodeProcess {
       })
     })
     return new Promise((resolve) =>
-      child.once('message', () => {
+      child.once('message', (plan) => {
         this.#startedMs = performance.now()
-        resolve(true)
+        resolve(plan as ConsolePlan)
       })
     )
   }

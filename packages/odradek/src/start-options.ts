@@ -9,7 +9,7 @@ export const startOptions = {
   brokers: { value: 'N', help: 'a cluster of this many brokers, one process each (default 1); their ports follow --port' },
   ephemeral: { help: 'keep everything in memory' },
   secure: { help: 'TLS, passwords and ACLs, with an admin user and its client properties' },
-  console: { value: 'PORT', help: 'show the cluster in the browser at this port of this machine; 0: a free one' },
+  console: { value: 'PORT|off', help: 'the port of the console on this machine (default 9080, or a free one if that is taken)' },
   'log-level': { value: 'LEVEL', choices: LOG_LEVELS, help: 'TRACE, DEBUG, INFO, WARN or ERROR' },
   help: { help: 'show this help' }
 } as const

@@ -3,19 +3,11 @@ import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { closest, OdradekError } from '@odradek/base'
-import {
-  developmentProperties,
-  type HostPort,
-  logLevelsFrom,
-  parseBootstrapServers,
-  settingsFromEnvironment,
-  splitOnce,
-  variablesInForce
-} from '@odradek/config'
+import { type ConsoleAddress, DEFAULT_CONSOLE_ADDRESS } from '@odradek/cli/node-console'
+import { developmentProperties, logLevelsFrom, splitOnce, variablesInForce } from '@odradek/config'
 import type { LogLevel } from '@odradek/world'
 import type { OptionSpec } from './commands/arguments.ts'
 import { wholeNumber } from './commands/places.ts'
-import type { StartedNode } from './start-broker.ts'
 import { LOG_LEVELS, startOptions } from './start-options.ts'
 
 const usage = `usage: odradek start [options]
@@ -33,11 +25,19 @@ export interface StartOptions {
   readonly isEphemeral: boolean
   readonly isSecure: boolean
   readonly logLevel: LogLevel | 'OFF'
+  /** The address of the console unless odradek.console.listener is set. */
+  readonly defaultConsole: ConsoleAddress
+}
+
+export interface Started {
+  readonly bootstrap: string
+  readonly directories: readonly string[]
+  /** The address of the console, or the reason why there is none; undefined when it is turned off. */
+  readonly console: string | undefined
 }
 
 const DEFAULT_PORT = 9092
 const BROKERS_MAX = 32
-const CONSOLE_LISTENER = 'odradek.console.listener'
 
 export async function start(args: readonly string[]): Promise<number> {
   if (args.includes('--help') || args.includes('-h')) {
@@ -63,10 +63,7 @@ function readOptions(args: readonly string[]): StartOptions {
   }
   const port = values.port === undefined ? DEFAULT_PORT : wholeNumber(values.port)
   if (!(port <= 65535)) throw new OdradekError('USAGE', `--port must be a number from 0 to 65535, not ${values.port}`)
-  const consolePort = values.console === undefined ? undefined : wholeNumber(values.console)
-  if (consolePort !== undefined && !(consolePort <= 65535))
-    throw new OdradekError('USAGE', `--console must be a port from 0 to 65535, not ${values.console}`)
-  if (consolePort !== undefined) overrides.set(CONSOLE_LISTENER, `127.0.0.1:${consolePort}`)
+  if (values.console !== undefined) overrides.set('odradek.console.listener', consoleListenerOf(values.console))
   const brokers = values.brokers === undefined ? 1 : wholeNumber(values.brokers)
   if (!(brokers >= 1 && brokers <= BROKERS_MAX))
     throw new OdradekError('USAGE', `--brokers must be a number from 1 to ${BROKERS_MAX}, not ${values.brokers}`)
@@ -97,10 +94,19 @@ function readOptions(args: readonly string[]): StartOptions {
     data,
     port,
     brokers,
+    // A broker on a free port is one of many, and leaves the well-known port of the console alone too.
+    defaultConsole: { ...DEFAULT_CONSOLE_ADDRESS, ...(port === 0 ? { port } : { isDefault: true }) },
     isEphemeral: values.ephemeral ?? false,
     isSecure: values.secure ?? false,
     logLevel: (typedLevel as LogLevel | undefined) ?? logLevelsFrom(process.env).root ?? (process.stdout.isTTY ? 'WARN' : 'INFO')
   }
+}
+
+function consoleListenerOf(text: string): string {
+  if (text.trim().toLowerCase() === 'off') return 'off'
+  const port = wholeNumber(text)
+  if (!(port <= 65535)) throw new OdradekError('USAGE', `--console must be a port from 0 to 65535 or off, not ${text}`)
+  return `${DEFAULT_CONSOLE_ADDRESS.host}:${port}`
 }
 
 function parse(args: readonly string[]) {
@@ -138,41 +144,14 @@ async function run(options: StartOptions): Promise<number> {
   const secured = isSecure ? (await import('./secure.ts')).secureNode({ data, port }) : undefined
   const overrides = new Map([...options.overrides, ...Object.entries(secured?.properties ?? {}), ...given(options.overrides)])
   const variables = variablesInForce(process.env, overrides)
-  const stopped = new AbortController()
-  let consoleEnded: Promise<unknown> | undefined
-  const onStarted = (bootstrap: string, node?: StartedNode): void => {
-    const directories = node?.config.logDirs ?? [data]
-    const listener = node === undefined ? clusterConsoleListener(overrides) : node.config.consoleListener
-    console.log(
-      welcome(bootstrap, isEphemeral ? 'in memory, gone when the broker stops' : directories.join(', '), {
-        variables,
-        clientFile: secured?.clientFile,
-        hasConsole: listener !== undefined
-      })
-    )
-    if (listener === undefined) return
-    const place = { listener, bootstrap, node, clientFile: secured?.clientFile, signal: stopped.signal }
-    consoleEnded = import('./start-console.ts').then(({ startConsole }) => startConsole(place))
-  }
-  try {
-    if (options.brokers === 1) return await (await import('./start-broker.ts')).startBroker({ ...options, overrides, onStarted })
-    const { startCluster } = await import('./start-cluster.ts')
-    return await startCluster({ ...options, onStarted })
-  } finally {
-    stopped.abort()
-    await consoleEnded
-  }
+  const onStarted = (started: Started): void => console.log(welcome(started, { isEphemeral, variables, clientFile: secured?.clientFile }))
+  if (options.brokers === 1) return await (await import('./start-broker.ts')).startBroker({ ...options, overrides, onStarted })
+  return await (await import('./start-cluster.ts')).startCluster({ ...options, onStarted })
 }
 
 function opensSecuredData({ data, config, brokers, isSecure, isEphemeral }: StartOptions): boolean {
   if (isSecure || isEphemeral || config !== undefined || brokers > 1) return false
   return existsSync(`${data}-secure/admin.properties`) && existsSync(`${data}/meta.properties`)
-}
-
-/** The nodes of the cluster have checked the setting at their start. */
-function clusterConsoleListener(overrides: ReadonlyMap<string, string>): HostPort | undefined {
-  const text = (overrides.get(CONSOLE_LISTENER) ?? settingsFromEnvironment(process.env).get(CONSOLE_LISTENER))?.trim()
-  return text ? parseBootstrapServers(CONSOLE_LISTENER, [text])[0] : undefined
 }
 
 /** Explicit settings take precedence over those of --secure, except for the listeners that `--port` sets. */
@@ -184,20 +163,22 @@ interface Told {
   readonly variables: readonly string[]
   /** The properties of the admin's client. */
   readonly clientFile: string | undefined
-  readonly hasConsole: boolean
+  readonly isEphemeral: boolean
 }
 
-function welcome(bootstrap: string, data: string, { variables, clientFile, hasConsole }: Told): string {
+function welcome({ bootstrap, directories, console: shown }: Started, { variables, clientFile, isEphemeral }: Told): string {
+  const data = isEphemeral ? 'in memory, gone when the broker stops' : directories.join(', ')
+  const pages = shown === undefined ? '' : `\n  console            ${shown}`
   const settings = variables.length === 0 ? '' : `\n  settings           also those of ${variables.join(', ')}`
   // npx would first install a checkout into its cache.
   const folder = process.platform === 'win32' ? 'node_modules\\.bin\\' : 'bin/'
   const run = import.meta.url.endsWith('.ts') ? folder : 'npx '
   const config = clientFile === undefined ? '' : ` --command-config ${clientFile}`
-  const admin = clientFile === undefined ? '' : `\n  admin's client     ${clientFile}`
+  const admin = clientFile === undefined ? '' : `\n  admin's client     ${clientFile} (with the password of the user admin)`
   return `
 Odradek serves the Kafka protocol.
 
-  bootstrap server   ${bootstrap}
+  bootstrap server   ${bootstrap}${pages}
   data               ${data}${settings}${admin}
 
 Try it in another terminal, with the tools of Apache Kafka:
@@ -206,6 +187,6 @@ Try it in another terminal, with the tools of Apache Kafka:
   ${run}kafka-console-producer.sh --bootstrap-server ${bootstrap}${config} --topic hello
   ${run}kafka-console-consumer.sh --bootstrap-server ${bootstrap}${config} --topic hello --from-beginning
 
-${hasConsole ? '' : 'To see its topics and groups in a browser, start it with --console 9080.\n'}Stop it with Ctrl-C.
+Stop it with Ctrl-C.
 `
 }

@@ -27,7 +27,7 @@ async function started(program: string, ...args: string[]) {
   while (!/Kafka Server started/.test(output) && child.exitCode === null) await once(child.stdout, 'data')
   const stop = async (): Promise<number> => {
     child.kill('SIGTERM')
-    const [code] = await once(child, 'exit')
+    const [code] = await once(child, 'close')
     return code
   }
   return { stop, output: () => output }
@@ -51,7 +51,7 @@ describe('odradek start', () => {
     assert.ok(existsSync(join(data, '.kafka_cleanshutdown')))
   })
 
-  test('serves the console, with a login if a listener has passwords', { timeout: 120_000 }, async (t) => {
+  test('serves the console without being asked, with a login if a listener has passwords', { timeout: 120_000 }, async (t) => {
     const data = join(folder, 'secure', 'data')
     const mixed = [
       'odradek.console.listener=127.0.0.1:0 ',
@@ -66,22 +66,44 @@ describe('odradek start', () => {
     ].flatMap((setting) => ['--override', setting])
     const generated = () => /password="(.+)"/.exec(readFileSync(`${data}-secure/admin.properties`, 'utf8'))?.[1]
     for (const { options, password } of [
-      { options: ['--console', '0', '--ephemeral'] },
-      { options: ['--console', '0', '--secure', '--data', data], password: generated },
+      { options: ['--ephemeral'] },
+      { options: ['--secure', '--data', data], password: generated },
       { options: ['--data', join(folder, 'mixed'), ...mixed], password: () => 'secret' }
     ]) {
       const child = spawn(process.execPath, [bin, 'start', '--port', '0', ...options], { stdio: ['ignore', 'pipe', 'inherit'] })
       t.after(() => child.kill('SIGKILL'))
       let output = ''
-      while (!/The console is at http:\S+\n/.test(output)) output += (await once(child.stdout, 'data'))[0]
+      while (!/Ctrl-C/.test(output)) output += (await once(child.stdout, 'data'))[0]
       child.stdout.resume()
-      const url = /The console is at (http:\S+)/.exec(output)?.[1] as string
+      const url = /^ {2}console +(http:\S+)/m.exec(output)?.[1] as string
       assert.equal((await fetch(`${url}/api/topics`)).status, password ? 401 : 200)
       const response = await fetch(url, { headers: password && { authorization: `Basic ${btoa(`admin:${password()}`)}` } })
       assert.match(await response.text(), /Brokers<\/dt><dd>1</)
       child.kill('SIGTERM')
       assert.deepEqual(await once(child, 'exit'), [0, null])
     }
+  })
+
+  test('loads nothing of the console before a visit, and has none with --console off', async () => {
+    const hook = `import { registerHooks } from 'node:module'
+registerHooks({ resolve: (name, context, next) => (console.log('imports', name), next(name, context)) })`
+    const node = await started(`--import=data:text/javascript,${encodeURIComponent(hook)}`, bin, 'start', '--ephemeral', '--port', '0')
+    await node.stop()
+    assert.match(node.output(), /^imports @odradek\/broker$.*^ {2}console +http:/ms)
+    assert.doesNotMatch(node.output(), /^imports (@odradek\/(console|client)|node:http|ws)$/m)
+    const without = await started(bin, 'start', '--ephemeral', '--port', '0', '--console', 'off')
+    await without.stop()
+    assert.doesNotMatch(without.output(), /http:/)
+  })
+
+  test('ends with a message when the port that was chosen for the console is taken', async () => {
+    const { port, server } = await listening()
+    const { status, stderr } = run(bin, 'start', '--ephemeral', '--port', '0', '--console', String(port))
+    server.close()
+    assert.deepEqual(
+      [status, stderr],
+      [1, `The console cannot listen at 127.0.0.1:${port}: something else listens there: choose another port\n`]
+    )
   })
 
   test('reads certificates from the disk when the data is in memory', async () => {

@@ -3,9 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import { Kafka } from '@odradek/client'
-import { History } from '@odradek/console'
 import { Ajv2020 } from 'ajv/dist/2020.js'
-import { clientsOf } from '../src/commands/console.ts'
 import { startKafka } from '../src/index.ts'
 import { startConsole } from './support/console.ts'
 
@@ -60,12 +58,11 @@ test('every operation answers as its description says', { timeout: 120_000 }, as
   const config = { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer', 'super.users': 'User:ANONYMOUS' }
   await using kafka = await startKafka({ topics: ['ledger'], config })
   await using client = new Kafka({ brokers: kafka.bootstrapServers })
-  const history = new History(await clientsOf(client, {}))
   // A transaction that no coordinator lists counts as hanging.
   const admin = client.admin()
   const list = admin.listTransactions.bind(admin)
   admin.listTransactions = async (options) => (options?.producerIds === undefined ? await list(options) : [])
-  await using shown = await startConsole(client, { history, admin })
+  await using shown = await startConsole(client, { admin })
   const { call, uncalled } = await checkedCalls(shown.url)
 
   await call('post', '/topics', { name: 'unused', partitions: 1 })
@@ -88,7 +85,6 @@ test('every operation answers as its description says', { timeout: 120_000 }, as
   await producer.initTransactions()
   producer.beginTransaction()
   const { offset } = await producer.send('ledger', { value: 'open' })
-  await history.sample()
   const topic = ['', '/records?limit=2', '/records/0/0', '/live?from=oldest', '/groups', '/producers'].map(
     (rest) => `/topics/ledger${rest}`
   )

@@ -4,14 +4,14 @@ import { on, once } from 'node:events'
 import http from 'node:http'
 import { after, before, describe, test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
+import { clientsOf } from '@odradek/cli/web-console'
 import { type Consumer, Kafka } from '@odradek/client'
 import { Catalog } from '@odradek/console'
 import { WebSocket } from 'ws'
-import { clientsOf } from '../src/commands/console.ts'
 import type { CommandIo } from '../src/commands/io.ts'
 import { type EmbeddedKafka, startKafka } from '../src/index.ts'
 import { main } from '../src/main.ts'
-import { startConsole } from './support/console.ts'
+import { startConsole, withoutFigures } from './support/console.ts'
 
 const patient = { timeout: 120_000 }
 let kafka: EmbeddedKafka
@@ -145,7 +145,7 @@ test('a transaction is aborted in one partition only if no coordinator knows it'
 })
 
 test('the pages of a large cluster use the last listing until it is old, refreshed or outdated by a form', patient, async () => {
-  const { metadata, world } = await clientsOf(client, {})
+  const { metadata, world } = clientsOf(client, {})
   const [one] = await metadata.partitionsFor('first')
   let [listings, now] = [0, 0]
   const listTopics = async () => {
@@ -154,6 +154,7 @@ test('the pages of a large cluster use the last listing until it is old, refresh
   }
   const clock = { now: () => now, monotonicMs: () => now }
   await using large = await startConsole(client, {
+    admin: withoutFigures(client.admin()),
     catalog: new Catalog({ metadata: Object.assign(metadata, { listTopics }), world: { ...world, clock } })
   })
   const view = async (path = '/') => [(await large.page(path)).includes('partitions as of'), listings]
@@ -177,7 +178,7 @@ test('the pages of a large cluster use the last listing until it is old, refresh
 
 for (const wasOffline of [true, false])
   test(`the overview shows an outdated listing at once, without its ${wasOffline ? 'problems' : 'verdict'}, and reloads`, async () => {
-    const { metadata, world } = await clientsOf(client, {})
+    const { metadata, world } = clientsOf(client, {})
     const [one] = await metadata.partitionsFor('first')
     const gone = { ...one, leader: undefined, replicas: [{ id: 9, host: '', port: -1, rack: null }], inSyncReplicas: [] }
     let [now, listed] = [0, wasOffline ? gone : one]
@@ -186,6 +187,7 @@ for (const wasOffline of [true, false])
     const timers = { ...world.timers, schedule: (_: number, run: () => void) => ({ cancel: () => {}, index: renewals.push(run) }) }
     const clock = { now: () => now, monotonicMs: () => now }
     await using large = await startConsole(client, {
+      admin: withoutFigures(client.admin()),
       catalog: new Catalog({ metadata: Object.assign(metadata, { listTopics }), world: { ...world, clock, timers } })
     })
     const view = async () => {
@@ -298,6 +300,20 @@ test('with --login each visitor has the permissions of a Kafka user', patient, a
   assert.doesNotMatch(await alice('/api/topics'), /closed/)
   for (const path of ['/api/topics/closed/records', '/api/history?topic=closed']) assert.match(await alice(path), /^403/, path)
   assert.match(await alice('/api/topics/open/records', { value: 'x' }), /^403/)
+  assert.match(await alice('/api/history'), /^404 .*DescribeConfigs/)
+  await admin('/api/acls', {
+    principal: 'User:alice',
+    resourceType: 'CLUSTER',
+    resourceName: 'kafka-cluster',
+    operation: 'DESCRIBE_CONFIGS'
+  })
+  while (!(await alice('/api/history')).startsWith('200')) await setTimeout(20)
+  assert.match(await alice('/api/cluster'), /"topics":1,/)
+  const sasl = { mechanism: 'SCRAM-SHA-512', username: 'alice', password: 'a:"ä' } as const
+  await using direct = new Kafka({ brokers: secured.bootstrapServers, sasl })
+  const names = ['records:open', 'records:closed', 'lag:any'].map((figure) => `odradek.figures.${figure}`)
+  const figures = await direct.admin().describeConfigs([{ type: 'BROKER', name: '1' }], { names })
+  assert.deepEqual([...(figures.get('BROKER:1')?.entries.keys() ?? [])], [names[0]])
   const authorization = `Basic ${btoa('admin:secret')}`
   const body = new URLSearchParams({ name: 'alice', password: ' changed ' })
   await fetch(`${url}/access/users`, { method: 'POST', headers: { authorization }, body })

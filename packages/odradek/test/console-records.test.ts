@@ -1,9 +1,9 @@
 // Reading records in the console: pages, conditions, bytes without a schema, and live streams of topics that grow.
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
+import { clientsOf } from '@odradek/cli/web-console'
 import { Kafka } from '@odradek/client'
 import { Console } from '@odradek/console'
-import { clientsOf } from '../src/commands/console.ts'
 import { type EmbeddedKafka, startKafka } from '../src/index.ts'
 import { startConsole } from './support/console.ts'
 
@@ -142,7 +142,7 @@ test('records of aborted and open transactions can be left out', patient, async 
 })
 
 test('a live stream has the records of a partition that was added, also while its client was away', patient, async () => {
-  const console = new Console({ clients: await clientsOf(client, {}) })
+  const console = new Console({ clients: clientsOf(client, {}) })
   const open = async (headers: Record<string, string>) => {
     const request = { method: 'GET', url: '/api/topics/growing/live', body: '', signal: new AbortController().signal }
     return (await console.answer({ ...request, headers: { host: 'localhost', ...headers } })).body as AsyncIterable<string>
@@ -156,7 +156,7 @@ test('a live stream has the records of a partition that was added, also while it
 })
 
 test('behind a proxy the pages have its path, and their forms are accepted', patient, async () => {
-  const console = new Console({ clients: await clientsOf(client, {}), basePath: '/kafka' })
+  const console = new Console({ clients: clientsOf(client, {}), basePath: '/kafka' })
   const headers = { host: '127.0.0.1:9080', origin: 'https://tools.example', 'sec-fetch-site': 'same-origin' }
   const ask = (method: string, url: string, body = '') =>
     console.answer({ method, url, body, headers, signal: new AbortController().signal })

@@ -4,13 +4,13 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
+import { clientsOf } from '@odradek/cli/web-console'
 import { Kafka } from '@odradek/client'
 import { Console } from '@odradek/console'
 import { freePort } from '@odradek/testkit/ports'
-import { clientsOf } from '../src/commands/console.ts'
-import { type ConsoleServer, serveConsole } from '../src/console-server.ts'
 import { type EmbeddedKafka, startKafka } from '../src/index.ts'
 import { Browser, program } from './support/browser.ts'
+import { serveConsole } from './support/console.ts'
 import { shopPages, startShop } from './support/shop.ts'
 
 describe('the console in a browser', { skip: program === undefined && 'no Chromium is installed' }, () => {
@@ -18,15 +18,15 @@ describe('the console in a browser', { skip: program === undefined && 'no Chromi
   let kafka: EmbeddedKafka
   let client: Kafka
   let shown: Console
-  let server: ConsoleServer
+  let server: Awaited<ReturnType<typeof serveConsole>>
   let browser: Browser
   let url: string
   before(async () => {
     kafka = await startKafka()
     client = new Kafka({ brokers: kafka.bootstrapServers })
-    shown = new Console({ clients: await clientsOf(client, {}) })
+    shown = new Console({ clients: clientsOf(client, {}) })
     // The port is outside the range that the system hands out, because a test closes and opens it again.
-    server = await serveConsole(shown, { host: '127.0.0.1', port: await freePort() })
+    server = await serveConsole(shown, await freePort())
     url = `http://127.0.0.1:${server.port}`
     browser = await Browser.open(profile)
   })
@@ -82,7 +82,7 @@ describe('the console in a browser', { skip: program === undefined && 'no Chromi
     await server.close()
     await browser.until("document.querySelector('output').textContent === '1 new, reconnecting'")
     await client.producer().send('interrupted', { value: 'meanwhile' })
-    server = await serveConsole(shown, { host: '127.0.0.1', port: server.port })
+    server = await serveConsole(shown, server.port)
     await browser.until("[...document.querySelectorAll('td.value')].map((one) => one.textContent).join() === 'meanwhile,back again'")
   })
 

@@ -3,13 +3,13 @@ import assert from 'node:assert/strict'
 import http from 'node:http'
 import { after, before, describe, test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
+import { clientsOf } from '@odradek/cli/web-console'
 import { Kafka } from '@odradek/client'
-import { Console, History } from '@odradek/console'
-import { clientsOf } from '../src/commands/console.ts'
+import { Console } from '@odradek/console'
 import type { CommandIo } from '../src/commands/io.ts'
-import { serveConsole } from '../src/console-server.ts'
 import { type EmbeddedKafka, startKafka } from '../src/index.ts'
 import { main } from '../src/main.ts'
+import { serveConsole } from './support/console.ts'
 
 let kafka: EmbeddedKafka
 let client: Kafka
@@ -123,8 +123,8 @@ test('a stream of records ends its consumer when the browser leaves', { timeout:
     open++
     return Object.defineProperty(consumer, Symbol.asyncDispose, { value: () => end().finally(() => open--) })
   }
-  const clients = { ...(await clientsOf(client, {})), openConsumer }
-  const server = await serveConsole(new Console({ clients }), { host: '127.0.0.1', port: 0 })
+  const clients = { ...clientsOf(client, {}), openConsumer }
+  const server = await serveConsole(new Console({ clients }))
   const live = `http://127.0.0.1:${server.port}/api/topics/left/live`
   assert.equal((await fetch(live, { method: 'HEAD' })).status, 200)
   const gone = new AbortController()
@@ -136,8 +136,8 @@ test('a stream of records ends its consumer when the browser leaves', { timeout:
 
 test('a browser that reconnects while the cluster is down gets a stream, so that it retries', { timeout: 30_000 }, async () => {
   await api('POST', '/topics', { name: 'away', partitions: 1 })
-  const clients = await clientsOf(client, { 'default.api.timeout.ms': '500', 'request.timeout.ms': '500' })
-  const server = await serveConsole(new Console({ clients }), { host: '127.0.0.1', port: 0 })
+  const clients = clientsOf(client, { 'default.api.timeout.ms': '500', 'request.timeout.ms': '500' })
+  const server = await serveConsole(new Console({ clients }))
   const live = (headers: Record<string, string>) => fetch(`http://127.0.0.1:${server.port}/api/topics/away/live`, { headers })
   kafka.pause()
   const [again, first] = await Promise.all([live({ 'last-event-id': '0:0' }), live({})])
@@ -279,84 +279,14 @@ describe('the HTTP interface', () => {
         await statusOf('GET', { host: 'evil.example' }),
         await statusOf('POST', { host, origin: 'http://evil.example' }),
         await statusOf('POST', { host, 'sec-fetch-site': 'cross-site' }),
+        await statusOf('GET', { host, origin: 'null' }),
+        await statusOf('GET', { host, 'sec-fetch-site': 'same-site', 'sec-fetch-dest': 'script' }),
+        await statusOf('GET', { host, 'sec-fetch-site': 'cross-site', 'sec-fetch-dest': 'document' }),
         await statusOf('GET', { host: 'localhost:1' })
       ],
-      [421, 403, 403, 200]
+      [421, 403, 403, 403, 403, 200, 200]
     )
   })
-})
-
-test('throughput and lag of the last day are charts', { timeout: 30_000 }, async () => {
-  await api('POST', '/topics', { name: 'measured', partitions: 1 })
-  let now = Date.UTC(2026, 0, 1)
-  const own = await clientsOf(client, {})
-  const history = new History({ ...own, world: { ...own.world, clock: { now: () => now, monotonicMs: () => now } } })
-  assert.equal(history.read('records'), undefined)
-  await history.sample()
-  for (let i = 0; i < 120; i++) await client.producer().send('measured', { value: 'x' })
-  await client.admin().alterConsumerGroupOffsets('slow-one', [{ topic: 'measured', partition: 0, offset: 20 }])
-  now += 60_000
-  await history.sample()
-  assert.equal(history.read('records', 'measured')?.values.at(-1), 2)
-  assert.equal(history.read('lag', 'slow-one')?.values.at(-1), 100)
-  assert.equal(history.read('latency')?.values.at(-1), 0)
-  now += 2 * 60_000
-  await history.sample()
-  assert.deepEqual(history.read('records', 'measured')?.values.slice(-4), [null, 2, null, 0])
-  now += 25 * 3_600_000
-  await history.sample()
-  assert.deepEqual(new Set(history.read('lag', 'slow-one')?.values), new Set([null, 100]))
-  const server = await serveConsole(new Console({ clients: { ...own, history } }), { host: '127.0.0.1', port: 0 })
-  const shown = await fetch(`http://127.0.0.1:${server.port}/groups/slow-one`)
-  assert.match(await shown.text(), /Records behind: <strong>100<\/strong> now, 100 at most.*<span>100<\/span>.*<path d="M287,0h\.5"/s)
-  await server.close()
-})
-
-test('groups that were deleted a day ago make room for the charts of others', async () => {
-  let [now, groupIds] = [Date.UTC(2026, 0, 1), Array.from({ length: 500 }, (_, index) => `old-${index}`)]
-  const own = await clientsOf(client, {})
-  const offsets = new Map([['measured-0', { topic: 'measured', partition: 0, offset: 0 }]])
-  const admin = Object.assign(client.admin(), {
-    listGroups: async () => groupIds.map((groupId) => ({ groupId })),
-    listConsumerGroupOffsets: () => ({ outcomes: async () => ({ values: new Map(groupIds.map((id) => [id, { offsets }])) }) })
-  })
-  const history = new History({ ...own, admin, world: { ...own.world, clock: { now: () => now, monotonicMs: () => now } } })
-  await history.sample()
-  now += 25 * 3_600_000
-  groupIds = ['new']
-  await history.sample()
-  assert.equal(history.read('lag', 'new')?.values.at(-1), 120)
-})
-
-test('a large cluster is sampled rarely until a chart is read', async () => {
-  let [now, samples] = [Date.UTC(2026, 0, 1), 0]
-  let scheduled = Promise.withResolvers<() => void>()
-  const own = await clientsOf(client, {})
-  const listed = await own.catalog.list()
-  own.catalog.list = async () => {
-    samples++
-    return { partitions: [], summary: { ...listed.summary, partitions: 40_000 } }
-  }
-  const schedule = (_ms: number, tick: () => void) => scheduled.resolve(tick)
-  const timers = Object.create(own.world.timers, { schedule: { value: schedule } })
-  const history = new History({ ...own, world: { ...own.world, timers, clock: { now: () => now, monotonicMs: () => now } } })
-  const samplesIn = async (minutes: number): Promise<number> => {
-    samples = 0
-    for (let minute = 0; minute < minutes; minute++) {
-      const tick = await scheduled.promise
-      scheduled = Promise.withResolvers()
-      now += 60_000
-      tick()
-    }
-    await scheduled.promise
-    return samples
-  }
-  history.start()
-  await scheduled.promise
-  assert.equal(await samplesIn(300), 1)
-  assert.equal(history.read('latency')?.endMs, now)
-  assert.equal(await samplesIn(10), 10)
-  assert.equal(await samplesIn(100), 0)
 })
 
 test('numbers in JSON keep all their digits, and an int64 key is not text', async () => {

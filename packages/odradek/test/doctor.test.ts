@@ -5,11 +5,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
+import { clientsOf } from '@odradek/cli/web-console'
 import { Kafka } from '@odradek/client'
 import type { Clients } from '@odradek/console'
 import { examineCluster } from '@odradek/console/checkup'
 import { nodeDisk } from '@odradek/world/node'
-import { clientsOf } from '../src/commands/console.ts'
 import type { CommandIo } from '../src/commands/io.ts'
 import { examineDirectories } from '../src/examine-directory.ts'
 import { type EmbeddedKafka, startKafka } from '../src/index.ts'
@@ -48,7 +48,7 @@ describe('one broker', () => {
   })
 
   const checks = async () => {
-    const own = await clientsOf(client, {})
+    const own = clientsOf(client, {})
     const clients = { ...own, world: { ...own.world, ...world } }
     const { findings, unknown } = await examineCluster(clients)
     assert.deepEqual(unknown, [])
@@ -158,7 +158,7 @@ test('a lost broker is reported', { timeout: 60_000 }, async () => {
   await kafka.brokers[2].stop()
   const isrOf = async () => (await admin.describeTopics(['safe'])).get('safe')?.partitions[0].isr.length
   while ((await isrOf()) !== 2) await setTimeout(20)
-  const clients = await clientsOf(client, {})
+  const clients = clientsOf(client, {})
   let { findings } = await examineCluster(clients)
   // The broker is silent until the controller has fenced it.
   while (findings.some(({ check }) => check === 'brokers-silent')) findings = (await examineCluster(clients)).findings
@@ -180,7 +180,7 @@ test('a lost broker is reported', { timeout: 60_000 }, async () => {
 test('a broker that refuses connections is reported while the metadata still lists it', async () => {
   await using kafka = await startKafka({ topics: ['orders'] })
   await using client = new Kafka({ brokers: kafka.bootstrapServers })
-  const own = await clientsOf(client, {})
+  const own = clientsOf(client, {})
   // Requests are answered, as by a broker that restarts before they time out.
   const network = { ...own.world.network, connect: () => Promise.reject(new Error('ECONNREFUSED')) }
   const { findings, unknown } = await examineCluster({ ...own, world: { ...own.world, network } })

@@ -49,6 +49,9 @@ describe('odradek start --brokers', () => {
         assert.deepEqual(nodes.map(({ id }) => id).sort(), [1, 2, 3])
         clusterIds.add(clusterId ?? '')
       }
+      const consoles = cluster.output().match(/http:\S+/g) ?? []
+      assert.equal(consoles.length, 1)
+      assert.match(await (await fetch(String(consoles[0]))).text(), /Brokers<\/dt><dd>3<.*Records written a second: <strong>0</s)
       assert.equal(await cluster.stop(), 0)
       assert.equal(cluster.output().match(/shut down completed/g)?.length, 3)
     }

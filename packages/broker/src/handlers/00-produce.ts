@@ -93,6 +93,8 @@ function append(
   verified?: VerifiedBatches
 ): Answer<ProduceResponse> | Promise<Answer<ProduceResponse>> {
   const { acks } = request
+  const { clock } = broker.world
+  const startMs = clock.monotonicMs()
   const waits: AckWait[] = []
   let hasErrors = false
   const responses = request.topicData.map((topicData) => {
@@ -113,7 +115,13 @@ function append(
   if (acks === -1 && waits.some(({ partition }) => partition.replicas.length > 1))
     void whenWritten(waits).then(() => context.releaseRequest('stored'))
   const timeoutMs = Math.max(LOCAL_WRITE_MS, request.timeoutMs)
-  return new Promise((resolve) => broker.replicas.awaitAcks(waits, timeoutMs, () => resolve(response)))
+  return new Promise((resolve) =>
+    broker.replicas.awaitAcks(waits, timeoutMs, () => {
+      const nowMs = clock.monotonicMs()
+      broker.history.writeTimes.record(nowMs - startMs, nowMs)
+      resolve(response)
+    })
+  )
 }
 
 /** After this, a request waits only for followers, whose fetches need the memory for requests too. */

@@ -19,8 +19,10 @@ import {
 } from '@odradek/metadata'
 import { DescribeConfigsRequest, DescribeConfigsResponse, ErrorCode, errorByCode, type Input } from '@odradek/protocol'
 import { configsCode, DESCRIBE_CONFIGS, eachOf } from '../access/access.ts'
+import { gateOf } from '../access/gate.ts'
 import { describeLoggers } from '../broker-loggers.ts'
-import { defineHandler } from '../handler.ts'
+import { describeFigures } from '../figures/describe-figures.ts'
+import { defineHandler, type RequestContext } from '../handler.ts'
 import type { NodeContext } from '../node-context.ts'
 
 type Resource = DescribeConfigsRequest['resources'][number]
@@ -30,19 +32,30 @@ type Found = readonly ConfigEntry[] | { readonly errorCode: number; readonly err
 export const describeConfigsHandler = defineHandler<NodeContext, DescribeConfigsRequest, DescribeConfigsResponse>(
   DescribeConfigsRequest,
   DescribeConfigsResponse,
-  (node, request) => ({ results: request.resources.map((resource) => describe(node, request, resource)) }),
+  handleDescribeConfigs,
   {
     access: eachOf('resources', configsCode(DESCRIBE_CONFIGS)),
     failure: (request, errorCode) => ({ results: request.resources.map((resource) => failed(resource, { errorCode })) })
   }
 )
 
-function describe(node: NodeContext, request: DescribeConfigsRequest, resource: Resource): Result {
+function handleDescribeConfigs(
+  node: NodeContext,
+  request: DescribeConfigsRequest,
+  context: RequestContext
+): Input<DescribeConfigsResponse> {
+  // Only the first resource of this broker gets figures, so that one request cannot keep the broker busy with them.
+  const own = request.resources.find((one) => one.resourceType === CONFIG_RESOURCE_BROKER && one.resourceName === String(node.nodeId))
+  const figures = describeFigures(node, own?.configurationKeys ?? [], gateOf(node, context))
+  return { results: request.resources.map((resource) => describe(node, request, resource, resource === own ? figures : [])) }
+}
+
+function describe(node: NodeContext, request: DescribeConfigsRequest, resource: Resource, figures: readonly ConfigEntry[]): Result {
   const { resourceType, resourceName, configurationKeys } = resource
   const names = configurationKeys === null || configurationKeys.length === 0 ? null : new Set(configurationKeys)
   const found = entriesOf(node, resource, names)
   if ('errorCode' in found) return failed(resource, found)
-  const configs = found.map((entry) => ({
+  const configs = [...found, ...figures].map((entry) => ({
     name: entry.name,
     value: entry.value,
     readOnly: entry.readOnly,

@@ -87,7 +87,12 @@ const resultKey = (result: { resourceType: number; resourceName: string }): stri
 export function describeConfigs(
   cluster: Cluster,
   resources: readonly ConfigResource[],
-  options: CallOptions & { readonly includeSynonyms?: boolean; readonly includeDocumentation?: boolean } = {}
+  options: CallOptions & {
+    readonly includeSynonyms?: boolean
+    readonly includeDocumentation?: boolean
+    /** Only the settings with these names. Default: all. */
+    readonly names?: readonly string[]
+  } = {}
 ): KeyedResult<ResourceConfig> {
   const wanted = byKey(resources)
   return drive<ResourceConfig>(
@@ -102,7 +107,7 @@ export function describeConfigs(
           resources: own.map(({ type, name }) => ({
             resourceType: configResourceTypes.number(type),
             resourceName: name,
-            configurationKeys: null
+            configurationKeys: options.names === undefined ? null : [...options.names]
           })),
           includeSynonyms: options.includeSynonyms ?? false,
           includeDocumentation: options.includeDocumentation ?? false

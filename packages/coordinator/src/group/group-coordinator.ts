@@ -431,6 +431,11 @@ export class GroupCoordinator {
     }
   }
 
+  /** True while `committedOffsets` lacks the offsets of a partition that this node leads. */
+  get isLoading(): boolean {
+    return this.#runtime.partitions().some((partition) => this.#runtime.availability(partition) !== 0)
+  }
+
   /** The values of gauges: groups by state and committed offsets, for the partitions served here. */
   gauges(): { groups: number; offsets: number; classicGroups: Record<ClassicGroupState, number> } {
     const gauges = { groups: 0, offsets: 0, classicGroups: { Empty: 0, PreparingRebalance: 0, CompletingRebalance: 0, Stable: 0, Dead: 0 } }

@@ -11,7 +11,7 @@ import { CoordinatorRuntime } from '../runtime/runtime.ts'
 import type { CoordinatorResult, CoordinatorWorld } from '../runtime/shard.ts'
 import type { ShareCoordinatorConfig } from './config.ts'
 import { coordinatorKey, type SharePartitionKey, type ShareStateRecord, shareStateSerde } from './records.ts'
-import { type ShareStateOutcome, type ShareStateRead, ShareStateShard, type ShareStateWrite } from './share-state-shard.ts'
+import { type ShareState, type ShareStateOutcome, type ShareStateRead, ShareStateShard, type ShareStateWrite } from './share-state-shard.ts'
 
 /** The state of share partitions, on this or another coordinator. */
 export interface ShareStateStore {
@@ -66,6 +66,17 @@ export class ShareCoordinator implements ShareStateStore {
   /** The partition of `__share_group_state` whose leader stores the state. */
   partitionFor(key: SharePartitionKey | string): number {
     return coordinatorPartition(typeof key === 'string' ? key : coordinatorKey(key), this.#partitions())
+  }
+
+  /** All states that this node stores; undefined while it loads some, or if there are more than `countMax`. */
+  states(countMax: number): readonly ShareState[] | undefined {
+    const found: ShareState[] = []
+    const collect = ({ states }: ShareStateShard): boolean => {
+      if (found.length + states.size > countMax) return false
+      for (const state of states.values()) found.push(state)
+      return true
+    }
+    return this.#runtime.partitions().every((partition) => this.#runtime.read(partition, collect, () => false)) ? found : undefined
   }
 
   onElection(partition: number, leaderEpoch: number, onLoaded?: (error?: LoadError) => void): void {

@@ -11,7 +11,7 @@ import { failureLines } from './missing-topic.ts'
 import { type Profile, readProfiles } from './profiles.ts'
 
 /** On a terminal the user sees why the client is waiting; a program only gets the final error. */
-function loggerOf(io: CommandIo): Logger {
+export function loggerOf(io: CommandIo): Logger {
   const isTold: Logger['isEnabled'] = (_level, name) => io.isErrorTerminal && name === 'odradek.client.Connection'
   return { isEnabled: isTold, log: (level, name, message) => void (isTold(level, name) && io.err(`${message}; retrying`)) }
 }
@@ -34,7 +34,10 @@ export async function settingsOf(args: Arguments, io: CommandIo): Promise<{ brok
 }
 
 /** The same settings with resolved references (config.providers). Profiles are saved with the references themselves. */
-async function lookedUp({ brokers, settings }: Awaited<ReturnType<typeof settingsOf>>, io: CommandIo): ReturnType<typeof settingsOf> {
+export async function lookedUp(
+  { brokers, settings }: Awaited<ReturnType<typeof settingsOf>>,
+  io: CommandIo
+): ReturnType<typeof settingsOf> {
   const given = new Map(Object.entries({ ...settings, 'bootstrap.servers': brokers }))
   const { 'bootstrap.servers': found, ...others } = Object.fromEntries(await clientSettings(given, io))
   return { brokers: found, settings: others }

@@ -3,7 +3,6 @@ import { resolve } from 'node:path'
 import type { Checkup } from '@odradek/console/checkup'
 import { type Arguments, type CommandSpec, readArguments } from './arguments.ts'
 import { adminSettings, withKafka } from './connect.ts'
-import { clientsOf } from './console.ts'
 import type { CommandIo } from './io.ts'
 import { type Form, print } from './output.ts'
 
@@ -31,11 +30,12 @@ export async function doctor(argv: readonly string[], io: CommandIo): Promise<nu
 }
 
 async function examineTheCluster(args: Arguments, io: CommandIo): Promise<Checkup> {
+  const { clientsOf } = await import('@odradek/cli/web-console')
   const { examineCluster } = await import('@odradek/console/checkup')
   let found: Checkup = { findings: [], unknown: [] }
   await withKafka(args, io, async (kafka, settings) => {
     await kafka.admin(await adminSettings(settings)).describeCluster()
-    found = await examineCluster(await clientsOf(kafka, settings))
+    found = await examineCluster(clientsOf(kafka, settings))
     return 0
   })
   return found

@@ -1,12 +1,22 @@
 // A console in this process, for a browser without scripts.
-import type { Kafka } from '@odradek/client'
+
+import { clientsOf, createConsoleServer, listenForConsole } from '@odradek/cli/web-console'
+import type { Admin, Kafka } from '@odradek/client'
 import { type Clients, Console } from '@odradek/console'
-import { clientsOf } from '../../src/commands/console.ts'
-import { serveConsole } from '../../src/console-server.ts'
+
+export const serveConsole = (shown: Console, port = 0) =>
+  listenForConsole({ host: '127.0.0.1', port }, async () => createConsoleServer(shown))
+
+/** An admin client to which the brokers answer as those of Apache Kafka do: they ignore the names of figures. */
+export function withoutFigures(admin: Admin): Admin {
+  const describe = admin.describeConfigs.bind(admin)
+  admin.describeConfigs = (resources, options) => describe(resources, { ...options, names: options?.names?.map((name) => `no.${name}`) })
+  return admin
+}
 
 export async function startConsole(client: Kafka, more: Partial<Clients> = {}) {
-  const server = await serveConsole(new Console({ clients: { ...(await clientsOf(client, {})), ...more } }), { host: '127.0.0.1', port: 0 })
-  const url = `http://127.0.0.1:${server.port}`
+  const server = await serveConsole(new Console({ clients: { ...clientsOf(client, {}), ...more } }))
+  const url = server.url
   return {
     url,
     page: async (path: string) => (await fetch(`${url}${path}`)).text(),

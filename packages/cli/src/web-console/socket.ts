@@ -3,8 +3,9 @@
 import { on } from 'node:events'
 import { type IncomingMessage, STATUS_CODES } from 'node:http'
 import type { Duplex } from 'node:stream'
-import type { Console, ConsoleAnswer, ConsoleRequest } from '@odradek/console'
+import type { ConsoleAnswer, ConsoleRequest } from '@odradek/console'
 import { type WebSocket, WebSocketServer } from 'ws'
+import type { Answering } from './server.ts'
 
 export interface Upgrade {
   readonly request: IncomingMessage
@@ -18,7 +19,7 @@ export interface Upgrade {
 const WAITING_MESSAGES_MAX = 16
 const INTERNAL_ERROR = 1011
 
-export async function serveSocket(console: Console, { request, socket, head, messageBytesMax, signal }: Upgrade): Promise<void> {
+export async function serveSocket(console: Answering, { request, socket, head, messageBytesMax, signal }: Upgrade): Promise<void> {
   const { url = '', headers } = request
   const [, topicPath] = /^((?:\/[^/?]+)*\/api\/topics\/[^/?]+)\/live(\?|$)/.exec(url) ?? []
   if (topicPath === undefined)
@@ -45,7 +46,7 @@ export async function serveSocket(console: Console, { request, socket, head, mes
   }
 }
 
-async function produce(console: Console, client: WebSocket, post: Omit<ConsoleRequest, 'body'>): Promise<void> {
+async function produce(console: Answering, client: WebSocket, post: Omit<ConsoleRequest, 'body'>): Promise<void> {
   for await (const [message] of on(client, 'message', { close: ['close'], highWaterMark: WAITING_MESSAGES_MAX })) {
     const { status, body } = await console.answer({ ...post, body: String(message) })
     await send(client, `{"${status < 400 ? 'sent' : 'error'}":${body}}`)

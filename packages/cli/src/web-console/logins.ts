@@ -1,4 +1,4 @@
-// The visitors of a console with --login. Each has clients that authenticate with the visitor's own password, so that the cluster's ACLs,
+// The visitors of a console with a login. Each has clients that authenticate with the visitor's own password, so that the cluster's ACLs,
 // quotas and audit log apply. The number of visitors is limited, and a password is checked again after a minute.
 import { createHash } from 'node:crypto'
 import { OdradekError } from '@odradek/base'
@@ -9,7 +9,7 @@ export interface LoginOptions {
   readonly brokers: string
   /** The settings of an admin client, without credentials. */
   readonly settings: Readonly<Record<string, string>>
-  readonly clientsOf: (kafka: Kafka) => Promise<Clients>
+  readonly clientsOf: (kafka: Kafka) => Clients
 }
 
 interface Visit {
@@ -64,7 +64,7 @@ export class Logins implements AsyncDisposable {
     for (const mechanism of MECHANISMS) {
       const kafka = new Kafka({ brokers, logger: silent, sasl: { mechanism, ...credentials } })
       if (!(await this.#isAccepted(kafka))) continue
-      const visit = { kafka, clients: { ...(await clientsOf(kafka)), user: credentials.username }, checkedAtMs: Date.now() }
+      const visit = { kafka, clients: { ...clientsOf(kafka), user: credentials.username }, checkedAtMs: Date.now() }
       this.#visits.set(key, visit)
       const [oldest] = this.#visits.keys()
       if (this.#visits.size > VISITS_MAX) await this.#end(oldest)

@@ -1,0 +1,74 @@
+// Throughput, latency and lag of this broker over the last day, for the charts of a console. Once a minute it reads counters and offsets
+// that are in memory anyway; it sends no requests and writes no files, so the history begins with each start.
+import { DaySeries, MINUTE_MS, type MinuteFigures } from '@odradek/base'
+import type { TimerHandle } from '@odradek/world'
+import type { BrokerContext } from '../broker-context.ts'
+import { Histogram } from '../metrics/histogram.ts'
+import type { Traffic } from '../metrics/traffic.ts'
+import { lagsOf } from './lags.ts'
+
+export const HISTORY_KINDS = ['records', 'lag', 'latency'] as const
+export type HistoryKind = (typeof HISTORY_KINDS)[number]
+
+/** A timer may fire a little before the end of its minute, and a rate over a shorter time is mostly chance. */
+const SECOND_MS = 1000
+const QUANTILE = 0.99
+
+export class History {
+  /** The times from the append of a Produce request to its acknowledgement. */
+  readonly writeTimes = new Histogram()
+  readonly #broker: BrokerContext
+  readonly #series = { records: new DaySeries(), lag: new DaySeries(), latency: new DaySeries() }
+  /** The counts of records when the running minute began. */
+  readonly #counted = new WeakMap<Traffic, number>()
+  #countedAtMs = 0
+  #timer: TimerHandle | undefined
+
+  constructor(broker: BrokerContext) {
+    this.#broker = broker
+  }
+
+  start(): void {
+    const { clock, timers } = this.#broker.world
+    this.#countedAtMs = clock.monotonicMs()
+    const nowMs = clock.now()
+    this.#timer = timers.schedule((minuteAt(nowMs) + 1) * MINUTE_MS - nowMs, () => this.#endMinute())
+  }
+
+  close(): void {
+    this.#timer?.cancel()
+  }
+
+  /** `name` is a topic for `records` and a group for `lag`. The last value belongs to the running minute, which begins at `endMs`. */
+  read(kind: HistoryKind, name?: string): { readonly endMs: number; readonly values: readonly number[] } {
+    const series = this.#series[kind]
+    const past = series.read(name)
+    const { total, parts, isPartial } = this.#measure(kind)
+    const running = name === undefined ? total : (parts?.get(name) ?? (isPartial ? Number.NaN : 0))
+    const minute = past.length === 0 ? minuteAt(this.#broker.world.clock.now()) : series.minute + 1
+    return { endMs: minute * MINUTE_MS, values: [...past, running] }
+  }
+
+  #endMinute(): void {
+    const { replicas, world } = this.#broker
+    const minute = minuteAt(world.clock.now()) - 1
+    for (const kind of HISTORY_KINDS) this.#series[kind].add(minute, this.#measure(kind))
+    this.#counted.set(replicas.traffic, replicas.traffic.messagesIn)
+    for (const { traffic } of replicas.topics()) if (traffic.messagesIn > 0) this.#counted.set(traffic, traffic.messagesIn)
+    this.start()
+  }
+
+  #measure(kind: HistoryKind): MinuteFigures {
+    const { replicas, world } = this.#broker
+    const nowMs = world.clock.monotonicMs()
+    if (kind === 'lag') return lagsOf(this.#broker)
+    if (kind === 'latency') return { total: this.writeTimes.quantiles([QUANTILE], nowMs)[0] }
+    const seconds = Math.max(SECOND_MS, nowMs - this.#countedAtMs) / SECOND_MS
+    const rateOf = (traffic: Traffic): number => (traffic.messagesIn - (this.#counted.get(traffic) ?? 0)) / seconds
+    const parts = new Map<string, number>()
+    for (const { name, traffic } of replicas.topics()) if (traffic.messagesIn > 0) parts.set(name, rateOf(traffic))
+    return { total: rateOf(replicas.traffic), parts }
+  }
+}
+
+const minuteAt = (nowMs: number): number => Math.floor((nowMs + SECOND_MS) / MINUTE_MS)

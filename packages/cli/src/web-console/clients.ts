@@ -1,0 +1,36 @@
+// The clients that a console or a checkup works with.
+import type { ConsumerOptions, Kafka } from '@odradek/client'
+import { adminConfigDefinitions, consumerConfigDefinitions, producerConfigDefinitions } from '@odradek/config'
+import { Catalog, type Clients } from '@odradek/console'
+import { createNodeWorld } from '@odradek/world/node'
+
+export type Settings = Readonly<Record<string, string>>
+
+/** Kept short, because a closing consumer waits for its last fetch, and a page waits for the consumer. */
+const SOON = { 'fetch.max.wait.ms': 50 }
+/** A reader whose offset was deleted continues with the oldest record, so that it skips none that still exists. */
+const READING = { 'allow.auto.create.topics': false, 'enable.auto.commit': false, 'auto.offset.reset': 'earliest' } as const
+
+const known = (settings: Settings, definitions: ReadonlyMap<string, unknown>): Settings =>
+  Object.fromEntries(Object.entries(settings).filter(([name]) => definitions.has(name)))
+
+export const ofAdmin = (settings: Settings): Settings => known(settings, adminConfigDefinitions)
+
+export function clientsOf(kafka: Kafka, settings: Settings): Clients {
+  const openConsumer = (own: ConsumerOptions = {}) =>
+    kafka.consumer({ ...known(settings, consumerConfigDefinitions), ...READING, ...SOON, ...own })
+  const [metadata, world] = [openConsumer(), createNodeWorld({ logLevel: 'OFF' })]
+  return {
+    admin: kafka.admin(ofAdmin(settings)),
+    metadata,
+    catalog: new Catalog({ metadata, world }),
+    openConsumer,
+    producer: kafka.producer({
+      ...known(settings, producerConfigDefinitions),
+      'max.block.ms': '10000',
+      'delivery.timeout.ms': '20000',
+      'request.timeout.ms': '10000'
+    }),
+    world
+  }
+}

@@ -1,0 +1,113 @@
+// The console that a node serves beside its listeners. It is an ordinary client of the node and has no credentials of its own: a node that
+// authenticates its clients gets a console with a login, or none.
+import { OdradekError } from '@odradek/base'
+import type { BrokerServer } from '@odradek/broker'
+import type { BrokerConfig, Endpoint, HostPort } from '@odradek/config'
+import { type ConsoleAddress, type ConsoleListener, listenForConsole } from './listener.ts'
+
+export { type ConsoleAddress, type ConsoleListener, DEFAULT_CONSOLE_ADDRESS } from './listener.ts'
+
+/** Plain data, because the node of a development cluster sends it to the process that serves the console. */
+export interface ConsolePlan {
+  /** The value of odradek.console.listener. */
+  readonly listener: HostPort | 'off' | undefined
+  /** The way of the console to the node, or the reason why there is none. */
+  readonly access: Access | string
+  readonly hasAcls: boolean
+  readonly hostNames: readonly string[]
+}
+
+interface Access {
+  readonly brokers: string
+  readonly settings: Readonly<Record<string, string>>
+  readonly hasLogin: boolean
+}
+
+export interface NodeConsole extends Partial<ConsoleListener> {
+  /** The address and the protection of the console, or the reason why there is none. */
+  readonly text: string
+}
+
+const TRUST = [
+  'ssl.truststore.type',
+  'ssl.truststore.location',
+  'ssl.truststore.password',
+  'ssl.truststore.certificates',
+  'ssl.endpoint.identification.algorithm'
+] as const
+const LOOPBACK = /^(localhost|127\.\d+\.\d+\.\d+|::1)$/i
+
+export function planConsole(server: Pick<BrokerServer, 'config' | 'listeners'>): ConsolePlan {
+  const { config } = server
+  const isOff = ['', 'off'].includes(config.get('odradek.console.listener')?.toLowerCase() ?? 'unset')
+  return {
+    listener: isOff ? 'off' : config.consoleListener,
+    access: accessOf(server),
+    hasAcls: Boolean(config.get('authorizer.class.name')),
+    hostNames: config.advertisedListeners.map(({ host }) => host)
+  }
+}
+
+/** Without `fallback` there is a console only if the setting asks for one. Rejects when the configured address cannot be used. */
+export async function serveNodeConsole(plan: ConsolePlan, fallback?: ConsoleAddress): Promise<NodeConsole | undefined> {
+  const { listener = fallback, access, hasAcls } = plan
+  if (listener === undefined || listener === 'off') return undefined
+  if (typeof access === 'string') return { text: `none, because this node has ${access}` }
+  const host = listener.host || '0.0.0.0'
+  const isLocal = LOOPBACK.test(host)
+  // ACLs tell clients without a name apart by their host, and all visitors would have the host of the console.
+  if (hasAcls && !access.hasLogin && !isLocal)
+    throw new OdradekError(
+      'CONSOLE_ADDRESS',
+      `A console at ${host} would bypass the ACLs of this node, because no listener has passwords for a login: use 127.0.0.1`
+    )
+  const hostNames = isLocal ? [] : [host, ...plan.hostNames].filter((name) => name !== '').map((name) => name.toLowerCase())
+  const load = async () => {
+    const { createConsoleServer, Visits } = await import('./index.ts')
+    return createConsoleServer(new Visits({ ...access, hostNames }))
+  }
+  try {
+    const served = await listenForConsole({ ...listener, host }, load)
+    const open = isLocal ? '' : ' (no login: every visitor may read and change the cluster)'
+    return { ...served, text: `${served.url}${access.hasLogin ? ' (log in as a user of the cluster)' : open}` }
+  } catch (error) {
+    if (plan.listener !== undefined) throw error
+    return { text: `none. ${(error as Error).message}` }
+  }
+}
+
+function accessOf({ config, listeners }: Pick<BrokerServer, 'config' | 'listeners'>): Access | string {
+  // A plaintext listener beside others is often the brokers' own, on which anonymous clients have all permissions.
+  const isOpen = config.brokerListeners.every(({ securityProtocol }) => securityProtocol === 'PLAINTEXT')
+  const usable = config.brokerListeners.filter((endpoint) => isOpen || takesPasswords(config, endpoint))
+  // In a container the broker may not reach the address that it advertises to the outside, but always that for other brokers.
+  const isBest = ({ listenerName, securityProtocol }: Endpoint): boolean =>
+    isOpen ? listenerName === config.interBrokerListenerName : securityProtocol === 'SASL_PLAINTEXT'
+  const chosen = usable.find(isBest) ?? usable.at(0)
+  const bound = listeners.find(({ name }) => name === chosen?.listenerName)
+  if (chosen === undefined || bound === undefined)
+    return isOpen ? 'no listener for clients' : 'no listener at which a password is enough; run odradek console --command-config FILE'
+  if (isOpen) return { brokers: clientAddressOf(bound), settings: {}, hasLogin: false }
+  const settings: Record<string, string> = { 'security.protocol': chosen.securityProtocol }
+  for (const name of TRUST) {
+    const value = config.getForListener(bound.name, name)
+    if (value !== null) settings[name] = value
+  }
+  // The certificate of a listener on all addresses has the advertised name.
+  const advertised = config.advertisedListeners.find(({ listenerName }) => listenerName === bound.name)
+  const host = ['', '0.0.0.0', '::'].includes(bound.host) ? (advertised?.host ?? '') : bound.host
+  return { brokers: clientAddressOf({ host, port: bound.port }), settings, hasLogin: true }
+}
+
+function takesPasswords(config: BrokerConfig, { listenerName, securityProtocol }: Endpoint): boolean {
+  const needsCertificate =
+    securityProtocol === 'SASL_SSL' && config.textOf(`listener.name.${listenerName.toLowerCase()}.ssl.client.auth`)?.trim() === 'required'
+  if (!securityProtocol.startsWith('SASL') || needsCertificate) return false
+  return config.getForListener(listenerName, 'sasl.enabled.mechanisms').some((mechanism) => /^(PLAIN$|SCRAM-)/.test(mechanism))
+}
+
+/** HOST:PORT at which a client on this machine reaches a listener. */
+export function clientAddressOf({ host, port }: HostPort): string {
+  if (['', '0.0.0.0', '127.0.0.1'].includes(host)) return `localhost:${port}`
+  return `${host.includes(':') ? `[${host}]` : host}:${port}`
+}
