@@ -34,6 +34,8 @@ const bundle = await rolldown({
       resolveId(source, importer = '') {
         if (source.startsWith('node:')) return `\0${source}`
         if (source === 'odradek') return here('../../packages/odradek/src/index.ts')
+        // A tab cannot listen for HTTP, so the console's server stays out of the page.
+        if (/cli.src.web-console.index\.ts$/.test(join(dirname(importer), source))) return '\0node:http'
         return /(world.src.node.network|odradek.src.free-port)\.ts$/.test(join(dirname(importer), source)) ? here('network.ts') : null
       },
       load: (id) => (id.startsWith('\0node:') ? standIn(id.slice(1)) : null)

@@ -178,8 +178,8 @@ function welcome({ bootstrap, directories, console: shown }: Started, { variable
   return `
 Odradek serves the Kafka protocol.
 
-  bootstrap server   ${bootstrap}${pages}
-  data               ${data}${settings}${admin}
+  bootstrap server   ${bootstrap}
+  data               ${data}${settings}${admin}${pages}
 
 Try it in another terminal, with the tools of Apache Kafka:
 

@@ -14,7 +14,7 @@ export interface ConnectionTaker {
 }
 
 export interface ConsoleAddress extends HostPort {
-  /** True for a port that nobody has asked for: when it is taken, a free one is used. */
+  /** True for a default port, which gives way to a free one when it is taken. */
   readonly isDefault?: boolean
 }
 
