@@ -45,10 +45,9 @@ export class FetchSession {
   /** A caller that knows which keys may have changed since the last request gives them as `renewed`, and always uses topic ids. */
   next(wanted: ReadonlyMap<string, SessionPartition>, renewed?: ReadonlySet<string>): SessionRequest {
     if (renewed === undefined && wanted.size > 0) this.#chooseNaming(wanted)
-    const request = { sessionId: this.#id, sessionEpoch: this.#epoch, usesTopicIds: this.#usesTopicIds }
     if (!this.isOpen) {
       this.#partitions = new Map(wanted)
-      return { ...request, send: [...wanted.values()], forget: [] }
+      return this.#request([...wanted.values()], [])
     }
     const send: SessionPartition[] = []
     const forget: SessionPartition[] = []
@@ -66,7 +65,11 @@ export class FetchSession {
       send.push(partition)
       this.#partitions.set(key, partition)
     }
-    return { ...request, send, forget }
+    return this.#request(send, forget)
+  }
+
+  #request(send: readonly SessionPartition[], forget: readonly SessionPartition[]): SessionRequest {
+    return { sessionId: this.#id, sessionEpoch: this.#epoch, usesTopicIds: this.#usesTopicIds, send, forget }
   }
 
   /** A session uses either topic names or topic ids. */

@@ -126,7 +126,13 @@ class Fetch {
     const refuses = refusalOf(broker, follower, context)
     const reader = mayBeFollower && request.rackId !== '' && isRackAware(broker.config) ? request : undefined
     this.#limits = {
-      ...{ maxBytes, end: endOf(request, follower), usesTopicIds, mayBeFollower, follower, replicaId: follower?.replicaId, refuses },
+      maxBytes,
+      end: endOf(request, follower),
+      usesTopicIds,
+      mayBeFollower,
+      follower,
+      replicaId: follower?.replicaId,
+      refuses,
       reader: reader && { rackId: reader.rackId, listenerName: context.listenerName }
     }
     this.#minBytes = Math.min(request.minBytes, maxBytes)

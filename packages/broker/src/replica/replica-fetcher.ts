@@ -370,12 +370,12 @@ function beginWithin({ log }: Partition, records: Buffer | null): number | undef
 }
 
 function byTopic<T>(partitions: readonly SessionPartition[], entry: (partition: SessionPartition) => T) {
-  const topics = new Map<Uuid, T[]>()
+  const topics = new Map<Uuid, { topicId: Uuid; partitions: T[] }>()
   for (const partition of partitions) {
     const topicId = partition.topicId as Uuid
-    const entries = topics.get(topicId)
-    if (entries === undefined) topics.set(topicId, [entry(partition)])
-    else entries.push(entry(partition))
+    const topic = topics.get(topicId)
+    if (topic === undefined) topics.set(topicId, { topicId, partitions: [entry(partition)] })
+    else topic.partitions.push(entry(partition))
   }
-  return Array.from(topics, ([topicId, entries]) => ({ topicId, partitions: entries }))
+  return [...topics.values()]
 }

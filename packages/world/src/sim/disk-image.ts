@@ -166,10 +166,11 @@ export class DiskImage {
 
   // ---- bytes
 
+  /** Keeps `data`, which must not change afterwards. */
   write(inode: Inode, position: number, data: Buffer): void {
     this.#checkRoom(inode, position + data.length)
     inode.current.write(position, data)
-    this.#remember(inode, { kind: 'write', atMs: this.#now(), position, data: Buffer.from(data) })
+    this.#remember(inode, { kind: 'write', atMs: this.#now(), position, data })
   }
 
   truncate(inode: Inode, size: number): void {
@@ -204,9 +205,7 @@ export class DiskImage {
     inode.mtimeMs = operation.atMs
     inode.operations++
     inode.unsynced.push(operation)
-    let old = 0
-    while (inode.unsynced[old].atMs < operation.atMs - WRITE_BACK_MS) old++
-    if (old > 0) applyAll(inode.durable, inode.unsynced.splice(0, old))
+    while (inode.unsynced[0].atMs < operation.atMs - WRITE_BACK_MS) applyAll(inode.durable, [inode.unsynced.shift() as FileOperation])
   }
 
   #checkRoom(inode: Inode, end: number): void {

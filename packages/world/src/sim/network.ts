@@ -275,7 +275,7 @@ export class SimNetwork {
 
   async #listen(process: SimProcess, options: { host: string; port: number }, onConnection: (socket: Socket) => void): Promise<Listener> {
     const { host } = process.node
-    if (!process.effect('listen')) return new Promise(() => {})
+    if (!process.effect()) return new Promise(() => {})
     let { port } = options
     while (port === 0 || (options.port === 0 && host.listeners.has(port))) port = host.nextPort++
     if (host.listeners.has(port)) throw createDiskError('EADDRINUSE', `${host.name}:${port} is in use`)
@@ -355,7 +355,7 @@ class Connector {
   start(): Promise<Socket> {
     return new Promise((resolve, reject) => {
       this.#settle = { resolve, reject }
-      if (!this.#process.effect('connect')) return
+      if (!this.#process.effect()) return
       const target = this.#network.resolve(this.#options.host, this.#process.node.host)
       if (target === undefined) this.#fail(1, 'ENOTFOUND')
       else this.#attempt(target)

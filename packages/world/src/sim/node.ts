@@ -127,7 +127,7 @@ export class SimNode {
   }
 
   /** Called before each effect of the process. */
-  onEffect(process: SimProcess, _label: string): void {
+  onEffect(process: SimProcess): void {
     const plan = this.#crashPlan
     if (plan === undefined || process !== this.#process) return
     plan.effectsLeft--

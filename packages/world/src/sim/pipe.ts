@@ -2,7 +2,6 @@
 // buffer is detected), then in the network as segments that arrive in order, then at the receiver until it is read. Network and receiver
 // together hold at most the window; further data remains in the sender's queue, and its owner is told.
 
-import { crc32c } from '@odradek/base'
 import type { Link, SimNetwork } from './network.ts'
 import type { SimSocket } from './socket.ts'
 
@@ -19,6 +18,8 @@ export class Pipe {
   readonly #link: Link
   /** Data that the owner has written and the kernel has not accepted yet. */
   readonly #queue: Buffer[] = []
+  /** The part of the queue's first buffer that the kernel has accepted. */
+  #takenBytes = 0
   #queuedBytes = 0
   #segments: Segment[] = []
   #inFlightBytes = 0
@@ -28,6 +29,7 @@ export class Pipe {
   #endSent = false
   /** True when the pipe accepts bytes and delivers none. */
   isDead = false
+  readonly #onDue = (): void => this.#arrive()
 
   constructor(network: SimNetwork, from: SimSocket, to: SimSocket) {
     this.from = from
@@ -76,8 +78,7 @@ export class Pipe {
 
   /** Queued data and data in the network are lost. */
   clear(): void {
-    this.#queue.length = 0
-    this.#queuedBytes = 0
+    this.dropQueue()
     this.#segments = []
     this.#inFlightBytes = 0
   }
@@ -85,6 +86,7 @@ export class Pipe {
   /** Drops the owner's queue; data that its kernel has accepted still arrives. */
   dropQueue(): void {
     this.#queue.length = 0
+    this.#takenBytes = 0
     this.#queuedBytes = 0
   }
 
@@ -93,7 +95,7 @@ export class Pipe {
     if (this.#isScheduled || this.#segments.length === 0) return
     this.#isScheduled = true
     const { simulation } = this.#network
-    simulation.schedule(this.#segments[0].dueMs - simulation.nowMs, 'net.segment', () => this.#arrive())
+    simulation.schedule(this.#segments[0].dueMs - simulation.nowMs, 'net.segment', this.#onDue)
   }
 
   #send(data: Buffer | undefined): void {
@@ -104,14 +106,16 @@ export class Pipe {
 
   /** Copies the next `bytes` of the queue, or all when it has fewer. */
   #take(bytes: number): Buffer {
-    const target = Buffer.allocUnsafeSlow(Math.min(bytes, this.#queuedBytes))
+    const target = Buffer.allocUnsafe(Math.min(bytes, this.#queuedBytes))
     let filled = 0
     while (filled < target.length) {
       const first = this.#queue[0]
-      const copied = first.copy(target, filled)
+      const copied = first.copy(target, filled, this.#takenBytes)
       filled += copied
-      if (copied === first.length) this.#queue.shift()
-      else this.#queue[0] = first.subarray(copied)
+      this.#takenBytes += copied
+      if (this.#takenBytes < first.length) break
+      this.#queue.shift()
+      this.#takenBytes = 0
     }
     this.#queuedBytes -= target.length
     return target
@@ -137,7 +141,7 @@ export class Pipe {
       this.to.onFin()
     } else {
       this.#inFlightBytes -= data.length
-      simulation.trace.add(simulation.nowMs, this.to.host.name, 'net.bytes', this.from.localPort, data.length, crc32c(data))
+      simulation.trace.add(simulation.nowMs, this.to.host.name, 'net.bytes', this.from.localPort, data)
       if (this.#network.drawsReset()) {
         this.from.reset('ECONNRESET')
         this.to.reset('ECONNRESET')

@@ -33,8 +33,8 @@ export class SimProcess {
   }
 
   /** Called before every effect that is visible outside. False means that the process is dead and the effect must not happen. */
-  effect(label: string): boolean {
-    if (this.isAlive) this.node.onEffect(this, label)
+  effect(): boolean {
+    if (this.isAlive) this.node.onEffect(this)
     return this.isAlive
   }
 

@@ -1,7 +1,7 @@
 // The disk interface of one simulated process. After the death of the process its operations have no effect and never settle.
 
 import { dirname } from 'node:path/posix'
-import { crc32c, type Prng } from '@odradek/base'
+import type { Prng } from '@odradek/base'
 import { createDiskError } from '../disk-error.ts'
 import type { Disk, DiskFile, FileStat, OpenMode } from '../ports.ts'
 import { SerialByPath } from '../serial-by-path.ts'
@@ -125,9 +125,10 @@ export class SimDisk implements Disk {
 
   /** Open files submit their operations here too. */
   submit<T>(operation: DiskOperation, path: string, apply: () => T, parts: Parts = {}): Promise<T> {
+    const { applyPart, onSyncError } = parts
     return new Promise((resolve, reject) => {
       const process = this.#process
-      if (process.effect(`disk.${operation}`)) this.#storage.submit({ operation, path, process, apply, ...parts, resolve, reject })
+      if (process.effect()) this.#storage.submit({ operation, path, process, apply, applyPart, onSyncError, resolve, reject })
     })
   }
 
@@ -173,7 +174,7 @@ class SimFile implements DiskFile {
       () => {
         // Copied only now, so that bytes that change during the write are detected, as on a real disk.
         const data = Buffer.concat(buffers)
-        simulation.trace.add(simulation.nowMs, name, 'disk.bytes', position, data.length, crc32c(data))
+        simulation.trace.add(simulation.nowMs, name, 'disk.bytes', position, data)
         image.write(this.#inode, position, data)
       },
       {

@@ -1,12 +1,11 @@
 // The simulated world: virtual time, machines, wires and disks, all drawn from one seed. Events run one by one in the
 // order of their virtual times; between two of them every promise settles, because each runs in a macrotask of its own
-// (the real setImmediate): V8 empties the queue of microtasks in between, in a fixed order. The alternative, V8's
-// %PerformMicrotaskCheckpoint, is faster by about 2 µs an event but needs a flag of the process, so that a plain
-// `node --test` could not run a simulation.
+// (the real setImmediate): Node empties the queue of microtasks in between, in a fixed order, and reports unhandled rejections. It does
+// so also between the callbacks of one round of its event loop, so many are queued at once.
 
 import { createPrng, type Prng } from '@odradek/base'
 import type { LogLevel } from '../ports.ts'
-import { createEventQueue, type SimEvent } from './event-queue.ts'
+import { EventQueue, type SimEvent } from './event-queue.ts'
 import { forbidRealWorld, takeUncaughtErrors } from './guard.ts'
 import { type NetworkConditions, SimNetwork } from './network.ts'
 import { type NodeOptions, SimNode } from './node.ts'
@@ -57,6 +56,8 @@ export class SimulationFailure extends Error {
 
 // Stored before the guard replaces it.
 const realSetImmediate = setImmediate
+/** The number of events in one round of Node's event loop, whose system call costs as much as an event. */
+const TURNS_MAX = 256
 
 export class Simulation {
   readonly seed: string
@@ -68,7 +69,7 @@ export class Simulation {
   readonly trace: Trace
   readonly network: SimNetwork
   readonly #options: SimulationOptions
-  readonly #queue = createEventQueue()
+  readonly #queue = new EventQueue()
   readonly #nodes = new Map<string, SimNode>()
   readonly #invariants = new Set<{ name: string; check: () => void }>()
   #nowMs = 0
@@ -132,7 +133,7 @@ export class Simulation {
 
   schedule(delayMs: number, label: string, run: () => void, process?: SimProcess): SimEvent {
     const event: SimEvent = { timeMs: this.#nowMs + Math.max(0, delayMs), sequence: this.#sequence++, process, label, run }
-    this.#queue.add(event)
+    this.#queue.add(event, delayMs)
     return event
   }
 
@@ -140,7 +141,7 @@ export class Simulation {
   requeue(event: SimEvent): void {
     event.timeMs = this.#nowMs
     event.sequence = this.#sequence++
-    this.#queue.add(event)
+    this.#queue.add(event, 0)
   }
 
   /** Fails the seed: the current run rejects with a {@link SimulationFailure}. */
@@ -191,46 +192,49 @@ export class Simulation {
     const deadline = this.#nowMs + (options.maxVirtualMs ?? (options.until === undefined ? Infinity : 3_600_000))
     const lastEvent = this.#events + (options.maxEvents ?? 10_000_000)
     return new Promise((resolve) => {
+      let isOver = false
+      let turns = 0
+      let turnsLeft = 0
+      // Most runs are short, so the rounds grow.
+      const beginRound = (): void => {
+        turns = Math.min(turns + 1 + (turns >> 1), TURNS_MAX)
+        for (turnsLeft = 0; turnsLeft < turns; turnsLeft++) realSetImmediate(turn)
+      }
       const turn = (): void => {
+        if (isOver) return
         // All consequences of the last event have settled.
-        if (this.#isOver(options, deadline, lastEvent)) {
+        const event = this.#next(options, deadline, lastEvent)
+        if (event === undefined) {
+          isOver = true
           resolve()
           return
         }
-        this.#runNext()
-        realSetImmediate(turn)
+        this.#runEvent(event)
+        if (--turnsLeft === 0) beginRound()
       }
-      realSetImmediate(turn)
+      beginRound()
     })
   }
 
-  #isOver(options: RunOptions, deadline: number, lastEvent: number): boolean {
-    if (this.#failure !== undefined) return true
+  /** Checks the invariants and returns the next event; undefined when the run is over. */
+  #next(options: RunOptions, deadline: number, lastEvent: number): SimEvent | undefined {
+    if (this.#failure !== undefined) return undefined
     try {
       for (const { name, check } of this.#invariants) this.#check(name, check)
-      if (options.until?.()) return true
+      if (options.until?.()) return undefined
     } catch (error) {
       this.fail(error)
-      return true
+      return undefined
     }
-    const next = this.#peek()
-    if (next !== undefined && next.timeMs <= deadline && this.#events < lastEvent) return false
+    const next = this.#queue.peek()
+    if (next !== undefined && next.timeMs <= deadline && this.#events < lastEvent) return next
     if (options.until !== undefined || (next !== undefined && next.timeMs <= deadline)) {
       const why = next === undefined ? 'nothing is left to do' : next.timeMs > deadline ? 'the virtual time is over' : 'too many events'
       this.fail(new Error(options.until === undefined ? why : `the condition was not reached: ${why}`))
     } else if (deadline !== Infinity) {
       this.#nowMs = deadline
     }
-    return true
-  }
-
-  /** The next event to run; cancelled ones and those of dead processes are dropped. */
-  #peek(): SimEvent | undefined {
-    for (;;) {
-      const event = this.#queue.first
-      if (event === undefined || (event.run !== undefined && event.process?.isAlive !== false)) return event
-      this.#queue.take()
-    }
+    return undefined
   }
 
   #check(name: string, check: () => void): void {
@@ -241,8 +245,8 @@ export class Simulation {
     }
   }
 
-  #runNext(): void {
-    const event = this.#queue.take() as SimEvent
+  #runEvent(event: SimEvent): void {
+    this.#queue.take()
     const { process } = event
     const run = event.run as () => void
     this.#nowMs = event.timeMs

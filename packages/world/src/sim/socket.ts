@@ -79,7 +79,7 @@ export class SimSocket implements Socket {
   }
 
   write(buffers: readonly Buffer[]): boolean {
-    if (!this.#process.effect('net.write') || this.#state !== 'open' || this.#isEnded) return false
+    if (!this.#process.effect() || this.#state !== 'open' || this.#isEnded) return false
     this.outgoing.write(buffers)
     if (this.outgoing.queuedBytes < HIGH_WATER_MARK) return true
     this.#needsDrain = true
@@ -97,14 +97,14 @@ export class SimSocket implements Socket {
   }
 
   end(): void {
-    if (this.#isEnded || this.#state !== 'open' || !this.#process.effect('net.end')) return
+    if (this.#isEnded || this.#state !== 'open' || !this.#process.effect()) return
     this.#isEnded = true
     this.outgoing.end()
     this.#closeWhenDone()
   }
 
   destroy(error?: Error): void {
-    if (this.#state !== 'open' || !this.#process.effect('net.destroy')) return
+    if (this.#state !== 'open' || !this.#process.effect()) return
     this.#leave()
     this.#tellClose(error)
   }

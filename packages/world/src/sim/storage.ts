@@ -90,6 +90,7 @@ export class SimStorage {
   readonly #inFlight = new Set<Submission<unknown>>()
   #planned: (PlannedDiskFault & { times: number })[] = []
   #stalledUntilMs = 0
+  readonly #labels = new Map<string, Partial<Record<DiskOperation, string>>>()
   readonly #latencies: Prng
   readonly #power: Prng
   readonly #parts: Prng
@@ -234,11 +235,19 @@ export class SimStorage {
   }
 
   #completeAfter<T>(delayMs: number, submission: Submission<T>): void {
-    submission.process.after(delayMs, `disk.${submission.operation} ${submission.path}`, () => {
+    submission.process.after(delayMs, this.#labelOf(submission), () => {
       const stallMs = this.#stalledUntilMs - this.simulation.nowMs
       if (stallMs > 0) this.#completeAfter(stallMs, submission)
       else this.#complete(submission)
     })
+  }
+
+  /** The trace finds the hash of a known string at once, and would have to read a new one. */
+  #labelOf({ operation, path }: Submission<unknown>): string {
+    const labels = this.#labels.get(path) ?? {}
+    this.#labels.set(path, labels)
+    labels[operation] ??= `disk.${operation} ${path}`
+    return labels[operation]
   }
 
   #complete<T>(submission: Submission<T>): void {

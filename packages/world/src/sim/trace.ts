@@ -1,23 +1,28 @@
 // A hash of all events. Equal seeds must give equal hashes; otherwise something outside the simulation had an influence. The last entries
 // are kept as text for the report of a failure.
 
+import { crc32c } from '@odradek/base'
+
 const KEPT = 200
 
-interface Entry {
-  timeMs: number
-  actor: string
-  label: string
-  numbers: readonly number[]
+/** Entries are overwritten in turn, because a new one for each event would be a twentieth of all allocations. */
+class Entry {
+  timeMs = 0
+  actor = ''
+  label = ''
+  /** The port or position of bytes; -1 for an entry without bytes. */
+  place = -1
+  length = 0
+  crc = 0
 }
 
 export class Trace {
-  #high = 0x243f6a88
-  #low = 0x85a308d3
+  readonly #state = Int32Array.of(0x243f6a88, 0x85a308d3)
   #count = 0
-  readonly #last: Entry[] = []
+  readonly #last = Array.from({ length: KEPT }, () => new Entry())
   readonly #labels = new Map<string, number>()
   readonly #double = new Float64Array(1)
-  readonly #words = new Uint32Array(this.#double.buffer)
+  readonly #words = new Int32Array(this.#double.buffer)
   readonly #print: ((line: string) => void) | undefined
 
   constructor(print?: (line: string) => void) {
@@ -28,26 +33,35 @@ export class Trace {
     return this.#count
   }
 
-  add(timeMs: number, actor: string, label: string, ...numbers: number[]): void {
+  add(timeMs: number, actor: string, label: string, place = -1, bytes?: Buffer): void {
+    const entry = this.#last[this.#count++ % KEPT]
+    entry.timeMs = timeMs
+    entry.actor = actor
+    entry.label = label
+    entry.place = place
     this.#mixNumber(timeMs)
     this.#mix(this.#hashOf(actor))
     this.#mix(this.#hashOf(label))
-    for (const number of numbers) this.#mixNumber(number)
-    const entry = { timeMs, actor, label, numbers }
-    this.#last[this.#count++ % KEPT] = entry
+    if (bytes !== undefined) {
+      entry.length = bytes.length
+      entry.crc = crc32c(bytes)
+      this.#mixNumber(place)
+      this.#mixNumber(entry.length)
+      this.#mixNumber(entry.crc)
+    }
     this.#print?.(format(entry))
   }
 
   /** 16 hex digits over all entries. */
   hash(): string {
     const hex = (value: number): string => (value >>> 0).toString(16).padStart(8, '0')
-    return hex(this.#high) + hex(this.#low)
+    return hex(this.#state[0]) + hex(this.#state[1])
   }
 
   /** The last entries as lines, oldest first. */
   lastLines(): string[] {
     const start = this.#count % KEPT
-    const ordered = this.#count <= KEPT ? this.#last : [...this.#last.slice(start), ...this.#last.slice(0, start)]
+    const ordered = this.#count <= KEPT ? this.#last.slice(0, this.#count) : [...this.#last.slice(start), ...this.#last.slice(0, start)]
     return ordered.map(format)
   }
 
@@ -58,9 +72,10 @@ export class Trace {
   }
 
   #mix(word: number): void {
-    this.#high = Math.imul(this.#high ^ word, 0x9e3779b1) ^ (this.#low >>> 15)
-    this.#low = Math.imul(this.#low ^ (this.#high >>> 13), 0x85ebca6b) + word
-    this.#low ^= this.#low >>> 16
+    const state = this.#state
+    state[0] = Math.imul(state[0] ^ word, 0x9e3779b1) ^ (state[1] >>> 15)
+    const low = Math.imul(state[1] ^ (state[0] >>> 13), 0x85ebca6b) + word
+    state[1] = low ^ (low >>> 16)
   }
 
   #hashOf(text: string): number {
@@ -79,6 +94,7 @@ export function hashText(text: string): number {
   return hash
 }
 
-function format(entry: Entry): string {
-  return `${entry.timeMs.toFixed(3).padStart(12)} ms  ${entry.actor.padEnd(12)} ${entry.label} ${entry.numbers.join(' ')}`.trimEnd()
+function format({ timeMs, actor, label, place, length, crc }: Entry): string {
+  const bytes = place < 0 ? '' : `${place} ${length} ${crc}`
+  return `${timeMs.toFixed(3).padStart(12)} ms  ${actor.padEnd(12)} ${label} ${bytes}`.trimEnd()
 }
