@@ -153,6 +153,34 @@ const append: Mutant[] = [
 const recovery: Mutant[] = [
   mutant('recovery checks no CRC', 'L1', 'segment/segment-recovery.ts', [['checkCrc: true }', 'checkCrc: false }']], ['crash.sim.ts']),
   mutant(
+    'epochs that a recovery has found are not saved',
+    'L1',
+    'manager/log-loader.ts',
+    [['      log.files.epochsVersion = NOT_SAVED\n', '']],
+    ['saved-epochs.test.ts']
+  ),
+  mutant(
+    'epochs that a recovery has found are not synced',
+    'L1',
+    'manager/log-loader.ts',
+    [['    if (hasOtherEpochs || !recovered.isClean) log.files.syncedEpochsVersion = NOT_SAVED\n', '']],
+    ['power-loss.sim.ts']
+  ),
+  mutant(
+    'the epochs of a killed process count as synced',
+    'L1',
+    'manager/log-loader.ts',
+    [['if (hasOtherEpochs || !recovered.isClean)', 'if (hasOtherEpochs)']],
+    ['power-loss.sim.ts']
+  ),
+  mutant(
+    'lost epochs are not read from the batches after a clean stop',
+    'L1',
+    'manager/log-loader.ts',
+    [['if (options.wasCleanlyShutDown && withLostEpochs < 0)', 'if (options.wasCleanlyShutDown)']],
+    ['saved-epochs.test.ts']
+  ),
+  mutant(
     'recovery checks no offsets',
     'O2',
     'segment/segment-recovery.ts',

@@ -184,3 +184,33 @@ sweepSeeds('a stop during a truncation is clean', { seeds: 1 }, async (sim) => {
   assert.equal(again.previousBrokerEpoch, 7)
   assert.deepEqual(await sim.complete(values(again.get(TP)!)), ['a'])
 })
+
+for (const lost of ['the last write of their file', 'only the sync of their file']) {
+  sweepSeeds(`leader epochs survive a power loss after a kill that lost ${lost}`, { seeds: 10 }, async (sim) => {
+    const node = sim.node('a')
+    const settings = { initialTaskDelayMs: 0, recoveryPointCheckpointMs: 10 }
+    let log = await sim.complete(openManager(node.world).then((manager) => createLog(manager)))
+    log.append(batchOf(['a']), { origin: 'client', now: NOW, leaderEpoch: 2 })
+    await sim.complete(log.flush())
+    log.append(batchOf(['b']), { origin: 'client', now: NOW, leaderEpoch: 5 })
+    await sim.complete(settle(log))
+    node.crash('kill')
+    const world = node.restart()
+    const saved = Buffer.from(lost.startsWith('only') ? '0\n2\n2 0\n5 1\n' : '0\n1\n2 0\n')
+    await sim.complete(world.disk.writeFileAtomic(`${log.path}/leader-epoch-checkpoint`, saved, { sync: false }))
+    const manager = await sim.complete(openManager(world, { settings }))
+    log = manager.get(TP)!
+    // No later start reads the first segment, once the recovery point has passed it.
+    log.roll(NOW)
+    log.append(batchOf(['c']), { origin: 'client', now: NOW, leaderEpoch: 5 })
+    await sim.complete(log.flush())
+    manager.start()
+    await sim.advance(2_000)
+    node.crash('power-loss')
+    log = (await sim.complete(openManager(node.restart()))).get(TP)!
+    assert.deepEqual(log.leaderEpochs, [
+      { epoch: 2, startOffset: 0 },
+      { epoch: 5, startOffset: 1 }
+    ])
+  })
+}
