@@ -5,10 +5,12 @@ const PARTITION = 'packages/broker/src/replica/partition.ts'
 const LEADER_STATE = 'packages/broker/src/replica/leader-state.ts'
 const FETCHER = 'packages/broker/src/replica/replica-fetcher.ts'
 const READS = 'packages/broker/src/fetch/read-partitions.ts'
+const LIFECYCLE = 'packages/broker/src/lifecycle/broker-lifecycle.ts'
 
 const UNIT = 'packages/broker/test/partition.test.ts'
 const FETCH = 'packages/broker/test/fetch.test.ts'
 const CLUSTER = 'test/cluster/replication.sim.ts'
+const RESTART = 'test/cluster/controller.sim.ts'
 
 const leaders: Mutant[] = [
   {
@@ -240,4 +242,27 @@ const reads: Mutant[] = [
   }
 ]
 
-export const replicationMutants: readonly Mutant[] = [...leaders, ...followers, ...reads].map((mutant) => ({ ...mutant, seeds: 2000 }))
+const starts: Mutant[] = [
+  {
+    name: 'a broker serves clients before its metadata has its leaderships',
+    breaks: 'X2',
+    file: LIFECYCLE,
+    edits: [['if (!this.#isUnfencedInImage) await', 'if (this.#epoch < 0) await']],
+    tests: [RESTART]
+  },
+  {
+    name: 'a heartbeat of the recovery fences a broker that has started',
+    breaks: 'X2',
+    file: LIFECYCLE,
+    edits: [
+      ["      this.#state = 'UNFENCING'\n", ''],
+      ['      await this.#lastBeat\n', '']
+    ],
+    tests: [RESTART]
+  }
+]
+
+export const replicationMutants: readonly Mutant[] = [
+  ...[...leaders, ...followers, ...reads].map((mutant) => ({ ...mutant, seeds: 2000 })),
+  ...starts
+]

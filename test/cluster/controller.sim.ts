@@ -1,4 +1,6 @@
-// Simulates brokers and their only controller, with one fault in each scenario.
+// Simulates brokers and their controllers, with one fault in each scenario.
+import assert from 'node:assert/strict'
+import { ErrorCode } from '@odradek/protocol'
 import { sweepSeeds } from '@odradek/testkit'
 import { SimCluster } from './sim-cluster.ts'
 
@@ -30,3 +32,20 @@ sweepSeeds(
     await sim.run({ until: () => broker.isUp, maxVirtualMs: 20_000 })
   }
 )
+
+/** A heartbeat of the recovery is then likely to wait for a commit when the recovery ends. */
+const EAGER = { 'broker.session.timeout.ms': '9000', 'broker.heartbeat.interval.ms': '100', 'metadata.max.idle.interval.ms': '50' }
+
+for (const isCombined of [true, false]) {
+  const title = `a broker with a slow disk and ${isCombined ? 'its own' : 'a separate'} controller leads from the moment that it has started`
+  sweepSeeds(title, { seeds: isCombined ? 30 : 5 }, async (sim) => {
+    const cluster = await SimCluster.start(sim, { brokers: 1, isCombined, settings: EAGER })
+    const [broker] = cluster.brokers
+    broker.node.kill()
+    for (const { node } of cluster.servers) Object.assign(node.storage.conditions, { latencyMs: [1, 30], syncLatencyMs: [100, 900] })
+    broker.boot(broker.node.restart())
+    await sim.run({ until: () => broker.isUp, maxVirtualMs: 60_000 })
+    sim.addInvariant('the broker leads', () => assert.equal(cluster.replica(1)?.checkLeader(), ErrorCode.NONE))
+    await sim.advance(2_000)
+  })
+}

@@ -34,8 +34,12 @@ export class BrokerLifecycle {
   readonly #options: BrokerLifecycleOptions
   readonly #nodeId: number
   #epoch = -1
-  #state: 'STARTING' | 'RECOVERY' | 'RUNNING' | 'PENDING_CONTROLLED_SHUTDOWN' | 'NOT_RUNNING' = 'STARTING'
+  #state: 'STARTING' | 'RECOVERY' | 'UNFENCING' | 'RUNNING' | 'PENDING_CONTROLLED_SHUTDOWN' | 'NOT_RUNNING' = 'STARTING'
   #isFenced = true
+  /** The metadata on this node has the unfencing, and with it the leaderships that this broker got. */
+  #isUnfencedInImage = false
+  /** The newest periodic heartbeat. */
+  #lastBeat: Promise<BrokerHeartbeatResponse> | undefined
   /** The newest requested registration. */
   #requested: BrokerRegistrationRequest | undefined
   /** The registration was recorded under a metadata.version without directories, which has been raised since. */
@@ -60,6 +64,9 @@ export class BrokerLifecycle {
   onImage(image: MetadataImage): void {
     const registered = image.brokers.get(this.#nodeId)
     this.#lacksDirectories = registered?.epoch === this.#epoch && image.metadataVersion.dirAssignment && registered.directories.length === 0
+    const wasUnfenced = this.#isUnfencedInImage
+    this.#isUnfencedInImage = registered?.epoch === this.#epoch && !registered.fenced
+    if (this.#isUnfencedInImage && !wasUnfenced) this.#wake?.()
     if (registered === undefined || this.#epoch < 0 || registered.epoch <= this.#epoch) return
     if (registered.incarnationId === this.#requested?.incarnationId) return
     const { world, config } = this.#options
@@ -100,10 +107,13 @@ export class BrokerLifecycle {
     this.#schedule(config.get('broker.heartbeat.interval.ms'))
   }
 
-  /** Resolves when the controller lets this broker lead. Heartbeats continue. */
+  /** Resolves when the controller lets this broker lead, and the metadata on this node says so. Heartbeats continue. */
   async unfence(): Promise<void> {
     for (let failures = 0; this.#state !== 'NOT_RUNNING'; failures++) {
+      this.#state = 'UNFENCING'
       this.#timer?.cancel()
+      // A heartbeat of the recovery asks for fencing, and would take the leaderships away again if it arrived after this one.
+      await this.#lastBeat
       const { errorCode } = await this.#beat({ wantFence: false, wantShutDown: false })
       if (errorCode === ErrorCode.NONE && !this.#isFenced) break
       if (isUnknown(errorCode)) await this.register()
@@ -112,7 +122,10 @@ export class BrokerLifecycle {
     if (this.#state === 'NOT_RUNNING') return
     this.#state = 'RUNNING'
     this.#log('INFO', 'The broker has been unfenced. Transitioning from RECOVERY to RUNNING.')
-    this.#schedule(this.#options.config.get('broker.heartbeat.interval.ms'))
+    const { config } = this.#options
+    this.#schedule(config.get('broker.heartbeat.interval.ms'))
+    // The answer of a controller on another node can arrive before its records.
+    if (!this.#isUnfencedInImage) await this.#delay(config.get('broker.session.timeout.ms'))
   }
 
   /** Moves the leadership of this broker's partitions away. Resolves when the controller agrees, or when it takes too long. */
@@ -200,7 +213,8 @@ export class BrokerLifecycle {
     const wasFenced = this.#isFenced
     try {
       const wantFence = this.#state === 'RECOVERY' || this.#options.isDiskStalled?.() === true
-      const { errorCode } = await this.#beat({ wantFence, wantShutDown: false })
+      this.#lastBeat = this.#beat({ wantFence, wantShutDown: false })
+      const { errorCode } = await this.#lastBeat
       if (this.#state === 'RUNNING' && isUnknown(errorCode)) {
         this.#log('WARN', `Broker ${this.#nodeId} is no longer registered; it registers again.`)
         await this.register()
