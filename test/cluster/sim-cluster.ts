@@ -9,7 +9,7 @@ import type { SimNode, Simulation } from '@odradek/world/sim'
 import type { Partition } from '../../packages/broker/src/replica/partition.ts'
 import { imageHash } from '../../packages/metadata/src/image/image-writer.ts'
 import { SimClient } from '../../packages/testkit/test/support/sim-client.ts'
-import { LogOracle, type Registration } from './log-oracle.ts'
+import { LogOracle, type Registration, type WatchedReplica } from './log-oracle.ts'
 
 export interface ClusterOptions {
   readonly brokers: number
@@ -222,10 +222,11 @@ export class SimCluster {
       this.#registeredIn = image
     }
     for (const [index, oracle] of this.oracles.entries()) {
-      const replicas = this.brokers.flatMap(({ id, node }) => {
+      const replicas: WatchedReplica[] = []
+      for (const { id, node } of this.brokers) {
         const partition = this.replica(id, index)
-        return partition === undefined ? [] : [{ id, partition, storage: node.storage }]
-      })
+        if (partition !== undefined) replicas.push({ id, partition, storage: node.storage })
+      }
       oracle.check(replicas, this.#registrations[index])
     }
   }

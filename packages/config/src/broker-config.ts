@@ -64,7 +64,12 @@ export class BrokerConfig {
   }
 
   get<K extends BrokerConfigName>(name: K): BrokerSettings[K] {
-    return this.#memo(name, () => this.#resolve(name)) as BrokerSettings[K]
+    // Requests read settings all the time, and a closure for `#memo` would be allocated with each call.
+    return (this.#values.get(name) ?? this.#getFirst(name)) as BrokerSettings[K]
+  }
+
+  #getFirst(name: BrokerConfigName): unknown {
+    return this.#memo(name, () => this.#resolve(name))
   }
 
   /** The value for one listener: `listener.name.<listener>.KEY` before KEY. */

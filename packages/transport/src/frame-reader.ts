@@ -93,8 +93,7 @@ export class FrameReader {
 
   #pushSize(chunk: Buffer, position: number): number {
     const taken = Math.min(SIZE_BYTES - this.#sizeFilled, chunk.length - position)
-    chunk.copy(this.#size, this.#sizeFilled, position, position + taken)
-    this.#sizeFilled += taken
+    for (let index = 0; index < taken; index++) this.#size[this.#sizeFilled++] = chunk[position + index]
     if (this.#sizeFilled < SIZE_BYTES) return taken
     this.#sizeFilled = 0
     const size = this.#size.readInt32BE(0)

@@ -191,8 +191,8 @@ export class SimNetwork {
   drawDelayMs(): number {
     const { delayMs, slowChance, slowDelayMs } = this.conditions
     const isSlow = this.#delays.chance(slowChance)
-    const [low, high] = isSlow ? slowDelayMs : delayMs
-    return low + this.#delays.float() * (high - low)
+    const range = isSlow ? slowDelayMs : delayMs
+    return range[0] + this.#delays.float() * (range[1] - range[0])
   }
 
   drawSegmentBytes(): number {
