@@ -30,6 +30,8 @@ const FULL = 2
 /** Room after the positions of the fast loop: 14 literals, 18 bytes of match and a wild copy of each. */
 const WILD_SLACK_BYTES = 4 * WILD_BYTES
 
+const NO_BYTES = Buffer.alloc(0)
+
 export const LZ4_DEFAULT_LEVEL = 9
 
 function readLittle32(b: Uint8Array, p: number): number {
@@ -92,7 +94,7 @@ export class Lz4Source implements ByteSource {
   close(): void {
     this.#isFinished = true
     this.#served = this.#ready
-    this.#block = this.#decoder.out = Buffer.alloc(0)
+    this.#block = this.#decoder.out = NO_BYTES
   }
 
   #nextBlock(): void {
@@ -150,7 +152,7 @@ export class Lz4Source implements ByteSource {
 class BlockDecoder {
   readonly #input: Buffer
   readonly #inputView: DataView
-  out: Buffer = Buffer.alloc(0)
+  out: Buffer = NO_BYTES
   #outView: DataView = viewOf(this.out)
   #room = 0
   /** The next position of the input, and the size of the output. */

@@ -127,7 +127,7 @@ function walkCompressed(batch: RecordBatch, checks: RecordChecks, options: Assig
   const outputBytesMax = decompressedBytesMax(options.config)
   const source = openDecompressor(batch.compression, input, { outputBytesMax })
   try {
-    const stream = new RecordStream(source, input.length, outputBytesMax)
+    const stream = new RecordStream(source, outputBytesMax)
     if (batch.count < 0) throw invalid(`Found invalid record count ${batch.count} in magic v${batch.magic} batch`)
     for (let i = 0; i < batch.count; i++) {
       stream.next()

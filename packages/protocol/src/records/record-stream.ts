@@ -6,8 +6,10 @@ import type { ByteSource } from '../compression/index.ts'
 import { RecordReader } from './record-reader.ts'
 import { invalid } from './types.ts'
 
-const WINDOW_BYTES_MAX = 64 * 1024
-const WINDOW_BYTES_MIN = 4096
+const WINDOW_BYTES = 64 * 1024
+
+/** A new window for each batch would keep V8's collector busy, so a stream must be read to its end before the next one is made. */
+let sharedWindow: Buffer | undefined
 
 export class RecordStream {
   /** Contains the record of the last `next`. */
@@ -18,11 +20,12 @@ export class RecordStream {
   readonly #source: ByteSource
   readonly #bytesMax: number
 
-  /** `compressedBytes` only sizes the window. Reading more than `bytesMax` is an error. */
-  constructor(source: ByteSource, compressedBytes: number, bytesMax: number) {
+  /** Reading more than `bytesMax` is an error. */
+  constructor(source: ByteSource, bytesMax: number) {
     this.#source = source
     this.#bytesMax = bytesMax
-    this.#window = Buffer.allocUnsafe(Math.max(WINDOW_BYTES_MIN, Math.min(WINDOW_BYTES_MAX, compressedBytes * 4)))
+    sharedWindow ??= Buffer.allocUnsafeSlow(WINDOW_BYTES)
+    this.#window = sharedWindow
     this.reader = new RecordReader(this.#window, 0, 0)
   }
 
