@@ -262,8 +262,8 @@ export class BrokerServer implements BrokerContext {
   }
 
   fetchBytesMax(): number {
-    const { limitBytes, usedBytes } = this.#listeners.responseMemory
-    const share = Math.max(RESPONSE_BYTES_MIN, Math.floor(Math.min(limitBytes * RESPONSE_SHARE, limitBytes - usedBytes)))
+    const { limitBytes, roomBytes } = this.#listeners.responseMemory
+    const share = Math.max(RESPONSE_BYTES_MIN, Math.floor(Math.min(limitBytes * RESPONSE_SHARE, roomBytes)))
     return Math.min(this.config.get('fetch.max.bytes'), share)
   }
 

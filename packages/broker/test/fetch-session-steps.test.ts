@@ -99,7 +99,7 @@ class Run {
       ),
       authorizer: { allows: () => this.isAllowed },
       quotas: { isActive: false, fetchBytesMax: () => 1 << 20 },
-      responseMemory: { isFull: false, reserve() {}, release() {} },
+      responseMemory: { isScarce: false, reserve() {}, release() {} },
       fetchBytesMax: () => 1 << 20
     }
   }

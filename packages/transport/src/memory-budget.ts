@@ -11,6 +11,8 @@ export interface BudgetHolder {
 }
 
 const COUNTED_SHARE = 0.75
+/** Patient holders, which are the fetches of consumers, leave the rest of a budget to all other answers. */
+const PATIENT_SHARE = 0.75
 
 export class MemoryBudget {
   readonly limitBytes: number
@@ -32,6 +34,16 @@ export class MemoryBudget {
 
   get isFull(): boolean {
     return this.#usedBytes >= this.limitBytes
+  }
+
+  /** The bytes that patient holders may still take. */
+  get roomBytes(): number {
+    return this.limitBytes * PATIENT_SHARE - this.#usedBytes
+  }
+
+  /** True when patient holders wait. */
+  get isScarce(): boolean {
+    return this.roomBytes <= 0
   }
 
   /** Adds a connection to the share of a principal; call `part` when it closes. */
@@ -82,9 +94,9 @@ export class MemoryBudget {
     return false
   }
 
-  /** Like `mayGrow`, for callers that need no exemption: others release memory sooner or later. */
+  /** Like `mayGrow`, for patient holders. They need no exemption, because others release memory sooner or later. */
   hasRoomFor(holder: BudgetHolder): boolean {
-    if (!this.isFull) return true
+    if (!this.isScarce) return true
     this.#patient.add(holder)
     return false
   }
@@ -115,7 +127,7 @@ export class MemoryBudget {
       if (this.isFull) this.#exempt = first
       first.onBudget()
     }
-    while (this.#patient.size > 0 && !this.isFull) {
+    while (this.#patient.size > 0 && !this.isScarce) {
       const [first] = this.#patient
       this.#patient.delete(first)
       first.onBudget()

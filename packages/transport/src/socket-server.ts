@@ -211,7 +211,7 @@ export class SocketServer {
           `Closing connection ${connection.id}: a request took longer than ${frameDeadlineMs} ms to arrive`
         )
         connection.destroy()
-      } else if (connection.isStalled && responseMemory.isFull && quietMs > STALL_MS) {
+      } else if (connection.isStalled && responseMemory.isScarce && quietMs > STALL_MS) {
         this.#log.log(
           'WARN',
           'stalled',

@@ -139,10 +139,10 @@ class Fetch {
     this.#deadlineMs = request.maxWaitMs <= 0 ? 0 : broker.world.clock.monotonicMs() + request.maxWaitMs
   }
 
-  /** Waits while clients have too many unread answers. */
+  /** Consumers wait while clients have too many unread answers. Followers do not, because producers wait for them. */
   start(): Response | Promise<Response> {
     const { responseMemory } = this.#broker
-    if (!responseMemory.isFull) return this.run()
+    if (!responseMemory.isScarce || this.#limits.follower !== undefined) return this.run()
     return new Promise((resolve, reject) => {
       const holder = {
         onBudget: () => {

@@ -1,9 +1,9 @@
-// Producers fill the memory for requests. The fetches of the followers that they wait for must still be read.
+// Producers fill the memory for requests, and consumers that for responses. The fetches of followers must still be served.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode, ProduceRequest, ProduceResponse } from '@odradek/protocol'
-import { batchOf, createTopic } from './support/test-broker.ts'
-import { TestCluster } from './support/test-cluster.ts'
+import { batchOf, createTopic, fetchOne, produce, valuesOf } from './support/test-broker.ts'
+import { TestCluster, type TestNode } from './support/test-cluster.ts'
 
 const KIB = 1024
 const SMALL_MEMORY = { 'queued.max.request.bytes': String(1024 * KIB), 'socket.request.max.bytes': String(512 * KIB) }
@@ -28,6 +28,20 @@ test('producers with acks=all that send more than the memory for requests do not
     })
   )
   assert.deepEqual(errorCodes.flat(), Array(48).fill(ErrorCode.NONE))
+})
+
+test('consumers that have used their part of the memory for responses wait, and replication goes on', async () => {
+  await using cluster = await TestCluster.start(['broker,controller', 'broker'], { 'default.replication.factor': '2' })
+  await createTopic(await cluster.connect(1), 'unread')
+  const leaderId = await leaderOf(cluster, 'unread')
+  const [producer, consumer] = [await cluster.connect(leaderId), await cluster.connect(leaderId)]
+  const { responseMemory } = (cluster.nodes.get(leaderId) as TestNode).server
+  const unreadBytes = responseMemory.limitBytes * 0.8
+  responseMemory.reserve(unreadBytes)
+  const fetched = fetchOne(consumer, 'unread', 0)
+  for (const value of ['a', 'b', 'c']) assert.equal((await produce(producer, 'unread', batchOf(value))).errorCode, ErrorCode.NONE)
+  responseMemory.release(unreadBytes)
+  assert.deepEqual(valuesOf((await fetched).records), ['a', 'b', 'c'])
 })
 
 async function leaderOf({ nodes }: TestCluster, topic: string): Promise<number> {
