@@ -28,7 +28,6 @@ import { Authentication } from './authentication/authentication.ts'
 import { controllerSecurity, interBrokerSecurity } from './authentication/peer-security.ts'
 import type { BrokerContext } from './broker-context.ts'
 import type { LoggerLevels } from './broker-loggers.ts'
-import { BrokerPeers } from './broker-peers.ts'
 import { controllerContext } from './controller-context.ts'
 import { Dispatcher } from './dispatcher.ts'
 import { FetchSessionCache } from './fetch/fetch-session.ts'
@@ -49,16 +48,8 @@ import { dynamicSettings } from './lifecycle/dynamic-settings.ts'
 import { MetadataApplier } from './lifecycle/metadata-applier.ts'
 import { logOwnersFrom, PartitionLogs } from './lifecycle/partition-logs.ts'
 import { openLogFilesFrom } from './limits.ts'
-import { type BoundListener, bindError, Listeners } from './listeners.ts'
-import { brokerMetrics } from './metrics/broker-metrics.ts'
-import { MetricsServer } from './metrics/metrics-server.ts'
-import { textOf } from './metrics/prometheus-text.ts'
-import { QuorumMetrics } from './metrics/quorum-metrics.ts'
-import { remoteEnds } from './metrics/remote-ends.ts'
-import { RequestMetrics } from './metrics/request-metrics.ts'
-import { shareLagsOf } from './metrics/share-metrics.ts'
-import { transactionStatesOf } from './metrics/transaction-metrics.ts'
-import { UncleanElections } from './metrics/unclean-elections.ts'
+import { type BoundListener, Listeners } from './listeners.ts'
+import type { NodeMetrics } from './metrics/node-metrics.ts'
 import { nodeClientId } from './node-client-id.ts'
 import { ProducerIds } from './producer-ids.ts'
 import { ClientQuotas } from './quotas/client-quotas.ts'
@@ -114,7 +105,6 @@ export class BrokerServer implements BrokerContext {
   readonly authentication: Authentication
   readonly quotas: ClientQuotas
   readonly telemetry: ClientTelemetry | undefined
-  readonly #quorumMetrics = new QuorumMetrics()
   readonly peerSecurity: ClientSecurity | undefined
   clusterId = ''
   #listeners!: Listeners
@@ -125,7 +115,9 @@ export class BrokerServer implements BrokerContext {
   #lifecycle: BrokerLifecycle | undefined
   #assignments: DirectoryAssignments | undefined
   #scrubber: Scrubber | undefined
-  #metricsServer: MetricsServer | undefined
+  #replication: Replication | undefined
+  /** Undefined without a metrics listener. */
+  #metrics: NodeMetrics | undefined
   /** The steps that a stop undoes, in the order in which they were done. */
   readonly #undo: (() => Promise<void> | void)[] = []
   /** Rejects when the node gives up its start: it cannot join the configured cluster, or it must stop. */
@@ -229,7 +221,7 @@ export class BrokerServer implements BrokerContext {
 
   /** The port of /metrics; undefined when it is not served. */
   get metricsPort(): number | undefined {
-    return this.#metricsServer?.port
+    return this.#metrics?.port
   }
 
   get connectionCount(): number {
@@ -282,7 +274,8 @@ export class BrokerServer implements BrokerContext {
     const { world, config, authentication } = this
     await this.audit?.open()
     this.#undo.push(() => this.audit?.close())
-    const metrics = config.metricsListener === undefined ? undefined : new RequestMetrics()
+    if (config.metricsListener !== undefined) this.#metrics = new (await import('./metrics/node-metrics.ts')).NodeMetrics()
+    const metrics = this.#metrics?.requests
     const brokerHandler = new Dispatcher<BrokerContext>({
       world,
       broker: this,
@@ -308,8 +301,10 @@ export class BrokerServer implements BrokerContext {
     this.#goOn()
     await this.#openMetadata()
     this.#goOn()
+    // An operator needs the metrics most while a node waits for its quorum or recovers its logs.
+    if (this.#metrics !== undefined) await this.#serveMetrics(this.#metrics, measureRuntime?.() ?? (() => ({})))
+    this.#goOn()
     if (config.isBroker) await this.#join()
-    if (metrics !== undefined) await this.#tellMetrics(metrics, measureRuntime?.() ?? (() => ({})))
     this.#goOn()
     await this.#lifecycle?.unfence()
     await this.#applier?.whenApplied()
@@ -361,7 +356,7 @@ export class BrokerServer implements BrokerContext {
           port,
           clientId: nodeClientId(nodeId, purpose),
           security,
-          observer: purpose === 'quorum' ? this.#quorumMetrics.observer : undefined
+          observer: purpose === 'quorum' ? this.#metrics?.quorum.observer : undefined
         })
     })
     this.#undo.push(() => this.#metadata.close())
@@ -432,6 +427,7 @@ export class BrokerServer implements BrokerContext {
       connect: (endpoint) =>
         new PeerConnection({ world, ...endpoint, clientId: nodeClientId(nodeId, 'fetcher'), security: this.peerSecurity })
     })
+    this.#replication = host
     this.#undo.push(() => host.close())
     const { coordinator: transactions } = this.transactions
     const { coordinator: sharing } = this.sharing
@@ -454,26 +450,12 @@ export class BrokerServer implements BrokerContext {
     await logs.setStraysAside(this.image)
   }
 
-  async #tellMetrics(requests: RequestMetrics, runtime: () => Readonly<Record<string, number>>): Promise<void> {
-    const { world, config } = this
-    const { host, port } = config.metricsListener as HostPort
-    const metadata = this.#metadata
-    const uncleanElections = new UncleanElections(() => metadata.isLeader)
-    metadata.addPublisher(uncleanElections)
-    const peers = new BrokerPeers(this, nodeClientId(this.nodeId, 'metrics'))
-    this.#undo.push(() => peers.close())
-    const sources = { broker: this, requests, runtime, listeners: this.#listeners, metadata, uncleanElections, quorum: this.#quorumMetrics }
-    const text = async () => {
-      const [ends, shareLags] = await Promise.all([remoteEnds(this, peers), shareLagsOf(this)])
-      return textOf(brokerMetrics({ ...sources, ends, shareLags, transactionStates: await transactionStatesOf(this) }))
-    }
-    try {
-      this.#metricsServer = await MetricsServer.listen({ world, host, port, text })
-    } catch (error) {
-      throw bindError('odradek.metrics.listener', { host, port }, error)
-    }
-    this.#undo.push(() => this.#metricsServer?.close())
-    world.logger.log('INFO', LOGGER, `Metrics at http://${host}:${this.#metricsServer.port}/metrics`)
+  async #serveMetrics(metrics: NodeMetrics, runtime: () => Readonly<Record<string, number>>): Promise<void> {
+    const address = this.config.metricsListener as HostPort
+    this.#undo.push(() => metrics.close())
+    const joined = () => ({ replication: this.#replication, assignments: this.#assignments, brokerEpoch: this.#lifecycle?.epoch ?? -1 })
+    await metrics.serve({ broker: this, listeners: this.#listeners, runtime, joined }, address)
+    this.world.logger.log('INFO', LOGGER, `Metrics at http://${address.host}:${metrics.port}/metrics`)
   }
 
   // ---- stop

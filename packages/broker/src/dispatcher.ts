@@ -5,7 +5,7 @@
 // UNKNOWN_SERVER_ERROR when the response has a field for it. An AssertionError is not caught here: it stops the node.
 
 import { AssertionError, DecodeError } from '@odradek/base'
-import { ApiKey, decodeRequestHeader, ErrorCode, encodeResponseFrame } from '@odradek/protocol'
+import { ApiKey, type ApiVersionsRequest, decodeRequestHeader, ErrorCode, encodeResponseFrame } from '@odradek/protocol'
 import { anonymous } from '@odradek/security'
 import type { FrameHandler, FrameResult, ReleaseFrame, ServerConnection } from '@odradek/transport'
 import { sleep } from '@odradek/transport'
@@ -14,6 +14,7 @@ import { handleAdmitted } from './access/access.ts'
 import { LoginTurns } from './authentication/login-turns.ts'
 import type { SaslSession } from './authentication/sasl-session.ts'
 import { CLOSE_CONNECTION, type Handler, type HandlerTable, NO_RESPONSE, type RequestContext } from './handler.ts'
+import { softwareOf } from './handlers/18-api-versions.ts'
 import type { RequestInterceptor } from './interceptor.ts'
 import type { Histogram } from './metrics/histogram.ts'
 import type { ApiMetrics, RequestMetrics } from './metrics/request-metrics.ts'
@@ -99,7 +100,8 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
     if (version < handler.api.min || version > handler.maxVersion) return this.#refuseVersion(handler, frame, version)
     const header = decodeRequestHeader(frame)
     const request = handler.request.decodeAt(frame, header.bodyOffset, version).value
-    const context = this.#context(header, connection, release)
+    const context = this.#context(header, frame.length, connection, release)
+    if (apiKey === ApiKey.API_VERSIONS) connection.software ??= softwareOf(request as ApiVersionsRequest)
     if (this.#broker.quotas.isActive) this.#beginQuotas(context, connection, frame.length)
     const result = this.#interceptor === undefined ? this.#run(handler, request, context) : this.#intercept(handler, request, context)
     if (!(result instanceof Promise) || handler.mayOverlap) return result
@@ -117,7 +119,9 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
       throw new DecodeError(`API key ${apiKey} arrived before authentication: is the client configured for SASL?`)
     }
     const isAuthentication = apiKey === ApiKey.SASL_HANDSHAKE || apiKey === ApiKey.SASL_AUTHENTICATE
-    return isAuthentication || connection.identity.sessionEndMs > this.#world.clock.monotonicMs() ? undefined : 'close'
+    if (isAuthentication || connection.identity.sessionEndMs > this.#world.clock.monotonicMs()) return undefined
+    authentication.countsOf(connection.listenerName).expired++
+    return 'close'
   }
 
   /**
@@ -150,8 +154,8 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
 
   #timed(metrics: RequestMetrics, handler: Handler<B>, request: unknown, context: RequestContext): FrameResult | Promise<FrameResult> {
     const { clock, timers } = this.#world
-    const api = metrics.onRequest(context.apiKey, context.apiVersion, request)
     const startMs = clock.monotonicMs()
+    const api = metrics.onRequest(context, request, startMs)
     api.requestQueueTimeMs.record(metrics.waitInTurnMs(startMs, timers), startMs)
     const result = this.#handle(handler, request, context)
     const nowMs = clock.monotonicMs()
@@ -185,6 +189,7 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
 
   #context(
     header: { apiKey: number; apiVersion: number; correlationId: number; clientId: string | null },
+    frameBytes: number,
     connection: ServerConnection,
     releaseRequest: ReleaseFrame
   ): RequestContext {
@@ -200,11 +205,14 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
       localAddress: socket.localAddress,
       localPort: socket.localPort,
       connectionId: connection.id,
+      frameBytes,
       now: this.#world.clock.now(),
       releaseRequest
     }
     if (header.apiKey === ApiKey.SASL_HANDSHAKE || header.apiKey === ApiKey.SASL_AUTHENTICATE)
       context.session = this.#broker.authentication.sessionOf(connection)
+    else if (header.apiKey === ApiKey.GET_TELEMETRY_SUBSCRIPTIONS || header.apiKey === ApiKey.PUSH_TELEMETRY)
+      Object.assign(context, { clientPort: socket.remotePort, software: connection.software })
     return context
   }
 
@@ -251,7 +259,7 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
     const delayMs = Math.max(muteMs, pausedMs)
     if (delayMs <= 0) return answer
     mute(muteMs)
-    this.#metrics?.apis[served.context.apiKey]?.throttleTimeMs.record(delayMs, this.#world.clock.monotonicMs())
+    this.#metrics?.kindOf(served.context, served.request).throttleTimeMs.record(delayMs, this.#world.clock.monotonicMs())
     return answer === NO_RESPONSE ? answer : { ...(answer as object), throttleTimeMs: delayMs }
   }
 

@@ -18,6 +18,11 @@ export interface RequestContext {
   /** Set on listeners with SASL, for its two requests. */
   session?: SaslSession
   readonly clientAddress: string
+  /** Set for the requests of client telemetry, whose subscriptions can name them. */
+  clientPort?: number
+  software?: { readonly name: string; readonly version: string } | undefined
+  /** The size of the request with its header. */
+  readonly frameBytes?: number
   /** The local address and port that the client connected to. */
   readonly localAddress: string
   readonly localPort: number

@@ -171,11 +171,11 @@ export class Listeners {
   }
 
   get connectionCount(): number {
-    return this.connectionCounts().reduce((sum, { connections }) => sum + connections, 0)
+    return this.servers.reduce((sum, { connections }) => sum + connections.size, 0)
   }
 
-  connectionCounts(): { name: string; connections: number }[] {
-    return Array.from(this.#servers, ([name, { connections }]) => ({ name, connections: connections.size }))
+  get servers(): SocketServer[] {
+    return [...this.#servers.values()]
   }
 
   /** The number of requests in progress, including waiting ones. */

@@ -127,6 +127,7 @@ describe('fetch sessions', () => {
     assert.equal(cache.begin(request({ sessionId, sessionEpoch: 1 }), 3 * MINUTE).errorCode, ErrorCode.NONE)
     assert.equal(cache.create(partitions(9), false, 3 * MINUTE), 0)
     assert.equal(cache.partitionCount, 1)
+    assert.equal(cache.evictions, 1)
   })
 
   test('take their slots from sessions unused for two minutes, then from smaller old ones, and are refused otherwise', () => {

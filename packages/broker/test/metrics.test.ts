@@ -3,7 +3,9 @@ import http from 'node:http'
 import net from 'node:net'
 import { text } from 'node:stream/consumers'
 import { after, before, describe, test } from 'node:test'
-import { MetadataDelta, MetadataImage, type MetadataRecord, metadataRecord } from '@odradek/metadata'
+import { Kafka } from '@odradek/client'
+import { developmentProperties, loadBrokerConfig } from '@odradek/config'
+import { formatStorage, MetadataDelta, MetadataImage, type MetadataRecord, metadataRecord } from '@odradek/metadata'
 import {
   AlterClientQuotasRequest,
   AlterClientQuotasResponse,
@@ -15,16 +17,21 @@ import {
   FindCoordinatorResponse,
   ListGroupsResponse,
   OffsetCommitRequest,
-  OffsetCommitResponse
+  OffsetCommitResponse,
+  ShareFetchRequest,
+  ShareFetchResponse
 } from '@odradek/protocol'
+import { freePort } from '@odradek/testkit/ports'
+import { createMemoryDisk, createNodeLogger, createNodeWorld } from '@odradek/world/node'
+import { BrokerServer } from '../src/broker-server.ts'
+import { Elections } from '../src/metrics/elections.ts'
 import { Histogram } from '../src/metrics/histogram.ts'
 import { textOf } from '../src/metrics/prometheus-text.ts'
 import { QuorumRates } from '../src/metrics/quorum-rates.ts'
 import { RequestMetrics } from '../src/metrics/request-metrics.ts'
 import { shareLagsOf } from '../src/metrics/share-metrics.ts'
-import { UncleanElections } from '../src/metrics/unclean-elections.ts'
 import type { RawClient } from './support/raw-client.ts'
-import { batchOf, createTopic, fetchOne, produce, startBroker, type TestBroker } from './support/test-broker.ts'
+import { batchOf, CLUSTER_ID, createTopic, fetchOne, produce, startBroker, type TestBroker } from './support/test-broker.ts'
 
 interface Answer {
   readonly status: number | undefined
@@ -254,7 +261,7 @@ describe('/metrics', () => {
       return names.filter((name) => selected.filter((one) => one === name).length !== 1)
     })
     assert.deepEqual([wrong, series.filter((key) => SCRAPER_LABELS.test(key))], [[], []])
-    assert.equal(told.get('kafka_server_brokertopicmetrics_failedfetchrequests_total{topic="selected"}'), 1)
+    assert.equal(told.get('kafka_server_brokertopicmetrics_failedfetchrequests_total{topic="selected"}'), 0)
     assert.ok((told.get('kafka_server_raftmetrics_commit_latency_avg') ?? 0) > 0)
   })
 
@@ -268,7 +275,7 @@ describe('/metrics', () => {
     const told = await samples()
     const [, rate] = [...told].find(([key]) => key.startsWith('kafka_server_produce_byte_rate{user="",clientId=')) ?? []
     assert.ok((rate ?? 0) > 1000, String(rate))
-    assert.equal(told.get('kafka_log_logcleanermanager_uncleanable_partitions_count'), 0)
+    assert.equal(told.get('kafka_log_logcleanermanager_uncleanable_partitions_count{logDirectory="/data"}'), 0)
     assert.equal(told.get('kafka_server_replicafetchermanager_maxlag{clientId="Replica"}'), 0)
     assert.equal(told.get('kafka_server_brokertopicmetrics_replicationbytesin_total'), 0)
   })
@@ -316,6 +323,80 @@ describe('/metrics', () => {
   })
 })
 
+/** A broker of its own, and the values of its series whose names match. */
+async function measuredBroker(overrides: Record<string, string> = {}) {
+  const broker = await startBroker({ overrides: { 'odradek.metrics.listener': '127.0.0.1:0', ...overrides } })
+  const values = async (series: RegExp): Promise<number[]> => {
+    const lines = (await request(broker.server.metricsPort as number, '/metrics')).body.split('\n')
+    return lines.filter((line) => !line.startsWith('#') && series.test(line)).map((line) => Number(line.split(' ').at(-1)))
+  }
+  return { broker, client: await broker.connect(), values, [Symbol.asyncDispose]: () => broker[Symbol.asyncDispose]() }
+}
+
+test('one throttled request among many is in the highest quantile only, and its client is paused', async () => {
+  await using measured = await measuredBroker()
+  const { client, values } = measured
+  const entity = [{ entityType: 'client-id', entityName: 'raw' }]
+  const ops = ['producer_byte_rate', 'controller_mutation_rate'].map((key) => ({ key, value: 1000, remove: false }))
+  await client.call(AlterClientQuotasRequest, AlterClientQuotasResponse, 1, { entries: [{ entity, ops }], validateOnly: false })
+  await createTopic(client, 'limited', { partitions: 3 })
+  for (let count = 0; count < 9; count++) await produce(client, 'limited', batchOf('a'))
+  await produce(client, 'limited', batchOf('a'.repeat(200_000)))
+  const quantiles = await values(/throttletimems\{request="Produce"/)
+  assert.deepEqual(
+    quantiles.map((ms) => ms > 100_000),
+    [false, false, true, true, true, true]
+  )
+  assert.deepEqual(await values(/_(produce|fetch)_queue_size|controllermutation_tokens/), [1, 0, 11 * 1000 - 3])
+  assert.ok((await values(/produce_throttle_time\{user="",clientId="raw"/))[0] > 100_000)
+  const [largest] = await values(/requestbytes\{request="Produce",quantile="0.999"/)
+  assert.ok(Math.abs(largest / 200_000 - 1) < 0.07, String(largest))
+})
+
+test('a share group reports its records in flight, expired locks, waiting fetches and lost sessions', { timeout: 60_000 }, async () => {
+  const locks = { 'group.share.record.lock.duration.ms': '1000', 'group.share.min.record.lock.duration.ms': '1000' }
+  await using measured = await measuredBroker(locks)
+  const { broker, client, values } = measured
+  const topicId = await createTopic(client, 'jobs')
+  await produce(client, 'jobs', batchOf('a', 'b', 'c'))
+  await using kafka = new Kafka({ brokers: `127.0.0.1:${broker.port}` })
+  await kafka.admin().alterShareGroupOffsets('workers', [{ topic: 'jobs', partition: 0, offset: 0 }])
+  const topics = [{ topicId, partitions: [{ partitionIndex: 0 }] }]
+  const fetch = { groupId: 'workers', memberId: 'm', maxWaitMs: 50_000, minBytes: 1, maxBytes: 1000, maxRecords: 10, batchSize: 10, topics }
+  await client.call(ShareFetchRequest, ShareFetchResponse, 1, { ...fetch, shareSessionEpoch: 0 })
+  assert.deepEqual(await values(/inflight(message|batch)count\{group="workers",topic="jobs",partition="0"/), [3, 1])
+  await client.call(ShareFetchRequest, ShareFetchResponse, 1, { ...fetch, shareSessionEpoch: 1 })
+  assert.ok((await values(/acquisitionlocktimeout_total/))[0] >= 3)
+  client.request(ShareFetchRequest, 1, { ...fetch, minBytes: 1000, shareSessionEpoch: 2 })
+  while (String(await values(/numdelayedoperations.*"(Share)?Fetch"/)) !== '0,1');
+  client.close()
+  while ((await values(/sharesessionevictions_total/))[0] !== 1);
+})
+
+test('a node that waits for its quorum serves its metrics', { timeout: 60_000 }, async () => {
+  const [port, own, other] = [await freePort(), await freePort(), await freePort()]
+  const world = createNodeWorld({ disk: createMemoryDisk(), logger: createNodeLogger({ level: 'OFF', write: () => {} }) })
+  const overrides = {
+    'odradek.metrics.listener': `127.0.0.1:${port}`,
+    listeners: `PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:${own}`,
+    'controller.quorum.bootstrap.servers': '',
+    'controller.quorum.voters': `1@127.0.0.1:${own},2@127.0.0.1:${other}`
+  }
+  const { config } = loadBrokerConfig({ properties: developmentProperties({ port: 0, dataDir: '/data' }), overrides })
+  await formatStorage(world, { config, clusterId: CLUSTER_ID })
+  const interruption = Promise.withResolvers<void>()
+  const stopped = assert.rejects(BrokerServer.start({ world, config, interrupted: interruption.promise }), { code: 'START_INTERRUPTED' })
+  let answer: Answer | undefined
+  while (answer === undefined) answer = await request(port, '/metrics').catch(() => undefined)
+  interruption.resolve()
+  await stopped
+  assert.deepEqual(answer.body.match(/(?<=^kafka_\w+_)(current_leader|activecontrollercount|brokerstate) .*/gm), [
+    'current_leader -1',
+    'activecontrollercount 0',
+    'brokerstate 1'
+  ])
+})
+
 test('an unclean election is counted once, by the active controller', () => {
   const topicId = 'Tp7vqAX5QgKLcXGdrd3WSA'
   const partition = { partitionId: 0, topicId, replicas: [1, 2], isr: [1], leader: 1, leaderEpoch: 0, partitionEpoch: 0 }
@@ -337,9 +418,9 @@ test('an unclean election is counted once, by the active controller', () => {
     3
   )
   const counts = [true, false].map((isActive) => {
-    const elections = new UncleanElections(() => isActive)
+    const elections = new Elections(() => isActive)
     for (const step of [created, elected, recovered]) elections.onImage(step.delta, step.image)
-    return elections.count
+    return elections.unclean
   })
   assert.deepEqual(counts, [1, 0])
 })

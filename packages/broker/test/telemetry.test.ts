@@ -40,7 +40,7 @@ test('subscribed metrics of clients are in /metrics', async () => {
   const ops = [
     { name: 'interval.ms', value: '100' },
     { name: 'metrics', value: 'org.apache.kafka.producer.' },
-    { name: 'match', value: 'client_id=shop.*' }
+    { name: 'match', value: 'client_id=shop.*,client_software_name=odradek,client_software_version=0\\..*,client_source_port=[1-9].*' }
   ]
   await kafka.admin().incrementalAlterConfigs([{ type: 'CLIENT_METRICS', name: 'producers', ops }])
   await kafka.admin().createTopics(['measured'], { ifNotExists: true })
@@ -57,6 +57,7 @@ test('subscribed metrics of clients are in /metrics', async () => {
     while ((await value()) < sent) await setTimeout(20)
     assert.equal(await value(), sent)
   }
+  assert.equal(broker.server.telemetry?.clientCount, 1)
 })
 
 /** OTLP with one sum, whose label is topic="a". */

@@ -53,6 +53,7 @@ before(async () => {
       listeners: 'PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0,MUTUAL://127.0.0.1:0,ASKING://127.0.0.1:0,PASSWORD://127.0.0.1:0',
       'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,MUTUAL:SSL,ASKING:SSL,PASSWORD:SASL_SSL',
       'ssl.keystore.type': 'PEM',
+      'odradek.metrics.listener': '127.0.0.1:0',
       'ssl.keystore.location': '/tls/broker.pem',
       'ssl.truststore.type': 'PEM',
       'ssl.truststore.location': '/tls/ca.pem',
@@ -117,6 +118,21 @@ describe('a listener with TLS', () => {
     const connection = await connect('ASKING', asAlice)
     connection.close()
     await assert.rejects(connect('ASKING', { ...trusting, cert: expired.certificate, key: expired.key }))
+  })
+
+  test('counts accepted and refused certificates, but no probe of its port', async () => {
+    const server = () => broker.server.listeners.find(({ name }) => name === 'MUTUAL')?.port as number
+    const counts = async () => {
+      const text = await (await fetch(`http://127.0.0.1:${broker.server.metricsPort}/metrics`)).text()
+      return Array.from(text.matchAll(/_(?:successful|failed)_authentication_total\{listener="MUTUAL".* (\d+)/g), ([, count]) =>
+        Number(count)
+      )
+    }
+    const [succeeded, failed] = await counts()
+    ;(await RawClient.connect(server())).close()
+    ;(await connect('MUTUAL', asAlice)).close()
+    await assert.rejects(connect('MUTUAL', trusting), isTlsFailure)
+    assert.deepEqual(await counts(), [succeeded + 1, failed + 1])
   })
 
   test('can ask for a password as well', async () => {

@@ -14,7 +14,7 @@ import {
   SnapshotStore
 } from '@odradek/raft'
 import type { PartitionLog } from '@odradek/storage'
-import type { World } from '@odradek/world'
+import type { FileStat, World } from '@odradek/world'
 import { readBootstrapRecords } from './bootstrap.ts'
 import { apiError } from './controller/api-error.ts'
 import {
@@ -33,6 +33,7 @@ import { MetadataDelta } from './image/metadata-delta.ts'
 import type { MetadataImage } from './image/metadata-image.ts'
 import { MetadataImages, type MetadataPublisher } from './metadata-images.ts'
 import { type LoadedMetadata, loadMetadata, readDeletedTopics } from './metadata-loader.ts'
+import { MetadataStats } from './metadata-stats.ts'
 import { PartitionRaftLog } from './partition-raft-log.ts'
 import { type ControllerEndpoint, QuorumController } from './quorum-controller.ts'
 import type { Peer, PeerAddress, QuorumListener, QuorumMember } from './quorum-member.ts'
@@ -73,6 +74,8 @@ interface Parts {
 }
 
 export class MetadataNode {
+  readonly stats: MetadataStats
+  readonly #store: SnapshotStore
   readonly #world: World
   readonly #nodeId: number
   readonly #log: PartitionRaftLog
@@ -111,11 +114,17 @@ export class MetadataNode {
     const listener: QuorumListener = {
       onLeader: (_, epochStartOffset) => node.#onLeader(epochStartOffset),
       onResigned: () => node.#onResigned(),
-      onLeaderChanged: () => node.#port.onLeaderChanged(),
+      onLeaderChanged: (leader) => {
+        node.stats.onLeaderChanged(leader, world.clock.monotonicMs())
+        node.#port.onLeaderChanged()
+      },
       onHighWatermark: (offset) => node.#onHighWatermark(offset),
       onAppended: (batches) => node.#images.follow(batches),
       onTruncated: (endOffset) => node.#images.truncate(endOffset),
-      onSnapshotInstalled: () => node.#images.reload(),
+      onSnapshotInstalled: () => {
+        node.stats.snapshotLoads++
+        return node.#images.reload()
+      },
       onFailed: (error) => node.#fail('The metadata log failed', error)
     }
     const quorum = await openQuorum({
@@ -145,6 +154,9 @@ export class MetadataNode {
     const { nodeId } = config
     const onFault = (reason: string, error: unknown): void => this.#fail(reason, error)
     this.#world = world
+    this.#store = store
+    this.stats = new MetadataStats(world.clock.monotonicMs())
+    if (store.latest !== undefined) this.stats.snapshotLoads++
     this.#nodeId = nodeId
     this.#log = log
     this.#quorum = quorum
@@ -170,6 +182,7 @@ export class MetadataNode {
         ...options,
         quorum,
         images: this.#images,
+        stats: this.stats,
         bootstrapRecords,
         batchBytesMax: Math.min(maxMessageBytes, segmentBytes),
         onActive: () => this.#onActivated(),
@@ -236,8 +249,23 @@ export class MetadataNode {
     return this.#quorum.leaderId
   }
 
-  get quorumMetrics(): Pick<QuorumMember, 'role' | 'votedId' | 'commitTimes'> {
+  get quorumMetrics(): Pick<QuorumMember, 'role' | 'votedId' | 'commitTimes' | 'observerCount' | 'hasUncommittedVoterChange'> {
     return this.#quorum
+  }
+
+  get log(): Pick<PartitionRaftLog, 'logStartOffset' | 'lastEpoch' | 'sizeInBytes' | 'segmentCount'> {
+    return this.#log
+  }
+
+  /** Undefined without a snapshot, and when a newer one has just replaced it. */
+  async statSnapshot(): Promise<FileStat | undefined> {
+    const { latest } = this.#store
+    return latest && (await this.#store.stat(latest).catch(() => undefined))
+  }
+
+  /** The time since the last heartbeat of a broker, at most its session timeout; undefined unless the controller is active here. */
+  silenceMsOf(brokerId: number): number | undefined {
+    return this.#controller?.silenceMsOf(brokerId)
   }
 
   get leaderEpoch(): number {
@@ -330,7 +358,15 @@ export class MetadataNode {
 
   #onHighWatermark(offset: number): void {
     if (this.#isClosed) return
+    const { publishTimes, publishedRecords } = this.stats
+    const startMs = publishTimes && this.#world.clock.monotonicMs()
+    const before = this.image.provenance.offset
     const publishedBytes = this.#images.commit(offset)
+    if (startMs !== undefined && this.image.provenance.offset > before) {
+      const nowMs = this.#world.clock.monotonicMs()
+      publishTimes?.record(nowMs - startMs, nowMs)
+      publishedRecords?.record(this.image.provenance.offset - before, nowMs)
+    }
     this.#controller?.onCommitted(offset)
     this.#snapshots.onPublished(this.image, publishedBytes)
     this.#registrar?.onImage(this.image)

@@ -46,6 +46,10 @@ export class PartitionRaftLog implements RaftLog {
     return this.#log.leaderEpochs[0] ?? { epoch: -1, startOffset: this.#log.logEndOffset }
   }
 
+  get segmentCount(): number {
+    return this.#log.state.segments.length
+  }
+
   get sizeInBytes(): number {
     return this.#log.sizeInBytes
   }

@@ -29,6 +29,7 @@ import {
 import { ControllerTasks } from './controller-tasks.ts'
 import { supportedFeatures } from './features.ts'
 import type { MetadataImages } from './metadata-images.ts'
+import type { MetadataStats } from './metadata-stats.ts'
 import type { QuorumMember } from './quorum-member.ts'
 import { encodeMetadataRecord, type MetadataRecord } from './records.ts'
 
@@ -49,6 +50,7 @@ export interface QuorumControllerOptions {
   readonly clusterId: string
   readonly quorum: QuorumMember
   readonly images: MetadataImages
+  readonly stats: MetadataStats
   /** The first records of a new cluster. */
   readonly bootstrapRecords: readonly MetadataRecord[]
   readonly batchBytesMax: number
@@ -99,10 +101,14 @@ export class QuorumController {
     return this.#isActive
   }
 
+  silenceMsOf(brokerId: number): number | undefined {
+    return this.#isActive ? this.#sessions.silenceMsOf(brokerId, this.#options.world.clock.monotonicMs()) : undefined
+  }
+
   /** The answer, after its changes are committed. Errors are part of the answer; the promise rejects only because of a bug. */
   async call<K extends ControllerApi>(api: K, request: ControllerRequest<K>, timeoutMs: number): Promise<ControllerResponse<K>> {
     if (!this.#isActive) return refuseControllerRequest(api, request, apiError('NOT_CONTROLLER'))
-    if (timeoutMs <= 0) return refuseControllerRequest(api, request, TIMED_OUT)
+    if (timeoutMs <= 0) return this.#refuse(api, request, TIMED_OUT)
     const { world, quorum, batchBytesMax } = this.#options
     const { records, response, kraftVersion } = this.#guarded(() => handleControllerRequest(this.#state(), api, request))
     const batches = encodeBatches(records, world.clock.now())
@@ -114,7 +120,14 @@ export class QuorumController {
     this.#tasks.onCall()
     if (offset < quorum.highWatermark) return response
     const refusal = await this.#committed(offset, Math.max(timeoutMs, COMMIT_WAIT_MIN_MS))
-    return refusal === undefined ? response : refuseControllerRequest(api, request, refusal)
+    return refusal === undefined ? response : this.#refuse(api, request, refusal)
+  }
+
+  #refuse<K extends ControllerApi>(api: K, request: ControllerRequest<K>, refusal: ApiError): ControllerResponse<K> {
+    const { stats } = this.#options
+    if (refusal === TIMED_OUT) stats.timedOutOperations++
+    if (refusal === TIMED_OUT && api === 'brokerHeartbeat') stats.timedOutHeartbeats++
+    return refuseControllerRequest(api, request, refusal)
   }
 
   // ---- events of the quorum
@@ -233,8 +246,13 @@ export class QuorumController {
 
   /** A failed assertion is a bug, and the node must not continue. */
   #guarded<T>(work: () => T): T {
+    const { stats, world } = this.#options
+    const startMs = world.clock.monotonicMs()
+    stats.operations++
     try {
-      return work()
+      const outcome = work()
+      stats.operationTimes?.record(world.clock.monotonicMs() - startMs, startMs)
+      return outcome
     } catch (error) {
       const isFault = error instanceof AssertionError || (error instanceof OdradekError && error.code.startsWith('METADATA_'))
       if (isFault) this.#options.onFault('The controller failed', error)

@@ -9,6 +9,8 @@ export type QuorumMember = Pick<
   | 'role'
   | 'votedId'
   | 'commitTimes'
+  | 'observerCount'
+  | 'hasUncommittedVoterChange'
   | 'isLeader'
   | 'leaderId'
   | 'leaderEndpoint'

@@ -98,6 +98,10 @@ test('snapshots are written by size, old ones and the log before them are delete
   assert.equal(names.filter((name) => name.endsWith('.checkpoint')).length, 1, String(names))
   await using opened = await openNode(testWorld({ disk }), testConfig({ 'metadata.max.idle.interval.ms': '0' }))
   assert.equal(opened.node.image.topicIds.size, 30)
+  const { snapshotLoads, newLeaders, electionMs } = opened.node.stats
+  assert.deepEqual([snapshotLoads, newLeaders, typeof electionMs], [1, 1, 'number'])
+  await opened.node.call('createTopics', { ...create('late'), timeoutMs: 0 })
+  assert.equal(opened.node.stats.timedOutOperations, 1)
   assert.notEqual(hash, '')
 })
 

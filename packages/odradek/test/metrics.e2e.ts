@@ -89,7 +89,7 @@ test('the lag of a share group leaves out the records that it has accepted', { t
   await using client = new Kafka({ brokers: kafka.bootstrapServers })
   const send = (count: number) => client.producer().sendBatch('jobs', Array(count).fill({ value: 'x' }))
   const shown = async () =>
-    (await scrape(kafka)).match(/^kafka_(sharegroup|server_sharesession).*/gm)?.map((line) => line.split('_').at(-1))
+    (await scrape(kafka)).match(/^kafka_(sharegroup|server_sharesession\w+count).*/gm)?.map((line) => line.split('_').at(-1))
   const labels = '{sharegroup="workers",topic="jobs",partition="0"}'
   await send(3)
   await client.admin().alterShareGroupOffsets('workers', [{ topic: 'jobs', partition: 0, offset: 1 }])

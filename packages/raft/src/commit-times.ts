@@ -3,6 +3,8 @@
 export class CommitTimes {
   count = 0
   totalMs = 0
+  /** The longest time since a reader has reset it. */
+  maxMs = 0
   #timed: { readonly baseOffset: number; readonly atMs: number } | undefined
 
   onAppend(baseOffset: number, atMs: number): void {
@@ -13,6 +15,7 @@ export class CommitTimes {
     if (this.#timed === undefined || offset <= this.#timed.baseOffset) return
     this.count++
     this.totalMs += nowMs - this.#timed.atMs
+    this.maxMs = Math.max(this.maxMs, nowMs - this.#timed.atMs)
     this.#timed = undefined
   }
 

@@ -193,6 +193,15 @@ export class RaftNode {
     return this.#core.votedId
   }
 
+  /** The number of nodes that copy the log of this leader without a vote; undefined on other nodes. */
+  get observerCount(): number | undefined {
+    return this.#core.leadership?.observers(this.membership.voters, this.#world.clock.monotonicMs()).length
+  }
+
+  get hasUncommittedVoterChange(): boolean {
+    return this.#core.membership.offset >= Math.max(0, this.highWatermark)
+  }
+
   get isLeader(): boolean {
     return this.#core.role === 'leader'
   }

@@ -17,6 +17,7 @@ interface Fixture {
   clock: { now: number }
   world: World
   clean(): Promise<void>
+  stats: Cleaner['stats']
 }
 
 async function fixture(changes: Partial<LogConfig> = {}): Promise<Fixture> {
@@ -25,7 +26,7 @@ async function fixture(changes: Partial<LogConfig> = {}): Promise<Fixture> {
   const manager = await openManager(world, { config })
   const log = await createLog(manager, config)
   const cleaner = new Cleaner(manager)
-  return { manager, log, clock, world, clean: () => cleaner.runOnce() }
+  return { manager, log, clock, world, stats: cleaner.stats, clean: () => cleaner.runOnce() }
 }
 
 function put(log: PartitionLog, key: string, value: string | null, timestamp = NOW): void {
@@ -136,7 +137,7 @@ test('records younger than min.compaction.lag.ms are not cleaned', async () => {
 })
 
 test('a log is cleaned when its dirty ratio is reached, or when a dirty record is older than max.compaction.lag.ms', async () => {
-  const { log, clock, clean } = await fixture({ minCleanableDirtyRatio: 0.5, maxCompactionLagMs: DAY_MS })
+  const { log, clock, clean, stats } = await fixture({ minCleanableDirtyRatio: 0.5, maxCompactionLagMs: DAY_MS })
   for (let i = 0; i < 20; i++) put(log, `k${i}`, 'x'.repeat(100))
   await seal(log)
   await clean()
@@ -145,9 +146,11 @@ test('a log is cleaned when its dirty ratio is reached, or when a dirty record i
   await seal(log)
   await clean()
   assert.equal(log.state.cleanedOffset, 20, 'a few per cent dirty')
+  assert.equal(Math.floor(100 * stats.dirtyRatioMax), 2)
   clock.now += DAY_MS + 1
   await clean()
   assert.equal(log.state.cleanedOffset, 21, 'overdue')
+  assert.deepEqual([stats.dirtyRatioMax, stats.lastPass.overdueMs], [0, 1])
 })
 
 test('records of aborted transactions are removed, their markers after the delete horizon', async () => {
@@ -234,13 +237,14 @@ test('many small segments are merged, and a pass without work changes nothing', 
 })
 
 test('a key map that is too small cleans as far as it reaches and continues from there', async () => {
-  const { log, manager, clean } = await fixture({ segmentBytes: 3000 })
+  const { log, manager, clean, stats } = await fixture({ segmentBytes: 3000 })
   manager.settings.cleaner = { ...manager.settings.cleaner, dedupeBufferBytes: 2000, loadFactor: 1 }
   for (let i = 0; i < 300; i++) put(log, `key-${i % 60}`, `${i}`)
   await seal(log)
   await clean()
   assert.equal(log.state.cleanedOffset, 300)
   assert.equal((await content(log)).length, 60)
+  assert.ok(stats.lastPass.keyMapUtilization > 0.3)
 })
 
 test('compact and delete together: an expired record is deleted even when it is the latest value', async () => {
@@ -263,7 +267,7 @@ for (const [what, position] of [
   ['offset', 71]
 ] as const) {
   test(`a damaged ${what} makes a log uncleanable and leaves it unchanged`, async () => {
-    const { log, world, clean } = await fixture()
+    const { log, world, clean, stats } = await fixture()
     put(log, 'a', '1')
     put(log, 'a', '2')
     await seal(log)
@@ -275,6 +279,7 @@ for (const [what, position] of [
     await clean()
     assert.deepEqual(log.state.segments, before)
     assert.equal(log.state.cleanedOffset, 0)
+    assert.deepEqual(stats.uncleanable(), [{ directory: '/data', dirtyBytes: before[0].size }])
     assert.equal(log.directory.isOffline, false)
   })
 }

@@ -22,7 +22,14 @@ export { printable, RateLimitedLog } from './rate-limited-log.ts'
 export { CachedToken, tokenInTime } from './sasl/cached-token.ts'
 export { unsecuredJwt } from './sasl/jwt.ts'
 export { tlsSettingsOf, tokenFetcher } from './sasl/token-fetchers.ts'
-export { type FrameHandler, type FrameResult, type ReleasableAnswer, type ReleaseFrame, ServerConnection } from './server-connection.ts'
+export {
+  type FrameHandler,
+  type FrameResult,
+  type ReleasableAnswer,
+  type ReleaseFrame,
+  ServerConnection,
+  type TimeRecorder
+} from './server-connection.ts'
 export { SocketServer, type SocketServerOptions } from './socket-server.ts'
 export { loadTls, type TlsSettings, tlsLoader } from './tls/load-tls.ts'
 export { type Backoff, backoffMs, sleep, unlessAborted } from './waiting.ts'

@@ -99,6 +99,12 @@ export class ServerConnection implements BudgetHolder {
   readonly socket: Socket
   /** The identity of the client; undefined until it has authenticated. */
   identity: Identity | undefined
+  /** The client's own name and version, if it has sent them. */
+  software: { readonly name: string; readonly version: string } | undefined
+  requests = 0
+  responses = 0
+  receivedBytes = 0
+  sentBytes = 0
   readonly #options: ConnectionOptions
   readonly #reader: FrameReader
   readonly #slots: Slot[] = []
@@ -236,6 +242,7 @@ export class ServerConnection implements BudgetHolder {
     this.#releaseSent()
     if (!this.#reader.isMidFrame && this.#next === undefined) this.#frameStartedMs = now
     this.#reserve(chunk.length)
+    this.receivedBytes += chunk.length
     this.#reader.push(chunk)
     this.#pump()
     if (this.#closed) return
@@ -329,6 +336,7 @@ export class ServerConnection implements BudgetHolder {
         }
         this.#next = undefined
         frames++
+        this.requests++
         this.#start(frame)
       }
       this.#frameStartedMs = this.#next === undefined && this.#reader.isMidFrame ? this.#frameStart(frames) : -1
@@ -452,6 +460,7 @@ export class ServerConnection implements BudgetHolder {
       this.close()
       return
     }
+    this.responses++
     if (slot.queueTimes !== undefined) this.#timed.push(slot)
     for (const chunk of this.#buffersOf(result)) {
       this.#outgoing.push(chunk)
@@ -484,6 +493,7 @@ export class ServerConnection implements BudgetHolder {
     const buffers = this.#outgoing
     this.#options.responseMemory.reserve(this.#outgoingBytes)
     this.#unwrittenBytes += this.#outgoingBytes
+    this.sentBytes += this.#outgoingBytes
     this.#outgoing = []
     this.#outgoingBytes = 0
     if (this.#timed.length > 0) {

@@ -44,6 +44,8 @@ const UNKNOWN_IDLE_MS = 10_000
 
 export class SocketServer {
   readonly listenerName: string
+  /** The traffic is that of closed connections, because open ones count their own. */
+  readonly counts = { accepted: 0, refusedTls: 0, requests: 0, responses: 0, receivedBytes: 0, sentBytes: 0 }
   readonly #options: SocketServerOptions
   readonly #log: RateLimitedLog
   readonly #connections = new Set<ServerConnection>()
@@ -62,9 +64,9 @@ export class SocketServer {
   static async listen(options: SocketServerOptions): Promise<SocketServer> {
     const server = new SocketServer(options)
     const { host, port, backlog, tls } = options
-    server.#listener = await options.world.network.listen({ host, port, backlog, tls, whenOpen: server.#opened.promise }, (socket) =>
-      server.#onAccept(socket)
-    )
+    const onTlsRefused = (): void => void server.counts.refusedTls++
+    const listening = { host, port, backlog, tls, onTlsRefused, whenOpen: server.#opened.promise }
+    server.#listener = await options.world.network.listen(listening, (socket) => server.#onAccept(socket))
     return server
   }
 
@@ -173,6 +175,7 @@ export class SocketServer {
       buffers: this.#buffers,
       onClose: (closed) => {
         this.#connections.delete(closed)
+        for (const key of ['requests', 'responses', 'receivedBytes', 'sentBytes'] as const) this.counts[key] += closed[key]
         this.#delayed.get(closed)?.cancel()
         this.#delayed.delete(closed)
         quotas.release(this.listenerName, socket.remoteAddress, world.clock.monotonicMs())
@@ -180,6 +183,7 @@ export class SocketServer {
       }
     })
     this.#connections.add(connection)
+    this.counts.accepted++
     this.#scheduleSweep()
     return connection
   }

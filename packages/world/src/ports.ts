@@ -184,6 +184,8 @@ export interface ListenOptions {
   readonly backlog?: number
   /** Called for each connection: a new object contains new certificates. `clientAuth` of the first one applies. */
   readonly tls?: () => TlsListenerOptions
+  /** Called for each client whose TLS handshake or certificate is refused. */
+  readonly onTlsRefused?: () => void
 }
 
 export interface ConnectOptions {

@@ -25,7 +25,7 @@ import type { Socket, World } from '@odradek/world'
 import type { AuditLog } from '../access/audit-log.ts'
 import { TokenLogins } from './delegation-tokens.ts'
 import { ListenerSecurity } from './listener-security.ts'
-import { type SaslListener, SaslSession } from './sasl-session.ts'
+import { LoginCounts, type SaslListener, SaslSession } from './sasl-session.ts'
 import { OAUTHBEARER, unsecuredOptions } from './token-keys.ts'
 
 export interface AuthenticationOptions {
@@ -57,6 +57,7 @@ export class Authentication {
   readonly listeners: ListenerSecurity
   readonly #decoySecret: Buffer
   readonly #tokenLogins: TokenLogins
+  readonly #counts = new Map<string, LoginCounts>()
   /** Failures in a row and the time of the last one, by address. */
   readonly #failures = new Map<string, { count: number; atMs: number }>()
 
@@ -69,11 +70,20 @@ export class Authentication {
   }
 
   /** Undefined when the client has to authenticate by SASL; unknown when its certificate is valid but no rule maps it to a principal. */
-  identify(
-    { listenerName, securityProtocol }: Endpoint,
-    { remoteAddress: host, peerCertificate }: Socket
-  ): Identity | 'unknown' | undefined {
+  identify({ listenerName, securityProtocol }: Endpoint, socket: Socket): Identity | 'unknown' | undefined {
     if (securityProtocol.startsWith('SASL')) return undefined
+    const identity = this.#identityOf(listenerName, socket)
+    if (securityProtocol === 'SSL') this.countsOf(listenerName)[identity === 'unknown' ? 'failed' : 'succeeded']++
+    return identity
+  }
+
+  countsOf(listenerName: string): LoginCounts {
+    const counts = this.#counts.get(listenerName) ?? new LoginCounts()
+    this.#counts.set(listenerName, counts)
+    return counts
+  }
+
+  #identityOf(listenerName: string, { remoteAddress: host, peerCertificate }: Socket): Identity | 'unknown' {
     if (peerCertificate === undefined) return anonymous(host)
     try {
       const subject = distinguishedName(peerCertificate)
@@ -138,6 +148,7 @@ export class Authentication {
     const { config } = this.#options
     const enabled = (): readonly string[] => config.getForListener(listenerName, 'sasl.enabled.mechanisms')
     return {
+      counts: this.countsOf(listenerName),
       get mechanisms() {
         return enabled()
       },

@@ -3,8 +3,19 @@
 import { ApiKey, ErrorCode } from '@odradek/protocol'
 import { Identity, principalName, type SaslProof, type SaslServer } from '@odradek/security'
 
+/** The authentications on one listener. */
+export class LoginCounts {
+  succeeded = 0
+  failed = 0
+  renewed = 0
+  failedRenewals = 0
+  /** Connections that were closed because their session had ended. */
+  expired = 0
+}
+
 /** The current SASL settings of the listener. */
 export interface SaslListener {
+  readonly counts?: LoginCounts
   readonly mechanisms: readonly string[]
   /** Undefined for a mechanism that is not enabled. */
   begin(mechanism: string): SaslServer | undefined
@@ -65,7 +76,10 @@ export class SaslSession {
     if (isAgain && (apiVersion === 0 || nowMs - this.#renewedAtMs < REAUTHENTICATION_MIN_MS))
       return { errorCode: ErrorCode.ILLEGAL_SASL_STATE, mechanisms: [] }
     const exchange = this.#listener.begin(mechanism)
-    if (exchange === undefined) return { errorCode: ErrorCode.UNSUPPORTED_SASL_MECHANISM, mechanisms }
+    if (exchange === undefined) {
+      this.#count('failed', 'failedRenewals')
+      return { errorCode: ErrorCode.UNSUPPORTED_SASL_MECHANISM, mechanisms }
+    }
     if (isAgain) this.#renewedAtMs = nowMs
     else this.#mechanism = mechanism
     this.#exchange = mechanism !== this.#mechanism ? refusing(mechanism, this.#mechanism) : exchange
@@ -84,6 +98,7 @@ export class SaslSession {
     } catch (error) {
       this.#exchange = undefined
       if ((error as { code?: unknown }).code !== 'SASL_AUTHENTICATION_FAILED') throw error
+      this.#count('failed', 'failedRenewals')
       return refused(ErrorCode.SASL_AUTHENTICATION_FAILED, (error as Error).message)
     }
   }
@@ -94,11 +109,17 @@ export class SaslSession {
     const principal = { type: 'User', name: user }
     const before = this.#client.identity
     if (before !== undefined && before.name !== principalName(principal)) throw changedPrincipal(before.name, principalName(principal))
+    this.#count('succeeded', 'renewed')
     const lifetimeMs = this.#lifetimeMs(expiresAtMs)
     const sessionEndMs = lifetimeMs === undefined ? undefined : this.#clock.monotonicMs() + lifetimeMs
     const proof = this.#mechanism as Identity['proof']
     this.#client.identity = new Identity({ principal, host: this.#client.host, proof, isByToken, sessionEndMs })
     return lifetimeMs ?? 0
+  }
+
+  #count(first: keyof LoginCounts, again: keyof LoginCounts): void {
+    const { counts } = this.#listener
+    if (counts !== undefined) counts[this.#client.identity === undefined ? first : again]++
   }
 
   /** Undefined for a session without an end. */

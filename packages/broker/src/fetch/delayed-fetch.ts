@@ -11,6 +11,7 @@ export interface FetchSource {
 }
 
 export class DelayedFetch {
+  readonly isShared: boolean
   readonly end: ReadableEnd
   #missingBytes: number
   /** Undefined once the fetch is done, so that a session that still refers to it holds no request. */
@@ -18,9 +19,10 @@ export class DelayedFetch {
   readonly #sources: FetchSource[] = []
   timer: TimerHandle | undefined
 
-  constructor(options: { missingBytes: number; end: ReadableEnd; onDone: () => void }) {
+  constructor(options: { missingBytes: number; end: ReadableEnd; isShared?: boolean; onDone: () => void }) {
     this.#missingBytes = options.missingBytes
     this.end = options.end
+    this.isShared = options.isShared === true
     this.#onDone = options.onDone
   }
 

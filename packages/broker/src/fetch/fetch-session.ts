@@ -44,6 +44,8 @@ const EVICTION_MS = 120_000
 const PARTITIONS_MAX = 250_000
 
 export class FetchSessionCache {
+  /** The number of sessions that had to make room for others. */
+  evictions = 0
   readonly #slots: () => number
   readonly #randomId: () => number
   /** Sessions in the order of their last use. */
@@ -120,21 +122,26 @@ export class FetchSessionCache {
   #evictConsumersFor(size: number): void {
     for (const { id, isFollower } of this.#sessions.values()) {
       if (this.#sessions.size < this.#slots() && this.#partitionCount + size <= PARTITIONS_MAX) return
-      if (!isFollower) this.#remove(id)
+      if (!isFollower) this.#evict(id)
     }
   }
 
   #evictFor(size: number, now: number): boolean {
     const [oldest] = this.#sessions.values()
     if (oldest === undefined) return false
-    if (now - oldest.lastUsedMs > EVICTION_MS) return this.#remove(oldest.id)
+    if (now - oldest.lastUsedMs > EVICTION_MS) return this.#evict(oldest.id)
     let smallest: FetchSession | undefined
     for (const session of this.#sessions.values()) {
       const isEvictable = !session.isFollower && now - session.createdMs > EVICTION_MS
       if (isEvictable && (smallest === undefined || session.partitions.size < smallest.partitions.size)) smallest = session
     }
     if (smallest === undefined || smallest.partitions.size >= size) return false
-    return this.#remove(smallest.id)
+    return this.#evict(smallest.id)
+  }
+
+  #evict(id: number): boolean {
+    this.evictions++
+    return this.#remove(id)
   }
 
   #remove(id: number): boolean {

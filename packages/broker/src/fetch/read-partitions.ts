@@ -101,7 +101,9 @@ function continueReads(broker: BrokerContext, progress: Progress): PartitionRead
 }
 
 function take(broker: BrokerContext, progress: Progress, read: PartitionRead): void {
-  if (read.errorCode !== ErrorCode.NONE) {
+  // Other errors belong to the life of a cluster or are those of the client, and Apache Kafka does not count them.
+  if (read.errorCode === ErrorCode.CORRUPT_MESSAGE || read.errorCode === ErrorCode.UNKNOWN_SERVER_ERROR) {
+    broker.replicas.traffic.failedFetchRequests++
     const topic = broker.replicas.topic(progress.entries[progress.reads.length].topic)
     if (topic !== undefined) topic.traffic.failedFetchRequests++
   }
@@ -128,8 +130,6 @@ function readPartition(broker: BrokerContext, entry: FetchPartition, options: On
   entry.topic = partition.topic
   const errorCode = checkReader(partition, entry, options.limits)
   if (errorCode !== ErrorCode.NONE) return failed(entry, errorCode, partition)
-  if (topic !== undefined) topic.traffic.fetchRequests++
-  broker.replicas.traffic.fetchRequests++
   const { log } = partition
   const { fetchOffset } = entry
   const epochEnd = entry.lastFetchedEpoch < 0 ? undefined : log.endOffsetForEpoch(entry.lastFetchedEpoch)

@@ -2,6 +2,7 @@
 import type { CoordinatorAppendResult, CoordinatorLog, CoordinatorLogOffsets, CoordinatorReadResult } from '@odradek/coordinator'
 import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
+import { countAppend } from '../metrics/traffic.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 
 type Listener = Parameters<CoordinatorLog['listen']>[1]
@@ -25,7 +26,9 @@ export class ReplicatedLog implements CoordinatorLog {
     const errorCode = replica.checkLeader()
     if (errorCode !== ErrorCode.NONE) return { errorCode, baseOffset: -1 }
     if (replica.isUnderMinIsr) return { errorCode: ErrorCode.NOT_ENOUGH_REPLICAS, baseOffset: -1 }
-    return replica.append(batch, { origin: 'coordinator', now: this.#world.clock.now() })
+    const result = replica.append(batch, { origin: 'coordinator', now: this.#world.clock.now() })
+    countAppend(this.#replicas, this.#topic, result, batch.length)
+    return result
   }
 
   read(partition: number, offset: number, maxBytes: number): CoordinatorReadResult | Promise<CoordinatorReadResult> {

@@ -11,7 +11,6 @@ import type { BrokerContext } from '../broker-context.ts'
 import { currentLeader, isLeaderError, leaderEndpoints } from '../current-leader.ts'
 import { type Answer, CLOSE_CONNECTION, defineHandler, NO_RESPONSE, type RequestContext } from '../handler.ts'
 import { isInternalTopic } from '../internal-topics.ts'
-import type { Traffic } from '../metrics/traffic.ts'
 import { checkProduceRecords, isTransactional } from '../produce-records.ts'
 import { lastOfEach, type Named } from '../repeated-partitions.ts'
 import type { Partition } from '../replica/partition.ts'
@@ -198,8 +197,8 @@ function appendPartition(broker: BrokerContext, append: PartitionAppend): Partit
   const records = data.records as Buffer
   if (request.acks < -1 || request.acks > 1) return failed(index, ErrorCode.INVALID_REQUIRED_ACKS)
   const result = partition.clientLog.append(records, { origin: 'client', now: context.now, verification: verified?.stateOf(data) })
-  countAppend(broker.replicas.traffic, result, records)
-  if (topic !== undefined) countAppend(topic.traffic, result, records)
+  broker.replicas.traffic.onAppend(result, records.length)
+  topic?.traffic.onAppend(result, records.length)
   if (result.errorCode !== ErrorCode.NONE) return rejected(index, result, records.length > partition.log.config.maxMessageBytes)
   const response: PartitionResponse = {
     index,
@@ -216,26 +215,6 @@ function appendPartition(broker: BrokerContext, append: PartitionAppend): Partit
     onResult: (errorCode) => settle(response, errorCode)
   })
   return response
-}
-
-/** Failures that clients can expect; Apache Kafka does not count these. */
-const EXPECTED_FAILURES: ReadonlySet<number> = new Set([
-  ErrorCode.NONE,
-  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
-  ErrorCode.NOT_LEADER_OR_FOLLOWER,
-  ErrorCode.MESSAGE_TOO_LARGE,
-  ErrorCode.RECORD_LIST_TOO_LARGE,
-  ErrorCode.CORRUPT_MESSAGE,
-  ErrorCode.KAFKA_STORAGE_ERROR
-])
-
-function countAppend(traffic: Traffic, { errorCode, baseOffset, lastOffset }: AppendResult, records: Buffer): void {
-  traffic.produceRequests++
-  if (!EXPECTED_FAILURES.has(errorCode)) traffic.failedProduceRequests++
-  if (errorCode === ErrorCode.MESSAGE_TOO_LARGE || errorCode === ErrorCode.RECORD_LIST_TOO_LARGE) traffic.bytesRejected += records.length
-  if (errorCode !== ErrorCode.NONE) return
-  traffic.bytesIn += records.length
-  traffic.messagesIn += lastOffset - baseOffset + 1
 }
 
 /** The reason to refuse the append before it reaches the log. */

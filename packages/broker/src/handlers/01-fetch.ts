@@ -252,15 +252,20 @@ class Fetch {
   #countBytes(reads: readonly PartitionRead[]): void {
     const { replicas } = this.#broker
     const { replicaId } = this.#limits
-    for (const { partition, sizeInBytes } of reads) {
+    for (const { entry, partition, sizeInBytes } of reads) {
+      const topic = replicas.topic(entry.topic)
+      if (topic?.partitions[entry.partition] !== undefined) {
+        replicas.traffic.fetchRequests++
+        topic.traffic.fetchRequests++
+      }
       if (sizeInBytes === 0 || partition === undefined) continue
       if (replicaId !== undefined) {
         partition.onCopied(replicaId, sizeInBytes)
         replicas.traffic.replicationBytesOut += sizeInBytes
+        if (partition.isAdding(replicaId)) replicas.traffic.reassignmentBytesOut += sizeInBytes
         continue
       }
       replicas.traffic.bytesOut += sizeInBytes
-      const topic = replicas.topic(partition.topic)
       if (topic !== undefined) topic.traffic.bytesOut += sizeInBytes
     }
   }

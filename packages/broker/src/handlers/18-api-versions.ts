@@ -6,6 +6,7 @@ import type { NodeContext } from '../node-context.ts'
 type Served = ReadonlyMap<number, Pick<Handler<never>, 'api' | 'maxVersion' | 'isAdvertised'>>
 
 const SOFTWARE_PATTERN = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/
+const SOFTWARE_LENGTH_MAX = 100
 const API_VERSIONS = 18
 const SOFTWARE_VERSION = 3
 /** Clients of older versions fail on a feature whose lowest level is 0 (KAFKA-17492). */
@@ -34,6 +35,15 @@ function handleApiVersions(
       .filter(({ isAdvertised }) => isAdvertised(node as never))
       .map(({ api, maxVersion }) => ({ apiKey: api.key, minVersion: api.advertisedMin, maxVersion })),
     ...(context.apiVersion >= SOFTWARE_VERSION ? features(node, context) : {})
+  }
+}
+
+/** Undefined unless the client has sent a valid name and version. Long ones are cut, because they become labels of metrics. */
+export function softwareOf(request: ApiVersionsRequest): { name: string; version: string } | undefined {
+  if (!isSoftwareValid(request)) return undefined
+  return {
+    name: request.clientSoftwareName.slice(0, SOFTWARE_LENGTH_MAX),
+    version: request.clientSoftwareVersion.slice(0, SOFTWARE_LENGTH_MAX)
   }
 }
 

@@ -20,7 +20,10 @@ function take(broker: BrokerContext, request: PushTelemetryRequest, context: Req
   const { telemetry, image } = broker
   if (clientInstanceId === ZERO_UUID) return ErrorCode.INVALID_REQUEST
   const subscription = telemetry === undefined ? noSubscription : subscriptionOf(image, clientInstanceId, context)
-  if (subscriptionId !== subscription.id) return ErrorCode.UNKNOWN_SUBSCRIPTION_ID
+  if (subscriptionId !== subscription.id) {
+    if (telemetry !== undefined) telemetry.pushes.outdated++
+    return ErrorCode.UNKNOWN_SUBSCRIPTION_ID
+  }
   if (compressionType < 0 || compressionType > COMPRESSION_MAX) return ErrorCode.UNSUPPORTED_COMPRESSION_TYPE
   if (metrics.length > broker.config.get('telemetry.max.bytes')) return ErrorCode.TELEMETRY_TOO_LARGE
   return telemetry?.take(subscription, request, context.clientId) ?? ErrorCode.NONE

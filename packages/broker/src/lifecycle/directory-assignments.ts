@@ -27,11 +27,17 @@ export class DirectoryAssignments {
   readonly #options: DirectoryAssignmentsOptions
   #waiting = new Set<ReplicaLog>()
   #timer: TimerHandle | undefined
+  #sendingCount = 0
   #isSending = false
   #isClosed = false
 
   constructor(options: DirectoryAssignmentsOptions) {
     this.#options = options
+  }
+
+  /** The number of assignments that the controller has not confirmed. */
+  get size(): number {
+    return this.#waiting.size + this.#sendingCount
   }
 
   /** Reports a log that is in another directory than the metadata says. */
@@ -61,10 +67,12 @@ export class DirectoryAssignments {
     }
     this.#isSending = true
     const sent = this.#waiting
+    this.#sendingCount = sent.size
     this.#waiting = new Set()
     const request = AssignReplicasToDirsRequest.create({ brokerId: nodeId, brokerEpoch: brokerEpoch(), directories: byDirectory(sent) })
     const { errorCode } = await metadata.call('assignReplicasToDirs', request)
     this.#isSending = false
+    this.#sendingCount = 0
     if (errorCode !== ErrorCode.NONE) {
       const what = `${sent.size} directory assignments were refused with ${errorByCode(errorCode).name}`
       world.logger.log('WARN', 'org.apache.kafka.server.AssignmentsManager', `${what}; they are sent again`)

@@ -1,6 +1,7 @@
 // The groups that this node coordinates: Kafka's own gauges, and offsets, lag and members with the names of kafka_exporter.
 import type { GroupCoordinator } from '@odradek/coordinator'
 import { ListGroupsRequest } from '@odradek/protocol'
+import { coordinatorFamilies } from './coordinator-metrics.ts'
 import { counter, type Family, gauge, type Sample } from './prometheus-text.ts'
 
 const PREFIX = 'kafka_server_group_coordinator_metrics'
@@ -27,7 +28,8 @@ export function* groupFamilies(groups: GroupCoordinator): Generator<Family> {
   yield counter(`${PREFIX}_offset_deletion_count`, offsetDeletions)
   yield counter(`${PREFIX}_offset_expiration_count`, offsetExpirations)
   yield counter(`${PREFIX}_group_completed_rebalance_count`, completedRebalances)
-  yield gauge(`${PREFIX}_partition_load_time_max`, groups.runtimeMetrics.partitionLoadTimeMsMax)
+  for (const [type, count] of Object.entries(groups.metrics.rebalances)) yield counter(`${PREFIX}_${type}_group_rebalance_count`, count)
+  yield* coordinatorFamilies(PREFIX, groups.runtimeMetrics)
   yield* listedFamilies(groups)
 }
 

@@ -29,13 +29,24 @@ export class Histogram {
     this.#whole?.record(durationMs, nowMs)
   }
 
-  /** One value in ms for each of `quantiles`, which must ascend; 0 without recent values. */
-  quantiles(quantiles: readonly number[], nowMs: number): number[] {
+  /** Records a whole number, such as bytes, in place of microseconds. */
+  recordAmount(amount: number, nowMs: number): void {
+    this.record((amount + 0.5) / 1000, nowMs)
+  }
+
+  /** The number of values that `quantiles` covers. */
+  recentCount(nowMs: number): number {
     if (nowMs >= this.#windowEndMs) this.#rotate(nowMs)
     let total = 0
     for (let bucket = 0; bucket < BUCKETS; bucket++) total += this.#current[bucket] + this.#previous[bucket]
+    return total
+  }
+
+  /** One value in ms for each of `quantiles`, which must ascend; 0 without recent values. `zeros` are values that were not recorded. */
+  quantiles(quantiles: readonly number[], nowMs: number, zeros = 0): number[] {
+    const total = this.recentCount(nowMs) + zeros
     const values: number[] = []
-    let seen = 0
+    let seen = zeros
     let bucket = -1
     for (const quantile of quantiles) {
       while (bucket < BUCKETS - 1 && (bucket < 0 || seen < quantile * total)) {
@@ -53,7 +64,8 @@ export class Histogram {
     this.#previous = this.#current
     this.#current = emptied.fill(0)
     if (!isNext) this.#previous.fill(0)
-    this.#windowEndMs = nowMs + WINDOW_MS
+    // All histograms have the same windows, so that their counts can be compared.
+    this.#windowEndMs = (Math.floor(nowMs / WINDOW_MS) + 1) * WINDOW_MS
   }
 }
 

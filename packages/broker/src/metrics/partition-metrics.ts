@@ -1,6 +1,7 @@
 // Metrics with a line for each partition: the logs of this node, its replicas, and the topic metrics of kafka_exporter. Only leaders
 // report values of a whole partition, so that the sums over a cluster are right.
-import type { MetadataImage } from '@odradek/metadata'
+import { METADATA_TOPIC } from '@odradek/base'
+import type { MetadataImage, MetadataNode } from '@odradek/metadata'
 import type { Partition } from '../replica/partition.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import { type Family, gauge, type Sample } from './prometheus-text.ts'
@@ -12,12 +13,23 @@ type Readers = readonly (readonly [name: string, read: Reader])[]
 export const isUnderReplicated: Reader = ({ topic, partition, isr, replicas }, image) =>
   Number(isr.length < replicas.length - (image.topic(topic)?.partitions.get(partition)?.addingReplicas.length ?? 0))
 
-const LOG: Readers = [
-  ['size', ({ log }) => log.sizeInBytes],
-  ['numlogsegments', ({ log }) => log.state.segments.length],
-  ['logstartoffset', ({ log }) => log.logStartOffset],
-  ['logendoffset', ({ log }) => log.logEndOffset]
-]
+/** The logs of a node, with that of the metadata. */
+export function* logSizeFamilies(replicas: ReplicaManager, metadata: MetadataNode): Generator<Family> {
+  const family = (name: string, ofMetadata: number, read: (partition: Partition) => number): Family => {
+    function* samples(): Generator<Sample> {
+      yield { labels: { topic: METADATA_TOPIC, partition: '0' }, value: ofMetadata }
+      yield* samplesOf(replicas.partitions(), read)
+    }
+    return { name: `kafka_log_log_${name}`, type: 'gauge', samples: samples() }
+  }
+  yield family('size', metadata.log.sizeInBytes, ({ log }) => log.sizeInBytes)
+  yield family('numlogsegments', metadata.log.segmentCount, ({ log }) => log.state.segments.length)
+  yield family('logstartoffset', metadata.log.logStartOffset, ({ log }) => log.logStartOffset)
+  yield family('logendoffset', metadata.logEndOffset, ({ log }) => log.logEndOffset)
+  const limited = Iterator.from(replicas.partitions()).filter(({ log }) => log.config.retentionBytes > 0)
+  const samples = samplesOf(limited, ({ log }) => Math.floor((100 * log.sizeInBytes) / log.config.retentionBytes))
+  yield { name: 'kafka_log_log_retentionsizein_percent', type: 'gauge', samples }
+}
 
 /** Followers report 0, as in Apache Kafka. */
 const REPLICAS: Readers = [
@@ -42,7 +54,6 @@ const EXPORTED: Readers = [
 export function* partitionFamilies(replicas: ReplicaManager, image: MetadataImage): Generator<Family> {
   const families = (prefix: string, readers: Readers, samples: (read: (partition: Partition) => number) => Iterable<Sample>): Family[] =>
     readers.map(([name, read]) => ({ name: `${prefix}_${name}`, type: 'gauge', samples: samples((partition) => read(partition, image)) }))
-  yield* families('kafka_log_log', LOG, (read) => samplesOf(replicas.partitions(), read))
   yield* families('kafka_cluster_partition', REPLICAS, (read) =>
     samplesOf(replicas.partitions(), (partition) => (partition.isLeader ? read(partition) : 0))
   )

@@ -3,10 +3,8 @@
 export type Labels = Readonly<Record<string, string>>
 
 export interface Sample {
-  readonly labels?: Labels
+  readonly labels?: Labels | undefined
   readonly value: number
-  /** Text after the name of the family, for example `_count`. */
-  readonly suffix?: string
 }
 
 export interface Family {
@@ -23,6 +21,11 @@ export function counter(name: string, value: number): Family {
   return { name, type: 'counter', samples: [{ value }] }
 }
 
+/** A family with one label, and a sample for each of its values. */
+export function labelled(name: string, type: Family['type'], label: string, values: Readonly<Record<string, number>>): Family {
+  return { name, type, samples: Object.entries(values).map(([key, value]) => ({ labels: { [label]: key }, value })) }
+}
+
 /** Lines per chunk; the event loop runs between two chunks. */
 const LINES_PER_CHUNK = 2_000
 
@@ -32,10 +35,10 @@ export function* textOf(families: Iterable<Family>): Generator<string> {
   let lines = 0
   for (const { name, type, samples } of families) {
     let isFirst = true
-    for (const { labels, value, suffix = '' } of samples) {
+    for (const { labels, value } of samples) {
       if (isFirst) chunk += `# TYPE ${name} ${type}\n`
       isFirst = false
-      chunk += `${name}${suffix}${labels === undefined ? '' : labelText(labels)} ${numberText(value)}\n`
+      chunk += `${name}${labels === undefined ? '' : labelText(labels)} ${numberText(value)}\n`
       if (++lines % LINES_PER_CHUNK > 0) continue
       yield chunk
       chunk = ''

@@ -2,6 +2,7 @@
 // measured.
 import { ApiKey, apiKeys, type ErrorCodeCounter, errorCodeCounter, type FetchRequest } from '@odradek/protocol'
 import type { World } from '@odradek/world'
+import type { RequestContext } from '../handler.ts'
 import { Histogram } from './histogram.ts'
 
 const REPLICA_STATE_VERSION = 15
@@ -21,8 +22,10 @@ export class ApiMetrics {
   readonly responseQueueTimeMs: Histogram
   /** The time from that write until the socket has room again, which grows when a client reads slowly. */
   readonly responseSendTimeMs: Histogram
-  /** The pauses that quotas demanded of clients. Only requests of clients with a pause count. */
+  /** The pauses that quotas demanded of clients. Requests without a pause are not recorded. */
   readonly throttleTimeMs: Histogram
+  /** The sizes of requests with their headers. */
+  readonly requestBytes: Histogram
   /** The number of errors by code. Each partition of an answer counts, and success is an error code too. */
   readonly errors = new Map<number, number>()
   readonly #errorCounters: ErrorCodeCounter[] = []
@@ -35,11 +38,13 @@ export class ApiMetrics {
     this.remoteTimeMs = new Histogram(whole?.remoteTimeMs)
     this.responseQueueTimeMs = whole?.responseQueueTimeMs ?? new Histogram()
     this.responseSendTimeMs = whole?.responseSendTimeMs ?? new Histogram()
-    this.throttleTimeMs = whole?.throttleTimeMs ?? new Histogram()
+    this.throttleTimeMs = new Histogram(whole?.throttleTimeMs)
+    this.requestBytes = new Histogram()
   }
 
-  onRequest(version: number): this {
+  onRequest(version: number, bytes: number, nowMs: number): this {
     this.requests[version] = (this.requests[version] ?? 0) + 1
+    this.requestBytes.recordAmount(bytes, nowMs)
     return this
   }
 
@@ -77,13 +82,19 @@ export class RequestMetrics {
   }
 
   /** Returns the metrics that get the times of the request. */
-  onRequest(apiKey: number, version: number, request: unknown): ApiMetrics {
-    const api = this.of(apiKey).onRequest(version)
+  onRequest(context: Pick<RequestContext, 'apiKey' | 'apiVersion' | 'frameBytes'>, request: unknown, nowMs: number): ApiMetrics {
+    const { apiKey, apiVersion, frameBytes = 0 } = context
+    const api = this.of(apiKey).onRequest(apiVersion, frameBytes, nowMs)
+    return apiKey === ApiKey.FETCH ? this.kindOf(context, request).onRequest(apiVersion, frameBytes, nowMs) : api
+  }
+
+  kindOf({ apiKey, apiVersion: version }: Pick<RequestContext, 'apiKey' | 'apiVersion'>, request: unknown): ApiMetrics {
+    const api = this.of(apiKey)
     if (apiKey !== ApiKey.FETCH) return api
     const { replicaId, replicaState } = request as FetchRequest
     const kind = (version < REPLICA_STATE_VERSION ? replicaId : replicaState.replicaId) < 0 ? 'FetchConsumer' : 'FetchFollower'
     this.#fetches[kind] ??= new ApiMetrics(api)
-    return this.#fetches[kind].onRequest(version)
+    return this.#fetches[kind]
   }
 
   /** A fetch counts under two names, as in Apache Kafka: Fetch, and FetchConsumer or FetchFollower. */

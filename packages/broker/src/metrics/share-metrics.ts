@@ -1,10 +1,13 @@
-// The lag of the share groups that this node coordinates, as DescribeShareGroupOffsets reports it. Its parts lie on other brokers,
-// so each scrape asks for them, and does without the groups that have no answer in time.
+// Share groups: their records in the partitions that this node leads, and the lag of those that it coordinates. The parts of a lag lie on
+// other brokers, so each scrape asks for them, and does without the groups that have no answer in time.
 import type { GroupCoordinator } from '@odradek/coordinator'
 import { ErrorCode, ListGroupsRequest } from '@odradek/protocol'
 import type { World } from '@odradek/world'
+import type { SharePartition } from '../share/share-partition.ts'
+import type { Sharing } from '../share/sharing.ts'
+import { coordinatorFamilies } from './coordinator-metrics.ts'
 import { OWN_REQUEST } from './group-metrics.ts'
-import type { Sample } from './prometheus-text.ts'
+import { counter, type Family, gauge, labelled, type Sample } from './prometheus-text.ts'
 
 interface Sources {
   readonly groups: Pick<GroupCoordinator, 'listGroups'> & { readonly share: Pick<GroupCoordinator['share'], 'describeOffsets'> }
@@ -13,6 +16,25 @@ interface Sources {
 
 const TIMEOUT_MS = 2000
 const GROUPS_AT_ONCE = 8
+
+export function* shareFamilies({ partitions, coordinator }: Sharing): Generator<Family> {
+  yield gauge('kafka_server_sharesessioncache_sharesessionscount', partitions.sessions.size)
+  yield gauge('kafka_server_sharesessioncache_sharepartitionscount', partitions.sessions.partitionCount)
+  yield counter('kafka_server_sharesessioncache_sharesessionevictions_total', partitions.evictions)
+  const [, Accept, Release, Reject, Renew] = partitions.acknowledged
+  yield labelled('kafka_server_sharegroupmetrics_recordacknowledgements_total', 'counter', 'ackType', { Accept, Release, Reject, Renew })
+  const samples = (read: (shared: SharePartition) => number): Sample[] =>
+    partitions.all().map((shared) => ({
+      labels: { group: shared.groupId, topic: shared.partition.topic, partition: String(shared.partition.partition) },
+      value: read(shared)
+    }))
+  const prefix = 'kafka_server_sharepartitionmetrics'
+  yield { name: `${prefix}_inflightmessagecount`, type: 'gauge', samples: samples(({ inFlight }) => inFlight.records) }
+  yield { name: `${prefix}_inflightbatchcount`, type: 'gauge', samples: samples(({ inFlight }) => inFlight.ranges) }
+  yield { name: `${prefix}_acquisitionlocktimeout_total`, type: 'counter', samples: samples(({ lockTimeouts }) => lockTimeouts) }
+  yield* coordinatorFamilies('kafka_server_share_coordinator_metrics', coordinator.runtimeMetrics)
+  yield counter('kafka_server_share_coordinator_metrics_write_total', coordinator.writeCount)
+}
 
 export async function shareLagsOf({ groups, world }: Sources): Promise<readonly Sample[]> {
   const waiting = groups.listGroups(OWN_REQUEST, ListGroupsRequest.create({ typesFilter: ['share'] })).groups.map(({ groupId }) => groupId)

@@ -1,7 +1,8 @@
 // Producers and transactions: those in the partitions of this node, and those that it coordinates.
 import { ListTransactionsRequest } from '@odradek/protocol'
 import type { BrokerContext } from '../broker-context.ts'
-import { type Family, gauge } from './prometheus-text.ts'
+import { coordinatorFamilies } from './coordinator-metrics.ts'
+import { counter, type Family, gauge } from './prometheus-text.ts'
 
 /** The time that a coordinator may need to end a transaction after its timeout. */
 const LATE_MS = 5 * 60_000
@@ -26,9 +27,11 @@ export function* transactionFamilies(
   }
   yield gauge('kafka_server_replicamanager_produceridcount', producerIds)
   yield gauge('kafka_server_replicamanager_partitionswithlatetransactionscount', late)
-  const { coordinator } = transactions
+  const { coordinator, verification, markers } = transactions
   const prefix = 'kafka_server_transaction_coordinator_metrics'
-  yield gauge(`${prefix}_partition_load_time_max`, coordinator.runtimeMetrics.partitionLoadTimeMsMax)
+  yield* coordinatorFamilies(prefix, coordinator.runtimeMetrics)
+  yield counter('kafka_server_addpartitionstotxnmanager_verificationfailurerate_count_total', verification.failures)
+  yield gauge('kafka_coordinator_transaction_transactionmarkerchannelmanager_unknowndestinationqueuesize', markers.leaderless)
   if (states === undefined) return
   const byState = Map.groupBy(states, (state) => state)
   const samples = STATES.map((state) => ({ labels: { state }, value: byState.get(state)?.length ?? 0 }))

@@ -14,6 +14,9 @@ export interface QuotaUsage {
   readonly clientId: string
   /** Bytes, or percent of a thread. */
   readonly perSecond: number
+  /** The last pause that the quota has demanded, unless it ended before the windows of the rate; otherwise 0. */
+  readonly throttleTimeMs: number
+  readonly isPaused: boolean
 }
 
 interface Quota {
@@ -74,7 +77,9 @@ export class ClientQuotas {
     remember(this.#rates, key, rate)
     rate.record(amount, nowMs)
     const delayMs = rate.delayMs(quota.limit, nowMs)
-    return kind === 'request_percentage' ? Math.min(delayMs, this.#windows('quota').windowMs) : delayMs
+    const ms = kind === 'request_percentage' ? Math.min(delayMs, this.#windows('quota').windowMs) : delayMs
+    if (ms > 0) rate.pause = { ms, endMs: nowMs + ms }
+    return ms
   }
 
   /** The largest answer that a consumer can get without exceeding its quota. */
@@ -93,6 +98,7 @@ export class ClientQuotas {
     rate.record(amount, nowMs)
     const delayMs = rate.delayMs(quota.limit, nowMs)
     rate.record(-amount, nowMs)
+    if (delayMs > 0) rate.pause = { ms: delayMs, endMs: nowMs + delayMs }
     return delayMs
   }
 
@@ -108,12 +114,18 @@ export class ClientQuotas {
 
   /** Clients with a quota that have been active, with the rate that the quota limits. */
   *usage(nowMs: number): Generator<QuotaUsage> {
+    const { windows, windowMs } = this.#windows('quota')
     for (const [key, rate] of this.#rates) {
-      const [, kind, user, clientId] = /^(\w+) ("(?:[^"\\]|\\.)*"|)\/(.*)$/.exec(key) ?? []
-      if (kind === undefined) continue
-      const name = (text: string): string => (text === '' ? '' : JSON.parse(text))
-      yield { kind: kind as QuotaUsage['kind'], user: name(user), clientId: name(clientId), perSecond: rate.perSecond(nowMs) }
+      const kind = key.slice(0, key.indexOf(' ')) as QuotaUsage['kind']
+      const { ms = 0, endMs = 0 } = rate.pause ?? {}
+      const pause = { throttleTimeMs: nowMs < endMs + windows * windowMs ? ms : 0, isPaused: nowMs < endMs }
+      yield { kind, ...namesOf(key.slice(kind.length + 1)), perSecond: rate.perSecond(nowMs), ...pause }
     }
+  }
+
+  /** The partitions that each client with a quota for them had left after its last request; negative for a debt. */
+  mutationTokens(): { readonly user: string; readonly clientId: string; readonly tokens: number }[] {
+    return Array.from(this.#mutations, ([key, { tokens }]) => ({ ...namesOf(key), tokens }))
   }
 
   quotaOf(kind: QuotaKind, { principal }: Identity, clientId: string): Quota | undefined {
@@ -153,6 +165,12 @@ interface Used {
 /** Quotes names, so that none looks like the default. */
 function part(name: string | null | undefined): string {
   return name === undefined ? '' : name === null ? '*' : JSON.stringify(name)
+}
+
+function namesOf(key: string): { user: string; clientId: string } {
+  const [, user = '', clientId = ''] = /^("(?:[^"\\]|\\.)*"|)\/(.*)$/s.exec(key) ?? []
+  const name = (text: string): string => (text === '' ? '' : JSON.parse(text))
+  return { user: name(user), clientId: name(clientId) }
 }
 
 function remember<V>(clients: Map<string, V>, key: string, value: V): void {

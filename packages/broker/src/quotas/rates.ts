@@ -18,6 +18,8 @@ export class Rate {
   /** The start time of the oldest window that still counts. */
   #beganMs: number
   lastMs: number
+  /** The last pause that the quota has demanded, and its end. */
+  pause: { readonly ms: number; readonly endMs: number } | undefined
 
   constructor(shape: RateWindows, nowMs: number) {
     this.#shape = shape
@@ -83,6 +85,10 @@ export class MutationTokens {
   delayMs(limit: number, nowMs: number): number {
     this.refill(limit, nowMs)
     return this.#tokens >= 0 ? 0 : Math.min(DELAY_MAX_MS, Math.ceil((-this.#tokens / limit) * 1000))
+  }
+
+  get tokens(): number {
+    return this.#tokens
   }
 
   take(amount: number): void {

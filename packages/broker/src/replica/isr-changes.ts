@@ -10,6 +10,8 @@ import type { IsrChange, IsrDecision, Partition } from './partition.ts'
 export interface IsrCounts {
   expands: number
   shrinks: number
+  /** Changes that the controller has refused. */
+  failures: number
 }
 
 export interface IsrChangesOptions {
@@ -105,6 +107,7 @@ export class IsrChanges {
   }
 
   #onRefused(partition: Partition, change: IsrChange, errorCode: number): void {
+    this.#counts.failures++
     const what = `[${partition.topic}-${partition.partition}] in-sync replicas ${change.isr.map(({ brokerId }) => brokerId).join(',')}`
     this.#log('INFO', `${what} were refused: ${errorByCode(errorCode).name}`)
     if (WITHDRAWN.has(errorCode)) partition.onIsrRefused(change)

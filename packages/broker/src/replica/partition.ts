@@ -23,6 +23,7 @@ export interface PartitionState {
   readonly partitionEpoch: number
   readonly isr: readonly number[]
   readonly replicas: readonly number[]
+  readonly addingReplicas?: readonly number[]
 }
 
 export interface PartitionListener {
@@ -360,6 +361,11 @@ export class Partition implements RestingPlace {
   /** Counts bytes that were sent to the replica. */
   onCopied(replicaId: number, bytes: number): void {
     if (this.throttles.asLeader && !this.isr.includes(replicaId)) this.#host.leaderQuota.record(bytes)
+  }
+
+  /** True for a replica that a reassignment adds. */
+  isAdding(replicaId: number): boolean {
+    return this.#state.addingReplicas?.includes(replicaId) === true
   }
 
   // ---- the follower's side

@@ -35,7 +35,7 @@ export interface ReplicaFetcherOptions {
   readonly line: LeaderLine
   readonly brokerEpoch: () => number
   /** Counts the copied bytes. */
-  readonly traffic?: Pick<Traffic, 'replicationBytesIn'>
+  readonly traffic?: Pick<Traffic, 'replicationBytesIn' | 'reassignmentBytesIn'>
 }
 
 type FetchedPartition = FetchResponse['responses'][number]['partitions'][number]
@@ -48,6 +48,8 @@ interface Copied {
   retryAtMs: number
   /** The log is being truncated, or the leader was asked for the end of an epoch. */
   isBusy: boolean
+  /** The log here has refused the last records of the leader. */
+  isRefused?: boolean
 }
 
 const LOGGER = 'kafka.server.ReplicaFetcherThread'
@@ -64,6 +66,7 @@ const EARLIEST_LOCAL = -4
 const FETCH_VERSION_MIN = 15
 
 export class ReplicaFetcher {
+  readonly counts: { readonly sinceMs: number; responses: number; bytes: number }
   readonly #options: ReplicaFetcherOptions
   readonly #session = new FetchSession()
   readonly #copied = new Map<string, Copied>()
@@ -83,6 +86,11 @@ export class ReplicaFetcher {
 
   constructor(options: ReplicaFetcherOptions) {
     this.#options = options
+    this.counts = { sinceMs: options.world.clock.monotonicMs(), responses: 0, bytes: 0 }
+  }
+
+  get copied(): Iterable<Readonly<Pick<Copied, 'partition' | 'isRefused'>>> {
+    return this.#copied.values()
   }
 
   get size(): number {
@@ -198,6 +206,7 @@ export class ReplicaFetcher {
       await this.#pause(RETRY_MS_MIN)
       return
     }
+    this.counts.responses++
     this.#isLeaderSilent = false
     if (this.#isClosed) return
     if (!this.#session.onResponse(response.errorCode, response.sessionId)) {
@@ -265,13 +274,18 @@ export class ReplicaFetcher {
 
   #append(copied: Copied, fetched: FetchedPartition): void {
     const refusal = copied.partition.appendFetched(fetched, this.#options.world.clock.now())
+    copied.isRefused = refusal !== undefined
     if (refusal !== undefined) {
       this.#delay(copied, refusal)
       return
     }
     copied.failures = 0
-    const { traffic } = this.#options
-    if (traffic !== undefined) traffic.replicationBytesIn += fetched.records?.length ?? 0
+    const { traffic, config } = this.#options
+    const bytes = fetched.records?.length ?? 0
+    this.counts.bytes += bytes
+    if (traffic === undefined) return
+    traffic.replicationBytesIn += bytes
+    if (copied.partition.isAdding(config.nodeId)) traffic.reassignmentBytesIn += bytes
   }
 
   #delay(copied: Copied, why: string): void {

@@ -47,6 +47,14 @@ export class ReplicaFetchers {
     fetcher.add(partition)
   }
 
+  /** The running fetchers; `number` tells those of one leader apart. */
+  all(): { readonly fetcher: ReplicaFetcher; readonly address: string; readonly leaderId: string; readonly number: string }[] {
+    return Array.from(this.#fetchers, ([key, placed]) => {
+      const [leaderId, number] = key.split('-')
+      return { ...placed, leaderId, number }
+    })
+  }
+
   close(): void {
     this.#isClosed = true
     for (const { fetcher } of this.#fetchers.values()) fetcher.close()

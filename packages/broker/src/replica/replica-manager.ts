@@ -37,7 +37,10 @@ export interface AckWait {
 export class ReplicaManager {
   /** The traffic of all topics, including deleted ones. */
   readonly traffic = new Traffic()
-  readonly isrCounts: IsrCounts = { expands: 0, shrinks: 0 }
+  readonly isrCounts: IsrCounts = { expands: 0, shrinks: 0, failures: 0 }
+  /** The waits that their timeout has ended; those of producers count for each partition. */
+  readonly expired = { consumer: 0, follower: 0, share: 0, produce: 0 }
+  #waitingDeletions = 0
   readonly #world: World
   readonly #requestMemory: RequestMemory
   readonly #topics = new Map<string, LocalTopic>()
@@ -80,9 +83,11 @@ export class ReplicaManager {
     return this.#offline.size
   }
 
-  /** Requests that wait for an acknowledgement. */
-  get waitingAcks(): number {
-    return this.#deadlines.size
+  /** The numbers of waiting requests, by the name of their API. */
+  get waits(): Record<string, number> {
+    const ShareFetch = [...this.#allFetches.fetchWaiters].filter(({ isShared }) => isShared).length
+    const DeleteRecords = this.#waitingDeletions
+    return { Produce: this.#deadlines.size - DeleteRecords, Fetch: this.waitingFetches - ShareFetch, ShareFetch, DeleteRecords }
   }
 
   get waitingFetches(): number {
@@ -138,12 +143,16 @@ export class ReplicaManager {
     missingBytes: number
     end: ReadableEnd
     maxWaitMs: number
+    isShared?: boolean
     onDone: () => void
   }): DelayedFetch {
     const fetch = new DelayedFetch(options)
     fetch.watch(this.#allFetches)
     for (const partition of options.partitions) fetch.watch(partition)
-    fetch.timer = this.#world.timers.schedule(options.maxWaitMs, () => fetch.finish())
+    fetch.timer = this.#world.timers.schedule(options.maxWaitMs, () => {
+      this.expired[fetch.isShared ? 'share' : fetch.end === 'logEnd' ? 'follower' : 'consumer']++
+      fetch.finish()
+    })
     return fetch
   }
 
@@ -168,6 +177,7 @@ export class ReplicaManager {
         else partition.leaveWrite(waiter)
         this.#requestMemory.pin(bytes)
         partition.whenWritten(offset, () => this.#requestMemory.unpin(bytes))
+        this.expired.produce++
         onResult(ErrorCode.REQUEST_TIMED_OUT)
       })
       onDone()
@@ -193,14 +203,19 @@ export class ReplicaManager {
       let isSettled = false
       const waiter = (errorCode: number): void => {
         isSettled = true
-        if (deadline !== undefined) this.#deadlines.remove(deadline)
+        if (deadline !== undefined) {
+          this.#deadlines.remove(deadline)
+          this.#waitingDeletions--
+        }
         resolve(errorCode)
       }
       let deadline: Deadline | undefined
       partition.whenDeleted(offset, waiter)
       if (isSettled) return
+      this.#waitingDeletions++
       deadline = this.#deadlines.add(timeoutMs, () => {
         partition.leaveDeletion(waiter)
+        this.#waitingDeletions--
         resolve(ErrorCode.REQUEST_TIMED_OUT)
       })
     })

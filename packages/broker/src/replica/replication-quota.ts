@@ -10,6 +10,8 @@ export interface ReplicationQuotaOptions {
 }
 
 export class ReplicationQuota {
+  /** All bytes that the quota has counted. */
+  totalBytes = 0
   readonly #options: ReplicationQuotaOptions
   /** Bytes that were sent beyond the rate. */
   #owed = 0
@@ -29,6 +31,7 @@ export class ReplicationQuota {
   record(bytes: number): void {
     this.#settle()
     this.#owed += bytes
+    this.totalBytes += bytes
   }
 
   #settle(): void {

@@ -60,6 +60,10 @@ export class Replication implements PartitionHost {
     this.#scheduleReview()
   }
 
+  get fetchers(): Pick<ReplicaFetchers, 'all'> {
+    return this.#fetchers
+  }
+
   close(): void {
     this.#timer?.cancel()
     this.#isrChanges.close()

@@ -4,6 +4,7 @@ import { READ, TOPIC } from '../access/access.ts'
 import type { Gate } from '../access/gate.ts'
 import type { BrokerContext } from '../broker-context.ts'
 import type { SharedTopicPartition } from './share-sessions.ts'
+import { countTopics, hasFailed } from './share-traffic.ts'
 import { type Acknowledgement, AcknowledgeType } from './shared-records.ts'
 
 interface Batch {
@@ -49,7 +50,10 @@ export async function acknowledge(
         return { topicId, partition, errorCode }
       })
   )
-  return Promise.all(outcomes)
+  const settled = await Promise.all(outcomes)
+  countTopics(broker.replicas, settled, 'shareAcknowledgements')
+  countTopics(broker.replicas, settled.filter(hasFailed), 'failedShareAcknowledgements')
+  return settled
 }
 
 async function acknowledgeOne(
@@ -59,7 +63,13 @@ async function acknowledgeOne(
   batches: readonly Acknowledgement[]
 ): Promise<number> {
   const opened = sharing.partitions.open(groupId, wanted)
-  return typeof opened === 'number' ? opened : opened.acknowledge(memberId, batches)
+  if (typeof opened === 'number') return opened
+  const errorCode = await opened.acknowledge(memberId, batches)
+  if (errorCode !== ErrorCode.NONE) return errorCode
+  const { acknowledged } = sharing.partitions
+  for (const { firstOffset, lastOffset, types } of batches)
+    for (const type of types) acknowledged[type] += types.length === 1 ? lastOffset - firstOffset + 1 : 1
+  return errorCode
 }
 
 function areValid(batches: readonly Batch[], isRenewable: boolean): boolean {

@@ -11,6 +11,7 @@ import type { RequestContext } from '../handler.ts'
 import type { SharePartition } from './share-partition.ts'
 import { partitionName, type SharedTopicPartition, type ShareSession } from './share-sessions.ts'
 import { shareSettings } from './share-settings.ts'
+import { countBytesOut, countTopics, hasFailed } from './share-traffic.ts'
 import type { AcquiredRange, OffsetRange } from './shared-records.ts'
 
 export interface ShareFetchOptions {
@@ -52,6 +53,15 @@ export class ShareFetch {
 
   async run(): Promise<SharedRead[]> {
     if (this.#options.maxRecords <= 0 || this.#options.maxBytes <= 0) return []
+    const { replicas } = this.#broker
+    countTopics(replicas, this.#session.partitions.values(), 'shareFetchRequests')
+    const reads = await this.#acquire()
+    for (const { topicId, records } of reads) countBytesOut(replicas, topicId, records)
+    countTopics(replicas, reads.filter(hasFailed), 'failedShareFetchRequests')
+    return reads
+  }
+
+  async #acquire(): Promise<SharedRead[]> {
     while (this.#isWanted) {
       const { readable, waiting, errors } = this.#open()
       const isOver = this.#deadlineMs <= this.#broker.world.clock.monotonicMs() || readable.size + waiting.length === 0
@@ -199,6 +209,7 @@ export class ShareFetch {
         missingBytes,
         end: this.#end,
         maxWaitMs,
+        isShared: true,
         onDone: resolve
       })
       for (const partition of partitions) parked.watch(partition)

@@ -2,6 +2,7 @@
 // members that keep them too long. SharedRecords decides which member gets which records.
 import type { ShareStateStore, StateBatch } from '@odradek/coordinator'
 import { ErrorCode } from '@odradek/protocol'
+import type { TimeRecorder } from '@odradek/transport'
 import type { TimerHandle, World } from '@odradek/world'
 import type { DelayedFetch, FetchSource } from '../fetch/delayed-fetch.ts'
 import type { Partition } from '../replica/partition.ts'
@@ -24,6 +25,8 @@ export interface SharePartitionOptions {
   readonly settings: () => ShareSettings
   /** Resolves when the dead letters are written, have failed for good, or are no longer wanted. */
   readonly bury: (letters: readonly DeadLetter[], isWanted: () => boolean) => Promise<void>
+  /** Gets the time for loading the state. */
+  readonly loadTimes?: TimeRecorder | undefined
   /** Another leader or another epoch of the group owns the state, or it cannot be loaded: the next fetch starts again. */
   readonly onLost: (partition: SharePartition) => void
 }
@@ -47,6 +50,8 @@ export class SharePartition implements FetchSource {
   readonly fetchWaiters = new Set<DelayedFetch>()
   /** The mean size of a record in the last read; undefined before the first one. */
   recordBytes: number | undefined
+  /** The number of records whose lock has expired. */
+  lockTimeouts = 0
   readonly #options: SharePartitionOptions
   readonly #writes = new Set<Promise<unknown>>()
   #records: SharedRecords | undefined
@@ -66,6 +71,14 @@ export class SharePartition implements FetchSource {
 
   get hasFailedToLoad(): boolean {
     return this.#records === undefined && this.#errorCode !== ErrorCode.NONE
+  }
+
+  /** The records from the first unfinished one to the last delivered one, and their ranges. */
+  get inFlight(): { readonly records: number; readonly ranges: number } {
+    const records = this.#records
+    return records === undefined
+      ? { records: 0, ranges: 0 }
+      : { records: records.endOffset - records.startOffset, ranges: records.spanCount }
   }
 
   /** False while the state is being loaded or written. */
@@ -88,7 +101,8 @@ export class SharePartition implements FetchSource {
   }
 
   async #load(): Promise<void> {
-    const { store, settings } = this.#options
+    const { store, settings, world, loadTimes } = this.#options
+    const startMs = world.clock.monotonicMs()
     try {
       const { errorCode, state } = await store.read(this.#key, this.leaderEpoch)
       if (this.#isClosed) return
@@ -103,6 +117,7 @@ export class SharePartition implements FetchSource {
       const failure = reset === undefined || reset === 'earliest' ? ErrorCode.NONE : await this.#store(records, [])
       if (failure === ErrorCode.NONE) this.#records = records
       else this.#fail(failure)
+      loadTimes?.record(world.clock.monotonicMs() - startMs, world.clock.monotonicMs())
       this.wake()
     } catch (error) {
       this.#options.world.logger.log('ERROR', LOGGER, `The progress of group ${JSON.stringify(this.groupId)} cannot be loaded`, error)
@@ -214,6 +229,7 @@ export class SharePartition implements FetchSource {
     const change = records.expire(this.#options.world.clock.monotonicMs(), this.#options.settings())
     this.#watchLocks()
     if (change.batches.length === 0) return
+    for (const { firstOffset, lastOffset } of change.batches) this.lockTimeouts += lastOffset - firstOffset + 1
     // If the state cannot be saved, the next leader sees a delivery count that is too low by one.
     void this.#track(this.#save(records, change)).then(() => {
       if (change.deadLetters.length === 0) return

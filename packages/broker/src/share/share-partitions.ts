@@ -2,6 +2,7 @@
 // administrator may reset or delete its offsets, of which this broker does not hear.
 import type { ShareStateStore } from '@odradek/coordinator'
 import { ErrorCode } from '@odradek/protocol'
+import type { TimeRecorder } from '@odradek/transport'
 import type { BrokerContext } from '../broker-context.ts'
 import type { Partition } from '../replica/partition.ts'
 import { missingPartitionCode } from '../topic-lookup.ts'
@@ -12,6 +13,12 @@ import { shareSettings } from './share-settings.ts'
 
 export class SharePartitions {
   readonly sessions: ShareSessions
+  /** The number of records that members have acknowledged, by the type of the acknowledgement. */
+  readonly acknowledged = [0, 0, 0, 0, 0]
+  /** The number of sessions that have ended with their connection. */
+  evictions = 0
+  /** Gets the time for loading the state of each partition. */
+  loadTimes: TimeRecorder | undefined
   readonly #broker: BrokerContext
   readonly #store: ShareStateStore
   readonly #deadLetters: DeadLetters
@@ -39,6 +46,7 @@ export class SharePartitions {
       store: this.#store,
       settings: () => shareSettings(this.#broker, groupId),
       bury: (letters, isWanted) => this.#deadLetters.write(groupId, partition, letters, isWanted),
+      loadTimes: this.loadTimes,
       onLost: (lost) => this.#forget(lost)
     })
     this.#groups.set(groupId, (this.#groups.get(groupId) ?? new Map<string, SharePartition>()).set(partitionName(wanted), opened))
@@ -77,7 +85,14 @@ export class SharePartitions {
   }
 
   onDisconnected(connectionId: string): void {
-    for (const session of this.sessions.of(connectionId)) void this.end(session)
+    for (const session of this.sessions.of(connectionId)) {
+      this.evictions++
+      void this.end(session)
+    }
+  }
+
+  all(): SharePartition[] {
+    return [...this.#groups.values()].flatMap((partitions) => [...partitions.values()])
   }
 
   close(): void {

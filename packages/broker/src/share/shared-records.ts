@@ -119,6 +119,11 @@ export class SharedRecords {
     return count
   }
 
+  /** The number of ranges of records with a state of their own. */
+  get spanCount(): number {
+    return this.#spans.length
+  }
+
   /** The next time at which a lock may expire; undefined without acquired records. */
   get nextLockEndMs(): number | undefined {
     let next: number | undefined

@@ -32,7 +32,7 @@ interface Client {
   expiresAtMs: number
 }
 
-type Context = Pick<RequestContext, 'clientId' | 'clientAddress'>
+type Context = Pick<RequestContext, 'clientId' | 'clientAddress' | 'clientPort' | 'software'>
 
 const INTERVAL_MS = 300_000
 const CLIENTS_MAX = 1000
@@ -63,6 +63,8 @@ export function clientTelemetryFrom(world: World, config: BrokerConfig): ClientT
 }
 
 export class ClientTelemetry {
+  /** The pushes that were taken, could not be read, or named an outdated subscription. */
+  readonly pushes = { taken: 0, invalid: 0, outdated: 0 }
   readonly #forwarder: OtlpForwarder | undefined
   readonly #clock: Clock
   readonly #bytesMax: () => number
@@ -85,10 +87,17 @@ export class ClientTelemetry {
       const bytes = compressionType === 0 ? metrics : decompress(COMPRESSION_TYPES[compressionType], metrics, { outputBytesMax })
       for (const point of readMetrics(bytes)) put(client.series, point)
       this.#forwarder?.add(withAttributes(bytes, { client_id: clientId, client_instance_id: clientInstanceId }))
+      this.pushes.taken++
       return ErrorCode.NONE
     } catch {
+      this.pushes.invalid++
       return ErrorCode.INVALID_RECORD
     }
+  }
+
+  get clientCount(): number {
+    this.#expire()
+    return this.#clients.size
   }
 
   close(): void {
@@ -127,12 +136,15 @@ export class ClientTelemetry {
 
 const listOf = (text: string | undefined): string[] => (text ?? '').split(',').flatMap((part) => (part.trim() === '' ? [] : [part.trim()]))
 
-/** Every pattern `KEY=EXPRESSION` has to match. The software of clients is not known here, so patterns for it match none. */
-function isMeant(patterns: readonly string[], instanceId: Uuid, { clientId, clientAddress }: Context): boolean {
-  const known: Readonly<Record<string, string>> = {
+/** Every pattern `KEY=EXPRESSION` has to match. */
+function isMeant(patterns: readonly string[], instanceId: Uuid, { clientId, clientAddress, clientPort, software }: Context): boolean {
+  const known: Readonly<Record<string, string | undefined>> = {
     client_instance_id: instanceId,
     client_id: clientId,
-    client_source_address: clientAddress
+    client_software_name: software?.name ?? 'unknown',
+    client_software_version: software?.version ?? 'unknown',
+    client_source_address: clientAddress,
+    client_source_port: clientPort?.toString()
   }
   return patterns.every((pattern) => {
     const at = pattern.indexOf('=')

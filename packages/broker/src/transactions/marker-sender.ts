@@ -15,6 +15,8 @@ interface TopicPartition {
 const BACKOFF = { initialMs: 20, maxMs: 1_000 }
 
 export class MarkerSender implements MarkerWriter {
+  /** The number of markers that wait for a partition without a leader. */
+  leaderless = 0
   readonly #broker: BrokerContext
   readonly #peers: BrokerPeers
 
@@ -28,7 +30,10 @@ export class MarkerSender implements MarkerWriter {
     for (let failures = 0; isWanted(); failures++) {
       missing = await this.#writeOnce(marker, missing)
       if (missing.length === 0) return
+      const waiting = Number(missing.some(({ topic, partition }) => this.#broker.image.partition(topic, partition)?.leader === -1))
+      this.leaderless += waiting
       await sleep(this.#broker.world, backoffMs(BACKOFF, failures, this.#broker.world))
+      this.leaderless -= waiting
     }
   }
 

@@ -15,12 +15,14 @@ const TRANSACTION_VERSION = 'transaction.version'
 export class Transactions {
   readonly coordinator: TransactionCoordinator
   readonly verification: TransactionVerification
+  readonly markers: MarkerSender
   readonly #peers: BrokerPeers
 
   constructor(broker: BrokerContext) {
     const { world, config, replicas } = broker
     this.#peers = new BrokerPeers(broker, nodeClientId(broker.nodeId, 'transactions'))
     this.verification = new TransactionVerification(broker, this.#peers)
+    this.markers = new MarkerSender(broker, this.#peers)
     this.coordinator = new TransactionCoordinator({
       world,
       config: transactionConfigFrom(config),
@@ -28,7 +30,7 @@ export class Transactions {
       partitions: () => broker.image.topic(TRANSACTION_STATE_TOPIC)?.partitions.size ?? config.get('transaction.state.log.num.partitions'),
       nextProducerId: () => broker.producerIds.next(),
       transactionVersion: () => broker.image.featureLevels.get(TRANSACTION_VERSION) ?? 0,
-      markers: new MarkerSender(broker, this.#peers)
+      markers: this.markers
     })
   }
 

@@ -6,6 +6,7 @@
 // transaction before may come during the verification, because a producer goes on as soon as the end of a transaction is decided.
 import type { TransactionPartitions, TransactionWrite } from '@odradek/coordinator'
 import { AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, ErrorCode } from '@odradek/protocol'
+import type { TimeRecorder } from '@odradek/transport'
 import type { BrokerContext } from '../broker-context.ts'
 import type { BrokerPeers } from '../broker-peers.ts'
 import type { RequestContext } from '../handler.ts'
@@ -37,6 +38,10 @@ export interface VerificationRequest extends Omit<TransactionWrite, 'partitions'
 }
 
 export class TransactionVerification {
+  /** The number of partitions for which a coordinator has not confirmed the transaction. */
+  failures = 0
+  /** Gets the duration of each verification. */
+  times: TimeRecorder | undefined
   readonly #broker: BrokerContext
   readonly #peers: BrokerPeers
   readonly #guards = new WeakMap<Partition, Map<number, Set<Guard>>>()
@@ -92,6 +97,15 @@ export class TransactionVerification {
 
   /** Asks the coordinator of the transactional id; the outcome is an error code for each partition. */
   async verify(request: VerificationRequest, context: Pick<RequestContext, 'isAbandoned'>): Promise<Verdict> {
+    const { clock } = this.#broker.world
+    const startMs = clock.monotonicMs()
+    const verdict = await this.#verify(request, context)
+    this.times?.record(clock.monotonicMs() - startMs, clock.monotonicMs())
+    for (const { topic, partition } of request.partitions) if (verdict(topic, partition) !== ErrorCode.NONE) this.failures++
+    return verdict
+  }
+
+  async #verify(request: VerificationRequest, context: Pick<RequestContext, 'isAbandoned'>): Promise<Verdict> {
     const { image, nodeId, transactions } = this.#broker
     const { adds, ...write } = request
     const partitions: TransactionPartitions = new Map(

@@ -3,6 +3,7 @@ import { encodeEndMarker, type TransactionMarker } from '@odradek/coordinator'
 import { ErrorCode } from '@odradek/protocol'
 import type { BrokerContext } from '../broker-context.ts'
 import { GROUP_METADATA_TOPIC } from '../internal-topics.ts'
+import { countAppend } from '../metrics/traffic.ts'
 import { missingTopicCode } from '../topic-lookup.ts'
 
 /** Resolves to an error code. */
@@ -16,7 +17,9 @@ export async function writeMarker(broker: BrokerContext, marker: TransactionMark
   if (partition.isUnderMinIsr) return ErrorCode.NOT_ENOUGH_REPLICAS
   const now = broker.world.clock.now()
   const { transactionVersion } = marker
-  const result = partition.append(encodeEndMarker(marker, 0, now), { origin: 'coordinator', now, transactionVersion })
+  const batch = encodeEndMarker(marker, 0, now)
+  const result = partition.append(batch, { origin: 'coordinator', now, transactionVersion })
+  countAppend(broker.replicas, topic, result, batch.length)
   if (result.errorCode !== ErrorCode.NONE) return result.errorCode
   return new Promise((resolve) => partition.whenCommitted(result.lastOffset + 1, resolve))
 }

@@ -51,7 +51,7 @@ export function beginEpoch(
     if (change.hasNewTopics || metadataHash !== group.metadataHash) {
       epoch++
       records.push(groupRecord(group.groupId, epoch, metadataHash))
-      state.metrics.completedRebalances++
+      state.metrics.rebalances.consumer++
     }
     state.looks.note(group, image, epoch)
   }

@@ -3,11 +3,15 @@ export interface GroupMetrics {
   offsetCommits: number
   offsetDeletions: number
   offsetExpirations: number
+  /** Rebalances of classic groups. */
   completedRebalances: number
+  /** New epochs of the other kinds of groups. */
+  readonly rebalances: { consumer: number; share: number; streams: number }
   /** The current size of member metadata in all active groups. */
   memberMetadataBytes: number
 }
 
 export function createGroupMetrics(): GroupMetrics {
-  return { offsetCommits: 0, offsetDeletions: 0, offsetExpirations: 0, completedRebalances: 0, memberMetadataBytes: 0 }
+  const rebalances = { consumer: 0, share: 0, streams: 0 }
+  return { offsetCommits: 0, offsetDeletions: 0, offsetExpirations: 0, completedRebalances: 0, rebalances, memberMetadataBytes: 0 }
 }

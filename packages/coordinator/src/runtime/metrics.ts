@@ -3,6 +3,9 @@ export interface RuntimeMetrics {
   partitionLoads: number
   partitionLoadFailures: number
   partitionLoadTimeMsMax: number
+  partitionLoadTimeMsTotal: number
+  /** The state of each partition that this node leads. */
+  partitionStates(): string[]
   batchesAppended: number
   recordsAppended: number
   appendFailures: number
@@ -10,11 +13,13 @@ export interface RuntimeMetrics {
   writesRejected: number
 }
 
-export function createRuntimeMetrics(): RuntimeMetrics {
+export function createRuntimeMetrics(partitionStates: () => string[]): RuntimeMetrics {
   return {
     partitionLoads: 0,
     partitionLoadFailures: 0,
     partitionLoadTimeMsMax: 0,
+    partitionLoadTimeMsTotal: 0,
+    partitionStates,
     batchesAppended: 0,
     recordsAppended: 0,
     appendFailures: 0,

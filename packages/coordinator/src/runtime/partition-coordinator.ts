@@ -145,7 +145,9 @@ export class PartitionCoordinator<Shard extends CoordinatorShard<Rec>, Rec> {
       if (error === undefined) {
         this.#activate(nextOffset)
         this.#metrics.partitionLoads++
-        this.#metrics.partitionLoadTimeMsMax = Math.max(this.#metrics.partitionLoadTimeMsMax, world.clock.monotonicMs() - startMs)
+        const loadMs = world.clock.monotonicMs() - startMs
+        this.#metrics.partitionLoadTimeMsTotal += loadMs
+        this.#metrics.partitionLoadTimeMsMax = Math.max(this.#metrics.partitionLoadTimeMsMax, loadMs)
         this.#info(`loaded ${records} records, ${bytes} bytes, up to offset ${nextOffset} in epoch ${this.epoch}`)
       } else {
         this.#metrics.partitionLoadFailures++

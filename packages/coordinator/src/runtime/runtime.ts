@@ -17,7 +17,7 @@ const RETRY_MS_MIN = 1_000
 const RETRY_MS_MAX = 60_000
 
 export class CoordinatorRuntime<Shard extends CoordinatorShard<Rec>, Rec> {
-  readonly metrics = createRuntimeMetrics()
+  readonly metrics = createRuntimeMetrics(() => Array.from(this.#partitions.values(), ({ state }): string => state))
   readonly #parts: RuntimeParts<Shard, Rec>
   readonly #partitions = new Map<number, PartitionCoordinator<Shard, Rec>>()
 

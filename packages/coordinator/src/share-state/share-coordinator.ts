@@ -43,6 +43,8 @@ export interface ShareCoordinatorOptions {
 }
 
 export class ShareCoordinator implements ShareStateStore {
+  /** The number of changes that leaders of partitions have sent. */
+  writeCount = 0
   readonly #partitions: () => number
   readonly #runtime: CoordinatorRuntime<ShareStateShard, ShareStateRecord>
 
@@ -109,6 +111,7 @@ export class ShareCoordinator implements ShareStateStore {
   }
 
   write(key: SharePartitionKey, change: ShareStateWrite): Promise<ShareStateOutcome> {
+    this.writeCount++
     return this.#write('WriteShareGroupState', key, (shard) => shard.write(key, change), failed)
   }
 

@@ -146,7 +146,7 @@ function beginEpoch(
   const epoch = isChanged ? group.epoch + 1 : group.epoch
   if (isChanged) {
     records.push(groupRecord(group.groupId, epoch, metadataHash))
-    state.metrics.completedRebalances++
+    state.metrics.rebalances.share++
   }
   state.looks.note(group, image, epoch)
   return epoch

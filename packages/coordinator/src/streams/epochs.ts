@@ -45,7 +45,7 @@ export function beginEpoch(state: GroupState, group: StreamsGroup, { topology, c
   if (hasMoved) {
     const value = { epoch, metadataHash, validatedTopologyEpoch, lastAssignmentConfigs: assignmentConfigs }
     records.push(streamsRecord('group', groupId, '', StreamsGroupMetadataValue.create(value)))
-    state.metrics.completedRebalances++
+    state.metrics.rebalances.streams++
   }
   state.looks.note(group, image, epoch)
   return epoch

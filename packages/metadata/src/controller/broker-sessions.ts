@@ -42,6 +42,11 @@ export class BrokerSessions {
     return session !== undefined && now - session.lastContactMs < this.#timeoutMs
   }
 
+  /** The time since the last heartbeat, at most the timeout: a session is forgotten after it. */
+  silenceMsOf(brokerId: number, now: number): number {
+    return Math.min(this.#timeoutMs, now - (this.#sessions.get(brokerId)?.lastContactMs ?? Number.NEGATIVE_INFINITY))
+  }
+
   /** A broker whose session has expired, or undefined. */
   findStale(now: number): number | undefined {
     return this.#sessions.values().find((session) => now - session.lastContactMs >= this.#timeoutMs)?.brokerId

@@ -26,6 +26,8 @@ const INT32_MAX = 2147483647
 export interface CleanOptions {
   slicer: Slicer
   keyMapBytes: number
+  /** Gets the share of `keyMapBytes` that the keys of the dirty range need. */
+  onKeysRead: (utilization: number) => void
 }
 
 /** Returns the offset up to which the log is clean now; undefined when the log changed under the cleaner. */
@@ -34,6 +36,7 @@ export async function cleanLog(range: CleanableRange, options: CleanOptions): Pr
   const now = log.node.world.clock.now()
   const { generation } = log.state
   const keys = await latestOffsets(range, options)
+  options.onKeysRead(keys.utilization)
   const endOffset = keys.latestOffset + 1
   const cleanable = log.state.segments.filter((segment) => segment.baseOffset < endOffset && segment.baseOffset < firstUncleanableOffset)
   const context: FilterContext = {

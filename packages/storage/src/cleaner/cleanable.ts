@@ -12,9 +12,11 @@ export interface CleanableRange {
   /** The start of the first segment that is not cleaned. */
   firstUncleanableOffset: number
   dirtyRatio: number
+  /** The time by which the oldest dirty record has passed max.compaction.lag.ms, or 0. */
+  overdueMs: number
 }
 
-/** Undefined when the log currently needs no cleaning. */
+/** Undefined when the log has nothing that could be cleaned now. */
 export async function cleanableRange(log: PartitionLog, now: number): Promise<CleanableRange | undefined> {
   const { state } = log
   const firstDirtyOffset = firstDirty(state)
@@ -25,8 +27,17 @@ export async function cleanableRange(log: PartitionLog, now: number): Promise<Cl
   const dirtyBytes = bytesOf(dirty)
   if (dirtyBytes === 0) return undefined
   const dirtyRatio = dirtyBytes / (cleanBytes + dirtyBytes)
-  const isDue = dirtyRatio > log.config.minCleanableDirtyRatio || (await isOverdue(log, dirty, now))
-  return isDue ? { log, firstDirtyOffset, firstUncleanableOffset: uncleanable, dirtyRatio } : undefined
+  return { log, firstDirtyOffset, firstUncleanableOffset: uncleanable, dirtyRatio, overdueMs: await overdueMs(log, dirty, now) }
+}
+
+export function isDue({ log, dirtyRatio, overdueMs }: CleanableRange): boolean {
+  return dirtyRatio > log.config.minCleanableDirtyRatio || overdueMs > 0
+}
+
+/** The bytes that wait for the cleaner, without those of the active segment. */
+export function dirtyBytesOf({ state }: PartitionLog): number {
+  const firstDirtyOffset = firstDirty(state)
+  return bytesOf(state.segments.slice(0, -1).filter((_, i) => state.segmentEnd(i) > firstDirtyOffset))
 }
 
 function firstDirty({ cleanedOffset, logStartOffset, logEndOffset }: LogStateView): number {
@@ -54,15 +65,14 @@ async function firstUncleanable(log: PartitionLog, firstDirtyOffset: number, now
   return Math.min(holder.baseOffset, state.activeSegment.baseOffset)
 }
 
-/** A dirty record is older than max.compaction.lag.ms. */
-async function isOverdue(log: PartitionLog, dirty: readonly Segment[], now: number): Promise<boolean> {
+async function overdueMs(log: PartitionLog, dirty: readonly Segment[], now: number): Promise<number> {
   const oldestAllowed = now - log.config.maxCompactionLagMs
-  if (oldestAllowed <= 0) return false
+  if (oldestAllowed <= 0) return 0
   for (const segment of dirty) {
     const first = await firstTimestampOf(log, segment)
-    if (first > 0 && first < oldestAllowed) return true
+    if (first > 0 && first < oldestAllowed) return oldestAllowed - first
   }
-  return false
+  return 0
 }
 
 function bytesOf(segments: readonly Segment[]): number {

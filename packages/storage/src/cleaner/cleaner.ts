@@ -6,25 +6,37 @@ import { deleteOldSegments } from '../log/retention.ts'
 import type { LogManager } from '../manager/log-manager.ts'
 import { cleanLog } from './clean-log.ts'
 import type { CleanableRange } from './cleanable.ts'
-import { cleanableRange } from './cleanable.ts'
+import { cleanableRange, dirtyBytesOf, isDue } from './cleanable.ts'
 import { Slicer, Stopped } from './slicer.ts'
 
 const LOGGER = 'org.apache.kafka.storage.internals.log.LogCleaner'
 
 export interface CleanerStats {
-  /** The duration of the longest pass over one log. */
-  cleanMsMax: number
-  /** The total sizes before and after all passes. */
-  bytesBefore: number
-  bytesAfter: number
+  /** The last pass over a log; `recopied` is the share of the cleaned segments that it kept. */
+  lastPass: { readonly durationMs: number; readonly recopied: number; readonly keyMapUtilization: number; readonly overdueMs: number }
+  /** The largest share of dirty bytes in a log at the last search. */
+  dirtyRatioMax: number
   cleanedLogs: number
-  uncleanableLogs: number
+  /** The bytes of all passes that count for log.cleaner.io.max.bytes.per.second. */
+  ioBytes: number
+  /** The open logs that cannot be cleaned. */
+  uncleanable(): { readonly directory: string; readonly dirtyBytes: number }[]
   /** ms since 1970 of the last search for logs to clean; 0 before the first one. */
   lastRunMs: number
 }
 
 export class Cleaner {
-  readonly stats: CleanerStats = { cleanMsMax: 0, bytesBefore: 0, bytesAfter: 0, cleanedLogs: 0, uncleanableLogs: 0, lastRunMs: 0 }
+  readonly stats: CleanerStats = {
+    lastPass: { durationMs: 0, recopied: 0, keyMapUtilization: 0, overdueMs: 0 },
+    dirtyRatioMax: 0,
+    cleanedLogs: 0,
+    ioBytes: 0,
+    lastRunMs: 0,
+    uncleanable: () =>
+      [...this.#manager.logs()]
+        .filter((log) => this.#uncleanable.has(log))
+        .map((log) => ({ directory: log.directory.path, dirtyBytes: dirtyBytesOf(log) }))
+  }
   readonly #manager: LogManager
   #isStopped = false
   /** Logs that cannot be cleaned because of damaged records, until the node starts again. */
@@ -41,7 +53,6 @@ export class Cleaner {
   /** Cleans the logs that need it, then deletes old segments of compacted logs. */
   async runOnce(): Promise<void> {
     if (!this.#manager.settings.cleaner.isEnabled) return
-    this.stats.lastRunMs = this.#manager.node.world.clock.now()
     while (!this.#isStopped && (await this.#cleanDirtiest())) {
       // tries the next log
     }
@@ -60,14 +71,19 @@ export class Cleaner {
 
   async #cleanDirtiest(): Promise<boolean> {
     const now = this.#manager.node.world.clock.now()
+    this.stats.lastRunMs = now
     let dirtiest: CleanableRange | undefined
+    let dirtyRatioMax = 0
     for (const log of this.#compactedLogs()) {
       if (this.#uncleanable.has(log)) continue
       await this.#guarded(log, async () => {
         const range = await cleanableRange(log, now)
-        if (range !== undefined && (dirtiest === undefined || range.dirtyRatio > dirtiest.dirtyRatio)) dirtiest = range
+        if (range === undefined) return
+        dirtyRatioMax = Math.max(dirtyRatioMax, range.dirtyRatio)
+        if (isDue(range) && (dirtiest === undefined || range.dirtyRatio > dirtiest.dirtyRatio)) dirtiest = range
       })
     }
+    this.stats.dirtyRatioMax = dirtyRatioMax
     return dirtiest !== undefined && (await this.#clean(dirtiest))
   }
 
@@ -82,18 +98,23 @@ export class Cleaner {
     })
     const before = log.sizeInBytes
     const startMs = node.world.clock.monotonicMs()
+    const sizes = log.state.segments.map(({ baseOffset, size }) => ({ baseOffset, size }))
+    let keyMapUtilization = 0
+    const onKeysRead = (utilization: number): void => {
+      keyMapUtilization = utilization
+    }
     let cleanedOffset: number | undefined
     await this.#guarded(log, async () => {
-      cleanedOffset = await cleanLog(range, { slicer, keyMapBytes: cleaner.dedupeBufferBytes * cleaner.loadFactor })
+      cleanedOffset = await cleanLog(range, { slicer, keyMapBytes: cleaner.dedupeBufferBytes * cleaner.loadFactor, onKeysRead })
       if (cleanedOffset === undefined) return
       log.state.cleaned(cleanedOffset)
       await writeCleanerOffsets(log.directory)
     })
-    if (cleanedOffset === undefined) return false
     const { stats } = this
-    stats.cleanMsMax = Math.max(stats.cleanMsMax, node.world.clock.monotonicMs() - startMs)
-    stats.bytesBefore += before
-    stats.bytesAfter += log.sizeInBytes
+    stats.ioBytes += slicer.totalBytes
+    if (cleanedOffset === undefined) return false
+    const recopied = bytesBelow(log.state.segments, cleanedOffset) / Math.max(1, bytesBelow(sizes, cleanedOffset))
+    stats.lastPass = { durationMs: node.world.clock.monotonicMs() - startMs, recopied, keyMapUtilization, overdueMs: range.overdueMs }
     stats.cleanedLogs++
     node.world.logger.log(
       'INFO',
@@ -114,7 +135,6 @@ export class Cleaner {
         return
       }
       this.#uncleanable.add(log)
-      this.stats.uncleanableLogs++
       this.#manager.node.world.logger.log(
         'ERROR',
         LOGGER,
@@ -123,4 +143,8 @@ export class Cleaner {
       )
     }
   }
+}
+
+function bytesBelow(segments: readonly { readonly baseOffset: number; readonly size: number }[], offset: number): number {
+  return segments.reduce((sum, { baseOffset, size }) => (baseOffset < offset ? sum + size : sum), 0)
 }

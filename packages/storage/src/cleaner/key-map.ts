@@ -18,6 +18,11 @@ export class KeyMap {
     for (let i = 0; i < SHARDS; i++) this.#shards.push(new Map())
   }
 
+  /** The used share of the memory limit. */
+  get utilization(): number {
+    return this.#usedBytes / this.#budgetBytes
+  }
+
   get isFull(): boolean {
     return this.#usedBytes >= this.#budgetBytes
   }

@@ -8,6 +8,8 @@ export class Slicer {
   readonly #world: World
   readonly #maxBytesPerSecond: () => number
   readonly #isStopped: () => boolean
+  /** The bytes of all slices. */
+  totalBytes = 0
   #sliceStart: number
   #bytes = 0
   #bytesSince: number
@@ -23,6 +25,7 @@ export class Slicer {
   /** Undefined while the slice continues. Rejects with {@link Stopped} when the work has to end. */
   pause(bytes: number): Promise<void> | undefined {
     this.#bytes += bytes
+    this.totalBytes += bytes
     const now = this.#world.clock.monotonicMs()
     const owedMs = (this.#bytes / this.#maxBytesPerSecond()) * 1000 - (now - this.#bytesSince)
     if (owedMs > 100) return this.#sleep(Math.min(owedMs, 1000))

@@ -50,6 +50,10 @@ export class StorageNode {
   readonly jobs: DelayedJobs
   /** `producer.id.expiration.ms`: a snapshot's older producers are not loaded. */
   producerIdExpirationMs = 86400000
+  /** Refused appends by their cause; records without a key count singly, as in Apache Kafka. */
+  readonly invalidAppends = { magic: 0, crc: 0, 'offset-or-sequence': 0, 'no-key': 0 }
+  /** Gets the duration of each flush that had something to sync. */
+  flushTimes: { record(durationMs: number, nowMs: number): void } | undefined
 
   constructor(world: World, limits: Partial<StorageLimits> = {}) {
     const all = { ...defaultStorageLimits, ...limits }

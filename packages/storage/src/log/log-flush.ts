@@ -31,7 +31,8 @@ export async function flushLog(log: PartitionLog, wanted: number): Promise<void>
   await log.writer.whenWritten(offset)
   const first = firstUnfinished(state)
   if (offset <= state.recoveryPoint && isFinished(state.segments[first])) return
-  const { disk } = log.node.world
+  const { disk, clock } = log.node.world
+  const startMs = clock.monotonicMs()
   const target = state.writtenOffset
   const segments = state.segments.slice(first).filter((segment) => segment.baseOffset < target && segment.file.isCreated)
   for (const segment of segments) {
@@ -49,7 +50,8 @@ export async function flushLog(log: PartitionLog, wanted: number): Promise<void>
     await synced(log, log.directory.syncNames())
     files.isFolderSynced = true
   }
-  files.flushedMs = log.node.world.clock.monotonicMs()
+  files.flushedMs = clock.monotonicMs()
+  log.node.flushTimes?.record(files.flushedMs - startMs, files.flushedMs)
   log.onFlushed(target)
 }
 

@@ -234,6 +234,8 @@ export class PartitionLog {
       partitionLeaderEpoch: leaderEpoch,
       config: this.#recordsConfig
     })
+    const { reason, recordErrors } = validated
+    if (reason !== undefined) this.node.invalidAppends[reason] += reason === 'no-key' ? recordErrors.length : 1
     const isOutOfPlace =
       (origin === 'replication' && validated.firstOffset < logEndOffset) || (origin === 'raft' && validated.firstOffset !== logEndOffset)
     if (validated.errorCode !== ErrorCode.NONE || validated.batches.length === 0 || !isOutOfPlace) return validated

@@ -28,7 +28,7 @@ async function listen(
   onConnection: (socket: Socket) => void,
   { logger, scratch }: { logger: Logger; scratch: Buffer }
 ): Promise<Listener> {
-  const { tls, whenOpen } = options
+  const { tls, whenOpen, onTlsRefused } = options
   const ends = new EndTurns()
   const onSecure = (secured: TLSSocket): void => {
     const reads = new ReadBuffers(scratch)
@@ -38,7 +38,8 @@ async function listen(
     onConnection(new NodeSocket(secured, reads, ends))
   }
   // The module needs megabytes, so it is loaded only for listeners with TLS.
-  const acceptor = tls === undefined ? undefined : (await import('./tls-server.ts')).tlsAcceptor(tls, { logger, onSecure, whenOpen })
+  const acceptor =
+    tls === undefined ? undefined : (await import('./tls-server.ts')).tlsAcceptor(tls, { logger, onSecure, whenOpen, onTlsRefused })
   return new Promise((resolve, reject) => {
     const server = net.createServer({ ...SOCKET_OPTIONS, pauseOnConnect: true, allowHalfOpen: acceptor !== undefined }, (accepted) => {
       if (acceptor !== undefined) {

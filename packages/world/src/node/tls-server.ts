@@ -17,6 +17,8 @@ const notTls: readonly unknown[] = ['ERR_SSL_WRONG_VERSION_NUMBER', 'ERR_SSL_HTT
 /** The fatal alert unexpected_message: a Kafka client without TLS then reports that the port uses TLS. */
 const UNEXPECTED = Buffer.from([21, 3, 3, 0, 2, 2, 10])
 
+const HANG_UP = 'socket hang up'
+
 export interface TlsAcceptor {
   accept(socket: net.Socket): void
   close(): void
@@ -26,15 +28,19 @@ interface AcceptorOptions {
   readonly logger: Logger
   readonly onSecure: (socket: tls.TLSSocket) => void
   readonly whenOpen?: Promise<void>
+  readonly onTlsRefused?: () => void
 }
 
-export function tlsAcceptor(current: () => TlsListenerOptions, { logger, onSecure, whenOpen }: AcceptorOptions): TlsAcceptor {
+export function tlsAcceptor(current: () => TlsListenerOptions, options: AcceptorOptions): TlsAcceptor {
+  const { logger, onSecure, whenOpen, onTlsRefused } = options
   const waiting: net.Socket[] = []
   const handshakes = new Map<net.Socket, NodeJS.Timeout>()
   const slow = new Map<net.Socket, NodeJS.Timeout>()
   let isOpen = whenOpen === undefined
   let toldAtMs = Number.NEGATIVE_INFINITY
   const tell = (address: string | undefined, reason: string): void => {
+    // A probe of the port closes its connection without a handshake.
+    if (reason !== HANG_UP) onTlsRefused?.()
     const nowMs = performance.now()
     if (nowMs - toldAtMs < FAILURES_TOLD_MS) return
     toldAtMs = nowMs

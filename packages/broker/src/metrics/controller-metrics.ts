@@ -1,0 +1,94 @@
+// The metadata of a node: its view of the cluster as a controller, the work of the active controller, and the loading of records.
+import type { MetadataImage, MetadataNode } from '@odradek/metadata'
+import type { FileStat } from '@odradek/world'
+import type { NodeContext } from '../node-context.ts'
+import type { Elections } from './elections.ts'
+import { Histogram } from './histogram.ts'
+import { counter, type Family, gauge, labelled } from './prometheus-text.ts'
+import { summaryFamilies, summaryOf } from './summaries.ts'
+
+/** The values of BrokerRegistrationState. */
+const [FENCED, CONTROLLED_SHUTDOWN, ACTIVE] = [10, 20, 30]
+
+/** The active controller writes a record every `metadata.max.idle.interval.ms`, so only a node that is cut off has an old one. */
+export const lagMsOf = ({ provenance }: MetadataImage, nowMs: number): number => Math.max(0, nowMs - provenance.timestampMs)
+
+export function* controllerFamilies({ image, world, metadata }: NodeContext, elections: Elections): Generator<Family> {
+  let [topics, partitions, offline, imbalanced] = [0, 0, 0, 0]
+  for (const topic of image.topicsById.values()) {
+    topics++
+    for (const [, registration] of topic.partitions.entries()) {
+      partitions++
+      if (registration.leader < 0) offline++
+      if (registration.leader !== registration.replicas[0]) imbalanced++
+    }
+  }
+  const fenced = [...image.brokers.values()].filter((broker) => broker.fenced).length
+  const prefix = 'kafka_controller_kafkacontroller'
+  yield gauge(`${prefix}_activecontrollercount`, metadata.isLeader ? 1 : 0)
+  yield gauge(`${prefix}_globaltopiccount`, topics)
+  yield gauge(`${prefix}_globalpartitioncount`, partitions)
+  yield gauge(`${prefix}_offlinepartitionscount`, offline)
+  yield gauge(`${prefix}_preferredreplicaimbalancecount`, imbalanced)
+  yield gauge(`${prefix}_activebrokercount`, image.brokers.size - fenced)
+  yield gauge(`${prefix}_fencedbrokercount`, fenced)
+  const states = Array.from(image.brokers.values(), ({ id, fenced, inControlledShutdown }) => ({
+    labels: { broker: String(id) },
+    value: fenced ? FENCED : inControlledShutdown ? CONTROLLED_SHUTDOWN : ACTIVE
+  }))
+  yield gauge(`${prefix}_controlledshutdownbrokercount`, states.filter(({ value }) => value === CONTROLLED_SHUTDOWN).length)
+  yield { name: `${prefix}_brokerregistrationstate`, type: 'gauge', samples: states }
+  yield gauge(`${prefix}_lastappliedrecordoffset`, image.provenance.offset)
+  yield gauge(`${prefix}_lastappliedrecordtimestamp`, image.provenance.timestampMs)
+  yield gauge(`${prefix}_lastappliedrecordlagms`, lagMsOf(image, world.clock.now()))
+  yield gauge(`${prefix}_lastcommittedrecordoffset`, metadata.highWatermark - 1)
+  yield counter('kafka_controller_controllerstats_uncleanleaderelections_total', elections.unclean)
+  yield counter('kafka_controller_controllerstats_electionfromeligibleleaderreplicas_total', elections.ofEligible)
+  const silences = states.flatMap(({ labels }) => {
+    const value = metadata.silenceMsOf(Number(labels.broker))
+    return value === undefined ? [] : [{ labels, value }]
+  })
+  yield { name: `${prefix}_timesincelastheartbeatreceivedms`, type: 'gauge', samples: silences }
+  const { newLeaders, operations, timedOutOperations, timedOutHeartbeats } = metadata.stats
+  yield gauge(`${prefix}_newactivecontrollerscount`, newLeaders)
+  yield gauge(`${prefix}_eventqueueoperationsstartedcount`, operations)
+  yield gauge(`${prefix}_eventqueueoperationstimedoutcount`, timedOutOperations)
+  yield gauge(`${prefix}_timedoutbrokerheartbeatcount`, timedOutHeartbeats)
+}
+
+export class MetadataMetrics {
+  readonly #operationTimes = new Histogram()
+  readonly #publishTimes = new Histogram()
+  readonly #publishedRecords = new Histogram()
+
+  constructor({ stats }: MetadataNode) {
+    stats.operationTimes = this.#operationTimes
+    stats.publishTimes = this.#publishTimes
+    stats.publishedRecords = { record: (count, nowMs) => this.#publishedRecords.recordAmount(count, nowMs) }
+  }
+
+  *families({ metadata, config, world }: NodeContext, snapshot: FileStat | undefined): Generator<Family> {
+    const nowMs = world.clock.monotonicMs()
+    const { image, membership, stats } = metadata
+    yield gauge('kafka_server_metadataloader_currentcontrollerid', metadata.leaderId)
+    yield gauge('kafka_server_metadataloader_currentmetadataversion', image.featureLevels.get('metadata.version') ?? 0)
+    yield gauge('kafka_server_metadataloader_handleloadsnapshotcount', stats.snapshotLoads)
+    const levels = Array.from(image.featureLevels, ([name, level]) => [name.replace(/\.(.)/g, (_, next) => next.toUpperCase()), level])
+    if (membership.kraftVersion > 0) levels.push(['kraftVersion', membership.kraftVersion])
+    yield labelled('kafka_server_metadataloader_finalizedlevel', 'gauge', 'featureName', Object.fromEntries(levels))
+    if (snapshot !== undefined) {
+      yield gauge('kafka_server_snapshotemitter_latestsnapshotgeneratedbytes', snapshot.size)
+      yield gauge('kafka_server_snapshotemitter_latestsnapshotgeneratedagems', Math.max(0, world.clock.now() - snapshot.mtimeMs))
+    }
+    const ignoresVoters = Number(config.quorumVoters.length > 0 && membership.kraftVersion > 0)
+    if (config.isController) {
+      yield gauge('kafka_controller_kafkacontroller_ignoredstaticvoters', ignoresVoters)
+      yield* summaryFamilies('kafka_controller_controllereventmanager_eventqueueprocessingtimems', [summaryOf(this.#operationTimes, nowMs)])
+    }
+    if (!config.isBroker) return
+    yield gauge('kafka_server_brokermetadatametrics_ignored_static_voters', ignoresVoters)
+    const prefix = 'kafka_server_brokermetadatalistener'
+    yield* summaryFamilies(`${prefix}_metadatabatchprocessingtimeus`, [summaryOf(this.#publishTimes, nowMs, 1000)])
+    yield* summaryFamilies(`${prefix}_metadatabatchsizes`, [summaryOf(this.#publishedRecords, nowMs, 1000)])
+  }
+}

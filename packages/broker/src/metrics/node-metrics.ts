@@ -1,0 +1,173 @@
+// The metrics of /metrics, with the names that the JMX exporter gives with Strimzi's rules for Kafka (rates are given as counts), so that
+// dashboards for Apache Kafka work. Consumer lag has the names of kafka_exporter. Only a node with a metrics listener loads this module;
+// its parts keep plain counters, and everything else is computed at a scrape.
+import type { HostPort } from '@odradek/config'
+import type { BrokerContext } from '../broker-context.ts'
+import { BrokerPeers } from '../broker-peers.ts'
+import type { DirectoryAssignments } from '../lifecycle/directory-assignments.ts'
+import { bindError, type Listeners } from '../listeners.ts'
+import { nodeClientId } from '../node-client-id.ts'
+import type { Replication } from '../replica/replication.ts'
+import type { ClientTelemetry } from '../telemetry/client-telemetry.ts'
+import { controllerFamilies, lagMsOf, MetadataMetrics } from './controller-metrics.ts'
+import { Elections } from './elections.ts'
+import { groupFamilies, lagFamilies } from './group-metrics.ts'
+import { Histogram } from './histogram.ts'
+import { cleanerFamilies, logFamilies } from './log-metrics.ts'
+import { MetricsServer } from './metrics-server.ts'
+import { networkFamilies } from './network-metrics.ts'
+import { logSizeFamilies, partitionFamilies } from './partition-metrics.ts'
+import { counter, type Family, gauge, labelled, type Sample, textOf } from './prometheus-text.ts'
+import { QuorumMetrics } from './quorum-metrics.ts'
+import { quotaFamilies } from './quota-metrics.ts'
+import { remoteEnds } from './remote-ends.ts'
+import { FetcherMetrics, replicaFamilies, waitFamilies } from './replica-metrics.ts'
+import { requestFamilies } from './request-families.ts'
+import { RequestMetrics } from './request-metrics.ts'
+import { shareFamilies, shareLagsOf } from './share-metrics.ts'
+import { summaryFamilies, summaryOf } from './summaries.ts'
+import { trafficFamilies } from './traffic-metrics.ts'
+import { transactionFamilies, transactionStatesOf } from './transaction-metrics.ts'
+
+export interface MetricSources {
+  readonly broker: BrokerContext
+  readonly listeners: Listeners
+  /** The parts that a broker gets while it joins its cluster; its epoch is -1 before its registration. */
+  readonly joined: () => { replication: Replication | undefined; assignments: DirectoryAssignments | undefined; brokerEpoch: number }
+  /** Metrics of the process, by their full names. */
+  readonly runtime: () => Readonly<Record<string, number>>
+}
+
+/** The answers for which a scrape has to wait. */
+interface Asked {
+  /** The high watermarks of partitions that other brokers lead. */
+  readonly ends: ReadonlyMap<string, number>
+  readonly shareLags: readonly Sample[]
+  /** The state of each transactional id; undefined while the coordinator loads. */
+  readonly transactionStates: readonly string[] | undefined
+}
+
+const [STARTING, RECOVERY, RUNNING, PENDING_CONTROLLED_SHUTDOWN] = [1, 2, 3, 6]
+
+export class NodeMetrics {
+  readonly requests = new RequestMetrics()
+  readonly quorum = new QuorumMetrics()
+  readonly #fetchers = new FetcherMetrics()
+  readonly #flushTimes = new Histogram()
+  readonly #verificationTimes = new Histogram()
+  readonly #shareLoadTimes = new Histogram()
+  #peers: BrokerPeers | undefined
+  #server: MetricsServer | undefined
+
+  /** Undefined until /metrics is served. */
+  get port(): number | undefined {
+    return this.#server?.port
+  }
+
+  async serve(sources: MetricSources, address: HostPort): Promise<void> {
+    const { broker } = sources
+    const { world, config, metadata } = broker
+    broker.logs.node.flushTimes = this.#flushTimes
+    broker.transactions.verification.times = this.#verificationTimes
+    broker.sharing.partitions.loadTimes = this.#shareLoadTimes
+    const metadataMetrics = new MetadataMetrics(metadata)
+    const elections = new Elections(() => metadata.isLeader)
+    metadata.addPublisher(elections)
+    const peers = new BrokerPeers(broker, nodeClientId(broker.nodeId, 'metrics'))
+    this.#peers = peers
+    const text = async (): Promise<Iterable<string>> => {
+      const [ends, shareLags, snapshot] = await Promise.all([remoteEnds(broker, peers), shareLagsOf(broker), metadata.statSnapshot()])
+      const asked = { ends, shareLags, transactionStates: await transactionStatesOf(broker) }
+      const [ofNode, ofBroker] = [this.#ofNode(sources), this.#ofBroker(sources, asked)]
+      // A node has only the metrics of its roles, because dashboards count the brokers by their series.
+      function* families(): Generator<Family> {
+        yield* ofNode
+        yield* metadataMetrics.families(broker, snapshot)
+        if (config.isController) yield* controllerFamilies(broker, elections)
+        if (config.isBroker) yield* ofBroker
+      }
+      return textOf(families())
+    }
+    try {
+      this.#server = await MetricsServer.listen({ world, ...address, text })
+    } catch (error) {
+      throw bindError('odradek.metrics.listener', address, error)
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#server?.close()
+    this.#peers?.close()
+  }
+
+  *#ofNode({ broker, listeners, runtime }: MetricSources): Generator<Family> {
+    const { clock } = broker.world
+    yield* requestFamilies(this.requests, clock.monotonicMs())
+    yield* networkFamilies(listeners, broker.authentication)
+    yield* this.quorum.families(broker.metadata, clock.monotonicMs())
+    yield* logSizeFamilies(broker.replicas, broker.metadata)
+    yield* summaryFamilies('kafka_log_logflushstats_logflushrateandtimems', [summaryOf(this.#flushTimes, clock.monotonicMs())])
+    yield* quotaFamilies(broker.quotas, clock.monotonicMs())
+    yield* runtimeFamilies(broker, runtime())
+  }
+
+  *#ofBroker({ broker, joined }: MetricSources, { ends, shareLags, transactionStates }: Asked): Generator<Family> {
+    const { replicas, groups, image, telemetry } = broker
+    const { replication, assignments, brokerEpoch } = joined()
+    const nowMs = broker.world.clock.monotonicMs()
+    yield* summaryFamilies('kafka_server_addpartitionstotxnmanager_verificationtimems', [summaryOf(this.#verificationTimes, nowMs)])
+    yield* summaryFamilies('kafka_server_sharegroupmetrics_partitionloadtimems', [summaryOf(this.#shareLoadTimes, nowMs)])
+    if (replication !== undefined) yield* this.#fetchers.families(replication, nowMs)
+    if (assignments !== undefined) yield gauge('kafka_server_assignmentsmanager_queuedreplicatodirassignments', assignments.size)
+    yield* stateFamilies(broker, brokerEpoch)
+    for (const families of [trafficFamilies, replicaFamilies, waitFamilies, logFamilies, cleanerFamilies]) yield* families(broker)
+    yield* groupFamilies(groups)
+    yield { name: 'kafka_sharegroup_lag', type: 'gauge', samples: shareLags }
+    yield* shareFamilies(broker.sharing)
+    yield* transactionFamilies(broker, transactionStates)
+    if (telemetry !== undefined) yield* telemetryFamilies(telemetry)
+    yield* partitionFamilies(replicas, image)
+    yield* lagFamilies(groups, (topic, partition) => ends.get(`${topic}-${partition}`) ?? replicas.get(topic, partition)?.highWatermark)
+  }
+}
+
+function* stateFamilies({ image, nodeId, world }: BrokerContext, brokerEpoch: number): Generator<Family> {
+  const registered = image.brokers.get(nodeId)
+  // The metadata on the disk describes the broker's previous run.
+  const own = registered?.epoch === brokerEpoch ? registered : undefined
+  const state = own?.inControlledShutdown ? PENDING_CONTROLLED_SHUTDOWN : own?.fenced === false ? RUNNING : RECOVERY
+  yield gauge('kafka_server_kafkaserver_brokerstate', own === undefined ? STARTING : state)
+  yield gauge('kafka_server_brokermetadatametrics_last_applied_record_offset', image.provenance.offset)
+  yield gauge('kafka_server_brokermetadatametrics_last_applied_record_timestamp', image.provenance.timestampMs)
+  yield gauge('kafka_server_brokermetadatametrics_last_applied_record_lag_ms', lagMsOf(image, world.clock.now()))
+  // Dashboards of kafka_exporter find their clusters by this metric.
+  const first = [...(own?.listeners.values() ?? [])].slice(0, 1)
+  const samples = first.map(({ host, port }) => ({ labels: { address: `${host}:${port}`, id: String(nodeId) }, value: 1 }))
+  yield { name: 'kafka_broker_info', type: 'gauge', samples }
+  // One broker reports the count, as the one exporter of a cluster would.
+  const active = [...image.brokers].filter(([, { fenced }]) => !fenced).map(([id]) => id)
+  if (own !== undefined && Math.min(...active) === nodeId) yield gauge('kafka_brokers', active.length)
+}
+
+function* telemetryFamilies(telemetry: ClientTelemetry): Generator<Family> {
+  const prefix = 'kafka_server_client_metrics'
+  yield gauge(`${prefix}_instance_count`, telemetry.clientCount)
+  yield counter(`${prefix}_plugin_export_count`, telemetry.pushes.taken)
+  yield counter(`${prefix}_plugin_error_count`, telemetry.pushes.invalid)
+  yield counter(`${prefix}_unknown_subscription_request_count`, telemetry.pushes.outdated)
+  yield* telemetry.families()
+}
+
+function* runtimeFamilies({ config }: BrokerContext, runtime: Readonly<Record<string, number>>): Generator<Family> {
+  for (const [name, value] of Object.entries(runtime)) yield /_(total|count|sum)$/.test(name) ? counter(name, value) : gauge(name, value)
+  const { nodejs_eventloop_utilization: utilization } = runtime
+  if (utilization === undefined) return
+  // One thread does all the work for which Apache Kafka has these threads and pools.
+  const idle = 1 - utilization
+  const pool = 'kafka_server_kafkarequesthandlerpool'
+  yield gauge('kafka_network_socketserver_networkprocessoravgidle_percent', idle)
+  yield labelled('kafka_network_processor_idle_percent', 'gauge', 'networkProcessor', { 0: idle })
+  yield gauge(`${pool}_requesthandleravgidle_percent`, idle)
+  if (config.isBroker) yield gauge(`${pool}_brokerrequesthandleravgidle_percent`, idle)
+  if (config.isController) yield gauge(`${pool}_controllerrequesthandleravgidle_percent`, idle)
+}
