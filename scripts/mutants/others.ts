@@ -28,7 +28,7 @@ const quorum: Mutant[] = [
     breaks: 'K1',
     file: 'packages/raft/src/snapshot-store.ts',
     edits: [['    await this.#file.sync()\n', '']],
-    tests: ['packages/metadata/test/crash.sim.ts']
+    tests: ['packages/raft/test/snapshot-store.sim.ts']
   },
   {
     name: 'unfinished snapshots are read',

@@ -1,0 +1,18 @@
+import assert from 'node:assert/strict'
+import { sweepSeeds } from '@odradek/testkit'
+import { SnapshotStore } from '../src/snapshot-store.ts'
+
+const ID = { offset: 7, epoch: 1 }
+
+sweepSeeds('a finished snapshot survives a power loss', { seeds: 10 }, async (sim) => {
+  const node = sim.node('controller')
+  const { disk } = node.world
+  await sim.complete(disk.mkdir('/meta').then(() => disk.syncDir('/')))
+  const writer = await sim.complete(SnapshotStore.open(disk, '/meta').then((store) => store.create(ID)))
+  const bytes = sim.prng.fork('snapshot').bytes(10_000)
+  await sim.complete(writer.append(bytes).then(() => writer.finish()))
+  node.losePower()
+  const store = await sim.complete(SnapshotStore.open(node.restart().disk, '/meta'))
+  assert.deepEqual(store.ids, [ID])
+  assert.ok(bytes.equals(await sim.complete(store.read(ID))), 'the snapshot has other bytes')
+})
