@@ -1,6 +1,6 @@
 // Simulates brokers and their controllers, with one fault in each scenario.
 import assert from 'node:assert/strict'
-import { ErrorCode } from '@odradek/protocol'
+import { CreateTopicsRequest, DescribeQuorumRequest, DescribeQuorumResponse, ErrorCode } from '@odradek/protocol'
 import { sweepSeeds } from '@odradek/testkit'
 import { SimCluster } from './sim-cluster.ts'
 
@@ -49,3 +49,26 @@ for (const isCombined of [true, false]) {
     await sim.advance(2_000)
   })
 }
+
+sweepSeeds('refusals during a fail-over say which controller is active', { seeds: 1 }, async (sim) => {
+  const cluster = await SimCluster.start(sim, { brokers: 3, isCombined: true })
+  const [active, other, last] = cluster.brokers.toSorted(
+    (a, b) => Number(b.server?.metadata.isLeader) - Number(a.server?.metadata.isLeader)
+  )
+  let { metadata } = last.server ?? assert.fail()
+  const refusal = async () => {
+    const { topics } = await sim.complete(metadata.callHere('createTopics', CreateTopicsRequest.create({ topics: [{ name: 'new' }] })))
+    return [topics[0].errorCode, topics[0].errorMessage]
+  }
+  assert.deepEqual(await refusal(), [
+    ErrorCode.NOT_CONTROLLER,
+    `This controller is not active; the last leader that it knows is node ${active.id}.`
+  ])
+  for (const { node } of [other, last]) node.kill()
+  metadata = (active.server ?? assert.fail()).metadata
+  await sim.advance(10_000)
+  assert.deepEqual(await refusal(), [ErrorCode.NOT_CONTROLLER, 'This controller is not active, and it knows no leader of the quorum.'])
+  const codecs = { request: DescribeQuorumRequest, response: DescribeQuorumResponse }
+  const { errorCode, errorMessage } = await sim.complete(metadata.askQuorumLeader(codecs, codecs.request.create(), { apiVersion: 2 }))
+  assert.deepEqual([errorCode, errorMessage], [ErrorCode.REQUEST_TIMED_OUT, 'The request timed out.'])
+})

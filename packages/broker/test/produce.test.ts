@@ -164,8 +164,20 @@ describe('Produce', () => {
     assert.equal((await produce(client, 'strict', batchOf('x'))).errorCode, ErrorCode.NONE, 'but never more than there are')
     const { leaderEpoch } = broker.server.replicas.get('strict', 0) ?? { leaderEpoch: 0 }
     broker.server.replicas.get('strict', 0)?.setState({ leader: 1, leaderEpoch, partitionEpoch: 1, isr: [1], replicas: [1, 2] })
-    assert.equal((await produce(client, 'strict', batchOf('x'))).errorCode, ErrorCode.NOT_ENOUGH_REPLICAS)
+    const { errorCode, baseOffset, logStartOffset } = await produce(client, 'strict', batchOf('x'))
+    assert.deepEqual([errorCode, baseOffset, logStartOffset], [ErrorCode.NOT_ENOUGH_REPLICAS, -1, 0])
     assert.equal((await produce(client, 'strict', batchOf('x'), { acks: 1 })).errorCode, ErrorCode.NONE)
+  })
+
+  test('that fails after its append has the offsets of that append, as in Apache Kafka', async () => {
+    await createTopic(client, 'deposed')
+    await produce(client, 'deposed', batchOf('x'))
+    const partition = broker.server.replicas.get('deposed', 0) ?? assert.fail()
+    const state = { leader: 1, leaderEpoch: partition.leaderEpoch, partitionEpoch: 1, isr: [1, 2], replicas: [1, 2] }
+    partition.setState({ ...state, leaderEpoch: state.leaderEpoch + 1 })
+    partition.whenWritten(2, () => partition.setState({ ...state, leader: 2, leaderEpoch: state.leaderEpoch + 2, partitionEpoch: 2 }))
+    const { errorCode, baseOffset, logStartOffset } = await produce(client, 'deposed', batchOf('y'))
+    assert.deepEqual([errorCode, baseOffset, logStartOffset], [ErrorCode.NOT_LEADER_OR_FOLLOWER, 1, 0])
   })
 
   test('in a transaction is refused when no coordinator confirms the transaction', async () => {

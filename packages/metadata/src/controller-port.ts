@@ -140,7 +140,8 @@ export class ControllerPort {
     context: QuorumRequestContext & { readonly timeoutMs: number; readonly client?: ForwardedClient }
   ): Promise<R> {
     const { quorum } = this.#options
-    const refuse = ({ errorCode }: ApiError): R => codecs.response.create({ errorCode } as Input<R>)
+    const refuse = ({ errorCode, errorMessage }: ApiError): R =>
+      codecs.response.create({ errorCode, errorMessage: errorMessage ?? errorByCode(errorCode).message } as Input<R>)
     const onWire = route(codecs.request, codecs.response)
     return this.#untilAnswered(context.timeoutMs, refuse, async (timeoutMs) => {
       if (quorum.isLeader) return (await quorum.handle(codecs.request.apiKey as number, request, context)) as R

@@ -107,7 +107,7 @@ export class QuorumController {
 
   /** The answer, after its changes are committed. Errors are part of the answer; the promise rejects only because of a bug. */
   async call<K extends ControllerApi>(api: K, request: ControllerRequest<K>, timeoutMs: number): Promise<ControllerResponse<K>> {
-    if (!this.#isActive) return refuseControllerRequest(api, request, apiError('NOT_CONTROLLER'))
+    if (!this.#isActive) return refuseControllerRequest(api, request, this.#notActive())
     if (timeoutMs <= 0) return this.#refuse(api, request, TIMED_OUT)
     const { world, quorum, batchBytesMax } = this.#options
     const { records, response, kraftVersion } = this.#guarded(() => handleControllerRequest(this.#state(), api, request))
@@ -128,6 +128,12 @@ export class QuorumController {
     if (refusal === TIMED_OUT) stats.timedOutOperations++
     if (refusal === TIMED_OUT && api === 'brokerHeartbeat') stats.timedOutHeartbeats++
     return refuseControllerRequest(api, request, refusal)
+  }
+
+  #notActive(): ApiError {
+    const { leaderId } = this.#options.quorum
+    const rest = leaderId < 0 ? ', and it knows no leader of the quorum' : `; the last leader that it knows is node ${leaderId}`
+    return apiError('NOT_CONTROLLER', `This controller is not active${rest}.`)
   }
 
   // ---- events of the quorum

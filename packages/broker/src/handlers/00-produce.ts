@@ -192,7 +192,7 @@ function appendPartition(broker: BrokerContext, append: PartitionAppend): Partit
   const { index } = data
   const partition = topic?.partitions[index]
   const refusal = refuse(append, partition)
-  if (refusal !== undefined) return failed(index, refusal.errorCode, refusal.message)
+  if (refusal !== undefined) return { ...failed(index, refusal.errorCode, refusal.message), logStartOffset: refusal.logStartOffset ?? -1 }
   if (partition === undefined) return failed(index, missingCode(broker, topicData, index, context))
   const records = data.records as Buffer
   if (request.acks < -1 || request.acks > 1) return failed(index, ErrorCode.INVALID_REQUIRED_ACKS)
@@ -217,8 +217,14 @@ function appendPartition(broker: BrokerContext, append: PartitionAppend): Partit
   return response
 }
 
+interface Refusal {
+  readonly errorCode: number
+  readonly message?: string
+  readonly logStartOffset?: number
+}
+
 /** The reason to refuse the append before it reaches the log. */
-function refuse(append: PartitionAppend, partition: Partition | undefined): { errorCode: number; message?: string } | undefined {
+function refuse(append: PartitionAppend, partition: Partition | undefined): Refusal | undefined {
   const { request, topic, data, context } = append
   const refusal = checkProduceRecords(data.records, context.apiVersion)
   if (refusal !== undefined) return refusal
@@ -229,7 +235,8 @@ function refuse(append: PartitionAppend, partition: Partition | undefined): { er
   if (errorCode !== ErrorCode.NONE) return { errorCode }
   const unverified = append.verified?.refusalOf(partition, data)
   if (unverified !== undefined) return unverified
-  if (request.acks === -1 && partition.isUnderMinIsr) return { errorCode: ErrorCode.NOT_ENOUGH_REPLICAS }
+  if (request.acks === -1 && partition.isUnderMinIsr)
+    return { errorCode: ErrorCode.NOT_ENOUGH_REPLICAS, logStartOffset: partition.log.logStartOffset }
   return undefined
 }
 
@@ -255,9 +262,10 @@ function rejected(index: number, result: AppendResult, isLarge: boolean): Partit
   }
 }
 
+/** As in Apache Kafka, a batch that is in the log keeps its offsets in the answer when the wait for its replicas fails. */
 function settle(response: PartitionResponse, errorCode: number): void {
-  if (errorCode === ErrorCode.NONE) return
   response.errorCode = errorCode
+  if (errorCode !== ErrorCode.KAFKA_STORAGE_ERROR) return
   response.baseOffset = -1
   response.logAppendTimeMs = -1
   response.logStartOffset = -1
