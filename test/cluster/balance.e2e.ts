@@ -45,12 +45,19 @@ test('partitions move to a broker that has none, and away from one that leaves',
     /^4 partitions would change their replicas, .* to copy\nTOPIC +PARTITION +FROM +TO +BYTES\n/
   )
   assert.deepEqual(await countsOf(admin), { 2: 6, 3: 6 })
+  const throttledTargets = new Set<string | undefined>()
+  cluster.nodes.get(2)?.server.metadata.addPublisher({
+    name: 'test',
+    onImage: (_, image) =>
+      void throttledTargets.add(image.configs(CONFIG_RESOURCE_TOPIC, 'spread').get('follower.replication.throttled.replicas'))
+  })
   assert.match(await balance('--throttle', '10000000'), /The cluster is balanced\.\n$/)
+  assert.match([...throttledTargets].join(''), /^(\d:4,){3}\d:4$/, 'only the new replicas are throttled')
   assert.deepEqual(await countsOf(admin), { 2: 4, 3: 4, 4: 4 })
   // An interrupted run leaves its throttle behind, although its last moves complete.
   const spread = { type: 'TOPIC', name: 'spread' } as const
   const throttled = async () => [...(await admin.describeConfigs([spread])).values()][0].entries.get(THROTTLED)?.value
-  await admin.incrementalAlterConfigs([{ ...spread, ops: [{ name: THROTTLED, value: '*' }] }])
+  await admin.incrementalAlterConfigs([{ ...spread, ops: [{ name: THROTTLED, value: '0:2' }] }])
   await eventually(() =>
     assert.ok([2, 3, 4].every((id) => cluster.nodes.get(id)?.server.image.configs(CONFIG_RESOURCE_TOPIC, 'spread').has(THROTTLED)))
   )

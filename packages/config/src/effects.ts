@@ -172,6 +172,7 @@ export const brokerEffects: readonly BrokerConfigName[] = [
   'replica.lag.time.max.ms',
   'replica.selector.class',
   'replica.socket.timeout.ms',
+  'replication.quota.window.num',
   'replication.quota.window.size.seconds',
   'request.timeout.ms',
   'sasl.enabled.mechanisms',

@@ -64,7 +64,7 @@ export interface PartitionHost extends Omit<CommitRules, 'nowMs' | 'lagMaxMs'> {
   isStale(replicaId: number, brokerEpoch: number): boolean
   /** Asks the controller. `onIsrDecided` or `onIsrRefused` follows, or the metadata contains another state. */
   requestIsr(partition: Partition, change: IsrChange): void
-  /** Quotas for copies from and to this broker, for throttled replicas that are not in sync. */
+  /** Quotas for copies from and to this broker, which count the bytes of all throttled replicas and stop those that are not in sync. */
   readonly leaderQuota: Pick<ReplicationQuota, 'isExceeded' | 'record'>
   readonly followerQuota: Pick<ReplicationQuota, 'isExceeded' | 'record'>
   /** True when consumers may read from followers, which must then learn the high watermark immediately. */
@@ -360,7 +360,7 @@ export class Partition implements RestingPlace {
 
   /** Counts bytes that were sent to the replica. */
   onCopied(replicaId: number, bytes: number): void {
-    if (this.throttles.asLeader && !this.isr.includes(replicaId)) this.#host.leaderQuota.record(bytes)
+    if (this.throttles.asLeader) this.#host.leaderQuota.record(bytes, { isInSync: this.isr.includes(replicaId) })
   }
 
   /** True for a replica that a reassignment adds. */
@@ -388,7 +388,7 @@ export class Partition implements RestingPlace {
       const { errorCode, message } = log.append(records, { origin: 'replication', now, leaderEpoch: this.leaderEpoch })
       if (errorCode !== ErrorCode.NONE) return message ?? errorByCode(errorCode).name
       this.#appended.add(log.logEndOffset, records.length)
-      if (this.isThrottledAsFollower) this.#host.followerQuota.record(records.length)
+      if (this.throttles.asFollower) this.#host.followerQuota.record(records.length, { isInSync: !this.isThrottledAsFollower })
     }
     this.#leaderHighWatermark = highWatermark
     this.#leaderStartOffset = logStartOffset

@@ -1,5 +1,5 @@
 // The rate at which throttled replicas of a reassignment are copied. Bytes are counted after they were sent; once they exceed the allowance
-// of one window, copying pauses. The quota owns no timer.
+// of one window, copying pauses. Replicas that are in sync never pause, but their bytes count. The quota owns no timer.
 
 export interface ReplicationQuotaOptions {
   /** Monotonic. */
@@ -7,6 +7,8 @@ export interface ReplicationQuotaOptions {
   readonly bytesPerSecond: () => number
   /** The length of the quota window. The allowance of one window may be sent as a burst. */
   readonly windowSeconds: () => number
+  /** The traffic of in-sync replicas is forgotten after this number of windows. */
+  readonly windows: () => number
 }
 
 export class ReplicationQuota {
@@ -15,6 +17,8 @@ export class ReplicationQuota {
   readonly #options: ReplicationQuotaOptions
   /** Bytes that were sent beyond the rate. */
   #owed = 0
+  /** The same for in-sync replicas. It has a limit, because nothing stops them from exceeding the rate for hours. */
+  #owedInSync = 0
   #sinceMs: number
 
   constructor(options: ReplicationQuotaOptions) {
@@ -25,19 +29,23 @@ export class ReplicationQuota {
   get isExceeded(): boolean {
     const { bytesPerSecond, windowSeconds } = this.#options
     this.#settle()
-    return this.#owed >= bytesPerSecond() * windowSeconds()
+    return this.#owed + this.#owedInSync >= bytesPerSecond() * windowSeconds()
   }
 
-  record(bytes: number): void {
+  record(bytes: number, { isInSync }: { readonly isInSync: boolean }): void {
+    const { bytesPerSecond, windowSeconds, windows } = this.#options
     this.#settle()
-    this.#owed += bytes
+    if (isInSync) this.#owedInSync = Math.min(this.#owedInSync + bytes, bytesPerSecond() * windowSeconds() * windows())
+    else this.#owed += bytes
     this.totalBytes += bytes
   }
 
   #settle(): void {
     const { nowMs, bytesPerSecond } = this.#options
     const now = nowMs()
-    this.#owed = Math.max(0, this.#owed - ((now - this.#sinceMs) / 1000) * bytesPerSecond())
+    const allowed = ((now - this.#sinceMs) / 1000) * bytesPerSecond()
+    this.#owed = Math.max(0, this.#owed - Math.max(0, allowed - this.#owedInSync))
+    this.#owedInSync = Math.max(0, this.#owedInSync - allowed)
     this.#sinceMs = now
   }
 }

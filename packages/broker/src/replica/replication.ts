@@ -42,7 +42,8 @@ export class Replication implements PartitionHost {
       new ReplicationQuota({
         nowMs: () => world.clock.monotonicMs(),
         bytesPerSecond,
-        windowSeconds: () => config.get('replication.quota.window.size.seconds')
+        windowSeconds: () => config.get('replication.quota.window.size.seconds'),
+        windows: () => config.get('replication.quota.window.num')
       })
     this.leaderQuota = quota(() => config.get('leader.replication.throttled.rate'))
     this.followerQuota = quota(() => config.get('follower.replication.throttled.rate'))

@@ -92,9 +92,10 @@ async function sizesOf(admin: Admin, brokers: readonly number[]): Promise<Map<st
 }
 
 async function moveAll(admin: Admin, moves: readonly Move[], throttle: number | undefined, io: CommandIo): Promise<number> {
-  if (throttle !== undefined) await setThrottle(admin, moves, throttle)
+  if (throttle !== undefined) await setRates(admin, moves, throttle)
   for (let done = 0; done < moves.length; done += PORTION) {
     const portion = moves.slice(done, done + PORTION)
+    if (throttle !== undefined) await throttleOnly(admin, portion, moves.slice(Math.max(done - PORTION, 0), done))
     await admin.alterPartitionReassignments(portion.map(({ topic, partition, to }) => ({ topic, partition, targetReplicas: to })))
     if (!(await untilMoved(admin, io, `${Math.min(done + PORTION, moves.length)} of ${moves.length} partitions`))) return stopped(io)
   }
@@ -128,25 +129,35 @@ function stopped(io: CommandIo): number {
   return 1
 }
 
-/** In-sync replicas are never throttled, so that the setting can include all replicas of a topic. */
-async function setThrottle(admin: Admin, moves: readonly Move[], bytesPerSecond: number): Promise<void> {
-  const ops = (names: readonly string[], value: string | number) => names.map((name) => ({ name, value }))
-  const brokers = new Set(moves.flatMap(({ from, to }) => [...from, ...to]))
-  const alive = new Set((await admin.describeCluster()).nodes.map(({ id }) => id))
-  const topics = new Set(moves.map(({ topic }) => topic))
-  await admin.incrementalAlterConfigs([
-    ...[...brokers]
-      .filter((id) => alive.has(id))
-      .map((id) => ({ type: 'BROKER' as const, name: String(id), ops: ops(RATES, bytesPerSecond) })),
-    ...[...topics].map((name) => ({ type: 'TOPIC' as const, name, ops: ops(THROTTLED, '*') }))
-  ])
+async function setRates(admin: Admin, moves: readonly Move[], bytesPerSecond: number): Promise<void> {
+  const ops = RATES.map((name) => ({ name, value: bytesPerSecond }))
+  const involved = new Set(moves.flatMap(({ from, to }) => [...from, ...to]))
+  const brokers = (await admin.describeCluster()).nodes.filter(({ id }) => involved.has(id))
+  await admin.incrementalAlterConfigs(brokers.map(({ id }) => ({ type: 'BROKER' as const, name: String(id), ops })))
+}
+
+/** The traffic of a throttled replica counts even when it is in sync, so only the partitions that move now are throttled. */
+async function throttleOnly(admin: Admin, moving: readonly Move[], moved: readonly Move[]): Promise<void> {
+  const topics = new Set([...moved, ...moving].map(({ topic }) => topic))
+  const changes = Array.from(topics, (name) => {
+    const own = moving.filter(({ topic }) => topic === name)
+    const sources = own.flatMap(({ partition, from }) => from.map((id) => `${partition}:${id}`))
+    const targets = own.flatMap(({ partition, from, to }) => to.filter((id) => !from.includes(id)).map((id) => `${partition}:${id}`))
+    const ops = [sources, targets].map((replicas, side) =>
+      replicas.length === 0 ? { name: THROTTLED[side], op: 'DELETE' as const } : { name: THROTTLED[side], value: replicas.join() }
+    )
+    return { type: 'TOPIC' as const, name, ops }
+  })
+  await admin.incrementalAlterConfigs(changes)
 }
 
 /** Looks at all topics and brokers, because an interrupted run may have throttled some that have no moves left. */
 async function removeThrottle(admin: Admin): Promise<void> {
   const ops = (names: readonly string[]) => names.map((name) => ({ name, op: 'DELETE' as const }))
   const topics = [...(await admin.listTopics({ listInternal: true })).keys()].map((name) => ({ type: 'TOPIC' as const, name }))
-  const throttled = [...(await admin.describeConfigs(topics)).values()].filter(({ entries }) => entries.get(THROTTLED[0])?.value === '*')
+  const throttled = [...(await admin.describeConfigs(topics)).values()].filter(({ entries }) =>
+    THROTTLED.some((name) => entries.get(name)?.value)
+  )
   const { nodes } = await admin.describeCluster()
   await admin.incrementalAlterConfigs([
     ...nodes.map(({ id }) => ({ type: 'BROKER' as const, name: String(id), ops: ops(RATES) })),
