@@ -7,10 +7,12 @@ type NativeCrc32c = (input: Uint8Array, initial?: number) => number
 const POLYNOMIAL = 0x82f63b78
 /** Below this many bytes the tables are faster than the call into native code and the view it needs (docs/internals/protocol-records.md). */
 const NATIVE_BYTES_MIN = 224
+/** Loading the native package takes milliseconds and a megabyte. The tables take large ranges of this total size, such as those of a start. */
+const BYTES_BEFORE_NATIVE = 8192
 
 const table = createTable()
-/** Loading the native package takes some milliseconds, so it is delayed until the first use. */
 let native: NativeCrc32c | null | undefined
+let largeBytes = 0
 
 /** True when the native package is installed. */
 export function isCrc32cNative(): boolean {
@@ -24,8 +26,11 @@ export function isCrc32cNative(): boolean {
  */
 export function crc32c(buffer: Uint8Array, start = 0, end = buffer.length, seed = 0): number {
   if (end - start < NATIVE_BYTES_MIN) return crc32cPlain(buffer, start, end, seed)
-  if (native === undefined) native = loadNative()
-  if (native === null) return crc32cPlain(buffer, start, end, seed)
+  if (native === undefined) {
+    largeBytes += end - start
+    if (largeBytes > BYTES_BEFORE_NATIVE) native = loadNative()
+  }
+  if (native === undefined || native === null) return crc32cPlain(buffer, start, end, seed)
   return native(start === 0 && end === buffer.length ? buffer : buffer.subarray(start, end), seed)
 }
 
@@ -50,16 +55,19 @@ export function crc32cPlain(buffer: Uint8Array, start = 0, end = buffer.length, 
   return ~crc >>> 0
 }
 
-/** Eight tables of 256 in one array: table k advances a byte by k more bytes of zeros. */
+/**
+ * Eight tables of 256 in one array: table k advances a byte by k more bytes of zeros. Long loops here would start V8's optimising compiler,
+ * which adds 5 MB to a process that is otherwise idle.
+ */
 function createTable(): Int32Array {
-  const t = new Int32Array(8 * 256)
-  for (let n = 0; n < 256; n++) {
-    let crc = n
+  const first = new Int32Array(256).map((_, byte) => {
+    let crc = byte
     for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ POLYNOMIAL : crc >>> 1
-    t[n] = crc
-  }
-  for (let n = 256; n < t.length; n++) t[n] = t[t[n - 256] & 0xff] ^ (t[n - 256] >>> 8)
-  return t
+    return crc
+  })
+  const all = new Int32Array(8 * 256)
+  for (let k = 0, t = first; k < 8; k++, t = t.map((crc) => first[crc & 0xff] ^ (crc >>> 8))) all.set(t, k * 256)
+  return all
 }
 
 function loadNative(): NativeCrc32c | null {

@@ -1,6 +1,6 @@
 // gzip, read member by member around a raw inflater, so that memory is bounded and trailing bytes are treated as Java's
 // reader treats them: another member where a header starts there, nothing otherwise.
-import { constants, crc32, gzipSync } from 'node:zlib'
+import { crc32, gzipSync } from 'node:zlib'
 import type { ByteSource } from './byte-source.ts'
 import { undecodable } from './errors.ts'
 import type { NativeDecoder } from './native-decoder.ts'
@@ -14,7 +14,8 @@ const TRAILER_BYTES = 8
 /** Writers create one member for each batch; a stream of many empty ones would only cost time. */
 const MEMBERS_MAX = 1024
 
-export const GZIP_DEFAULT_LEVEL = constants.Z_DEFAULT_COMPRESSION
+/** zlib's Z_DEFAULT_COMPRESSION, as a number, so that zlib is not loaded for it. */
+export const GZIP_DEFAULT_LEVEL = -1
 
 export class GzipSource implements ByteSource {
   readonly #input: Buffer
