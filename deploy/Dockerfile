@@ -20,6 +20,7 @@ RUN npm install --global --omit=peer /tmp/packs/odradek-[0-9]*.tgz /tmp/packs/od
 
 ENV PATH=/opt/kafka/bin:/usr/local/bin:/usr/bin:/bin
 ENV LANG=C.UTF-8
+ENV MALLOC_ARENA_MAX=1
 LABEL org.opencontainers.image.title=odradek
 LABEL org.opencontainers.image.licenses=Apache-2.0
 EXPOSE 9092

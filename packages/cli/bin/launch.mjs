@@ -1,7 +1,7 @@
 // The launcher of all Odradek executables. It is plain JavaScript, so that an old Node gets far enough to hand over to a new one.
 //
 // The first line of each executable is `#!/usr/bin/env node`: the only one that Linux, macOS, Alpine and npm's shims for Windows all
-// understand. That line cannot pass flags to Node, so a server restarts itself with them, in the same process (execve).
+// understand. That line cannot pass flags to Node, so a server sets them while it runs (server-heap.mjs).
 import { existsSync } from 'node:fs'
 import module from 'node:module'
 import { dirname, join } from 'node:path'
@@ -10,26 +10,21 @@ import { endWithNpm } from './end-with-npm.mjs'
 
 const oldestNode = '24.0'
 
-/** Node 22's warning about node:sqlite, which locks the log directories, looks like a broker error. */
-const quietFlag = '--disable-warning=ExperimentalWarning'
-
-/** A small young generation keeps an idle server small. A size that the user has chosen stays. */
-function serverFlags() {
-  const isChosen = /--max.semi.space.size/.test([process.env.NODE_OPTIONS, ...process.execArgv].join(' '))
-  return isChosen ? [quietFlag] : ['--max-semi-space-size=2', quietFlag]
-}
+/** A broker reports its start (run-server.ts). Other servers, and a broker that waits for its cluster, have loaded their code by then. */
+const LOADING_MS_MAX = 2000
+/** server-scripts.ts has taken its cache of code by then. */
+const AFTER_START_MS = 100
 
 /** Imports `entry` (a URL) and runs its `main(argv)`, whose result is the exit code. */
 export async function launch(entry, { isServer = false } = {}) {
   endWithNpm()
-  if (isOld(process.versions.node)) return await handOver(isServer)
-  if (isServer) restartWithFlags()
+  if (isOld(process.versions.node)) return await handOver()
+  if (isServer) prepareServer()
   // Loading modules makes garbage: a young generation that grows at once needs few collections.
   else process.getBuiltinModule('node:v8').setFlagsFromString('--semi-space-growth-factor=16')
   endWithLauncher()
   const cache = join(dirname(fileURLToPath(import.meta.url)), '../../../node_modules/.cache/odradek')
   module.enableCompileCache(existsSync(dirname(dirname(cache))) ? cache : undefined)
-  if (isServer) setTimeout(afterLoading, 500).unref()
   try {
     const { main } = await import(entry)
     process.exitCode = await main(process.argv.slice(2))
@@ -39,13 +34,22 @@ export async function launch(entry, { isServer = false } = {}) {
   }
 }
 
-/**
- * Node writes its compile cache at the exit, which a killed server never reaches. The old generation grows by half at most from here on: V8
- * refuses the cached code of Node's own modules once such a flag is set.
- */
-function afterLoading() {
-  module.flushCompileCache()
-  process.getBuiltinModule('node:v8').setFlagsFromString('--heap-growing-percent=50')
+function prepareServer() {
+  // The warning of older releases about node:sqlite, which locks the log directories, looks like a broker error.
+  const printers = process.listeners('warning')
+  process.removeAllListeners('warning').on('warning', (warning) => {
+    if (warning.name !== 'ExperimentalWarning') for (const print of printers) print(warning)
+  })
+  const loaded = new Promise((resolve) => {
+    setTimeout(resolve, LOADING_MS_MAX).unref()
+    process.once('odradek:started', () => setTimeout(resolve, AFTER_START_MS).unref())
+  })
+  void loaded.then(async () => {
+    const { keepHeapSmall } = await import('./server-heap.mjs')
+    // Node writes its compile cache at the exit, which a killed server never reaches.
+    module.flushCompileCache()
+    keepHeapSmall()
+  })
 }
 
 function isOld(version) {
@@ -54,22 +58,8 @@ function isOld(version) {
   return major < oldestMajor || (major === oldestMajor && minor < oldestMinor)
 }
 
-function serverEnv() {
-  return { MALLOC_ARENA_MAX: '1', ...process.env }
-}
-
-/**
- * Replaces this process by one with the server flags, if they are missing and execve exists. A process with an IPC channel to its parent is
- * not replaced, because it would lose the channel.
- */
-function restartWithFlags() {
-  if (process.execve === undefined || process.platform === 'win32' || process.send !== undefined) return
-  if (serverFlags().every((flag) => process.execArgv.includes(flag))) return
-  process.execve(process.execPath, [process.execPath, ...process.execArgv, ...serverFlags(), ...process.argv.slice(1)], serverEnv())
-}
-
 /** Starts a newer Node, if there is one, as a child: it gets the signals of this process, and ends with it. */
-async function handOver(isServer) {
+async function handOver() {
   const { spawn } = await import('node:child_process')
   const node = findNode()
   if (node === undefined) {
@@ -80,8 +70,8 @@ async function handOver(isServer) {
     process.exitCode = 1
     return
   }
-  const env = { ...(isServer ? serverEnv() : process.env), ODRADEK_LAUNCHER: String(process.pid) }
-  const child = spawn(node, [...(isServer ? serverFlags() : []), ...process.argv.slice(1)], {
+  const env = { ...process.env, ODRADEK_LAUNCHER: String(process.pid) }
+  const child = spawn(node, process.argv.slice(1), {
     stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
     env
   })

@@ -159,20 +159,13 @@ registerHooks({ resolve: (name, context, next) => (console.log('imports', name),
     for (const path of shown) assert.ok(existsSync(join(import.meta.dirname, '../../..', path.trim())), path)
   })
 
-  test('without options restarts itself, as the same process, with a small young generation that keeps an idle broker small', () => {
-    const report = `data:text/javascript,if(process.execArgv.length){console.error(process.pid,process.env.MALLOC_ARENA_MAX,...process.execArgv);process.exit(0)}`
-    let chosen = ''
-    const flags = (program: string, ...args: string[]): string => {
-      const env = { ...process.env, MALLOC_ARENA_MAX: undefined, NODE_OPTIONS: `--import=${report} ${chosen}` }
-      const { pid, stderr } = spawnSync(process.execPath, [program, ...args], { encoding: 'utf8', env })
-      return stderr.trim().replace(String(pid), 'same')
-    }
-    const small = 'same 1 --max-semi-space-size=2 --disable-warning=ExperimentalWarning'
-    for (const args of [[], ['start'], ['--port', '0']]) assert.equal(flags(bin, ...args), small)
-    assert.equal(flags(serverStart, 'server.properties'), small)
-    assert.equal(flags(bin, 'consume', '-h'), '')
-    chosen = '--max-semi-space-size=16'
-    assert.equal(flags(bin), 'same 1 --disable-warning=ExperimentalWarning')
+  test('limits the heap of a broker, also without a command, and not that of a tool', () => {
+    // The launcher listens for the start of a server before it loads any.
+    const report = `data:text/javascript,process.on('newListener',(name)=>name==='odradek:started'&&process.exit(7))`
+    const status = (...args: string[]) => spawnSync(process.execPath, ['--import', report, ...args], { timeout: 30_000 }).status
+    for (const args of [[], ['start'], ['--port', '0'], ['__node']]) assert.equal(status(bin, ...args), 7)
+    assert.equal(status(serverStart, 'server.properties'), 7)
+    assert.equal(status(bin, 'consume', '-h'), 0)
   })
 
   test('does not blame another process when the metrics port is used by a listener of the node', async () => {

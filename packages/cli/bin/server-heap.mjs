@@ -1,0 +1,45 @@
+// Keeps the heap of a running server small. V8 refuses cached code once one of these flags is set, so launch.mjs loads this file after
+// the start. Flags on Node's command line would need a second start of Node, which takes a quarter of the time of a broker's start.
+const { PerformanceObserver, performance } = process.getBuiltinModule('node:perf_hooks')
+const v8 = process.getBuiltinModule('node:v8')
+
+/** A semi-space of 2 MB has this room, after the headers of its pages. V8 alone would go up to 32 MB. */
+const SEMI_SPACE_BYTES = 1.9 * 1024 * 1024
+const IDLE_MS = 2000
+const IDLE_UTILIZATION_MAX = 0.1
+/** A full collection of a larger heap would be a noticeable pause. */
+const COLLECTED_BYTES_MAX = 48 * 1024 * 1024
+
+export function keepHeapSmall() {
+  v8.setFlagsFromString('--heap-growing-percent=50')
+  if (!/--max.semi.space.size/.test([process.env.NODE_OPTIONS, ...process.execArgv].join(' '))) limitYoungGeneration()
+  const began = performance.eventLoopUtilization()
+  setTimeout(() => {
+    const isIdle = performance.eventLoopUtilization(began).utilization < IDLE_UTILIZATION_MAX
+    if (isIdle && v8.getHeapStatistics().used_heap_size < COLLECTED_BYTES_MAX) collectGarbage()
+  }, IDLE_MS).unref()
+}
+
+/**
+ * V8 reads its maximum only before any script runs, but the factor of growth each time. Growth cannot stay off, because V8 shrinks the young
+ * generation of an idle process. A single long task can pass the limit; V8 takes that memory back when the load ends.
+ */
+function limitYoungGeneration() {
+  let factor
+  const adjust = () => {
+    const young = v8.getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space')
+    const wanted = young?.space_used_size + young?.space_available_size >= SEMI_SPACE_BYTES ? 1 : 2
+    if (wanted !== factor) v8.setFlagsFromString(`--semi-space-growth-factor=${wanted}`)
+    factor = wanted
+  }
+  adjust()
+  new PerformanceObserver(adjust).observe({ entryTypes: ['gc'] })
+}
+
+/** Returns the garbage of the start to the system, which V8 would do after half a minute. Only this flavor releases the empty pages. */
+function collectGarbage() {
+  v8.setFlagsFromString('--expose-gc')
+  const gc = process.getBuiltinModule('node:vm').runInNewContext('globalThis.gc')
+  v8.setFlagsFromString('--no-expose-gc')
+  gc?.({ type: 'major', execution: 'sync', flavor: 'last-resort' })
+}

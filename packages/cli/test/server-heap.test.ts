@@ -1,0 +1,54 @@
+// The flags that the launcher sets in a running server. V8 does not promise that they work after its start, so each is tried.
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { test } from 'node:test'
+
+const moduleOf = (code: string): string => `data:text/javascript,${encodeURIComponent(code)}`
+const MiB = 1024 * 1024
+
+/** Runs `body` as the `main` of a server. */
+function serve(body: string, flags: readonly string[] = []): { stdout: string; stderr: string } {
+  const entry = moduleOf(`import v8 from 'node:v8'
+    import { setImmediate, setTimeout } from 'node:timers/promises'
+    export async function main() { ${body} }`)
+  const program = `import { launch } from '${new URL('../bin/launch.mjs', import.meta.url)}'
+    await launch(${JSON.stringify(entry)}, { isServer: true })`
+  const { status, stdout, stderr } = spawnSync(process.execPath, [...flags, '--input-type=module', '-e', program, 'server'], {
+    encoding: 'utf8',
+    timeout: 60_000
+  })
+  assert.equal(status, 0, stderr)
+  return { stdout, stderr }
+}
+
+/** Prints the largest size of the young generation under a load whose objects survive a collection. */
+const load = `
+  const tag = v8.cachedDataVersionTag()
+  process.emit('odradek:started')
+  while (v8.cachedDataVersionTag() === tag) await setTimeout(5)
+  const kept = []
+  let largest = 0
+  for (let index = 0; index < 3e6; index++) {
+    kept[index % 40000] = { index }
+    if (index % 2000 > 0) continue
+    await setImmediate()
+    largest = Math.max(largest, v8.getHeapSpaceStatistics().find((space) => space.space_name === 'new_space').space_size)
+  }
+  console.log(largest)`
+
+test('the young generation of a server grows to two semi-spaces of 2 MB and no further', () => {
+  const bytes = Number(serve(load).stdout)
+  // V8 adds a few pages at times.
+  assert.ok(bytes >= 4 * MiB && bytes < 8 * MiB, `${bytes} bytes`)
+})
+
+test('a size of the young generation that the user has chosen applies', () => {
+  const bytes = Number(serve(load, ['--max-semi-space-size=8']).stdout)
+  assert.ok(bytes >= 8 * MiB, `${bytes} bytes`)
+})
+
+test("a server prints Node's warnings, except those about experimental features", () => {
+  const { stderr } = serve(`process.emitWarning('hidden', 'ExperimentalWarning'); process.emitWarning('shown')`)
+  assert.match(stderr, /Warning: shown/)
+  assert.doesNotMatch(stderr, /hidden/)
+})
