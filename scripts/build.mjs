@@ -9,7 +9,7 @@ import { chmodSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rm
 import { dirname, join, relative, resolve, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
-import { bundle, bundledPackages } from './bundle.mjs'
+import { bundle, bundledPackages, bundleServers, serverLoader } from './bundle.mjs'
 import { installMissing, root } from './setup.mjs'
 
 const oldestNode = '22.15'
@@ -92,10 +92,12 @@ function writeCommands(lib, folders) {
 }
 
 /** Fills `to`/lib with the `modules` of a package and with the commands of `folders`. */
-function writeLib(emitted, to, modules, folders) {
+async function writeLib(emitted, to, modules, folders) {
   const lib = join(to, 'lib')
   rmSync(lib, { recursive: true, force: true })
-  const parts = writeModules(emitted, lib, [...modules, ...writeCommands(lib, folders)])
+  const hasServer = folders.includes('cli')
+  const parts = writeModules(emitted, lib, [...modules, ...writeCommands(lib, folders), ...(hasServer ? [serverLoader] : [])])
+  if (hasServer) await bundleServers(lib)
   const { version } = readJson(root, 'package.json')
   writeFileSync(join(lib, 'package.json'), `${JSON.stringify({ type: 'module', version })}\n`)
   for (const module of modules) {
@@ -107,12 +109,12 @@ function writeLib(emitted, to, modules, folders) {
 }
 
 /** Builds a package other than `odradek` from the sources in `folder`. `changes` overrides fields of its package.json. */
-function buildOther(emitted, to, folder, changes = {}) {
+async function buildOther(emitted, to, folder, changes = {}) {
   const source = { ...readJson(root, 'packages', folder, 'package.json'), ...changes }
   const { name, version, description, license, type, exports, bin = {} } = source
   const fileOf = (path) => (path.startsWith('./bin/') ? `./lib${path.slice(1)}` : `./lib/${moduleOf(folder, path)}`)
   const modules = Object.values(exports).filter((path) => path.endsWith('.ts'))
-  const parts = writeLib(
+  const parts = await writeLib(
     emitted,
     to,
     modules.map((path) => moduleOf(folder, path)),
@@ -139,21 +141,21 @@ function buildOther(emitted, to, folder, changes = {}) {
 }
 
 /** Fills `to`/lib, which together with the repository's package.json is the package `odradek`. */
-function buildMain(emitted, to) {
+async function buildMain(emitted, to) {
   const modules = Object.values(readJson(root, 'package.json').exports).map(({ default: file }) => file.replace('./lib/', ''))
-  writeLib(emitted, to, modules, ['cli', 'odradek'])
+  await writeLib(emitted, to, modules, ['cli', 'odradek'])
 }
 
 /** The repository itself becomes the package `odradek`. */
 export async function buildInPlace() {
   const emitted = await emit(join(root, 'lib'))
-  buildMain(emitted, root)
+  await buildMain(emitted, root)
   rmSync(emitted, { recursive: true })
 }
 
 /** The package `odradek` as it is published, in a folder of its own. */
-function buildPublished(emitted, to) {
-  buildMain(emitted, to)
+async function buildPublished(emitted, to) {
+  await buildMain(emitted, to)
   const { scripts, workspaces, devDependencies, private: _, ...manifest } = readJson(root, 'package.json')
   writeFileSync(join(to, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`)
   for (const file of ['README.md', 'LICENSE']) cpSync(join(root, file), join(to, file))
@@ -162,10 +164,10 @@ function buildPublished(emitted, to) {
 /** The package `odradek` for an image, with the serdes of a schema registry in its node_modules. */
 export async function buildForImage(to) {
   const emitted = await emit(to)
-  buildPublished(emitted, to)
+  await buildPublished(emitted, to)
   const registry = join(to, 'node_modules/@odradek/schema-registry')
   mkdirSync(registry, { recursive: true })
-  buildOther(emitted, registry, 'schema-registry')
+  await buildOther(emitted, registry, 'schema-registry')
   rmSync(emitted, { recursive: true })
 }
 
@@ -176,11 +178,11 @@ async function buildAll(out, isPacked) {
   rmSync(out, { recursive: true, force: true })
   mkdirSync(out, { recursive: true })
   const emitted = await emit(join(out, 'lib'))
-  buildPublished(emitted, join(out, 'odradek'))
-  for (const folder of ['client', 'cli', 'opentelemetry', 'schema-registry']) buildOther(emitted, join(out, folder), folder)
+  await buildPublished(emitted, join(out, 'odradek'))
+  for (const folder of ['client', 'cli', 'opentelemetry', 'schema-registry']) await buildOther(emitted, join(out, folder), folder)
   // This package is installed under the name `kafkajs`. Its version is that of the kafkajs interface, which dependents check.
   const asKafkajs = { name: '@odradek/kafkajs', version: '2.2.4', description: "The interface of kafkajs on Odradek's client" }
-  buildOther(emitted, join(out, 'kafkajs'), 'odradek', { ...asKafkajs, exports: { '.': './src/kafkajs/index.ts' }, bin: {} })
+  await buildOther(emitted, join(out, 'kafkajs'), 'odradek', { ...asKafkajs, exports: { '.': './src/kafkajs/index.ts' }, bin: {} })
   rmSync(emitted, { recursive: true })
   if (!isPacked) return
   const folders = readdirSync(out)

@@ -1,8 +1,22 @@
 // The packages as they are installed: as a tarball and from the repository, into empty projects, and used there by ES modules, CommonJS and
 // TypeScript, by the oldest supported Node, and by Bun and Deno.
 import assert from 'node:assert/strict'
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import {
+  chownSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync
+} from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
+import { createInterface } from 'node:readline'
 import { before, describe, test } from 'node:test'
 import { startBroker, temporaryDir } from './support/brokers.ts'
 import { runProcess } from './support/java-tools.ts'
@@ -149,6 +163,30 @@ async function runIn(program: string, args: string[]): Promise<string> {
   return stdout
 }
 
+/** Runs `odradek start` with `node`, calls `use` with the addresses that it prints, and expects a clean stop without a word on stderr. */
+async function served(
+  node: string,
+  args: string[],
+  cache: string,
+  use?: (broker: string, console: string) => Promise<unknown>
+): Promise<void> {
+  const child = spawn(node, [...args, '--port', '0', '--console', '0'], { env: { ...process.env, NODE_COMPILE_CACHE: cache } })
+  const closed = once(child, 'close')
+  let [output, errors] = ['', '']
+  child.stderr.on('data', (chunk) => (errors += chunk))
+  try {
+    for await (const line of createInterface(child.stdout)) {
+      output += `${line}\n`
+      if (line.includes('Ctrl-C')) break
+    }
+    child.stdout.resume()
+    await use?.(/bootstrap server +(\S+)/.exec(output)?.[1] ?? '', /console +(http\S+)/.exec(output)?.[1] ?? '')
+  } finally {
+    child.kill()
+  }
+  assert.deepEqual([(await closed)[0], errors], [0, ''], output)
+}
+
 describe('the package odradek', () => {
   let folder = ''
   let needed: string[] = []
@@ -246,11 +284,48 @@ describe('the package odradek', () => {
     assert.equal(await topics('--list'), 'made\n')
   })
 
+  const start = (...args: string[]) => [file('node_modules/.bin/odradek'), 'start', ...args]
+
+  test('loads TLS, compression and the console of a broker when they are needed', async () => {
+    const data = file('secure')
+    await served(process.execPath, start('--secure', '--data', data), file('cache-of-secure'), async (broker, console) => {
+      const load = ['--topic', 'packed', '--num-records', '5', '--record-size', '100', '--throughput', '-1']
+      const to = ['--bootstrap-server', broker, '--command-config', `${data}-secure/admin.properties`]
+      const program = file('node_modules/.bin/kafka-producer-perf-test')
+      assert.match(
+        await runIn(process.execPath, [program, ...load, ...to, '--command-property', 'compression.type=gzip']),
+        /^5 records sent/m
+      )
+      assert.equal((await fetch(new URL('/api/topics', console))).status, 401)
+    })
+  })
+
+  test("uses the code of a broker's last start, unless it is cut short or belongs to another user", async () => {
+    const caches = file('cache-of-starts')
+    /** A start that does not use the cache replaces its file. */
+    const cacheAfterStart = async () => {
+      await served(process.execPath, start('--ephemeral'), caches)
+      const [name] = readdirSync(caches, { recursive: true, encoding: 'utf8' }).filter((path) => path.includes('odradek-broker-'))
+      return { path: join(caches, name), inode: statSync(join(caches, name)).ino }
+    }
+    const first = await cacheAfterStart()
+    assert.deepEqual(await cacheAfterStart(), first)
+    truncateSync(first.path, 100_000)
+    const renewed = await cacheAfterStart()
+    assert.notEqual(renewed.inode, first.inode)
+    if (process.geteuid?.() !== 0) return
+    chownSync(first.path, 1, 1)
+    assert.notEqual((await cacheAfterStart()).inode, renewed.inode)
+  })
+
   test('runs on the oldest supported Node', async (t) => {
     const runtimes = toolchain(t, 'Node 22, Bun and Deno from npm', otherRuntimes)
     if (runtimes === undefined) return
     for (const name of ['module.mjs', 'common.cjs']) assert.equal(await runIn(runtimes.node22, [file(name)]), '0 three\n')
     assert.match(await runIn(runtimes.node22, [file('node_modules/.bin/odradek'), '--version']), /^odradek /)
+    await served(runtimes.node22, start('--data', file('of-node-22')), file('cache-of-node-22'), async (_, console) =>
+      assert.equal((await fetch(new URL('/api/topics', console))).status, 200)
+    )
   })
 })
 
