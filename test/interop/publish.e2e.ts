@@ -163,7 +163,7 @@ async function runIn(program: string, args: string[]): Promise<string> {
   return stdout
 }
 
-/** Runs `odradek start` with `node`, calls `use` with the addresses that it prints, and expects a clean stop without a word on stderr. */
+/** Runs `odradek start` with `node`, calls `use` with the addresses that it prints, and expects a clean stop and no errors. */
 async function served(
   node: string,
   args: string[],

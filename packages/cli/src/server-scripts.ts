@@ -1,7 +1,7 @@
 // Loads a broker of the built package from its scripts (scripts/bundle.mjs), with the bytecode of an earlier start.
 //
 // Node's compile cache is taken before a module runs, so it lacks nearly all functions. The cache of this file is taken after a node has
-// started. It lies in the folder of Node's cache, and follows its settings. A missing or unusable cache only makes the start slower.
+// started. It is in the folder of Node's cache, whose settings apply. A missing or unusable cache only makes the start slower.
 import { closeSync, fstatSync, openSync, readFileSync, readSync, statSync } from 'node:fs'
 import module from 'node:module'
 import { basename, join } from 'node:path'

@@ -21,7 +21,7 @@ function serve(body: string, flags: readonly string[] = []): { stdout: string; s
   return { stdout, stderr }
 }
 
-/** Prints the largest size of the young generation under a load whose objects survive a collection. */
+/** Prints the largest room of a semi-space under a load whose objects survive a collection. */
 const load = `
   const tag = v8.cachedDataVersionTag()
   process.emit('odradek:started')
@@ -32,19 +32,20 @@ const load = `
     kept[index % 40000] = { index }
     if (index % 2000 > 0) continue
     await setImmediate()
-    largest = Math.max(largest, v8.getHeapSpaceStatistics().find((space) => space.space_name === 'new_space').space_size)
+    const young = v8.getHeapSpaceStatistics().find((space) => space.space_name === 'new_space')
+    largest = Math.max(largest, young.space_used_size + young.space_available_size)
   }
   console.log(largest)`
 
 test('the young generation of a server grows to two semi-spaces of 2 MB and no further', () => {
   const bytes = Number(serve(load).stdout)
-  // V8 adds a few pages at times.
-  assert.ok(bytes >= 4 * MiB && bytes < 8 * MiB, `${bytes} bytes`)
+  // V8 adds a few pages at times, and its next step would be 4 MB.
+  assert.ok(bytes > 1.9 * MiB && bytes < 3.9 * MiB, `${bytes} bytes`)
 })
 
 test('a size of the young generation that the user has chosen applies', () => {
   const bytes = Number(serve(load, ['--max-semi-space-size=8']).stdout)
-  assert.ok(bytes >= 8 * MiB, `${bytes} bytes`)
+  assert.ok(bytes > 3.9 * MiB, `${bytes} bytes`)
 })
 
 test("a server prints Node's warnings, except those about experimental features", () => {
