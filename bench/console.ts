@@ -1,19 +1,16 @@
 // Measures the console: its memory beside an idle broker (Linux), a live tail in Chromium, and its first pages with 10,000 topics.
 //
-//   node bench/console.ts
+//   node bench/console.ts [EXECUTABLE]     default: the sources; for the package: dist/odradek/lib/bin/odradek.mjs
 import { spawn } from 'node:child_process'
 import { on, once } from 'node:events'
 import { mkdtempDisposableSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
-import { clientsOf } from '@odradek/cli/web-console'
 import { Kafka } from '@odradek/client'
-import { Catalog } from '@odradek/console'
 import { Browser } from '../packages/odradek/test/support/browser.ts'
-import { startConsole } from '../packages/odradek/test/support/console.ts'
 
-const bin = join(import.meta.dirname, '../packages/odradek/bin/odradek.mjs')
+const bin = process.argv[2] ?? join(import.meta.dirname, '../packages/odradek/bin/odradek.mjs')
 const START = ['start', '--port', '0', '--log-level', 'ERROR']
 
 async function run(args: readonly string[], ready: RegExp) {
@@ -26,18 +23,30 @@ async function run(args: readonly string[], ready: RegExp) {
   return {
     brokers: /localhost:\d+/.exec(text)?.[0],
     url: /http:\S+/.exec(text)?.[0],
-    megabytes: () => Math.round(Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${child.pid}/status`, 'utf8'))?.[1]) / 1024),
+    megabytes: () => (Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${child.pid}/status`, 'utf8'))?.[1]) / 1024).toFixed(1),
     async [Symbol.asyncDispose]() {
       if (child.kill('SIGKILL')) await once(child, 'exit')
     }
   }
 }
 
+async function view(what: string, url: string): Promise<void> {
+  const startMs = performance.now()
+  const answer = await fetch(url)
+  const { length } = await answer.text()
+  if (!answer.ok) throw new Error(`${url} answers ${answer.status}`)
+  console.log(`${what}: ${length} characters in ${Math.round(performance.now() - startMs)} ms`)
+}
+
 using folder = mkdtempDisposableSync(join(tmpdir(), 'odradek-console-'))
-await using plain = await run([...START, '--data', join(folder.path, 'plain')], /Ctrl-C/)
-await using node = await run([...START, '--data', join(folder.path, 'shown'), '--console', '0'], /http:\S+\n/)
+const start = (name: string, ...more: string[]) => run([...START, '--data', join(folder.path, name), ...more], /Ctrl-C/)
+// This broker's visit also fills Node's compile cache, as any earlier visit on the machine does.
+await using node = await start('visited')
+await view('/ of an empty broker', `${node.url}/`)
+await using plain = await start('plain', '--console', 'off')
+await using large = await start('large')
 await setTimeout(12_000)
-console.log(`idle: ${plain.megabytes()} MB, with the console ${node.megabytes()} MB`)
+console.log(`idle: ${plain.megabytes()} MB without a console, ${large.megabytes()} MB with one, ${node.megabytes()} MB after a visit`)
 
 await using kafka = new Kafka({ brokers: node.brokers })
 const [admin, producer] = [kafka.admin(), kafka.producer()]
@@ -62,28 +71,18 @@ try {
   await browser.close()
 }
 
+await using many = new Kafka({ brokers: large.brokers })
+const creator = many.admin()
 for (let step = 0; step < 20; step++)
-  await admin.createTopics(Array.from({ length: 500 }, (_, index) => ({ name: `topic-${step}-${index}`, numPartitions: 4 })))
-await producer.send('topic-19-499', { value: 'ready' })
-await using alone = await run(['console', '-b', String(node.brokers), '-p', '0'], /http:\S+\n/)
-// The console takes the first sample of its charts meanwhile.
-await setTimeout(20_000)
-for (const path of ['/', '/topics', '/topics?search=-77', '/topics/topic-7-7', '/?fresh=true']) {
-  const startMs = performance.now()
-  const answer = await fetch(`${alone.url}${path}`)
-  console.log(
-    `${path}: status ${answer.status}, ${(await answer.text()).length} characters in ${Math.round(performance.now() - startMs)} ms`
-  )
+  await creator.createTopics(Array.from({ length: 500 }, (_, index) => ({ name: `topic-${step}-${index}`, numPartitions: 4 })))
+await many.producer().send('topic-19-499', { value: 'ready' })
+// The broker finishes the files of its new logs meanwhile.
+await setTimeout(5000)
+await view('odradek start, first request, /', `${large.url}/`)
+for (const path of ['/', '/topics', '/topics?search=-77', '/topics/topic-7-7', '/topics?fresh=true']) {
+  // A person looks at each page for a moment.
+  await setTimeout(1500)
+  await view(`odradek start, ${path}`, `${large.url}${path}`)
 }
-
-// A console in this process has a clock that can jump past the age limit of its listing.
-const { metadata, world } = clientsOf(kafka, {})
-let aheadMs = 0
-const clock = { now: () => Date.now() + aheadMs, monotonicMs: () => performance.now() }
-await using aged = await startConsole(kafka, { catalog: new Catalog({ metadata, world: { ...world, clock } }) })
-for (const listing of ['no listing', 'a listing of an hour ago']) {
-  const startMs = performance.now()
-  await aged.page('/')
-  console.log(`/ with ${listing}: ${Math.round(performance.now() - startMs)} ms`)
-  aheadMs += 3_600_000
-}
+await using alone = await run(['console', '-b', String(large.brokers), '-p', '0'], /http:\S+\n/)
+await view('odradek console, first request, /', `${alone.url}/`)
