@@ -72,12 +72,19 @@ export function checkListedUrl(name: string, text: string, allowedUrls: readonly
 
 function checkCode(name: string, text: string): void {
   const key = baseName(name)
-  if (brokerConfigDefinitions.get(key)?.type === 'CLASS' || Object.hasOwn(classNames, key)) checkClasses(name, key, text)
+  checkClasses(name, key, text)
   if (key === 'sasl.jaas.config') checkLoginModule(name, text)
 }
 
+/** The only values of a broker setting that names classes; undefined for other settings. */
+export function allowedClasses(key: string): readonly string[] | undefined {
+  if (Object.hasOwn(classNames, key)) return classNames[key]
+  return brokerConfigDefinitions.get(key)?.type === 'CLASS' ? [] : undefined
+}
+
 function checkClasses(name: string, key: string, text: string): void {
-  const allowed = Object.hasOwn(classNames, key) ? classNames[key] : []
+  const allowed = allowedClasses(key)
+  if (allowed === undefined) return
   for (const item of text.split(',').map((part) => part.trim())) {
     if (allowed.includes(item) || (item === '' && text.trim() === '' && brokerConfigDefinitions.get(key)?.type === 'LIST')) continue
     const named = allowed.filter((known) => known !== '')
