@@ -112,14 +112,13 @@ const development = developmentProperties({ port: 9092, dataDir: './data' })
 /** The notes of a setting of the broker, a topic or a group. A class other than Kafka's own is refused, not ignored. */
 function serverNotes({ name, internal }: ConfigDefinition, effects: ReadonlySet<string>): (string | false)[] {
   const classes = allowedClasses(name)?.flatMap((one) => (one === '' ? [] : `\`${one}\``))
+  const isRefused = classes?.length === 0
   return [
     Object.hasOwn(development, name) && `Development node: \`${development[name]}\`.`,
     internal && !name.startsWith('odradek.') && (Object.hasOwn(nextDocs, name) ? 'From Kafka 4.4.' : 'Internal.'),
-    classes === undefined
-      ? !effects.has(name) && '**No effect.**'
-      : classes.length === 0
-        ? '**Refused** when it is set.'
-        : `**Only** ${classes.join(', ')}.`
+    classes !== undefined && (isRefused ? '**Refused** when it is set.' : `**Only** ${classes.join(', ')}.`),
+    // This class makes a listener refuse tokens without a signature.
+    !isRefused && !effects.has(name) && name !== 'sasl.server.callback.handler.class' && '**No effect.**'
   ]
 }
 
@@ -153,7 +152,13 @@ const isCommon = (one: ConfigDefinition): boolean =>
   Object.values(clients).every((other) => other.has(one.name) && String(other.get(one.name)?.default) === String(one.default))
 
 const sections = [
-  ['Broker', settingsTable([...brokerConfigDefinitions.values(), ...authorizerDefinitions.values()], brokerEffectsWithSynonyms().union(authorizerDefinitions))],
+  [
+    'Broker',
+    settingsTable(
+      [...brokerConfigDefinitions.values(), ...authorizerDefinitions.values()],
+      brokerEffectsWithSynonyms().union(authorizerDefinitions)
+    )
+  ],
   ['Topic', settingsTable(topicConfigDefinitions.values(), new Set(topicEffects))],
   ['Group', settingsTable(groupConfigDefinitions.values(), new Set(groupEffects))],
   ['Quota', settingsTable(quotaConfigDefinitions.values())],

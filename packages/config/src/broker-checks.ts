@@ -165,7 +165,7 @@ function checkLimits(config: BrokerConfig): void {
     'queued.max.request.bytes must be larger or equal to socket.request.max.bytes'
   )
   // reading the value checks it
-  if (config.get('odradek.console.listener')?.toLowerCase() !== 'off') void config.consoleListener
+  void config.consoleListener
   void config.metricsListener
   const overrides = config.connectionsPerIpOverrides
   requireThat(

@@ -221,8 +221,9 @@ export class BrokerConfig {
     return this.#address('odradek.metrics.listener')
   }
 
-  get consoleListener(): HostPort | undefined {
-    return this.#address('odradek.console.listener')
+  /** Undefined when the setting is not given. */
+  get consoleListener(): HostPort | 'off' | undefined {
+    return /^(off)?$/i.test(this.get('odradek.console.listener') ?? 'unset') ? 'off' : this.#address('odradek.console.listener')
   }
 
   #address(key: 'odradek.metrics.listener' | 'odradek.console.listener'): HostPort | undefined {

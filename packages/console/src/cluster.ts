@@ -5,7 +5,7 @@ import type { Summary, SummaryQuery } from './catalog.ts'
 import { silentFindings, unreachableBrokers } from './checkup/brokers.ts'
 import { counted, type Finding, findingOf } from './checkup/finding.ts'
 import { BRIEFLY, type Clients } from './clients.ts'
-import { readFigures } from './figures.ts'
+import { readFigure } from './figures.ts'
 import { HttpError } from './http.ts'
 import { type Setting, settingsOf } from './settings-table.ts'
 
@@ -96,8 +96,8 @@ interface Overview extends Pick<Counts, 'topics' | 'internalTopics' | 'partition
 
 /** A broker of Odradek counts its partitions far faster than a client lists them. The listing is needed to name those with a problem. */
 async function countsOf({ admin, catalog }: Clients, broker: number | undefined, options: SummaryQuery): Promise<Counts> {
-  const byBroker = await readFigures<Overview>(admin, broker === undefined ? [] : [broker], ['overview'])
-  const [overview] = [...byBroker.values()].flat()
+  const byBroker = await readFigure<Overview>(admin, broker === undefined ? [] : [broker], 'overview')
+  const [overview] = byBroker.values()
   if (overview?.isHealthy) return { ...overview, leaders: new Map(overview.leaders), replicas: new Map(overview.replicas), problems: [] }
   const kept = await catalog.read(options)
   // An earlier listing must not call the cluster healthy against the broker's word.

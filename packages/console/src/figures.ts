@@ -6,24 +6,17 @@ import type { Admin } from '@odradek/client'
 const TIMEOUT_MS = 2000
 
 /**
- * The figures of each broker that has answered, in the order of their names; those of Apache Kafka are undefined. No broker answers a client
- * without the permission DescribeConfigs on the cluster.
+ * The figure of each broker that has answered; that of Apache Kafka is undefined. No broker answers a client without the permission
+ * DescribeConfigs on the cluster.
  */
-export async function readFigures<T>(
-  admin: Admin,
-  brokers: readonly number[],
-  figures: readonly string[]
-): Promise<Map<number, (T | undefined)[]>> {
-  const names = figures.map((figure) => `odradek.figures.${figure}`)
+export async function readFigure<T>(admin: Admin, brokers: readonly number[], figure: string): Promise<Map<number, T | undefined>> {
+  const key = `odradek.figures.${figure}`
   const resources = brokers.map((id) => ({ type: 'BROKER' as const, name: String(id) }))
-  const { values } = await admin.describeConfigs(resources, { names, timeoutMs: TIMEOUT_MS }).outcomes()
-  const byBroker = new Map<number, (T | undefined)[]>()
-  for (const { name: id, entries } of values.values()) {
-    const texts = names.map((name) => entries.get(name)?.value ?? undefined)
-    byBroker.set(
-      Number(id),
-      texts.map((text) => (text === undefined ? undefined : (JSON.parse(text) as T)))
-    )
-  }
-  return byBroker
+  const { values } = await admin.describeConfigs(resources, { names: [key], timeoutMs: TIMEOUT_MS }).outcomes()
+  return new Map(
+    Array.from(values.values(), ({ name, entries }) => {
+      const text = entries.get(key)?.value
+      return [Number(name), typeof text === 'string' ? (JSON.parse(text) as T) : undefined]
+    })
+  )
 }

@@ -2,7 +2,7 @@
 // The console's samples stand in where the brokers have no figures.
 import { DAY_MINUTES, MINUTE_MS } from '@odradek/base'
 import type { Clients } from './clients.ts'
-import { readFigures } from './figures.ts'
+import { readFigure } from './figures.ts'
 
 export type SeriesKind = 'records' | 'lag' | 'latency'
 
@@ -36,10 +36,10 @@ export async function readSeries(
 ): Promise<Series | undefined> {
   const { nodes } = await admin.describeCluster({ includeFencedBrokers: true }).catch(() => admin.describeCluster())
   const asked = nodes.filter(({ id, isFenced }) => !isFenced && !silent.includes(id)).map(({ id }) => id)
-  const byBroker = await readFigures<Points>(admin, asked, [name === undefined ? kind : `${kind}:${name}`])
+  const byBroker = await readFigure<Points>(admin, asked, name === undefined ? kind : `${kind}:${name}`)
   // The samples are taken with the console's own permissions, so a user gets them only after a broker has accepted the request.
   if (user !== undefined && byBroker.size === 0) return undefined
-  const parts = new Map([...byBroker].flatMap(([id, [points]]) => (points === undefined ? [] : [[id, points] as const])))
+  const parts = new Map([...byBroker].flatMap(([id, points]) => (points === undefined ? [] : [[id, points] as const])))
   if (parts.size === 0) {
     samples?.start()
     const endMs = Math.floor(world.clock.now() / MINUTE_MS) * MINUTE_MS
@@ -59,8 +59,8 @@ export async function readSeries(
 /** False when a broker keeps no figures, or does not know the lag of a group. */
 export async function hasWholeHistory({ admin }: Clients): Promise<boolean> {
   const brokers = (await admin.describeCluster()).nodes.map(({ id }) => id)
-  const byBroker = await readFigures<Points>(admin, brokers, ['lag'])
-  return byBroker.size > 0 && byBroker.values().every(([points]) => typeof points?.values.at(-1) === 'number')
+  const byBroker = await readFigure<Points>(admin, brokers, 'lag')
+  return byBroker.size > 0 && byBroker.values().every((points) => typeof points?.values.at(-1) === 'number')
 }
 
 /** A minute is unknown if it is unknown to one of the brokers that were running then. */
@@ -68,12 +68,17 @@ function joined(parts: readonly Points[], join: (a: number, b: number) => number
   // The brokers end their minutes a moment apart, and the newest minute would lack the slower ones.
   const newestMs = Math.max(...parts.map((part) => part.endMs))
   const endMs = parts.some((part) => part.endMs === newestMs - MINUTE_MS) ? newestMs - MINUTE_MS : newestMs
-  const days = parts.map((part) => dayOf(part, endMs))
-  const values = Array.from({ length: DAY_MINUTES }, (_, index) => {
-    const known = days.map((day) => day[index]).filter((value) => value !== undefined)
-    return known.length > 0 && known.every((value) => value !== null) ? known.reduce((a, b) => join(a, b)) : null
-  })
-  return { endMs, values }
+  const values = new Array<number | null | undefined>(DAY_MINUTES).fill(undefined)
+  for (const part of parts) {
+    const shift = DAY_MINUTES - part.values.length - (endMs - part.endMs) / MINUTE_MS
+    part.values.forEach((value, index) => {
+      const at = index + shift
+      const before = values[at]
+      if (at < 0 || at >= DAY_MINUTES || before === null) return
+      values[at] = before === undefined || value === null ? value : join(before, value)
+    })
+  }
+  return { endMs, values: values.map((value) => value ?? null) }
 }
 
 /** The day that ends with `endMs`; undefined for minutes outside the points. */

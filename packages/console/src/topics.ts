@@ -1,6 +1,7 @@
 // Topics in pages, and one topic with its partitions and settings.
 import type { TopicSummary } from './catalog.ts'
 import { BRIEFLY, type Clients, keyOf, type Partition } from './clients.ts'
+import { readFigure } from './figures.ts'
 import { placesOfGroups } from './groups.ts'
 import { HttpError, wholeNumber } from './http.ts'
 import { type Paging, pageOf } from './paging.ts'
@@ -42,11 +43,30 @@ export interface TopicQuery {
   readonly isFresh: boolean
 }
 
-export async function listTopics({ catalog, admin }: Clients, { search, page, hasInternal, isFresh }: TopicQuery): Promise<TopicList> {
-  const wanted = search.trim().toLowerCase()
+type SummaryPage = Paging & { readonly items: readonly TopicSummary[]; readonly listedAtMs?: number }
+
+/** The longest name of a topic. */
+const NAME_LENGTH_MAX = 249
+
+/** A broker of Odradek cuts the page itself; other clusters have to be listed whole. */
+async function summariesOf({ catalog, admin }: Clients, { search, page, hasInternal, isFresh }: TopicQuery): Promise<SummaryPage> {
+  const wanted = search
+    .trim()
+    .toLowerCase()
+    .slice(0, NAME_LENGTH_MAX + 1)
+  // A broker of Odradek names itself as the controller, so this one has just answered.
+  const { controller } = await admin.describeCluster()
+  const byBroker = await readFigure<SummaryPage>(admin, controller ? [controller.id] : [], `topics:${page}:${hasInternal}:${wanted}`)
+  const [cut] = byBroker.values()
+  if (cut !== undefined) return cut
   const { topics: all, listedAtMs } = await catalog.read({ isFresh })
   const found = all.filter(({ name }) => name.toLowerCase().includes(wanted) && (hasInternal || !name.startsWith('__')))
-  const { items, ...paging } = pageOf(found, page)
+  return { ...pageOf(found, page), listedAtMs }
+}
+
+export async function listTopics(clients: Clients, query: TopicQuery): Promise<TopicList> {
+  const { admin } = clients
+  const { items, listedAtMs, ...paging } = await summariesOf(clients, query)
   const partitionsOf = ({ name, partitions }: TopicSummary): Partition[] =>
     Array.from({ length: partitions }, (_, partition) => ({ topic: name, partition }))
   const online = items.filter(({ offline }) => offline === 0).flatMap(partitionsOf)

@@ -26,7 +26,8 @@ export const describeLogDirsHandler = defineHandler<BrokerContext, DescribeLogDi
 function filterOf({ topics }: DescribeLogDirsRequest): (log: PartitionLog) => boolean {
   if (topics === null) return () => true
   const asked = new Set(topics.flatMap(({ topic, partitions }) => partitions.map((partition) => `${topic}-${partition}`)))
-  return ({ topicPartition: { topic, partition } }) => asked.has(`${topic}-${partition}`)
+  const names = new Set(topics.map(({ topic }) => topic))
+  return ({ topicPartition: { topic, partition } }) => names.has(topic) && asked.has(`${topic}-${partition}`)
 }
 
 interface Found {

@@ -39,9 +39,8 @@ const LOOPBACK = /^(localhost|127\.\d+\.\d+\.\d+|::1)$/i
 
 export function planConsole(server: Pick<BrokerServer, 'config' | 'listeners'>): ConsolePlan {
   const { config } = server
-  const isOff = ['', 'off'].includes(config.get('odradek.console.listener')?.toLowerCase() ?? 'unset')
   return {
-    listener: isOff ? 'off' : config.consoleListener,
+    listener: config.consoleListener,
     access: accessOf(server),
     hasAcls: Boolean(config.get('authorizer.class.name')),
     hostNames: config.advertisedListeners.map(({ host }) => host)

@@ -1,9 +1,12 @@
 // The HTTP server of the console, for the connections of listener.ts. It limits the size of requests, and streams responses with
 // backpressure.
 import { once } from 'node:events'
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Console } from '@odradek/console'
 import type { ConnectionTaker } from './listener.ts'
+
+// An import of node:http would also load Node's HTTP client, which takes a quarter of the first request's time.
+const { createServer } = process.getBuiltinModule('node:http')
 
 const BODY_BYTES_MAX = 2 * 1024 * 1024
 /** The id of an event has an offset for each partition of its topic. */

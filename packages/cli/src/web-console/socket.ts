@@ -1,7 +1,7 @@
 // A WebSocket at /api/topics/{topic}/live. The server sends the events of the topic, and each message of the client is one request to
 // /api/topics/{topic}/records, with the same checks. Both directions wait for a slow client, and answers keep the order of the messages.
 import { on } from 'node:events'
-import { type IncomingMessage, STATUS_CODES } from 'node:http'
+import type { IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { ConsoleAnswer, ConsoleRequest } from '@odradek/console'
 import { type WebSocket, WebSocketServer } from 'ws'
@@ -16,6 +16,7 @@ export interface Upgrade {
   readonly signal: AbortSignal
 }
 
+const { STATUS_CODES } = process.getBuiltinModule('node:http')
 const WAITING_MESSAGES_MAX = 16
 const INTERNAL_ERROR = 1011
 

@@ -1,7 +1,8 @@
-// The charts of the console: from the brokers' own history, and from samples where the brokers have none.
+// The figures that brokers keep for the console, and the samples and listings that stand in where they have none.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
 import { clientsOf } from '@odradek/cli/web-console'
 import { Kafka } from '@odradek/client'
 import { Samples } from '@odradek/console'
@@ -165,4 +166,35 @@ test('a large cluster is sampled rarely until a chart is read, and one with a hi
   samples.read('latency')
   assert.equal(await samplesIn(10), 10)
   assert.equal(await samplesIn(100), 0)
+})
+
+test('the counts and pages of a broker equal those of a listing, also with a broker down', patient, async (t) => {
+  await using kafka = await startKafka({ brokers: 3, logLevel: 'OFF' })
+  await using client = new Kafka({ brokers: kafka.bootstrapServers })
+  const names = Array.from({ length: 60 }, (_, index) => `Topic-${index}`)
+  await client
+    .admin()
+    .createTopics([...names, '__own'].map((name, index) => ({ name, numPartitions: 1 + (index % 2), replicationFactor: 1 + (index % 3) })))
+  const { catalog } = clientsOf(client, {})
+  const list = t.mock.method(catalog, 'list')
+  await using counted = await startConsole(client, { catalog })
+  await using listed = await startConsole(client, { admin: withoutFigures(client.admin()) })
+  const viewOf = async (shown: Shown): Promise<unknown[]> => {
+    const { quorum: _, ...cluster } = await shown.api('/cluster')
+    const queries = ['', 'page=9', 'internal=true&page=2', 'search=PIC-1', 'search=:%0A']
+    return [cluster, ...(await Promise.all(queries.map((query) => shown.api(`/topics?${query}`))))]
+  }
+  /** The brokers learn of a change one after the other. */
+  const agreed = async (isReached: (text: string) => boolean): Promise<void> => {
+    for (let tries = 0; ; tries++) {
+      const [first, second] = await Promise.all([viewOf(counted), viewOf(listed)])
+      if (isDeepStrictEqual(first, second) && isReached(JSON.stringify(first))) return
+      if (tries === 100) assert.deepEqual(first, [second, 'and the expected state'])
+      await setTimeout(50)
+    }
+  }
+  await agreed((text) => text.includes('"topics":61,"internalTopics":1,"partitions":91,'))
+  assert.equal(list.mock.callCount(), 0)
+  await kafka.brokers[2].stop()
+  await agreed((text) => /partitions-without-leader.*"offline":1/.test(text))
 })
