@@ -12,9 +12,11 @@ import { Browser } from '../packages/odradek/test/support/browser.ts'
 
 const bin = process.argv[2] ?? join(import.meta.dirname, '../packages/odradek/bin/odradek.mjs')
 const START = ['start', '--port', '0', '--log-level', 'ERROR']
+using folder = mkdtempDisposableSync(join(tmpdir(), 'odradek-console-'))
+const env = { ...process.env, NODE_COMPILE_CACHE: join(folder.path, 'cache') }
 
 async function run(args: readonly string[], ready: RegExp) {
-  const child = spawn(process.execPath, [bin, ...args], { stdio: ['ignore', 'pipe', 'inherit'] })
+  const child = spawn(process.execPath, [bin, ...args], { env, stdio: ['ignore', 'pipe', 'inherit'] })
   let text = ''
   for await (const [piece] of on(child.stdout, 'data', { close: ['end'] })) {
     text += piece
@@ -24,6 +26,7 @@ async function run(args: readonly string[], ready: RegExp) {
     brokers: /localhost:\d+/.exec(text)?.[0],
     url: /http:\S+/.exec(text)?.[0],
     megabytes: () => (Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${child.pid}/status`, 'utf8'))?.[1]) / 1024).toFixed(1),
+    stop: () => child.kill() && once(child, 'exit'),
     async [Symbol.asyncDispose]() {
       if (child.kill('SIGKILL')) await once(child, 'exit')
     }
@@ -38,11 +41,15 @@ async function view(what: string, url: string): Promise<void> {
   console.log(`${what}: ${length} characters in ${Math.round(performance.now() - startMs)} ms`)
 }
 
-using folder = mkdtempDisposableSync(join(tmpdir(), 'odradek-console-'))
 const start = (name: string, ...more: string[]) => run([...START, '--data', join(folder.path, name), ...more], /Ctrl-C/)
-// This broker's visit also fills Node's compile cache, as any earlier visit on the machine does.
+// Node keeps the compiled code of this first visit for all later ones on the machine.
+await using first = await start('first')
+await setTimeout(3000)
+await view('first request after the installation, empty broker, /', `${first.url}/`)
+await first.stop()
 await using node = await start('visited')
-await view('/ of an empty broker', `${node.url}/`)
+await setTimeout(3000)
+await view('first request, empty broker, /', `${node.url}/`)
 await using plain = await start('plain', '--console', 'off')
 await using large = await start('large')
 await setTimeout(12_000)
@@ -79,7 +86,7 @@ await many.producer().send('topic-19-499', { value: 'ready' })
 // The broker finishes the files of its new logs meanwhile.
 await setTimeout(5000)
 await view('odradek start, first request, /', `${large.url}/`)
-for (const path of ['/', '/topics', '/topics?search=-77', '/topics/topic-7-7', '/topics?fresh=true']) {
+for (const path of ['/', '/topics', '/topics?search=-77', '/topics/topic-7-7']) {
   // A person looks at each page for a moment.
   await setTimeout(1500)
   await view(`odradek start, ${path}`, `${large.url}${path}`)

@@ -14,20 +14,25 @@ const inGuide = ['cluster-light-1100', 'records-dark-1100', 'rebalances-light-40
 const folder = process.argv[2] ?? join(import.meta.dirname, '../docs/images')
 mkdirSync(folder, { recursive: true })
 
-await using kafka = await startKafka({ brokers: 3 })
-await using _ = await startShop(kafka.bootstrapServers)
+await using kafka = await startKafka({ brokers: 3, topics: ['clicks'], logLevel: 'OFF' })
 await using client = new Kafka({ brokers: kafka.bootstrapServers })
-// The clock of the brokers runs fast, so that the charts show a quarter of an hour.
+const [admin, producer] = [client.admin(), client.producer()]
+// The clock of the brokers runs fast, so that the charts show a quarter of an hour. The shop starts later, because its sessions would expire.
 for (let minute = 1; minute <= 15; minute++) {
-  await client.producer().sendBatch('orders', ordersOf(Math.round(500 + 250 * Math.sin(minute / 2))))
-  await kafka.clock.advance(minute < 15 ? 60_000 : 0)
+  await kafka.clock.advance(60_000)
+  await producer.sendBatch('clicks', ordersOf(Math.round(3000 + 1500 * Math.sin(minute / 2))))
+  await admin.alterConsumerGroupOffsets('statistics', [{ topic: 'clicks', partition: 0, offset: 2900 * minute }])
 }
+await kafka.clock.advance(60_000 - (kafka.clock.now() % 60_000))
+await producer.sendBatch('clicks', ordersOf(100))
+await using _ = await startShop(kafka.bootstrapServers)
 await using shown = await startConsole(client)
 using profile = mkdtempDisposableSync(join(tmpdir(), 'odradek-browser-'))
 const browser = await Browser.open(profile.path)
 try {
   for (const [page, path] of Object.entries(shopPages)) {
     await browser.goTo(`${shown.url}${path}`)
+    await browser.until("performance.getEntriesByType('navigation')[0].responseStatus === 200", 1)
     for (const theme of ['light', 'dark'])
       for (const width of [1100, 400]) {
         const name = `${page}-${theme}-${width}`

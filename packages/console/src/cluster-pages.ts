@@ -44,7 +44,7 @@ async function clusterPage({ clients, query }: Call): Promise<Page> {
   const [records, lag, latency] = await Promise.all(
     (['records', 'lag', 'latency'] as const).map((kind) => readSeries(clients, { kind, silent }))
   )
-  const latencyTitle = latency?.source === 'brokers' ? 'Latency of writes in ms (99 %)' : 'Latency of a small request in ms'
+  const latencyTitle = latency?.source === 'brokers' ? 'Write latency, p99 in ms' : 'Latency of a small request in ms'
   const rows = brokers.map((one) => [
     html`<a href="${address('brokers', one.id)}">Broker ${one.id}</a>`,
     html`${one.address}${one.rack !== null && html` <span class="tag">rack ${one.rack}</span>`}`,

@@ -1,48 +1,23 @@
 // Connectors in the console, against a worker of Kafka Connect.
 import assert from 'node:assert/strict'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import { Kafka } from '@odradek/client'
-import { answer, FileBacking, OffsetStore, ownConnectors, Plugins, StandaloneHerder } from '@odradek/connect'
-import { createNodeWorld } from '@odradek/world/node'
+import { answer } from '@odradek/connect'
 import { startKafka } from '../src/index.ts'
 import { startConsole } from './support/console.ts'
+import { startWorker } from './support/worker.ts'
 
 test('a connector is created with the form of its class, controlled and deleted', { timeout: 60_000 }, async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'odradek-console-'))
   t.after(() => rmSync(folder, { recursive: true }))
   await using kafka = await startKafka({ topics: ['lines'] })
   await using client = new Kafka({ brokers: kafka.bootstrapServers })
-  const world = createNodeWorld({ logLevel: 'OFF' })
-  const plugins = new Plugins()
-  for (const connector of ownConnectors(world, '4.3.1')) plugins.add(connector)
-  const converter = 'org.apache.kafka.connect.storage.StringConverter'
-  const worker = { 'key.converter': converter, 'value.converter': converter }
-  const offsets = new OffsetStore(new FileBacking(world.disk, join(folder, 'offsets')))
-  const herder = new StandaloneHerder({ world, kafka: client, worker, plugins, offsets, workerId: 'here:8083' })
-  await herder.start()
-  const rest = createServer(async (request, response) => {
-    let body = ''
-    for await (const piece of request) body += piece
-    const { method = 'GET', url = '/', headers } = request
-    const found = await answer(herder, { method, url, contentType: headers['content-type'], body })
-    response.writeHead(found.status, { 'content-type': 'application/json' }).end(found.body === undefined ? '' : JSON.stringify(found.body))
-  })
-  await new Promise<void>((resolve) => rest.listen(0, '127.0.0.1', resolve))
-  const closeRest = () => {
-    rest.close()
-    rest.closeAllConnections()
-  }
-  t.after(async () => {
-    await herder.stop()
-    closeRest()
-  })
-  await using shown = await startConsole(client, { connectUrl: `http://127.0.0.1:${(rest.address() as AddressInfo).port}` })
+  await using worker = await startWorker(client, folder)
+  await using shown = await startConsole(client, { connectUrl: worker.url })
 
   const className = 'org.apache.kafka.connect.file.FileStreamSinkConnector'
   assert.match(await shown.page('/connectors'), new RegExp(`no connectors.*<option value="${className}">FileStreamSinkConnector`, 's'))
@@ -65,12 +40,17 @@ test('a connector is created with the form of its class, controlled and deleted'
   const fields = Array.from(form.matchAll(/<input [^>]*?name="([^"]+)"[^>]*? value="([^"]*)"/g), ([, name, value]) => [name, value])
   assert.doesNotMatch(form, /value="hidden"/)
   assert.equal(await shown.submit('/connectors/to-file', Object.fromEntries(fields)), '/connectors/to-file')
-  const { body: saved } = await answer(herder, { method: 'GET', url: '/connectors/to-file/config', contentType: undefined, body: '' })
+  const { body: saved } = await answer(worker.herder, {
+    method: 'GET',
+    url: '/connectors/to-file/config',
+    contentType: undefined,
+    body: ''
+  })
   assert.deepEqual({ ...(saved as object) }, { ...config, 'consumer.override.max.poll.records': '7', 'vault.password': 'hidden' })
   assert.equal(await shown.submit('/connectors/to-file/pause', {}), '/connectors/to-file')
   while (!(await shown.page('/connectors')).includes('PAUSED')) await setTimeout(20)
   assert.equal(await shown.submit('/connectors/to-file/delete', {}), '/connectors')
   assert.match(await shown.page('/connectors'), /no connectors/)
-  closeRest()
+  worker.closeRest()
   assert.match(await shown.page('/connectors'), /Kafka Connect does not answer at/)
 })

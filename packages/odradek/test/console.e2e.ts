@@ -1,6 +1,9 @@
 // The pages of the console in a real browser: records that arrive are shown, hostile text stays text, and a narrow screen is enough.
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
@@ -10,8 +13,9 @@ import { Console } from '@odradek/console'
 import { freePort } from '@odradek/testkit/ports'
 import { type EmbeddedKafka, startKafka } from '../src/index.ts'
 import { Browser, program } from './support/browser.ts'
-import { serveConsole } from './support/console.ts'
+import { serveConsole, startConsole } from './support/console.ts'
 import { shopPages, startShop } from './support/shop.ts'
+import { startWorker } from './support/worker.ts'
 
 describe('the console in a browser', { skip: program === undefined && 'no Chromium is installed' }, () => {
   const profile = mkdtempSync(join(tmpdir(), 'odradek-browser-'))
@@ -103,6 +107,66 @@ describe('the console in a browser', { skip: program === undefined && 'no Chromi
         `confirm = () => ${answer}; document.querySelector('[data-confirm]').dispatchEvent(new Event('submit', { cancelable: true }))`
       )
     assert.deepEqual([await isSentAfter(false), await isSentAfter(true)], [false, true])
+  })
+
+  test('a page of another site can link to the console, and nothing else', { timeout: 60_000 }, async (t) => {
+    await client.admin().createTopics(['private'])
+    const other = createServer((_, response) => response.writeHead(200, { 'content-type': 'text/html' }).end('<body>')).listen(
+      0,
+      '127.0.0.1'
+    )
+    t.after(() => other.close().closeAllConnections())
+    await once(other, 'listening')
+    await browser.goTo(`http://127.0.0.1:${(other.address() as AddressInfo).port}/`)
+    const answer = t.mock.method(shown, 'answer')
+    const live = `${url}/api/topics/private/live`
+    await browser.evaluate(`Promise.allSettled([
+      fetch('${url}/api/topics', { mode: 'no-cors' }),
+      fetch('${url}/topics', { method: 'POST', mode: 'no-cors', body: new URLSearchParams({ name: 'planted' }) }),
+      ...[new EventSource('${live}'), new WebSocket('${live.replace('http', 'ws')}')].map((one) => new Promise((end) => { one.onerror = one.onopen = end })),
+      new Promise((onload) => document.body.append(Object.assign(document.createElement('iframe'), { src: '${url}/topics', onload })))
+    ])`)
+    const statuses = await Promise.all(answer.mock.calls.map(async ({ result }) => (await result)?.status))
+    assert.deepEqual(statuses.slice(0, 5), [403, 403, 403, 403, 403])
+    await browser.evaluate(`location.href = '${url}/topics?search=private'`)
+    await browser.until("document.querySelector('td a')?.textContent === 'private'")
+  })
+
+  test('the pages follow the theme of the system, and load little and only from the console', { timeout: 60_000 }, async () => {
+    await browser.goTo(`${url}/`)
+    const lightness: number[] = []
+    for (const value of ['dark', 'light']) {
+      await browser.call('Emulation.setEmulatedMedia', { features: [{ name: 'prefers-color-scheme', value }] })
+      lightness.push(Number(await browser.evaluate('getComputedStyle(document.body).backgroundColor.match(/\\d+/)[0]')))
+    }
+    assert.deepEqual(
+      lightness.map((red) => red > 127),
+      [false, true]
+    )
+    const loaded = (await browser.evaluate("performance.getEntriesByType('resource').map((one) => [one.name, one.decodedBodySize])")) as [
+      string,
+      number
+    ][]
+    assert.deepEqual([...new Set(loaded.map(([name]) => new URL(name).origin))], [url])
+    assert.ok(loaded.reduce((sum, [, bytes]) => sum + bytes, 0) < 300_000)
+  })
+
+  test('a connector is created by its form, and its pages fit a screen of 400 pixels', { timeout: 60_000 }, async () => {
+    await client.admin().createTopics(['lines'])
+    await using worker = await startWorker(client, profile)
+    await using own = await startConsole(client, { connectUrl: worker.url })
+    await browser.call('Emulation.setDeviceMetricsOverride', { width: 400, height: 800, deviceScaleFactor: 1, mobile: true })
+    const fits = () => browser.evaluate('document.documentElement.scrollWidth <= 400')
+    await browser.goTo(`${own.url}/new-connector?class=org.apache.kafka.connect.file.FileStreamSinkConnector`)
+    assert.equal(await fits(), true)
+    const config = { name: 'to-file', topics: 'lines', file: join(profile, 'lines.txt') }
+    await browser.evaluate(
+      `for (const [name, value] of ${JSON.stringify(Object.entries(config))}) document.forms[0].elements.namedItem(name).value = value; document.forms[0].requestSubmit()`
+    )
+    await browser.until("location.pathname === '/connectors/to-file' && document.readyState === 'complete'")
+    assert.equal(await fits(), true)
+    await browser.goTo(`${own.url}/connectors`)
+    assert.deepEqual([await browser.evaluate("document.querySelector('td a').textContent"), await fits()], ['to-file', true])
   })
 
   test('a topic is created by its form, and every page fits a screen of 400 pixels', { timeout: 180_000 }, async () => {
