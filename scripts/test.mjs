@@ -1,6 +1,16 @@
-// npm test [-- --all --only unit,golden,sim,fuzz,e2e] [PATH_PART …]: see run-tests.ts.
+// npm test [-- --all --only unit,golden,sim,fuzz,e2e] [--broker apache] [PATH_PART …]: see run-tests.ts.
+// `--broker apache` gives Apache Kafka to the tests that start a broker in its own process.
 import { join } from 'node:path'
 import { installMissing, root, runInNode } from './setup.mjs'
 
+const args = process.argv.slice(2)
+if (args.includes('--broker')) {
+  const [, broker] = args.splice(args.indexOf('--broker'), 2)
+  if (broker !== 'apache' && broker !== 'odradek') {
+    console.error(`--broker is apache or odradek, not ${broker}`)
+    process.exit(2)
+  }
+  process.env.ODRADEK_INTEROP_BROKER = broker
+}
 installMissing()
-runInNode([join(root, 'scripts', 'run-tests.ts'), ...process.argv.slice(2)])
+runInNode([join(root, 'scripts', 'run-tests.ts'), ...args])

@@ -253,6 +253,17 @@ export function testApplications(name: string, startBrokers: () => Promise<Broke
       await assert.rejects(open(counting('orders'), 'changed', { logger: {} }).start(), { code: 'TOPOLOGY_INVALID', message })
     })
 
+    test('topics that appear just after the start are found', async () => {
+      const builder = new StreamsBuilder()
+      builder.stream(topic('fresh', text)).leftJoin(builder.globalTable('fresh-global', text), (key) => key, String)
+      await using streams = open(builder.build(), 'fresh')
+      const beginMs = performance.now()
+      // A busy machine may need longer for the topics than the application waits.
+      const started = streams.start().catch((error) => assert.ok(performance.now() - beginMs > 1900, error))
+      for (const name of ['fresh', 'fresh-global']) await kafka.admin().createTopics([{ name, numPartitions: 1 }])
+      await started
+    })
+
     test('a missing topic is named in the error', async () => {
       const builder = new StreamsBuilder()
       builder.stream('nowhere').to('counts')

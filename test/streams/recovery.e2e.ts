@@ -9,8 +9,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Kafka } from '@odradek/client'
 import { avro, SchemaRegistry } from '@odradek/schema-registry'
 import { KafkaStreams, KeyQuery, StreamsBuilder, type StreamsOptions, type TaskAssignor } from '@odradek/streams'
-import { type EmbeddedKafka, startKafka } from 'odradek'
+import { startKafka } from 'odradek'
 import { startFakeRegistry } from '../../packages/schema-registry/test/fake-registry.ts'
+import { withoutKafka } from '../client/broker-of-suite.ts'
+import { defaultKind, startBroker } from '../interop/support/brokers.ts'
 import { readUntil } from './read-until.ts'
 import { quickGroups } from './streams-groups.ts'
 import { counts, lines, text } from './word-count.ts'
@@ -31,18 +33,18 @@ const runs = (streams: KafkaStreams): boolean =>
 const exactlyOnce = { processingGuarantee: 'exactly_once_v2' } as const
 const rareCommits = { commitIntervalMs: 600_000, producer: { transactionTimeoutMs: 600_000 } }
 
-describe('applications that recover', { timeout: 300_000, concurrency: 4 }, () => {
+describe('applications that recover', { timeout: 300_000, concurrency: 4, skip: withoutKafka() }, () => {
   const folder = mkdtempSync(join(tmpdir(), 'odradek-recovery-'))
-  let broker: EmbeddedKafka
+  let broker: AsyncDisposable & { readonly bootstrapServers: string }
   let kafka: Kafka
 
   before(async () => {
-    broker = await startKafka({ config: quickGroups })
+    broker = await (defaultKind === 'apache' ? startBroker({ overrides: quickGroups }) : startKafka({ config: quickGroups }))
     kafka = new Kafka({ brokers: broker.bootstrapServers })
   })
   after(async () => {
     await kafka?.close()
-    await broker?.close()
+    await broker?.[Symbol.asyncDispose]()
     rmSync(folder, { recursive: true, force: true })
   })
 

@@ -1,7 +1,7 @@
 // An application on a cluster: its threads, its topics, its state. Instances with the same applicationId share the work, also with those in Java.
 
 import { randomUuid } from '@odradek/base'
-import { type Admin, Kafka, KafkaError, partitionKey, type Serializer } from '@odradek/client'
+import { type Admin, type Consumer, Kafka, KafkaError, partitionKey, type Serializer } from '@odradek/client'
 import { MetricsSnapshot, worldOf } from '@odradek/client/world'
 import type { World } from '@odradek/world'
 import type { OwnMetrics } from '../processor/own-metrics.ts'
@@ -27,6 +27,9 @@ import { StreamThread, type ThreadHost } from './stream-thread.ts'
 import { type KeyMetadata, StreamsMetadata } from './streams-metadata.ts'
 import { ownMetricsOf } from './thread-metrics.ts'
 import type { TopicsPlan } from './topics-plan.ts'
+
+/** How long the start waits for source topics that may just have been created. */
+const NEW_TOPIC_MS = 2000
 
 /** As in Java: RUNNING when every task runs, REBALANCING while some are being assigned or restored. */
 export type StreamsState = 'CREATED' | 'REBALANCING' | 'RUNNING' | 'PENDING_SHUTDOWN' | 'NOT_RUNNING' | 'PENDING_ERROR' | 'ERROR'
@@ -325,11 +328,22 @@ export class KafkaStreams implements AsyncDisposable {
 
   async #prepareTopics(): Promise<void> {
     const probe = this.#kafka.consumer()
-    const topics = await probe.listTopics().finally(() => probe.close())
-    const { missing } = await this.#prepare(new Map([...topics].map(([topic, partitions]) => [topic, partitions.length])))
+    const missing = await this.#awaitSources(probe).finally(() => probe.close())
     if (missing.length === 0) return
     const message = `The application reads ${missing.join(', ')}, which ${missing.length === 1 ? 'does' : 'do'} not exist: create it first`
     throw new KafkaError(3, { message, retriable: false })
+  }
+
+  /** Returns the source topics that are still missing. Brokers learn of a topic a moment after the controller has confirmed its creation. */
+  async #awaitSources(probe: Consumer): Promise<readonly string[]> {
+    const { clock, timers } = this.#world
+    for (const endMs = clock.monotonicMs() + NEW_TOPIC_MS; ; ) {
+      const topics = await probe.listTopics()
+      const { missing } = await this.#prepare(new Map([...topics].map(([topic, partitions]) => [topic, partitions.length])))
+      const isComplete = missing.length === 0 && this.#global.task.topics.every((topic) => topics.has(topic))
+      if (isComplete || clock.monotonicMs() >= endMs || this.#closing !== undefined) return missing
+      await new Promise<void>((resolve) => void timers.schedule(NEW_TOPIC_MS / 10, resolve))
+    }
   }
 
   async #prepare(counts: ReadonlyMap<string, number>): Promise<TopicsPlan> {
