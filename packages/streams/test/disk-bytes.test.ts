@@ -194,6 +194,9 @@ for (const retentionMs of [500, 150_000])
       } else if (step % 10 === 0) {
         const kept = [...list].filter(([, each]) => each.time > now - retentionMs).map(([name, each]) => `${name}=${each.value}`)
         assert.deepEqual([...store.all()].map(([at, each]) => `${at.key}@${at.window.start}=${each}`).sort(), kept.sort())
+        const times = [...list].filter(([name, each]) => name.startsWith(key) && each.time > now - retentionMs && each.time <= time)
+        const ofKey = times.map(([, each]) => [each.time, each.value]).sort(([a], [b]) => Number(a) - Number(b))
+        assert.deepEqual([[...store.fetch(key, 0, time)], [...store.backwardFetch(key, 0, time)].reverse()], [ofKey, ofKey])
       }
     }
     await storage.close()

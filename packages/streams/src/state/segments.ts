@@ -2,7 +2,8 @@
 // sorted by segment and key.
 import { longIn, longText } from './bytes.ts'
 import { DiskBytes, type OuterChanges } from './disk-bytes.ts'
-import { MemoryBytes, type SortedBytes } from './sorted-bytes.ts'
+import { KeyGroups } from './key-groups.ts'
+import { type Entry, MemoryBytes, type SortedBytes } from './sorted-bytes.ts'
 
 /** The part of a store with its keys in the order of time. It is opened before the entries. */
 export const BY_TIME = 'by-time'
@@ -18,6 +19,7 @@ class Copy {
   readonly entries = new MemoryBytes()
   /** The keys that were set since the last commit; true when the disk has an older value. */
   readonly unwritten = new Map<string, boolean>()
+  #groups: KeyGroups | undefined
   bytes = 0
 
   /** Returns true for a new key. */
@@ -27,6 +29,7 @@ class Copy {
     this.entries.set(key, value)
     this.bytes += value.length + (isNew ? key.length + ENTRY_BYTES : -before)
     if (isNew || !this.unwritten.has(key)) this.unwritten.set(key, !isNew)
+    if (isNew) this.#groups?.add(key)
     return isNew
   }
 
@@ -37,8 +40,18 @@ class Copy {
     const isOnDisk = this.isOnDisk(key)
     this.entries.delete(key)
     this.unwritten.delete(key)
+    this.#groups?.delete(key)
     this.bytes -= key.length + length + ENTRY_BYTES
     return isOnDisk
+  }
+
+  *ofGroup({ prefix, suffixLength }: Group, from: string, to: string, reverse: boolean): IterableIterator<Entry> {
+    this.#groups ??= new KeyGroups(suffixLength, this.entries.keys())
+    const keys = this.#groups.within(prefix, from, to)
+    for (const key of reverse ? keys.reverse() : keys) {
+      const value = this.entries.get(key)
+      if (value !== undefined) yield [key, value]
+    }
   }
 
   isOnDisk(key: string): boolean {
@@ -52,6 +65,12 @@ class Copy {
   }
 }
 
+/** The entries of one record key. All entries of a store have a suffix of the same length. */
+interface Group {
+  readonly prefix: string
+  readonly suffixLength: number
+}
+
 export interface SegmentRange {
   readonly fromTime: number
   readonly toTime: number
@@ -59,6 +78,8 @@ export interface SegmentRange {
   readonly from?: string
   readonly to?: string
   readonly reverse?: boolean
+  /** The other entries of the range may be left out. */
+  readonly group?: Group
 }
 
 export interface SegmentsOptions {
@@ -122,14 +143,16 @@ export class Segments implements OuterChanges {
     if (this.#copies.get(segment)?.delete(key) !== false) this.#map.delete(longText(segment) + key)
   }
 
-  *entries({ fromTime, toTime, from = '', to, reverse = false }: SegmentRange): IterableIterator<[key: string, value: Buffer]> {
+  *entries({ fromTime, toTime, from = '', to, reverse = false, group }: SegmentRange): IterableIterator<[key: string, value: Buffer]> {
     const first = this.#of(fromTime)
     const last = this.#of(toTime)
     const segments = this.#live.filter((segment) => segment >= first && segment <= last)
     for (const segment of reverse ? segments.reverse() : segments) {
       const copy = this.#copies.get(segment)
       if (copy !== undefined) {
-        yield* copy.entries.entries({ from, to, reverse })
+        yield* group === undefined || to === undefined
+          ? copy.entries.entries({ from, to, reverse })
+          : copy.ofGroup(group, from, to, reverse)
         continue
       }
       const prefix = longText(segment)

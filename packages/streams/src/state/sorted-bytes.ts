@@ -162,7 +162,8 @@ function byBytes(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0
 }
 
-function lowerBound(keys: readonly string[], key: string): number {
+/** The index of the first of the sorted keys that is not below `key`. */
+export function lowerBound(keys: readonly string[], key: string): number {
   let low = 0
   let high = keys.length
   while (low < high) {

@@ -151,8 +151,16 @@ export abstract class WindowBase<K, Raw, V> extends CachedStore<K, Raw, Windowed
     const prefix = this.keyText(key)
     const fromTime = Math.max(from, this.#oldest, 0)
     if (to < fromTime) return
-    const range = { from: prefix + longText(fromTime), to: `${prefix + longText(to) + intText(SEQUENCE_MAX)}\0`, reverse }
-    for (const [entry, bytes] of this.#segments.entries({ fromTime, toTime: to, ...range })) {
+    const group = { prefix, suffixLength: SUFFIX }
+    const range = {
+      fromTime,
+      toTime: to,
+      from: prefix + longText(fromTime),
+      to: `${prefix + longText(to) + intText(SEQUENCE_MAX)}\0`,
+      reverse,
+      group
+    }
+    for (const [entry, bytes] of this.#segments.entries(range)) {
       if (entry.length !== prefix.length + SUFFIX || !entry.startsWith(prefix)) continue
       const start = longIn(entry, prefix.length)
       if (start >= fromTime && start <= to) yield [start, this.decode(bytes)]

@@ -1,0 +1,40 @@
+// The keys of a segment by the key of their record. A join reads one such group for each record, and finds it with one hash instead of a
+// search through all sorted keys, which misses the processor's cache at every step.
+import { lowerBound } from './sorted-bytes.ts'
+
+export class KeyGroups {
+  readonly #suffixLength: number
+  /** The sorted keys of each group. Many groups have one key, which needs no array. */
+  readonly #groups = new Map<string, string | string[]>()
+
+  constructor(suffixLength: number, keys: Iterable<string>) {
+    this.#suffixLength = suffixLength
+    for (const key of keys) this.add(key)
+  }
+
+  /** The key must be new. */
+  add(key: string): void {
+    const prefix = key.slice(0, -this.#suffixLength)
+    const known = this.#groups.get(prefix)
+    if (known === undefined) this.#groups.set(prefix, key)
+    else if (typeof known === 'string') this.#groups.set(prefix, known < key ? [known, key] : [key, known])
+    else if (known[known.length - 1] < key) known.push(key)
+    else known.splice(lowerBound(known, key), 0, key)
+  }
+
+  /** The key must be present. */
+  delete(key: string): void {
+    const prefix = key.slice(0, -this.#suffixLength)
+    const known = this.#groups.get(prefix)
+    if (typeof known !== 'object' || known.length === 1) this.#groups.delete(prefix)
+    else if (known[0] === key) known.shift()
+    else known.splice(lowerBound(known, key), 1)
+  }
+
+  /** A copy of the group's keys from `from` on and below `to`. */
+  within(prefix: string, from: string, to: string): string[] {
+    const known = this.#groups.get(prefix) ?? []
+    const keys = typeof known === 'string' ? [known] : known
+    return keys.slice(lowerBound(keys, from), lowerBound(keys, to))
+  }
+}
