@@ -1,4 +1,4 @@
-// npm run bench -- --part streams [--quick] [--rounds N] [--only TEXT] [--broker apache] [--built]
+// npm run bench -- --part streams [--quick] [--rounds N] [--only REGEXP] [--broker apache] [--built]
 //
 // Kafka Streams, ours and Java's 4.3.1, in turn against one broker: the same topology, one thread, stores on disk. Results go to
 // bench/results/<date>-streams.{md,json}.
@@ -34,13 +34,15 @@ const PARTITIONS = 4
 const scenarios = [
   { name: 'map', about: 'filter and map from topic to topic', records: 900_000, target: '≥ 1.3×' },
   { name: 'count', about: 'count by key, store on disk, changelog', records: 1_000_000, target: '≥ 1×' },
-  { name: 'join', about: 'windowed join', records: 300_000, target: '≥ 1×' },
+  { name: 'join', about: 'windowed join, ±2 ms', records: 300_000, target: '≥ 1×' },
+  { name: 'wide', about: 'windowed join, ±20 s', records: 300_000, target: '≥ 1×' },
   { name: 'restore', about: 'restore 1 M keys', records: 1_000_000, target: '≥ 1×' }
-].filter(({ name }) => name.includes(values.only))
+].filter(({ name }) => new RegExp(values.only).test(name))
 type Scenario = (typeof scenarios)[number]
 
-/** The advice of the guide for a small process. It is measured once, beside the rounds with Node's defaults. */
+/** Both runtimes let their heaps grow by default. Each is measured once more with flags for a small process, Node with those of the guide. */
 const smallHeap = ['--max-semi-space-size=4', '--heap-growing-percent=30']
+const smallJavaHeap = ['-XX:+UseSerialGC', '-Xms32m', '-Xmx192m']
 
 const text = { key: string(), value: string() }
 
@@ -105,15 +107,16 @@ async function run(command: readonly string[]): Promise<Figures> {
 }
 
 async function compare(brokers: string, kafka: Kafka, { name, about, records, target }: Scenario) {
-  const found: Record<'odradek' | 'Java' | 'small', Figures[]> = { odradek: [], Java: [], small: [] }
+  const found: Record<'odradek' | 'Java' | 'small' | 'smallJava', Figures[]> = { odradek: [], Java: [], small: [], smallJava: [] }
   const classPath = compiledJava('StreamsLoad', streamsClassPath())
   const programs = {
     odradek: [process.execPath, application],
     small: [process.execPath, ...smallHeap, application],
-    Java: ['java', '-Xmx1g', '-cp', classPath, 'StreamsLoad']
+    Java: ['java', '-Xmx1g', '-cp', classPath, 'StreamsLoad'],
+    smallJava: ['java', ...smallJavaHeap, '-cp', classPath, 'StreamsLoad']
   }
   const orders = [
-    ['odradek', 'Java', 'small'],
+    ['odradek', 'Java', 'small', 'smallJava'],
     ['Java', 'odradek'],
     ['odradek', 'Java']
   ] as const
@@ -132,7 +135,7 @@ async function compare(brokers: string, kafka: Kafka, { name, about, records, ta
     }
   const medians = (all: readonly Figures[]): Figures =>
     Object.fromEntries(Object.keys(all[0]).map((figure) => [figure, median(all.map((one) => one[figure]))]))
-  return { about, target, odradek: medians(found.odradek), Java: medians(found.Java), small: found.small[0] }
+  return { about, target, odradek: medians(found.odradek), Java: medians(found.Java), small: found.small[0], smallJava: found.smallJava[0] }
 }
 
 /** Records a second through a filter, in the test driver. */
@@ -179,11 +182,13 @@ const markdown = [
   '|---|---|---|---|---|---|',
   ...rows.map((row) => `| ${row.about} | ${figures.map((figure) => cell(row, figure)).join(' | ')} | ${row.target} |`),
   '',
-  `With \`${smallHeap.join(' ')}\`, one run:`,
+  `With \`${smallHeap.join(' ')}\` and \`${smallJavaHeap.join(' ')}\`, one run:`,
   '',
   '| scenario | records a second | of CPU time | memory | first record |',
   '|---|---|---|---|---|',
-  ...rows.map((row) => `| ${row.about} | ${figures.map((figure) => cell({ ...row, odradek: row.small }, figure)).join(' | ')} |`),
+  ...rows.map(
+    (row) => `| ${row.about} | ${figures.map((figure) => cell({ ...row, odradek: row.small, Java: row.smallJava }, figure)).join(' | ')} |`
+  ),
   '',
   `TopologyTestDriver, through a filter: ${driver} records a second (wanted: 500 000).`,
   ''

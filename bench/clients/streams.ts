@@ -38,7 +38,8 @@ if (scenario === 'map')
     .mapValues((_, value) => `${value}!`)
     .peek(counted)
     .to(topic('out', text))
-else if (scenario === 'join') words.join(builder.stream(topic('others', text)), (a, b) => a + b, new JoinWindows(2)).foreach(counted)
+else if (scenario === 'join' || scenario === 'wide')
+  words.join(builder.stream(topic('others', text)), (a, b) => a + b, new JoinWindows(scenario === 'wide' ? 20_000 : 2)).foreach(counted)
 else
   words
     .peek(counted)

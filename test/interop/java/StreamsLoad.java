@@ -52,8 +52,8 @@ public final class StreamsLoad {
       case "map" -> builder.stream("words", text).filter((key, value) -> !value.endsWith("7")).mapValues(value -> value + "!")
           .peek(counted).to("out", Produced.with(Serdes.String(), Serdes.String()));
       case "count", "restore" -> builder.stream("words", text).peek(counted).groupByKey(Grouped.with(Serdes.String(), Serdes.String())).count(counts);
-      case "join" -> builder.stream("words", text).join(builder.stream("others", text), (a, b) -> a + b,
-          JoinWindows.ofTimeDifferenceWithNoGrace(java.time.Duration.ofMillis(2)),
+      case "join", "wide" -> builder.stream("words", text).join(builder.stream("others", text), (a, b) -> a + b,
+          JoinWindows.ofTimeDifferenceWithNoGrace(java.time.Duration.ofMillis(args[0].equals("wide") ? 20_000 : 2)),
           StreamJoined.with(Serdes.String(), Serdes.String(), Serdes.String())).foreach(counted);
       default -> throw new IllegalArgumentException(args[0]);
     }
