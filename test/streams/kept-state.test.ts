@@ -1,6 +1,6 @@
 // Global stores on disk and stores of the user over restarts, and the metrics of processors and caches.
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
@@ -179,6 +179,19 @@ describe('state that outlives an application', { timeout: 120_000 }, () => {
       await until(() => streams.metrics().get('process-total', { 'task-id': '0_0' }) === times.length)
     }
     assert.deepEqual(results, ['k@0=2'])
+  })
+
+  test('a processor knows the folder of its task and the serdes of its application', async () => {
+    const contexts: ProcessorContext[] = []
+    const processor = () => ({ init: (context: ProcessorContext) => void contexts.push(context), process() {} })
+    const { open } = await application('placed', (builder) =>
+      builder.addStateStore(keyValueStore('s')).stream('placed').process(processor, 's')
+    )
+    await using streams = open({ stateDir, key: text.key })
+    await streams.start()
+    const [context] = contexts
+    assert.ok(existsSync(`${context.stateDir()}/stores.mdb`))
+    assert.deepEqual([context.keySerde(), context.valueSerde()], [text.key, undefined])
   })
 
   test('the metrics count the iterators that are open', async () => {

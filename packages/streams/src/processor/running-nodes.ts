@@ -18,6 +18,7 @@ import {
   type Processor,
   type ProcessorWrapper,
   type PunctuationType,
+  stateDirOf,
   type TaskContext,
   type TaskId,
   withPrefix
@@ -222,6 +223,18 @@ export class RunningProcessor implements RunningNode, TaskContext {
 
   appConfigs(): AppConfigs {
     return this.#host.appConfigs
+  }
+
+  stateDir(): string | undefined {
+    return stateDirOf(this)
+  }
+
+  keySerde(): DefaultSerdes['key'] {
+    return this.serdes.key
+  }
+
+  valueSerde(): DefaultSerdes['value'] {
+    return this.serdes.value
   }
 
   appConfigsWithPrefix(prefix: string): AppConfigs {

@@ -70,6 +70,11 @@ interface ProcessingContext {
   /** The entries whose name begins with the prefix, without it. */
   appConfigsWithPrefix(prefix: string): AppConfigs
   metrics(): StreamsMetrics
+  /** The folder of the task; undefined without `state.dir`. */
+  stateDir(): string | undefined
+  /** The options `key` and `value` of the application. */
+  keySerde(): Serde<unknown> | undefined
+  valueSerde(): Serde<unknown> | undefined
 }
 
 export interface ProcessorContext<KOut = unknown, VOut = unknown> extends ProcessingContext {
@@ -136,6 +141,11 @@ export interface TaskContext<KOut = unknown, VOut = unknown> extends ProcessorCo
 export function withPrefix(configs: AppConfigs, prefix: string): AppConfigs {
   const found = Object.entries(configs).filter(([name]) => name.startsWith(prefix) && name !== prefix)
   return Object.fromEntries(found.map(([name, value]) => [name.slice(prefix.length), value]))
+}
+
+export function stateDirOf(context: Pick<ProcessingContext, 'applicationId' | 'taskId' | 'appConfigs'>): string | undefined {
+  const root = context.appConfigs()['state.dir']
+  return root ? `${root}/${context.applicationId}/${context.taskId === '-1_-1' ? 'global' : context.taskId}` : undefined
 }
 
 export function getFrom<P>(supplier: Supplier<P>): P {

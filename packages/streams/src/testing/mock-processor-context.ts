@@ -10,6 +10,7 @@ import {
   type ProcessorContext,
   type PunctuationType,
   type RecordMetadata,
+  stateDirOf,
   type TaskId,
   withPrefix
 } from '../processor/types.ts'
@@ -59,6 +60,18 @@ export class MockProcessorContext<K = unknown, V = unknown> implements Processor
 
   appConfigs(): AppConfigs {
     return this.#appConfigs
+  }
+
+  stateDir(): string | undefined {
+    return stateDirOf(this)
+  }
+
+  keySerde(): DefaultSerdes['key'] {
+    return this.#serdes.key
+  }
+
+  valueSerde(): DefaultSerdes['value'] {
+    return this.#serdes.value
   }
 
   appConfigsWithPrefix(prefix: string): AppConfigs {
