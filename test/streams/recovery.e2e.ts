@@ -8,7 +8,8 @@ import { after, before, describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Kafka } from '@odradek/client'
 import { avro, SchemaRegistry } from '@odradek/schema-registry'
-import { KafkaStreams, KeyQuery, StreamsBuilder, type StreamsOptions, type TaskAssignor } from '@odradek/streams'
+import { KafkaStreams, KeyQuery, type ProcessorContext, StreamsBuilder, type StreamsOptions, type TaskAssignor } from '@odradek/streams'
+import { createNodeWorld } from '@odradek/world/node'
 import { startKafka } from 'odradek'
 import { startFakeRegistry } from '../../packages/schema-registry/test/fake-registry.ts'
 import { withoutKafka } from '../client/broker-of-suite.ts'
@@ -321,6 +322,39 @@ describe('applications that recover', { timeout: 300_000, concurrency: 4, skip: 
         await until(() => streams.keyValueStore(store, { partition }).get(key) === 1)
       }
   })
+
+  test('a clock that jumps holds up no commit, and a jump forward gives one punctuation', async () => {
+    const DAY_MS = 86_400_000
+    const calls: number[] = []
+    const ticking = () => ({
+      init: (context: ProcessorContext) => void context.schedule(DAY_MS, 'WALL_CLOCK_TIME', (time) => void calls.push(time)),
+      process() {}
+    })
+    const { start, send, committed } = await application('jumps', 1, (builder) => builder.stream('jumps').process(ticking))
+    const real = createNodeWorld({ logger: { isEnabled: () => false, log() {} }, onHalt: () => {} })
+    let shiftMs = 0
+    const clock = { now: () => real.clock.now() + shiftMs, monotonicMs: () => real.clock.monotonicMs() }
+    await using streams = await start({ logger: undefined, world: { ...real, clock } })
+    for (const [at, days] of [-30, 30, 0].entries()) {
+      shiftMs = days * DAY_MS
+      await send('k')
+      await until(async () => (await committed()) === at + 1)
+    }
+    assert.deepEqual([calls.length, streams.state], [1, 'RUNNING'])
+  })
+
+  for (const groupProtocol of ['classic', 'streams'] as const)
+    test(`an application of a ${groupProtocol} group stops with advice when its source topic is deleted`, async () => {
+      const name = `deleted-${groupProtocol}`
+      const { start, send, committed } = await application(name)
+      await using streams = await start({ groupProtocol })
+      // A commit for the deleted topic would be repeated until its timeout.
+      await send('k')
+      await until(async () => (await committed()) === 1)
+      await kafka.admin().deleteTopics([name])
+      await until(() => streams.state === 'ERROR')
+      assert.match(String(streams.error), /is missing: create it, then start again/)
+    })
 
   test('one processor for two tasks is refused', async () => {
     const processor = { init() {}, process() {} }
