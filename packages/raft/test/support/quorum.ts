@@ -169,9 +169,10 @@ export class SimQuorum {
     const meta = await readMetaProperties(disk, DATA_DIR)
     if (meta === undefined) {
       await disk.mkdir(DATA_DIR)
+      // As in kafka-storage format, the folder is durable first: no later start syncs it once meta.properties exists.
+      await disk.syncDir('/')
       const { directoryId } = member.voter
       await writeMetaProperties(disk, DATA_DIR, { clusterId: CLUSTER_ID, nodeId: id, directoryId })
-      await disk.syncDir('/')
     }
     const logs = await LogManager.open({ world, logDirs: [DATA_DIR], nodeId: id, clusterId: CLUSTER_ID, configFor: () => defaultLogConfig })
     const config = { ...defaultLogConfig, retentionMs: -1, durability: 'sync' as const, segmentBytes: this.#segmentBytes }
