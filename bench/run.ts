@@ -116,6 +116,8 @@ for (const scenario of scenarios) {
   const samples: Partial<Record<BrokerKind, Figures[]>> = {}
   for (let round = 0; round < rounds; round++) {
     for (const kind of round % 2 === 0 ? kinds : [...kinds].reverse()) {
+      // The disk would otherwise still be writing the records of the previous run.
+      execFileSync('sync')
       const figures = await scenario.run(kind, values.quick)
       const list = samples[kind] ?? []
       samples[kind] = list
