@@ -5,14 +5,23 @@ const v8 = process.getBuiltinModule('node:v8')
 
 /** A semi-space of 2 MB has this room, after the headers of its pages. V8 alone would go up to 32 MB. */
 const SEMI_SPACE_BYTES = 1.9 * 1024 * 1024
+/** V8 collects short-lived buffers in the young generation when they reach 32 MB. With less room, they cause full collections instead. */
+const OLD_ROOM_BYTES_MIN = 40 * 1024 * 1024
+const GROWTH_STEP_PERCENT = 50
 const IDLE_MS = 2000
 const IDLE_UTILIZATION_MAX = 0.1
 /** A full collection of a larger heap would be a noticeable pause. */
 const COLLECTED_BYTES_MAX = 48 * 1024 * 1024
 
 export function keepHeapSmall() {
-  v8.setFlagsFromString('--heap-growing-percent=50')
-  if (!/--max.semi.space.size/.test([process.env.NODE_OPTIONS, ...process.execArgv].join(' '))) limitYoungGeneration()
+  const isYoungChosen = /--max.semi.space.size/.test([process.env.NODE_OPTIONS, ...process.execArgv].join(' '))
+  const adjust = () => {
+    const spaces = v8.getHeapSpaceStatistics()
+    setFlag('heap-growing-percent', oldGrowthPercent(spaces))
+    if (!isYoungChosen) setFlag('semi-space-growth-factor', youngGrowthFactor(spaces))
+  }
+  adjust()
+  new PerformanceObserver(adjust).observe({ entryTypes: ['gc'] })
   const began = performance.eventLoopUtilization()
   setTimeout(() => {
     const isIdle = performance.eventLoopUtilization(began).utilization < IDLE_UTILIZATION_MAX
@@ -20,20 +29,26 @@ export function keepHeapSmall() {
   }, IDLE_MS).unref()
 }
 
+const flags = new Map()
+
+function setFlag(name, value) {
+  if (flags.get(name) !== value) v8.setFlagsFromString(`--${name}=${value}`)
+  flags.set(name, value)
+}
+
+/** The old generation grows by half between collections (V8 alone: up to fourfold), and a small one by OLD_ROOM_BYTES_MIN. */
+function oldGrowthPercent(spaces) {
+  const usedBytes = spaces.reduce((sum, space) => sum + (space.space_name.startsWith('new_') ? 0 : space.space_used_size), 0)
+  return GROWTH_STEP_PERCENT * Math.ceil((100 * OLD_ROOM_BYTES_MIN) / usedBytes / GROWTH_STEP_PERCENT)
+}
+
 /**
  * V8 reads its maximum only before any script runs, but the factor of growth each time. Growth cannot stay off, because V8 shrinks the young
  * generation of an idle process. A single long task can pass the limit; V8 takes that memory back when the load ends.
  */
-function limitYoungGeneration() {
-  let factor
-  const adjust = () => {
-    const young = v8.getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space')
-    const wanted = young?.space_used_size + young?.space_available_size >= SEMI_SPACE_BYTES ? 1 : 2
-    if (wanted !== factor) v8.setFlagsFromString(`--semi-space-growth-factor=${wanted}`)
-    factor = wanted
-  }
-  adjust()
-  new PerformanceObserver(adjust).observe({ entryTypes: ['gc'] })
+function youngGrowthFactor(spaces) {
+  const young = spaces.find(({ space_name }) => space_name === 'new_space')
+  return young?.space_used_size + young?.space_available_size >= SEMI_SPACE_BYTES ? 1 : 2
 }
 
 /** Returns the garbage of the start to the system, which V8 would do after half a minute. Only this flavor releases the empty pages. */
