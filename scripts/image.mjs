@@ -27,6 +27,7 @@ import { pipeline } from 'node:stream/promises'
 import { parseArgs } from 'node:util'
 import { gzipSync } from 'node:zlib'
 import { buildForImage } from './build.mjs'
+import { imageNames } from './image-names.mjs'
 import { findNode, installMissing, root } from './setup.mjs'
 import { tarOf } from './tar.mjs'
 
@@ -76,6 +77,8 @@ function baseLayer() {
   entries.set('usr/bin/sh', { link: 'bash' })
   entries.set('bin', { link: 'usr/bin' })
   entries.set('tmp', { folder: true, mode: 0o1777 })
+  // A runtime without privileges cannot create its mount points in a root that it does not own.
+  for (const path of ['dev', 'proc', 'sys']) entries.set(path, { folder: true })
   entries.set('home/appuser', { folder: true, ...owned })
   entries.set('etc/passwd', { text: 'root:x:0:0:root:/root:/bin/bash\nappuser:x:1000:1000:appuser:/home/appuser:/bin/bash\n' })
   entries.set('etc/group', { text: 'root:x:0:\nappuser:x:1000:\n' })
@@ -171,15 +174,15 @@ function imageOf(layers, name) {
     json({ schemaVersion: 2, mediaType: type('manifest.v1+json'), config: described, layers: packed }),
     type('manifest.v1+json')
   )
-  const tag = name.includes(':') ? name : `${name}:latest`
-  const annotations = { 'io.containerd.image.name': `docker.io/library/${tag}`, 'org.opencontainers.image.ref.name': tag.split(':')[1] }
+  const { tagged, qualified, tag } = imageNames(name)
+  const annotations = { 'io.containerd.image.name': qualified, 'org.opencontainers.image.ref.name': tag }
   const pathOf = ({ digest }) => `blobs/sha256/${digest.replace('sha256:', '')}`
   const index = { schemaVersion: 2, mediaType: type('index.v1+json'), manifests: [{ ...manifest, annotations }] }
   return new Map([
     ...withFolders(blobs),
     ['oci-layout', { text: JSON.stringify({ imageLayoutVersion: '1.0.0' }) }],
     ['index.json', { bytes: json(index) }],
-    ['manifest.json', { bytes: json([{ Config: pathOf(described), RepoTags: [tag], Layers: packed.map(pathOf) }]) }]
+    ['manifest.json', { bytes: json([{ Config: pathOf(described), RepoTags: [tagged], Layers: packed.map(pathOf) }]) }]
   ])
 }
 

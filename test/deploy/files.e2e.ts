@@ -46,12 +46,22 @@ test('the chart is valid for one node and for several', { skip: !isThere('helm',
   )
   assert.match(three, /name: KAFKA_LOG_RETENTION_HOURS\n +value: "24"/)
   assertKnownSettings(three)
+  // The port of a node is open before it serves clients, so only a request tells that it has started.
+  assert.match(three, /startupProbe:\s+exec: \{ command: \[odradek, cluster, info,/)
   // JSON has the same numbers as a file of values.
   const config = JSON.stringify({ 'log.segment.bytes': 1_073_741_824, 'min.insync.replicas': 1 })
   const sized = run('helm', 'template', 'shop', 'helm/odradek', '--set-json', `config=${config}`)
   assert.match(sized, /KAFKA_LOG_SEGMENT_BYTES\n +value: "1073741824"/)
   assert.deepEqual(sized.match(/(?<=KAFKA_MIN_INSYNC_REPLICAS\W+value: )"\d"/g), ['"1"'])
   assert.match(rendered('replicas=1'), /KAFKA_CONTROLLER_QUORUM_VOTERS, value: "1@[^,"]*"/)
+})
+
+test('the name of an image may have a registry, a port and a tag', async () => {
+  const { imageNames } = await import(join(deploy, '../scripts/image-names.mjs'))
+  assert.deepEqual(
+    ['odradek', 'team/odradek:1.0', 'registry.example:5000/odradek'].map((name) => imageNames(name).qualified),
+    ['docker.io/library/odradek:latest', 'docker.io/team/odradek:1.0', 'registry.example:5000/odradek:latest']
+  )
 })
 
 test('the systemd unit is valid', { skip: !isThere('systemd-analyze', '--version') && 'no systemd' }, () => {

@@ -30,6 +30,16 @@ spec:
       # Leaders move away and logs are synced before a node ends.
       terminationGracePeriodSeconds: 120
       securityContext: { runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000 }
+      # Kubernetes would describe a service named kafka in KAFKA_* variables, which the node reads as settings.
+      enableServiceLinks: false
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{- include "odradek.labels" . | nindent 20 }}
       containers:
         - name: node
           image: {{ include "odradek.image" . }}
@@ -64,7 +74,13 @@ spec:
             {{- if .Values.metrics.enabled }}
             - { name: metrics, containerPort: 9464 }
             {{- end }}
-          # The port opens when clients are served.
+          # The port is open while the node still waits for its quorum or recovers its logs. A rolling update must wait for an answer,
+          # or it would stop the next node too early. The threshold allows a day, because a restart would begin the recovery again.
+          startupProbe:
+            exec: { command: [odradek, cluster, info, -b, "localhost:9092"] }
+            periodSeconds: 5
+            timeoutSeconds: 20
+            failureThreshold: 17280
           readinessProbe: { tcpSocket: { port: kafka }, periodSeconds: 5 }
           resources: {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
