@@ -13,6 +13,7 @@ import {
   ApiVersionsResponse,
   DescribeShareGroupOffsetsResponse,
   ErrorCode,
+  encodeBatch,
   FindCoordinatorRequest,
   FindCoordinatorResponse,
   ListGroupsResponse,
@@ -351,6 +352,15 @@ test('one throttled request among many is in the highest quantile only, and its 
   assert.ok((await values(/produce_throttle_time\{user="",clientId="raw"/))[0] > 100_000)
   const [largest] = await values(/requestbytes\{request="Produce",quantile="0.999"/)
   assert.ok(Math.abs(largest / 200_000 - 1) < 0.07, String(largest))
+})
+
+test('a batch outside a transaction counts as a failed verification', async () => {
+  await using measured = await measuredBroker()
+  const { client, values } = measured
+  await createTopic(client, 'ledger')
+  const header = { producerId: 7, producerEpoch: 0, baseSequence: 0, isTransactional: true, timestamp: Date.now() }
+  await produce(client, 'ledger', encodeBatch({ ...header, records: [{ value: 'x' }] }), { transactionalId: 'unknown' })
+  assert.deepEqual(await values(/verificationfailurerate/), [1])
 })
 
 test('a share group reports its records in flight, expired locks, waiting fetches and lost sessions', { timeout: 60_000 }, async () => {

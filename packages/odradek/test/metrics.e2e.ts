@@ -115,6 +115,34 @@ test('a replica that a reassignment adds does not make its partition under-repli
   assert.deepEqual(text.match(/(?<=brokerregistrationstate)\{.*/g)?.sort(), ['{broker="1"} 30', '{broker="2"} 10'])
 })
 
+test('a follower that cannot keep up shows in the waits of its leader and in its fetcher', { timeout: 120_000 }, async () => {
+  await using kafka = await startKafka({ brokers: 2, config: metricsConfig, logLevel: 'OFF' })
+  await using client = new Kafka({ brokers: kafka.bootstrapServers })
+  const [leader, follower] = kafka.brokers as BrokerInProcess[]
+  const shows = async ({ server }: BrokerInProcess, line: RegExp): Promise<void> => {
+    while (!line.test(await (await fetch(`http://127.0.0.1:${server?.metricsPort}/metrics`)).text())) await setTimeout(20)
+  }
+  await client.admin().createTopics([{ name: 'slow', replicasAssignments: { 0: [1, 2] }, configs: { 'min.insync.replicas': '1' } }])
+  await client.producer().send('slow', { value: 'copied' })
+  await shows(follower, /fetcherstats_bytes_total\{clientId="ReplicaFetcherThread-0-1",broker="127.0.0.1:\d+"\} 74$/m)
+  follower.isDiskFull = true
+  const { replicas } = leader.server ?? assert.fail()
+  const partition = replicas.get('slow', 0) ?? assert.fail()
+  const producer = client.producer({ acks: 1, enableIdempotence: false })
+  // The first record is taken before its write finds the disk full.
+  while (follower.server?.replicas.get('slow', 0)?.log.isWritable) await producer.send('slow', { value: 'x' })
+  await producer.send('slow', { value: 'refused' })
+  await shows(follower, /failedpartitionscount\{clientId="Replica"\} 1$/m)
+  const offset = partition.log.logEndOffset + 1
+  await new Promise<void>((resolve) => replicas.awaitAcks([{ partition, offset, isForAll: true, bytes: 0, onResult() {} }], 1, resolve))
+  await shows(leader, /delayedproducemetrics_expires_total 1$/m)
+  const deletion = replicas.awaitDeletion(partition, offset, 1)
+  const waiting = replicas.waits
+  await deletion
+  assert.deepEqual([waiting.DeleteRecords, waiting.Produce, replicas.waits.DeleteRecords], [1, 0, 0])
+  follower.isDiskFull = false
+})
+
 const exportRequest = protobuf
   .parse(`syntax = "proto3";
 message Export { repeated Part parts = 1; }
