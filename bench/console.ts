@@ -49,11 +49,13 @@ await view('first request after the installation, empty broker, /', `${first.url
 await first.stop()
 await using node = await start('visited')
 await setTimeout(3000)
+const unvisited = node.megabytes()
 await view('first request, empty broker, /', `${node.url}/`)
 await using plain = await start('plain', '--console', 'off')
 await using large = await start('large')
 await setTimeout(12_000)
-console.log(`idle: ${plain.megabytes()} MB without a console, ${large.megabytes()} MB with one, ${node.megabytes()} MB after a visit`)
+console.log(`idle: ${plain.megabytes()} MB without a console, ${large.megabytes()} MB with one`)
+console.log(`idle: ${unvisited} MB before a visit, ${node.megabytes()} MB after it`)
 
 await using kafka = new Kafka({ brokers: node.brokers })
 const [admin, producer] = [kafka.admin(), kafka.producer()]
