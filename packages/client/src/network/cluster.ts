@@ -79,7 +79,7 @@ export interface MetadataOptions extends CallOptions {
   readonly allowAutoTopicCreation?: boolean
   /** Sends a request even when the answer is already known. */
   readonly refresh?: boolean
-  /** A request for all topics does not start their periodic refresh. */
+  /** A request for all topics does not start their periodic refresh, and does not share a request that was sent before the call. */
   readonly isOnce?: boolean
 }
 
@@ -123,6 +123,8 @@ export class Cluster {
   readonly #silenceListeners = new Set<() => void>()
   /** The last request for each topic by name, monotonic ms; listed topics are refreshed while there are listeners. */
   readonly #tracked = new Map<string, number>()
+  /** The topics that callers are waiting for. */
+  readonly #awaited = new Set<Wants>()
   #tracksAll = false
   #areNodesStale = false
   /** Topic names by id, cached for the metadata in `#namesOf`. */
@@ -194,7 +196,8 @@ export class Cluster {
    */
   async metadata(topics?: readonly string[], options: MetadataOptions = {}): Promise<ClusterMetadata> {
     const { signal, refresh = false, allowAutoTopicCreation = false } = options
-    const wants: Wants = { isAll: topics === undefined, names: new Set(topics), ids: new Set(), allowAutoTopicCreation }
+    const isAll = topics === undefined
+    const wants: Wants = { isAll, names: new Set(topics), ids: new Set(), allowAutoTopicCreation, isAfterCall: isAll && options.isOnce }
     if (this.isClosed) throw closedError()
     for (const name of wants.names) this.#tracked.set(name, this.world.clock.monotonicMs())
     if (wants.isAll && !options.isOnce) this.#tracksAll = true
@@ -456,14 +459,15 @@ export class Cluster {
   }
 
   async #load(wants: Wants, signal: AbortSignal | undefined, timeoutMs?: number): Promise<void> {
-    if (timeoutMs === undefined) {
-      await unlessAborted(this.#loader.load(wants), signal)
-      return
-    }
     // The load continues for other callers; only this one stops waiting.
-    await retrying({ world: this.world, what: 'Fetching metadata', timeoutMs, signal, backoff: this.backoff, retries: 0 }, (own) =>
-      unlessAborted(this.#loader.load(wants), own)
-    )
+    const load = (own: AbortSignal | undefined): Promise<void> => unlessAborted(this.#loader.load(wants), own)
+    this.#awaited.add(wants)
+    try {
+      if (timeoutMs === undefined) await load(signal)
+      else await retrying({ world: this.world, what: 'Fetching metadata', timeoutMs, signal, backoff: this.backoff, retries: 0 }, load)
+    } finally {
+      this.#awaited.delete(wants)
+    }
   }
 
   #onLoaded(metadata: ClusterMetadata): void {
@@ -481,8 +485,11 @@ export class Cluster {
     const oldest = metadata.nodesFetchedAtMs - this.#topicIdleMs
     const holds = this.topicHolder()
     const topics = new Map(metadata.topics)
-    for (const [name, { fetchedAtMs }] of metadata.topics)
-      if ((this.#tracked.get(name) ?? fetchedAtMs) <= oldest && !holds(name)) topics.delete(name)
+    // A caller reads its answer from the known metadata, where a forgotten topic would look like a deleted one.
+    const isAwaited = ({ name, topicId }: TopicMetadata): boolean =>
+      this.#awaited.values().some(({ isAll, names, ids }) => isAll || names.has(name) || (topicId !== undefined && ids.has(topicId)))
+    for (const [name, topic] of metadata.topics)
+      if ((this.#tracked.get(name) ?? topic.fetchedAtMs) <= oldest && !holds(name) && !isAwaited(topic)) topics.delete(name)
     for (const [name, askedAtMs] of this.#tracked) if (askedAtMs <= oldest && !holds(name)) this.#tracked.delete(name)
     return topics.size === metadata.topics.size ? metadata : { ...metadata, topics }
   }

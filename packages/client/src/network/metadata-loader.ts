@@ -17,6 +17,8 @@ export interface Wants {
   readonly names: ReadonlySet<string>
   readonly ids: ReadonlySet<Uuid>
   readonly allowAutoTopicCreation: boolean
+  /** The answer to a running request is not enough, because it may lack a change that the caller has made since. */
+  readonly isAfterCall?: boolean
 }
 
 export interface LoaderOptions {
@@ -68,7 +70,7 @@ export class MetadataLoader {
   load(wants: Wants): Promise<void> {
     const running = this.#running
     if (running === undefined) return this.#start(wants)
-    if (covers(running.wants, wants)) return running.promise
+    if (!wants.isAfterCall && covers(running.wants, wants)) return running.promise
     const next = this.#next
     if (next !== undefined) {
       next.wants = union(next.wants, wants)

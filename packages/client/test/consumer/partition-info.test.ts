@@ -113,3 +113,38 @@ test('a transient error is retried, a permanent one is a typed error, and a sign
     assert.equal((await run(call)).code, 'CLIENT_CLOSED')
   await run(kafka.close())
 })
+
+test('listTopics includes a topic that was last asked for long ago', async () => {
+  const { fake, kafka, run } = await start()
+  const consumer = kafka.consumer()
+  for (let minute = 0; minute < 12; minute++) {
+    // The topic becomes idle between two periodic refreshes.
+    if (minute === 2) await run(consumer.partitionsFor('a'))
+    await fake.sim.advance(61_000)
+    assert.deepEqual([...(await run(consumer.listTopics())).keys()], ['a', 'b'], `minute ${minute}`)
+  }
+  await run(kafka.close())
+})
+
+test('topics are found although their metadata expires before it arrives', async () => {
+  const { kafka, run } = await start()
+  const consumer = kafka.consumer({ metadataMaxAgeMs: 0 })
+  assert.deepEqual(await run(consumer.partitionsFor('a')), expected)
+  assert.deepEqual([...(await run(consumer.listTopics())).keys()], ['a', 'b'])
+  await run(kafka.close())
+})
+
+test('listTopics includes a topic that was created after the answer to a running request', async () => {
+  const { fake, kafka, run } = await start()
+  const consumer = kafka.consumer()
+  let later: ReturnType<typeof consumer.listTopics> | undefined
+  fake.handlers.set(ApiKey.METADATA, ({ body }) => {
+    const answer = fake.metadata(body)
+    fake.topics.set('new', { topicId: 'AAAAAAAAQACAAAAAAAAAAw', partitions: [{ leader: 1, epoch: 0 }] })
+    later ??= consumer.listTopics()
+    return answer
+  })
+  await run(consumer.listTopics())
+  assert.deepEqual([...(await run(later ?? assert.fail())).keys()], ['a', 'b', 'new'])
+  await run(kafka.close())
+})
