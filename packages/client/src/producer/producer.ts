@@ -416,9 +416,10 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   #sendPrepared(record: PreparedRecord, signal: AbortSignal | undefined): Promise<RecordMetadata> {
     const { topic } = record
     const waiting = this.#waiting
-    const state = waiting.isWaitingFor(topic) ? undefined : this.#topics.get(topic)
+    const state = this.#topics.get(topic)
+    if (state !== undefined && waiting.isWaitingFor(topic)) this.#release(state)
     if (state === undefined || (record.partition ?? 0) >= state.partitionCount)
-      return this.#quietly(waiting.forTopic(record, signal, () => this.#lookUp(topic, record.partition ?? 0)))
+      return this.#quietly(waiting.forTopic(record, signal, () => this.#lookUp(topic)))
     if (signal?.aborted) return this.#quietly(Promise.reject(signal.reason))
     const delivery = waiting.isShort ? undefined : this.#take(record, state)
     if (delivery !== undefined) return signal === undefined ? delivery : this.#quietly(unlessAborted(delivery, signal))
@@ -476,15 +477,20 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     throw invalidConfig(`The partitioner returned ${partition}, but ${name} has partitions 0 to ${partitionCount - 1}`)
   }
 
-  #lookUp(topic: string, partition: number): void {
-    this.#findTopic(topic, partition, { timeoutMs: this.#waiting.timeLeftMs(topic) }).then(
-      () => {
-        this.#waiting.topicKnown(topic)
-        this.#accumulator.isShort = this.#waiting.isShort
-        this.#sender.wake()
+  #release({ name, partitionCount }: TopicState): void {
+    if (!this.#waiting.release(name, partitionCount)) return
+    this.#accumulator.isShort = this.#waiting.isShort
+    this.#sender.wake()
+  }
+
+  #lookUp(topic: string): void {
+    this.#findTopic(topic, this.#waiting.firstPartition(topic), { timeoutMs: this.#waiting.timeLeftMs(topic) }).then(
+      (state) => {
+        this.#release(state)
+        if (this.#waiting.topicKnown(topic, state.partitionCount)) this.#lookUp(topic)
       },
       (error) => {
-        if (this.#waiting.topicFailed(topic, error)) this.#lookUp(topic, partition)
+        if (this.#waiting.topicFailed(topic, error)) this.#lookUp(topic)
       }
     )
   }
@@ -512,6 +518,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       await this.#cluster.metadata([name], { allowAutoTopicCreation: true, refresh: failures > 0, signal: own })
       this.#topics.refresh()
       const state = this.#topics.get(name)
+      if (state !== undefined) this.#release(state)
       if (state !== undefined && partition < state.partitionCount) return state
       const { errorCode = ErrorCode.NONE } = this.#cluster.current.topics.get(name) ?? {}
       const code = errorCode === ErrorCode.NONE ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : errorCode

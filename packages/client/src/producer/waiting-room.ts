@@ -1,9 +1,9 @@
-// Records that cannot be added to a batch yet, because their topic is unknown or buffer.memory is full. They wait in order, each until its
-// deadline (max.block.ms).
+// Records that cannot be added to a batch yet, because their topic or partition is unknown or buffer.memory is full. They wait in order,
+// each until its deadline (max.block.ms).
 //
-// A record for a topic with waiting records waits behind them; a record that needs memory waits behind all others that need it. The
-// records of a partition therefore keep the order of the calls. A record leaves by being accepted, by its deadline or by its signal, and
-// never without a result.
+// Records whose partition has become known are accepted before later ones of their topic; a record that needs memory waits behind all
+// others that need it. The records of a partition therefore keep the order of the calls, and a missing partition delays no other one. A
+// record leaves by being accepted, by its deadline or by its signal, and never without a result.
 
 import { ErrorCode } from '@odradek/protocol'
 import type { TimerHandle, World } from '@odradek/world'
@@ -21,6 +21,12 @@ export interface WaitingSend {
   isGone: boolean
 }
 
+interface WaitingTopic {
+  sends: WaitingSend[]
+  /** No waiting record needs a partition below this one. */
+  lowestPartition: number
+}
+
 export class WaitingRoom {
   readonly #world: World
   readonly #maxBlockMs: number
@@ -29,7 +35,7 @@ export class WaitingRoom {
   readonly #take: (record: PreparedRecord) => PromiseLike<RecordMetadata> | undefined
   readonly #queue: WaitingSend[] = []
   #head = 0
-  readonly #byTopic = new Map<string, WaitingSend[]>()
+  readonly #byTopic = new Map<string, WaitingTopic>()
   /** Waiting records in the order of the calls. */
   readonly #all = new Set<WaitingSend>()
   #entered = 0
@@ -83,21 +89,32 @@ export class WaitingRoom {
     return this.#enter(record, signal, (waiting) => {
       const others = this.#byTopic.get(record.topic)
       if (others !== undefined) {
-        others.push(waiting)
+        others.sends.push(waiting)
+        others.lowestPartition = Math.min(others.lowestPartition, record.partition ?? 0)
         return
       }
-      this.#byTopic.set(record.topic, [waiting])
+      this.#byTopic.set(record.topic, { sends: [waiting], lowestPartition: record.partition ?? 0 })
       onFirst()
     })
   }
 
-  topicKnown(topic: string): void {
-    const waiting = this.#byTopic.get(topic) ?? []
-    this.#byTopic.delete(topic)
-    // one by one, because there may be more records than a call accepts arguments
-    for (const each of waiting) this.#queue.push(each)
+  /** Accepts the records whose partitions exist, and returns true if there may have been some. The others go on waiting. */
+  release(topic: string, partitionCount: number): boolean {
+    const waiting = this.#byTopic.get(topic)
+    if (waiting === undefined || partitionCount <= waiting.lowestPartition) return false
+    const left: WaitingSend[] = []
+    for (const each of waiting.sends) ((each.record.partition ?? 0) < partitionCount ? this.#queue : left).push(each)
+    waiting.sends = left
+    waiting.lowestPartition = partitionCount
     this.pump()
     this.#arm()
+    return true
+  }
+
+  /** Returns true when some records wait for further partitions, so that the topic is requested again. */
+  topicKnown(topic: string, partitionCount = Infinity): boolean {
+    this.release(topic, partitionCount)
+    return this.#keep(topic, this.#byTopic.get(topic)?.sends.filter(({ isGone }) => !isGone) ?? [])
   }
 
   /** Each record has its own deadline. Returns true when some have time left, so that the topic is requested again. */
@@ -105,19 +122,28 @@ export class WaitingRoom {
     const now = this.#world.clock.monotonicMs()
     const isTimeout = error instanceof KafkaError && error.errorCode === ErrorCode.REQUEST_TIMED_OUT
     const left: WaitingSend[] = []
-    for (const each of this.#byTopic.get(topic) ?? []) {
+    for (const each of this.#byTopic.get(topic)?.sends ?? []) {
       if (each.isGone) continue
       if (isTimeout && each.deadlineMs > now) left.push(each)
       else this.#leave(each, () => each.reject(error))
     }
-    if (left.length > 0) this.#byTopic.set(topic, left)
+    return this.#keep(topic, left)
+  }
+
+  #keep(topic: string, sends: WaitingSend[]): boolean {
+    if (sends.length > 0) this.#byTopic.set(topic, { sends, lowestPartition: 0 })
     else this.#byTopic.delete(topic)
-    return left.length > 0
+    return sends.length > 0
+  }
+
+  /** The partition that the record needs that has waited longest for the topic. */
+  firstPartition(topic: string): number {
+    return this.#byTopic.get(topic)?.sends[0]?.record.partition ?? 0
   }
 
   /** The remaining time of the record that has waited longest for the topic, ms. */
   timeLeftMs(topic: string): number {
-    const [first] = this.#byTopic.get(topic) ?? []
+    const first = this.#byTopic.get(topic)?.sends[0]
     return first === undefined ? this.#maxBlockMs : Math.max(1, first.deadlineMs - this.#world.clock.monotonicMs())
   }
 

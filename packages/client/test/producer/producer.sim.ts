@@ -255,6 +255,38 @@ describe('limits', () => {
     await cluster.fake.sim.complete(producer.close())
   })
 
+  for (const isKnown of [false, true])
+    test(`send other records while one waits for a missing partition of a ${isKnown ? 'known' : 'new'} topic`, async () => {
+      const cluster = await ProduceCluster.start(1)
+      const { sim } = cluster.fake
+      const producer = cluster.producer({ lingerMs: 0, maxBlockMs: 3_000 })
+      if (isKnown) await sim.complete(producer.partitionsFor('t'))
+      const beyond = settled(producer.send('t', { value: 'x', partition: 7 }))
+      const sent = await sim.complete(Promise.all(['a', 'b'].map((value) => producer.send('t', { value }))))
+      assert.deepEqual([sent.map(({ offset }) => offset), sim.nowMs < 1_000], [[0, 1], true])
+      await sim.advance(1_000)
+      const later = settled(producer.send('t', { value: 'x', partition: 5 }))
+      assert.match((await sim.complete(beyond)).message ?? '', /no partition 7/)
+      assert.match((await sim.complete(later)).message ?? '', /no partition 5/)
+      await sim.complete(producer.close())
+    })
+
+  test('keep the order of a partition that is added while its first record waits', async () => {
+    const cluster = await ProduceCluster.start(1)
+    const { sim } = cluster.fake
+    const producer = cluster.producer({ lingerMs: 0, maxBlockMs: 10_000 })
+    const sends = [producer.send('t', { value: 'first', partition: 1 })]
+    await sim.advance(2_000)
+    cluster.addTopic('t', 2)
+    for (let step = 0; step < 30; step++) {
+      sends.push(producer.send('t', { value: 'later', partition: 1 }))
+      await sim.advance(50)
+    }
+    const offsets = (await sim.complete(Promise.all(sends))).map(({ offset }) => offset)
+    assert.deepEqual(offsets, [...sends.keys()])
+    await sim.complete(producer.close())
+  })
+
   test('give each send to a missing topic its own max.block.ms', async () => {
     const cluster = await ProduceCluster.start(1)
     const producer = cluster.producer({ maxBlockMs: 3_000 })
