@@ -8,7 +8,7 @@ import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
 import { OdradekError, randomUuid } from '@odradek/base'
 import { type ConsoleAddress, type ConsolePlan, type NodeConsole, serveNodeConsole } from '@odradek/cli/node-console'
-import { clusterNodeProperties, controllersFor, parseProperties, portsFor } from '@odradek/config'
+import { clusterNodeProperties, controllersFor, parseProperties, portsFor, settingsFromEnvironment } from '@odradek/config'
 import type { LogLevel } from '@odradek/world'
 import { atNextSignal, makeFolder, nextSignal } from '@odradek/world/node'
 import { freePort } from './free-port.ts'
@@ -39,6 +39,7 @@ export interface NodeTask {
 
 /** A broker that ends earlier than this after its start is not started again. */
 const LIFE_MIN_MS = 10_000
+const METRICS = 'odradek.metrics.listener'
 
 /** Resolves to the exit code when all brokers have stopped. */
 export async function startCluster(options: ClusterOptions): Promise<number> {
@@ -47,10 +48,12 @@ export async function startCluster(options: ClusterOptions): Promise<number> {
   if (!isEphemeral) checkData(data, brokers)
   const clusterId = (isEphemeral ? undefined : knownClusterId(data)) ?? randomUuid(randomBytes)
   const cluster = { brokers, port, controllers: controllersFor(brokers) }
+  const metrics = metricsAddresses(options)
   const nodes = Array.from({ length: brokers }, (_, index) => {
     const nodeId = index + 1
     const properties = clusterNodeProperties(cluster, nodeId, join(data, `node-${nodeId}`))
-    return new NodeProcess(nodeId, { clusterId, properties, overrides: [...overrides], logLevel, isEphemeral, brokers })
+    const own = metrics.length === 0 ? overrides : new Map(overrides).set(METRICS, metrics[index])
+    return new NodeProcess(nodeId, { clusterId, properties, overrides: [...own], logLevel, isEphemeral, brokers })
   })
   const stopped = nextSignal()
   const plans = await Promise.race([
@@ -66,7 +69,7 @@ export async function startCluster(options: ClusterOptions): Promise<number> {
       const [plan] = plans
       const access = typeof plan.access === 'string' ? plan.access : { ...plan.access, brokers: bootstrap }
       shown = await serveNodeConsole({ ...plan, access }, options.defaultConsole)
-      options.onStarted({ bootstrap, directories: [data], console: shown?.text })
+      options.onStarted({ bootstrap, directories: [data], console: shown?.text, metrics })
       await stopped
     }
   } finally {
@@ -78,6 +81,13 @@ export async function startCluster(options: ClusterOptions): Promise<number> {
   return nodes.some(({ hasFailed }) => hasFailed) ? 1 : 0
 }
 
+/** The nodes share a machine, so they get consecutive ports. A node finds a free one for port 0, and refuses an invalid address itself. */
+function metricsAddresses({ brokers, overrides }: ClusterOptions): string[] {
+  const given = overrides.get(METRICS) ?? settingsFromEnvironment(process.env).get(METRICS) ?? ''
+  const [, host, first] = /^(.*):(\d+)$/.exec(given.trim()) ?? []
+  return Number(first) > 0 ? Array.from({ length: brokers }, (_, index) => `${host}:${Number(first) + index}`) : []
+}
+
 class NodeProcess {
   readonly #nodeId: number
   readonly #task: NodeTask
@@ -85,6 +95,7 @@ class NodeProcess {
   #exit: Promise<void> = Promise.resolve()
   #startedMs: number | undefined
   #isStopping = false
+  #isRestarted = false
   #fail!: (isUp: false) => void
   hasFailed = false
   /** Resolves when the broker ends during its start. */
@@ -121,6 +132,7 @@ class NodeProcess {
     return new Promise((resolve) =>
       child.once('message', (plan) => {
         this.#startedMs = performance.now()
+        if (this.#isRestarted) this.#tell('runs again')
         resolve(plan as ConsolePlan)
       })
     )
@@ -139,13 +151,16 @@ class NodeProcess {
   #onExit(how: string): void {
     if (this.#isStopping) return
     if (this.#startedMs === undefined) {
-      this.hasFailed = true
+      // A broker that is killed again has not failed by itself.
+      this.hasFailed = !this.#isRestarted || !how.startsWith('SIG')
+      this.#tell(`has ended (${how}) during its ${this.#isRestarted ? 'restart and stays down: the others continue without it' : 'start'}`)
       this.#fail(false)
     } else if (this.#task.isEphemeral) this.#tell(`has ended (${how}), and its data was in its memory: the others continue without it`)
     else if (performance.now() - this.#startedMs < LIFE_MIN_MS)
-      this.#tell(`has ended (${how}) right after its start: the others continue without it`)
+      this.#tell(`has ended (${how}) right after its start and stays down: the others continue without it`)
     else {
       this.#tell(`has ended (${how}) and is restarted; the others continue`)
+      this.#isRestarted = true
       void this.start()
     }
   }

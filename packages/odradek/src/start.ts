@@ -34,6 +34,8 @@ export interface Started {
   readonly directories: readonly string[]
   /** The address of the console, or the reason why there is none; undefined when it is turned off. */
   readonly console: string | undefined
+  /** The addresses that the nodes of a cluster have got for their metrics. */
+  readonly metrics?: readonly string[]
 }
 
 const DEFAULT_PORT = 9092
@@ -166,9 +168,10 @@ interface Told {
   readonly isEphemeral: boolean
 }
 
-function welcome({ bootstrap, directories, console: shown }: Started, { variables, clientFile, isEphemeral }: Told): string {
+function welcome({ bootstrap, directories, console: shown, metrics = [] }: Started, { variables, clientFile, isEphemeral }: Told): string {
   const data = isEphemeral ? 'in memory, gone when the broker stops' : directories.join(', ')
   const pages = shown === undefined ? '' : `\n  console            ${shown}`
+  const scraped = metrics.length === 0 ? '' : `\n  metrics            ${metrics.join()} (GET /metrics)`
   const settings = variables.length === 0 ? '' : `\n  settings           also those of ${variables.join(', ')}`
   // npx would first install a checkout into its cache.
   const folder = process.platform === 'win32' ? 'node_modules\\.bin\\' : 'bin/'
@@ -179,7 +182,7 @@ function welcome({ bootstrap, directories, console: shown }: Started, { variable
 Odradek serves the Kafka protocol.
 
   bootstrap server   ${bootstrap}
-  data               ${data}${settings}${admin}${pages}
+  data               ${data}${settings}${admin}${pages}${scraped}
 
 Try it in another terminal, with the tools of Apache Kafka:
 

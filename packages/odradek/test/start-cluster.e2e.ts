@@ -6,20 +6,24 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, test } from 'node:test'
+import { setTimeout } from 'node:timers/promises'
 import { Kafka } from '@odradek/client'
+import { freePort } from '../src/free-port.ts'
 
 const bin = join(import.meta.dirname, '../bin/odradek.mjs')
 const folder = mkdtempSync(join(tmpdir(), 'odradek-cluster-'))
 after(() => rmSync(folder, { recursive: true }))
 
 async function started(...args: string[]) {
-  const child = spawn(process.execPath, [bin, 'start', ...args], { stdio: ['ignore', 'pipe', 'inherit'] })
+  const child = spawn(process.execPath, [bin, 'start', ...args], { stdio: ['ignore', 'pipe', 'pipe'] })
   let output = ''
-  child.stdout.on('data', (chunk) => {
-    output += chunk
-  })
+  child.stderr.pipe(process.stderr)
+  for (const stream of [child.stdout, child.stderr])
+    stream.on('data', (chunk) => {
+      output += chunk
+    })
   const address = /bootstrap server +(\S+)/
-  while (!address.test(output) && child.exitCode === null) await once(child.stdout, 'data')
+  while (!address.test(output) && child.exitCode === null) await setTimeout(20)
   return {
     bootstrapServers: address.exec(output)?.[1] ?? '',
     output: () => output,
@@ -65,9 +69,16 @@ describe('odradek start --brokers', () => {
     assert.match(refusal(), /three holds a cluster: start it with --brokers N/)
   })
 
-  test('restarts a killed broker, which has its records and accepts new ones', { timeout: 120_000 }, async () => {
-    const cluster = await started('--brokers', '3', '--data', join(folder, 'killed'), '--port', '0', '--log-level', 'INFO')
+  test('gives each broker a port for metrics, restarts a killed one with its records, and tells when one stays down', {
+    timeout: 120_000
+  }, async () => {
+    const port = await freePort('127.0.0.1', 9)
+    const metrics = [6, 7, 8].map((index) => `127.0.0.1:${port + index}`)
+    const options = ['--port', String(port), '--console', 'off', '--override', `odradek.metrics.listener=${metrics[0]}`]
+    const cluster = await started('--brokers', '3', '--data', join(folder, 'killed'), ...options, '--log-level', 'INFO')
     const startedMs = performance.now()
+    assert.equal(/\n +metrics +(\S+)/.exec(cluster.output())?.[1], metrics.join())
+    for (const address of metrics) assert.match(await (await fetch(`http://${address}/metrics`)).text(), /^kafka_server/m)
     await using kafka = new Kafka({ brokers: cluster.bootstrapServers })
     const admin = kafka.admin()
     await admin.createTopics([{ name: 'kept', numPartitions: 3, replicationFactor: 3 }])
@@ -90,6 +101,13 @@ describe('odradek start --brokers', () => {
       sent
     )
     await producer.close()
+    process.kill(cluster.processOf(3), 'SIGKILL')
+    while (!cluster.output().includes('Broker 3 has ended (SIGKILL) and is restarted')) await setTimeout(5)
+    while (Number.isNaN(cluster.processOf(3))) await setTimeout(5)
+    process.kill(cluster.processOf(3), 'SIGKILL')
+    // On a busy machine the second signal may come after the restart.
+    while (!/Broker 3 has ended .* stays down/.test(cluster.output())) await setTimeout(20)
+    assert.match(cluster.output(), /Broker 2 runs again/)
     assert.equal(await cluster.stop(), 0)
   })
 
