@@ -1,8 +1,10 @@
 // Changes of the cluster, for the pages and the HTTP interface.
+import { murmur2, toPositive } from '@odradek/base'
 import type { Clients } from './clients.ts'
 import type { Content, RecordView } from './contents.ts'
 import { alterOffsets, type ResetPlace, type ResetTarget, resetTargets } from './groups.ts'
 import { HttpError, timeOf } from './http.ts'
+import { noPartition, readPartitions } from './partitions.ts'
 import type { Place } from './records.ts'
 
 export interface RecordToSend {
@@ -17,12 +19,17 @@ export interface SentRecord {
   readonly offset: number
 }
 
-export async function sendRecord({ producer, metadata }: Clients, topic: string, record: RecordToSend): Promise<SentRecord> {
-  // Checks the topic first, because a producer would wait for a missing one until its timeout.
-  if ((await metadata.partitionsFor(topic)).length === 0) throw new HttpError(404, `There is no topic ${topic}`)
-  const { partition, offset } = await producer.send(topic, record)
+export async function sendRecord({ admin, producer }: Clients, topic: string, record: RecordToSend): Promise<SentRecord> {
+  // A producer would wait for a missing topic or partition until its timeout.
+  const { length: count } = await readPartitions(admin, topic)
+  if (record.partition !== undefined && record.partition >= count) throw noPartition({ topic, partition: record.partition }, count)
+  // The producer learns a new number of partitions only after minutes, and would put a key into the wrong one until then.
+  const isOutdated = record.partition === undefined && (await producer.partitionsFor(topic)).length !== count
+  const { partition, offset } = await producer.send(topic, isOutdated ? { ...record, partition: partitionOf(record, count) } : record)
   return { partition, offset }
 }
+
+const partitionOf = ({ key }: RecordToSend, count: number): number => (key === null ? 0 : toPositive(murmur2(Buffer.from(key))) % count)
 
 /** The bytes of a record that was read whole. */
 export function copyOf({ key, value, headers }: RecordView): RecordToSend {
@@ -64,11 +71,9 @@ export interface Reset {
   readonly to: string
 }
 
-export async function planReset({ admin, metadata }: Clients, { topic, to }: Reset): Promise<ResetTarget[]> {
+export async function planReset({ admin }: Clients, { topic, to }: Reset): Promise<ResetTarget[]> {
   const place = resetPlaceOf(to)
-  const partitions = await metadata.partitionsFor(topic)
-  if (partitions.length === 0) throw new HttpError(404, `There is no topic ${topic || 'without a name'}`)
-  return await resetTargets(admin, partitions, place)
+  return await resetTargets(admin, await readPartitions(admin, topic), place)
 }
 
 export async function reset(clients: Clients, wanted: Reset): Promise<ResetTarget[]> {

@@ -7,14 +7,14 @@ import { readBroker, readCluster } from './cluster.ts'
 import { replay } from './dead-letters.ts'
 import { causeOf, describeGroup, groupPartitions } from './groups.ts'
 import { readSeries } from './history.ts'
-import { type ConsoleRequest, HttpError, headerOf, wholeNumber } from './http.ts'
-import { type Operation, openApi } from './openapi.ts'
+import { flagOf, HttpError, headerOf, wholeNumber } from './http.ts'
+import { type Fields, type Operation, openApi } from './openapi.ts'
 import { readRebalances } from './rebalances.ts'
 import { type LiveEvent, liveRecords, readRecord, readRecords } from './records.ts'
 import type { Call } from './router.ts'
-import { listOf, named } from './schemas.ts'
-import { growTopic, listTopics, readersOf, readTopic } from './topics.ts'
-import { abortHanging, listProducers, listTransactions } from './transactions.ts'
+import { listOf, named, type Schema } from './schemas.ts'
+import { createTopic, deleteTopic, growTopic, listTopics, readersOf, readTopic } from './topics.ts'
+import { abortHanging, abortTransaction, listProducers, listTransactions } from './transactions.ts'
 
 export interface ApiResult {
   readonly body?: unknown
@@ -26,29 +26,38 @@ interface ApiRoute extends Operation {
   run(call: Call & { readonly fields: Fields }): ApiResult | Promise<ApiResult>
 }
 
-type Fields = Readonly<Record<string, unknown>>
-
 const LIMIT = 50
 const LIMIT_MAX = 500
 
+const typed =
+  (type: string | readonly string[]) =>
+  (description: string, more: Schema = {}): Schema => ({ type, description, ...more })
+const [text, whole, flag, textOrNull] = ['string', 'integer', 'boolean', ['string', 'null']].map(typed)
+const texts = (description: string): Schema => typed('object')(description, { additionalProperties: { type: 'string' } })
+const SERIES_KINDS = ['records', 'lag', 'latency'] as const
+
 const reading = {
-  partition: 'only this partition',
-  search: 'text to find in the key, the value or a header; or conditions, as key = o-1 and value.total > 3',
-  committed: 'true: without the records of aborted and open transactions'
+  partition: whole('only this partition'),
+  search: text('text to find in the key, the value or a header; or conditions, as key = o-1 and value.total > 3'),
+  committed: flag('true: without the records of aborted and open transactions')
 }
 const recordFields = {
-  key: 'text or null',
-  keyBase64: 'bytes in place of key',
-  value: 'text or null',
-  valueBase64: 'bytes in place of value',
-  headers: 'an object of strings',
-  partition: 'a number (default: by key)'
+  key: textOrNull('default: null'),
+  keyBase64: text('bytes in place of key'),
+  value: textOrNull('null is a tombstone'),
+  valueBase64: text('bytes in place of value'),
+  headers: texts('values by name'),
+  partition: whole('default: by key')
 }
 
 const aclFields = {
-  principal: 'User:alice',
-  ...{ resourceType: 'TOPIC, GROUP, …', resourceName: 'a name or *', patternType: 'LITERAL or PREFIXED' },
-  ...{ operation: 'READ, WRITE, …', permission: 'ALLOW or DENY', host: 'an address or *' }
+  principal: text('as User:alice'),
+  resourceType: text('TOPIC (default), GROUP, …'),
+  resourceName: text('a name or *; only CLUSTER needs none'),
+  patternType: text('LITERAL (default) or PREFIXED'),
+  operation: text('READ (default), WRITE, …'),
+  permission: text('ALLOW (default) or DENY'),
+  host: text('an address or * (default)')
 }
 const textOf =
   (fields: Fields) =>
@@ -89,14 +98,17 @@ export const apiRoutes: readonly ApiRoute[] = [
     path: '/api/history',
     about: 'Records written per second, lag or latency for the last day; one point per minute',
     answer: named('Series'),
-    query: { topic: 'a topic (default: all)', group: 'a group, for its lag', kind: 'records, lag or latency (ms), for the whole cluster' },
+    query: {
+      topic: text('a topic (default: all)'),
+      group: text('a group, for its lag'),
+      kind: text('latency is in ms', { enum: SERIES_KINDS })
+    },
     run: async ({ clients, query }) => {
       const [topic, group] = [query.get('topic') ?? undefined, query.get('group') ?? undefined]
-      const kind = (['records', 'lag', 'latency'] as const).find(
-        (one) => one === (group === undefined ? query.get('kind') || 'records' : 'lag')
-      )
+      const kind = SERIES_KINDS.find((one) => one === (query.get('kind') || (group === undefined ? 'records' : 'lag')))
       if (kind === undefined) throw new HttpError(400, 'kind must be records, lag or latency')
-      if (group === undefined && topic !== undefined && kind !== 'records') throw new HttpError(400, 'A topic has only the kind records')
+      if (group !== undefined && (kind !== 'lag' || topic !== undefined)) throw new HttpError(400, 'A group has only its lag in all topics')
+      if (topic !== undefined && kind !== 'records') throw new HttpError(400, 'A topic has only the kind records')
       // All visitors share the samples, so the cluster is asked whether this one may see the group or the topic.
       if (group !== undefined) await describeGroup(clients.admin, group)
       else if (topic !== undefined) await clients.admin.describeTopics([topic])
@@ -114,7 +126,7 @@ export const apiRoutes: readonly ApiRoute[] = [
     path: '/api/topics',
     about: 'Topics by name, 50 a page',
     answer: named('TopicList'),
-    query: { search: 'part of the name', page: 'from 1 on', internal: 'true: topics of Kafka itself too' },
+    query: { search: text('part of the name'), page: whole('from 1 on'), internal: flag('true: topics of Kafka itself too') },
     run: async ({ clients, query }) => ({ body: await listTopics(clients, { ...topicQueryOf(query), isFresh: true }) })
   },
   {
@@ -124,17 +136,17 @@ export const apiRoutes: readonly ApiRoute[] = [
     answer: named('CreatedTopic'),
     isCreation: true,
     fields: {
-      name: 'text',
-      partitions: "a number (default: the broker's)",
-      replicas: "a number (default: the broker's)",
-      configs: 'an object of settings'
+      name: text('the name of the new topic'),
+      partitions: whole("default: the broker's"),
+      replicas: whole("default: the broker's"),
+      configs: texts('settings by name')
     },
+    required: ['name'],
     run: async ({ clients, fields }) => {
       const { name, partitions, replicas, configs = {} } = fields
-      if (typeof name !== 'string') throw new HttpError(400, 'name is the name of the topic')
+      if (typeof name !== 'string') throw new HttpError(400, 'name must be a string')
       const [numPartitions, replicationFactor] = [countOf(partitions, 'partitions'), countOf(replicas, 'replicas')]
-      await clients.admin.createTopics([{ name, numPartitions, replicationFactor, configs: textsOf(configs, 'configs') }])
-      clients.catalog.forget()
+      await createTopic(clients, { name, numPartitions, replicationFactor, configs: textsOf(configs, 'configs') })
       return { body: { name } }
     }
   },
@@ -149,18 +161,19 @@ export const apiRoutes: readonly ApiRoute[] = [
     method: 'DELETE',
     path: '/api/topics/{topic}',
     about: 'Deletes a topic and its records',
-    run: async ({ clients, params }) => {
-      await clients.admin.deleteTopics([params.topic])
-      clients.catalog.forget()
-      return {}
-    }
+    run: async ({ clients, params }) => ({ body: await deleteTopic(clients, params.topic) })
   },
   {
     method: 'GET',
     path: '/api/topics/{topic}/records',
     about: 'Records from a position on; long keys and values are truncated',
     answer: named('RecordList'),
-    query: { from: 'newest, oldest, an offset, or @TIME', ...reading, limit: `at most ${LIMIT_MAX}`, after: 'nextId of the previous page' },
+    query: {
+      from: text('newest, oldest, an offset, or @TIME'),
+      ...reading,
+      limit: whole(`at most ${LIMIT_MAX}`),
+      after: text('nextId of the previous page')
+    },
     run: async ({ clients, params, query, request }) => ({
       body: await readRecords(clients, recordQueryOf(params.topic, query), request.signal)
     })
@@ -172,6 +185,7 @@ export const apiRoutes: readonly ApiRoute[] = [
     answer: named('SentRecord'),
     isCreation: true,
     fields: recordFields,
+    alternatives: ['value', 'valueBase64'],
     run: async ({ clients, params, fields }) => {
       const record = recordOf(fields)
       return { body: await sendRecord(clients, params.topic, record) }
@@ -190,7 +204,7 @@ export const apiRoutes: readonly ApiRoute[] = [
     about: 'Sends the same key, value and headers once more',
     answer: named('SentRecord'),
     isCreation: true,
-    fields: { to: 'the topic (default: the same)' },
+    fields: { to: text('the topic (default: the same)') },
     run: async (call) => {
       const { to = call.params.topic } = call.fields
       return { body: await sendRecord(call.clients, String(to), copyOf(await recordAt(call))) }
@@ -202,7 +216,7 @@ export const apiRoutes: readonly ApiRoute[] = [
     about: 'Records as server-sent events, or over a WebSocket that also accepts records; Last-Event-ID continues where a client stopped',
     answer: listOf(named('Record')),
     isStream: true,
-    query: { from: 'newest (default), oldest, an offset, or @TIME', ...reading, after: 'the id of an event, as Last-Event-ID' },
+    query: { from: text('newest (default), oldest, an offset, or @TIME'), ...reading, after: text('the id of an event, as Last-Event-ID') },
     run: async ({ clients, params, query, request }) => {
       const wanted = recordQueryOf(params.topic, query)
       const events = liveRecords(clients, { ...wanted, after: headerOf(request, 'last-event-id') ?? wanted.after }, request.signal)
@@ -227,10 +241,11 @@ export const apiRoutes: readonly ApiRoute[] = [
     method: 'POST',
     path: '/api/topics/{topic}/settings',
     about: 'Changes a setting of a topic',
-    fields: { name: 'as retention.ms', value: 'text; null returns to the default' },
+    fields: { name: text('the setting, as retention.ms'), value: textOrNull('the new value; null returns to the default') },
+    required: ['name', 'value'],
     run: async ({ clients, params, fields }) => {
       const { name, value } = fields
-      if (typeof name !== 'string' || value === undefined) throw new HttpError(400, 'A setting has a name and a value; null is the default')
+      if (typeof name !== 'string') throw new HttpError(400, 'name must be a string')
       const op = value === null ? { name, op: 'DELETE' as const } : { name, value: String(value) }
       await clients.admin.incrementalAlterConfigs([{ type: 'TOPIC', name: params.topic, ops: [op] }])
       return {}
@@ -240,7 +255,8 @@ export const apiRoutes: readonly ApiRoute[] = [
     method: 'POST',
     path: '/api/topics/{topic}/partitions',
     about: 'Adds partitions; keys then go to other partitions than before',
-    fields: { count: 'the new number of partitions' },
+    fields: { count: whole('the new number of partitions') },
+    required: ['count'],
     run: async ({ clients, params, fields }) => ({ body: await growTopic(clients, params.topic, textOf(fields)('count')) })
   },
   {
@@ -267,7 +283,8 @@ export const apiRoutes: readonly ApiRoute[] = [
     method: 'POST',
     path: '/api/users/{user}',
     about: 'Sets the SCRAM password of a user',
-    fields: { password: 'text' },
+    fields: { password: text('the new password') },
+    required: ['password'],
     run: async ({ clients, params, fields }) => ({
       body: await setPassword(clients, params.user, String(fields.password ?? ''))
     })
@@ -292,6 +309,7 @@ export const apiRoutes: readonly ApiRoute[] = [
     answer: named('Acl'),
     isCreation: true,
     fields: aclFields,
+    required: ['principal'],
     run: async ({ clients, fields }) => {
       const acl = aclOf(textOf(fields))
       await clients.admin.createAcls([acl])
@@ -303,8 +321,10 @@ export const apiRoutes: readonly ApiRoute[] = [
     path: '/api/acls',
     about: 'Removes an ACL',
     fields: aclFields,
+    required: ['principal'],
     run: async ({ clients, fields }) => {
-      await clients.admin.deleteAcls([aclOf(textOf(fields))])
+      const [[, found]] = await clients.admin.deleteAcls([aclOf(textOf(fields))])
+      if (found.deleted.length === 0) throw [...found.failed.values()][0] ?? new HttpError(404, 'There is no such ACL')
       return {}
     }
   },
@@ -313,10 +333,11 @@ export const apiRoutes: readonly ApiRoute[] = [
     path: '/api/quotas',
     about: 'Sets a quota',
     fields: {
-      entity: 'user=NAME, client-id=NAME; * is the default',
-      name: 'as producer_byte_rate',
-      value: 'a number; without one the quota is removed'
+      entity: text('user=NAME, client-id=NAME; * is the default'),
+      name: text('the quota, as producer_byte_rate'),
+      value: typed(['number', 'null'])('without one the quota is removed')
     },
+    required: ['entity', 'name'],
     run: async ({ clients, fields }) => {
       const field = textOf(fields)
       await setQuota(clients, { entity: field('entity'), name: field('name'), value: field('value') })
@@ -334,10 +355,7 @@ export const apiRoutes: readonly ApiRoute[] = [
     method: 'DELETE',
     path: '/api/transactions/{id}',
     about: 'Aborts the open transaction of a transactional id, and fences its producer',
-    run: async ({ clients, params }) => {
-      await clients.admin.forceTerminateTransaction(params.id)
-      return {}
-    }
+    run: async ({ clients, params }) => ({ body: await abortTransaction(clients, params.id) })
   },
   {
     method: 'GET',
@@ -385,9 +403,14 @@ export const apiRoutes: readonly ApiRoute[] = [
     path: '/api/groups/{group}/reset',
     about: 'Moves a group without members to another offset of a topic',
     answer: listOf(named('ResetTarget')),
-    fields: { topic: 'text', to: 'start, end, an offset, or @TIME', isDryRun: 'true: only return the new offsets' },
+    fields: {
+      topic: text('the name of a topic'),
+      to: typed(['string', 'integer'])('start, end, an offset, or @TIME'),
+      isDryRun: flag('true: only return the new offsets')
+    },
+    required: ['topic', 'to'],
     run: async ({ clients, params, fields }) => {
-      const { topic = '', to = '', isDryRun = false } = fields
+      const { topic, to, isDryRun = false } = fields
       if (typeof isDryRun !== 'boolean') throw new HttpError(400, 'isDryRun must be true or false, without quotes')
       const wanted = { group: params.group, topic: String(topic), to: String(to) }
       return { body: isDryRun ? await planReset(clients, wanted) : await reset(clients, wanted) }
@@ -419,8 +442,8 @@ export const recordAt = (call: Call) => readRecord(call.clients, positionOf(call
 export const topicQueryOf = (query: URLSearchParams) => ({
   search: query.get('search') ?? '',
   page: wholeNumber(query.get('page'), 'page', { least: 1 }) ?? 1,
-  isFresh: query.has('fresh'),
-  hasInternal: ['true', 'on'].includes(query.get('internal') ?? '')
+  isFresh: flagOf(query, 'fresh'),
+  hasInternal: flagOf(query, 'internal')
 })
 
 export const recordQueryOf = (topic: string, query: URLSearchParams) => ({
@@ -428,27 +451,10 @@ export const recordQueryOf = (topic: string, query: URLSearchParams) => ({
   from: placeOf(query.get('from')),
   partition: wholeNumber(query.get('partition'), 'partition'),
   search: query.get('search') || undefined,
-  isCommittedOnly: query.get('committed') === 'true',
+  isCommittedOnly: flagOf(query, 'committed'),
   after: query.get('after') ?? undefined,
   limit: wholeNumber(query.get('limit'), 'limit', { least: 1, most: LIMIT_MAX }) ?? LIMIT
 })
-
-/** Unknown fields are refused, because a misspelt `isDryRun` or `permission` would reverse the meaning of a request. */
-export function fieldsOf({ fields: known }: ApiRoute, { headers, body }: ConsoleRequest): Fields {
-  if (known === undefined || body === '') return {}
-  if (!String(headers['content-type']).startsWith('application/json'))
-    throw new HttpError(415, 'The body is JSON: send content-type: application/json')
-  let fields: unknown
-  try {
-    fields = JSON.parse(body.replace(/^\ufeff/, ''))
-  } catch (error) {
-    throw new HttpError(400, `The body is not JSON: ${(error as Error).message}`)
-  }
-  if (typeof fields !== 'object' || fields === null || Array.isArray(fields)) throw new HttpError(400, 'The body must be an object')
-  const unknown = Object.keys(fields).find((name) => !Object.hasOwn(known, name))
-  if (unknown !== undefined) throw new HttpError(400, `This request has no field ${unknown}: it has ${Object.keys(known).join(', ')}`)
-  return fields as Fields
-}
 
 function countOf(value: unknown, name: string): number | undefined {
   return value === undefined || value === null ? undefined : wholeNumber(String(value), name, { least: 1 })

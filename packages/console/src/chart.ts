@@ -14,13 +14,14 @@ const SPANS = [
 /** A page has no chart if there is no series. */
 export function chart(title: string, series: Series | undefined): Html | undefined {
   if (series === undefined) return undefined
-  const { values: day, missingBrokers } = series
+  const { values: day, missingBrokers, silentBrokers } = series
+  const unknown = silentBrokers.length > 0 && html`<strong>unknown</strong> while broker ${silentBrokers.join(', ')} does not answer`
   const minutes = day.length - day.findIndex((value) => value !== null)
   const [length, ago] = SPANS.find(([span]) => span >= minutes) ?? [day.length, 'a day']
   const values = day.slice(-length)
   const known = values.filter((value) => value !== null)
   if (known.length === 0)
-    return html`<figure><figcaption>${title}: none so far. The console takes a sample every minute.</figcaption></figure>`
+    return html`<figure><figcaption>${title}: ${unknown || 'none so far. The console takes a sample every minute.'}</figcaption></figure>`
   const most = Math.max(...known)
   const last = known.at(-1) ?? 0
   const age = values.length - 1 - values.findLastIndex((value) => value !== null)
@@ -29,11 +30,13 @@ export function chart(title: string, series: Series | undefined): Html | undefin
   // The first point alone would be invisible.
   const line = lines.map(([first, ...rest]) => `M${first}h.5${rest.map((point) => `L${point}`).join('')}`)
   const area = lines.map((points) => `M${points[0][0]} ${HEIGHT}L${points.join('L')}V${HEIGHT}z`)
-  return html`<figure><figcaption>${title}: <strong>${shown(last)}</strong> ${age < 2 ? 'now' : `${age} minutes ago`}, ${shown(most)} at most</figcaption>
+  const isWhole = missingBrokers.length === 0
+  const newest = html`${!isWhole && age > 0 && 'at least '}<strong>${shown(last)}</strong> ${age < 2 ? 'now' : `${age} minutes ago`}`
+  return html`<figure><figcaption>${title}: ${unknown || html`${newest}${isWhole && `, ${shown(most)} at most`}`}</figcaption>
 <div class="plot"><div class="scale"><span>${top >= 1e6 ? `${number(top / 1e6)}M` : top >= 1000 ? `${top / 1000}k` : top}</span><span>0</span></div>
 <svg viewBox="0 0 ${WIDTH} ${HEIGHT}" preserveAspectRatio="none" role="img" aria-label="${title} since ${ago} ago"><path class="area" d="${area}"/><path d="${line}"/></svg>
 <div class="scale"><span>${ago} ago</span><span>now</span></div></div>
-${missingBrokers.length > 0 && html`<small>A part of this time is missing from broker ${missingBrokers.join(', ')}.</small>`}</figure>`
+${!isWhole && html`<small>A part of this time is missing from broker ${missingBrokers.join(', ')}. The line may be too low there.</small>`}</figure>`
 }
 
 /** The top of the scale: 1, 2 or 5 times a power of ten. */

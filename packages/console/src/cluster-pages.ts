@@ -1,8 +1,10 @@
 import { chart } from './chart.ts'
 import { type Checkup, examineCluster } from './checkup/checkup.ts'
+import { timeOfLeader } from './checkup/quorum.ts'
 import { type ClusterView, readBroker, readCluster } from './cluster.ts'
 import { readSeries } from './history.ts'
 import { type Html, html } from './html.ts'
+import { flagOf } from './http.ts'
 import {
   address,
   byteSize,
@@ -21,6 +23,8 @@ import { settingsTable } from './settings-table.ts'
 
 /** The catalog renews a listing one second after a page has asked for it. */
 const RELOAD_SECONDS = 2
+/** Voters fetch several times a second. */
+const AWAY_MS = 3000
 
 export const clusterRoutes: readonly Route<Page | Redirect>[] = [
   { method: 'GET', path: '/', run: clusterPage },
@@ -38,7 +42,7 @@ ${unknown.map(({ part, why }) => html`<p class="note">Not checked: ${part} (${wh
 }
 
 async function clusterPage({ clients, query }: Call): Promise<Page> {
-  const view = await readCluster(clients, { isFresh: query.has('fresh'), mayBeOutdated: true })
+  const view = await readCluster(clients, { isFresh: flagOf(query, 'fresh'), mayBeOutdated: true })
   const { clusterId, brokers, down, quorum, topics, internalTopics, partitions, groups, problems, listedAtMs, isOutdated } = view
   const silent = brokers.filter(({ isSilent }) => isSilent).map(({ id }) => id)
   const [records, lag, latency] = await Promise.all(
@@ -47,12 +51,13 @@ async function clusterPage({ clients, query }: Call): Promise<Page> {
   const latencyTitle = latency?.source === 'brokers' ? 'Write latency, p99 in ms' : 'Latency of a small request in ms'
   const rows = brokers.map((one) => [
     html`<a href="${address('brokers', one.id)}">Broker ${one.id}</a>`,
-    html`${one.address}${one.rack !== null && html` <span class="tag">rack ${one.rack}</span>`}`,
+    html`${one.address}${one.rack !== null && html` <span class="tag">rack ${one.rack}</span>`}${one.isSilent && html` <span class="tag error">does not answer</span>`}`,
     number(one.leaders),
     number(one.replicas)
   ])
   for (const { id, replicas } of down) rows.push([`Broker ${id}`, html`<span class="tag error">down</span>`, '0', number(replicas)])
-  const running = html`${brokers.length}${down.length > 0 && html` <small class="bad">+ ${down.length} down</small>`}`
+  const missing = down.length + silent.length
+  const running = html`${brokers.length - silent.length}${missing > 0 && html` <small class="bad">+ ${missing} down</small>`}`
   const ownTopics = html`${number(topics - internalTopics)}${internalTopics > 0 && html` <small>+ ${internalTopics} internal</small>`}`
   return {
     title: 'Cluster',
@@ -87,10 +92,16 @@ async function brokerPage({ clients, params, query }: Call): Promise<Page> {
   }
 }
 
-function quorumPart({ leaderId, leaderEpoch, highWatermark, voters }: NonNullable<ClusterView['quorum']>): Html {
+function quorumPart(quorum: NonNullable<ClusterView['quorum']>): Html {
+  const { leaderId, leaderEpoch, highWatermark, voters } = quorum
+  const roleOf = (replicaId: number, seenMs = 0): Html => {
+    if (replicaId === leaderId) return html`<span class="tag own">leader</span>`
+    const isAway = (timeOfLeader(quorum) ?? 0) - seenMs > AWAY_MS
+    return isAway ? html`<span class="tag error">away</span>` : html`<span class="tag">follower</span>`
+  }
   const rows = voters.map(({ replicaId, logEndOffset, lastFetchTimestamp }) => [
     replicaId,
-    html`<span class="tag ${replicaId === leaderId && 'own'}">${replicaId === leaderId ? 'leader' : 'follower'}</span>`,
+    roleOf(replicaId, lastFetchTimestamp),
     lastFetchTimestamp === undefined ? html`<span class="bad">not in this epoch</span>` : timeAt(lastFetchTimestamp),
     number(logEndOffset < 0 ? undefined : Math.max(0, highWatermark - logEndOffset))
   ])

@@ -4,6 +4,7 @@ import type { QuorumInfo } from '@odradek/client'
 import type { Summary, SummaryQuery } from './catalog.ts'
 import { silentFindings, unreachableBrokers } from './checkup/brokers.ts'
 import { counted, type Finding, findingOf } from './checkup/finding.ts'
+import { voterFindings } from './checkup/quorum.ts'
 import { BRIEFLY, type Clients } from './clients.ts'
 import { readFigure } from './figures.ts'
 import { HttpError } from './http.ts'
@@ -39,6 +40,13 @@ export interface ClusterView {
 }
 
 const LONG_TRANSACTION_MS = 15 * 60_000
+const UNLISTED_GROUPS: Finding = {
+  check: 'groups-unlisted',
+  severity: 'warning',
+  what: 'The groups cannot be listed',
+  advice: 'A broker does not answer, or is still loading its groups after a start. Reload this page in a moment.',
+  examples: []
+}
 
 /** A part that the cluster refuses or delays is left out, because the overview matters most while the cluster is in trouble. */
 export async function readCluster(clients: Clients, options: SummaryQuery): Promise<ClusterView> {
@@ -80,6 +88,8 @@ export async function readCluster(clients: Clients, options: SummaryQuery): Prom
     problems: [
       ...silentFindings(unreachable),
       ...(isOutdated ? [] : problems),
+      ...(quorum === undefined ? [] : voterFindings(quorum)),
+      ...(isWhole && groups === undefined ? [UNLISTED_GROUPS] : []),
       ...longTransactions(transactions.map(({ transactionalId }) => transactionalId))
     ]
   }

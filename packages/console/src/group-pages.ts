@@ -2,6 +2,7 @@
 import { planReset, reset } from './actions.ts'
 import { chart } from './chart.ts'
 import { examineGroup } from './checkup/checkup.ts'
+import { longWaiting } from './checkup/groups.ts'
 import { BRIEFLY, keyOf, type Partition } from './clients.ts'
 import { describeGroup, type Group, type GroupPartition, groupPartitions } from './groups.ts'
 import { readSeries, type Series } from './history.ts'
@@ -59,7 +60,14 @@ export const groupRoutes: readonly Route<Page | Redirect>[] = [
         groupPartitions(clients.admin, group),
         readSeries(clients, { kind: 'lag', name: params.group })
       ])
-      return groupPage(params.group, group, { partitions, lags })
+      // A lag of 1 is often the marker of a transaction.
+      const behind = partitions.filter(({ member, lag = 0 }) => member !== undefined && lag > 1)
+      const late = await longWaiting(
+        clients,
+        behind.map((one) => ({ ...one, from: one.offset ?? 0 })),
+        BRIEFLY
+      )
+      return groupPage(params.group, group, { partitions, lags, late })
     }
   },
   {
@@ -150,9 +158,11 @@ function rebalancesPage(name: string, { rebalances, sinceMs }: Rebalances): Page
 interface GroupDetails {
   readonly partitions: readonly GroupPartition[]
   readonly lags: Series | undefined
+  /** Partitions of members where a record has waited for long. */
+  readonly late: readonly Partition[]
 }
 
-function groupPage(name: string, { kind, state, members, subtopologies }: Group, { partitions, lags }: GroupDetails): Page {
+function groupPage(name: string, { kind, state, members, subtopologies }: Group, { partitions, lags, late }: GroupDetails): Page {
   const lag = lagOf(partitions)
   const rows = partitions.map(({ topic, partition, offset, end, lag: behind, member }) => [
     html`<a href="${address('topics', topic)}">${topic}</a>`,
@@ -171,12 +181,13 @@ function groupPage(name: string, { kind, state, members, subtopologies }: Group,
 <datalist id="places"><option>start</option><option>end</option></datalist><button class="main">Preview</button>
 <p class="hint">Write <code>start</code>, <code>end</code>, an offset, or a time such as <code>2026-11-21 10:00</code>.</p></form>`
   const remove = risky('Delete this group', { path: address('groups', name, 'delete'), question: `Delete ${name} and its offsets?` })
-  const [tone, reason] = standstill(members.length, lag, partitions)
+  const [tone, reason] = standstill(members.length, lag, { partitions, late })
+  const why = tone === 'warning' && html` <a href="${address('groups', name, 'checkup')}">Find the reason</a>`
   return {
     title: name,
     main: html`${heading('groups', name, 'Overview')}
 ${tiles({ Kind: html`${kind.replace(/ group.*/, '')} <small>${/\((.*)\)/.exec(kind)?.[1]}</small>`, State: state, Members: number(members.length), Lag: partitions.some(({ offset }) => offset !== undefined) ? number(lag) : html`<em>no offsets</em>` })}
-${reason !== '' && html`<p class="note ${tone}">${lag !== undefined && lag > 0 && `${counted(lag, 'record')} behind. `}${reason}</p>`}
+${reason !== '' && html`<p class="note ${tone}">${lag !== undefined && lag > 0 && `${counted(lag, 'record')} behind. `}${reason}${why}</p>`}
 ${chart('Records behind', lags)}
 ${subtopologies && html`<h2>Topology <small>dashed topics keep state</small></h2>${drawTopology(subtopologies)}`}
 <h2>Offsets</h2>
@@ -205,7 +216,7 @@ const assignmentOf = (partitions: readonly Partition[]): Part =>
 function standstill(
   members: number,
   lag: number | undefined,
-  partitions: readonly GroupPartition[]
+  { partitions, late }: Omit<GroupDetails, 'lags'>
 ): readonly [tone: string, text: string] {
   const named = (some: readonly Partition[]): string => `${some.slice(0, 3).map(keyOf).join(', ')}${some.length > 3 ? ' and more' : ''}`
   if (lag === undefined) return ['error', 'Some partitions do not answer, so the lag is unknown.']
@@ -217,5 +228,9 @@ function standstill(
   if (lag === 0) return ['good', partitions.length === 0 ? '' : 'It has read everything.']
   if (members === 0) return ['warning', 'No consumer of this group is running.']
   const free = partitions.filter((one) => one.member === undefined && (one.lag ?? 0) > 0)
-  return ['warning', free.length === 0 ? '' : `No member has ${named(free)}, where records wait: do the members subscribe to that topic?`]
+  if (free.length > 0) return ['warning', `No member has ${named(free)}, where records wait: do the members subscribe to that topic?`]
+  return [
+    'warning',
+    late.length === 0 ? '' : `Records of ${named(late)} have waited for more than 5 minutes: the group is stuck or still catching up.`
+  ]
 }

@@ -19,6 +19,8 @@ export interface Series extends Points {
   readonly source: 'brokers' | 'samples'
   /** Brokers that do not answer, or that have started later than others: their part of the past is missing. */
   readonly missingBrokers: readonly number[]
+  /** Brokers that still have their partitions and groups, but do not answer: the last point is unknown. */
+  readonly silentBrokers: readonly number[]
 }
 
 export interface SeriesQuery {
@@ -44,7 +46,7 @@ export async function readSeries(
     samples?.start()
     const endMs = Math.floor(world.clock.now() / MINUTE_MS) * MINUTE_MS
     const values = samples && dayOf(samples.read(kind, name), endMs).map((value) => value ?? null)
-    return values && { endMs, stepMs: MINUTE_MS, values, source: 'samples', missingBrokers: [] }
+    return values && { endMs, stepMs: MINUTE_MS, values, source: 'samples', missingBrokers: [], silentBrokers: [] }
   }
   const { endMs, values } = joined([...parts.values()], kind === 'latency' ? Math.max : (a, b) => a + b)
   const longest = Math.max(...Array.from(parts.values(), (part) => part.values.length))
@@ -53,7 +55,10 @@ export async function readSeries(
   if (kind === 'lag' && values.at(-1) === null) samples?.start()
   const sampled = kind === 'lag' && samples !== undefined ? dayOf(samples.read(kind, name), endMs) : []
   const filled = values.map((value, index) => value ?? sampled[index] ?? null)
-  return { endMs, stepMs: MINUTE_MS, values: filled, source: 'brokers', missingBrokers: missingBrokers.sort((a, b) => a - b) }
+  const silentBrokers = nodes.filter(({ id, isFenced }) => !isFenced && !parts.has(id)).map(({ id }) => id)
+  if (silentBrokers.length > 0) filled[filled.length - 1] = null
+  for (const ids of [missingBrokers, silentBrokers]) ids.sort((a, b) => a - b)
+  return { endMs, stepMs: MINUTE_MS, values: filled, source: 'brokers', missingBrokers, silentBrokers }
 }
 
 /** False when a broker keeps no figures, or does not know the lag of a group. */

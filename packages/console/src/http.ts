@@ -7,6 +7,8 @@ export interface ConsoleRequest {
   /** By names in lower case. */
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>
   readonly body: string
+  /** The limit of the server, if the body is longer and has been dropped. */
+  readonly exceededBytes?: number
   /** True for the handshake of a WebSocket: each piece of the answer is then one message. */
   readonly isSocket?: boolean
   /** Aborted when the client has disconnected. */
@@ -20,13 +22,30 @@ export interface ConsoleAnswer {
   readonly body: string | AsyncIterable<string>
 }
 
+const codes = {
+  400: 'BAD_REQUEST',
+  401: 'UNAUTHORIZED',
+  403: 'FORBIDDEN',
+  404: 'NOT_FOUND',
+  405: 'METHOD_NOT_ALLOWED',
+  409: 'CONFLICT',
+  413: 'CONTENT_TOO_LARGE',
+  415: 'UNSUPPORTED_MEDIA_TYPE',
+  421: 'MISDIRECTED_REQUEST',
+  502: 'BAD_GATEWAY',
+  503: 'SERVICE_UNAVAILABLE',
+  504: 'GATEWAY_TIMEOUT'
+} as Readonly<Record<number, string | undefined>>
+
 /** The request is refused; the message names valid values. */
 export class HttpError extends Error {
   readonly status: number
+  readonly code: string
 
   constructor(status: number, message: string) {
     super(message)
     this.status = status
+    this.code = codes[status] ?? 'BAD_REQUEST'
   }
 }
 
@@ -72,6 +91,13 @@ export function wholeNumber(
       `${name} must be a whole number from ${least}${most === Number.MAX_SAFE_INTEGER ? ' on' : ` to ${most}`}, not ${text}`
     )
   return value
+}
+
+/** A switch of the query; a checkbox without a value of its own sends `on`. */
+export function flagOf(query: URLSearchParams, name: string): boolean {
+  const text = query.get(name) ?? 'false'
+  if (!['true', 'on', 'false'].includes(text)) throw new HttpError(400, `${name} must be true or false, not ${text || 'empty'}`)
+  return text !== 'false'
 }
 
 const ISO_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)?$/

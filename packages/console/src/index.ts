@@ -1,12 +1,12 @@
 // A console for a Kafka cluster, of Odradek or of Apache Kafka: pages for people, and an HTTP interface for programs. It answers requests
 // that an HTTP server passes to it. All data comes from the cluster, with the permissions of its clients.
 import { OdradekError } from '@odradek/base'
-import { apiRoutes, fieldsOf } from './api.ts'
+import { apiRoutes } from './api.ts'
 import type { Clients } from './clients.ts'
 import { causeOf } from './groups.ts'
 import { type Html, html } from './html.ts'
 import { type ConsoleAnswer, type ConsoleRequest, type Credentials, credentialsOf, HttpError, requireOwnPage } from './http.ts'
-import { statusOf } from './openapi.ts'
+import { fieldsOf, refuseMisspelt, statusOf } from './openapi.ts'
 import type { Page, Redirect } from './page-parts.ts'
 import { pageRoutes } from './pages.ts'
 import type { LiveEvent } from './records.ts'
@@ -70,13 +70,14 @@ export class Console {
     let clients: Clients | undefined
     try {
       requireOwnPage(request, this.#options.hostNames ?? [])
+      if (request.exceededBytes !== undefined) throw new HttpError(413, `A request has at most ${request.exceededBytes} bytes`)
       if (Object.hasOwn(assets, path)) return assets[path]
       clients = await this.#clientsFor(request)
       return await (isApi ? answerApi : answerPage)({ clients, query: queryOf(request), request }, path)
     } catch (error) {
       const { status, code, message } = failureOf(error)
       const title = status === 404 ? 'Not found' : 'That did not work'
-      const main = html`<h1>${title}</h1><p class="note error">${message}${!(error instanceof HttpError) && html`<br><small>${code}</small>`}</p>
+      const main = html`<h1>${title}</h1><p class="note error" data-failure>${message}${!(error instanceof HttpError) && html`<br><small>${code}</small>`}</p>
 <p><a href="/" data-back>Go back</a></p>`
       const answer = isApi ? json(status, { code, message }) : pageAnswer(status, { title, main }, { path, clients })
       return status === 401
@@ -104,6 +105,7 @@ function below(basePath: string, { status, headers, body }: ConsoleAnswer): Cons
 
 async function answerApi(call: Omit<Call, 'params'>, path: string): Promise<ConsoleAnswer> {
   const { route, params } = findRoute(apiRoutes, { method: call.request.method, path })
+  refuseMisspelt(route, call.query)
   const { body, events } = await route.run({ ...call, params, fields: fieldsOf(route, call.request) })
   if (events === undefined) return json(statusOf(route), body)
   return {
@@ -115,8 +117,10 @@ async function answerApi(call: Omit<Call, 'params'>, path: string): Promise<Cons
 }
 
 async function* textsOf(events: AsyncIterable<LiveEvent>, { isSocket }: ConsoleRequest): AsyncGenerator<string> {
-  for await (const event of events)
-    yield isSocket ? JSON.stringify(event) : `id: ${event.id}\nevent: records\ndata: ${JSON.stringify(event.records)}\n\n`
+  for await (const event of events) {
+    const news = event.silent === undefined ? '' : `event: silent\ndata: ${JSON.stringify(event.silent)}\n\n`
+    yield isSocket ? JSON.stringify(event) : `${news}id: ${event.id}\nevent: records\ndata: ${JSON.stringify(event.records)}\n\n`
+  }
 }
 
 async function answerPage(call: Omit<Call, 'params'>, path: string): Promise<ConsoleAnswer> {
@@ -164,11 +168,11 @@ function pageAnswer(status: number, { title, main, reloadSeconds }: Page, { path
   return { status, headers: reloadSeconds === undefined ? headers : { ...headers, refresh: String(reloadSeconds) }, body: page.text }
 }
 
-const notThere = /^(UNKNOWN_TOPIC_OR_PARTITION|GROUP_ID_NOT_FOUND|RESOURCE_NOT_FOUND)$/
+const notThere = /^(UNKNOWN_TOPIC_OR_PARTITION|GROUP_ID_NOT_FOUND|RESOURCE_NOT_FOUND|TRANSACTIONAL_ID_NOT_FOUND)$/
 const inTheWay = /^(TOPIC_ALREADY_EXISTS|NON_EMPTY_GROUP|UNKNOWN_MEMBER_ID)$/
 
 function failureOf(error: unknown): { readonly status: number; readonly code: string; readonly message: string } {
-  if (error instanceof HttpError) return { status: error.status, code: 'BAD_REQUEST', message: error.message }
+  if (error instanceof HttpError) return { status: error.status, code: error.code, message: error.message }
   const cause = causeOf(error)
   if (!(cause instanceof OdradekError)) return { status: 500, code: 'UNEXPECTED', message: String(error) }
   const { code, message } = cause

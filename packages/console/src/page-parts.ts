@@ -1,5 +1,5 @@
 // Common parts of the pages.
-import type { Finding } from './checkup/finding.ts'
+import { type Finding, namedExamples } from './checkup/finding.ts'
 import { type Html, html, type Part } from './html.ts'
 import type { Paging } from './paging.ts'
 
@@ -26,10 +26,10 @@ export const formOf = (body: string): URLSearchParams => new URLSearchParams(bod
 
 export const empty = (text: string): Html => html`<p class="empty">${text}</p>`
 
-/** A `#` marks a column of numbers. A table with a nameless column of buttons, or a wide one of words, becomes a list of cards on a narrow screen. */
+/** A `#` marks a column of numbers. A table with a nameless column of buttons, or a wide one, becomes a list of cards on a narrow screen. */
 export function table(columns: readonly string[], rows: readonly (readonly Part[])[], whenEmpty = 'None.'): Html {
   if (rows.length === 0) return empty(whenEmpty)
-  const isStacked = columns.includes('') || (columns.length > 4 && !columns.some((name) => name.startsWith('#')))
+  const isStacked = columns.includes('') || columns.length > 5 || (columns.length > 4 && !columns.some((name) => name.startsWith('#')))
   const isNumber = (name: string): string => (name.startsWith('#') ? 'number' : '')
   const head = columns.map((name) => html`<th class="${isNumber(name)}">${name.replace('#', '')}</th>`)
   const body = rows.map(
@@ -94,8 +94,8 @@ export function duration(ms: number): string {
 
 export const findingList = (findings: readonly Finding[]): Html =>
   html`${findings.map(
-    ({ severity, what, advice, examples }) =>
-      html`<p class="note ${severity}"><strong>${what}.</strong><br>${advice}<br><small>${examples.join(', ')}</small></p>`
+    (one) =>
+      html`<p class="note ${one.severity}"><strong>${one.what}.</strong><br>${one.advice}<br><small>${namedExamples(one).join(', ')}</small></p>`
   )}`
 
 /** The main figures of a page. */

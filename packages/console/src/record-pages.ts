@@ -2,6 +2,7 @@
 
 import { bytesOf, copyOf, placeOf, type RecordToSend, sendRecord } from './actions.ts'
 import { recordAt, recordQueryOf } from './api.ts'
+import { INTERNAL_TOPICS } from './checkup/partitions.ts'
 import type { Content, RecordView } from './contents.ts'
 import { deadLetterOf, replay } from './dead-letters.ts'
 import { parseExactly } from './exact-json.ts'
@@ -10,6 +11,7 @@ import { HttpError, wholeNumber } from './http.ts'
 import { action, address, counted, formOf, heading, type Page, type Redirect, table, timeAt, withQuery } from './page-parts.ts'
 import { type FoundRecords, readRecords } from './records.ts'
 import type { Route } from './router.ts'
+import { blankMark } from './script.ts'
 
 export const recordRoutes: readonly Route<Page | Redirect>[] = [
   {
@@ -42,6 +44,17 @@ export const recordRoutes: readonly Route<Page | Redirect>[] = [
   },
   {
     method: 'POST',
+    path: '/topics/{topic}/records/{partition}/{offset}/edit',
+    run: async (call) => {
+      const [form, record] = [formOf(call.request.body), await recordAt(call)]
+      const letter = deadLetterOf(record)
+      const to = (form.get('to') ?? '').trim() || (letter?.topic ?? call.params.topic)
+      const { partition, offset } = await sendRecord(call.clients, to, recordOf(form, letter?.record ?? record))
+      return { location: address('topics', to, 'records', partition, offset) }
+    }
+  },
+  {
+    method: 'POST',
     path: '/topics/{topic}/records',
     run: async ({ clients, params, request }) => {
       const form = formOf(request.body)
@@ -67,10 +80,17 @@ function isEditable({ key, value, headers }: RecordView): boolean {
   return isLine(key) && isText(value) && headers.every((one) => isLine(one.value) && !/[:\r\n]/.test(one.key))
 }
 
-function sendForm(topic: string, like?: RecordView): Html {
-  const headers = (like?.headers ?? []).map(({ key, value }) => `${key}: ${value?.text ?? ''}`).join('\n')
-  return html`<form method="post" action="${address('topics', topic, 'records')}">
-${like && html`<label>To the topic<input name="to" value="${topic}"></label>`}
+const lineOf = ({ key, value }: RecordView['headers'][number]): string => `${key}: ${value?.text ?? ''}`
+
+/** Clients cannot write to the topics of the coordinators. */
+const targetField = (topic: string): Html =>
+  html`<label>To the topic<input name="to" value="${!INTERNAL_TOPICS.has(topic) && topic}" required></label>`
+
+function sendForm(path: string, edited?: { readonly topic: string; readonly record: RecordView }): Html {
+  const like = edited?.record
+  const headers = (like?.headers ?? []).map(lineOf).join('\n')
+  return html`<form method="post" action="${path}">
+${edited && targetField(edited.topic)}
 <label>Key<input name="key" value="${like?.key?.text}"></label>
 <label>Partition<input name="partition" inputmode="numeric" size="6" placeholder="by key"></label>
 <label class="check"><input type="checkbox" name="tombstone" value="true"${like?.value === null && html` checked`}>Tombstone (no value)</label>
@@ -80,14 +100,25 @@ ${like?.value?.text}</textarea></label>
 ${headers}</textarea></label><button class="main">Send</button></form>`
 }
 
-function recordOf(form: URLSearchParams): RecordToSend {
+/** A form has one kind of line end. An untouched text keeps its own, and an edited one keeps CR LF if it had no other. */
+function withLineEnds(typed: string, original = ''): string {
+  if (typed === original.replace(/\r\n?/g, '\n')) return original
+  return original.includes('\r\n') && !/(?<!\r)\n/.test(original) ? typed.replaceAll('\n', '\r\n') : typed
+}
+
+/** A form shows null and an empty text alike, so untouched fields are taken from the original. */
+function recordOf(form: URLSearchParams, original?: RecordView): RecordToSend {
+  const kept = [...(original?.headers ?? [])]
   const lines = (form.get('headers') ?? '').split('\n').filter((line) => line.trim() !== '')
   return {
-    key: form.get('key') || null,
-    value: form.has('tombstone') ? null : (form.get('value') ?? ''),
+    key: form.get('key') || (original?.key?.text === '' ? '' : null),
+    value: form.has('tombstone') ? null : withLineEnds(form.get('value') ?? '', original?.value?.text),
     partition: wholeNumber(form.get('partition'), 'partition'),
     headers: lines.map((line) => {
-      const [, key, value] = /^([^:]+):\s?(.*)$/.exec(line) ?? []
+      const at = kept.findIndex((one) => lineOf(one) === line)
+      const [same] = at < 0 ? [] : kept.splice(at, 1)
+      if (same !== undefined) return { key: same.key, value: same.value?.text ?? null }
+      const [, key, value] = /^([^:]+):\s?(.*)$/s.exec(line) ?? []
       if (key === undefined) throw new HttpError(400, `A header is written name: value, not ${line}`)
       return { key, value }
     })
@@ -98,6 +129,8 @@ function recordOf(form: URLSearchParams): RecordToSend {
 function shown(content: Content | null, knownFormat?: string): Html {
   if (content === null) return html`<em>null</em>`
   const { decoded, text, base64, isCut } = content
+  const mark = decoded === undefined && text !== undefined ? blankMark(text) : undefined
+  if (mark !== undefined) return html`<em>${mark}</em>`
   const format = decoded?.format ?? (base64 === undefined ? undefined : 'base64')
   return html`<span>${decoded?.text ?? html`${text ?? base64}${isCut && '…'}`}${format !== undefined && format !== knownFormat && html` <small class="tag">${format}</small>`}</span>`
 }
@@ -119,7 +152,7 @@ function readForm(query: URLSearchParams): Html {
 <datalist id="places"><option>newest</option><option>oldest</option></datalist></label>
 <label>Partition<input name="partition" value="${value('partition')}" inputmode="numeric" size="5" placeholder="all"></label>
 <label>Search<input type="search" name="search" value="${value('search')}" placeholder="text, or value.total > 3 and key = o-1"></label>
-<label class="check" title="Hides the records of aborted and open transactions"><input type="checkbox" name="committed" value="true"${value('committed') === 'true' && html` checked`}>Committed only</label>
+<label class="check" title="Hides the records of aborted and open transactions"><input type="checkbox" name="committed" value="true"${['true', 'on'].includes(value('committed')) && html` checked`}>Committed only</label>
 <button class="main">Read</button>
 <p class="hint">Start at <code>newest</code>, <code>oldest</code>, an offset, or a time such as <code>2026-11-21 10:00</code>.</p></form>`
 }
@@ -143,7 +176,7 @@ function recordsPage(topic: string, query: URLSearchParams, { records, scanned, 
 ${offline.length > 0 && html`<p class="note error">The records of ${offline.map((partition) => `${topic}-${partition}`).join(', ')} are left out: no leader is running.</p>`}
 ${problem !== undefined && html`<p class="note">Some records are not decoded. ${problem}.</p>`}
 <div class="buttons">${isNewest && !query.has('after') && offline.length === 0 && html`<p data-live="${live}" data-after="${endId}" data-records="${base}"><button type="button">Follow live</button><output></output></p>`}
-${action('Send a record', sendForm(topic))}</div>
+${!INTERNAL_TOPICS.has(topic) && action('Send a record', sendForm(base))}</div>
 <div class="scroll"><table id="records"><thead><tr><th>Time</th><th class="number">Partition</th><th class="number">Offset</th><th>Key</th><th>Value</th></tr></thead><tbody>${rows}</tbody></table></div>
 ${records.length === 0 && html`<p class="hint" id="empty">${isSearch ? 'No record matches.' : 'There are no records here.'}</p>`}
 <div class="buttons">${nextId !== undefined && html`<a class="button" rel="next" href="${withQuery(query, { after: nextId })}">${further}</a>`}
@@ -175,8 +208,8 @@ ${
 }
 <h2>Send it again</h2>
 <form method="post" action="${base}/copy">
-<label>To the topic<input name="to" value="${topic}"></label><button>Send as it is</button></form>
-${isEditable(like) && action('Change it first', sendForm(letter?.topic ?? topic, like))}`
+${targetField(topic)}<button>Send as it is</button></form>
+${isEditable(like) && action('Change it first', sendForm(`${base}/edit`, { topic: letter?.topic ?? topic, record: like }))}`
   }
 }
 
@@ -184,9 +217,10 @@ function contentPart(name: string, content: Content | null): Html {
   if (content === null) return html`<h2>${name}</h2><pre><em>null</em></pre>`
   const { size, decoded, base64, problem } = content
   const text = decoded?.text ?? content.text
+  const mark = text === undefined ? undefined : blankMark(text)
   const bytes = base64 === undefined && decoded === undefined ? undefined : html`<pre class="bytes">${hexDump(bytesOf(content))}</pre>`
   return html`<h2>${name} <small>${counted(size, 'byte')}${decoded && `, ${decoded.format}`}</small></h2>
-${problem !== undefined && html`<p class="note">${problem}.</p>`}${text === undefined ? bytes : html`<pre>\n${pretty(text)}</pre>`}
+${problem !== undefined && html`<p class="note">${problem}.</p>`}${text === undefined ? bytes : html`<pre>\n${mark === undefined ? pretty(text) : html`<em>${mark}</em>`}</pre>`}
 ${bytes && html`<details><summary class="hint">${text === undefined ? 'As base64' : 'As bytes'}</summary>${text !== undefined && bytes}<pre>${bytesOf(content).toString('base64')}</pre></details>`}`
 }
 

@@ -5,6 +5,7 @@ import { type Clients, keyOf, type Partition } from './clients.ts'
 import { type Content, type Decoder, isPlain, PREVIEW_BYTES, previewOf, type RecordView, viewerOf } from './contents.ts'
 import { filterOf } from './filter.ts'
 import { HttpError } from './http.ts'
+import { noPartition } from './partitions.ts'
 
 export type Place = 'newest' | 'oldest' | { readonly offset: number } | { readonly timestamp: number }
 
@@ -47,6 +48,8 @@ const IDLE_POLLS_MAX = 50
 const LIVE_EVENT_RECORDS = 200
 /** A live stream looks for added partitions this often. */
 const LIVE_METADATA_MS = 2000
+/** A live stream reports a partition whose leader has not answered for this long. */
+const LIVE_SILENCE_MS = 3000
 
 /** The offsets of a partition that one page reads. */
 interface Window {
@@ -180,7 +183,7 @@ async function partitionsOf(consumer: Consumer, { topic, partition }: { topic: s
   const all = await consumer.partitionsFor(topic)
   if (all.length === 0) throw new HttpError(404, `There is no topic ${topic}`)
   const found = all.filter((one) => partition === undefined || one.partition === partition)
-  if (found.length === 0) throw new HttpError(404, `${topic} has ${all.length} partition(s), and no partition ${partition}`)
+  if (found.length === 0) throw noPartition({ topic, partition: partition ?? 0 }, all.length)
   return found.map((one) => ({ topic, partition: one.partition, isOnline: one.leader !== undefined }))
 }
 
@@ -205,13 +208,38 @@ async function rangesOf(consumer: Consumer, partitions: readonly Partition[], { 
 export interface LiveEvent {
   readonly id: string
   readonly records: readonly RecordView[]
+  /** The partitions that do not answer; set only when they have changed. */
+  readonly silent?: readonly number[]
+}
+
+/** A consumer waits for a dead broker without an error, so the leaders are asked beside it. The result gives each change once. */
+function watchLeaders({ admin, world }: Clients, topic: string): (partitions: Iterable<number>) => number[] | undefined {
+  let [silent, told]: number[][] = [[], []]
+  let dueMs = world.clock.monotonicMs() + LIVE_METADATA_MS
+  const ask = async (partitions: readonly number[]): Promise<void> => {
+    dueMs = Number.POSITIVE_INFINITY
+    const wanted = partitions.map((partition) => ({ topic, partition, spec: 'latest' as const }))
+    const found = await admin
+      .listOffsets(wanted, { timeoutMs: LIVE_SILENCE_MS })
+      .outcomes()
+      .catch(() => undefined)
+    silent = partitions.filter((partition) => found?.values.has(keyOf({ topic, partition })) !== true)
+    dueMs = world.clock.monotonicMs() + LIVE_METADATA_MS
+  }
+  return (partitions) => {
+    if (world.clock.monotonicMs() >= dueMs) void ask([...partitions])
+    if (String(silent) === String(told)) return undefined
+    told = silent
+    return silent
+  }
 }
 
 /**
  * Events with each record from a position on. The id of an event contains the offset in each partition, so that a client
  * that reconnects misses nothing. Records are fetched as fast as the client reads the events.
  */
-export async function* liveRecords({ openConsumer, decoder }: Clients, query: LiveQuery, signal: AbortSignal): AsyncGenerator<LiveEvent> {
+export async function* liveRecords(clients: Clients, query: LiveQuery, signal: AbortSignal): AsyncGenerator<LiveEvent> {
+  const { openConsumer, decoder } = clients
   const find = finderOf(query, decoder)
   await using consumer = openConsumer({ ...isolationOf(query), 'metadata.max.age.ms': LIVE_METADATA_MS })
   const given = new Map(placesOf(query.after))
@@ -223,7 +251,8 @@ export async function* liveRecords({ openConsumer, decoder }: Clients, query: Li
     for (const [partition, offset] of places) consumer.seek({ topic: query.topic, partition }, offset)
   }
   assign()
-  const event = (records: readonly RecordView[]): LiveEvent => ({ id: idOf(places), records })
+  const silentOf = watchLeaders(clients, query.topic)
+  const event = (records: readonly RecordView[]): LiveEvent => ({ id: idOf(places), records, silent: silentOf(places.keys()) })
   // The first event gives the client a position for a reconnect.
   yield event([])
   while (!signal.aborted) {
@@ -241,7 +270,8 @@ export async function* liveRecords({ openConsumer, decoder }: Clients, query: Li
     // An event without records keeps the connection open, and detects a client that has disconnected.
     if (signal.aborted) return
     yield event(records)
-    const now = query.partition === undefined ? await consumer.partitionsFor(query.topic).catch(() => []) : []
+    if (query.partition !== undefined) continue
+    const now = await consumer.partitionsFor(query.topic, { timeoutMs: LIVE_METADATA_MS, signal }).catch(() => [])
     if (now.length <= places.size) continue
     for (const { partition } of now) places.set(partition, places.get(partition) ?? 0)
     assign()

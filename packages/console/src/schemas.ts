@@ -123,7 +123,8 @@ const clusterSchemas = {
     stepMs: integer,
     values: listOf(orNull(number)),
     source: { enum: ['brokers', 'samples'] },
-    missingBrokers: listOf(integer)
+    missingBrokers: listOf(integer),
+    silentBrokers: listOf(integer)
   })
 }
 

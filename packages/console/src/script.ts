@@ -1,5 +1,6 @@
-// The script of the pages: it shows local times, asks before risky steps, and adds records as they arrive. The pages work without it. The browser gets the text of the
-// functions below, which therefore must not use anything else of this module.
+// The script of the pages: it shows local times, asks before risky steps, shows errors in their forms, and adds records as they arrive. The
+// pages work without it. The browser gets the text of the functions below,
+// which therefore must not use anything else of this module.
 
 interface PageElement {
   textContent: string | null
@@ -13,10 +14,19 @@ interface PageElement {
   querySelectorAll(selector: string): Iterable<PageElement>
   getAttribute(name: string): string | null
   setAttribute(name: string, value: string): void
-  addEventListener(type: string, listener: (event: { preventDefault(): void }) => void): void
+  addEventListener(type: string, listener: (event: PageEvent) => void): void
+  closest(selector: string): PageElement | null
+  replaceWith(other: PageElement): void
   append(...children: PageElement[]): void
   prepend(...children: PageElement[]): void
   remove(): void
+}
+
+interface PageEvent {
+  readonly target: PageElement
+  readonly submitter: PageElement | null
+  readonly defaultPrevented: boolean
+  preventDefault(): void
 }
 
 interface EventStream {
@@ -29,6 +39,10 @@ interface Page {
   readonly document: PageElement & { createElement(name: string): PageElement }
   readonly confirm: (question: string) => boolean
   readonly history: { readonly length: number; back(): void }
+  readonly location: { readonly pathname: string; assign(url: string): void }
+  readonly fetch: (url: string, options: object) => Promise<Pick<Response, 'ok' | 'redirected' | 'url' | 'text'>>
+  readonly FormData: new (form: PageElement, submitter: PageElement | null) => Iterable<[string, string]>
+  readonly DOMParser: new () => { parseFromString(text: string, type: string): PageElement }
   readonly EventSource: new (url: string) => EventStream
   readonly requestAnimationFrame: (draw: (nowMs: number) => void) => void
 }
@@ -67,7 +81,8 @@ function rowOf(
   add('a', String(offset), 'number').setAttribute('href', `${base}/${partition}/${offset}`)
   for (const [className, content] of Object.entries({ key, value })) {
     const text = content && (content.decoded?.text ?? (content.text ?? content.base64 ?? '') + (content.isCut ? '…' : ''))
-    const shown = add(text === null ? 'em' : 'span', text ?? 'null', className)
+    const mark = text === null ? 'null' : blankMark(text)
+    const shown = add(mark === undefined ? 'span' : 'em', mark ?? text ?? '', className)
     const format = content?.decoded?.format ?? (content?.base64 === undefined ? undefined : 'base64')
     if (format === undefined) continue
     const tag = document.createElement('small')
@@ -77,6 +92,12 @@ function rowOf(
     shown.append(tag)
   }
   return row
+}
+
+/** Words for a text that would be invisible. */
+export function blankMark(text: string): string | undefined {
+  if (text.trim() !== '') return undefined
+  return text === '' ? 'empty' : `white space: ${JSON.stringify(text.slice(0, 20))}${text.length > 20 ? '…' : ''}`
 }
 
 /** Local time as the forms accept it. */
@@ -105,6 +126,40 @@ function prepare(page: Page): void {
   })
 }
 
+/** Sends forms in the background, so that an error appears in its form and the typed values stay. */
+function sendForms(page: Page): void {
+  const { document, location } = page
+  const busy = new Set<PageElement>()
+  const tell = (form: PageElement, note: PageElement): void => {
+    form.querySelector('[role=alert]')?.remove()
+    note.className = 'note error'
+    note.setAttribute('role', 'alert')
+    form.append(note)
+  }
+  const send = async (form: PageElement, body: URLSearchParams, isPost: boolean): Promise<void> => {
+    const path = form.getAttribute('action') ?? location.pathname
+    const answer = await (isPost ? page.fetch(path, { method: 'POST', body }) : page.fetch(`${path}?${body}`, {}))
+    if (answer.redirected || (answer.ok && !isPost)) return location.assign(answer.url)
+    const other = new page.DOMParser().parseFromString(await answer.text(), 'text/html')
+    const [failure, main] = [other.querySelector('[data-failure]'), other.querySelector('main')]
+    if (failure !== null) tell(form, failure)
+    else if (main !== null) document.querySelector('main')?.replaceWith(main)
+    else throw new Error('The answer is no page of the console')
+  }
+  document.addEventListener('submit', (event) => {
+    const { target: form, submitter } = event
+    const isPost = form.getAttribute('method') === 'post'
+    if (event.defaultPrevented || (!isPost && form.closest('.action') === null)) return
+    event.preventDefault()
+    if (busy.has(form)) return
+    busy.add(form)
+    form.setAttribute('aria-busy', 'true')
+    send(form, new URLSearchParams([...new page.FormData(form, submitter)]), isPost)
+      .catch(() => tell(form, Object.assign(document.createElement('p'), { textContent: 'The console does not answer.' })))
+      .finally(() => busy.delete(form) && form.setAttribute('aria-busy', 'false'))
+  })
+}
+
 function start(page: Page): void {
   const { document, EventSource, requestAnimationFrame } = page
   const [rowsMax, drawIntervalMs, closed] = [200, 250, 2]
@@ -118,6 +173,7 @@ function start(page: Page): void {
   let count = 0
   let drawnAtMs = 0
   let waiting: ShownRecord[] = []
+  let trouble = ''
 
   // Few frames draw, and only the records that stay in the table, so that the work does not grow with the rate of the topic.
   const draw = (nowMs: number): void => {
@@ -126,7 +182,7 @@ function start(page: Page): void {
       return
     }
     drawnAtMs = nowMs
-    output.textContent = `${count} new`
+    output.textContent = `${count} new${trouble}`
     document.querySelector('#empty')?.remove()
     for (const record of waiting.splice(0))
       rows.prepend(rowOf(page, record, { time: timeOf(record.timestamp), base: live.dataset.records ?? '' }))
@@ -146,9 +202,19 @@ function start(page: Page): void {
       const records: ShownRecord[] = JSON.parse(data)
       after = lastEventId
       count += records.length
-      if (records.length === 0) output.textContent = `${count} new`
+      if (records.length === 0) output.textContent = `${count} new${trouble}`
       if (waiting.length === 0 && records.length > 0) requestAnimationFrame(draw)
       waiting = waiting.concat(records).slice(-rowsMax)
+    })
+    stream.addEventListener('open', () => {
+      trouble = ''
+    })
+    stream.addEventListener('silent', ({ data }) => {
+      const silent: number[] = JSON.parse(data)
+      trouble =
+        silent.length === 0
+          ? ''
+          : `, waiting: no broker answers for partition ${silent.slice(0, 5).join(', ')}${silent.length > 5 ? ' and more' : ''}`
     })
     stream.addEventListener('error', () => {
       if (stream?.readyState === closed) pause()
@@ -158,4 +224,4 @@ function start(page: Page): void {
   button.addEventListener('click', () => (stream === undefined ? follow() : pause()))
 }
 
-export const SCRIPT = `${rowOf}\n${timeOf}\n;(${prepare})(globalThis)\n;(${start})(globalThis)\n`
+export const SCRIPT = `${rowOf}\n${blankMark}\n${timeOf}\n;(${prepare})(globalThis)\n;(${sendForms})(globalThis)\n;(${start})(globalThis)\n`

@@ -47,6 +47,7 @@ button, .action > summary, a.button { cursor: pointer; white-space: nowrap; text
 button.main { color: var(--card); background: var(--accent); border-color: var(--accent); font-weight: 600 } button.bad, .action > summary.bad { color: var(--bad) }
 .buttons { display: flex; flex-wrap: wrap; gap: 0.5rem; align-items: baseline; margin: 0.75rem 0 } .buttons > * { margin: 0 } .buttons > [open] { flex: 1 1 100% }
 .action > summary, a.button { display: inline-flex; align-items: center } .action > summary::after { content: '…' } .action > form { margin: 0.5rem 0 0 }
+form[aria-busy=true] button { opacity: 0.6; cursor: progress }
 output { margin-left: 0.4rem; color: var(--muted) }
 .settings { display: grid; gap: 0.9rem 1.5rem; align-items: start; grid-template-columns: repeat(auto-fill, minmax(min(100%, 22rem), 1fr)) } .settings .wide { grid-column: 1 / -1 } .settings button { justify-self: start }
 details { margin: 0.75rem 0 } td details { margin: 0 } summary { cursor: pointer } .settings summary { color: var(--accent); margin-bottom: 0.5rem }
@@ -61,6 +62,7 @@ figure { margin: 0.75rem 0; font-size: 0.8rem; color: var(--muted) } figcaption 
 .topology g rect { fill: var(--accent); stroke: none } .topology g text { fill: var(--card); font-weight: 600 }
 @media (max-width: 40rem) {
   .brand { margin-top: 0.6rem } header nav a { padding: 0.5rem 0 } header nav:has(:nth-child(6)) { column-gap: 0.6rem; font-size: 0.75rem } nav { column-gap: 0.9rem } th, td { padding: 0.4rem } th, th.number { font-size: 0.72rem; white-space: normal }
+  td:first-child, td:nth-child(2):nth-last-child(-n + 3) { overflow-wrap: anywhere } td .tag { white-space: normal }
   .stacked thead, .configs thead, #records thead { display: none } :is(.stacked, .configs, #records) tr:first-child { border: 0 }
   .stacked tr, .configs tr { display: block; padding: 0.4rem } .stacked td { display: flex; gap: 0 0.3rem; padding: 0.1rem 0.3rem; overflow-wrap: anywhere; text-align: left } .stacked td:empty { display: none }
   .stacked td::before { content: attr(data-label); flex: 0 0 7.5rem; color: var(--muted) } .configs td { display: block; padding: 0.1rem 0.3rem }

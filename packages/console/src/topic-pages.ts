@@ -23,7 +23,7 @@ import {
 import { pageOf } from './paging.ts'
 import type { Call, Route } from './router.ts'
 import { type Setting, settingsTable } from './settings-table.ts'
-import { growTopic, listTopics, readersOf, readTopic, sumOf, type TopicList, type TopicView } from './topics.ts'
+import { createTopic, deleteTopic, growTopic, listTopics, readersOf, readTopic, sumOf, type TopicList, type TopicView } from './topics.ts'
 
 export const topicRoutes: readonly Route<Page | Redirect>[] = [
   {
@@ -41,8 +41,7 @@ export const topicRoutes: readonly Route<Page | Redirect>[] = [
         wholeNumber(form.get(field), field, { least: 1 })
       )
       const configs = form.has('compact') ? { 'cleanup.policy': 'compact' } : {}
-      await clients.admin.createTopics([{ name, numPartitions, replicationFactor, configs }])
-      clients.catalog.forget()
+      await createTopic(clients, { name, numPartitions, replicationFactor, configs })
       return { location: address('topics', name) }
     }
   },
@@ -83,8 +82,7 @@ export const topicRoutes: readonly Route<Page | Redirect>[] = [
     run: async ({ clients, params, request }) => {
       if (formOf(request.body).get('name') !== params.topic)
         throw new HttpError(400, `Nothing was deleted: type the name of the topic, ${params.topic}`)
-      await clients.admin.deleteTopics([params.topic])
-      clients.catalog.forget()
+      await deleteTopic(clients, params.topic)
       return { location: '/topics' }
     }
   }

@@ -1,10 +1,12 @@
 // Topics in pages, and one topic with its partitions and settings.
+import type { NewTopic } from '@odradek/client'
 import type { TopicSummary } from './catalog.ts'
 import { BRIEFLY, type Clients, keyOf, type Partition } from './clients.ts'
 import { readFigure } from './figures.ts'
 import { placesOfGroups } from './groups.ts'
 import { HttpError, wholeNumber } from './http.ts'
 import { type Paging, pageOf } from './paging.ts'
+import { readPartitions, untilShown } from './partitions.ts'
 import { type Setting, settingsOf } from './settings-table.ts'
 
 export interface TopicRow extends TopicSummary {
@@ -107,9 +109,8 @@ async function endpointsOf(admin: Clients['admin'], partitions: readonly Partiti
   return { starts, ends }
 }
 
-export async function readTopic({ metadata, admin }: Clients, name: string): Promise<TopicView> {
-  const found = await metadata.partitionsFor(name)
-  if (found.length === 0) throw new HttpError(404, `There is no topic ${name}`)
+export async function readTopic({ admin }: Clients, name: string): Promise<TopicView> {
+  const found = await readPartitions(admin, name)
   const [{ starts, ends }, sizes, described] = await Promise.all([
     endpointsOf(
       admin,
@@ -124,7 +125,7 @@ export async function readTopic({ metadata, admin }: Clients, name: string): Pro
       partition: one.partition,
       leader: one.leader?.id,
       replicas: one.replicas.map(({ id }) => id),
-      isr: one.inSyncReplicas.map(({ id }) => id),
+      isr: one.isr.map(({ id }) => id),
       start: starts.get(keyOf(one)),
       end: ends.get(keyOf(one)),
       bytes: sizes.get(keyOf(one))
@@ -133,11 +134,21 @@ export async function readTopic({ metadata, admin }: Clients, name: string): Pro
   }
 }
 
-export async function growTopic({ admin, catalog }: Clients, name: string, count: string): Promise<void> {
+export async function createTopic(clients: Clients, topic: NewTopic): Promise<void> {
+  await clients.admin.createTopics([topic])
+  await untilShown(clients, topic.name, (partitions) => partitions > 0)
+}
+
+export async function deleteTopic(clients: Clients, name: string): Promise<void> {
+  await clients.admin.deleteTopics([name])
+  await untilShown(clients, name, (partitions) => partitions === 0)
+}
+
+export async function growTopic(clients: Clients, name: string, count: string): Promise<void> {
   const totalCount = wholeNumber(count, 'count', { least: 1 })
-  if (totalCount === undefined) throw new HttpError(400, 'count is the new number of partitions')
-  await admin.createPartitions({ [name]: { totalCount } })
-  catalog.forget()
+  if (totalCount === undefined) throw new HttpError(400, 'Give the new number of partitions as count')
+  await clients.admin.createPartitions({ [name]: { totalCount } })
+  await untilShown(clients, name, (partitions) => partitions >= totalCount)
 }
 
 export interface Reader {
@@ -149,9 +160,8 @@ export interface Reader {
 }
 
 /** The groups with offsets in a topic, the one that is most behind first. */
-export async function readersOf({ admin, metadata }: Clients, topic: string): Promise<Reader[]> {
-  const partitions = await metadata.partitionsFor(topic)
-  if (partitions.length === 0) throw new HttpError(404, `There is no topic ${topic}`)
+export async function readersOf({ admin }: Clients, topic: string): Promise<Reader[]> {
+  const partitions = await readPartitions(admin, topic)
   const online = partitions.filter(({ leader }) => leader !== undefined)
   const [groups, { ends }] = await Promise.all([placesOfGroups(admin), endpointsOf(admin, online)])
   const readers = groups.flatMap(({ groupId, type = 'classic', groupState, places }) => {

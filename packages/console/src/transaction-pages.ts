@@ -2,7 +2,7 @@ import { positionOf } from './api.ts'
 import { html } from './html.ts'
 import { address, counted, duration, heading, number, type Page, type Redirect, risky, stateTag, table, timeAt } from './page-parts.ts'
 import type { Route } from './router.ts'
-import { abortHanging, listProducers, listTransactions, type ProducerRow, type TransactionList } from './transactions.ts'
+import { abortHanging, abortTransaction, listProducers, listTransactions, type ProducerRow, type TransactionList } from './transactions.ts'
 
 export const transactionRoutes: readonly Route<Page | Redirect>[] = [
   {
@@ -14,7 +14,7 @@ export const transactionRoutes: readonly Route<Page | Redirect>[] = [
     method: 'POST',
     path: '/transactions/{id}/abort',
     run: async ({ clients, params }) => {
-      await clients.admin.forceTerminateTransaction(params.id)
+      await abortTransaction(clients, params.id)
       return { location: '/transactions' }
     }
   },

@@ -2,6 +2,7 @@
 import type { ProducerState } from '@odradek/client'
 import { type Clients, keyOf, type Partition } from './clients.ts'
 import { HttpError } from './http.ts'
+import { readPartitions } from './partitions.ts'
 
 export interface TransactionRow {
   readonly transactionalId: string
@@ -36,12 +37,17 @@ export async function listTransactions({ admin }: Clients): Promise<TransactionL
 
 const isOpen = ({ state }: { readonly state: string }): boolean => state === 'Ongoing'
 
+/** An unknown id is refused first, because the request that fences its producer would create it. */
+export async function abortTransaction({ admin }: Clients, transactionalId: string): Promise<void> {
+  await admin.describeTransactions([transactionalId])
+  await admin.forceTerminateTransaction(transactionalId)
+}
+
 export type ProducerRow = ProducerState & { readonly partition: number }
 
 /** The idempotent and transactional producers that the partitions of a topic remember, those with an open transaction first. */
-export async function listProducers({ admin, metadata }: Clients, topic: string): Promise<ProducerRow[]> {
-  const partitions = await metadata.partitionsFor(topic)
-  if (partitions.length === 0) throw new HttpError(404, `There is no topic ${topic}`)
+export async function listProducers({ admin }: Clients, topic: string): Promise<ProducerRow[]> {
+  const partitions = (await readPartitions(admin, topic)).map(({ partition }) => ({ topic, partition }))
   const found = await admin.describeProducers(partitions)
   const isIdle = (one: ProducerState): number => Number(one.currentTransactionStartOffset === undefined)
   return partitions

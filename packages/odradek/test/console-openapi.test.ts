@@ -9,7 +9,11 @@ import { startConsole } from './support/console.ts'
 
 interface Description {
   readonly components: object
-  readonly paths: Record<string, Record<string, { responses: Record<string, { content?: Record<string, Record<string, object>> }> }>>
+  readonly paths: Record<string, Record<string, { requestBody?: Body; responses: Record<string, Body> }>>
+}
+
+interface Body {
+  readonly content?: Record<string, Record<string, object>>
 }
 
 /** The description allows fields of later releases; the test allows only the described ones. */
@@ -18,12 +22,18 @@ const closed = (_: string, value: unknown) =>
 
 async function checkedCalls(url: string) {
   const { paths, components }: Description = JSON.parse(await (await fetch(`${url}/api/openapi.json`)).text(), closed)
-  const ajv = new Ajv2020({ keywords: ['components'], inlineRefs: false })
+  const ajv = new Ajv2020({ keywords: ['components'], inlineRefs: false, allowUnionTypes: true })
   const uncalled = new Set(Object.entries(paths).flatMap(([path, methods]) => Object.keys(methods).map((method) => `${method} ${path}`)))
   const call = async (method: 'get' | 'post' | 'delete', target: string, body?: object, expected = 'success') => {
     const fits = (template: string) => new RegExp(`^${template.replace(/\{\w+\}/g, '[^/]+')}(\\?|$)`).test(`/api${target}`)
     const path = Object.keys(paths).find(fits) ?? assert.fail(`${target} is not described`)
-    const { responses } = paths[path][method]
+    const { requestBody, responses } = paths[path][method]
+    if (body !== undefined) {
+      const fits = ajv.compile(requestBody?.content?.['application/json'].schema ?? assert.fail(`${target} has no body`))
+      assert.ok(fits(body), `${target}: ${ajv.errorsText(fits.errors)}`)
+      for (const name of Object.keys(body)) assert.ok(!fits({ ...body, [name]: [] }), `${target}: ${name} has no type`)
+      assert.equal(fits({}), target.endsWith('/copy'), `${target} needs no field`)
+    }
     const answer = await fetch(`${url}/api${target}`, {
       method,
       headers: { 'content-type': 'application/json' },
@@ -100,6 +110,7 @@ test('every operation answers as its description says', { timeout: 120_000 }, as
   await call('post', '/quotas', { entity: 'user=alice, client-id=*', name: 'producer_byte_rate', value: 1000 })
   while (Object.values<unknown[]>(await call('get', '/access')).some(({ length }) => length === 0)) await setTimeout(20)
   await call('delete', '/acls', acl)
+  await call('delete', '/acls', { ...acl, resourceName: 'absent' }, 'error')
   await call('delete', '/users/alice')
 
   await call('get', '/topics/absent', undefined, 'error')

@@ -109,6 +109,17 @@ describe('the console in a browser', { skip: program === undefined && 'no Chromi
     assert.deepEqual([await isSentAfter(false), await isSentAfter(true)], [false, true])
   })
 
+  test('an error appears in its form, which keeps its values', { timeout: 60_000 }, async () => {
+    await browser.goTo(`${url}/topics`)
+    const form = "document.querySelector('details form')"
+    const submit = (name: string) => browser.evaluate(`${form}.elements.name.value = '${name}'; ${form}.requestSubmit()`)
+    await browser.evaluate(`${form}.parentNode.open = true; ${form}.elements.partitions.value = '2'`)
+    await submit('a b')
+    await browser.until(`/invalid/.test(${form}?.querySelector('[role=alert]')?.innerText)`, 400)
+    await submit('corrected')
+    await browser.until("location.pathname === '/topics/corrected' && document.querySelector('dd')?.textContent === '2'")
+  })
+
   test('a page of another site can link to the console, and nothing else', { timeout: 60_000 }, async (t) => {
     await client.admin().createTopics(['private'])
     const other = createServer((_, response) => response.writeHead(200, { 'content-type': 'text/html' }).end('<body>')).listen(
@@ -181,6 +192,8 @@ describe('the console in a browser', { skip: program === undefined && 'no Chromi
     for (const path of [...Object.values(shopPages), '/topics/made-by-hand/records', '/topics/made-by-hand/records/0/0']) {
       await browser.goTo(`${url}${path}`)
       assert.equal(await browser.evaluate('document.documentElement.scrollWidth <= 400'), true, path)
+      const isClipped = "[...document.querySelectorAll('.scroll:has(table)')].some((one) => one.scrollWidth > one.clientWidth)"
+      assert.equal(await browser.evaluate(isClipped), false, path)
       assert.equal(await browser.evaluate("performance.getEntriesByType('navigation')[0].responseStatus"), 200, path)
     }
     await browser.goTo(`${url}${shopPages.topology}`)

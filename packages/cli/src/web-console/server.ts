@@ -53,13 +53,10 @@ async function answer(console: Answering, request: IncomingMessage, response: Se
   const gone = new AbortController()
   response.once('close', () => gone.abort())
   const text = await bodyOf(request)
-  if (text === undefined) {
-    response.writeHead(413, { connection: 'close' }).end(`A request has at most ${BODY_BYTES_MAX} bytes\n`)
-    return
-  }
+  const content = text === undefined ? { body: '', exceededBytes: BODY_BYTES_MAX } : { body: text }
   const { method = 'GET', url = '/', headers } = request
-  const { status, headers: given, body } = await console.answer({ method, url, headers, body: text, signal: gone.signal })
-  response.writeHead(status, given)
+  const { status, headers: given, body } = await console.answer({ method, url, headers, ...content, signal: gone.signal })
+  response.writeHead(status, text === undefined ? { ...given, connection: 'close' } : given)
   if (typeof body === 'string') {
     response.end(method === 'HEAD' ? undefined : body)
     return

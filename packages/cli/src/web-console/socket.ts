@@ -23,8 +23,10 @@ const INTERNAL_ERROR = 1011
 export async function serveSocket(console: Answering, { request, socket, head, messageBytesMax, signal }: Upgrade): Promise<void> {
   const { url = '', headers } = request
   const [, topicPath] = /^((?:\/[^/?]+)*\/api\/topics\/[^/?]+)\/live(\?|$)/.exec(url) ?? []
-  if (topicPath === undefined)
-    return refuse(socket, { status: 404, headers: {}, body: 'WebSockets are served at /api/topics/TOPIC/live\n' })
+  if (topicPath === undefined) {
+    const body = JSON.stringify({ code: 'NOT_FOUND', message: 'WebSockets are served at /api/topics/TOPIC/live' })
+    return refuse(socket, { status: 404, headers: { 'content-type': 'application/json' }, body })
+  }
   const answer = await console.answer({ method: 'GET', url, headers, body: '', isSocket: true, signal })
   if (typeof answer.body === 'string') return refuse(socket, answer)
   let opened: WebSocket | undefined

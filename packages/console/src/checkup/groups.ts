@@ -2,7 +2,7 @@
 // progress. Offsets alone do not show the last one, because transaction markers have offsets too, and every working group has some lag.
 // Therefore a record must exist and have waited for a long time, and the committed offset must not change for longer than the usual commit
 // interval.
-import type { GroupListing } from '@odradek/client'
+import type { CallOptions, GroupListing } from '@odradek/client'
 import { type Clients, keyOf, type Partition } from '../clients.ts'
 import { describeGroup, type Group, type GroupPartition, groupPartitions } from '../groups.ts'
 import { counted, type Finding, findingOf } from './finding.ts'
@@ -95,15 +95,13 @@ function passingFindings(rebalancing: readonly Standing[], waiting: readonly Wai
   ]
 }
 
-/** Consumer groups. Clients that assign partitions themselves leave only offsets, and console consumers leave unused groups. */
+/** Groups that read topics. Clients that assign partitions themselves leave only offsets, and console consumers leave unused groups. */
 const isLooked = ({ groupId, protocol, type = 'classic', isSimpleConsumerGroup }: GroupListing): boolean =>
-  (type === 'consumer' || (type === 'classic' && protocol === 'consumer')) &&
-  !isSimpleConsumerGroup &&
-  !/^console-consumer-\d+$/.test(groupId)
+  (type !== 'classic' || protocol === 'consumer') && !isSimpleConsumerGroup && !/^console-(consumer-\d+|share-consumer)$/.test(groupId)
 
 const told = ({ listing, waiting }: Standing): string =>
   `${listing.groupId} (${counted(
-    waiting.reduce((sum, { from, end = from }) => sum + end - from, 0),
+    waiting.reduce((sum, { from, end = from, lag = 0 }) => sum + Math.min(lag, end - from), 0),
     'record',
     'records'
   )})`
@@ -162,18 +160,29 @@ async function hasRecord({ openConsumer }: Clients, { topic, partition, from, co
   return false
 }
 
-/** Partitions whose first unread record is old, and whose committed offset does not change. */
-async function withoutProgress(clients: Clients, groups: readonly Standing[]): Promise<Waiting[]> {
-  const { admin, world } = clients
+/** Partitions whose first unread record is old. */
+export async function longWaiting<T extends Partition & { readonly from: number }>(
+  { admin, world }: Clients,
+  waiting: readonly T[],
+  options?: CallOptions
+): Promise<T[]> {
   const timestamp = world.clock.now() - WAITING_MS
-  const waiting = groups.flatMap((group) => group.waiting).filter(({ member }) => member !== undefined)
   const wanted = new Map(waiting.map(({ topic, partition }) => [keyOf({ topic, partition }), { topic, partition, spec: { timestamp } }]))
-  const { values } = await admin.listOffsets([...wanted.values()]).outcomes()
+  const { values } = await admin.listOffsets([...wanted.values()], options).outcomes()
   // The first younger record marks the end of the old ones; it may not exist.
-  const old = waiting.filter((one) => {
+  return waiting.filter((one) => {
     const young = values.get(keyOf(one))?.offset
     return young !== undefined && (young < 0 || young > one.from)
   })
+}
+
+/** Partitions whose first unread record is old, and whose committed offset does not change. */
+async function withoutProgress(clients: Clients, groups: readonly Standing[]): Promise<Waiting[]> {
+  const { admin, world } = clients
+  const old = await longWaiting(
+    clients,
+    groups.flatMap((group) => group.waiting).filter(({ member }) => member !== undefined)
+  )
   if (old.length === 0) return []
   await new Promise<void>((resolve) => world.timers.schedule(COMMIT_MS, resolve))
   const groupIds = [...new Set(old.map(({ group }) => group))]

@@ -66,7 +66,7 @@ async function belowMinimum(admin: Clients['admin'], reduced: readonly Partition
 /** In a cluster of several brokers, internal topics with one replica lose groups or transactions when a broker fails. */
 function aloneInternal(partitions: readonly PartitionInfo[]): Finding[] {
   const brokers = new Set(partitions.flatMap(({ replicas }) => replicas.map(({ id }) => id)))
-  const alone = partitions.filter(({ topic, replicas }) => internal.has(topic) && replicas.length === 1)
+  const alone = partitions.filter(({ topic, replicas }) => INTERNAL_TOPICS.has(topic) && replicas.length === 1)
   const topics = brokers.size < 2 ? [] : [...new Set(alone.map(({ topic }) => topic))]
   return findingOf('internal-topics-alone', 'warning', topics, () => ({
     what: `${counted(topics.length, 'internal topic has', 'internal topics have')} one replica in a cluster of several brokers: without that broker, groups and transactions stop`,
@@ -74,4 +74,4 @@ function aloneInternal(partitions: readonly PartitionInfo[]): Finding[] {
   }))
 }
 
-const internal: ReadonlySet<string> = new Set(['__consumer_offsets', '__transaction_state', '__share_group_state'])
+export const INTERNAL_TOPICS: ReadonlySet<string> = new Set(['__consumer_offsets', '__transaction_state', '__share_group_state'])

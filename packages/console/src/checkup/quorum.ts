@@ -1,4 +1,5 @@
 // Checks the metadata quorum: missing or lagging voters, and the clock of the active controller compared with the local one.
+import type { QuorumInfo } from '@odradek/client'
 import type { Clients } from '../clients.ts'
 import { counted, type Finding, findingOf } from './finding.ts'
 
@@ -17,16 +18,29 @@ export async function quorumFindings(clients: Clients): Promise<Finding[]> {
 
 async function lookAtQuorum({ admin, world }: Clients): Promise<Finding[]> {
   const asked = world.clock.now()
-  const { leaderId, voters } = await admin.describeMetadataQuorum()
-  const answered = world.clock.now()
-  // The leader's own entry contains its current time.
-  const time = voters.find(({ replicaId }) => replicaId === leaderId)?.lastCaughtUpTimestamp
+  const quorum = await admin.describeMetadataQuorum()
+  const [time, answered] = [timeOfLeader(quorum), world.clock.now()]
+  const skew = time === undefined ? 0 : Math.max(0, time - answered, asked - time)
+  return [
+    ...voterFindings(quorum),
+    ...findingOf('clock-skew', 'warning', skew > SKEW_MS ? [`controller ${quorum.leaderId}`] : [], () => ({
+      what: `The clock of the active controller and the one here are ${Math.round(skew / 1000)} s apart`,
+      advice: 'Synchronize every machine by NTP: retention, transactions and tokens depend on the clock.'
+    }))
+  ]
+}
+
+/** The leader's own entry contains its current time. */
+export const timeOfLeader = ({ leaderId, voters }: QuorumInfo): number | undefined =>
+  voters.find(({ replicaId }) => replicaId === leaderId)?.lastCaughtUpTimestamp
+
+export function voterFindings(quorum: QuorumInfo): Finding[] {
+  const [{ voters }, time] = [quorum, timeOfLeader(quorum)]
   const late = time === undefined ? [] : voters.filter((one) => time - (one.lastCaughtUpTimestamp ?? 0) > BEHIND_MS)
   const behind = late.filter(({ lastFetchTimestamp = 0 }) => (time ?? 0) - lastFetchTimestamp <= BEHIND_MS).map(idOf)
   const lost = late.map(idOf).filter((id) => !behind.includes(id))
   const present = voters.length - lost.length
   const isLast = present - 1 <= voters.length / 2
-  const skew = time === undefined ? 0 : Math.max(0, time - answered, asked - time)
   return [
     ...findingOf('voters-lost', isLast ? 'error' : 'warning', lost, () => ({
       what: `${counted(lost.length, 'controller', 'controllers')} of ${voters.length} in the metadata quorum ${lost.length === 1 ? 'is' : 'are'} away${isLast ? ': if one more fails, the cluster accepts no changes' : ''}`,
@@ -35,10 +49,6 @@ async function lookAtQuorum({ admin, world }: Clients): Promise<Finding[]> {
     ...findingOf('voters-behind', 'warning', behind, () => ({
       what: `${counted(behind.length, 'controller is', 'controllers are')} behind in the metadata log`,
       advice: 'Check the disk and the network of these nodes: kafka-metadata-quorum describe --replication shows their lag.'
-    })),
-    ...findingOf('clock-skew', 'warning', skew > SKEW_MS ? [`controller ${leaderId}`] : [], () => ({
-      what: `The clock of the active controller and the one here are ${Math.round(skew / 1000)} s apart`,
-      advice: 'Synchronize every machine by NTP: retention, transactions and tokens depend on the clock.'
     }))
   ]
 }

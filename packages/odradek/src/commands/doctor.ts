@@ -1,17 +1,20 @@
 // odradek doctor: the problems of a cluster or a data directory, with advice.
 import { resolve } from 'node:path'
-import type { Checkup } from '@odradek/console/checkup'
+import type { Checkup, Finding } from '@odradek/console/checkup'
 import { type Arguments, type CommandSpec, readArguments } from './arguments.ts'
 import { adminSettings, withKafka } from './connect.ts'
 import type { CommandIo } from './io.ts'
 import { type Form, print } from './output.ts'
+
+/** The other commands call their forms for people table and wide. */
+const FORMS = ['text', 'table', 'wide', 'json', 'yaml'] as const
 
 export const spec: CommandSpec = {
   usage: 'doctor [DIR...]',
   about:
     'Finds problems of a cluster, or of the data directories DIR, with advice. It changes nothing.\nExit code: 0 no problems, 2 problems found, 1 the check failed.',
   options: {
-    output: { short: 'o', value: 'FORM', choices: ['text', 'json', 'yaml'], help: 'text, json or yaml (default: text; json when piped)' }
+    output: { short: 'o', value: 'FORM', choices: FORMS, help: 'text (also table, wide), json or yaml (default: text; json when piped)' }
   },
   most: Number.POSITIVE_INFINITY
 }
@@ -21,9 +24,10 @@ const WRONG = 2
 export async function doctor(argv: readonly string[], io: CommandIo): Promise<number> {
   const args = readArguments(spec, argv, io)
   if (args === undefined) return 0
+  const chosen = args.choice('output', FORMS) ?? (io.isOutputTerminal ? 'text' : 'json')
+  const form = chosen === 'json' || chosen === 'yaml' ? chosen : 'text'
   const found = args.rest.length === 0 ? await examineTheCluster(args, io) : await examineFolders(args.rest, io)
-  const form = args.choice('output', ['text', 'json', 'yaml']) ?? (io.isOutputTerminal ? 'text' : 'json')
-  if (form === 'text') io.out(textOf(found, io))
+  if (form === 'text') io.out(await textOf(found, io))
   else print({ rows: found.findings.map((one) => ({ ...one })), columns: [] }, form satisfies Form, io)
   if (form !== 'text') for (const { part, why } of found.unknown) io.err(`Not checked: ${part} (${why})\n`)
   return found.findings.length === 0 ? 0 : WRONG
@@ -57,13 +61,13 @@ async function examineFolders(folders: readonly string[], io: CommandIo): Promis
   )
 }
 
-function textOf({ findings, unknown }: Checkup, io: CommandIo): string {
+async function textOf({ findings, unknown }: Checkup, io: CommandIo): Promise<string> {
+  const { namedExamples } = await import('@odradek/console/checkup')
+  const linesOf = (finding: Finding): string[] => namedExamples(finding).map((one) => `  ${one}\n`)
   const isColoured = io.isOutputTerminal && io.env.NO_COLOR === undefined
   const marked = (severity: 'error' | 'warning'): string =>
     isColoured ? `\u001b[${severity === 'error' ? 31 : 33}m${severity}\u001b[0m` : severity
-  const told = findings.map(
-    ({ severity, what, advice, examples }) => `${marked(severity)}: ${what}.\n${examples.map((one) => `  ${one}\n`).join('')}  ${advice}\n`
-  )
+  const told = findings.map((one) => `${marked(one.severity)}: ${one.what}.\n${linesOf(one).join('')}  ${one.advice}\n`)
   const unseen = unknown.map(({ part, why }) => `Not checked: ${part} (${why})\n`)
   return [findings.length === 0 ? 'No problems found.\n' : told.join('\n'), ...unseen].join('')
 }
