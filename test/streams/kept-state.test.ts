@@ -1,18 +1,23 @@
 // Global stores on disk and stores of the user over restarts, and the metrics of processors and caches.
 import assert from 'node:assert/strict'
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync, statSync, truncateSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Kafka } from '@odradek/client'
 import {
+  BuiltInDslStoreSuppliers,
   KafkaStreams,
+  KeyQuery,
   type KeyValueStore,
   keyValueStore,
+  Materialized,
   type ProcessorContext,
+  StateQueryRequest,
   StreamsBuilder,
   type StreamsOptions,
+  TimestampedKeyQuery,
   TimeWindows
 } from '@odradek/streams'
 import { type EmbeddedKafka, startKafka } from 'odradek'
@@ -32,7 +37,7 @@ describe('state that outlives an application', { timeout: 120_000 }, () => {
   let kafka: Kafka
 
   before(async () => {
-    broker = await startKafka({ config: quickGroups })
+    broker = await startKafka({ config: { ...quickGroups, 'odradek.metrics.listener': '127.0.0.1:0' } })
     kafka = new Kafka({ brokers: broker.bootstrapServers })
   })
   after(async () => {
@@ -98,6 +103,106 @@ describe('state that outlives an application', { timeout: 120_000 }, () => {
     await producer.send('anew', { key: 'c', value: '3' })
     await admin.deleteRecords([{ topic: 'anew', partition: 0, beforeOffset: 3 }])
     assert.deepEqual(await run(), ['c,3', 1])
+  })
+
+  for (const [name, folder] of [
+    ['table', '0_0'],
+    ['globalTable', 'global']
+  ] as const)
+    test(`a ${name} whose file is truncated is restored`, async () => {
+      const { open, run, send } = await application(name, (builder) => builder[name](name, { ...text, store: 's' }))
+      await send('k', 'v')
+      {
+        await using streams = open({ stateDir })
+        await streams.start()
+        await until(() => contentOf(streams) === 'k,v')
+      }
+      const file = join(stateDir, name, folder, 'stores.mdb')
+      for (const share of [0.5, 0.001, 0]) {
+        truncateSync(file, Math.floor(statSync(file).size * share))
+        assert.deepEqual(await run(), ['k,v', 1])
+      }
+      assert.deepEqual(await run(), ['k,v', 0])
+    })
+
+  test('a truncated file with a store without a changelog stops the application, and is kept', async () => {
+    const { run } = await application('unlogged', (builder) =>
+      builder.stream('unlogged', text).groupByKey().count({ store: 's', logging: false })
+    )
+    await run()
+    const file = join(stateDir, 'unlogged/0_0/stores.mdb')
+    for (const size of [9000, 0]) {
+      truncateSync(file, size)
+      const message = /0_0.stores.mdb is truncated, and no changelog has the content of s: replace the file .* or delete it/
+      await assert.rejects(run(), { code: 'STATE_STORE_FAILED', message })
+      assert.equal(statSync(file).size, size)
+    }
+  })
+
+  test('the suppliers of an application choose the stores whose operations choose none', async () => {
+    const { open } = await application('chosen', (builder) => {
+      const grouped = builder.stream('chosen', text).groupByKey()
+      grouped.count({ store: 'default' })
+      grouped.count(Materialized.as<string, number>('disk').withStoreType(BuiltInDslStoreSuppliers.ROCKS_DB))
+    })
+    const suppliers = 'org.apache.kafka.streams.state.BuiltInDslStoreSuppliers$InMemoryDslStoreSuppliers'
+    await using streams = open({ stateDir, 'dsl.store.suppliers.class': suppliers })
+    await streams.start()
+    const iterators = (tags: Record<string, string>) => streams.metrics().get('num-open-iterators', tags)
+    assert.deepEqual([iterators({ 'in-memory-state-id': 'default' }), iterators({ 'rocksdb-state-id': 'disk' })], [0, 0])
+    assert.throws(() => open({ 'dsl.store.suppliers.class': 'com.example.Mine' }), /set dslStoreSuppliers to an object/)
+    assert.throws(() => open({ dslStoreSuppliers: {} as never }), /one of BuiltInDslStoreSuppliers/)
+  })
+
+  test('a query can skip the cache, and report its execution', async () => {
+    const { open, send } = await application('skipped', (builder) => builder.table('skipped', { ...text, store: 's' }))
+    for (const keys of ['ab', 'bc']) {
+      await using streams = open({ commitIntervalMs: 600_000 })
+      await streams.start()
+      for (const key of keys) await send(key, keys)
+      await until(() => streams.keyValueStore('s').get(keys[1]) === keys)
+      if (keys === 'ab') continue
+      const flushed = (key: string) => streams.query({ store: 's', query: KeyQuery.withKey(key).skipCache() }).onlyPartitionResult
+      assert.deepEqual([...'abc'].map(flushed), ['ab', 'ab', undefined])
+      const request = StateQueryRequest.inStore('s').withQuery(TimestampedKeyQuery.withKey('b').skipCache())
+      assert.equal(streams.query(request).onlyPartitionResult?.value, 'ab')
+      const [plain, told] = [request, request.enableExecutionInfo()].map(
+        (each) => streams.query(each).partitionResults.get(0)?.executionInfo
+      )
+      assert.equal(plain, undefined)
+      assert.match(String(told), /^Handled in TimestampedKeyValueStore in \d+ns$/)
+    }
+  })
+
+  test('each client of an application has an instance id', async () => {
+    const { admin, open } = await application('known', (builder) => [
+      builder.stream('known').foreach(() => {}),
+      builder.globalTable('known-global')
+    ])
+    await admin.createTopics([{ name: 'known-global', numPartitions: 1 }])
+    await using streams = open({ clientId: 'c' })
+    await assert.rejects(streams.clientInstanceIds(), { code: 'ILLEGAL_STATE' })
+    await streams.start()
+    const { adminInstanceId, consumerInstanceIds, producerInstanceIds } = await streams.clientInstanceIds()
+    const ids = new Map([...consumerInstanceIds, ...producerInstanceIds])
+    assert.deepEqual([...ids.keys()], ['c-StreamThread-1-consumer', 'c-global-consumer', 'c-StreamThread-1-producer'])
+    assert.equal(new Set([adminInstanceId, ...ids.values()]).size, 4)
+  })
+
+  test('global stores have metrics', async () => {
+    const { open, send } = await application('gauged', (builder) => builder.globalTable('gauged', { ...text, store: 's', name: 'in' }))
+    for (const key of 'ab') await send(key, 'v')
+    await kafka.producer().send('gauged', { value: 'without a key' })
+    for (const kind of ['in-memory', 'rocksdb']) {
+      await using streams = open({ clientId: 'c', metricsRecordingLevel: 'DEBUG', stateDir: kind === 'rocksdb' ? stateDir : '' })
+      await streams.start()
+      const metric = (name: string, tags = {}) =>
+        streams.metrics().get(name, { 'thread-id': 'c-GlobalStreamThread', 'task-id': '-1_-1', ...tags })
+      streams.keyValueStore('s').all().next()
+      const ofStore = ['put-total', 'all-total', 'num-open-iterators'].map((name) => metric(name, { [`${kind}-state-id`]: 's' }))
+      assert.deepEqual(ofStore, [2, 1, 1])
+      assert.deepEqual([metric('dropped-records-total'), metric('process-total', { 'processor-node-id': 'in-source' })], [1, 3])
+    }
   })
 
   test('the changes of a global processor that has failed do not reach the disk', async () => {

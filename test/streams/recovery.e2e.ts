@@ -343,14 +343,61 @@ describe('applications that recover', { timeout: 300_000, concurrency: 4, skip: 
     assert.deepEqual([calls.length, streams.state], [1, 'RUNNING'])
   })
 
+  for (const processingGuarantee of ['at_least_once', 'exactly_once_v2'] as const) {
+    /** An application that commits after a record with the key `commit`, when `gate` has resolved. */
+    async function uncommitted(name: string, source: string | RegExp, options: StreamsOptions, gate?: Promise<void>) {
+      const seen: unknown[] = []
+      const processor = () => {
+        let context: ProcessorContext
+        return {
+          init(given: ProcessorContext) {
+            context = given
+          },
+          process({ key }: { key: string }) {
+            seen.push(key)
+            if (key === 'commit') context.commit()
+            return gate
+          }
+        }
+      }
+      const made = await application(name, 1, (builder) => builder.stream(source, text).process(processor))
+      // Only the application can end a commit that is repeated.
+      const streams = await made.start({ ...rareCommits, processingGuarantee, 'default.api.timeout.ms': 600_000, ...options })
+      return { ...made, streams, seen }
+    }
+
+    for (const groupProtocol of ['classic', 'streams'] as const)
+      test(`${processingGuarantee} in a ${groupProtocol} group stops with advice when a source topic is deleted before a commit`, async () => {
+        const name = `deleted-${groupProtocol}-${processingGuarantee}`
+        const deletion = Promise.withResolvers<void>()
+        const { streams, send, seen } = await uncommitted(name, name, { groupProtocol }, deletion.promise)
+        await using _ = { [Symbol.asyncDispose]: () => streams.close({ timeoutMs: 0 }) }
+        await send('commit')
+        await until(() => seen.length === 1)
+        await kafka.admin().deleteTopics([name])
+        deletion.resolve()
+        await until(() => streams.state === 'ERROR')
+        assert.match(String(streams.error), /is missing: create it, then start again/)
+      })
+
+    test(`${processingGuarantee} continues when a topic of its pattern is deleted before a commit`, async () => {
+      const name = `matched-${processingGuarantee}`
+      const { streams, send, seen, committed } = await uncommitted(name, new RegExp(`${name}.*`), {})
+      await using _ = { [Symbol.asyncDispose]: () => streams.close({ timeoutMs: 0 }) }
+      await kafka.producer().send(`${name}-out`, { key: 'k', value: 'v' })
+      await until(() => seen.length === 1)
+      await kafka.admin().deleteTopics([`${name}-out`])
+      await send('commit')
+      await until(async () => streams.error !== undefined || (await committed()) === 1)
+      assert.equal(streams.error, undefined)
+      if (processingGuarantee === 'at_least_once') assert.deepEqual(seen, ['k', 'commit'])
+    })
+  }
+
   for (const groupProtocol of ['classic', 'streams'] as const)
-    test(`an application of a ${groupProtocol} group stops with advice when its source topic is deleted`, async () => {
+    test(`an idle application of a ${groupProtocol} group stops with advice when its source topic is deleted`, async () => {
       const name = `deleted-${groupProtocol}`
-      const { start, send, committed } = await application(name)
-      await using streams = await start({ groupProtocol })
-      // A commit for the deleted topic would be repeated until its timeout.
-      await send('k')
-      await until(async () => (await committed()) === 1)
+      await using streams = await (await application(name)).start({ groupProtocol })
       await kafka.admin().deleteTopics([name])
       await until(() => streams.state === 'ERROR')
       assert.match(String(streams.error), /is missing: create it, then start again/)

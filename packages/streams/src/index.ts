@@ -72,9 +72,16 @@ export {
   type TimestampExtractor,
   type TopicNameExtractor
 } from './processor/types.ts'
-export type { ApplicationState, AssignableMember, TaskAssignor } from './runtime/assign-tasks.ts'
+export {
+  type ApplicationState,
+  type AssignableMember,
+  type RackAwareOptimizationParams,
+  TaskAssignmentUtils,
+  type TaskAssignor
+} from './runtime/assign-tasks.ts'
 export type { FailedRecord } from './runtime/failed-records.ts'
 export {
+  type ClientInstanceIds,
   KafkaStreams,
   type StoreLag,
   type StreamsCloseOptions,
@@ -128,6 +135,7 @@ export type {
   ValueTimestampHeaders,
   WindowStoreWithHeaders
 } from './state/headers-store.ts'
+export { KeyValueIterator } from './state/key-value-iterator.ts'
 export type { KeyValueStore, ReadOnlyKeyValueStore, TimestampedKeyValueStore, ValueAndTimestamp } from './state/key-value-store.ts'
 export type { ReadOnlySessionStore, SessionStore } from './state/session-store.ts'
 export {
@@ -138,7 +146,7 @@ export {
   StoreBuilder,
   type StoreContext
 } from './state/state-store.ts'
-export { type BytesStoreSupplier, type StoreSupplier, Stores } from './state/stores.ts'
+export { BuiltInDslStoreSuppliers, type BytesStoreSupplier, type DslStoreSuppliers, type StoreSupplier, Stores } from './state/stores.ts'
 export type { VersionedKeyValueStore, VersionedRecord } from './state/versioned-store.ts'
 export type { ReadOnlyWindowStore, TimestampedWindowStore, WindowStore } from './state/window-store.ts'
 export { type CapturedForward, type CapturedPunctuator, MockProcessorContext } from './testing/mock-processor-context.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { TaskId } from '../src/processor/types.ts'
-import { type AssignableMember, assignStandbys, assignTasks } from '../src/runtime/assign-tasks.ts'
+import { type AssignableMember, assignStandbys, assignTasks, TaskAssignmentUtils } from '../src/runtime/assign-tasks.ts'
 
 const member = (id: string, owned: readonly TaskId[] = [], processId = id): AssignableMember => ({
   id,
@@ -47,4 +47,19 @@ test('standbys are in other processes than their task', () => {
     for (const task of standbys.get(id) ?? [])
       assert.ok(members.every((other) => other.processId !== processId || !active.get(other.id)?.includes(task)))
   assert.equal([...standbys.values()].flat().length, 3)
+})
+
+test('an assignor of the user can keep tasks, spread them, and exchange them by rack', () => {
+  const members = [
+    { ...member('a', ['0_0']), rack: 'x' },
+    { ...member('b', ['0_1']), rack: 'y' }
+  ]
+  const application = { members, tasks: tasks.slice(0, 2), stateful, racksOf: (task: TaskId) => [[task === '0_0' ? 'y' : 'x']] }
+  assert.deepEqual(countsOf(TaskAssignmentUtils.stickyAssignment({ ...application, tasks })), [3, 3])
+  const assigned = TaskAssignmentUtils.identityAssignment(application)
+  TaskAssignmentUtils.optimizeRackAwareActiveTasks(application, assigned, { nonOverlapCost: 11 })
+  assert.deepEqual([...assigned.values()], [['0_0'], ['0_1']])
+  TaskAssignmentUtils.optimizeRackAwareActiveTasks(application, assigned)
+  assert.deepEqual([...assigned.values()], [['0_1'], ['0_0']])
+  assert.throws(() => TaskAssignmentUtils.optimizeRackAwareActiveTasks(application, assigned, { trafficCost: Number.NaN }), /whole numbers/)
 })

@@ -3,8 +3,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { string, topic } from '@odradek/client'
 import {
+  BuiltInDslStoreSuppliers,
   type BytesStore,
   JoinWindows,
+  KeyValueIterator,
   type KTable,
   Materialized,
   type MaterializedOptions,
@@ -197,4 +199,44 @@ test('a general sensor has the metrics that are added to it, and its parents rec
   assert.throws(() => metrics.addSensor('twice', 'INFO', till, all), /would count its values twice/)
   metrics.removeSensor(all)
   assert.deepEqual([...metrics.metrics()], [])
+})
+
+test('suppliers open the stores of an operation, or of all operations that choose none', () => {
+  const opened: string[] = []
+  const suppliers = (by: string) => ({
+    get({ name }: { name: string }) {
+      opened.push(`${by} ${name.replace(/-\d+/, '')}`)
+      return new MapStore()
+    }
+  })
+  using driver = driverOf(
+    (builder) => {
+      const stream = builder.stream(input)
+      stream.groupByKey().count({ store: 'plain' })
+      stream.groupByKey().count(Materialized.as(BuiltInDslStoreSuppliers.IN_MEMORY))
+      stream.groupByKey().count(Materialized.as<string, number>('own').withStoreType(suppliers('count')))
+      const options = StreamJoined.with<string, string, string>(suppliers('join')).withStoreName('j')
+      stream.leftJoin(builder.stream(other), (a, b) => `${a}+${b}`, new JoinWindows(10), options).to('out', text)
+    },
+    { dslStoreSuppliers: suppliers('application') }
+  )
+  const ofJoin = ['join j-left-shared-join-store', 'join j-outer-other-join-store', 'join j-this-join-store']
+  assert.deepEqual(opened.sort(), ['application plain', 'count own', ...ofJoin])
+  for (const timestamp of [0, 100]) driver.createInputTopic(input).pipeInput('k', 'v', { timestamp })
+  assert.equal(driver.getKeyValueStore('plain').get('k'), 2)
+  assert.deepEqual(driver.createOutputTopic('out', text).readValuesToList(), ['v+null'])
+})
+
+test('an iterator in the form of Java shows its next key, and closes the iterator of its store', () => {
+  using driver = driverOf((builder) => builder.table(input, { store: 's' }))
+  for (const key of 'abc') driver.createInputTopic(input).pipeInput(key, 'v')
+  const store = driver.getKeyValueStore<string, string>('s')
+  const pairs = store.all()
+  const iterator = new KeyValueIterator(pairs)
+  assert.deepEqual([iterator.peekNextKey(), iterator.peekNextKey(), iterator.next(), iterator.peekNextKey()], ['a', 'a', ['a', 'v'], 'b'])
+  iterator.close()
+  assert.deepEqual([iterator.hasNext(), pairs.next().done], [false, true])
+  assert.throws(() => iterator.peekNextKey(), /has ended or is closed/)
+  const peeked = new KeyValueIterator(store.reverseAll())
+  assert.deepEqual([peeked.peekNextKey(), [...peeked].join(' ')], ['c', 'c,v b,v a,v'])
 })

@@ -2,7 +2,7 @@
 // of the option objects of options.ts, and methods give changed copies.
 import type { Serde } from '@odradek/client'
 import type { StreamPartitioner, TimestampExtractor } from '../processor/types.ts'
-import { type BytesStoreSupplier, ownStoreOf, type StoreSupplier } from '../state/stores.ts'
+import { type BytesStoreSupplier, type DslStoreSuppliers, ownStoreOf, type StoreSupplier, storeChoiceOf } from '../state/stores.ts'
 import type { OffsetReset } from '../topology/topology-builder.ts'
 import type { ConsumedBranch, KStream, PrintOptions } from './k-stream.ts'
 import type {
@@ -150,7 +150,7 @@ export class Grouped<K, V> extends SerdesOptions<K, V> implements GroupedOptions
 export class Materialized<K, V> extends SerdesOptions<K, V> implements MaterializedOptions<K, V> {
   static readonly StoreType = { ROCKS_DB: 'persistent', IN_MEMORY: 'memory' } as const
 
-  static as<K, V>(store: string | StoreSupplier | BytesStoreSupplier): Materialized<K, V> {
+  static as<K, V>(store: string | StoreSupplier | BytesStoreSupplier | DslStoreSuppliers): Materialized<K, V> {
     if (typeof store === 'string') return new Materialized<K, V>().with({ store })
     const { name, storeType, retentionMs, historyMs, entriesMax } = store as StoreSupplier
     return new Materialized<K, V>().with({ store: name, storeType, retentionMs, historyMs, entriesMax, storeSupplier: ownStoreOf(store) })
@@ -160,8 +160,8 @@ export class Materialized<K, V> extends SerdesOptions<K, V> implements Materiali
     return new Materialized<K, V>().with({ key, value })
   }
 
-  withStoreType(storeType: 'persistent' | 'memory'): this {
-    return this.with({ storeType })
+  withStoreType(choice: 'persistent' | 'memory' | DslStoreSuppliers): this {
+    return this.with(storeChoiceOf(choice))
   }
 
   withLoggingEnabled(logging: Readonly<Record<string, string>> = {}): this {
@@ -226,6 +226,7 @@ export class StreamJoined<K, V, VOther> extends SerdesOptions<K, V> implements S
     return new StreamJoined<K, V, VOther>().withStoreName(store)
   }
 
+  static with<K, V, VOther>(choice: DslStoreSuppliers): StreamJoined<K, V, VOther>
   static with<K, V, VOther>(
     thisStore: StoreSupplier | BytesStoreSupplier,
     otherStore: StoreSupplier | BytesStoreSupplier
@@ -233,11 +234,12 @@ export class StreamJoined<K, V, VOther> extends SerdesOptions<K, V> implements S
   static with<K, V, VOther>(key: Given<K>, value: Given<V>, otherValue: Given<VOther>): StreamJoined<K, V, VOther>
   static with<K, V, VOther>(...args: readonly unknown[]): StreamJoined<K, V, VOther> {
     const [key, value, otherValue] = args
+    if (args.length === 1) return new StreamJoined<K, V, VOther>().withDslStoreSuppliers(key as DslStoreSuppliers)
     return new StreamJoined<K, V, VOther>().with(args.length === 2 ? { thisStore: key, otherStore: value } : { key, value, otherValue })
   }
 
-  withDslStoreSuppliers(storeType: 'persistent' | 'memory'): this {
-    return this.with({ storeType })
+  withDslStoreSuppliers(choice: 'persistent' | 'memory' | DslStoreSuppliers): this {
+    return this.with(storeChoiceOf(choice))
   }
 
   withThisStoreSupplier(thisStore: StoreSupplier | BytesStoreSupplier): this {

@@ -65,6 +65,8 @@ export interface MaterializedOptions<K, V> extends StoreOptions, SerdeOptions<K,
 
 export interface StreamJoinedOptions<K, V, VOther> extends NamedOptions, StoreOptions, SerdeOptions<K, V> {
   readonly otherValue?: Serde<VOther>
+  /** Opens a store of one's own for each store of the join that `thisStore` and `otherStore` do not describe. */
+  readonly storeSupplier?: OpenBytesStore
   /** The name and type of the store of each side, in place of `store` and `storeType`. */
   readonly thisStore?: Pick<StoreSupplier, 'name' | 'storeType'> | BytesStoreSupplier
   readonly otherStore?: Pick<StoreSupplier, 'name' | 'storeType'> | BytesStoreSupplier

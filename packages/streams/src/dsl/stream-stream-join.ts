@@ -42,7 +42,7 @@ export function joinStreams<K, V, VOther, VOut>(
   ): StoreBuilder<WindowStore<unknown, unknown>> =>
     windowStore<unknown, unknown>(given?.name ?? name, {
       storeType: given?.storeType ?? options.storeType,
-      storeSupplier: ownStoreOf(given),
+      storeSupplier: given === undefined ? options.storeSupplier : ownStoreOf(given),
       logging: options.logging === false ? false : { ...(options.logging === true ? {} : options.logging), 'cleanup.policy': 'delete' },
       key: serdes.key as SerdeSource<unknown>,
       value,
@@ -59,6 +59,7 @@ export function joinStreams<K, V, VOther, VOut>(
       ? new StoreBuilder({
           logging: options.logging,
           storeType: options.thisStore?.storeType ?? options.storeType,
+          storeSupplier: options.storeSupplier,
           name: storesByName.unmatched,
           build: () => new OuterJoinStore<unknown, unknown, unknown>(storesByName.unmatched, serdes as never)
         }).ofDsl()

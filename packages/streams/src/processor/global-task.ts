@@ -20,11 +20,19 @@ export class GlobalTask {
     this.topics = this.#nodes.filter((node): node is SourceNode => node.kind === 'source').flatMap((node) => node.topics)
   }
 
-  open(storage: TaskStorage): void {
+  open(storage: TaskStorage, observers?: Pick<TaskOptions, 'observer' | 'onDropped' | 'onFailure'>): void {
     if (this.#nodes.length === 0) return
     const openStorage = storage.open.bind(storage)
     // Uses the stores of a task whose topology has only global ones.
-    this.#task = new StreamTask({ ...this.#options, id: GLOBAL, nodes: this.#nodes, globalStores: new Map(), openStorage, send() {} })
+    this.#task = new StreamTask({
+      ...this.#options,
+      ...observers,
+      id: GLOBAL,
+      nodes: this.#nodes,
+      globalStores: new Map(),
+      openStorage,
+      send() {}
+    })
   }
 
   /** Starts the processors. */

@@ -22,10 +22,45 @@ export interface ApplicationState {
   readonly tasks: readonly TaskId[]
   /** Tasks whose stores are restored from changelogs. */
   readonly stateful: ReadonlySet<TaskId>
+  /** The racks of the replicas of each partition that the task reads. */
+  readonly racksOf?: RackCosts['racksOf']
 }
 
 /** Returns the tasks of each member, by its id. Every task must be in one list. */
 export type TaskAssignor = (application: ApplicationState) => ReadonlyMap<string, readonly TaskId[]>
+
+/** Steps for a `taskAssignor`. */
+export const TaskAssignmentUtils = {
+  /** Each member keeps its tasks. Tasks without an owner are in no list. */
+  identityAssignment: ({ members }: ApplicationState): Map<string, TaskId[]> => new Map(members.map(({ id, owned }) => [id, [...owned]])),
+
+  /** An even assignment that keeps tasks with their state, like Java's `StickyTaskAssignor`. */
+  stickyAssignment: ({ members, tasks, stateful }: ApplicationState): Map<string, TaskId[]> => assignTasks(members, tasks, stateful),
+
+  /** Exchanges tasks in `assigned` so that members read from their own racks. Does nothing unless every member has a rack. */
+  optimizeRackAwareActiveTasks(
+    { members, tasks: all, racksOf }: ApplicationState,
+    assigned: Map<string, TaskId[]>,
+    { tasks = all, trafficCost = 10, nonOverlapCost = 1 }: RackAwareOptimizationParams = {}
+  ): void {
+    if (![trafficCost, nonOverlapCost].every((cost) => Number.isInteger(cost) && cost >= 0))
+      throw topologyInvalid(
+        `trafficCost and nonOverlapCost are ${trafficCost} and ${nonOverlapCost}: they must be whole numbers of at least 0`
+      )
+    if (racksOf === undefined || members.some(({ rack }) => !rack)) return
+    const listed = members.filter(({ id }) => assigned.has(id))
+    exchangeByRack(listed, assigned, tasks, { racksOf, trafficCost, moveCost: nonOverlapCost })
+  }
+}
+
+export interface RackAwareOptimizationParams {
+  /** The tasks that may move. Default: all. */
+  readonly tasks?: readonly TaskId[]
+  /** The cost of a partition in another rack. Default 10. */
+  readonly trafficCost?: number
+  /** The cost of a moved task. Default 1. */
+  readonly nonOverlapCost?: number
+}
 
 /** Throws when the custom assignor has omitted a task, or has assigned it twice. */
 export function assignBy(assignor: TaskAssignor, application: ApplicationState): Map<string, readonly TaskId[]> {

@@ -5,6 +5,7 @@ import { DiskBytes } from '../state/disk-bytes.ts'
 import type { SortedBytes } from '../state/sorted-bytes.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
 import { type Checkpoints, MemoryStorage, type TaskStorage } from '../state/task-storage.ts'
+import { isTruncated } from './lmdb-file.ts'
 import { type Database, LmdbMap } from './lmdb-map.ts'
 
 export type Lock = Awaited<ReturnType<World['disk']['lock']>>
@@ -13,6 +14,13 @@ interface RootDatabase extends Database {
   openDB(settings: object): Database
   transactionSync(action: () => void): unknown
   close(): Promise<void>
+}
+
+interface OpenOptions {
+  /** The lock of the folder, when the caller has taken it. */
+  readonly held?: Lock
+  /** The stores in the folder that no topic can restore. */
+  readonly unlogged?: readonly string[]
 }
 
 export const STORES_FILE = 'stores.mdb'
@@ -50,14 +58,16 @@ export class DiskStorage implements TaskStorage {
     this.#release = release
   }
 
-  /** Throws INVALID_CONFIG when `lmdb` is not installed. Waits for the lock of the folder. */
-  static async open(world: World, folder: string, held?: Lock): Promise<DiskStorage> {
+  /** Throws INVALID_CONFIG when `lmdb` is not installed. Waits for the lock of the folder. A truncated file starts empty. */
+  static async open(world: World, folder: string, { held, unlogged = [] }: OpenOptions = {}): Promise<DiskStorage> {
     await world.disk.mkdir(folder)
     const lock = held ?? (await lockOf(world, folder))
-    const root = await openEnvironment(folder).catch(async (error) => {
-      await lock.release()
-      throw error
-    })
+    const root = await dropIfTruncated(world, folder, unlogged)
+      .then(() => openEnvironment(folder))
+      .catch(async (error) => {
+        await lock.release()
+        throw error
+      })
     const storage = new DiskStorage(folder, root, () => lock.release())
     await storage.#requireLayout()
     return storage
@@ -158,6 +168,23 @@ export class DiskStorage implements TaskStorage {
 
 function keyOfFormat(store: string): Buffer {
   return store === '' ? LAYOUT_KEY : Buffer.from(store)
+}
+
+/** The offsets go with the file, so its stores are restored from the beginning. */
+async function dropIfTruncated(world: World, folder: string, unlogged: readonly string[]): Promise<void> {
+  const file = `${folder}/${STORES_FILE}`
+  if (!(await isTruncated(world.disk, file))) return
+  if (unlogged.length > 0) {
+    const message = `${file} is truncated, and no changelog has the content of ${unlogged.join(', ')}: replace the file with a complete copy, or delete it to start without that content`
+    throw new KafkaError(-1, { code: STATE_STORE_FAILED, message, retriable: false })
+  }
+  world.logger.log('WARN', 'odradek.streams', `${file} is truncated: it is deleted, and its stores are restored from their topics`)
+  await deleteStores(world, folder)
+}
+
+/** The caller has the lock of the folder. */
+export async function deleteStores(world: World, folder: string): Promise<void> {
+  for (const file of [STORES_FILE, `${STORES_FILE}-lock`]) await world.disk.removeTree(`${folder}/${file}`)
 }
 
 async function openEnvironment(folder: string): Promise<RootDatabase> {

@@ -1,7 +1,9 @@
 // Reads the complete topics of global tables, for as long as the application runs. All of them are loaded before the first task starts.
 // A store on disk is written together with a checkpoint, the id and the offsets of its topic, and continues from there after a restart.
+import type { Uuid } from '@odradek/base'
 import {
   type Admin,
+  type CallOptions,
   type Consumer,
   type ConsumerOptions,
   type ConsumerRecords,
@@ -9,6 +11,7 @@ import {
   partitionKey,
   type TopicPartition
 } from '@odradek/client'
+import type { ClientMetric } from '@odradek/client/world'
 import type { World } from '@odradek/world'
 import { topologyInvalid } from '../errors.ts'
 import { type GlobalOptions, GlobalTask } from '../processor/global-task.ts'
@@ -17,11 +20,15 @@ import { OwnStorage } from '../state/own-storage.ts'
 import type { TaskStorage } from '../state/task-storage.ts'
 import type { StateRestoreListener } from './options.ts'
 import type { StateFolder } from './state-folder.ts'
+import { TaskMetrics } from './task-metrics.ts'
+import type { ThreadMetrics } from './thread-metrics.ts'
 
 interface GlobalStoresOptions extends GlobalOptions {
   readonly admin: Admin
   readonly folder: StateFolder
   readonly consumer: ConsumerOptions
+  /** Called at the start, when the name of the instance is known. */
+  readonly createThreadMetrics: () => ThreadMetrics
   readonly onError: (error: unknown) => void
 }
 
@@ -44,6 +51,7 @@ export class GlobalStores {
   /** By topic. */
   readonly #checkpoints = new Map<string, Checkpoint>()
   #storage: TaskStorage | undefined
+  #metrics: { readonly thread: ThreadMetrics; readonly task: TaskMetrics } | undefined
   #opening: Promise<void> | undefined
   #nextWriteMs = 0
   #isClosing = false
@@ -93,8 +101,37 @@ export class GlobalStores {
   }
 
   async #open(): Promise<void> {
-    this.#storage = new OwnStorage(GLOBAL, await this.#options.folder.openGlobal())
-    this.task.open(this.#storage)
+    const { folder, createThreadMetrics, onFailure } = this.#options
+    this.#storage = new OwnStorage(GLOBAL, await folder.openGlobal())
+    const thread = createThreadMetrics()
+    const task = new TaskMetrics(thread)
+    this.task.open(this.#storage, {
+      observer: task,
+      onDropped: () => task.dropped.record(1),
+      onFailure(error, record, node) {
+        if (onFailure === undefined) throw error
+        onFailure(error, record, node)
+        task.dropped.record(1)
+      }
+    })
+    for (const [name, store] of this.task.stores()) task.watch(store, this.#storage.isOnDisk(name))
+    thread.tick()
+    this.#metrics = { thread, task }
+  }
+
+  /** As in Java, the global task has the metrics of its stores, its sources and its dropped records, and none of a thread or of topics. */
+  metrics(): ClientMetric[] {
+    if (this.#metrics === undefined || this.#isClosing) return []
+    this.#metrics.thread.tick()
+    return [...this.#metrics.task.read({ id: GLOBAL, queuedCount: 0 })].filter(
+      ({ group, name }) =>
+        group === 'stream-state-metrics' || group === 'stream-processor-node-metrics' || name.startsWith('dropped-records')
+    )
+  }
+
+  /** undefined without global stores. */
+  consumerInstanceId(options: CallOptions): Promise<Uuid> | undefined {
+    return this.#consumer?.clientInstanceId(options)
   }
 
   /** Continues at the checkpoint of the topic's store, or empties the store when the checkpoint does not fit the topic. */
@@ -186,6 +223,7 @@ export class GlobalStores {
     const records = await consumer.poll({ timeoutMs: 100 })
     for (const place of records.partitions) await this.task.load(place.topic, records.records(place))
     if (this.#isClosing) return records
+    this.#metrics?.thread.tick()
     this.#isWritable = false
     for (const record of records) {
       this.task.update(record)

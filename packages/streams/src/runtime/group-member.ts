@@ -99,7 +99,7 @@ function requireTasks({ errorCode }: AssignmentInfo): void {
   throw new KafkaError(-1, { message: `The group assigned no tasks: error ${errorCode}` })
 }
 
-function missingTopics(what: string): KafkaError {
+export function missingTopics(what: string): KafkaError {
   return new KafkaError(3, { message: `${what} is missing: create it, then start again`, retriable: false })
 }
 

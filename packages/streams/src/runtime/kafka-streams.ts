@@ -1,7 +1,7 @@
 // An application on a cluster: its threads, its topics, its state. Instances with the same applicationId share the work, also with those in Java.
 
-import { randomUuid } from '@odradek/base'
-import { type Admin, type Consumer, Kafka, KafkaError, partitionKey, type Serializer } from '@odradek/client'
+import { randomUuid, type Uuid } from '@odradek/base'
+import { type Admin, type CallOptions, type Consumer, Kafka, KafkaError, partitionKey, type Serializer } from '@odradek/client'
 import { MetricsSnapshot, worldOf } from '@odradek/client/world'
 import type { World } from '@odradek/world'
 import type { OwnMetrics } from '../processor/own-metrics.ts'
@@ -25,7 +25,7 @@ import { endsOf } from './restorer.ts'
 import { StateFolder } from './state-folder.ts'
 import { StreamThread, type ThreadHost } from './stream-thread.ts'
 import { type KeyMetadata, StreamsMetadata } from './streams-metadata.ts'
-import { ownMetricsOf } from './thread-metrics.ts'
+import { ownMetricsOf, ThreadMetrics } from './thread-metrics.ts'
 import type { TopicsPlan } from './topics-plan.ts'
 
 /** How long the start waits for source topics that may just have been created. */
@@ -51,6 +51,13 @@ export interface StoreLag extends StorePosition {
   readonly endOffset: number
   /** Records of the changelog that the store does not have. */
   readonly lag: number
+}
+
+/** The keys are Java's: the name of the thread with `-consumer` or `-producer`, and the client id with `-global-consumer`. */
+export interface ClientInstanceIds {
+  readonly adminInstanceId: Uuid
+  readonly consumerInstanceIds: ReadonlyMap<string, Uuid>
+  readonly producerInstanceIds: ReadonlyMap<string, Uuid>
 }
 
 export class KafkaStreams implements AsyncDisposable {
@@ -96,7 +103,8 @@ export class KafkaStreams implements AsyncDisposable {
     const { settings, key, value, timestampExtractor, onRecordFailure, processorWrapper } = this.#options
     this.#metadata = new StreamsMetadata(topology.builder, { key, value })
     this.#folder = new StateFolder(this.#world, settings)
-    this.#globalMetrics = ownMetricsOf(() => `${this.#clientId}-GlobalStreamThread`, this.#world.clock, settings)
+    const globalThread = (): string => `${this.#clientId}-GlobalStreamThread`
+    this.#globalMetrics = ownMetricsOf(globalThread, this.#world.clock, settings)
     this.#global = new GlobalStores(this.#kafka, this.#world, {
       timestampExtractor,
       topology: topology.builder,
@@ -105,12 +113,13 @@ export class KafkaStreams implements AsyncDisposable {
       emitIntervalMs: 1000,
       appConfigs: this.#options.appConfigs,
       metrics: this.#globalMetrics,
+      createThreadMetrics: () => new ThreadMetrics(globalThread(), this.#world.clock, settings),
       admin: this.#admin,
       folder: this.#folder,
       now: () => this.#world.clock.now(),
       consumer: this.#options.consumers.global,
       processorWrapper,
-      dslStores: { hasHeaders: settings['dsl.store.format'] === 'HEADERS', isInMemory: settings['default.dsl.store'] === 'in_memory' },
+      dslStores: this.#options.dslStores,
       // Every instance reads these records, so none writes dead letters for them.
       onFailure(error, record, node) {
         const isAsked = node === undefined || settings['processing.exception.handler.global.enabled']
@@ -118,7 +127,11 @@ export class KafkaStreams implements AsyncDisposable {
       },
       onError: (error) => this.#fail(error)
     })
-    this.#local = new LocalState(topology.builder, settings['application.id'], { global: this.#global.task, threads: this.#threads })
+    this.#local = new LocalState(topology.builder, settings['application.id'], {
+      global: this.#global.task,
+      threads: this.#threads,
+      clock: this.#world.clock
+    })
   }
 
   get state(): StreamsState {
@@ -278,8 +291,24 @@ export class KafkaStreams implements AsyncDisposable {
       { ...scope, name: 'failed-stream-threads', value: this.#failedThreadCount, isCounter: true },
       ...this.#globalMetrics.metrics(),
       ...threads.flatMap((thread) => [...thread.metrics.read()]),
-      ...threads.flatMap((thread) => thread.slots()).flatMap(({ metrics, task }) => [...metrics.read(task)])
+      ...threads.flatMap((thread) => thread.slots()).flatMap(({ metrics, task }) => [...metrics.read(task)]),
+      ...this.#global.metrics()
     ])
+  }
+
+  /** The ids under which the brokers know the metrics of the clients (KIP-714). Rejects when the brokers collect none. */
+  async clientInstanceIds(options: CallOptions = {}): Promise<ClientInstanceIds> {
+    if (this.#state !== 'REBALANCING' && this.#state !== 'RUNNING')
+      throw new KafkaError(-1, { code: 'ILLEGAL_STATE', message: `The application is ${this.#state}: its clients have ids while it runs` })
+    const [adminInstanceId, global, threads] = await Promise.all([
+      this.#admin.clientInstanceId(options),
+      this.#global.consumerInstanceId(options),
+      Promise.all([...this.#threads].map((thread) => thread.clientInstanceIds(options)))
+    ])
+    const consumerInstanceIds = new Map(threads.map(({ name, consumer }) => [`${name}-consumer`, consumer]))
+    if (global !== undefined) consumerInstanceIds.set(`${this.#clientId}-global-consumer`, global)
+    const producerInstanceIds = new Map(threads.map(({ name, producer }) => [`${name}-producer`, producer]))
+    return { adminInstanceId, consumerInstanceIds, producerInstanceIds }
   }
 
   get #clientId(): string {

@@ -1,4 +1,5 @@
 // Read access to the stores of this instance: by name, over all tasks.
+import type { World } from '@odradek/world'
 import { storeUnavailable } from '../errors.ts'
 import type { GlobalTask } from '../processor/global-task.ts'
 import type { StreamTask } from '../processor/task.ts'
@@ -42,16 +43,18 @@ export class LocalState {
   readonly #applicationId: string
   readonly #global: GlobalTask
   readonly #threads: Iterable<StreamThread>
+  readonly #clock: World['clock']
 
   constructor(
     topology: TopologyBuilder,
     applicationId: string,
-    { global, threads }: { global: GlobalTask; threads: Iterable<StreamThread> }
+    { global, threads, clock }: { global: GlobalTask; threads: Iterable<StreamThread>; clock: World['clock'] }
   ) {
     this.#topology = topology
     this.#applicationId = applicationId
     this.#global = global
     this.#threads = threads
+    this.#clock = clock
   }
 
   read<S>(name: string, { partition, staleStores = false }: ReadStoreOptions = {}, viewOf: StoreView = plainValues): S {
@@ -68,7 +71,14 @@ export class LocalState {
     return localStore(name, stores, viewOf) as S
   }
 
-  query<R>({ store: name, query, partitions, requireActive = false, position }: StoreQueryRequest<R>): StateQueryResult<R> {
+  query<R>({
+    store: name,
+    query,
+    partitions,
+    requireActive = false,
+    position,
+    executionInfoEnabled
+  }: StoreQueryRequest<R>): StateQueryResult<R> {
     this.#requireStore(name)
     const parts = new Map(this.#parts(name).map((part) => [part.partition, part]))
     const results = new Map<number, QueryResult<R>>()
@@ -79,9 +89,16 @@ export class LocalState {
         results.set(partition, failed('NOT_ACTIVE', `Partition ${partition} of ${name} is a standby here`))
       else if (!hasReached(part, position))
         results.set(partition, failed('NOT_UP_TO_BOUND', `Partition ${partition} of ${name} has not reached the requested position yet`))
-      else results.set(partition, ask(part, query))
+      else results.set(partition, executionInfoEnabled ? this.#askWithInfo(part, query) : ask(part, query))
     }
     return new Results(results)
+  }
+
+  #askWithInfo<R>(part: LocalPart, query: StoreQueryRequest<R>['query']): QueryResult<R> {
+    const beginMs = this.#clock.monotonicMs()
+    const result = ask(part, query)
+    const nanoseconds = Math.round((this.#clock.monotonicMs() - beginMs) * 1e6)
+    return { ...result, executionInfo: [`Handled in ${part.store.constructor.name} in ${nanoseconds}ns`] }
   }
 
   positions(): StorePosition[] {

@@ -5,6 +5,8 @@ import { editDistance, type OdradekError } from '@odradek/base'
 import type { AdminOptions, ConsumerOptions, KafkaOptions, ProducerOptions, Serde, TopicPartition } from '@odradek/client'
 import { adminConfigDefinitions, consumerConfigDefinitions, producerConfigDefinitions } from '@odradek/config'
 import type { AppConfigs, ProcessorWrapper, TimestampExtractor } from '../processor/types.ts'
+import type { DslStores } from '../state/state-store.ts'
+import { BuiltInDslStoreSuppliers, type DslStoreSuppliers, storeChoiceOf } from '../state/stores.ts'
 import type { TaskAssignor } from './assign-tasks.ts'
 import type { FailedRecord } from './failed-records.ts'
 import { appConfigsOf, defaults, invalid, parseSetting, type SettingName, type StreamsSettings } from './settings.ts'
@@ -65,6 +67,11 @@ export interface StreamsOptions extends Settings, KafkaOptions {
    * state.
    */
   readonly taskAssignor?: TaskAssignor
+  /** The kind of the stores of the DSL that choose none. It overrides `default.dsl.store`. */
+  readonly dslStoreSuppliers?: DslStoreSuppliers
+  /** The name of one of Java's two built-in classes. */
+  readonly 'dsl.store.suppliers.class'?: string
+  readonly dslStoreSuppliersClass?: string
   /** Default: `shutdownClient`. */
   readonly onThreadFailure?: (error: unknown) => ThreadFailureDecision
   readonly stateRestoreListener?: StateRestoreListener
@@ -89,6 +96,7 @@ const own = [
 
 export interface ReadOptions extends Pick<StreamsOptions, (typeof own)[number] | 'topicConfigs'> {
   readonly settings: StreamsSettings
+  readonly dslStores: DslStores
   /** The user's entries and `settings`. */
   readonly appConfigs: AppConfigs
   readonly clientTags: Readonly<Record<string, string>>
@@ -106,11 +114,11 @@ const replaced: readonly (readonly [name: RegExp, advice: string])[] = [
   [/^defaultTimestampExtractor$/, 'set timestampExtractor to a function'],
   [/^processorWrapperClass$/, 'set processorWrapper to a function'],
   [/^taskAssignorClass$/, 'set taskAssignor to a function'],
-  [/^dslStoreSuppliersClass$/, 'set default.dsl.store, or storeType of a table'],
+  [/^defaultClientSupplier$/, 'set the options consumer and producer, whose interceptorClasses see every record'],
   [/^topologyOptimization$/, 'give it to build() of the StreamsBuilder'],
   [/^upgradeFrom$/, 'finish the upgrade of the Java instances, then remove it'],
   [/^allowOsGroupWriteAccess$/, 'the umask of the process decides on the access to state.dir'],
-  [/^(rocksdbConfigSetter|defaultClientSupplier|builtInMetricsVersion|logSummaryIntervalMs)$/, 'remove it']
+  [/^(rocksdbConfigSetter|builtInMetricsVersion|logSummaryIntervalMs)$/, 'remove it']
 ]
 
 /** Fetched records wait in the consumer and again in their task, so a small buffer keeps a thread busy. */
@@ -121,8 +129,9 @@ type Values = Record<string, unknown>
 
 /** Throws INVALID_CONFIG. */
 export function readOptions(options: StreamsOptions): ReadOptions {
-  const { consumer, producer, topicConfigs, clientTags, appConfigs, ...flat } = options
+  const { consumer, producer, topicConfigs, clientTags, appConfigs, dslStoreSuppliers, ...flat } = options
   const rest: Values = { ...flat }
+  const builtInStores = takeBuiltInStores(rest)
   for (const name of own) delete rest[name]
   const prefixed = takePrefixed(rest)
   const settings = takeSettings(rest)
@@ -140,6 +149,7 @@ export function readOptions(options: StreamsOptions): ReadOptions {
   const read: ReadOptions = {
     ...Object.fromEntries(own.map((name) => [name, options[name]])),
     settings,
+    dslStores: dslStoresOf(settings, dslStoreSuppliers ?? builtInStores),
     appConfigs: appConfigsOf(appConfigs, settings),
     topicConfigs: asText({ ...prefixed.topic, ...topicConfigs }),
     clientTags: asText({ ...prefixed['client.tag'], ...clientTags }),
@@ -150,6 +160,23 @@ export function readOptions(options: StreamsOptions): ReadOptions {
   }
   requireConsistent(read)
   return read
+}
+
+/** Throws INVALID_CONFIG. */
+export function dslStoresOf(settings: StreamsSettings, suppliers: DslStoreSuppliers | undefined): DslStores {
+  const { storeType, storeSupplier } = storeChoiceOf(suppliers ?? (settings['default.dsl.store'] === 'in_memory' ? 'memory' : 'persistent'))
+  if (storeSupplier === undefined && storeType !== 'memory' && storeType !== 'persistent')
+    throw invalid('dslStoreSuppliers must be one of BuiltInDslStoreSuppliers, or an object whose get() opens a store')
+  return { hasHeaders: settings['dsl.store.format'] === 'HEADERS', isInMemory: storeType === 'memory', storeSupplier }
+}
+
+function takeBuiltInStores(rest: Values): DslStoreSuppliers | undefined {
+  const given = rest.dslStoreSuppliersClass ?? rest['dsl.store.suppliers.class']
+  for (const name of ['dslStoreSuppliersClass', 'dsl.store.suppliers.class']) delete rest[name]
+  if (given === undefined || given === null) return undefined
+  const kind = /BuiltInDslStoreSuppliers[$.](RocksDB|InMemory)DslStoreSuppliers\s*$/.exec(String(given))?.[1]
+  if (kind === undefined) throw invalid(`dsl.store.suppliers.class is ${given}, not a built-in class: set dslStoreSuppliers to an object`)
+  return kind === 'InMemory' ? BuiltInDslStoreSuppliers.IN_MEMORY : BuiltInDslStoreSuppliers.ROCKS_DB
 }
 
 function takePrefixed(rest: Values): Record<Prefix, Values> {

@@ -1,7 +1,7 @@
 // The output of a thread's tasks and its commits: records in order, then the offsets that they are based on. With exactly-once both are in
 // one transaction.
-import { OdradekError } from '@odradek/base'
-import { type Consumer, type Kafka, KafkaError, type Producer, type SendCallback } from '@odradek/client'
+import { OdradekError, type Uuid } from '@odradek/base'
+import { type CallOptions, type Consumer, type Kafka, KafkaError, type Producer, type SendCallback } from '@odradek/client'
 import { processingFailed } from '../errors.ts'
 import type { OutgoingRecord } from '../processor/running-nodes.ts'
 import { decideOnFailure } from './failed-records.ts'
@@ -107,7 +107,7 @@ export class Output {
       // The coordinator would accept offsets without a generation, although other members may have the tasks by now.
       if (consumer.groupMetadata().generationId < 0) throw new KafkaError(25, { message: 'This member is no longer in the group' })
       this.#begin()
-      if (offsets.length > 0) await this.#producer.sendOffsetsToTransaction(offsets, consumer.groupMetadata())
+      if (offsets.length > 0) await this.#producer.sendOffsetsToTransaction(offsets, consumer.groupMetadata(), { signal })
       await this.#producer.commitTransaction()
       this.#isOpen = false
       this.#throwFailure()
@@ -126,6 +126,10 @@ export class Output {
       if (passes(error)) return false
       throw error
     }
+  }
+
+  producerInstanceId(options: CallOptions): Promise<Uuid> {
+    return this.#producer.clientInstanceId(options)
   }
 
   /** Aborts the transaction and starts a new producer. */

@@ -22,9 +22,16 @@ type Entries<K, V> = IterableIterator<[K, V]>
 
 abstract class OfKey<K, R> implements StoreQuery<R> {
   readonly key: K
+  readonly isSkipCache: boolean
 
-  constructor(key: K) {
+  constructor(key: K, isSkipCache = false) {
     this.key = key
+    this.isSkipCache = isSkipCache
+  }
+
+  protected read(view: unknown): R {
+    const store = view as Record<'get' | 'getFlushed', (key: K) => R>
+    return this.isSkipCache ? store.getFlushed(this.key) : store.get(this.key)
   }
 
   abstract run(store: StateStore): R | typeof NO_ANSWER
@@ -36,8 +43,13 @@ export class KeyQuery<K, V> extends OfKey<K, V | undefined> {
     return new KeyQuery(key)
   }
 
+  /** Ignores the changes that wait in the cache. */
+  skipCache(): KeyQuery<K, V> {
+    return new KeyQuery(this.key, true)
+  }
+
   run(store: StateStore): V | undefined | typeof NO_ANSWER {
-    return store instanceof KeyValueBase ? (plainValues(store) as KeyValueStore<K, V>).get(this.key) : NO_ANSWER
+    return store instanceof KeyValueBase ? this.read(plainValues(store)) : NO_ANSWER
   }
 }
 
@@ -46,8 +58,13 @@ export class TimestampedKeyQuery<K, V> extends OfKey<K, ValueAndTimestamp<V> | u
     return new TimestampedKeyQuery(key)
   }
 
+  /** Ignores the changes that wait in the cache. */
+  skipCache(): TimestampedKeyQuery<K, V> {
+    return new TimestampedKeyQuery(this.key, true)
+  }
+
   run(store: StateStore): ValueAndTimestamp<V> | undefined | typeof NO_ANSWER {
-    return hasTimestamps(store) ? (withoutHeaders(store) as TimestampedKeyValueStore<K, V>).get(this.key) : NO_ANSWER
+    return hasTimestamps(store) ? this.read(withoutHeaders(store)) : NO_ANSWER
   }
 }
 
@@ -260,6 +277,8 @@ export interface StoreQueryRequest<R> {
   readonly requireActive?: boolean
   /** Parts that have not processed these records do not answer. */
   readonly position?: Position
+  /** Each store that is asked adds `executionInfo` to its answer. Default false. */
+  readonly executionInfoEnabled?: boolean
 }
 
 /** Creates requests with the interface of Java. */
@@ -289,6 +308,10 @@ export class StateQueryBuilder<R> implements StoreQueryRequest<R> {
     return new StateQueryBuilder({ ...this, position })
   }
 
+  enableExecutionInfo(): StateQueryBuilder<R> {
+    return new StateQueryBuilder({ ...this, executionInfoEnabled: true })
+  }
+
   requireActiveTask(): StateQueryBuilder<R> {
     return new StateQueryBuilder({ ...this, requireActive: true })
   }
@@ -296,9 +319,10 @@ export class StateQueryBuilder<R> implements StoreQueryRequest<R> {
 
 export type FailureReason = 'UNKNOWN_QUERY_TYPE' | 'NOT_ACTIVE' | 'NOT_UP_TO_BOUND' | 'NOT_PRESENT' | 'STORE_EXCEPTION'
 
-export type QueryResult<R> =
+export type QueryResult<R> = { readonly executionInfo?: readonly string[] } & (
   | { readonly isSuccess: true; readonly result: R; readonly position: Position }
   | { readonly isSuccess: false; readonly failureReason: FailureReason; readonly failureMessage: string }
+)
 
 export interface StateQueryResult<R> {
   readonly partitionResults: ReadonlyMap<number, QueryResult<R>>

@@ -4,7 +4,8 @@ import type { Uuid } from '@odradek/base'
 import type { World } from '@odradek/world'
 import type { TaskId } from '../processor/types.ts'
 import { MemoryStorage, type TaskStorage } from '../state/task-storage.ts'
-import { DiskStorage, type Lock, STORES_FILE, tryLock } from './disk-storage.ts'
+import { DiskStorage, deleteStores, type Lock, STORES_FILE, tryLock } from './disk-storage.ts'
+import { isTruncated } from './lmdb-file.ts'
 import type { StreamsSettings } from './settings.ts'
 
 export class StateFolder {
@@ -39,9 +40,10 @@ export class StateFolder {
     return fresh
   }
 
-  async openTask(id: TaskId): Promise<TaskStorage> {
+  /** `unlogged`: the stores on disk that no topic can restore. */
+  async openTask(id: TaskId, unlogged: readonly string[]): Promise<TaskStorage> {
     if (this.#path === undefined) return new MemoryStorage()
-    const storage = await DiskStorage.open(this.#world, `${this.#path}/${id}`)
+    const storage = await DiskStorage.open(this.#world, `${this.#path}/${id}`, { unlogged })
     this.#unused.delete(id)
     return storage
   }
@@ -53,7 +55,7 @@ export class StateFolder {
     await this.#world.disk.mkdir(folder)
     const lock = await tryLock(this.#world, folder)
     if (lock === undefined) return new MemoryStorage()
-    return DiskStorage.open(this.#world, folder, lock).catch((error) => {
+    return DiskStorage.open(this.#world, folder, { held: lock }).catch((error) => {
       if ((error as { code?: string }).code !== 'INVALID_CONFIG') throw error
       this.#world.logger.log('WARN', 'odradek.streams', 'Global stores stay in memory', error)
       return new MemoryStorage()
@@ -87,7 +89,12 @@ export class StateFolder {
     if (!(await disk.exists(`${folder}/${STORES_FILE}`))) return
     if (ageMsMax >= 0 && clock.now() - (await disk.stat(`${folder}/${STORES_FILE}`)).mtimeMs >= ageMsMax) return this.#delete(id)
     const lock = await tryLock(this.#world, folder)
-    if (lock !== undefined) await this.closeTask(id, await DiskStorage.open(this.#world, folder, lock))
+    if (lock === undefined) return
+    // The task decides on a truncated file, because only the task knows whether its stores have changelogs. Opening repeats a failed read.
+    if (await isTruncated(disk, `${folder}/${STORES_FILE}`).catch(() => true)) {
+      this.#unused.set(id, { offsetSum: 0, sinceMs: clock.monotonicMs() })
+      await lock.release()
+    } else await this.closeTask(id, await DiskStorage.open(this.#world, folder, { held: lock }))
   }
 
   /** The file of the lock stays, because a thread may be waiting for it. */
@@ -96,7 +103,7 @@ export class StateFolder {
     const lock = await tryLock(this.#world, `${this.#path}/${id}`)
     if (lock === undefined) return
     try {
-      for (const file of [STORES_FILE, `${STORES_FILE}-lock`]) await this.#world.disk.removeTree(`${this.#path}/${id}/${file}`)
+      await deleteStores(this.#world, `${this.#path}/${id}`)
     } finally {
       await lock.release()
     }

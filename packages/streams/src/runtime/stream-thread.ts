@@ -1,11 +1,12 @@
 // One loop of an application: polls, passes records to the tasks, processes and commits. The assignment only changes inside poll, so that
 // no record is processed meanwhile.
 import type { Uuid } from '@odradek/base'
-import { type Consumer, KafkaError, partitionKey, type TopicPartition } from '@odradek/client'
+import { type CallOptions, type Consumer, KafkaError, partitionKey, type TopicPartition } from '@odradek/client'
 import type { RawRecord } from '../processor/record-queues.ts'
 import { sourceFor } from '../processor/task.ts'
 import type { AssignmentInfo } from './assignment-info.ts'
-import { type GroupMember, type GroupNews, groupMember } from './group-member.ts'
+import { DeletedTopicsWatch } from './deleted-topics.ts'
+import { type GroupMember, type GroupNews, groupMember, missingTopics } from './group-member.ts'
 import { decodeOffsetMetadata, encodeOffsetMetadata } from './offset-metadata.ts'
 import { type OffsetToCommit, Output, passes } from './output.ts'
 import { seekToStart } from './start-offsets.ts'
@@ -54,6 +55,7 @@ export class StreamThread {
   readonly #committed = new Map<string, number>()
   #news: GroupNews = { standbys: new Set(), isReady: false, nextRebalanceMs: Number.POSITIVE_INFINITY }
   readonly #givingUp = new AbortController()
+  #committing: DeletedTopicsWatch | undefined
   #nextCommitMs = 0
   #hasJoined = false
   #isStopping = false
@@ -111,6 +113,11 @@ export class StreamThread {
     return [...this.#tasks]
   }
 
+  async clientInstanceIds(options: CallOptions): Promise<{ name: string; consumer: Uuid; producer: Uuid }> {
+    const [consumer, producer] = await Promise.all([this.#consumer.clientInstanceId(options), this.#output.producerInstanceId(options)])
+    return { name: this.name, consumer, producer }
+  }
+
   start(): void {
     this.#loop = this.#run()
   }
@@ -131,6 +138,7 @@ export class StreamThread {
   giveUp(): void {
     this.#isBroken = true
     this.#givingUp.abort()
+    this.#committing?.abort()
     this.#output.giveUp()
     for (const { task } of this.#tasks) task.giveUp()
   }
@@ -295,7 +303,7 @@ export class StreamThread {
         .map(({ partitionTime, ...place }) => ({ ...place, metadata: encodeOffsetMetadata({ partitionTime, processors: task.metadata }) }))
     )
     if (this.#isBroken) return
-    const isCommitted = await this.#output.commit(offsets, this.#consumer, this.#givingUp.signal)
+    const isCommitted = await this.#commitOffsets(offsets)
     if (isCommitted) this.#tasks.committed(running, this.#output.endOf, isRoutine)
     // The interval begins after the commit, or slow commits would leave no time for records.
     this.#nextCommitMs = this.#now() + this.#host.options.settings['commit.interval.ms']
@@ -306,6 +314,25 @@ export class StreamThread {
     if (offsets.length > 0 || isIdle) this.#failingSinceMs = undefined
     if (offsets.length === 0) return
     this.metrics.commit.record(this.#now() - begin)
+  }
+
+  /** As in Java, a deleted topic ends the thread when a source names it, and not when it only matches a pattern. */
+  async #commitOffsets(offsets: readonly OffsetToCommit[]): Promise<boolean> {
+    const watch = new DeletedTopicsWatch(this.#host, offsets)
+    this.#committing = watch
+    try {
+      return await this.#output.commit(offsets, this.#consumer, watch.signal)
+    } catch (error) {
+      if (watch.deleted.length === 0 || this.#isBroken) throw error
+    } finally {
+      watch.close()
+    }
+    const { deleted } = watch
+    const named = this.#namedTopics().find((topic) => deleted.includes(topic))
+    if (named !== undefined) throw missingTopics(`A topic that the application reads (${named})`)
+    // A transaction whose offsets were not accepted can only be aborted.
+    if (this.#isExactlyOnce) throw new KafkaError(3, { message: `The topic ${deleted[0]} was deleted`, retriable: true })
+    return this.#commitOffsets(offsets.filter(({ topic }) => !deleted.includes(topic)))
   }
 
   /** The uncommitted work is repeated after an error that passes. Other errors end the thread. */
@@ -338,9 +365,13 @@ export class StreamThread {
 
   // ---- assignment and revocation
 
+  #namedTopics(): string[] {
+    return this.#tasks.sources().flatMap(({ topics }) => topics.map((name) => this.#tasks.nameOf(name)))
+  }
+
   #subscription(): string[] | RegExp {
     const sources = this.#tasks.sources()
-    const names = sources.flatMap(({ topics }) => topics).map((name) => this.#tasks.nameOf(name))
+    const names = this.#namedTopics()
     const patterns = sources.flatMap(({ pattern }) => (pattern === undefined ? [] : [pattern.source]))
     if (patterns.length === 0) return names
     const flags = sources.some(({ pattern }) => pattern?.ignoreCase) ? 'i' : ''

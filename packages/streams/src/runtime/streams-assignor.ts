@@ -5,6 +5,7 @@ import { DecodeError, type Uuid } from '@odradek/base'
 import { type ConsumerAssignor, partitionKey, type TopicPartition } from '@odradek/client'
 import type { World } from '@odradek/world'
 import type { TaskId } from '../processor/types.ts'
+import type { RackCosts } from './assign-by-rack.ts'
 import { type AssignableMember, assignBy, assignStandbys, assignTasks, delayMoves, type WarmUpOptions } from './assign-tasks.ts'
 import {
   AssignmentError,
@@ -101,11 +102,13 @@ export class StreamsAssignor implements ConsumerAssignor {
     const tasks = [...plan.tasks.keys()]
     const standbysOf = (active: ByMember) =>
       assignStandbys(members, active, stateful, settings['num.standby.replicas'], settings['rack.aware.assignment.tags'])
+    const racksOf: RackCosts['racksOf'] = (task) =>
+      (plan.tasks.get(task) ?? []).map(({ topic, partition }) => partitions.get(topic)?.[partition]?.racks ?? [])
     if (taskAssignor !== undefined) {
-      const active = assignBy(taskAssignor, { members, tasks, stateful })
+      const active = assignBy(taskAssignor, { members, tasks, stateful, racksOf })
       return { active, standby: standbysOf(active), probeMs: Number.POSITIVE_INFINITY }
     }
-    const active = assignTasks(members, tasks, stateful, this.#rackCosts(members, plan, partitions))
+    const active = assignTasks(members, tasks, stateful, this.#rackCosts(members, racksOf))
     const delayed = delayMoves(members, active, {
       lagOf: await this.#lags(members, plan),
       acceptableLag: settings['acceptable.recovery.lag']
@@ -119,7 +122,7 @@ export class StreamsAssignor implements ConsumerAssignor {
     return { active, standby, probeMs: Math.round(this.#host.world.clock.now()) + waitMs }
   }
 
-  #rackCosts(members: readonly Member[], plan: TopicsPlan, partitions: AssignorInput['partitions']): Parameters<typeof assignTasks>[3] {
+  #rackCosts(members: readonly Member[], racksOf: RackCosts['racksOf']): Parameters<typeof assignTasks>[3] {
     const { settings } = this.#host.options
     const strategy = settings['rack.aware.assignment.strategy']
     if (strategy === 'none') return undefined
@@ -132,7 +135,7 @@ export class StreamsAssignor implements ConsumerAssignor {
       return undefined
     }
     return {
-      racksOf: (task) => (plan.tasks.get(task) ?? []).map(({ topic, partition }) => partitions.get(topic)?.[partition]?.racks ?? []),
+      racksOf,
       trafficCost: settings['rack.aware.assignment.traffic_cost'],
       moveCost: settings['rack.aware.assignment.non_overlap_cost'],
       isBySubtopology: strategy === 'balance_subtopology'

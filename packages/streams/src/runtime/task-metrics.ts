@@ -125,7 +125,7 @@ export class TaskMetrics implements TaskObserver {
     this.#caches.push({ store, cache, ratio, negated })
   }
 
-  *read(task: StreamTask): IterableIterator<ClientMetric> {
+  *read(task: Pick<StreamTask, 'id' | 'queuedCount'>): IterableIterator<ClientMetric> {
     const tags = { 'thread-id': this.#thread.thread, 'task-id': task.id }
     const scope = { group: 'stream-task-metrics', tags }
     const { process, punctuate, restore, update } = this

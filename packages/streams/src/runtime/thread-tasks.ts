@@ -130,7 +130,12 @@ export class ThreadTasks {
     }
     const nodes = this.#groups.find((group) => id.startsWith(`${group.id}_`))?.nodes ?? []
     await this.#closing
-    const builtIn = storesOf(this.#host.topology, nodes).size === 0 ? new MemoryStorage() : await this.#host.folder.openTask(id)
+    const { topology, options, folder } = this.#host
+    const stores = [...storesOf(topology, nodes)].map((store) => store.under(options.dslStores))
+    const unlogged = stores
+      .filter(({ name, isPersistent, storeSupplier }) => isPersistent && storeSupplier === undefined && !hasChangelog(topology, name))
+      .map(({ name }) => name)
+    const builtIn = stores.length === 0 ? new MemoryStorage() : await folder.openTask(id, unlogged)
     const storage = new OwnStorage(id, builtIn)
     try {
       return this.#create(id, nodes, storage)
@@ -150,7 +155,7 @@ export class ThreadTasks {
       topology,
       timestampExtractor,
       processorWrapper,
-      dslStores: { hasHeaders: settings['dsl.store.format'] === 'HEADERS', isInMemory: settings['default.dsl.store'] === 'in_memory' },
+      dslStores: options.dslStores,
       send,
       applicationId: settings['application.id'],
       nodes,

@@ -72,6 +72,12 @@ export class ChangeCache {
     return this.#held.has(key)
   }
 
+  /** The value of a key before its delayed changes; undefined when there was none. */
+  before(key: string): Buffer | undefined {
+    const text = this.#held.get(key)?.before
+    return text === undefined ? text : bytesOf(text)
+  }
+
   /** `before` is used only for the first change of a key. */
   hold({ key, before, after, headers: changeHeaders }: HeldChange): void {
     const { topic, partition, offset, timestamp, headers } = this.#host.record

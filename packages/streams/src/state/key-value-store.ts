@@ -76,6 +76,13 @@ export abstract class KeyValueBase<K, Raw, V> extends CachedStore<K, Raw, K, V> 
     return bytes === undefined ? undefined : this.decode(bytes)
   }
 
+  /** The value without the changes that wait in the cache. */
+  getFlushed(key: K): V | undefined {
+    const text = this.keyText(key)
+    const bytes = this.context.cache?.has(text) ? this.context.cache.before(text) : this.#map.get(text)
+    return bytes === undefined ? undefined : this.decode(bytes)
+  }
+
   /** null deletes the key. `headers` are added to the change in the changelog. */
   put(key: K, value: V | null | undefined, headers?: readonly RecordHeader[]): void {
     const text = this.keyText(key)

@@ -55,6 +55,7 @@ function view(store: StateStore, { read, write }: Conversion): unknown {
   const methods: Methods = {
     approximateNumEntries: () => plain.approximateNumEntries(),
     put: (key, value, ...rest) => plain.put(key, value === null || value === undefined ? null : write(value), ...rest),
+    getFlushed: (key) => one(plain.getFlushed(key)),
     delete: (key) => one(plain.delete(key)),
     remove: (key) => plain.remove(key),
     listen: (listener) =>

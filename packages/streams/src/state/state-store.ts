@@ -94,6 +94,8 @@ export interface StoreBuilderInit<S> extends ChangelogRetention {
 export interface DslStores {
   readonly hasHeaders: boolean
   readonly isInMemory: boolean
+  /** Opens the stores that have no `storeType`. */
+  readonly storeSupplier?: OpenBytesStore
 }
 
 export class StoreBuilder<S extends StateStore = StateStore> {
@@ -145,12 +147,14 @@ export class StoreBuilder<S extends StateStore = StateStore> {
   under(settings: DslStores | undefined): StoreBuilder {
     // A store of the user keeps its format, because it may have entries from an earlier start.
     if (!this.#isOfDsl || settings === undefined || this.storeSupplier !== undefined) return this
-    const { name, format, build } = (settings.hasHeaders && this.#withHeaders) || this
+    const storeSupplier = this.#isTypeGiven ? undefined : settings.storeSupplier
+    const { name, format, build } = (settings.hasHeaders && storeSupplier === undefined && this.#withHeaders) || this
     const isInMemory = this.#isTypeGiven ? !this.isPersistent : settings.isInMemory
     return new StoreBuilder({
       name,
       format,
       build,
+      storeSupplier,
       logging: this.changelog ?? false,
       caching: this.isCached,
       storeType: isInMemory ? 'memory' : 'persistent'

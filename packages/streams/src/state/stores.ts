@@ -35,6 +35,20 @@ export function ownStoreOf(supplier: object | undefined): OpenBytesStore | undef
   return (supplier as Partial<BytesStoreSupplier> | undefined)?.get?.bind(supplier)
 }
 
+/** Chooses the kind of the stores that the DSL creates: a built-in one, or one of the user. */
+export type DslStoreSuppliers = Pick<StoreSupplier, 'storeType'> | Pick<BytesStoreSupplier, 'get'>
+
+export const BuiltInDslStoreSuppliers = { ROCKS_DB: { storeType: 'persistent' }, IN_MEMORY: { storeType: 'memory' } } as const
+
+/** The options of a store that make the same choice. */
+export function storeChoiceOf(given: DslStoreSuppliers | StoreSupplier['storeType']): {
+  readonly storeType?: StoreSupplier['storeType']
+  readonly storeSupplier?: OpenBytesStore
+} {
+  if (typeof given === 'string') return { storeType: given }
+  return { storeType: (given as Partial<StoreSupplier>).storeType, storeSupplier: ownStoreOf(given) }
+}
+
 type OfWindows = StoreSupplier & WindowStoreOptions
 type OfSessions = StoreSupplier & { readonly retentionMs: number }
 type OfVersions = StoreSupplier & { readonly historyMs: number }

@@ -11,7 +11,7 @@ import type { OutgoingRecord } from '../processor/running-nodes.ts'
 import { GLOBAL, StreamTask, sourceFor, type TaskOptions } from '../processor/task.ts'
 import type { DefaultSerdes, ProcessorWrapper, TimestampExtractor } from '../processor/types.ts'
 import { decideOnFailure } from '../runtime/failed-records.ts'
-import type { StreamsOptions } from '../runtime/options.ts'
+import { dslStoresOf, type StreamsOptions } from '../runtime/options.ts'
 import { appConfigsOf, defaults, parseSetting } from '../runtime/settings.ts'
 import { CACHE_BYTES_MAX } from '../state/change-cache.ts'
 import type { KeyValueStoreWithHeaders, SessionStoreWithHeaders, WindowStoreWithHeaders } from '../state/headers-store.ts'
@@ -33,7 +33,12 @@ export interface TopologyTestDriverOptions
   extends DefaultSerdes,
     Pick<
       StreamsOptions,
-      'appConfigs' | 'dslStoreFormat' | 'ensureExplicitInternalResourceNaming' | 'onRecordFailure' | 'errorsDeadLetterQueueTopicName'
+      | 'appConfigs'
+      | 'dslStoreFormat'
+      | 'dslStoreSuppliers'
+      | 'ensureExplicitInternalResourceNaming'
+      | 'onRecordFailure'
+      | 'errorsDeadLetterQueueTopicName'
     > {
   /** Part of the names of internal topics. Default: `test`. */
   readonly applicationId?: string
@@ -106,7 +111,7 @@ export class TopologyTestDriver {
       appConfigs: appConfigsOf(options.appConfigs, settings),
       metrics: this.#metrics,
       topology: builder,
-      dslStores: { hasHeaders: format === 'HEADERS', isInMemory: true },
+      dslStores: dslStoresOf({ ...defaults, ...settings }, options.dslStoreSuppliers),
       serdes: { key: options.key, value: options.value },
       emitIntervalMs,
       openStorage: this.#storage.open.bind(this.#storage),
