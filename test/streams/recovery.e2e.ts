@@ -361,6 +361,9 @@ describe('applications that recover', { timeout: 300_000, concurrency: 4, skip: 
         }
       }
       const made = await application(name, 1, (builder) => builder.stream(source, text).process(processor))
+      // A pattern misses a topic that the broker has yet to learn of, until the next refresh of the metadata.
+      await using probe = kafka.consumer()
+      await until(async () => (await probe.listTopics()).has(`${name}-out`))
       // Only the application can end a commit that is repeated.
       const streams = await made.start({ ...rareCommits, processingGuarantee, 'default.api.timeout.ms': 600_000, ...options })
       return { ...made, streams, seen }
