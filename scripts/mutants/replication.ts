@@ -262,7 +262,37 @@ const starts: Mutant[] = [
   }
 ]
 
+const FULL_MEMORY = 'packages/broker/test/full-memory.test.ts'
+
+const memory: Mutant[] = [
+  {
+    name: 'requests of producers that wait for followers fill the memory',
+    breaks: 'X2',
+    file: 'packages/transport/src/server-connection.ts',
+    edits: [
+      ['if (this.#closed || !slot.isCounted) return', 'return'],
+      ['(isSmall && !this.#isProducer) || ', '']
+    ],
+    tests: [FULL_MEMORY]
+  },
+  {
+    name: 'followers wait for consumers that do not read',
+    breaks: 'X2',
+    file: 'packages/broker/src/handlers/01-fetch.ts',
+    edits: [[' || this.#limits.follower !== undefined) return this.run()', ') return this.run()']],
+    tests: [FULL_MEMORY]
+  },
+  {
+    name: "a follower's buffer is reused before its records are appended",
+    breaks: 'D1',
+    file: FETCHER,
+    edits: [['if (!taken.some(({ isBusy }) => isBusy)) giveBack?.()', 'giveBack?.()']],
+    tests: ['packages/broker/test/replica-fetcher.test.ts']
+  }
+]
+
 export const replicationMutants: readonly Mutant[] = [
   ...[...leaders, ...followers, ...reads].map((mutant) => ({ ...mutant, seeds: 2000 })),
-  ...starts
+  ...starts,
+  ...memory
 ]
