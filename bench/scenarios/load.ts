@@ -44,12 +44,14 @@ interface Row {
   readonly size: number
   readonly write: Client
   readonly read?: Client
+  /** Default: those of the scenario. */
+  readonly partitions?: number
 }
 
 async function writeAndRead(broker: BrokerProcess, rows: readonly Row[], pass: { name: string; share: number; partitions: number }) {
   const figures: Figures = {}
-  const loads = rows.map(({ megabytes, size }, index) => ({
-    ...{ topic: `${pass.name}-${index}`, size, partitions: pass.partitions },
+  const loads = rows.map(({ megabytes, size, partitions = pass.partitions }, index) => ({
+    ...{ topic: `${pass.name}-${index}`, size, partitions },
     records: Math.floor((megabytes * pass.share * 1e6) / size)
   }))
   const measure = async (name: string, client: Client, load: Load): Promise<void> => {
@@ -59,7 +61,7 @@ async function writeAndRead(broker: BrokerProcess, rows: readonly Row[], pass: {
     figures[`${name} CPU s/GB`] = cpu / (megabytes / 1000)
   }
   for (const [index, { name, write }] of rows.entries()) {
-    await createReadyTopic(broker, loads[index].topic, pass.partitions)
+    await createReadyTopic(broker, loads[index].topic, loads[index].partitions)
     await measure(`${name} produce`, write, loads[index])
   }
   for (const [index, { name, read }] of rows.entries()) if (read !== undefined) await measure(`${name} consume`, read, loads[index])
@@ -88,7 +90,9 @@ function loadScenario(name: string, partitions: number, rows: readonly Row[]): S
 
 const small: Row = { name: 'librdkafka 100 B', megabytes: 150, size: 100, write: librdkafkaProducer, read: librdkafkaConsumer }
 const bare: Row = {
-  name: 'librdkafka 1 KB, read by bare fetches:',
+  name: 'librdkafka 1 KB, one partition, bare fetches:',
+  // The partitioner may leave one of several partitions empty.
+  partitions: 1,
   megabytes: 400,
   size: 1000,
   write: librdkafkaProducer,
