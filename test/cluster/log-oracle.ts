@@ -187,8 +187,9 @@ export class LogOracle {
         if (registration.leaderEpoch !== partition.leaderEpoch || !registration.isr.includes(other.id)) continue
         assert.ok(this.#views.get(other.id)?.has(batch), `leader ${id} commits ${keyOf(batch)}, which in-sync replica ${other.id} has not`)
       }
-      // An in-sync replica whose broker is still starting is not visible, and is assumed to have the batch.
-      const isUnseen = (replica: number): boolean => partition.isr.includes(replica) && !replicas.some((other) => other.id === replica)
+      // A replica whose broker is still starting is not visible. It is assumed to have the batch when it is in sync, or was until now.
+      const electable = [...partition.isr, ...(registration.elr ?? [])]
+      const isUnseen = (replica: number): boolean => electable.includes(replica) && !replicas.some((other) => other.id === replica)
       const copies = partition.replicas.filter((replica) => isUnseen(replica) || this.#views.get(replica)?.has(batch) === true).length
       assert.ok(copies >= this.#minInsyncReplicas, `leader ${id} commits ${keyOf(batch)}, of which there are ${copies} copies`)
       this.#committed.set(batch.baseOffset, batch)
