@@ -364,6 +364,20 @@ const maintenance: Mutant[] = [
     ['retention.test.ts']
   ),
   mutant(
+    'a truncation removes the oldest of its segments first',
+    'L1',
+    'log/log-truncate.ts',
+    [['of segments.toReversed())', 'of segments)']],
+    ['power-loss.sim.ts']
+  ),
+  mutant(
+    'a truncation cuts a segment before the removal of later ones is synced',
+    'L1',
+    'log/log-truncate.ts',
+    [['  if (segments.length > 0) await log.node.world.disk.syncDir(log.path)\n', '']],
+    ['power-loss.sim.ts']
+  ),
+  mutant(
     'a truncation forgets unwritten records',
     'L4',
     'log/log-truncate.ts',

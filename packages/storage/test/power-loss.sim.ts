@@ -174,6 +174,30 @@ sweepSeeds('records that replace truncated ones are checked after a power loss',
   assert.deepEqual(await sim.complete(values(after)), written.slice(0, after.logEndOffset))
 })
 
+sweepSeeds('a crash at any step of a truncation leaves a beginning of the log, without a hole', { seeds: 240 }, async (sim) => {
+  const random = sim.prng.fork('workload')
+  const node = sim.node('a')
+  const config = logConfig({ segmentBytes: 160 })
+  const manager = await sim.complete(openManager(node.world, { config }))
+  const before = await sim.complete(createLog(manager, config))
+  const written = Array.from({ length: 8 }, (_, index) => `${index}`)
+  for (const value of written) append(before, batchOf([value]))
+  // Recovery trusts the segments of a clean stop, so it would not notice a hole between them.
+  await sim.complete(manager.shutdown({ clean: true }))
+  const log = (await sim.complete(openManager(node.world, { config }))).get(TP)!
+  assert.equal(log.state.segments.length, 4)
+  const offset = random.pick([0, 1, 2])
+  let isDone = false
+  node.crashAtEffect(1 + random.below(45), random.pick(['kill', 'power-loss'] as const))
+  void log.truncateTo(offset).then(() => {
+    isDone = true
+  })
+  await sim.run({ until: () => isDone || !node.isAlive })
+  if (node.isAlive) node.crash('power-loss')
+  const after = (await sim.complete(openManager(node.restart(), { config }))).get(TP)!
+  assert.deepEqual(await sim.complete(values(after)), written.slice(0, Math.max(offset, after.logEndOffset)))
+})
+
 sweepSeeds('a stop during a truncation is clean', { seeds: 1 }, async (sim) => {
   const { world } = sim.node('a')
   const manager = await sim.complete(openManager(world))

@@ -22,7 +22,7 @@ export async function truncateLog(log: PartitionLog, wanted: number): Promise<vo
   }
   await log.writer.stop(new Error(`the log is truncated to ${offset}`))
   log.tail.clear()
-  for (const segment of state.cut(offset)) await removeSegment(log, segment)
+  await removeEnd(log, state.cut(offset))
   await cutSegment(log, state.activeSegment, offset)
   state.filesMoved()
   await dropSnapshots(log, (at) => at > offset)
@@ -37,12 +37,18 @@ export async function truncateFully(log: PartitionLog, offset: number): Promise<
   await log.writer.stop(new Error(`the log restarts at ${offset}`))
   log.tail.clear()
   const first = log.newSegment(offset, log.node.world.clock.now())
-  for (const segment of log.state.startAnew(offset, first)) await removeSegment(log, segment)
+  await removeEnd(log, log.state.startAnew(offset, first))
   if (offset > 0) await first.file.create()
   await dropSnapshots(log, () => true)
   await saveEpochs(log, true)
   await log.node.world.disk.syncDir(log.path)
   log.writer.restart(offset)
+}
+
+/** The newest segment goes first, and all are gone before an earlier one is cut: a crash must not leave a hole that recovery trusts. */
+async function removeEnd(log: PartitionLog, segments: readonly Segment[]): Promise<void> {
+  for (const segment of segments.toReversed()) await removeSegment(log, segment)
+  if (segments.length > 0) await log.node.world.disk.syncDir(log.path)
 }
 
 export async function removeSegment(log: PartitionLog, segment: Segment): Promise<void> {

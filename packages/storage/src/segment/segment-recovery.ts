@@ -122,9 +122,10 @@ async function dropSnapshotsAfter(home: RecoveryHome, offset: number): Promise<v
   home.forgetSnapshots((snapshot) => snapshot > offset)
 }
 
+/** The newest segment goes first, because a compacted log could not tell the hole of an interrupted removal from its own gaps. */
 async function dropSegments(home: RecoveryHome, from: number): Promise<void> {
   if (from >= home.segments.length) return
-  for (const segment of home.segments.splice(from)) {
+  for (const segment of home.segments.splice(from).reverse()) {
     await segment.file.close()
     await removeFiles(home, segment)
   }
