@@ -100,7 +100,7 @@ export async function createTopic(
   ])
 }
 
-/** Resolves when every partition answers, so that the creation of logs is not part of the next measurement. */
+/** Resolves when every partition responds, so that the creation of logs is not part of the next measurement. */
 export async function createReadyTopic(
   broker: Servers,
   topic: string,

@@ -74,12 +74,7 @@ export const securityMutants: readonly Mutant[] = [
     ACLS
   ),
   bug('refusals are cached', 'standard-authorizer', ['!decision.isAllowed || name.length', 'name.length'], ACLS),
-  bug(
-    'allow.everyone.if.no.acl.found opens resources with entries',
-    'standard-authorizer',
-    ['!isSpokenOf && ', ''],
-    ACLS
-  ),
+  bug('allow.everyone.if.no.acl.found opens resources with entries', 'standard-authorizer', ['!hasAcls && ', ''], ACLS),
   bug('the host of an ACL is ignored', 'acls', ['entry.host !== client.host', 'false'], ACLS),
   bug(
     'a denied read denies describe',

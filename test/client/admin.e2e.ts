@@ -207,7 +207,7 @@ describe(`the admin against ${defaultKind}`, { skip: withoutKafka(), timeout: 30
         topicPartitions: []
       }
       const joined = await cluster.call(target, ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, body, {
-        errorOf: ({ errorCode, errorMessage }) =>
+        findError: ({ errorCode, errorMessage }) =>
           errorCode === 0 ? undefined : new KafkaError(errorCode, { message: errorMessage })
       })
       assert.ok(joined.memberEpoch > 0)
@@ -407,14 +407,14 @@ describe(`the admin against ${defaultKind}`, { skip: withoutKafka(), timeout: 30
     const cluster = new Cluster({ world, brokers: own.broker.bootstrapServers })
     try {
       const target = { coordinator: 'tx-1', type: 'transaction' } as const
-      const errorOf = ({ errorCode }: { errorCode: number }) =>
+      const findError = ({ errorCode }: { errorCode: number }) =>
         errorCode === 0 ? undefined : new KafkaError(errorCode)
       const first = await cluster.call(
         target,
         InitProducerIdRequest,
         InitProducerIdResponse,
         { transactionalId: 'tx-1', transactionTimeoutMs: 60_000 },
-        { errorOf }
+        { findError }
       )
       const listed = await admin.listTransactions()
       assert.deepEqual(listed, [

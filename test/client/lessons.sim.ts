@@ -302,7 +302,7 @@ describe('unbounded buffers', () => {
           )
         )
       let bytes = 0
-      world.proxy.onAnswer = ({ apiKey }, size) => {
+      world.proxy.onResponse = ({ apiKey }, size) => {
         if (apiKey === ApiKey.FETCH) bytes += size
       }
       const idle = consumer({ prefetchBytes: 300_000, maxPartitionFetchBytes: 1_000_000, maxPollRecords: 1 })

@@ -40,7 +40,7 @@ export async function joinClassic(cluster: Cluster, groupId: string, topic: stri
     JoinGroupRequest,
     JoinGroupResponse,
     { ...body, memberId },
-    { errorOf: check }
+    { findError: check }
   )
   const assignment = encodeConsumerAssignment({ assignedPartitions: [{ topic, partitions: [0] }] })
   const sync = {
@@ -51,7 +51,7 @@ export async function joinClassic(cluster: Cluster, groupId: string, topic: stri
     protocolName: 'range',
     assignments: [{ memberId, assignment }]
   }
-  await cluster.call(target, SyncGroupRequest, SyncGroupResponse, sync, { errorOf: check })
+  await cluster.call(target, SyncGroupRequest, SyncGroupResponse, sync, { findError: check })
   return memberId
 }
 
@@ -62,7 +62,7 @@ export async function joinShare(cluster: Cluster, groupId: string, topic: string
     const body = { groupId, memberId, memberEpoch, subscribedTopicNames: memberEpoch === 0 ? [topic] : null }
     const target = { coordinator: groupId, type: 'group' } as const
     const response = await cluster.call(target, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse, body, {
-      errorOf: check
+      findError: check
     })
     memberEpoch = response.memberEpoch
     if (response.assignment === null || response.assignment.topicPartitions.length === 0)
@@ -89,7 +89,7 @@ export async function joinStreams(cluster: Cluster, groupId: string, topic: stri
     StreamsGroupHeartbeatResponse,
     body,
     {
-      errorOf: check
+      findError: check
     }
   )
 }

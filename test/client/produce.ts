@@ -13,7 +13,7 @@ export async function produceText(
   const cluster = new Cluster({ world, brokers })
   try {
     const { topics } = await cluster.metadata([topic])
-    const leader = cluster.leaderOf(topic, partition)
+    const leader = cluster.findLeader(topic, partition)
     if (leader === undefined)
       throw new Error(`${topic}-${partition} has no leader: ${JSON.stringify(topics.get(topic))}`)
     const timestamp = world.clock.now()

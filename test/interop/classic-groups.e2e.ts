@@ -31,7 +31,7 @@ test('a broker answers group requests as Apache Kafka does', { timeout: 120_000 
   await broker.kill()
   await using again = await startBroker({ port: broker.port, dataDir: broker.dataDir, overrides: scriptOverrides })
   assert.ok(again.pid > 0)
-  // The partition loads before it answers.
+  // The partition loads before it responds.
   for (;;) {
     const after = await fetch()
     if (!JSON.stringify(after).includes('"errorCode":14')) {

@@ -1,4 +1,4 @@
-// Limits of the real process: connections, idle ones, their rate, bytes of requests in flight and of unread answers. Slots of fetch sessions are in
+// Limits of the real process: connections, idle ones, their rate, bytes of requests in flight and of unread responses. Slots of fetch sessions are in
 // hostile-requests.e2e.ts, the deadline of frames in hostile-frames.e2e.ts.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -322,7 +322,7 @@ async function setTransactionVersion(port: number, maxVersionLevel: number): Pro
     featureUpdates
   })
   assert.equal(response.errorCode, 0, response.errorMessage ?? '')
-  // Apache Kafka answers before its broker has read the metadata
+  // Apache Kafka responds before its broker has read the metadata
   for (;;) {
     const { finalizedFeatures } = await client.call(ApiVersionsRequest, ApiVersionsResponse, 3, {
       clientSoftwareName: 'test',

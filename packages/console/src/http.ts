@@ -1,4 +1,4 @@
-// Requests and answers of the console, independent of the server (packages/server/src/console/server.ts).
+// Requests and responses of the console, independent of the server (packages/server/src/console/server.ts).
 import { type Credentials, HttpError, parseBasicCredentials } from '@odradek/http'
 
 export interface ConsoleRequest {

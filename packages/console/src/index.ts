@@ -81,7 +81,7 @@ export class Console {
     this.#streams = new Shares(READERS_MAX, share)
   }
 
-  /** Never rejects: failures become error answers. */
+  /** Never rejects: failures become error responses. */
   async answer(request: ConsoleRequest): Promise<ConsoleResponse> {
     const { basePath = '' } = this.#options
     if (basePath === '') return await this.#respond(request)

@@ -26,7 +26,7 @@ export interface EmbeddedBroker {
   readonly port: number
   /** Requests of this API fail, are delayed or lose their response, until the fault is removed or has applied to `times` of them. */
   inject(api: ApiName, fault: RequestFault): ActiveFault
-  /** Clients get no more answers, as from a hanging process; their connections stay open. */
+  /** Clients get no more responses, as from a hanging process; their connections stay open. */
   pause(): void
   /** Ends a pause; requests that arrived during it are handled now. */
   resume(): void

@@ -21,12 +21,12 @@ export class Connection {
     this.#events = events
   }
 
-  /** Undefined until a broker has answered, and after `close`. */
+  /** Undefined until a broker has responded, and after `close`. */
   get current(): Connected | undefined {
     return this.#current
   }
 
-  /** Resolves when a broker has answered. Rejects when `close` comes first. */
+  /** Resolves when a broker has responded. Rejects when `close` comes first. */
   open(): Promise<Connected> {
     if (this.#attempt === undefined) {
       const closing = new AbortController()

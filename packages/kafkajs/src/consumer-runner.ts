@@ -426,7 +426,7 @@ export class ConsumerRunner {
   }
 
   async #commitUnlessRebalancing(offsets?: Offsets): Promise<void> {
-    // Errors are ignored, because the last commit follows, and a missing answer must not delay the end.
+    // Errors are ignored, because the last commit follows, and a missing response must not delay the end.
     const ending = this.isRunning ? this.#stopping.signal : undefined
     try {
       await this.commit(offsets, ending)

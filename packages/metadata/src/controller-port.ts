@@ -148,7 +148,7 @@ export class ControllerPort {
     const { controller } = this.#options
     const codecs: Route<ControllerRequest<K>, ControllerResponse<K>> = routes[api]
     const refuse = (error: ApiError): ControllerResponse<K> => refuseControllerRequest(api, request, error)
-    return this.#untilAnswered(timeoutMs, refuse, (leftMs) => {
+    return this.#untilResponse(timeoutMs, refuse, (leftMs) => {
       if (controller?.isActive) return controller.call(api, request, leftMs)
       if (client !== undefined) return this.#sendInEnvelope(codecs, { request, client }, leftMs, refuse)
       return this.#send(codecs, request, { timeoutMs: leftMs }, refuse)
@@ -165,7 +165,7 @@ export class ControllerPort {
     const refuse = ({ errorCode, errorMessage }: ApiError): R =>
       codecs.response.create({ errorCode, errorMessage: errorMessage ?? errorByCode(errorCode).message } as Input<R>)
     const onWire = route(codecs.request, codecs.response)
-    return this.#untilAnswered(context.timeoutMs, refuse, async (timeoutMs) => {
+    return this.#untilResponse(context.timeoutMs, refuse, async (timeoutMs) => {
       if (quorum.isLeader) return (await quorum.handle(codecs.request.apiKey as number, request, context)) as R
       if (context.client !== undefined)
         return this.#sendInEnvelope(onWire, { request, client: context.client }, timeoutMs, refuse)
@@ -184,8 +184,8 @@ export class ControllerPort {
     this.onLeaderChanged()
   }
 
-  /** Repeats the request until a leader answers; `ask` returns undefined without a response. */
-  async #untilAnswered<R extends object>(
+  /** Repeats the request until a leader responds; `ask` returns undefined without a response. */
+  async #untilResponse<R extends object>(
     timeoutMs: number,
     refuse: (error: ApiError) => R,
     ask: (timeoutMs: number) => Promise<R | undefined>

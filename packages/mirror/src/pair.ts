@@ -139,10 +139,10 @@ export class Pair {
 
   #comesFromTarget(topic: string): boolean {
     for (let name: string | undefined = topic; name !== undefined; ) {
-      const source = this.policy.sourceOf(name)
+      const source = this.policy.topicSource(name)
       if (source === undefined) return false
       if (source === this.target) return true
-      const upstream: string | undefined = this.policy.upstreamOf(name)
+      const upstream: string | undefined = this.policy.upstreamTopic(name)
       if (upstream === name) return false
       name = upstream
     }

@@ -4,11 +4,11 @@ export interface ReplicationPolicy {
   /** The name of the copy of a topic from the cluster `source`. */
   remoteTopic(source: string, topic: string): string
   /** The original cluster of a copied topic; undefined for a local topic. */
-  sourceOf(topic: string): string | undefined
+  topicSource(topic: string): string | undefined
   /** The topic's name in that cluster. */
-  upstreamOf(topic: string): string | undefined
+  upstreamTopic(topic: string): string | undefined
   /** The topic's name in its original cluster. */
-  originalOf(topic: string): string
+  originalTopic(topic: string): string
   isHeartbeats(topic: string): boolean
   isCheckpoints(topic: string): boolean
   /** Returns whether the topic belongs to MirrorMaker. */
@@ -36,27 +36,27 @@ export class DefaultPolicy implements ReplicationPolicy {
     return source + this.#separator + topic
   }
 
-  sourceOf(topic: string): string | undefined {
+  topicSource(topic: string): string | undefined {
     const at = topic.indexOf(this.#separator)
     // An empty separator with empty aliases is the older way to keep names.
     return at < 0 || this.#separator === '' ? undefined : topic.slice(0, at)
   }
 
-  upstreamOf(topic: string): string | undefined {
-    const source = this.sourceOf(topic)
+  upstreamTopic(topic: string): string | undefined {
+    const source = this.topicSource(topic)
     return source === undefined ? undefined : topic.slice(source.length + this.#separator.length)
   }
 
-  originalOf(topic: string): string {
+  originalTopic(topic: string): string {
     for (let name = topic; ; ) {
-      const upstream = this.upstreamOf(name)
+      const upstream = this.upstreamTopic(name)
       if (upstream === undefined || upstream === name) return name
       name = upstream
     }
   }
 
   isHeartbeats(topic: string): boolean {
-    return this.originalOf(topic) === HEARTBEATS
+    return this.originalTopic(topic) === HEARTBEATS
   }
 
   isCheckpoints(topic: string): boolean {
@@ -93,12 +93,12 @@ export class IdentityPolicy extends DefaultPolicy {
     return this.#isHeartbeats(topic) ? super.remoteTopic(source, topic) : topic
   }
 
-  override sourceOf(topic: string): string | undefined {
-    return this.#isHeartbeats(topic) ? super.sourceOf(topic) : this.#source
+  override topicSource(topic: string): string | undefined {
+    return this.#isHeartbeats(topic) ? super.topicSource(topic) : this.#source
   }
 
-  override upstreamOf(topic: string): string | undefined {
-    return this.#isHeartbeats(topic) ? super.upstreamOf(topic) : topic
+  override upstreamTopic(topic: string): string | undefined {
+    return this.#isHeartbeats(topic) ? super.upstreamTopic(topic) : topic
   }
 
   #isHeartbeats(topic: string): boolean {

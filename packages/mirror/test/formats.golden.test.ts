@@ -57,9 +57,9 @@ test("records and names match MirrorMaker's", () => {
     else if (line.kind === 'topicName') {
       const { topic } = line
       const found = {
-        topicSource: policy.sourceOf(topic) ?? null,
-        upstreamTopic: policy.upstreamOf(topic) ?? null,
-        originalTopic: policy.originalOf(topic),
+        topicSource: policy.topicSource(topic) ?? null,
+        upstreamTopic: policy.upstreamTopic(topic) ?? null,
+        originalTopic: policy.originalTopic(topic),
         isInternalTopic: policy.isInternal(topic),
         isHeartbeatsTopic: policy.isHeartbeats(topic),
         isCheckpointsTopic: policy.isCheckpoints(topic),

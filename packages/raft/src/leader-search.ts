@@ -1,4 +1,4 @@
-// Selects the node that is asked for the leader when none is known or the known one does not answer: the known nodes in turn.
+// Selects the node that is asked for the leader when none is known or the known one does not respond: the known nodes in turn.
 import { NO_NODE } from './quorum-state.ts'
 import type { Destination } from './raft-events.ts'
 import type { Voter, VoterEndpoint } from './voter-set.ts'

@@ -108,7 +108,7 @@ export class Peers {
     return errorCode === ErrorCode.NONE && partition !== undefined ? partition.highWatermark : -1
   }
 
-  /** Rejects when the peer is unreachable, does not answer, or refuses the whole request. */
+  /** Rejects when the peer is unreachable, does not respond, or refuses the whole request. */
   async ask(to: Destination, request: QuorumRequest): Promise<PeerResponse> {
     const { clusterId, requestTimeoutMs: timeoutMs, node, fetchBytesMax: maxBytes } = this.#options
     if (request.type === 'fetch') {
@@ -195,7 +195,7 @@ export class Peers {
       voterDirectoryId: directoryId,
       listeners: endpoints.map(toListener)
     }
-    // The leader answers before the record is committed, because this node must fetch it first.
+    // The leader responds before the record is committed, because this node must fetch it first.
     const request = { ...body, ackWhenCommitted: false }
     const response = await this.#lineTo(leader, 'voters').request(AddRaftVoterRequest, AddRaftVoterResponse, request, {
       timeoutMs

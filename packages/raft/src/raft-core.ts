@@ -72,7 +72,7 @@ export class RaftCore {
   /** The only fetch in flight, in any role. */
   #fetchId: number | undefined
   #fetchAtMs = 0
-  /** The leader did not answer, so the next fetch asks another node for the leader. */
+  /** The leader did not respond, so the next fetch asks another node for the leader. */
   #asksOthers = false
   readonly #search: LeaderSearch
   readonly #delays: Delays

@@ -52,7 +52,7 @@ export type QuorumRequest =
       readonly epoch: number
       readonly fetchOffset: number
       readonly lastFetchedEpoch: number
-      /** -1 when unknown. The leader answers immediately when its own is higher. */
+      /** -1 when unknown. The leader responds immediately when its own is higher. */
       readonly highWatermark: number
     }
 
@@ -147,7 +147,7 @@ export type RaftEvent =
   | EpochEnded
   /** The response to the request of the `send` effect with that id. */
   | { readonly type: 'answered'; readonly id: number; readonly response: QuorumResponse }
-  /** There was no usable answer. `isRefused`: no process listens at the address. */
+  /** There was no usable response. `isRefused`: no process listens at the address. */
   | { readonly type: 'failed'; readonly id: number; readonly isRefused?: boolean }
 
 export type RaftEffect =

@@ -26,7 +26,7 @@ export interface VoterChangesOptions {
   readonly clusterId: string | undefined
   readonly listenerName: string
   readonly requestTimeoutMs: number
-  /** Asks another node which values of kraft.version it can vote in. Rejects when it does not answer. */
+  /** Asks another node which values of kraft.version it can vote in. Rejects when it does not respond. */
   readonly askVersions: (to: Destination) => Promise<KRaftVersions>
   readonly ask: (to: Destination, request: QuorumRequest) => Promise<Pick<QuorumResponse, 'errorCode'>>
   /** Appends a record with a new set of voters, and returns its offset. */

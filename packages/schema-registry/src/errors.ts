@@ -1,7 +1,7 @@
 // All errors of this package (see docs/errors.md).
 import { errorText, OdradekError } from '@odradek/base'
 
-/** An error answer of the registry: `status` is the HTTP status, `errorCode` the registry's own code (40401: no such subject). */
+/** An error response of the registry: `status` is the HTTP status, `errorCode` the registry's own code (40401: no such subject). */
 export class RegistryError extends OdradekError {
   readonly status: number
   readonly errorCode: number

@@ -141,15 +141,15 @@ export class StandardAuthorizer {
 
   #decide(client: Identity, operation: number, resourceType: number, name: string): Decision {
     if (this.#settings.superUsers.has(client.name)) return SUPER_USER
-    let isSpokenOf = false
+    let hasAcls = false
     let allowing: AclEntry | undefined
     for (const entry of this.#acls.matching(resourceType, name)) {
-      isSpokenOf = true
+      hasAcls = true
       if (!aclApplies(entry, client, operation)) continue
       if (entry.permissionType === AclPermissionType.DENY) return { isAllowed: false, rule: entry }
       allowing ??= entry
     }
     if (allowing !== undefined) return { isAllowed: true, rule: allowing }
-    return !isSpokenOf && this.#settings.allowsWithoutAcl ? ALLOWED : DENIED
+    return !hasAcls && this.#settings.allowsWithoutAcl ? ALLOWED : DENIED
   }
 }

@@ -1,4 +1,4 @@
-// One TCP connection of a client to a broker, with pipelined requests and answers in the order of the requests.
+// One TCP connection of a client to a broker, with pipelined requests and responses in the order of the requests.
 //
 // A response belongs to the oldest request in flight, and its correlation id must match. A wrong id, an oversized frame or undecodable
 // bytes end the connection, and that request fails with PROTOCOL_VIOLATION. Any other end (closed by the peer, closed here, idle, a
@@ -46,7 +46,7 @@ export interface ClientConnectionOptions {
   readonly idleMs?: number
   /** max.in.flight.requests.per.connection. Default 100. */
   readonly inFlightMax?: number
-  /** The largest answer; a larger one closes the connection. Default 256 MiB. */
+  /** The largest response; a larger one closes the connection. Default 256 MiB. */
   readonly responseBytesMax?: number
   /** The pool for buffers of large responses, which `onBorrowed` returns. */
   readonly buffers?: BufferPool
@@ -555,7 +555,7 @@ export class ClientConnection {
     const now = this.#now()
     const late = this.#inFlight.filter(({ deadlineMs }) => deadlineMs <= now)
     if (late.length > 0) {
-      // Answers arrive in order: when one is missing, all later ones are missing too.
+      // Responses arrive in order: when one is missing, all later ones are missing too.
       for (const pending of late) this.#timeOut(pending)
       this.#fail(connectionClosed(this.address, `no answer to ${late[0].apiName} within ${late[0].timeoutMs} ms`))
       return

@@ -1,4 +1,4 @@
-// One connection from a client: bytes are cut into frames, handlers answer them, and answers leave in the order of the requests.
+// One connection from a client: bytes are cut into frames, handlers answer them, and responses leave in the order of the requests.
 //
 // A frame is handled only after the previous one was answered (Kafka mutes the connection). Frames for which `mayOverlap` returns true
 // (Produce) are handled as soon as the handler has released the previous frame; their responses still leave in order. The buffer of a frame
@@ -86,7 +86,7 @@ const OVERLAPPING_MAX = 256
 const STORED_BYTES_MAX = 16 * 1024 * 1024
 /** A request up to this part of the memory for requests (16 KiB of 32 MiB) is small. */
 const SMALL_REQUEST_SHARE = 1 / 2048
-/** How long a peer may take to read the last answers of a closing connection. */
+/** How long a peer may take to read the last responses of a closing connection. */
 const LINGER_MS = 5_000
 
 /**
@@ -132,7 +132,7 @@ export class ServerConnection implements BudgetHolder {
   #outgoingBytes = 0
   /** The requests with a recorder whose responses are in #outgoing. */
   #timed: Slot[] = []
-  /** Answers with a recorder that the socket has not taken yet. No request starts meanwhile, which limits their number. */
+  /** Responds with a recorder that the socket has not taken yet. No request starts meanwhile, which limits their number. */
   #sending: { readonly sendTimes: TimeRecorder; readonly writtenAtMs: number }[] = []
   #sent: (() => void)[] = []
   #unwrittenBytes = 0
@@ -231,7 +231,7 @@ export class ServerConnection implements BudgetHolder {
   }
 
   /** Answers the request for which the handler has returned `later`. */
-  answer(result: Promise<FrameResult>): void {
+  respond(result: Promise<FrameResult>): void {
     if (this.isClosed) {
       result.catch((error) => this.#fail(error))
       return
@@ -241,7 +241,7 @@ export class ServerConnection implements BudgetHolder {
     this.#completeWith(slot, result)
   }
 
-  /** Accepts no more requests. Existing answers are still sent; requests in progress are dropped. */
+  /** Accepts no more requests. Existing responses are still sent; requests in progress are dropped. */
   close(reason?: string): void {
     if (this.isClosed) return
     if (reason !== undefined) {

@@ -104,11 +104,11 @@ describe('a connection', () => {
     for (const index of words.keys()) {
       await fake.turn()
       assert.deepEqual([handler.started.length, connection.inFlight], [index + 1, 1])
-      connection.answer(Promise.resolve([frame(`${index}`)]))
+      connection.respond(Promise.resolve([frame(`${index}`)]))
     }
     await fake.turn()
     socket.receive(frame('later still'))
-    connection.answer(Promise.resolve([frame('before its promise')]))
+    connection.respond(Promise.resolve([frame('before its promise')]))
     await fake.turn()
     assert.deepEqual(socket.answers, ['0', '1', '2', '3', 'echo', 'before its promise'])
     assert.equal(requestMemory.usedBytes, 0)

@@ -267,7 +267,7 @@ export interface HttpRequest {
   readonly signal?: AbortSignal
   /** The time limit for the whole exchange. */
   readonly timeoutMs: number
-  /** The largest answer; a larger one is an error. */
+  /** The largest response; a larger one is an error. */
   readonly bodyBytesMax: number
 }
 

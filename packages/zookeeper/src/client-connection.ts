@@ -1,5 +1,5 @@
 // One connection of a client. It splits bytes into frames, and sends the responses in order. A response is sent when the log contains the
-// transactions that it depends on. Nothing is read while too many answers wait, so that memory stays limited.
+// transactions that it depends on. Nothing is read while too many responses wait, so that memory stays limited.
 import { DecodeError } from '@odradek/base'
 import { FrameReader } from '@odradek/transport/frame-reader'
 import type { Socket } from '@odradek/world'

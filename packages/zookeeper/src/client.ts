@@ -73,7 +73,7 @@ interface Pending {
   readonly reject: (error: Error) => void
 }
 
-/** The largest answer, far above the size of requests, because a znode can have many children. */
+/** The largest response, far above the size of requests, because a znode can have many children. */
 const RESPONSE_BYTES_MAX = 256 * 1024 * 1024
 const CONNECT_TIMEOUT_MS = 10_000
 /** A connection counts as lost when this many pings in a row have no response. */

@@ -1,5 +1,5 @@
 // Answers the requests of clients: reads directly from the tree, writes with a transaction that is replayed and appended to the log.
-// Answers and events wait until the log contains everything that they depend on (`send`), so that no client sees a change that a crash
+// Responses and events wait until the log contains everything that they depend on (`send`), so that no client sees a change that a crash
 // could undo.
 import { DecodeError } from '@odradek/base'
 import { digestIdentity, type Identity, isAllowed, SUPER_USER } from './acl.ts'

@@ -3,7 +3,7 @@
 // on disk; for a standalone service, when its own disk has it.
 //
 // The tree is always the replay of the whole log. A server that leads replays a transaction before it appends it. If it loses the lead before the
-// append, or the new leader cuts the log, the tree is loaded again.
+// append, or the new leader truncates the log, the tree is loaded again.
 import { METADATA_TOPIC_ID, type Uuid, ZERO_UUID } from '@odradek/base'
 import { PartitionRaftLog } from '@odradek/metadata/raft-log'
 import { encodeBatch, iterateBatches } from '@odradek/protocol'

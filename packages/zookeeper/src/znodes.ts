@@ -4,7 +4,7 @@ import { ZkError, type ZooKeeperClient, ZooKeeperError } from './client.ts'
 /** The largest number of parallel requests, which limits the memory for responses of a large cluster. */
 const WINDOW = 200
 
-/** Undefined when the service answers with `errorCode`. */
+/** Undefined when the service responds with `errorCode`. */
 export async function unless<T>(errorCode: number, response: Promise<T>): Promise<T | undefined> {
   try {
     return await response

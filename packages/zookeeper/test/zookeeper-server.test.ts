@@ -1,4 +1,4 @@
-// The service on a loopback socket: answers to clients, and to connections that are not clients. The same requests against Apache ZooKeeper are in
+// The service on a loopback socket: responses to clients, and to connections that are not clients. The same requests against Apache ZooKeeper are in
 // test/interop/zookeeper.e2e.ts of the repository.
 import assert from 'node:assert/strict'
 import { connect } from 'node:net'

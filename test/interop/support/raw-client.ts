@@ -111,6 +111,6 @@ export async function createTopic(
   const pairs = Object.entries(configs).map(([key, value]) => ({ name: key, value }))
   const [code] = await createTopics(client, { name, numPartitions: 1, replicationFactor: 1, configs: pairs })
   if (code !== 0) throw new Error(`${name} was not made: ${code}`)
-  // Apache Kafka answers before its broker has read the metadata
+  // Apache Kafka responds before its broker has read the metadata
   while ((await fetchOne(client, name, 0)).errorCode !== 0) await new Promise(setImmediate)
 }

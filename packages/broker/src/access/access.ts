@@ -64,10 +64,10 @@ type ListKey<Q> = { [K in keyof Q]-?: NonNullable<Q[K]> extends readonly unknown
 type ItemOf<L> = NonNullable<L> extends readonly (infer Item)[] ? Item : never
 
 /**
- * Checks each item of a list of the request separately. `answer` creates the response to a refused item if `failure` can only answer the
+ * Checks each item of a list of the request separately. `response` creates the response to a refused item if `failure` can only answer the
  * whole request.
  */
-export function eachOf<B, Q, R, K extends ListKey<Q>>(
+export function forEachItem<B, Q, R, K extends ListKey<Q>>(
   key: K,
   errorCodeFor: (item: ItemOf<Q[K]>, asked: Asked<B>) => number,
   respond?: (refused: Q, errorCode: number) => NoInfer<R>
@@ -151,7 +151,7 @@ export function handleAdmitted<B extends Authorizing & Auditing>(
     const isSilent = response === NO_RESPONSE || response === CLOSE_CONNECTION
     const shown = isSilent || response === undefined || filter === undefined ? response : filter(response)
     return refused.reduce<unknown>(
-      (whole, part) => withRefused(whole, part.answer ?? handler.failure(part.request, part.errorCode, context)),
+      (whole, part) => withRefused(whole, part.response ?? handler.failure(part.request, part.errorCode, context)),
       shown
     )
   }

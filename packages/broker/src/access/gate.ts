@@ -24,7 +24,7 @@ const {
 } = AclOperation
 
 /** The operations that the describing APIs report. */
-const operationsOf = {
+const operationsByResource = {
   [ResourceType.TOPIC]: [READ, WRITE, CREATE, DESCRIBE, DELETE, ALTER, DESCRIBE_CONFIGS, ALTER_CONFIGS],
   [ResourceType.GROUP]: [READ, DESCRIBE, DELETE, DESCRIBE_CONFIGS, ALTER_CONFIGS],
   [ResourceType.CLUSTER]: [CREATE, CLUSTER_ACTION, DESCRIBE_CONFIGS, ALTER_CONFIGS, IDEMPOTENT_WRITE, ALTER, DESCRIBE]
@@ -88,12 +88,12 @@ export const OPERATIONS_NOT_ASKED = -2147483648
 export function authorizedOperations(
   node: Authorizing,
   context: RequestContext,
-  type: keyof typeof operationsOf,
+  type: keyof typeof operationsByResource,
   name: string
 ): number {
   const gate = createGate(node, context)
   let bits = 0
-  for (const operation of operationsOf[type])
+  for (const operation of operationsByResource[type])
     if (gate === undefined || gate.shows(operation, type, name)) bits |= 1 << operation
   return bits
 }

@@ -13,7 +13,7 @@ interface Refused<Q, R> {
   readonly request: Q
   readonly errorCode: number
   /** The response for removed resources. Default: `failure` of the handler. */
-  readonly answer?: R
+  readonly response?: R
 }
 
 export interface Verdict<Q, R> {

@@ -143,7 +143,7 @@ export class TokenKeys {
         LOGGER,
         `Listener ${this.#listenerName} accepts unsigned tokens: any client can act as any user. ${UNSECURED_HINT}`
       )
-    // The keys of a replaced provider are dropped at once, even when the new one does not answer.
+    // The keys of a replaced provider are dropped at once, even when the new one does not respond.
     if (source?.url !== this.#url) this.#keys = []
     this.#url = source?.url
     if (source === undefined) return

@@ -45,7 +45,7 @@ export interface Outcome extends Resource, ConfigOutcome {}
 export async function screenResources<R extends Resource>(
   resources: readonly R[],
   respond: (resource: R) => Promise<ConfigOutcome | undefined>
-): Promise<{ forwarded: R[]; answered: Outcome[] }> {
+): Promise<{ forwarded: R[]; responses: Outcome[] }> {
   const counts = Map.groupBy(resources, ({ resourceType, resourceName }) => `${resourceType}:${resourceName}`)
   const forwarded: R[] = []
   const responses: Outcome[] = []
@@ -56,7 +56,7 @@ export async function screenResources<R extends Resource>(
     if (outcome === undefined) forwarded.push(resource)
     else responses.push({ ...outcome, resourceType, resourceName })
   }
-  return { forwarded, answered: responses }
+  return { forwarded, responses: responses }
 }
 
 const ALTERED_TYPES: readonly number[] = [

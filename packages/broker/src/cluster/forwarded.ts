@@ -1,4 +1,4 @@
-// APIs that the controller decides. A broker forwards the request and answers when the outcome is applied here, so that the client's next
+// APIs that the controller decides. A broker forwards the request and responds when the outcome is applied here, so that the client's next
 // request sees it. A controller's listener uses that controller itself.
 
 import type { ControllerApi, ControllerRequest, ControllerResponse, ForwardedClient } from '@odradek/metadata'
@@ -9,7 +9,7 @@ import { type Mutations, withinQuota } from '../quotas/mutations.ts'
 import { CLOSE_CONNECTION, defineHandler, type Handler, type HandlerOptions } from '../request/handler.ts'
 
 export interface ForwardingNode extends MutatingNode, Authorizing {
-  /** A broker asks the active controller; a controller answers only for itself. */
+  /** A broker asks the active controller; a controller responds only for itself. */
   callController<K extends ControllerApi>(
     api: K,
     request: ControllerRequest<K>,

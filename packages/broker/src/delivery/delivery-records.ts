@@ -46,7 +46,7 @@ export interface GroupToHold {
   readonly records: Buffer
 }
 
-export function encodeHeld(place: ControlPosition, nextCrc: number, groups: readonly GroupToHold[]): Buffer {
+export function encodeHeld(position: ControlPosition, nextCrc: number, groups: readonly GroupToHold[]): Buffer {
   const values = groups.map(({ dueMs, producerId, records }) => {
     const fields = new Fields(24)
     fields.write(nextCrc)
@@ -54,17 +54,17 @@ export function encodeHeld(place: ControlPosition, nextCrc: number, groups: read
     fields.write(producerId)
     return Buffer.concat([fields.bytes, records])
   })
-  return encodeControl(place, HELD, values)
+  return encodeControl(position, HELD, values)
 }
 
-export function encodeDelivered(place: ControlPosition, nextCrc: number, offsets: readonly number[]): Buffer {
+export function encodeDelivered(position: ControlPosition, nextCrc: number, offsets: readonly number[]): Buffer {
   const fields = new Fields(8 + 8 * offsets.length)
   fields.write(nextCrc)
   for (const offset of offsets) fields.write(offset)
-  return encodeControl(place, DELIVERED, [fields.bytes])
+  return encodeControl(position, DELIVERED, [fields.bytes])
 }
 
-export function encodeOpen(place: ControlPosition, groups: readonly HeldGroup[]): Buffer {
+export function encodeOpen(position: ControlPosition, groups: readonly HeldGroup[]): Buffer {
   const fields = new Fields(32 * groups.length)
   for (const { offset, dueMs, originOffset, producerId } of groups) {
     fields.write(offset)
@@ -72,7 +72,7 @@ export function encodeOpen(place: ControlPosition, groups: readonly HeldGroup[])
     fields.write(originOffset)
     fields.write(producerId)
   }
-  return encodeControl(place, OPEN, [fields.bytes])
+  return encodeControl(position, OPEN, [fields.bytes])
 }
 
 function encodeControl(

@@ -295,12 +295,12 @@ export class PartitionDelivery {
   /** Appends a batch after the control record that marks the groups as delivered. */
   #appendAfterMark(offsets: readonly number[], next: Buffer | undefined): void {
     if (!this.#isServing) return
-    const place = this.#controlPosition()
-    if (next === undefined) this.#append(encodeDelivered(place, WITHOUT_NEXT, offsets))
+    const position = this.#controlPosition()
+    if (next === undefined) this.#append(encodeDelivered(position, WITHOUT_NEXT, offsets))
     else {
-      next.writeBigInt64BE(BigInt(place.baseOffset + 1), BatchLayout.baseOffset)
-      next.writeInt32BE(place.leaderEpoch, BatchLayout.partitionLeaderEpoch)
-      this.#append(Buffer.concat([encodeDelivered(place, next.readUInt32BE(BatchLayout.crc), offsets), next]))
+      next.writeBigInt64BE(BigInt(position.baseOffset + 1), BatchLayout.baseOffset)
+      next.writeInt32BE(position.leaderEpoch, BatchLayout.partitionLeaderEpoch)
+      this.#append(Buffer.concat([encodeDelivered(position, next.readUInt32BE(BatchLayout.crc), offsets), next]))
     }
     for (const offset of offsets) this.#open.delete(offset)
     const firstOffset = offsets.reduce((first, offset) => Math.min(first, offset), Number.POSITIVE_INFINITY)
@@ -389,11 +389,11 @@ export class PartitionDelivery {
       bytes += records.length
     }
     if (!this.#isServing) return
-    const place = this.#controlPosition()
-    const first = place.baseOffset + 1
+    const position = this.#controlPosition()
+    const first = position.baseOffset + 1
     this.#appendAfterMark(
       offsets,
-      toHold.length === 0 ? undefined : encodeHeld({ ...place, baseOffset: first }, WITHOUT_NEXT, toHold)
+      toHold.length === 0 ? undefined : encodeHeld({ ...position, baseOffset: first }, WITHOUT_NEXT, toHold)
     )
     toHold.forEach(({ dueMs }, index) => {
       this.#add({ offset: first + index, dueMs, originOffset: first + index, producerId: -1 })

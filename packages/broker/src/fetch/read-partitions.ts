@@ -19,7 +19,7 @@ export interface ReadSources extends LocalReplicas {
 }
 
 /**
- * The data read from a partition: the response's entry for it, and the values that decide when to answer. One object, because a fetch can
+ * The data read from a partition: the response's entry for it, and the values that decide when to respond. One object, because a fetch can
  * have 100,000 partitions.
  */
 export interface PartitionRead extends FetchOutcome {
@@ -58,7 +58,7 @@ export interface ReadLimits {
   readonly maxBytes: number
   readonly end: ReadableEnd
   readonly usesTopicIds: boolean
-  /** True when followers may answer too (KIP-392). */
+  /** True when followers may respond too (KIP-392). */
   readonly mayBeFollower: boolean
   /** The follower that fetches; undefined for a consumer, and when the follower's position is already recorded. */
   readonly follower: Follower | undefined

@@ -4,7 +4,7 @@ import { COMPRESSION_TYPES } from '@odradek/protocol'
 import { heapLimit } from '../quotas/heap-limit.ts'
 
 const MINUTE_MS = 60_000
-/** The most answers that may wait for the log at once; a working node stays far below it. */
+/** The most responses that may wait for the log at once; a working node stays far below it. */
 const PENDING_WRITES_MAX = 100_000
 
 /** Settings that may change while the broker runs are read each time. */

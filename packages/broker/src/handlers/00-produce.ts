@@ -1,4 +1,4 @@
-// Produce: appends records to the partitions that this broker leads, and answers when they have the requested acknowledgement.
+// Produce: appends records to the partitions that this broker leads, and responds when they have the requested acknowledgement.
 //
 // The log copies the batches that it keeps: the request's memory is released after the appends. acks=0 has no response; an error under acks=0
 // closes the connection, which is how the client learns of it.
@@ -6,7 +6,7 @@
 import { type Uuid, ZERO_UUID } from '@odradek/base'
 import { ErrorCode, type Input, ProduceRequest, ProduceResponse } from '@odradek/protocol'
 import type { AppendResult } from '@odradek/storage'
-import { eachOf, inOrder, needs, resolveTopicName, TOPIC, TRANSACTIONAL_ID, WRITE } from '../access/access.ts'
+import { forEachItem, inOrder, needs, resolveTopicName, TOPIC, TRANSACTIONAL_ID, WRITE } from '../access/access.ts'
 import { currentLeader, isLeaderError, leaderEndpoints } from '../cluster/current-leader.ts'
 import { isInternalTopic } from '../cluster/internal-topics.ts'
 import { missingPartitionCode, missingTopicCode } from '../cluster/topic-lookup.ts'
@@ -50,7 +50,7 @@ export const produceHandler = defineHandler<BrokerContext, ProduceRequest, Produ
   {
     access: inOrder(
       needs(WRITE, TRANSACTIONAL_ID, ({ transactionalId }) => transactionalId),
-      eachOf('topicData', (topic, { gate, node }) => gate.codeFor(WRITE, TOPIC, resolveTopicName(node, topic)))
+      forEachItem('topicData', (topic, { gate, node }) => gate.codeFor(WRITE, TOPIC, resolveTopicName(node, topic)))
     ),
     mayOverlap: true,
     failure: (request, errorCode, context) => (request.acks === 0 ? undefined : failAll(request, errorCode, context))

@@ -1,5 +1,5 @@
 // Fetch. Data in the tail caches is returned in the same turn. Otherwise the request waits until there are enough bytes or the maximum
-// wait is over. Sessions (KIP-227) make requests and answers incremental.
+// wait is over. Sessions (KIP-227) make requests and responses incremental.
 
 import { ZERO_UUID } from '@odradek/base'
 import { ErrorCode, FetchRequest, FetchResponse, type Input } from '@odradek/protocol'
@@ -186,7 +186,7 @@ class Fetch {
     this.#deadlineMs = request.maxWaitMs <= 0 ? 0 : broker.world.clock.monotonicMs() + request.maxWaitMs
   }
 
-  /** Consumers wait while clients have too many unread answers. Followers do not, because producers wait for them. */
+  /** Consumers wait while clients have too many unread responses. Followers do not, because producers wait for them. */
   start(): Outcome | Promise<Outcome> {
     const { responseMemory } = this.#broker
     if (!responseMemory.isNearlyFull || this.#limits.follower !== undefined) return this.run()
@@ -278,7 +278,7 @@ class Fetch {
     return reads.finally(() => responseMemory.release(reserved))
   }
 
-  /** Answers with the available records after the wait. */
+  /** Responds with the available records after the wait. */
   finish(): Response | Promise<Response> {
     // A waiting follower has not advanced since its request.
     const reads = this.#read({ ...this.#limits, follower: undefined })

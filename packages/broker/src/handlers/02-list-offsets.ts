@@ -1,7 +1,7 @@
 // ListOffsets: the start or end of a log, the first offset at a timestamp, or the offset with the largest timestamp.
 
 import { ErrorCode, type Input, ListOffsetsRequest, ListOffsetsResponse } from '@odradek/protocol'
-import { DESCRIBE, eachOf, TOPIC } from '../access/access.ts'
+import { DESCRIBE, forEachItem, TOPIC } from '../access/access.ts'
 import { missingTopicCode } from '../cluster/topic-lookup.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import type { Partition } from '../replica/partition.ts'
@@ -45,7 +45,7 @@ export const listOffsetsHandler = defineHandler<BrokerContext, ListOffsetsReques
   ListOffsetsResponse,
   handleListOffsets,
   {
-    access: eachOf('topics', ({ name }, { gate }) => gate.codeFor(DESCRIBE, TOPIC, name)),
+    access: forEachItem('topics', ({ name }, { gate }) => gate.codeFor(DESCRIBE, TOPIC, name)),
     failure: (request, errorCode) => ({
       topics: request.topics.map(({ name, partitions }) => ({
         name,

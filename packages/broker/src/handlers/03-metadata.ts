@@ -3,7 +3,7 @@ import { ZERO_UUID } from '@odradek/base'
 import { type PartitionRegistration, type TopicImage, topicNameProblem } from '@odradek/metadata'
 import { ErrorCode, type Input, MetadataRequest, MetadataResponse } from '@odradek/protocol'
 import { CLUSTER_NAME } from '@odradek/security'
-import { type Asked, CLUSTER, CREATE, DESCRIBE, eachOf, onlyShown, TOPIC, type Verdict } from '../access/access.ts'
+import { type Asked, CLUSTER, CREATE, DESCRIBE, forEachItem, onlyShown, TOPIC, type Verdict } from '../access/access.ts'
 import { authorizedClusterOperations, authorizedOperations, type Gate, OPERATIONS_NOT_ASKED } from '../access/gate.ts'
 import { advertisedEndpoint, aliveBrokers, offlineReplicas } from '../cluster/endpoints.ts'
 import { isInternalTopic } from '../cluster/internal-topics.ts'
@@ -46,7 +46,7 @@ function accessMetadata(
     return onlyShown<BrokerContext, MetadataRequest, Response, 'topics'>('topics', isDescribed)(request, asked)
   const isNew = (name: string | null): boolean =>
     name !== null && wantedNew(node, { ...request, topics: [{ name, topicId: ZERO_UUID }] }, context).length > 0
-  const verdict = eachOf<BrokerContext, MetadataRequest, Response, 'topics'>('topics', ({ name, topicId }) => {
+  const verdict = forEachItem<BrokerContext, MetadataRequest, Response, 'topics'>('topics', ({ name, topicId }) => {
     const errorCode = gate.codeFor(DESCRIBE, TOPIC, topicId === ZERO_UUID ? name : node.image.topicById(topicId)?.name)
     if (errorCode !== ErrorCode.NONE || !isNew(name) || gate.shows(CREATE, CLUSTER, CLUSTER_NAME)) return errorCode
     return gate.codeFor(CREATE, TOPIC, name)

@@ -2,7 +2,7 @@
 // coordinator handles the others.
 
 import { ErrorCode, OffsetCommitRequest, OffsetCommitResponse } from '@odradek/protocol'
-import { eachOf, GROUP, inOrder, needs, READ, resolveTopicName, TOPIC } from '../access/access.ts'
+import { forEachItem, GROUP, inOrder, needs, READ, resolveTopicName, TOPIC } from '../access/access.ts'
 import { groupContext } from '../groups/group-context.ts'
 import { mergeTopics, splitKnown } from '../groups/known-partitions.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
@@ -21,7 +21,7 @@ export const offsetCommitHandler = defineHandler<BrokerContext, OffsetCommitRequ
   {
     access: inOrder(
       needs(READ, GROUP, ({ groupId }) => groupId),
-      eachOf('topics', (topic, { gate, node }) => gate.codeFor(READ, TOPIC, resolveTopicName(node, topic)))
+      forEachItem('topics', (topic, { gate, node }) => gate.codeFor(READ, TOPIC, resolveTopicName(node, topic)))
     ),
     failure: (request, errorCode) => ({ topics: request.topics.map((topic) => failed(topic, errorCode)) })
   }

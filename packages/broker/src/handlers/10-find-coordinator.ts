@@ -10,7 +10,7 @@ import {
   type Input
 } from '@odradek/protocol'
 import { CLUSTER_NAME } from '@odradek/security'
-import { CLUSTER, CLUSTER_ACTION, DESCRIBE, eachOf, GROUP, TRANSACTIONAL_ID, whole } from '../access/access.ts'
+import { CLUSTER, CLUSTER_ACTION, DESCRIBE, forEachItem, GROUP, TRANSACTIONAL_ID, whole } from '../access/access.ts'
 import type { Gate } from '../access/gate.ts'
 import { advertisedEndpoint } from '../cluster/endpoints.ts'
 import { GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC } from '../cluster/internal-topics.ts'
@@ -31,7 +31,7 @@ export const findCoordinatorHandler = defineHandler<BrokerContext, FindCoordinat
   {
     access: (request, asked) =>
       asked.context.apiVersion >= BATCHED_VERSION
-        ? eachOf<BrokerContext, FindCoordinatorRequest, Input<FindCoordinatorResponse>, 'coordinatorKeys'>(
+        ? forEachItem<BrokerContext, FindCoordinatorRequest, Input<FindCoordinatorResponse>, 'coordinatorKeys'>(
             'coordinatorKeys',
             (key, { gate }) => authorizeKey(gate, request.keyType, key)
           )(request, asked)

@@ -1,5 +1,5 @@
 import { DescribeGroupsRequest, DescribeGroupsResponse } from '@odradek/protocol'
-import { DESCRIBE, eachOf, GROUP } from '../access/access.ts'
+import { DESCRIBE, forEachItem, GROUP } from '../access/access.ts'
 import { withOperations } from '../groups/described-groups.ts'
 import { groupContext } from '../groups/group-context.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
@@ -17,7 +17,7 @@ export const describeGroupsHandler = defineHandler<BrokerContext, DescribeGroups
       broker.groups.describeGroups(groupContext(context), limitRepeats(request.groups))
     ),
   {
-    access: eachOf('groups', (groupId, { gate }) => gate.codeFor(DESCRIBE, GROUP, groupId)),
+    access: forEachItem('groups', (groupId, { gate }) => gate.codeFor(DESCRIBE, GROUP, groupId)),
     failure: (request, errorCode) => ({ groups: request.groups.map((groupId) => ({ groupId, errorCode })) })
   }
 )

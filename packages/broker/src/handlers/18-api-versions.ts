@@ -72,7 +72,7 @@ function features(node: NodeContext, context: RequestContext): Input<ApiVersions
   }
 }
 
-/** Answers in version 0 with the supported versions of ApiVersions itself. */
+/** Responds in version 0 with the supported versions of ApiVersions itself. */
 function refuseVersion(table: Served): Input<ApiVersionsResponse> {
   const own = table.get(API_VERSIONS)
   const apiKeys =

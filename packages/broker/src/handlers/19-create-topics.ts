@@ -3,7 +3,7 @@ import {
   type Asked,
   CREATE,
   DESCRIBE_CONFIGS,
-  eachOf,
+  forEachItem,
   inOrder,
   TOPIC,
   unlessCluster,
@@ -41,7 +41,7 @@ export const createTopicsHandler = defineForwarded(CreateTopicsRequest, CreateTo
   access: inOrder(
     unlessCluster(
       CREATE,
-      eachOf('topics', ({ name }, { gate }) => gate.codeFor(CREATE, TOPIC, name))
+      forEachItem('topics', ({ name }, { gate }) => gate.codeFor(CREATE, TOPIC, name))
     ),
     hideConfigs
   ),

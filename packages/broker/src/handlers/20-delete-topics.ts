@@ -3,7 +3,7 @@ import {
   type Asked,
   DELETE,
   DESCRIBE,
-  eachOf,
+  forEachItem,
   inOrder,
   resolveTopicName,
   TOPIC,
@@ -29,8 +29,8 @@ export const deleteTopicsHandler = defineForwarded(DeleteTopicsRequest, DeleteTo
   access: unlessCluster(
     DELETE,
     inOrder(
-      eachOf('topicNames', codeForName),
-      eachOf('topics', ({ name, topicId }, asked) =>
+      forEachItem('topicNames', codeForName),
+      forEachItem('topics', ({ name, topicId }, asked) =>
         name
           ? codeForName(name, asked)
           : asked.gate.codeFor(DELETE, TOPIC, resolveTopicName(asked.node, { name: '', topicId }))

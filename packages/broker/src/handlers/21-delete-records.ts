@@ -5,7 +5,7 @@
 import { holdsBrokerState } from '@odradek/base'
 import { DeleteRecordsRequest, DeleteRecordsResponse, ErrorCode, type Input } from '@odradek/protocol'
 import type { PartitionLog } from '@odradek/storage'
-import { DELETE, eachOf, TOPIC } from '../access/access.ts'
+import { DELETE, forEachItem, TOPIC } from '../access/access.ts'
 import { missingTopicCode } from '../cluster/topic-lookup.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import type { Partition } from '../replica/partition.ts'
@@ -61,7 +61,7 @@ export const deleteRecordsHandler = defineHandler<BrokerContext, DeleteRecordsRe
     ]).then(() => response)
   },
   {
-    access: eachOf('topics', ({ name }, { gate }) => gate.codeFor(DELETE, TOPIC, name)),
+    access: forEachItem('topics', ({ name }, { gate }) => gate.codeFor(DELETE, TOPIC, name)),
     failure: (request, errorCode) => ({
       topics: request.topics.map(({ name, partitions }) => ({
         name,

@@ -1,5 +1,5 @@
 import { ErrorCode, type Input, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse } from '@odradek/protocol'
-import { CLUSTER_ACTION, DESCRIBE, eachOf, TOPIC, unlessCluster } from '../access/access.ts'
+import { CLUSTER_ACTION, DESCRIBE, forEachItem, TOPIC, unlessCluster } from '../access/access.ts'
 import { missingTopicCode } from '../cluster/topic-lookup.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
@@ -27,7 +27,7 @@ export const offsetForLeaderEpochHandler = defineHandler<
   {
     access: unlessCluster(
       CLUSTER_ACTION,
-      eachOf('topics', ({ topic }, { gate }) => gate.codeFor(DESCRIBE, TOPIC, topic))
+      forEachItem('topics', ({ topic }, { gate }) => gate.codeFor(DESCRIBE, TOPIC, topic))
     ),
     failure: (request, errorCode) => ({
       topics: request.topics.map(({ topic, partitions }) => ({

@@ -60,7 +60,10 @@ function accessTransaction(
       (topic) => codes.get(topic) || ErrorCode.OPERATION_NOT_ATTEMPTED
     )
   }
-  return { rest: undefined, refused: [{ request, errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, answer: response }] }
+  return {
+    rest: undefined,
+    refused: [{ request, errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, response: response }]
+  }
 }
 
 async function handleAddPartitionsToTxn(

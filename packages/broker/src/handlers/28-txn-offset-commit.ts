@@ -3,7 +3,7 @@
 
 import { ErrorCode, type Input, TxnOffsetCommitRequest, TxnOffsetCommitResponse } from '@odradek/protocol'
 import {
-  eachOf,
+  forEachItem,
   GROUP,
   inOrder,
   needs,
@@ -38,7 +38,7 @@ export const txnOffsetCommitHandler = defineHandler<BrokerContext, TxnOffsetComm
     access: inOrder(
       needs(WRITE, TRANSACTIONAL_ID, ({ transactionalId }) => transactionalId),
       needs(READ, GROUP, ({ groupId }) => groupId),
-      eachOf('topics', (topic, { gate, node }) => gate.codeFor(READ, TOPIC, resolveTopicName(node, topic)))
+      forEachItem('topics', (topic, { gate, node }) => gate.codeFor(READ, TOPIC, resolveTopicName(node, topic)))
     ),
     failure: (request, errorCode) => ({ topics: request.topics.map((topic) => failed(topic, errorCode)) })
   }

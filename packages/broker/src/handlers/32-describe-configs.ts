@@ -18,7 +18,7 @@ import {
   topicNameProblem
 } from '@odradek/metadata'
 import { DescribeConfigsRequest, DescribeConfigsResponse, ErrorCode, errorByCode, type Input } from '@odradek/protocol'
-import { configsCode, DESCRIBE_CONFIGS, eachOf } from '../access/access.ts'
+import { configsCode, DESCRIBE_CONFIGS, forEachItem } from '../access/access.ts'
 import { createGate } from '../access/gate.ts'
 import { describeLoggers } from '../cluster/broker-loggers.ts'
 import { describeClusterMetrics } from '../history/describe-metrics.ts'
@@ -42,7 +42,7 @@ export const describeConfigsHandler = defineHandler<NodeContext, DescribeConfigs
   DescribeConfigsResponse,
   handleDescribeConfigs,
   {
-    access: eachOf('resources', configsCode(DESCRIBE_CONFIGS)),
+    access: forEachItem('resources', configsCode(DESCRIBE_CONFIGS)),
     failure: (request, errorCode) => ({ results: request.resources.map((resource) => failed(resource, { errorCode })) })
   }
 )

@@ -1,7 +1,7 @@
 // AlterConfigs, the old API: settings that the request does not contain are deleted.
 
 import { AlterConfigsRequest, AlterConfigsResponse, type Input } from '@odradek/protocol'
-import { ALTER_CONFIGS, configsCode, eachOf } from '../access/access.ts'
+import { ALTER_CONFIGS, configsCode, forEachItem } from '../access/access.ts'
 import { refuseAlteration, screenResources, whenAltered } from '../cluster/config-admin.ts'
 import type { NodeContext } from '../node/node-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
@@ -11,7 +11,7 @@ export const alterConfigsHandler = defineHandler<NodeContext, AlterConfigsReques
   AlterConfigsResponse,
   handleAlterConfigs,
   {
-    access: eachOf('resources', configsCode(ALTER_CONFIGS)),
+    access: forEachItem('resources', configsCode(ALTER_CONFIGS)),
     failure: (request, errorCode) => ({
       responses: request.resources.map(({ resourceType, resourceName }) => ({ errorCode, resourceType, resourceName }))
     })
@@ -23,15 +23,15 @@ async function handleAlterConfigs(
   request: AlterConfigsRequest,
   context: RequestContext
 ): Promise<Input<AlterConfigsResponse>> {
-  const { forwarded, answered } = await screenResources(request.resources, (resource) =>
+  const { forwarded, responses } = await screenResources(request.resources, (resource) =>
     refuseAlteration(
       node,
       resource,
       resource.configs.map(({ name, value }) => ({ name, op: 'SET', value }))
     )
   )
-  if (forwarded.length === 0) return { responses: answered }
+  if (forwarded.length === 0) return { responses: responses }
   const response = await node.callController('alterConfigs', { ...request, resources: forwarded }, context)
   if (!request.validateOnly) await whenAltered(node, forwarded)
-  return { responses: [...answered, ...response.responses] }
+  return { responses: [...responses, ...response.responses] }
 }

@@ -1,5 +1,5 @@
 import { CreatePartitionsRequest, CreatePartitionsResponse } from '@odradek/protocol'
-import { ALTER, eachOf, TOPIC } from '../access/access.ts'
+import { ALTER, forEachItem, TOPIC } from '../access/access.ts'
 import { defineForwarded, LOGS_AWAITED_MAX } from '../cluster/forwarded.ts'
 
 export const createPartitionsHandler = defineForwarded(
@@ -7,7 +7,7 @@ export const createPartitionsHandler = defineForwarded(
   CreatePartitionsResponse,
   'createPartitions',
   {
-    access: eachOf('topics', ({ name }, { gate }) => gate.codeFor(ALTER, TOPIC, name)),
+    access: forEachItem('topics', ({ name }, { gate }) => gate.codeFor(ALTER, TOPIC, name)),
     mutations: {
       lists: ['topics'],
       countMutations: ({ name, count }: CreatePartitionsRequest['topics'][number], { image }) =>

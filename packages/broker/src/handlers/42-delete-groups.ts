@@ -1,5 +1,5 @@
 import { DeleteGroupsRequest, DeleteGroupsResponse } from '@odradek/protocol'
-import { DELETE, eachOf, GROUP } from '../access/access.ts'
+import { DELETE, forEachItem, GROUP } from '../access/access.ts'
 import { groupContext } from '../groups/group-context.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
@@ -11,7 +11,7 @@ export const deleteGroupsHandler = defineHandler<BrokerContext, DeleteGroupsRequ
     results: await broker.groups.deleteGroups(groupContext(context), request.groupsNames)
   }),
   {
-    access: eachOf('groupsNames', (groupId, { gate }) => gate.codeFor(DELETE, GROUP, groupId)),
+    access: forEachItem('groupsNames', (groupId, { gate }) => gate.codeFor(DELETE, GROUP, groupId)),
     failure: (request, errorCode) => ({ results: request.groupsNames.map((groupId) => ({ groupId, errorCode })) })
   }
 )

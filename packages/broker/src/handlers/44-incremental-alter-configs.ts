@@ -1,7 +1,7 @@
 import type { AlterOp } from '@odradek/config'
 import { CONFIG_RESOURCE_BROKER_LOGGER } from '@odradek/metadata'
 import { IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse, type Input } from '@odradek/protocol'
-import { ALTER_CONFIGS, configsCode, eachOf } from '../access/access.ts'
+import { ALTER_CONFIGS, configsCode, forEachItem } from '../access/access.ts'
 import {
   alterBrokerLoggers,
   type ConfigOutcome,
@@ -22,7 +22,7 @@ export const incrementalAlterConfigsHandler = defineHandler<
   IncrementalAlterConfigsRequest,
   IncrementalAlterConfigsResponse
 >(IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse, handleIncrementalAlterConfigs, {
-  access: eachOf('resources', configsCode(ALTER_CONFIGS)),
+  access: forEachItem('resources', configsCode(ALTER_CONFIGS)),
   failure: (request, errorCode) => ({
     responses: request.resources.map(({ resourceType, resourceName }) => ({ errorCode, resourceType, resourceName }))
   })
@@ -33,13 +33,13 @@ async function handleIncrementalAlterConfigs(
   request: IncrementalAlterConfigsRequest,
   context: RequestContext
 ): Promise<Input<IncrementalAlterConfigsResponse>> {
-  const { forwarded, answered } = await screenResources(request.resources, (resource) =>
+  const { forwarded, responses } = await screenResources(request.resources, (resource) =>
     respond(node, resource, request.validateOnly)
   )
-  if (forwarded.length === 0) return { responses: answered }
+  if (forwarded.length === 0) return { responses: responses }
   const response = await node.callController('incrementalAlterConfigs', { ...request, resources: forwarded }, context)
   if (!request.validateOnly) await whenAltered(node, forwarded)
-  return { responses: [...answered, ...response.responses] }
+  return { responses: [...responses, ...response.responses] }
 }
 
 /** Returns undefined for a resource that must be forwarded to the controller. */

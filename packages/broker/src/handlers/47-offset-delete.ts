@@ -1,5 +1,5 @@
 import { ErrorCode, type Input, OffsetDeleteRequest, OffsetDeleteResponse } from '@odradek/protocol'
-import { DELETE, eachOf, GROUP, inOrder, needs, READ, TOPIC } from '../access/access.ts'
+import { DELETE, forEachItem, GROUP, inOrder, needs, READ, TOPIC } from '../access/access.ts'
 import { groupContext } from '../groups/group-context.ts'
 import { mergeTopics, splitKnown } from '../groups/known-partitions.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
@@ -12,7 +12,7 @@ export const offsetDeleteHandler = defineHandler<BrokerContext, OffsetDeleteRequ
   {
     access: inOrder(
       needs(DELETE, GROUP, ({ groupId }) => groupId),
-      eachOf(
+      forEachItem(
         'topics',
         ({ name }, { gate }) => gate.codeFor(READ, TOPIC, name),
         ({ topics }, errorCode) => ({

@@ -6,7 +6,7 @@ import {
   errorByCode,
   type Input
 } from '@odradek/protocol'
-import { eachOf, READ, TOPIC } from '../access/access.ts'
+import { forEachItem, READ, TOPIC } from '../access/access.ts'
 import { missingTopicCode } from '../cluster/topic-lookup.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
@@ -31,7 +31,7 @@ export const describeProducersHandler = defineHandler<
     }
   },
   {
-    access: eachOf('topics', ({ name }, { gate }) => gate.codeFor(READ, TOPIC, name)),
+    access: forEachItem('topics', ({ name }, { gate }) => gate.codeFor(READ, TOPIC, name)),
     failure: (request, errorCode) => ({
       topics: request.topics.map(({ name, partitionIndexes }) => ({
         name,

@@ -1,5 +1,5 @@
 import { DescribeTransactionsRequest, DescribeTransactionsResponse } from '@odradek/protocol'
-import { DESCRIBE, eachOf, inOrder, TOPIC, TRANSACTIONAL_ID } from '../access/access.ts'
+import { DESCRIBE, forEachItem, inOrder, TOPIC, TRANSACTIONAL_ID } from '../access/access.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
 import { limitRepeats } from '../request/request-limits.ts'
@@ -14,7 +14,7 @@ export const describeTransactionsHandler = defineHandler<
   (broker, request) => broker.transactions.coordinator.describe(limitRepeats(request.transactionalIds)),
   {
     access: inOrder(
-      eachOf('transactionalIds', (id, { gate }) => gate.codeFor(DESCRIBE, TRANSACTIONAL_ID, id)),
+      forEachItem('transactionalIds', (id, { gate }) => gate.codeFor(DESCRIBE, TRANSACTIONAL_ID, id)),
       (request, { gate }) => ({
         rest: request,
         refused: [],

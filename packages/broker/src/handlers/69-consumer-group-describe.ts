@@ -1,5 +1,5 @@
 import { ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, ErrorCode } from '@odradek/protocol'
-import { DESCRIBE, eachOf, GROUP, inOrder, onlyShownTopics } from '../access/access.ts'
+import { DESCRIBE, forEachItem, GROUP, inOrder, onlyShownTopics } from '../access/access.ts'
 import { refusedGroups, withOperations } from '../groups/described-groups.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
@@ -19,7 +19,7 @@ export const consumerGroupDescribeHandler = defineHandler<
       : refusedGroups(request, ErrorCode.UNSUPPORTED_VERSION),
   {
     access: inOrder(
-      eachOf('groupIds', (groupId, { gate }) => gate.codeFor(DESCRIBE, GROUP, groupId)),
+      forEachItem('groupIds', (groupId, { gate }) => gate.codeFor(DESCRIBE, GROUP, groupId)),
       onlyShownTopics()
     ),
     failure: refusedGroups

@@ -1,5 +1,5 @@
 import { ErrorCode, type Input, ShareAcknowledgeRequest, ShareAcknowledgeResponse } from '@odradek/protocol'
-import { eachOf, GROUP, inOrder, needs, READ, TOPIC } from '../access/access.ts'
+import { forEachItem, GROUP, inOrder, needs, READ, TOPIC } from '../access/access.ts'
 import { currentLeader, isLeaderError, leaderEndpoints } from '../cluster/current-leader.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
@@ -16,7 +16,7 @@ export const shareAcknowledgeHandler = defineHandler<BrokerContext, ShareAcknowl
   {
     access: inOrder(
       needs(READ, GROUP, ({ groupId }) => groupId),
-      eachOf(
+      forEachItem(
         'topics',
         ({ topicId }, { gate, node }) => gate.codeFor(READ, TOPIC, node.image.topicById(topicId)?.name),
         ({ topics }, errorCode) => ({

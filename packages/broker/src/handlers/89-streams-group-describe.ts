@@ -1,5 +1,5 @@
 import { ErrorCode, type Input, StreamsGroupDescribeRequest, StreamsGroupDescribeResponse } from '@odradek/protocol'
-import { DESCRIBE, eachOf, GROUP, inOrder, onlyShownGroups } from '../access/access.ts'
+import { DESCRIBE, forEachItem, GROUP, inOrder, onlyShownGroups } from '../access/access.ts'
 import { refusedGroups, withOperations } from '../groups/described-groups.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
@@ -19,7 +19,7 @@ export const streamsGroupDescribeHandler = defineHandler<
       : refusedGroups(request, ErrorCode.UNSUPPORTED_VERSION),
   {
     access: inOrder(
-      eachOf('groupIds', (groupId, { gate }) => gate.codeFor(DESCRIBE, GROUP, groupId)),
+      forEachItem('groupIds', (groupId, { gate }) => gate.codeFor(DESCRIBE, GROUP, groupId)),
       onlyShownGroups(topologyTopics)
     ),
     failure: refusedGroups

@@ -6,7 +6,7 @@ import {
   errorByCode,
   type Input
 } from '@odradek/protocol'
-import { DESCRIBE, eachOf, GROUP, TOPIC } from '../access/access.ts'
+import { DESCRIBE, forEachItem, GROUP, TOPIC } from '../access/access.ts'
 import { createGate, type Gate } from '../access/gate.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
@@ -30,7 +30,7 @@ export const describeShareGroupOffsetsHandler = defineHandler<
       groups: await Promise.all(request.groups.map((group) => describe(broker, group, createGate(broker, context))))
     }
   },
-  { access: eachOf('groups', ({ groupId }, { gate }) => gate.codeFor(DESCRIBE, GROUP, groupId)), failure: refused }
+  { access: forEachItem('groups', ({ groupId }, { gate }) => gate.codeFor(DESCRIBE, GROUP, groupId)), failure: refused }
 )
 
 /** Topics that the client may not describe are omitted, or get an error if the request names them. */

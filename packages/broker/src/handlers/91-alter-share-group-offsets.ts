@@ -4,7 +4,7 @@ import {
   ErrorCode,
   errorByCode
 } from '@odradek/protocol'
-import { eachOf, GROUP, inOrder, needs, READ, TOPIC } from '../access/access.ts'
+import { forEachItem, GROUP, inOrder, needs, READ, TOPIC } from '../access/access.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
 import { hasShareGroups, NO_SHARE_GROUPS } from '../share/share-version.ts'
@@ -23,7 +23,7 @@ export const alterShareGroupOffsetsHandler = defineHandler<
   {
     access: inOrder(
       needs(READ, GROUP, ({ groupId }) => groupId),
-      eachOf(
+      forEachItem(
         'topics',
         ({ topicName }, { gate }) => gate.codeFor(READ, TOPIC, topicName),
         ({ topics }, errorCode) => ({

@@ -71,7 +71,7 @@ function* listedFamilies(groups: GroupCoordinator): Generator<Family> {
 
 type Reader = (topic: string, partition: number, offset: number) => number | undefined
 
-/** `endOf` is undefined for a partition whose leader has not answered. */
+/** `endOf` is undefined for a partition whose leader has not responded. */
 export function* lagFamilies(
   groups: GroupCoordinator,
   endOf: (topic: string, partition: number) => number | undefined

@@ -168,7 +168,7 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
     const parking: Parking = new Parking((frame) => {
       // The connection gets a promise, so that its next request does not start inside of the change that has ended the wait.
       const response = new Promise<FrameResult>((resolve) => resolve(this.#resume(frame, connection, parking)))
-      if (parking.onResponse === undefined) connection.answer(response)
+      if (parking.onResponse === undefined) connection.respond(response)
       else parking.onResponse(response)
     })
     this.#parkings.set(connection, parking)
@@ -233,7 +233,7 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
       hasRun = true
       return this.#run(handler, request, context)
     }
-    const proceed = () => (context.parking === undefined ? run() : context.parking.untilAnswered(run))
+    const proceed = () => (context.parking === undefined ? run() : context.parking.untilResponse(run))
     const fail = (errorCode: number) => this.#failure(handler, request, errorCode, context)
     return (this.#interceptor as RequestInterceptor).intercept({ apiKey, apiVersion, clientId, proceed, fail })
   }

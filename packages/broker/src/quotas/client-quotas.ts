@@ -90,7 +90,7 @@ export class ClientQuotas {
     return ms
   }
 
-  /** The largest answer that a consumer can get without exceeding its quota. */
+  /** The largest response that a consumer can get without exceeding its quota. */
   fetchBytesMax(identity: Identity, clientId: string): number {
     const quota = this.findQuota('consumer_byte_rate', identity, clientId)
     if (quota === undefined) return Number.POSITIVE_INFINITY

@@ -97,7 +97,7 @@ export class RemoteLogManager {
     }
   }
 
-  /** For a follower that its leader has answered with OFFSET_MOVED_TO_TIERED_STORAGE. */
+  /** For a follower that its leader has responded with OFFSET_MOVED_TO_TIERED_STORAGE. */
   restore(partition: Partition, leader: TieredLeader): Promise<void> {
     const services = this.#services
     return services.traffic.count(partition.topic, 'restore', () =>

@@ -291,7 +291,7 @@ export class Partition implements RestingSource {
   }
 
   /**
-   * The error for a request that any replica may answer: the partition is not available, or the client knows an older leader epoch
+   * The error for a request that any replica may respond: the partition is not available, or the client knows an older leader epoch
    * (FENCED_LEADER_EPOCH) or a newer one (UNKNOWN_LEADER_EPOCH). -1 stands for no epoch.
    */
   checkLeaderEpoch(currentLeaderEpoch: number): number {
@@ -300,7 +300,7 @@ export class Partition implements RestingSource {
     return currentLeaderEpoch < this.#state.leaderEpoch ? ErrorCode.FENCED_LEADER_EPOCH : ErrorCode.UNKNOWN_LEADER_EPOCH
   }
 
-  /** The error for a request that only the leader may answer. */
+  /** The error for a request that only the leader may respond. */
   checkLeader(currentLeaderEpoch = -1): number {
     const errorCode = this.checkLeaderEpoch(currentLeaderEpoch)
     if (errorCode !== ErrorCode.NONE) return errorCode

@@ -72,7 +72,7 @@ export class Parking {
   }
 
   /** Gives the response to the caller of `run` instead of the connection, also when the request is parked in between. */
-  untilAnswered(run: () => FrameResult | Promise<FrameResult>): FrameResult | Promise<FrameResult> {
+  untilResponse(run: () => FrameResult | Promise<FrameResult>): FrameResult | Promise<FrameResult> {
     const later = new Promise<FrameResult>((resolve) => {
       this.onResponse = resolve
     })

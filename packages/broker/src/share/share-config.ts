@@ -2,7 +2,7 @@ import type { BrokerConfig } from '@odradek/config'
 import type { ShareCoordinatorConfig } from '@odradek/coordinator'
 import { COMPRESSION_TYPES } from '@odradek/protocol'
 
-/** The most answers that may wait for the log at once; a working node stays far below it. */
+/** The most responses that may wait for the log at once; a working node stays far below it. */
 const PENDING_WRITES_MAX = 100_000
 
 export function shareConfigFrom(config: BrokerConfig): ShareCoordinatorConfig {

@@ -2,7 +2,7 @@ import type { BrokerConfig } from '@odradek/config'
 import type { TransactionCoordinatorConfig } from '@odradek/coordinator'
 import { heapLimit } from '../quotas/heap-limit.ts'
 
-/** The most answers that may wait for the log at once; a working node stays far below it. */
+/** The most responses that may wait for the log at once; a working node stays far below it. */
 const PENDING_WRITES_MAX = 100_000
 /** A batch ends with the current turn of the event loop. */
 const LINGER_OF_THE_TURN = -1

@@ -61,7 +61,7 @@ const specs: readonly OptionSpec[] = [
   }
 ]
 
-const places: Readonly<Record<string, OffsetSpec>> = {
+const offsetSpecs: Readonly<Record<string, OffsetSpec>> = {
   '-1': 'latest',
   latest: 'latest',
   '-2': 'earliest',
@@ -110,7 +110,7 @@ export async function main(argv: readonly string[], io: ToolIo = processIo): Pro
 type PartitionFilter = (topic: string, partition: number) => boolean
 
 function offsetSpec(text: string): OffsetSpec {
-  const place = places[text]
+  const place = offsetSpecs[text]
   if (place !== undefined) return place
   if (/^[+-]?\d{1,15}$/.test(text)) return { timestamp: Number(text) }
   throw new ToolError(

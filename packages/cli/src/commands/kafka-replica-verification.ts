@@ -120,14 +120,14 @@ async function describeTopics(admin: Admin, matches: (topic: string) => boolean)
   return names.length === 0 ? [] : [...(await admin.describeTopics(names)).values()]
 }
 
-const places: Readonly<Record<number, OffsetSpec>> = { [-1]: 'latest', [-2]: 'earliest' }
+const offsetSpecs: Readonly<Record<number, OffsetSpec>> = { [-1]: 'latest', [-2]: 'earliest' }
 
 async function listReplicas(
   admin: Admin,
   topics: readonly TopicDescription[],
   time: number
 ): Promise<readonly Replicas[]> {
-  const spec = places[time] ?? { timestamp: time }
+  const spec = offsetSpecs[time] ?? { timestamp: time }
   const partitions = topics.flatMap(({ name, topicId, partitions: own }) =>
     own.map(({ partition, replicas }) => ({ topic: name, topicId, partition, brokers: replicas.map(({ id }) => id) }))
   )

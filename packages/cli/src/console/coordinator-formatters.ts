@@ -5,7 +5,7 @@ import { exactNumbers } from '../tool/json-lines.ts'
 import { ToolError } from '../tool/tool.ts'
 import type { Formatter } from './printable-record.ts'
 
-const recordsOf = {
+const recordsByTopic = {
   OffsetsMessageFormatter: ['LegacyOffsetCommit', 'OffsetCommit'],
   GroupMetadataMessageFormatter: ['GroupMetadata'],
   TransactionLogMessageFormatter: ['TransactionLog'],
@@ -23,9 +23,9 @@ const recordsOf = {
 const KEY_VERSION = 0
 const TYPE_BYTES = 2
 
-export function coordinatorFormatter(name: keyof typeof recordsOf): Formatter {
+export function coordinatorFormatter(name: keyof typeof recordsByTopic): Formatter {
   const kinds = new Map(
-    recordsOf[name].map((record) => {
+    recordsByTopic[name].map((record) => {
       const key = exactCodec(`${record}Key`)
       return [key.apiKey, { key, value: exactCodec(`${record}Value`) }]
     })

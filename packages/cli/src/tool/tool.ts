@@ -245,7 +245,7 @@ const WARNING_INTERVAL_MS = 5_000
 let warnsOfBrokers = false
 
 /**
- * Reports from time to time why nothing happens while no broker answers; the command itself retries until its timeout. `client` is the name
+ * Reports from time to time why nothing happens while no broker responds; the command itself retries until its timeout. `client` is the name
  * in the format of Kafka's tools: `Producer clientId=console-producer`.
  */
 export function warnOfUnreachableBrokers(client: string, bootstrapServers: string | undefined, io: ToolIo): void {

@@ -83,7 +83,7 @@ class Shell {
     return `[zk: ${this.#server}(${this.#client?.isClosed === false ? 'CONNECTED' : 'CLOSED'}) ${this.#history.length}] `
   }
 
-  /** False, after a message, when no service answers. */
+  /** False, after a message, when no service responds. */
   async connect(server: string): Promise<boolean> {
     await this.leave()
     this.#server = server

@@ -107,7 +107,7 @@ export function createAcls(
 
 const notController: ReadonlySet<number> = new Set([ErrorCode.NOT_CONTROLLER])
 
-/** Answers without keys are in the order of the request. */
+/** Responses without keys are in the order of the request. */
 function inOrder<R, O>(keys: readonly string[], results: readonly R[], outcome: (result: R) => O): [string, O][] {
   return results.slice(0, keys.length).map((result, index) => [keys[index], outcome(result)])
 }
@@ -158,7 +158,7 @@ export async function describeAcls(
     filterFields(filter),
     {
       ...options,
-      errorOf: ({ errorCode, errorMessage }) => errorForCode(errorCode, errorMessage)
+      findError: ({ errorCode, errorMessage }) => errorForCode(errorCode, errorMessage)
     }
   )
   return response.resources.flatMap(({ acls, ...resource }) => acls.map((acl) => binding({ ...resource, ...acl })))

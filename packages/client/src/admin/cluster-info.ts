@@ -118,7 +118,7 @@ export async function unregisterBroker(cluster: Cluster, brokerId: number, optio
     UnregisterBrokerRequest,
     UnregisterBrokerResponse,
     { brokerId },
-    { ...options, errorOf: message }
+    { ...options, findError: message }
   )
 }
 
@@ -133,7 +133,7 @@ export async function unregisterController(
     UnregisterControllerRequest,
     UnregisterControllerResponse,
     { controllerId },
-    { ...options, errorOf: message }
+    { ...options, findError: message }
   )
 }
 
@@ -162,7 +162,7 @@ export async function describeMetadataQuorum(cluster: Cluster, options: CallOpti
   const body = { topics: [{ topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }] }
   const response = await cluster.call(any, DescribeQuorumRequest, DescribeQuorumResponse, body, {
     ...options,
-    errorOf: (reply) =>
+    findError: (reply) =>
       message(reply) ??
       reply.topics.flatMap(({ partitions }) => partitions.map(message)).find((error) => error !== undefined)
   })
@@ -210,7 +210,7 @@ export async function addRaftVoter(
     voterDirectoryId,
     listeners
   }
-  await cluster.call(any, AddRaftVoterRequest, AddRaftVoterResponse, body, { ...options, errorOf: message })
+  await cluster.call(any, AddRaftVoterRequest, AddRaftVoterResponse, body, { ...options, findError: message })
 }
 
 export async function removeRaftVoter(
@@ -220,7 +220,7 @@ export async function removeRaftVoter(
   options: CallOptions & { readonly clusterId?: string } = {}
 ): Promise<void> {
   const body = { clusterId: options.clusterId ?? null, voterId, voterDirectoryId }
-  await cluster.call(any, RemoveRaftVoterRequest, RemoveRaftVoterResponse, body, { ...options, errorOf: message })
+  await cluster.call(any, RemoveRaftVoterRequest, RemoveRaftVoterResponse, body, { ...options, findError: message })
 }
 
 export interface FeatureMetadata {
@@ -274,7 +274,7 @@ export async function describeFeatures(
   const target: Target = options.nodeId === undefined ? any : { node: options.nodeId }
   const response = await cluster.call(target, ApiVersionsRequest, ApiVersionsResponse, clientSoftware, {
     ...options,
-    errorOf: ({ errorCode }) => errorForCode(errorCode)
+    findError: ({ errorCode }) => errorForCode(errorCode)
   })
   const finalized = response.finalizedFeatures.map(
     ({ name, minVersionLevel, maxVersionLevel }) => [name, { minVersionLevel, maxVersionLevel }] as const

@@ -216,7 +216,7 @@ export async function listConfigResources(
     {
       ...options,
       minVersion: onlyClientMetrics ? 0 : 1,
-      errorOf: ({ errorCode }) => errorForCode(errorCode)
+      findError: ({ errorCode }) => errorForCode(errorCode)
     }
   )
   return response.configResources.map(({ resourceType, resourceName }) => ({

@@ -189,7 +189,7 @@ export function toLeaders(cluster: Cluster, partitions: ReadonlyMap<string, Topi
     const byNode = new Map<number, string[]>()
     for (const key of keys) {
       const { topic, partition } = partitions.get(key) as TopicPartition
-      const found = cluster.leaderOf(topic, partition)
+      const found = cluster.findLeader(topic, partition)
       if (found !== undefined) addTo(byNode, found.nodeId, key)
       else errors.set(key, noLeader(cluster, topic, partition))
     }
@@ -201,7 +201,7 @@ function noLeader(cluster: Cluster, topic: string, partition: number): KafkaErro
   const found = cluster.current.topics.get(topic)
   if (found !== undefined && found.errorCode !== ErrorCode.NONE)
     return new KafkaError(found.errorCode, { message: `Topic ${topic}: ${new KafkaError(found.errorCode).message}` })
-  const known = cluster.partitionOf(topic, partition)
+  const known = cluster.findPartition(topic, partition)
   if (known === undefined)
     return new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, {
       message: `Topic ${topic} has no partition ${partition}`

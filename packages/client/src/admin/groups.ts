@@ -84,7 +84,7 @@ export interface DescribeGroupsOptions extends CallOptions {
   readonly includeAuthorizedOperations?: boolean
 }
 
-/** The groups of all brokers, sorted and without duplicates. Fails when a broker does not answer. */
+/** The groups of all brokers, sorted and without duplicates. Fails when a broker does not respond. */
 export function listGroups(cluster: Cluster, options: ListGroupsOptions = {}): Promise<readonly GroupListing[]> {
   return cluster.retry('listGroups', options, async (signal) => {
     const { nodes } = await cluster.metadata([], { signal })

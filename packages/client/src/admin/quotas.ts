@@ -66,7 +66,7 @@ export async function describeClientQuotas(
     body,
     {
       ...options,
-      errorOf: ({ errorCode, errorMessage }) => errorForCode(errorCode, errorMessage)
+      findError: ({ errorCode, errorMessage }) => errorForCode(errorCode, errorMessage)
     }
   )
   return (response.entries ?? []).map(({ entity, values }) => ({

@@ -277,7 +277,7 @@ export async function listPartitionReassignments(
     body,
     {
       ...options,
-      errorOf: ({ errorCode, errorMessage }) => errorForCode(errorCode, errorMessage)
+      findError: ({ errorCode, errorMessage }) => errorForCode(errorCode, errorMessage)
     }
   )
   const found = response.topics.flatMap(({ name: topic, partitions: own }) =>
@@ -309,7 +309,7 @@ export function electLeaders(
   const call = cluster.call(controller, ElectLeadersRequest, ElectLeadersResponse, body, {
     ...options,
     minVersion: electionType === 'UNCLEAN' ? 1 : undefined,
-    errorOf: ({ errorCode }) => errorForCode(errorCode)
+    findError: ({ errorCode }) => errorForCode(errorCode)
   })
   return new KeyedResult(
     call.then(({ replicaElectionResults }) => {

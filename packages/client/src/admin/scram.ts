@@ -49,7 +49,7 @@ export function describeUserScramCredentials(
     body,
     {
       ...options,
-      errorOf: ({ errorCode, errorMessage }) => errorForCode(errorCode, errorMessage)
+      findError: ({ errorCode, errorMessage }) => errorForCode(errorCode, errorMessage)
     }
   )
   const outcomes = call.then(({ results }) => {

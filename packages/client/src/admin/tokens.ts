@@ -57,7 +57,7 @@ export async function createDelegationToken(
   const token = await cluster.call(any, CreateDelegationTokenRequest, CreateDelegationTokenResponse, body, {
     ...options,
     minVersion,
-    errorOf: code
+    findError: code
   })
   const { tokenId, hmac, issueTimestampMs, expiryTimestampMs, maxTimestampMs } = token
   return {
@@ -81,7 +81,7 @@ export async function renewDelegationToken(
   const body = { hmac, renewPeriodMs: options.renewPeriodMs ?? -1 }
   const response = await cluster.call(any, RenewDelegationTokenRequest, RenewDelegationTokenResponse, body, {
     ...options,
-    errorOf: code
+    findError: code
   })
   return response.expiryTimestampMs
 }
@@ -95,7 +95,7 @@ export async function expireDelegationToken(
   const body = { hmac, expiryTimePeriodMs: options.expiryPeriodMs ?? -1 }
   const response = await cluster.call(any, ExpireDelegationTokenRequest, ExpireDelegationTokenResponse, body, {
     ...options,
-    errorOf: code
+    findError: code
   })
   return response.expiryTimestampMs
 }
@@ -107,7 +107,7 @@ export async function describeDelegationToken(
   const body = { owners: options.owners?.map(principalParts) ?? null }
   const response = await cluster.call(any, DescribeDelegationTokenRequest, DescribeDelegationTokenResponse, body, {
     ...options,
-    errorOf: code
+    findError: code
   })
   return response.tokens.map((token) => ({
     tokenId: token.tokenId,

@@ -255,7 +255,7 @@ export class Fetcher {
     for (const state of this.#options.states()) {
       if (!(state.canFetch || state.isPaused) || state.retryAtMs > now) continue
       const isLeftOut = state.isPaused || state.bufferedBytes >= partitionMaxBytes
-      const leader = cluster.leaderOf(state.topic, state.partition)
+      const leader = cluster.findLeader(state.topic, state.partition)
       if (leader === undefined) {
         if (!isLeftOut) this.#options.refresh(state.topic)
         continue
@@ -281,7 +281,7 @@ export class Fetcher {
     const isThere = this.#options.cluster.current.nodes.has(state.preferredReplica)
     const isInSync =
       this.#options.cluster
-        .partitionOf(state.topic, state.partition)
+        .findPartition(state.topic, state.partition)
         ?.offlineReplicas.includes(state.preferredReplica) !== true
     if (isThere && isInSync && now < state.preferredUntilMs) return state.preferredReplica
     state.preferredReplica = -1
@@ -329,7 +329,7 @@ export class Fetcher {
         topic: state.topic,
         topicId,
         partition: state.partition,
-        currentLeaderEpoch: cluster.leaderOf(state.topic, state.partition)?.leaderEpoch ?? -1,
+        currentLeaderEpoch: cluster.findLeader(state.topic, state.partition)?.leaderEpoch ?? -1,
         fetchOffset: state.fetchOffset,
         partitionMaxBytes
       })

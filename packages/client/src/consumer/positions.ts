@@ -72,7 +72,7 @@ export class Positions {
     for (const state of this.#options.states()) {
       this.#startAnew(state)
       if (state.phase !== 'fetching' && state.phase !== 'validating') continue
-      const leader = cluster.leaderOf(state.topic, state.partition)
+      const leader = cluster.findLeader(state.topic, state.partition)
       if (leader === undefined || leader.leaderEpoch <= state.validatedEpoch) continue
       if (state.position.epoch >= 0 && state.position.epoch < leader.leaderEpoch) state.phase = 'validating'
       else state.validatedEpoch = leader.leaderEpoch
@@ -179,7 +179,7 @@ export class Positions {
     const { cluster, refresh } = this.#options
     const byLeader = new Map<number, PartitionState[]>()
     for (const state of states) {
-      const known = cluster.partitionOf(state.topic, state.partition)
+      const known = cluster.findPartition(state.topic, state.partition)
       if (cluster.current.topics.get(state.topic) === undefined || (known?.leaderId ?? 0) < 0) {
         refresh(state.topic)
         continue
@@ -224,7 +224,7 @@ export class Positions {
     const byNode = new Map<number, PartitionState[]>()
     let hasReady = false
     for (const state of states) {
-      const leader = cluster.leaderOf(state.topic, state.partition)
+      const leader = cluster.findLeader(state.topic, state.partition)
       if (leader === undefined) {
         this.#options.refresh(state.topic)
         continue
@@ -245,7 +245,7 @@ export class Positions {
     const { cluster } = this.#options
     const versions = new Map(states.map((state) => [state, state.version]))
     const epochs = new Map(
-      states.map((state) => [state, cluster.leaderOf(state.topic, state.partition)?.leaderEpoch ?? -1])
+      states.map((state) => [state, cluster.findLeader(state.topic, state.partition)?.leaderEpoch ?? -1])
     )
     const topics = [...Map.groupBy(states, ({ topic }) => topic)].map(([topic, group]) => ({
       topic,

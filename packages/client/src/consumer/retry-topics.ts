@@ -146,7 +146,7 @@ export class RetryTopicsRun {
   }
 
   /** The original topic, partition and offset of the record. */
-  originOf(record: AnyRecord): Origin {
+  readOrigin(record: AnyRecord): Origin {
     const known = this.#origins.get(record.topic)
     if (known === undefined) return record
     const partition = parseHeaderNumber(record.header(header.partition))
@@ -155,7 +155,7 @@ export class RetryTopicsRun {
     return { topic: known.origin, partition, offset }
   }
 
-  headersOf(record: AnyRecord): AnyRecord['headers'] {
+  retryHeaders(record: AnyRecord): AnyRecord['headers'] {
     return this.#origins.has(record.topic) ? record.headers.filter(({ key }) => !headerNames.has(key)) : record.headers
   }
 
@@ -180,14 +180,14 @@ export class RetryTopicsRun {
 
   /** False after the last retry. Resolves when the copy is acknowledged. */
   async retry(record: AnyRecord, error: unknown, send: (letter: DeadLetter) => Promise<unknown>): Promise<boolean> {
-    const origin = this.originOf(record)
+    const origin = this.readOrigin(record)
     const first = this.#origins.get(record.topic)?.origin ?? record.topic
     const attempt = this.attemptsBefore(record) + 1
     if (attempt > this.#topics.delaysMs.length) return false
     if (this.#topics.create) await this.#create(first)
     const reason = describeFailure(error)
     const headers = [
-      ...this.headersOf(record),
+      ...this.retryHeaders(record),
       { key: header.topic, value: origin.topic },
       { key: header.partition, value: String(origin.partition) },
       { key: header.offset, value: String(origin.offset) },

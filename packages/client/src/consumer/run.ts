@@ -312,13 +312,13 @@ class Runner<K, V> {
 
   async #sendDeadLetter(topic: string, record: ConsumerRecord<K, V>, error: unknown): Promise<void> {
     const reason = describeFailure(error)
-    const origin = this.#retries?.originOf(record) ?? record
+    const origin = this.#retries?.readOrigin(record) ?? record
     if (origin.topic === topic)
       throw invalidConfig(
         `This run reads its own dead letter topic ${topic}, and a record of it failed (${reason.message}): remove the topic from the subscription`
       )
     const headers = [
-      ...(this.#retries?.headersOf(record) ?? record.headers),
+      ...(this.#retries?.retryHeaders(record) ?? record.headers),
       { key: 'dlq.original.topic', value: origin.topic },
       { key: 'dlq.original.partition', value: String(origin.partition) },
       { key: 'dlq.original.offset', value: String(origin.offset) },

@@ -39,7 +39,7 @@ export class StreamsMember {
   #isOwnedSent = true
   #isResponseLost = false
   #lostEpoch = 0
-  /** Grows when the member is fenced: answers to earlier requests are about a membership that is over. */
+  /** Grows when the member is fenced: responses to earlier requests are about a membership that is over. */
   #life = 0
   #sentLife = 0
   #sentOwned = nothing

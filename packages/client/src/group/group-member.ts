@@ -37,7 +37,7 @@ export class GroupMember {
   readonly #options: GroupMemberOptions
   readonly #session: ClassicSession
   readonly #closing = new AbortController()
-  /** True while the member has an assignment. It expires when the coordinator has not answered for a session timeout. */
+  /** True while the member has an assignment. It expires when the coordinator has not responded for a session timeout. */
   #hasAssignment = false
 
   /** Created by `openGroupMember`. Owns the cluster. */
@@ -66,7 +66,7 @@ export class GroupMember {
   }
 
   /**
-   * Resolves to the assignment. Undefined means that the coordinator has not answered for a whole session, so that other members may have
+   * Resolves to the assignment. Undefined means that the coordinator has not responded for a whole session, so that other members may have
    * this member's work: stop the work and join again. Rejects when the group does not accept this member, or with the reason of the signal.
    */
   join(signal: AbortSignal): Promise<JoinedGroup | undefined> {

@@ -1,7 +1,7 @@
 // A Kafka cluster from the view of one client: bootstrap, metadata, connections, coordinators, and requests that find their broker.
 //
 // Nothing is opened before it is needed. Every wait ends by a deadline or a signal. Data from brokers is validated (metadata.ts,
-// client-connection.ts). `call` retries temporary errors and throws a KafkaError. Hot paths use `leaderOf` and `peek`, which return plain
+// client-connection.ts). `call` retries temporary errors and throws a KafkaError. Hot paths use `findLeader` and `peek`, which return plain
 // values, and send on the connection themselves.
 import type { Uuid } from '@odradek/base'
 import { ErrorCode, type Input, type MessageCodec } from '@odradek/protocol'
@@ -83,7 +83,7 @@ export interface AttemptOptions extends Pick<SendOptions, 'minVersion' | 'maxVer
 
 export interface RequestOptions<R> extends AttemptOptions, CallOptions {
   /** The error of the whole response, if it has one: a retriable one is retried inside, another one thrown. */
-  readonly errorOf?: (response: R) => KafkaError | undefined
+  readonly findError?: (response: R) => KafkaError | undefined
 }
 
 export interface MetadataOptions extends CallOptions {
@@ -211,7 +211,7 @@ export class Cluster {
 
   /**
    * The metadata of these topics, or of all topics without a list; an empty list gives only the brokers. A missing topic is included
-   * with its `errorCode`: it causes no exception, and the next call requests it again. Rejects when no broker answers.
+   * with its `errorCode`: it causes no exception, and the next call requests it again. Rejects when no broker responds.
    */
   async metadata(topics?: readonly string[], options: MetadataOptions = {}): Promise<ClusterMetadata> {
     const { signal, refresh = false, allowAutoTopicCreation = false } = options
@@ -252,14 +252,14 @@ export class Cluster {
     }
   }
 
-  leaderOf(topic: string, partition: number): { nodeId: number; leaderEpoch: number } | undefined {
-    const found = this.partitionOf(topic, partition)
+  findLeader(topic: string, partition: number): { nodeId: number; leaderEpoch: number } | undefined {
+    const found = this.findPartition(topic, partition)
     return found === undefined || found.leaderId < 0
       ? undefined
       : { nodeId: found.leaderId, leaderEpoch: found.leaderEpoch }
   }
 
-  partitionOf(topic: string, partition: number): TopicMetadata['partitions'][number] | undefined {
+  findPartition(topic: string, partition: number): TopicMetadata['partitions'][number] | undefined {
     const partitions = this.#metadata.topics.get(topic)?.partitions
     const at = partitions?.[partition]
     return at?.partition === partition ? at : partitions?.find((each) => each.partition === partition)
@@ -332,7 +332,7 @@ export class Cluster {
 
   // ---- connections and calls
 
-  /** Rejects with a retriable KafkaError when the broker is not known or does not answer. */
+  /** Rejects with a retriable KafkaError when the broker is not known or does not respond. */
   async connection(
     nodeId: number,
     options: { signal?: AbortSignal; purpose?: Purpose } = {}
@@ -356,7 +356,7 @@ export class Cluster {
   ): Promise<R> {
     return this.#retry(request.name.replace(/Request$/, ''), options, async (signal) => {
       const reply = await this.attempt(target, request, response, body, { ...options, signal })
-      const error = options.errorOf?.(reply)
+      const error = options.findError?.(reply)
       if (error === undefined) return reply
       this.noticeError(target, error)
       throw error
@@ -406,17 +406,17 @@ export class Cluster {
     return this.#retry(what, options, work, 0)
   }
 
-  /** The reason why no broker answers, if that is the case. */
+  /** The reason why no broker responds, if that is the case. */
   get obstacle(): KafkaError | undefined {
     return this.#loader.lastFailure
   }
 
-  /** The time since a broker last answered; undefined when the last request was answered, or none is waiting. */
+  /** The time since a broker last responded; undefined when the last request was answered, or none is waiting. */
   get silentMs(): number | undefined {
     return this.#loader.silentMs
   }
 
-  /** Adds a listener that is called whenever all brokers were tried and none has answered. */
+  /** Adds a listener that is called whenever all brokers were tried and none has responded. */
   onSilence(listener: () => void): () => void {
     this.#silenceListeners.add(listener)
     return () => this.#silenceListeners.delete(listener)

@@ -1,5 +1,5 @@
 // The end of a client or of one of its activities: one deadline for running handlers, the last commit and leaving the group. Requests to
-// brokers end earlier when no broker has answered for a second.
+// brokers end earlier when no broker has responded for a second.
 import type { TimerHandle } from '@odradek/world'
 import { timedOut, toKafkaError } from '../errors.ts'
 import type { Cluster } from './cluster.ts'

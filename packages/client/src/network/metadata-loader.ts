@@ -146,7 +146,7 @@ export class MetadataLoader {
     throw this.lastFailure
   }
 
-  /** The time since a broker last answered; undefined when the last request was answered, or none is waiting. */
+  /** The time since a broker last responded; undefined when the last request was answered, or none is waiting. */
   get silentMs(): number | undefined {
     if (this.#running === undefined || this.#failedRounds === 0 || this.#askedSinceMs === undefined) return undefined
     return this.#options.world.clock.monotonicMs() - this.#askedSinceMs
@@ -158,7 +158,7 @@ export class MetadataLoader {
     return world.clock.monotonicMs() - this.#askedSinceMs >= rebootstrapTriggerMs
   }
 
-  /** A broker that does not answer is awaited only until metadata.recovery.rebootstrap.trigger.ms has passed. */
+  /** A broker that does not respond is awaited only until metadata.recovery.rebootstrap.trigger.ms has passed. */
   async #try(endpoint: Endpoint, wants: Wants, signal: AbortSignal): Promise<void> {
     const { pool, onLoaded, rebootstraps, rebootstrapTriggerMs, known, world, backoff } = this.#options
     const attempt = async (own: AbortSignal): Promise<void> => {

@@ -59,7 +59,7 @@ export class IdentityKeeper {
 
   acknowledged(queue: PartitionQueue, batch: ProducerBatch): void {
     if (!remove(queue.outstanding, batch)) return
-    // After a change of the leader, answers of the old one may arrive late.
+    // After a change of the leader, responses of the old one may arrive late.
     if (queue.lastAckedSequence < 0 || isAfter(batch.lastSequence, queue.lastAckedSequence))
       queue.lastAckedSequence = batch.lastSequence
   }

@@ -56,7 +56,7 @@ export class ProducerBatch {
   baseSequence = NO_SEQUENCE
   /** The position among the batches of its partition that have a sequence. */
   ordinal = -1
-  /** The batch got a new sequence after a failure: answers about the old one are ignored. */
+  /** The batch got a new sequence after a failure: responses about the old one are ignored. */
   isResequenced = false
   /** The smaller batches with its records, after the broker found it too large. */
   parts: readonly ProducerBatch[] | undefined
@@ -151,7 +151,7 @@ export class ProducerBatch {
     header.writeUInt32BE(crc32c(this.#body as Buffer, 0, (this.#body as Buffer).length, seed), BatchLayout.crc)
     this.#header = header
     this.#isHeaderStale = false
-    // New answers refer to these numbers.
+    // New responses refer to these numbers.
     this.isResequenced = false
   }
 

@@ -422,7 +422,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       )
     } catch (error) {
       const transactions = this.#transactions
-      if (transactions?.tellsOfFailures) transactions.batchFailed(toKafkaError(error))
+      if (transactions?.reportsFailures) transactions.batchFailed(toKafkaError(error))
       return this.#quietly(Promise.reject(error))
     }
   }
@@ -433,7 +433,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
    */
   #quietly(promise: Promise<RecordMetadata>): Promise<RecordMetadata> {
     const transactions = this.#transactions
-    if (transactions?.tellsOfFailures) promise.catch((error) => transactions.batchFailed(toKafkaError(error)))
+    if (transactions?.reportsFailures) promise.catch((error) => transactions.batchFailed(toKafkaError(error)))
     return promise
   }
 
@@ -586,7 +586,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     this.#cluster
       .call({ anyNode: true }, InitProducerIdRequest, InitProducerIdResponse, body, {
         maxVersion: 5,
-        errorOf: (response) => errorForCode(response.errorCode)
+        findError: (response) => errorForCode(response.errorCode)
       })
       .then(
         ({ producerId, producerEpoch }) => identity.set({ producerId, producerEpoch }),

@@ -173,7 +173,7 @@ export class Sender {
         this.#armAt(this.#accumulator.readyAtMs(queue))
         continue
       }
-      const leader = this.#cluster.leaderOf(queue.topic, queue.partition)
+      const leader = this.#cluster.findLeader(queue.topic, queue.partition)
       if (leader === undefined) {
         leaderless.add(queue.topic)
         continue
@@ -328,7 +328,7 @@ export class Sender {
 
   /** Applies the leaders named in errors (KIP-951). Returns the partitions whose leader was unknown: their retry needs no back-off. */
   #learnLeaders(hints: readonly LeaderHint[], { nodeEndpoints }: ProduceResponse): Set<string> {
-    const epoch = ({ topic, partition }: LeaderHint) => this.#cluster.leaderOf(topic, partition)?.leaderEpoch
+    const epoch = ({ topic, partition }: LeaderHint) => this.#cluster.findLeader(topic, partition)?.leaderEpoch
     const before = hints.map(epoch)
     const nodes = nodeEndpoints.map(({ nodeId: id, host, port, rack }) => ({ id, host, port, rack }))
     this.#cluster.updateLeaders(hints, nodes)

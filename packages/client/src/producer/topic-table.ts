@@ -105,14 +105,14 @@ export class TopicTable {
     const { cluster, availabilityTimeoutMs, blockedForMs, isAdaptive, rack } = this.#options
     const state = this.#topics.get(name) as TopicState
     const usable = state.available.filter((partition) => {
-      const leader = cluster.leaderOf(name, partition)
+      const leader = cluster.findLeader(name, partition)
       return (
         leader !== undefined &&
         !(isAdaptive && availabilityTimeoutMs > 0 && blockedForMs(leader.nodeId) > availabilityTimeoutMs)
       )
     })
     const rackOfLeader = (partition: number) =>
-      cluster.current.nodes.get(cluster.leaderOf(name, partition)?.nodeId ?? -1)?.rack
+      cluster.current.nodes.get(cluster.findLeader(name, partition)?.nodeId ?? -1)?.rack
     const near = rack === undefined ? [] : usable.filter((partition) => rackOfLeader(partition) === rack)
     const partitions = near.length > 0 ? near : usable
     return {

@@ -100,7 +100,7 @@ export class TransactionManager implements SenderTransactions {
   }
 
   /** True when the next commit will report failed records. */
-  get tellsOfFailures(): boolean {
+  get reportsFailures(): boolean {
     return this.#state === 'inTransaction' || this.#state === 'abortable' || this.#state === 'fatal'
   }
 
@@ -238,7 +238,7 @@ export class TransactionManager implements SenderTransactions {
         {
           ...options,
           maxVersion: 5,
-          errorOf: (response) => errorForCode(response.errorCode)
+          findError: (response) => errorForCode(response.errorCode)
         }
       )
       await this.#learnVersion(options)
@@ -299,7 +299,7 @@ export class TransactionManager implements SenderTransactions {
     await this.#cluster.call(this.#coordinator, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, body, {
       // From version 4 on, only brokers use this request.
       maxVersion: 3,
-      errorOf: ({ resultsByTopicV3AndBelow }) => {
+      findError: ({ resultsByTopicV3AndBelow }) => {
         const codes = resultsByTopicV3AndBelow.flatMap(({ resultsByPartition }) =>
           resultsByPartition.map((each) => each.partitionErrorCode)
         )
@@ -315,7 +315,7 @@ export class TransactionManager implements SenderTransactions {
     const body = { transactionalId: this.transactionalId, ...this.#current, groupId }
     await this.#cluster.call(this.#coordinator, AddOffsetsToTxnRequest, AddOffsetsToTxnResponse, body, {
       ...options,
-      errorOf: (response) => errorForCode(response.errorCode)
+      findError: (response) => errorForCode(response.errorCode)
     })
   }
 
@@ -343,7 +343,7 @@ export class TransactionManager implements SenderTransactions {
       ...options,
       // Version 6 has ids of topics, and the caller gives names.
       maxVersion: this.isVersion2 ? 5 : 4,
-      errorOf: (response) => {
+      findError: (response) => {
         const codes = response.topics.flatMap(({ partitions }) => partitions.map(({ errorCode }) => errorCode))
         const code = codes.find((each) => each !== ErrorCode.NONE) ?? ErrorCode.NONE
         // Unknown partitions are retried, as in the Java client, because they may be new.
@@ -370,7 +370,7 @@ export class TransactionManager implements SenderTransactions {
         const response = await this.#cluster.call(this.#coordinator, EndTxnRequest, EndTxnResponse, body, {
           ...options,
           maxVersion: this.isVersion2 ? undefined : 4,
-          errorOf: (response) => errorForCode(response.errorCode)
+          findError: (response) => errorForCode(response.errorCode)
         })
         if (response.producerId >= 0 && this.isVersion2)
           this.#identity.set({ producerId: response.producerId, producerEpoch: response.producerEpoch })

@@ -9,7 +9,7 @@ export interface Parcel {
   /** The monotonic time after which there are no more attempts, ms. */
   readonly deadlineMs: number
   /** True when the current response contains this parcel's partition. */
-  isAnswered: boolean
+  hasResponse: boolean
   readonly response: Promise<KafkaError | undefined>
   readonly resolve: (error: KafkaError | undefined) => void
 }
@@ -34,7 +34,7 @@ export class Outbox {
       partition,
       runs: mergeRuns([...(waiting?.runs ?? []), ...runs]),
       deadlineMs,
-      isAnswered: false,
+      hasResponse: false,
       response: promise,
       resolve: (error) => {
         if (this.#newest.get(partition) === parcel) this.#newest.delete(partition)
@@ -56,7 +56,7 @@ export class Outbox {
   }
 
   /** undefined when no acknowledgement of the partition is in flight. */
-  answered(partition: SharePartition): Promise<KafkaError | undefined> | undefined {
+  pendingResponse(partition: SharePartition): Promise<KafkaError | undefined> | undefined {
     return this.#newest.get(partition)?.response
   }
 

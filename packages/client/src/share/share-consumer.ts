@@ -503,7 +503,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
 
   async #end(ending: Ending): Promise<void> {
     await endsWithin(this.#cluster.world, this.#working, Math.min(this.#workMsMax, ending.workMs))
-    // Leaving also stops the heartbeats, so it follows even when no broker answers.
+    // Leaving also stops the heartbeats, so it follows even when no broker responds.
     await unlessAborted(this.#fetcher.close(ending.leftMs), ending.signal).finally(() =>
       this.#membership.leave({ signal: ending.signal })
     )

@@ -44,7 +44,7 @@ export interface ShareFetcherOptions {
   readonly wake: () => void
   /** The known metadata of the topic is outdated. */
   readonly refresh: (topic: string) => void
-  /** The broker has answered for these records. */
+  /** The broker has responded for these records. */
   readonly onAcknowledged: (
     partition: SharePartition,
     offsets: readonly number[],
@@ -163,17 +163,17 @@ export class ShareFetcher {
     this.pump()
   }
 
-  /** No poll is waiting: answers in flight are still used, but nothing new is fetched. */
+  /** No poll is waiting: responses in flight are still used, but nothing new is fetched. */
   wantNot(): void {
     this.#isWanted = false
   }
 
-  /** Sends all acknowledgements so far. Resolves to the errors by partition when the brokers have answered. */
+  /** Sends all acknowledgements so far. Resolves to the errors by partition when the brokers have responded. */
   flush(deadlineMs: number): Promise<Map<string, KafkaError | undefined>> {
     this.#pack(deadlineMs)
     const responses: Promise<readonly [string, KafkaError | undefined]>[] = []
     for (const [key, partition] of this.#partitions) {
-      const response = this.#leader(partition.location.nodeId).outbox.answered(partition)
+      const response = this.#leader(partition.location.nodeId).outbox.pendingResponse(partition)
       if (response !== undefined) responses.push(response.then((error) => [partition.key, error] as const))
       else if (partition.isIdle && !this.#arrived.some((acquired) => acquired.partition === partition))
         this.#partitions.delete(key)
@@ -254,7 +254,7 @@ export class ShareFetcher {
       const topic = cluster.topicName(topicId)
       if (topic === undefined) continue
       for (const partition of partitions) {
-        const leader = cluster.leaderOf(topic, partition)
+        const leader = cluster.findLeader(topic, partition)
         if (leader === undefined) refresh(topic)
         else addTo(byLeader, leader.nodeId, { topic, topicId, partition })
       }
@@ -341,7 +341,7 @@ export class ShareFetcher {
         hints.push({ topic, partition: data.partitionIndex, ...data.currentLeader })
       }
     }
-    this.#unanswered(parcels)
+    this.#failWithoutResponse(parcels)
     this.#learn(hints, response.nodeEndpoints)
     if (hasErrors) this.#backOff(leader)
   }
@@ -395,7 +395,7 @@ export class ShareFetcher {
         hints.push({ topic: parcel.partition.location.topic, partition: partitionIndex, ...currentLeader })
       }
     }
-    this.#unanswered(parcels)
+    this.#failWithoutResponse(parcels)
     this.#learn(hints, response.nodeEndpoints)
   }
 
@@ -444,7 +444,7 @@ export class ShareFetcher {
     const error = new KafkaError(errorCode, { message })
     if (noSuchLeader.has(errorCode)) this.#options.refresh(parcel.partition.location.topic)
     else if (error.retriable && this.#now() < parcel.deadlineMs && !this.#isClosed) {
-      parcel.isAnswered = true
+      parcel.hasResponse = true
       leader.outbox.putBack(parcel)
       this.#backOff(leader)
       return
@@ -453,14 +453,14 @@ export class ShareFetcher {
   }
 
   /** Handles partitions that are missing in the response. */
-  #unanswered(parcels: readonly Parcel[]): void {
-    const left = parcels.filter(({ isAnswered }) => !isAnswered)
+  #failWithoutResponse(parcels: readonly Parcel[]): void {
+    const left = parcels.filter(({ hasResponse }) => !hasResponse)
     const message = 'The broker did not answer for an acknowledgement'
     this.#fail(
       left,
       new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, { code: 'PROTOCOL_VIOLATION', message, retriable: false })
     )
-    for (const parcel of parcels) parcel.isAnswered = false
+    for (const parcel of parcels) parcel.hasResponse = false
   }
 
   #fail(parcels: readonly Parcel[], error: KafkaError): void {
@@ -468,7 +468,7 @@ export class ShareFetcher {
   }
 
   #settle(parcel: Parcel, error: KafkaError | undefined): void {
-    parcel.isAnswered = true
+    parcel.hasResponse = true
     const { partition, runs } = parcel
     const offsets = partition.onResponse(runs, error === undefined)
     parcel.resolve(error)

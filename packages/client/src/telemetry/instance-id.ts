@@ -17,7 +17,7 @@ export async function clientInstanceId(cluster: Cluster, options: CallOptions = 
     {},
     {
       ...options,
-      errorOf: ({ errorCode }) => errorForCode(errorCode)
+      findError: ({ errorCode }) => errorForCode(errorCode)
     }
   )
   cluster.clientInstanceId ??= response.clientInstanceId

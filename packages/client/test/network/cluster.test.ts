@@ -246,14 +246,14 @@ describe('metadata', () => {
     await fake.sim.complete(cluster.metadata(['a']))
     topic.partitions[0] = { leader: 1, epoch: 6 }
     await fake.sim.complete(cluster.metadata(['a'], { refresh: true }))
-    assert.deepEqual(cluster.leaderOf('a', 0), { nodeId: 2, leaderEpoch: 7 })
+    assert.deepEqual(cluster.findLeader('a', 0), { nodeId: 2, leaderEpoch: 7 })
     cluster.updateLeaders([{ topic: 'a', partition: 0, leaderId: 1, leaderEpoch: 5 }])
-    assert.deepEqual(cluster.leaderOf('a', 0), { nodeId: 2, leaderEpoch: 7 })
+    assert.deepEqual(cluster.findLeader('a', 0), { nodeId: 2, leaderEpoch: 7 })
     cluster.updateLeaders([{ topic: 'a', partition: 0, leaderId: 1, leaderEpoch: 8 }])
-    assert.deepEqual(cluster.leaderOf('a', 0), { nodeId: 1, leaderEpoch: 8 })
+    assert.deepEqual(cluster.findLeader('a', 0), { nodeId: 1, leaderEpoch: 8 })
     fake.topics.set('a', { topicId: idB, partitions: [{ leader: 1, epoch: 0 }] })
     await fake.sim.complete(cluster.metadata(['a'], { refresh: true }))
-    assert.deepEqual(cluster.leaderOf('a', 0), { nodeId: 1, leaderEpoch: 0 })
+    assert.deepEqual(cluster.findLeader('a', 0), { nodeId: 1, leaderEpoch: 0 })
     cluster.close()
   })
 
@@ -335,7 +335,7 @@ describe('a call', () => {
       ListGroupsRequest,
       ListGroupsResponse,
       {},
-      { errorOf: ({ errorCode }) => errorForCode(errorCode), ...options }
+      { findError: ({ errorCode }) => errorForCode(errorCode), ...options }
     )
 
   test('follows the coordinator when it moves', async () => {

@@ -208,9 +208,9 @@ describe('the acknowledgement queue', () => {
   test('answers a waiting caller when all acknowledgements added before are answered', async () => {
     const outbox = new Outbox()
     const partition = new SharePartition(topicPartition)
-    assert.equal(outbox.answered(partition), undefined)
+    assert.equal(outbox.pendingResponse(partition), undefined)
     outbox.put(partition, [acknowledgementRun(0, 0, 'accept')], 1000)
-    const first = outbox.answered(partition)
+    const first = outbox.pendingResponse(partition)
     outbox.put(partition, [acknowledgementRun(1, 1, 'accept')], 1000)
     const [parcel] = outbox.takeAll()
     assert.deepEqual(
@@ -219,14 +219,14 @@ describe('the acknowledgement queue', () => {
     )
     // Retried, together with later acknowledgements.
     outbox.put(partition, [acknowledgementRun(2, 2, 'release')], 1000)
-    const later = outbox.answered(partition)
+    const later = outbox.pendingResponse(partition)
     outbox.putBack(parcel)
     const [again] = outbox.takeAll()
     assert.equal(again.runs.length, 2)
     const error = new KafkaError(ErrorCode.INVALID_RECORD_STATE)
     again.resolve(error)
     assert.deepEqual(await Promise.all([first, later]), [error, error])
-    assert.equal(outbox.answered(partition), undefined)
+    assert.equal(outbox.pendingResponse(partition), undefined)
   })
 
   test('drops expired acknowledgements', () => {

@@ -27,7 +27,7 @@ export interface FakeRequest {
   readonly body: never
 }
 
-/** A body to answer with, raw bytes, silence, or the end of the connection. */
+/** A body to respond with, raw bytes, silence, or the end of the connection. */
 export type FakeResponse = object | Buffer | 'silence' | 'hang up'
 export type FakeHandler = (request: FakeRequest, broker: FakeBroker) => FakeResponse | undefined
 

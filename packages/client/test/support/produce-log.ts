@@ -94,7 +94,7 @@ export class ProduceCluster {
   /** Answers NOT_LEADER_OR_FOLLOWER name the new leader (KIP-951). */
   tellsLeader = true
   producerIds = 1000
-  /** The connection of each broker that gets no more answers. */
+  /** The connection of each broker that gets no more responses. */
   readonly #silent = new Map<number, number>()
 
   constructor(fake: FakeCluster) {

@@ -48,7 +48,7 @@ export class Fencing {
     const store = offsets.of(connector)
     return {
       transactionalId: `${groupId}-${name}-${unit.task}`,
-      offsetsTopic: offsets.topicOf(connector),
+      offsetsTopic: offsets.offsetsTopic(connector),
       offsets: store,
       copy: (entries) => {
         if (store !== offsets.shared) void offsets.copy(name, entries)

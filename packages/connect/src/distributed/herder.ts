@@ -476,7 +476,7 @@ export class DistributedHerder implements Herder {
       if (task !== CONNECTOR && this.#configs.view.taskConfigs(connector)[task] === undefined)
         throw new RestError(404, `Unknown task: ${connector}-${task}`)
       if (!this.#group.running.has(unitKey(unit))) {
-        const url = this.#group.isLeader ? this.#group.ownerOf(unit) : this.#group.leaderUrl
+        const url = this.#group.isLeader ? this.#group.findOwner(unit) : this.#group.leaderUrl
         throw new ElsewhereError('Cannot restart what is not assigned to this member', url)
       }
       await this.#work.stop([unit])

@@ -46,7 +46,7 @@ export class LocalWork {
   }
 
   /** The connector that runs here with these settings, when it has not failed. */
-  connectorOf(name: string, settings: Settings): Connector | undefined {
+  findConnector(name: string, settings: Settings): Connector | undefined {
     const started = this.#started.get(unitKey({ connector: name, task: CONNECTOR }))
     return started?.settings === settings ? started.connector : undefined
   }

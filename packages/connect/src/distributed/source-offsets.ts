@@ -56,12 +56,12 @@ export class OffsetTopics {
   }
 
   /** The topic that a connector's offsets are written to first. */
-  topicOf(connector: Settings): string {
+  offsetsTopic(connector: Settings): string {
     return connector['offsets.storage.topic']?.trim() || internalTopicName(this.#options.worker, 'offset')
   }
 
   of(connector: Settings): SourceOffsets {
-    const topic = this.topicOf(connector)
+    const topic = this.offsetsTopic(connector)
     if (topic === internalTopicName(this.#options.worker, 'offset')) return this.shared
     return new OwnOffsets(
       this.shared,

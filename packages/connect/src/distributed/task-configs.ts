@@ -59,7 +59,7 @@ export class TaskConfigs {
   /** Undefined when another worker is responsible, or when the settings have changed. */
   #createConnector(name: string, settings: Settings): Connector | undefined {
     const { isByLeader, group, configs, options, work } = this.#options
-    if (!isByLeader) return work.connectorOf(name, settings)
+    if (!isByLeader) return work.findConnector(name, settings)
     const isCurrent = group.isLeader && configs.view.connectors.get(name) === settings
     return isCurrent ? options.plugins.find(settings['connector.class'] ?? '') : undefined
   }

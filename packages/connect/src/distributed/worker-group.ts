@@ -99,7 +99,7 @@ export class WorkerGroup {
   }
 
   /** The address of the worker with this unit. Only the leader knows it. */
-  ownerOf(unit: Unit): string | undefined {
+  findOwner(unit: Unit): string | undefined {
     return this.isLeader ? this.#owners.get(unitKey(unit)) : undefined
   }
 

@@ -1,4 +1,4 @@
-// Requests that another worker of the cluster has to answer: the leader for most changes, and the worker that runs a task for its restart.
+// Requests that another worker of the cluster has to respond: the leader for most changes, and the worker that runs a task for its restart.
 
 import type { ElsewhereError, WorkerOptions } from '../herder/herder.ts'
 import { RestError } from '../plugins.ts'
@@ -44,7 +44,7 @@ export async function forward(sender: Sender, request: RestRequest, { url }: Els
   })
 }
 
-/** Returns the response of another worker, also an error answer; throws a RestError when there is none. */
+/** Returns the response of another worker, also an error response; throws a RestError when there is none. */
 export async function ask(
   { world, forwardingTls }: Sender,
   { method, url, headers, body }: WorkerRequest

@@ -1,4 +1,4 @@
-// Checks whether the worker is responsive: it answers as soon as it can.
+// Checks whether the worker is responsive: it responds as soon as it can.
 
 import type { Herder } from '../herder/herder.ts'
 import { endsWithin } from '../worker/waiting.ts'

@@ -49,10 +49,10 @@ export class DeadLetters {
       this.#topic,
       { key, value, headers, timestamp: timestamp < 0 ? undefined : timestamp },
       (cause) => {
-        const place = `${record.topic}-${record.partition}@${record.offset}`
+        const position = `${record.topic}-${record.partition}@${record.offset}`
         if (cause !== null)
           this.#failure ??= new Error(
-            `The dead letter of ${place} was not written to ${this.#topic}: ${cause.message}`,
+            `The dead letter of ${position} was not written to ${this.#topic}: ${cause.message}`,
             { cause }
           )
       }

@@ -52,7 +52,7 @@ export class ExactlyOnceTask implements RunningTask {
   readonly #listeners: ((partition: ConnectObject, offset: ConnectObject) => void)[] = []
   #onDelivered: ((record: SourceRecord, position: DeliveredPlace) => void) | undefined
   /** The records of the open transaction with their positions, if the connector has a callback for them. */
-  #sent: { readonly record: SourceRecord; readonly place: Promise<DeliveredPlace> }[] = []
+  #sent: { readonly record: SourceRecord; readonly delivery: Promise<DeliveredPlace> }[] = []
   /** Offsets that the next commit writes. */
   #offsets = new Map<string, SourceOffset>()
   #isOpen = false
@@ -202,7 +202,7 @@ export class ExactlyOnceTask implements RunningTask {
       this.#begin()
       if (this.#producer.isFull) await this.#producer.ready()
       last = this.#producer.send(topic, outgoing)
-      if (this.#onDelivered !== undefined) this.#sent.push({ record, place: last })
+      if (this.#onDelivered !== undefined) this.#sent.push({ record, delivery: last })
     }
     noteOffsets(this.#offsets, records)
     // Detects a lost record immediately, so that a long transaction does not continue until its commit. Aborted records are ignored.
@@ -231,7 +231,7 @@ export class ExactlyOnceTask implements RunningTask {
     this.#offsets = new Map()
     const sent = this.#sent
     this.#sent = []
-    for (const { record, place } of sent) this.#onDelivered?.(record, await place)
+    for (const { record, delivery } of sent) this.#onDelivered?.(record, await delivery)
     if (entries.length > 0) this.#duties.copy(entries)
     for (const { partition, offset } of entries) for (const listener of this.#listeners) listener(partition, offset)
   }

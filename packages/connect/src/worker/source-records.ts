@@ -30,11 +30,11 @@ export interface SourceOffset {
 }
 
 /** Adds the last offset of each partition of the source. */
-export function noteOffsets(places: Map<string, SourceOffset>, records: readonly SourceRecord[]): void {
+export function noteOffsets(offsets: Map<string, SourceOffset>, records: readonly SourceRecord[]): void {
   for (let at = 0; at < records.length; at++) {
     const { partition, offset } = records[at]
     if (at === records.length - 1 || partition !== records[at + 1].partition)
-      places.set(partitionText(partition), { partition, offset })
+      offsets.set(partitionText(partition), { partition, offset })
   }
 }
 

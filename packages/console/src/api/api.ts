@@ -517,7 +517,7 @@ export const apiRoutes: readonly ApiRoute[] = [
     response: named('Group'),
     run: async ({ clients, params }) => {
       const group = await describeGroup(clients.admin, params.group)
-      const { places: _, ...reported } = group
+      const { offsets: _, ...reported } = group
       return { body: { ...reported, partitions: await groupPartitions(clients.admin, group) } }
     }
   },

@@ -14,7 +14,7 @@ export interface Operation extends Omit<Route<unknown>, 'run'> {
   readonly required?: readonly string[]
   /** Fields of which the body needs exactly one. */
   readonly alternatives?: readonly string[]
-  /** The JSON of a successful answer, or of each event in a stream. Without it the response is empty. */
+  /** The JSON of a successful response, or of each event in a stream. Without it the response is empty. */
   readonly response?: Schema
   readonly isCreation?: boolean
   readonly isStream?: boolean
@@ -22,7 +22,7 @@ export interface Operation extends Omit<Route<unknown>, 'run'> {
   readonly fileTypes?: readonly string[]
 }
 
-/** The status of a successful answer. */
+/** The status of a successful response. */
 export const successStatus = ({ response, isCreation }: Operation): number =>
   response === undefined ? 204 : isCreation ? 201 : 200
 

@@ -254,7 +254,7 @@ const groupSchemas = {
     sinks: listOf(text),
     changelogs: listOf(text)
   }),
-  Group: objectOf<Omit<Group, 'places'> & { readonly partitions: readonly GroupPartition[] }>({
+  Group: objectOf<Omit<Group, 'offsets'> & { readonly partitions: readonly GroupPartition[] }>({
     kind: text,
     type: oneOf('consumer', 'share', 'streams'),
     state: text,

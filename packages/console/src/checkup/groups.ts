@@ -220,7 +220,7 @@ async function withoutProgress(clients: Clients, groups: readonly Standing[]): P
   )
   return old.filter(
     (one) =>
-      now.get(one.group)?.places.find((position) => topicPartitionKey(position) === topicPartitionKey(one))?.offset ===
+      now.get(one.group)?.offsets.find((position) => topicPartitionKey(position) === topicPartitionKey(one))?.offset ===
       one.offset
   )
 }

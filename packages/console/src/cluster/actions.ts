@@ -66,21 +66,21 @@ export function parseStartPosition(text: string | null): StartPosition {
   const given = (text ?? '').trim()
   if (given === '' || END.test(given)) return 'newest'
   if (START.test(given)) return 'oldest'
-  const place = numberOrTime(given)
-  if (place === undefined)
+  const position = numberOrTime(given)
+  if (position === undefined)
     throw new HttpError(400, `From must be newest, oldest, an offset or a time (@2026-11-21T10:00:00Z), not ${given}`)
-  return place
+  return position
 }
 
 function parseResetPosition(text: string): ResetPosition {
   const given = text.trim()
-  const place = START.test(given) ? 'start' : END.test(given) ? 'end' : numberOrTime(given)
-  if (place === undefined)
+  const position = START.test(given) ? 'start' : END.test(given) ? 'end' : numberOrTime(given)
+  if (position === undefined)
     throw new HttpError(
       400,
       `To must be start, end, an offset or a time (@2026-11-21T10:00:00Z), not ${given || 'nothing'}`
     )
-  return place
+  return position
 }
 
 function numberOrTime(text: string): { readonly offset: number } | { readonly timestamp: number } | undefined {
@@ -100,13 +100,13 @@ export interface Reset {
 }
 
 export async function planReset({ admin }: Clients, { topic, to, partition }: Reset): Promise<ResetTarget[]> {
-  const place = parseResetPosition(to)
+  const position = parseResetPosition(to)
   const all = await readPartitions(admin, topic)
   if (partition !== undefined && partition >= all.length) throw noPartition({ topic, partition }, all.length)
   return await resetTargets(
     admin,
     all.filter((one) => partition === undefined || one.partition === partition),
-    place
+    position
   )
 }
 

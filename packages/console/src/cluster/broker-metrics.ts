@@ -6,7 +6,7 @@ import type { Admin } from '@odradek/client'
 const TIMEOUT_MS = 2000
 
 /**
- * The figure of each broker that has answered; that of Apache Kafka is undefined. No broker answers a client without the permission
+ * The figure of each broker that has responded; that of Apache Kafka is undefined. No broker answers a client without the permission
  * DescribeConfigs on the cluster.
  */
 export async function readClusterMetric<T>(

@@ -99,13 +99,13 @@ export interface Skip extends Partition {
 /** Moves a group past one record, if that is still the next one that the group would read. */
 export async function skipRecord(clients: Clients, skip: Skip, signal: AbortSignal): Promise<void> {
   const { group: groupId, topic, partition, offset, deadLetterTopic } = skip
-  const { members, places } = await describeGroup(clients.admin, groupId)
+  const { members, offsets } = await describeGroup(clients.admin, groupId)
   if (members.length > 0)
     throw new HttpError(
       409,
       `Stop the members of ${groupId} first: Kafka moves only the offsets of a group without members`
     )
-  const committed = places.find((one) => topicPartitionKey(one) === topicPartitionKey(skip))?.offset
+  const committed = offsets.find((one) => topicPartitionKey(one) === topicPartitionKey(skip))?.offset
   let record: RecordView | undefined
   if (committed !== undefined && committed <= offset)
     for await (const next of readAll(

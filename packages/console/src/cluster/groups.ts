@@ -41,7 +41,7 @@ export interface Group {
   readonly state: string
   readonly members: readonly GroupMember[]
   /** Committed offsets, or the first records that a share group still has to deliver. */
-  readonly places: readonly PartitionOffset[]
+  readonly offsets: readonly PartitionOffset[]
 }
 
 export interface GroupPartition extends Partition {
@@ -95,7 +95,7 @@ async function describeConsumers(admin: Admin, groupId: string): Promise<Group> 
     type: 'consumer',
     state: groupState,
     members: members.map(asMember),
-    places: await committed(admin.listConsumerGroupOffsets([groupId]))
+    offsets: await committed(admin.listConsumerGroupOffsets([groupId]))
   }
 }
 
@@ -107,14 +107,14 @@ async function describeClassic(admin: Admin, groupId: string): Promise<Group> {
     type: 'consumer',
     state: groupState,
     members: members.map(({ clientId, host }) => ({ name: memberName(clientId, host), partitions: [] })),
-    places: await committed(admin.listConsumerGroupOffsets([groupId]))
+    offsets: await committed(admin.listConsumerGroupOffsets([groupId]))
   }
 }
 
 async function describeShare(admin: Admin, groupId: string): Promise<Group> {
   const { groupState, members } = await only<ShareGroupDescription>(admin.describeShareGroups([groupId]))
-  const offsets = sharePlaces(await only(admin.listShareGroupOffsets([groupId])))
-  return { kind: 'share group', type: 'share', state: groupState, members: members.map(asMember), places: offsets }
+  const offsets = shareOffsets(await only(admin.listShareGroupOffsets([groupId])))
+  return { kind: 'share group', type: 'share', state: groupState, members: members.map(asMember), offsets: offsets }
 }
 
 async function describeStreams(admin: Admin, groupId: string): Promise<Group> {
@@ -143,7 +143,7 @@ async function describeStreams(admin: Admin, groupId: string): Promise<Group> {
         (topics.get(subtopologyId) ?? []).flatMap((topic) => partitions.map((partition) => ({ topic, partition })))
       )
     })),
-    places: await committed(admin.listStreamsGroupOffsets([groupId]))
+    offsets: await committed(admin.listStreamsGroupOffsets([groupId]))
   }
 }
 
@@ -153,7 +153,7 @@ type OffsetsOf<K extends 'listConsumerGroupOffsets' | 'listShareGroupOffsets'> =
 const committedOffsets = ({ offsets }: OffsetsOf<'listConsumerGroupOffsets'>): PartitionOffset[] =>
   [...offsets.values()].flatMap((one) => (one === null ? [] : [{ ...one, offset: Number(one.offset) }]))
 
-const sharePlaces = (offsets: OffsetsOf<'listShareGroupOffsets'>): PartitionOffset[] =>
+const shareOffsets = (offsets: OffsetsOf<'listShareGroupOffsets'>): PartitionOffset[] =>
   [...offsets.values()].flatMap((one) => (one === null ? [] : [{ ...one, offset: one.startOffset }]))
 
 const committed = async (result: ReturnType<Admin['listConsumerGroupOffsets']>): Promise<PartitionOffset[]> =>
@@ -162,7 +162,7 @@ const committed = async (result: ReturnType<Admin['listConsumerGroupOffsets']>):
 /** The offsets of all groups that answer, with few requests. */
 export async function listGroupOffsets(
   admin: Admin
-): Promise<(GroupListing & { readonly places: readonly PartitionOffset[] })[]> {
+): Promise<(GroupListing & { readonly offsets: readonly PartitionOffset[] })[]> {
   const groups = await admin.listGroups()
   const groupIds = (isShare: boolean): string[] =>
     groups.filter(({ type }) => (type === 'share') === isShare).map(({ groupId }) => groupId)
@@ -173,8 +173,8 @@ export async function listGroupOffsets(
   return groups.flatMap((group) => {
     const own = usual.values.get(group.groupId)
     const share = shared.values.get(group.groupId)
-    const offsets = (own && committedOffsets(own)) ?? (share && sharePlaces(share))
-    return offsets === undefined ? [] : [{ ...group, places: offsets }]
+    const offsets = (own && committedOffsets(own)) ?? (share && shareOffsets(share))
+    return offsets === undefined ? [] : [{ ...group, offsets: offsets }]
   })
 }
 
@@ -196,7 +196,7 @@ export const memberName = (clientId: string, host: string): string => `${clientI
 /** Every partition that the group has an offset of, or that a member has. */
 export async function groupPartitions(
   admin: Admin,
-  { members, places }: Group,
+  { members, offsets }: Group,
   options: CallOptions = {}
 ): Promise<GroupPartition[]> {
   const partitions = new Map<string, Partition>()
@@ -206,7 +206,7 @@ export async function groupPartitions(
       partitions.set(topicPartitionKey(one), one)
       owners.set(topicPartitionKey(one), [...(owners.get(topicPartitionKey(one)) ?? []), name])
     }
-  const offsetAt = new Map(places.map((one) => [topicPartitionKey(one), one]))
+  const offsetAt = new Map(offsets.map((one) => [topicPartitionKey(one), one]))
   for (const [key, one] of offsetAt) partitions.set(key, one)
   const ends = await admin
     .listOffsets(

@@ -19,9 +19,9 @@ export interface Series extends Points {
   readonly stepMs: number
   /** The latency of `brokers` is the 99th percentile of writes, that of `samples` the round trip of a small request. */
   readonly source: 'brokers' | 'samples'
-  /** Brokers that do not answer, or that have started later than others: their part of the past is missing. */
+  /** Brokers that do not respond, or that have started later than others: their part of the past is missing. */
   readonly missingBrokers: readonly number[]
-  /** Brokers that still have their partitions and groups, but do not answer: the last point is unknown. */
+  /** Brokers that still have their partitions and groups, but do not respond: the last point is unknown. */
   readonly silentBrokers: readonly number[]
 }
 
@@ -29,7 +29,7 @@ export interface SeriesQuery {
   readonly kind: SeriesKind
   /** A topic for `records`, a group for `lag`. Default: the total. */
   readonly name?: string
-  /** Brokers that are known not to answer. */
+  /** Brokers that are known not to respond. */
   readonly silent?: readonly number[]
 }
 

@@ -4,7 +4,7 @@ import { BRIEFLY, type Clients, type Partition, topicPartitionKey } from './clie
 import { listGroupOffsets } from './groups.ts'
 
 export interface GroupLag extends GroupListing {
-  /** Undefined without offsets, or when a partition does not answer. */
+  /** Undefined without offsets, or when a partition does not respond. */
   readonly lag: number | undefined
   readonly hasOffsets: boolean
   /** The oldest unread record is older than this; 0 for less than a minute. */
@@ -39,13 +39,13 @@ export class LagWatch {
     const groups = await listGroupOffsets(clients.admin)
     const ends = await offsetsAt(
       clients,
-      groups.flatMap(({ places }) => places),
+      groups.flatMap(({ offsets }) => offsets),
       'latest'
     )
     const lagIn = (one: Partition & { offset: number; lag?: number }) =>
       one.lag ?? Math.max(0, (ends.get(topicPartitionKey(one)) ?? Number.NaN) - one.offset)
     // A lag of 1 is often the marker of a transaction.
-    const behind = groups.map(({ places }) => places.filter((one) => lagIn(one) > 1))
+    const behind = groups.map(({ offsets }) => offsets.filter((one) => lagIn(one) > 1))
     const nowMs = clients.world.clock.now()
     const young = await Promise.all(
       AGES_MS.map((ageMs) => offsetsAt(clients, behind.flat(), { timestamp: nowMs - ageMs }))
@@ -55,8 +55,8 @@ export class LagWatch {
         const offset = young[index].get(topicPartitionKey(one))
         return offset !== undefined && (offset < 0 || offset > one.offset)
       }) ?? 0
-    const lags = groups.map(({ places }) =>
-      places.reduce((sum, one) => sum + lagIn(one), places.length === 0 ? Number.NaN : 0)
+    const lags = groups.map(({ offsets }) =>
+      offsets.reduce((sum, one) => sum + lagIn(one), offsets.length === 0 ? Number.NaN : 0)
     )
     const sample = new Map(
       groups.map(({ groupId }, at) => [
@@ -68,7 +68,7 @@ export class LagWatch {
       ])
     )
     const earlier = this.#remember({ atMs: clients.world.clock.monotonicMs(), groups: sample })
-    return groups.map(({ places, ...group }, at) => {
+    return groups.map(({ offsets, ...group }, at) => {
       const lag = sample.get(group.groupId)?.lag
       const before = earlier?.groups.get(group.groupId)
       const stands = (one: Partition & { offset: number }) =>
@@ -76,7 +76,7 @@ export class LagWatch {
       return {
         ...group,
         lag,
-        hasOffsets: places.length > 0,
+        hasOffsets: offsets.length > 0,
         ageMs: behind[at].reduce((most, one) => Math.max(most, age(one)), 0),
         trend:
           lag === undefined || before?.lag === undefined

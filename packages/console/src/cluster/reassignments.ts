@@ -5,7 +5,7 @@ import { BRIEFLY, type Clients, type Partition, topicPartitionKey } from './clie
 export interface Reassignment extends Partition {
   readonly from: readonly number[]
   readonly to: readonly number[]
-  /** The size of the partition, and that of the smallest new replica. Unknown when a broker does not answer. */
+  /** The size of the partition, and that of the smallest new replica. Unknown when a broker does not respond. */
   readonly bytes: number | undefined
   readonly copiedBytes: number | undefined
 }

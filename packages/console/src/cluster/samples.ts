@@ -124,9 +124,9 @@ export class Samples {
     const groups = await listGroupOffsets(this.#clients.admin)
     this.#unpaidItems += groups.length
     const parts = new Map<string, number>()
-    for (const { groupId, places } of groups) {
-      // A partition that does not answer leaves a gap (NaN), because a lower lag would look like progress.
-      const lag = places
+    for (const { groupId, offsets } of groups) {
+      // A partition that does not respond leaves a gap (NaN), because a lower lag would look like progress.
+      const lag = offsets
         .filter((one) => existing.has(topicPartitionKey(one)))
         .reduce(
           (sum, one) => sum + (one.lag ?? Math.max(0, (ends.get(topicPartitionKey(one)) ?? Number.NaN) - one.offset)),

@@ -63,7 +63,7 @@ export async function changeSetting({ admin }: Clients, { topic, name, value }: 
 }
 
 export interface Loss {
-  /** The records that the new retention releases for deletion and the present one does not. Unknown when a partition does not answer. */
+  /** The records that the new retention releases for deletion and the present one does not. Unknown when a partition does not respond. */
   readonly deleted: number | undefined
   /** The records among which compaction will keep only the last one of each key. */
   readonly compacted: number

@@ -12,7 +12,7 @@ import { readTieredPartitions } from './tiers.ts'
 export interface TopicRow extends TopicSummary {
   /** The size of one replica of each partition. */
   readonly bytes: number | undefined
-  /** Offsets between the beginning and the end; `undefined` when a partition does not answer. */
+  /** Offsets between the beginning and the end; `undefined` when a partition does not respond. */
   readonly records: number | undefined
 }
 
@@ -67,7 +67,7 @@ async function listTopicSummaries(
     .trim()
     .toLowerCase()
     .slice(0, NAME_LENGTH_MAX + 1)
-  // A broker of Odradek names itself as the controller, so this one has just answered.
+  // A broker of Odradek names itself as the controller, so this one has just responded.
   const { controller } = await admin.describeCluster()
   const byBroker = await readClusterMetric<SummaryPage>(
     admin,
@@ -192,8 +192,8 @@ export async function listReaders({ admin }: Clients, topic: string): Promise<Re
   const partitions = await readPartitions(admin, topic)
   const online = partitions.filter(({ leader }) => leader !== undefined)
   const [groups, { ends }] = await Promise.all([listGroupOffsets(admin), listLogOffsets(admin, online)])
-  const readers = groups.flatMap(({ groupId, type = 'classic', groupState, places }) => {
-    const lags = places
+  const readers = groups.flatMap(({ groupId, type = 'classic', groupState, offsets }) => {
+    const lags = offsets
       .filter((one) => one.topic === topic)
       .map((one) => {
         const end = ends.get(topicPartitionKey(one))

@@ -7,13 +7,13 @@ import { encodeCursor, isolationSettings, type LiveQuery, listPartitions, offset
 const LIVE_EVENT_RECORDS = 200
 /** A live stream looks for added partitions this often. */
 const LIVE_METADATA_MS = 2000
-/** A live stream reports a partition whose leader has not answered for this long. */
+/** A live stream reports a partition whose leader has not responded for this long. */
 const LIVE_SILENCE_MS = 3000
 
 export interface LiveEvent {
   readonly id: string
   readonly records: readonly RecordView[]
-  /** The partitions that do not answer; set only when they have changed. */
+  /** The partitions that do not respond; set only when they have changed. */
   readonly silent?: readonly number[]
 }
 
@@ -53,26 +53,26 @@ export async function* liveRecords(clients: Clients, query: LiveQuery, signal: A
   const given = new Map(parseCursor(query.after))
   const ranges = await offsetRanges(consumer, await listPartitions(consumer, query), query)
   // A partition that the id lacks was added while the client was away, so all its records are new.
-  const places = new Map(
+  const positions = new Map(
     ranges.map(({ one, first, at }) => [one.partition, given.get(one.partition) ?? (given.size > 0 ? first : at)])
   )
   const assign = (): void => {
-    consumer.assign(Array.from(places.keys(), (partition) => ({ topic: query.topic, partition })))
-    for (const [partition, offset] of places) consumer.seek({ topic: query.topic, partition }, offset)
+    consumer.assign(Array.from(positions.keys(), (partition) => ({ topic: query.topic, partition })))
+    for (const [partition, offset] of positions) consumer.seek({ topic: query.topic, partition }, offset)
   }
   assign()
   const silentOf = watchLeaders(clients, query.topic)
   const event = (records: readonly RecordView[]): LiveEvent => ({
-    id: encodeCursor(places),
+    id: encodeCursor(positions),
     records,
-    silent: silentOf(places.keys())
+    silent: silentOf(positions.keys())
   })
   // The first event gives the client a position for a reconnect.
   yield event([])
   while (!signal.aborted) {
     let records: RecordView[] = []
     for (const record of await consumer.poll({ timeoutMs: LIVE_METADATA_MS, signal }).catch(unlessAborted(signal))) {
-      places.set(record.partition, record.offset + 1)
+      positions.set(record.partition, record.offset + 1)
       const found = find(record)
       // Awaits only records that need it, because a promise for each record would be slow.
       const view = found instanceof Promise ? await found : found
@@ -86,8 +86,8 @@ export async function* liveRecords(clients: Clients, query: LiveQuery, signal: A
     yield event(records)
     if (query.partition !== undefined) continue
     const now = await consumer.partitionsFor(query.topic, { timeoutMs: LIVE_METADATA_MS, signal }).catch(() => [])
-    if (now.length <= places.size) continue
-    for (const { partition } of now) places.set(partition, places.get(partition) ?? 0)
+    if (now.length <= positions.size) continue
+    for (const { partition } of now) positions.set(partition, positions.get(partition) ?? 0)
     assign()
   }
 }

@@ -128,14 +128,14 @@ export function distributeAssignments(
 ): void {
   for (const member of group.members.values()) {
     member.assignment = assignments.get(member.memberId) ?? NO_BYTES
-    const isAnswered = group.completeSync(member, {
+    const hasResponded = group.completeSync(member, {
       errorCode: ErrorCode.NONE,
       protocolType: group.protocolType ?? null,
       protocolName: group.protocolName ?? null,
       assignment: member.assignment
     })
     // A session timer that expired while the response was being sent was ignored, and must be started again.
-    if (isAnswered) restartSession(state, group, member)
+    if (hasResponded) restartSession(state, group, member)
   }
   group.transitionTo('Stable', state.now)
   state.metrics.completedRebalances++

@@ -129,7 +129,9 @@ function beat(state: GroupState, context: GroupRequestContext, request: Request)
     memberEpoch: member.epoch,
     heartbeatIntervalMs: state.consumerSettings(groupId).heartbeatIntervalMs,
     assignment:
-      isFull || !holdsSame(before.assigned, member.assigned) ? { topicPartitions: answered(member.assigned) } : null
+      isFull || !holdsSame(before.assigned, member.assigned)
+        ? { topicPartitions: toTopicPartitions(member.assigned) }
+        : null
   })
   return { records, response }
 }
@@ -230,6 +232,6 @@ function toPartitions(topics: Request['topicPartitions']): Partitions | undefine
     : new Map(topics.map(({ topicId, partitions }): [Uuid, Set<number>] => [topicId, new Set(partitions)]))
 }
 
-function answered(held: HeldPartitions): Input<NonNullable<Response['assignment']>>['topicPartitions'] {
+function toTopicPartitions(held: HeldPartitions): Input<NonNullable<Response['assignment']>>['topicPartitions'] {
   return Array.from(held, ([topicId, partitions]) => ({ topicId, partitions: [...partitions.keys()] }))
 }

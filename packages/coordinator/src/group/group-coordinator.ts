@@ -243,12 +243,12 @@ export class GroupCoordinator {
       (errorCode) => LeaveGroupResponseCodec.create({ errorCode: clientError(errorCode) })
     )
     // A request for one member has its error at the top level.
-    const shape = (answered: LeaveGroupResponse): LeaveGroupResponse =>
+    const shape = (left: LeaveGroupResponse): LeaveGroupResponse =>
       isSingle
         ? LeaveGroupResponseCodec.create({
-            errorCode: answered.errorCode || (answered.members[0]?.errorCode ?? ErrorCode.NONE)
+            errorCode: left.errorCode || (left.members[0]?.errorCode ?? ErrorCode.NONE)
           })
-        : answered
+        : left
     return response instanceof Promise ? response.then(shape) : shape(response)
   }
 

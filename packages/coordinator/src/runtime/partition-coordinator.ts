@@ -129,7 +129,7 @@ export class PartitionCoordinator<Shard extends CoordinatorShard<Rec>, Rec> {
     return this.#lastCommittedOffset
   }
 
-  /** 0 when the shard can answer, otherwise the error for the client. */
+  /** 0 when the shard can respond, otherwise the error for the client. */
   get availability(): number {
     switch (this.#state) {
       case 'active':

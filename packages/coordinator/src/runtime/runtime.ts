@@ -1,5 +1,5 @@
 // Runs log-replicated state machines: one shard for each partition of a record topic that this node leads. Handlers return records, only
-// replay changes a shard, and answers are sent when the high watermark has passed the records (see PartitionCoordinator). Groups,
+// replay changes a shard, and responses are sent when the high watermark has passed the records (see PartitionCoordinator). Groups,
 // transactions and share groups differ only in their shard and record serde. Responses are plain values if possible, otherwise promises that
 // never reject: `fail` converts an error code to a response.
 import type { MetadataDelta, MetadataImage } from '@odradek/metadata'
@@ -132,7 +132,7 @@ export class CoordinatorRuntime<Shard extends CoordinatorShard<Rec>, Rec> {
     return [...this.#partitions.keys()]
   }
 
-  /** 0 when the partition answers, else COORDINATOR_LOAD_IN_PROGRESS or NOT_COORDINATOR. */
+  /** 0 when the partition responds, else COORDINATOR_LOAD_IN_PROGRESS or NOT_COORDINATOR. */
   availability(partition: number): number {
     return this.#partitions.get(partition)?.availability ?? ErrorCode.NOT_COORDINATOR
   }

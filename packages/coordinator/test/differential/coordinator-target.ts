@@ -1,4 +1,4 @@
-// The group coordinator as the target of scripts, in virtual time. Requests and answers pass the codecs, and topics are
+// The group coordinator as the target of scripts, in virtual time. Requests and responses pass the codecs, and topics are
 // looked up as a broker does that has the topic `t` with three partitions.
 import {
   ErrorCode,

@@ -20,7 +20,7 @@ const NAMES = ['', 'a', 'b', 'fuzz', 'fuzz ', 'x'.repeat(300), '\n', '__proto__'
 class Fuzzer {
   readonly random: Prng
   readonly bench: GroupBench
-  /** Ids from answers, so that some requests get further. */
+  /** Ids from responses, so that some requests get further. */
   readonly memberIds: string[] = ['']
   answered = 0
 

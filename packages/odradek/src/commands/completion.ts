@@ -1,5 +1,5 @@
 // odradek completion SHELL prints a script for the shell, which then calls `odradek __complete WORDS…` for suggestions: commands, options
-// and their values, names of topics and groups. Names are left out when the cluster does not answer within a second.
+// and their values, names of topics and groups. Names are left out when the cluster does not respond within a second.
 import { readdirSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { resolve } from 'node:path'

@@ -20,10 +20,10 @@ const logger: Logger = {
   log: (level, _, message, error) => level === 'ERROR' && console.error(`${message}: ${error}`)
 }
 
-export type Answering = Pick<Console, 'answer'> & { close?(): Promise<void> }
+export type ConsoleHandler = Pick<Console, 'answer'> & { close?(): Promise<void> }
 
 /** With `pem`, a key and its certificates, it serves TLS. */
-export function createConsoleServer(console: Answering, pem?: string): ConnectionTaker {
+export function createConsoleServer(console: ConsoleHandler, pem?: string): ConnectionTaker {
   const tls = pem === undefined ? undefined : ({ key: pem, cert: pem, clientAuth: 'none' } as const)
   const onWebSocket = async (upgrade: Upgrade) =>
     (await import('./socket.ts')).serveSocket(console, { ...upgrade, messageBytesMax: BODY_BYTES_MAX })
@@ -37,7 +37,7 @@ export function createConsoleServer(console: Answering, pem?: string): Connectio
   }
 }
 
-async function respond(console: Answering, request: ServedRequest): Promise<ServedResponse> {
+async function respond(console: ConsoleHandler, request: ServedRequest): Promise<ServedResponse> {
   const body = await readText(request)
   if (body !== undefined) return await console.answer({ ...request, body })
   const refusal = await console.answer({ ...request, body: '', exceededBytes: BODY_BYTES_MAX })

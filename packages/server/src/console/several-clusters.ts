@@ -1,8 +1,8 @@
 // One address for the consoles of several clusters, each below a path of its own.
-import type { Answering } from './server.ts'
+import type { ConsoleHandler } from './server.ts'
 
 /** `consoles` are by their paths. A browser without one is led to the first; a program must name its cluster. */
-export function severalClusters(consoles: ReadonlyMap<string, Answering>, basePath: string): Answering {
+export function severalClusters(consoles: ReadonlyMap<string, ConsoleHandler>, basePath: string): ConsoleHandler {
   return {
     async answer(request) {
       // A proxy may have removed the base path.

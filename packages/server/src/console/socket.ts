@@ -1,19 +1,19 @@
 // A WebSocket at /api/topics/{topic}/live. The server sends the events of the topic, and each message of the client is one request to
-// /api/topics/{topic}/records, with the same checks. Both directions wait for a slow client, and answers keep the order of the messages.
+// /api/topics/{topic}/records, with the same checks. Both directions wait for a slow client, and responses keep the order of the messages.
 import { on } from 'node:events'
 import type { Duplex } from 'node:stream'
 import type { Console, ConsoleRequest, ConsoleResponse } from '@odradek/console'
 import type { Upgrade } from '@odradek/world/http-server'
 import { type WebSocket, WebSocketServer } from 'ws'
 
-type Answering = Pick<Console, 'answer'>
+type ConsoleHandler = Pick<Console, 'answer'>
 
 const { STATUS_CODES } = process.getBuiltinModule('node:http')
 const WAITING_MESSAGES_MAX = 16
 const INTERNAL_ERROR = 1011
 
 export async function serveSocket(
-  console: Answering,
+  console: ConsoleHandler,
   { request, socket, head, messageBytesMax, signal }: Upgrade & { readonly messageBytesMax: number }
 ): Promise<void> {
   const { url = '', headers } = request
@@ -62,7 +62,7 @@ export async function serveSocket(
   }
 }
 
-async function produce(console: Answering, client: WebSocket, post: Omit<ConsoleRequest, 'body'>): Promise<void> {
+async function produce(console: ConsoleHandler, client: WebSocket, post: Omit<ConsoleRequest, 'body'>): Promise<void> {
   for await (const [message] of on(client, 'message', { close: ['close'], highWaterMark: WAITING_MESSAGES_MAX })) {
     const { status, body } = await console.answer({ ...post, body: String(message) })
     await send(client, `{"${status < 400 ? 'sent' : 'error'}":${body}}`)

@@ -218,7 +218,7 @@ export class LogState {
     this.#check()
   }
 
-  /** The lowest offset that the log was cut at since the last call, for a copy of the log; infinity when it was not cut. */
+  /** The lowest offset that the log was truncated at since the last call, for a copy of the log; infinity when it was not cut. */
   takeTruncatedOffset(): number {
     const offset = this.#truncatedOffset
     this.#truncatedOffset = Number.POSITIVE_INFINITY

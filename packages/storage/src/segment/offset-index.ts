@@ -77,7 +77,7 @@ export class OffsetIndex extends SparseIndex {
     return true
   }
 
-  /** Drops the entries at or after `offset`. The entries on file must be loaded. True when the file must be cut too. */
+  /** Drops the entries at or after `offset`. The entries on file must be loaded. True when the file must be truncated too. */
   truncateTo(offset: number): boolean {
     const found = this.floor(offset - 1 - this.baseOffset)
     assert(found !== NOT_LOADED, 'an index is truncated before it is loaded')

@@ -62,7 +62,7 @@ export class TimeIndex extends SparseIndex {
     return true
   }
 
-  /** Drops the entries for offsets at or after `offset`. All entries must be in memory or cached. True when the file must be cut too. */
+  /** Drops the entries for offsets at or after `offset`. All entries must be in memory or cached. True when the file must be truncated too. */
   truncateTo(offset: number): boolean {
     let count = this.count
     while (count > 0 && this.baseOffset + this.int32At(count - 1, 8) >= offset) count--

@@ -45,8 +45,8 @@ function nameAll(graph: LogicalGraph, name: string | undefined) {
     subscriptionSource: draw('-subscription-registration-source', 'KTABLE-SOURCE-'),
     store: draw('-subscription-store', `${FK}SUBSCRIPTION-STATE-STORE-`),
     receive: draw('-subscription-receive', `${FK}SUBSCRIPTION-PROCESSOR-`),
-    answer: draw('-subscription-join-foreign', `${FK}SUBSCRIPTION-PROCESSOR-`),
-    answerAll: draw('-foreign-join-subscription', `${FK}SUBSCRIPTION-PROCESSOR-`),
+    subscriptionJoin: draw('-subscription-join-foreign', `${FK}SUBSCRIPTION-PROCESSOR-`),
+    foreignJoin: draw('-foreign-join-subscription', `${FK}SUBSCRIPTION-PROCESSOR-`),
     responseTopic: `${draw('-subscription-response', `${FK}SUBSCRIPTION-RESPONSE-`)}-topic`,
     responseSink: draw('-subscription-response-sink', 'KTABLE-SINK-'),
     responseSource: draw('-subscription-response-source', 'KTABLE-SOURCE-'),
@@ -88,18 +88,24 @@ export function joinByForeignKey(
     names.receive,
     receive(join, store as StoreBuilder<SubscriptionStore>)
   )
-  const response = add(graph, received, names.answer, subscriptionJoin(views.foreign), views.foreign.storeNames)
-  const answeredAll = add(
+  const response = add(
+    graph,
+    received,
+    names.subscriptionJoin,
+    subscriptionJoin(views.foreign),
+    views.foreign.storeNames
+  )
+  const foreignResponse = add(
     graph,
     foreign.node,
-    names.answerAll,
+    names.foreignJoin,
     foreignTableJoin(join, store as StoreBuilder<SubscriptionStore>)
   )
 
   const byPartition: StreamPartitioner = (_topic, _key, response) =>
     (response as SubscriptionResponse<unknown>).primaryPartition ?? undefined
   const back = { name: names.responseTopic, sink: names.responseSink, source: names.responseSource }
-  const responseSource = addTopic(graph, [response, answeredAll], back, {
+  const responseSource = addTopic(graph, [response, foreignResponse], back, {
     key,
     value: responseSerdeSource(foreign.value) as SerdeSource<unknown>,
     partitioner: options.partitioner

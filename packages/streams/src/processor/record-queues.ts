@@ -138,7 +138,7 @@ export class RecordQueues {
     this.#events = events
   }
 
-  sourceOf(topic: string): QueueSource {
+  findSource(topic: string): QueueSource {
     const source = this.#sources.get(topic) ?? this.#findSource(topic)
     this.#sources.set(topic, source)
     return source
@@ -146,7 +146,7 @@ export class RecordQueues {
 
   /** `partitionTime` is the stored time from before a restart. */
   open(topic: string, partition: number, partitionTime = -1): PartitionQueue {
-    const queue = new PartitionQueue({ topic, partition }, this.sourceOf(topic), this.#events, partitionTime)
+    const queue = new PartitionQueue({ topic, partition }, this.findSource(topic), this.#events, partitionTime)
     const ofTopic = this.#queues.get(topic) ?? []
     ofTopic[partition] = queue
     this.#queues.set(topic, ofTopic)

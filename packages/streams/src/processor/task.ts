@@ -162,7 +162,7 @@ export class StreamTask {
 
   /** Serdes of a schema registry have to fetch the schemas of the records before these are added. undefined when none is missing. */
   load(topic: string, records: readonly RawRecord[]): Promise<void> | undefined {
-    return loadSchemas(this.queues.sourceOf(topic), topic, records)
+    return loadSchemas(this.queues.findSource(topic), topic, records)
   }
 
   /** Records have been begun and are not finished, so nothing may be committed. */

@@ -287,9 +287,9 @@ export interface StoreQueryRequest<R> {
   readonly query: StoreQuery<R>
   /** Default: all local partitions. */
   readonly partitions?: Iterable<number>
-  /** Standbys do not answer. Default false. */
+  /** Standbys do not respond. Default false. */
   readonly requireActive?: boolean
-  /** Parts that have not processed these records do not answer. */
+  /** Parts that have not processed these records do not respond. */
   readonly position?: Position
   /** Each store that is asked adds `executionInfo` to its response. Default false. */
   readonly executionInfoEnabled?: boolean

@@ -3,7 +3,7 @@ import { DecodeError } from '@odradek/base'
 import type { Serde } from '@odradek/client'
 import { derived, resolveSerde, type SerdeSource, toBytes } from './serde-source.ts'
 
-/** Determines how the foreign table's side handles a subscription, and when it answers. */
+/** Determines how the foreign table's side handles a subscription, and when it responds. */
 export const Instruction = {
   DELETE_KEY_NO_PROPAGATE: 0,
   DELETE_KEY_AND_PROPAGATE: 1,
@@ -13,7 +13,7 @@ export const Instruction = {
 export type Instruction = (typeof Instruction)[keyof typeof Instruction]
 
 export interface Subscription<K> {
-  /** The hash of the primary table's value; answers to an older value are dropped. null for a missing value. */
+  /** The hash of the primary table's value; responses to an older value are dropped. null for a missing value. */
   readonly hash: Buffer | null
   readonly instruction: Instruction
   readonly primaryKey: K

@@ -12,7 +12,7 @@ interface Bytes {
 type Readers = { readonly [part in 'key' | 'value']?: Deserializer<unknown> }
 
 /**
- * undefined when the serdes load nothing. Rejects only when a registry may answer later, because the record must not count as unreadable
+ * undefined when the serdes load nothing. Rejects only when a registry may respond later, because the record must not count as unreadable
  * then. `deserialize` reports other failures.
  */
 export function loadSchemas(readers: Readers, topic: string, records: readonly Bytes[]): Promise<void> | undefined {

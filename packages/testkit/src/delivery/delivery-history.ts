@@ -33,7 +33,7 @@ interface Sent {
 }
 
 interface Work {
-  readonly place: RecordPosition
+  readonly position: RecordPosition
   readonly beganAt: number
   endedAt: number
   /** True for success: failed records are processed again. */
@@ -69,7 +69,7 @@ export class DeliveryHistory {
 
   /** Called when the processing of a record begins. Call the result at its end, with `true` when it will not be repeated. */
   begins(position: RecordPosition): (isFinished: boolean) => void {
-    const work: Work = { place: position, beganAt: this.#clock++, endedAt: Infinity, isFinished: false }
+    const work: Work = { position: position, beganAt: this.#clock++, endedAt: Infinity, isFinished: false }
     this.#works.push(work)
     return (isFinished) => {
       work.endedAt = this.#clock++
@@ -92,7 +92,7 @@ export class DeliveryHistory {
 
   /** The number of different processed records. */
   get finishedCount(): number {
-    return new Set(this.#works.filter(({ isFinished }) => isFinished).map(({ place }) => text(place))).size
+    return new Set(this.#works.filter(({ isFinished }) => isFinished).map(({ position }) => text(position))).size
   }
 
   /** The first twenty violations, one line each. */
@@ -150,14 +150,14 @@ export class DeliveryHistory {
   }
 
   *#judgeWork(log: readonly LoggedRecord[]): Generator<string> {
-    const finished = new Set(this.#works.filter(({ isFinished }) => isFinished).map(({ place }) => text(place)))
+    const finished = new Set(this.#works.filter(({ isFinished }) => isFinished).map(({ position }) => text(position)))
     for (const record of log) if (!finished.has(text(record))) yield `not worked on: ${record.id} at ${text(record)}`
   }
 
   *#judgeCommits(log: readonly LoggedRecord[]): Generator<string> {
     const doneAt = new Map<string, number>()
-    for (const { place, endedAt, isFinished } of this.#works) {
-      const key = text(place)
+    for (const { position, endedAt, isFinished } of this.#works) {
+      const key = text(position)
       if (isFinished) doneAt.set(key, Math.min(doneAt.get(key) ?? Infinity, endedAt))
     }
     const partitions = Map.groupBy(log, ({ topic, partition }) => `${topic}-${partition}`)
@@ -174,17 +174,17 @@ export class DeliveryHistory {
     const keys = new Map(
       log.map((record) => [text(record), record.key === undefined ? undefined : `${record.topic}/${record.key}`])
     )
-    const lanes = Map.groupBy(this.#works, ({ place }) => keys.get(text(place)))
+    const lanes = Map.groupBy(this.#works, ({ position }) => keys.get(text(position)))
     for (const [lane, works] of lanes) {
       if (lane === undefined) continue
       let open: Work | undefined
       let highest = -1
       for (const work of works) {
         if (open !== undefined && open.endedAt > work.beganAt)
-          yield `overlapping: ${text(work.place)} of ${lane} was begun while ${text(open.place)} was worked on`
-        if (work.place.offset > highest + 1 && this.#isSkipped(log, lane, highest, work, works))
-          yield `skipped ahead: ${text(work.place)} of ${lane} was begun before the earlier records were finished`
-        highest = Math.max(highest, work.place.offset)
+          yield `overlapping: ${text(work.position)} of ${lane} was begun while ${text(open.position)} was worked on`
+        if (work.position.offset > highest + 1 && this.#isSkipped(log, lane, highest, work, works))
+          yield `skipped ahead: ${text(work.position)} of ${lane} was begun before the earlier records were finished`
+        highest = Math.max(highest, work.position.offset)
         open = work
       }
     }
@@ -195,10 +195,12 @@ export class DeliveryHistory {
     return log.some(
       (record) =>
         `${record.topic}/${record.key}` === lane &&
-        record.partition === work.place.partition &&
+        record.partition === work.position.partition &&
         record.offset > highest &&
-        record.offset < work.place.offset &&
-        !works.some((other) => other.isFinished && other.endedAt < work.beganAt && other.place.offset === record.offset)
+        record.offset < work.position.offset &&
+        !works.some(
+          (other) => other.isFinished && other.endedAt < work.beganAt && other.position.offset === record.offset
+        )
     )
   }
 }

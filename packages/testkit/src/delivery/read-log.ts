@@ -46,7 +46,7 @@ export interface ReadBatch {
   readonly values: readonly string[]
 }
 
-type Visit = (batch: RecordBatch, place: { partition: number; fetchOffset: number }) => void
+type Visit = (batch: RecordBatch, position: { partition: number; fetchOffset: number }) => void
 
 /** Reads all records, partition by partition. */
 export async function readLog(options: ReadLogOptions): Promise<ReadRecord[]> {

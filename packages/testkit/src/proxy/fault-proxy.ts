@@ -48,7 +48,7 @@ export class FaultProxy {
   /** Sees every request before it is passed on. */
   onRequest: ((request: ProxyRequest) => void) | undefined
   /** Sees every response of the broker, and its size. */
-  onAnswer: ((request: ProxyRequest, bytes: number) => void) | undefined
+  onResponse: ((request: ProxyRequest, bytes: number) => void) | undefined
   fault: ((request: ProxyRequest) => ProxyFault | undefined) | undefined
   readonly #broker: { readonly host: string; readonly port: number }
   readonly #listeners = new Map<number, Listener>()

@@ -1,4 +1,4 @@
-// One connection through the proxy. Requests and answers are cut into frames, so that a response can be dropped, truncated, delayed or
+// One connection through the proxy. Requests and responses are cut into frames, so that a response can be dropped, truncated, delayed or
 // changed. Responses are sent in the order of the requests, including those of the proxy itself.
 import { apiKeys, decodeRequestHeader, decodeResponseHeader, encodeResponseFrame } from '@odradek/protocol'
 import { FrameReader } from '@odradek/transport'
@@ -28,7 +28,7 @@ export class ProxyConnection {
   #up: Lane | undefined
   #down: Lane | undefined
   #isClosed = false
-  /** No further answer is sent: the connection ends after the previous ones. */
+  /** No further response is sent: the connection ends after the previous ones. */
   #isEnding = false
   /** The client has disconnected, and the broker does not know it yet. */
   #isAbandoned = false
@@ -142,7 +142,7 @@ export class ProxyConnection {
     const slot = this.#slots.find(({ answer }) => answer === undefined)
     if (slot === undefined) return
     const { request } = slot
-    this.#proxy.onAnswer?.(request, frame.length)
+    this.#proxy.onResponse?.(request, frame.length)
     const { cluster } = this.#proxy
     if (cluster.rewrites(request.apiKey)) {
       const { bodyOffset } = decodeResponseHeader(frame, request)

@@ -1,4 +1,4 @@
-// Makes one broker look like several. Answers contain the addresses of the proxy's nodes. Leaders and coordinators are distributed over
+// Makes one broker look like several. Responses contain the addresses of the proxy's nodes. Leaders and coordinators are distributed over
 // them, and move on request. A request to the wrong node gets the error that a broker would send.
 import {
   AddOffsetsToTxnResponse,
@@ -92,7 +92,7 @@ export class VirtualCluster {
     return this.#upFrom(this.#moved.get(`${topic}-${partition}`) ?? 1 + (partition % this.nodes.length)).id
   }
 
-  /** Topics are known only from answers to Metadata. */
+  /** Topics are known only from responses to Metadata. */
   topicName(topicId: string): string | undefined {
     return this.#names.get(topicId)
   }

@@ -65,13 +65,13 @@ export function securedSocket(secured: TLSSocket, scratch: Buffer, ends?: EndTur
 }
 
 /** -1 after the close. */
-export function descriptorOf(socket: net.Socket): number {
+export function socketDescriptor(socket: net.Socket): number {
   return (socket as unknown as { _handle: { fd: number } | null })._handle?.fd ?? -1
 }
 
 export type Addresses = Pick<Socket, 'remoteAddress' | 'remotePort' | 'localAddress' | 'localPort'>
 
-export function addressesOf(socket: net.Socket): Addresses {
+export function socketAddresses(socket: net.Socket): Addresses {
   return {
     remoteAddress: plainAddress(socket.remoteAddress),
     remotePort: socket.remotePort ?? 0,
@@ -151,7 +151,7 @@ export class NodeSocket implements Socket {
   get idleDescriptor(): number | undefined {
     const socket = this.#socket
     const isIdle = socket.writableLength === 0 && this.#sender === undefined && !this.#needsDrain
-    return this.sendsFiles && isIdle && socket.writable && socket.readable ? descriptorOf(socket) : undefined
+    return this.sendsFiles && isIdle && socket.writable && socket.readable ? socketDescriptor(socket) : undefined
   }
 
   setHandlers(handlers: SocketHandlers): void {

@@ -232,7 +232,7 @@ export class SimNetwork {
 
   // ---- interface for processes
 
-  portOf(process: SimProcess): Network {
+  createPort(process: SimProcess): Network {
     return {
       listen: (options, onConnection) => this.#listen(process, options, onConnection),
       connect: (options) => new Connector(this, process, options, this.#refusals).start(),

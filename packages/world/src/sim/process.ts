@@ -50,8 +50,8 @@ export class SimProcess {
         defer: (callback) => void this.after(0, 'defer', callback)
       },
       random: { bytes: (size) => random.bytes(size), below: (bound) => random.below(bound) },
-      disk: node.storage.portOf(this),
-      network: simulation.network.portOf(this),
+      disk: node.storage.createPort(this),
+      network: simulation.network.createPort(this),
       logger: this.#createLogger(),
       halt: (reason, error) => {
         if (!this.isAlive) return

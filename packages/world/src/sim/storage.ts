@@ -203,7 +203,7 @@ export class SimStorage {
 
   // ---- for nodes
 
-  portOf(process: SimProcess): Disk {
+  createPort(process: SimProcess): Disk {
     return new SimDisk(this, process)
   }
 

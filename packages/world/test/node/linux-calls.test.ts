@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { loadLinuxCalls } from '../../src/node/linux-calls.ts'
-import { descriptorOf } from '../../src/node/socket.ts'
+import { socketDescriptor } from '../../src/node/socket.ts'
 
 for (const [name, findFfi] of [
   ['the default', undefined],
@@ -41,7 +41,7 @@ for (const [name, findFfi] of [
     await once(server, 'listening')
     const received = text(connect((server.address() as AddressInfo).port, '127.0.0.1'))
     const [socket] = await once(server, 'connection')
-    assert.equal(calls.sendfile(descriptorOf(socket), file, 5, 8), 8)
+    assert.equal(calls.sendfile(socketDescriptor(socket), file, 5, 8), 8)
     socket.end()
     assert.equal(await received, 'the file')
   })

@@ -142,7 +142,7 @@ async function readLogs({ disk }: World, directories: readonly string[]): Promis
   return logs
 }
 
-/** The logs that ZooKeeper assigns to this node. An in-sync replica without its log could lead, and the others would cut theirs to match. */
+/** The logs that ZooKeeper assigns to this node. An in-sync replica without its log could lead, and the others would truncate theirs to match. */
 function ownLogs(logs: Logs, { nodeId, isBroker }: BrokerConfig, { topics }: OldCluster, leftOut: string[]): Logs {
   const own: Logs = new Map()
   const [lost, missing]: string[][] = [[], []]

@@ -2,7 +2,7 @@
 // so that the limits of the listener for the number and the time of handshakes apply to it.
 import type * as net from 'node:net'
 import type { Socket, TlsListenerOptions } from '../../ports.ts'
-import { addressesOf, descriptorOf } from '../socket.ts'
+import { socketAddresses, socketDescriptor } from '../socket.ts'
 import { MovableSocket } from './movable-socket.ts'
 import type { NetworkThreads } from './network-threads.ts'
 
@@ -20,7 +20,7 @@ export function shakeHandsOnThread(
 ): boolean {
   const socket = threads
     .choose()
-    ?.adopt(descriptorOf(accepted), addressesOf(accepted), (id, copy) => [
+    ?.adopt(socketDescriptor(accepted), socketAddresses(accepted), (id, copy) => [
       'handshake',
       id,
       copy,
