@@ -35,7 +35,7 @@ export const connectorMutants: readonly Mutant[] = [
   search('conflicts')('a repeated record makes its document older', 'version < endOffset ? version : -1', '-1'),
   search('sink')(
     'the offset of a record that lost a conflict is committed',
-    'return this.#conflicts.get(partitionKey(partition))?.heldFrom',
+    'return this.#conflicts.get(topicPartitionKey(partition))?.heldFrom',
     'return undefined'
   ),
   search('sink')(

@@ -3,7 +3,7 @@
 
 import { javaStringHash, type OdradekError } from '@odradek/base'
 import type { KeyedResult, TopicPartition } from '@odradek/client'
-import { hashTableSize, inHashOrder } from '@odradek/java'
+import { durationToMs, hashTableSize, inHashOrder } from '@odradek/java'
 import { firstOf, javaError, ToolError, unreachable } from './tool/tool.ts'
 
 /** Java's tools print the message of the outermost exception, which consists of the class and the message of its cause. */
@@ -91,18 +91,11 @@ export function parseDateTime(given: string): number {
   return utc.getTime() - (sign === '-' ? -offsetMs : offsetMs)
 }
 
-const DURATION = /^([-+]?)P(?:([-+]?\d+)D)?(T(?:([-+]?\d+)H)?(?:([-+]?\d+)M)?(?:([-+]?\d+)(?:[.,](\d{0,9}))?S)?)?$/i
-
 /** `P1DT2H3M4.5S` in ms. */
 export function parseDuration(text: string): number {
-  const match = DURATION.exec(text)
-  const [, sign, days, time, hours, minutes, seconds, fraction = ''] = match ?? []
-  const hasTime = hours !== undefined || minutes !== undefined || seconds !== undefined
-  if (match === null || (time !== undefined && !hasTime) || (days === undefined && !hasTime))
-    throw new ToolError('Text cannot be parsed to a Duration', 'java.time.format.DateTimeParseException')
-  const whole = ((Number(days ?? 0) * 24 + Number(hours ?? 0)) * 60 + Number(minutes ?? 0)) * 60 + Number(seconds ?? 0)
-  const part = Number(`0.${fraction || '0'}`) * (seconds?.startsWith('-') === true ? -1 : 1)
-  return (sign === '-' ? -1 : 1) * (whole + part) * 1000
+  const durationMs = durationToMs(text)
+  if (durationMs !== undefined) return durationMs
+  throw new ToolError('Text cannot be parsed to a Duration', 'java.time.format.DateTimeParseException')
 }
 
 /** The text of a Uuid, checked. */

@@ -1,4 +1,5 @@
 // Dates have an entry point of their own, because a broker needs none.
+export { durationToMs } from './duration.ts'
 export { JavaError } from './errors.ts'
 export { hashTableSize, inHashOrder, stringsInHashOrder } from './hash-order.ts'
 export { doubleToString, floatToString } from './numbers.ts'

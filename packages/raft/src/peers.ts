@@ -328,7 +328,7 @@ function toListener({ name, host, port }: VoterEndpoint): { name: string; host: 
 function refused(errorCode: number): Error {
   return new Error(
     errorCode === ErrorCode.NONE
-      ? 'the answer is about another partition'
+      ? 'the response is about another partition'
       : `the request is refused with error ${errorCode}`
   )
 }

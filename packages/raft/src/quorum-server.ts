@@ -42,7 +42,7 @@ const LOGGER = 'org.apache.kafka.raft.KafkaRaftClient'
 /** The size limit of one fetch response. No batch of the metadata log is larger. */
 const FETCH_BYTES_MAX = 8 * 1024 * 1024
 
-export type ResponseEffect = Extract<RaftEffect, { type: 'answer' | 'answerFetch' }>
+export type ResponseEffect = Extract<RaftEffect, { type: 'respond' | 'respondToFetch' }>
 
 export interface QuorumServerOptions {
   readonly world: World
@@ -104,7 +104,7 @@ export class QuorumServer {
     const errorCode = topLevelError(request.clusterId, this.#options.clusterId, request.topics)
     if (errorCode !== ErrorCode.NONE) return { errorCode }
     const effect = await this.#ask((token) => voterEvent(apiKey, request, token))
-    return effect?.type === 'answer' ? voterResponse(effect, context) : { errorCode: ErrorCode.BROKER_NOT_AVAILABLE }
+    return effect?.type === 'respond' ? voterResponse(effect, context) : { errorCode: ErrorCode.BROKER_NOT_AVAILABLE }
   }
 
   async #fetch(request: FetchRequest, context: QuorumRequestContext): Promise<object> {
@@ -121,7 +121,7 @@ export class QuorumServer {
       return refuse(ErrorCode.INVALID_VOTER_KEY)
     const effect = await this.#ask((token) => fetchEvent(request, position, token))
     if (effect === undefined) return { errorCode: ErrorCode.BROKER_NOT_AVAILABLE }
-    if (effect.type === 'answer') return refuse(effect.errorCode)
+    if (effect.type === 'respond') return refuse(effect.errorCode)
     const { leader, highWatermark, endOffset } = effect
     let records: readonly Buffer[] = []
     try {

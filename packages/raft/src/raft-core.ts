@@ -204,7 +204,7 @@ export class RaftCore {
     } else if (type === 'epochBegun') this.#respond(event.token, this.#onEpochBegun(event))
     else if (type === 'epochEnded') this.#respond(event.token, this.#onEpochEnded(event))
     else if (type === 'fetchRequested') this.#onFetchRequested(event)
-    else if (type === 'answered') this.#onResponse(event.id, event.response)
+    else if (type === 'responded') this.#onResponse(event.id, event.response)
     else if (type === 'failed') this.#onFailed(this.#outbox.settle(event.id), event.isRefused)
   }
 
@@ -486,7 +486,7 @@ export class RaftCore {
 
   #respond(token: number, errorCode: number, isGranted?: boolean): void {
     this.#outbox.show({
-      type: 'answer',
+      type: 'respond',
       token,
       errorCode,
       leader: this.leader,
@@ -570,7 +570,7 @@ export class RaftCore {
     assert(leadership !== undefined, 'only a leader answers fetches')
     const highWatermark = leadership.knownHighWatermark(this.#highWatermark)
     this.#outbox.show({
-      type: 'answerFetch',
+      type: 'respondToFetch',
       token,
       leader: this.leader,
       fetchOffset,

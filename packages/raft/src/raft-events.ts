@@ -146,12 +146,12 @@ export type RaftEvent =
   | EpochBegun
   | EpochEnded
   /** The response to the request of the `send` effect with that id. */
-  | { readonly type: 'answered'; readonly id: number; readonly response: QuorumResponse }
+  | { readonly type: 'responded'; readonly id: number; readonly response: QuorumResponse }
   /** There was no usable response. `isRefused`: no process listens at the address. */
   | { readonly type: 'failed'; readonly id: number; readonly isRefused?: boolean }
 
 export type RaftEffect =
-  /** Write the quorum-state file so that it survives a power loss, then answer `quorumStatePersisted`. */
+  /** Write the quorum-state file so that it survives a power loss, then report `quorumStatePersisted`. */
   | { readonly type: 'persistQuorumState'; readonly state: QuorumState }
   /** Append the control records that begin the epoch, and sync. */
   | {
@@ -166,17 +166,17 @@ export type RaftEffect =
   | { readonly type: 'appendRecords'; readonly epoch: number; readonly baseOffset: number }
   /** Append the batches that were fetched, and sync. */
   | { readonly type: 'appendFetched' }
-  /** Drop everything at or after `offset`, then answer `logTruncated`. */
+  /** Drop everything at or after `offset`, then report `logTruncated`. */
   | { readonly type: 'truncateLog'; readonly offset: number }
   /** Fetch the snapshot from the leader; report its progress, end or failure with `snapshotFetched`. */
   | { readonly type: 'fetchSnapshot'; readonly id: SnapshotId; readonly from: Destination; readonly epoch: number }
   /** Let the log continue after the fetched snapshot, then report `logTruncated`. */
   | { readonly type: 'installSnapshot'; readonly id: SnapshotId }
-  /** Send a request to another node, then report `answered` or `failed` within the request's timeout. */
+  /** Send a request to another node, then report `responded` or `failed` within the request's timeout. */
   | { readonly type: 'send'; readonly id: number; readonly to: Destination; readonly request: QuorumRequest }
-  /** Answer the request of that token. */
+  /** Respond to the request of that token. */
   | {
-      readonly type: 'answer'
+      readonly type: 'respond'
       readonly token: number
       readonly errorCode: number
       readonly leader: LeaderInfo
@@ -184,7 +184,7 @@ export type RaftEffect =
     }
   /** Answers a fetch with the result for its position, or with the records from `fetchOffset` up to `endOffset`. */
   | {
-      readonly type: 'answerFetch'
+      readonly type: 'respondToFetch'
       readonly token: number
       readonly leader: LeaderInfo
       readonly fetchOffset: number

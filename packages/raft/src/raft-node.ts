@@ -378,7 +378,7 @@ export class RaftNode {
       this.#snapshotFetch = this.#snapshotFetch.then(() => this.#fetchSnapshot(effect))
     else if (effect.type === 'installSnapshot') this.#installSnapshot(effect.id)
     else if (effect.type === 'send') this.#send(effect)
-    else if (effect.type === 'answer' || effect.type === 'answerFetch') this.#server.respond(effect)
+    else if (effect.type === 'respond' || effect.type === 'respondToFetch') this.#server.respond(effect)
     else if (effect.type === 'becameLeader') {
       this.#world.logger.log('INFO', LOGGER, `Became leader of the metadata quorum in epoch ${effect.epoch}`)
       this.#listener.onLeader(effect.epoch, effect.epochStartOffset)
@@ -596,7 +596,7 @@ export class RaftNode {
         `${name} sent records that do not follow offset ${this.#core.logEndOffset}, or are damaged`
       )
       this.#step({ type: 'failed', id })
-    } else this.#step({ type: 'answered', id, response: { ...response, fetched } })
+    } else this.#step({ type: 'responded', id, response: { ...response, fetched } })
     this.#fetched = []
   }
 

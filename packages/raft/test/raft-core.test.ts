@@ -76,8 +76,8 @@ function vote(
   } as const
   const effects = asked.step(request)
   const isWritten = of(effects, 'persistQuorumState').length > 0
-  if (isWritten) assert.deepEqual(of(effects, 'answer'), [], 'an answer that follows from a state waits for it')
-  const [response] = of(isWritten ? asked.persist() : effects, 'answer')
+  if (isWritten) assert.deepEqual(of(effects, 'respond'), [], 'an answer that follows from a state waits for it')
+  const [response] = of(isWritten ? asked.persist() : effects, 'respond')
   return response.errorCode === 0 ? response.isGranted : response.errorCode
 }
 
@@ -88,7 +88,7 @@ function leader(options: Partial<RaftCoreOptions> = {}): Member {
   const answerVotes = (effects: readonly RaftEffect[]): readonly RaftEffect[] => {
     const [{ id }] = of(effects, 'send').filter(({ request }) => request.type === 'vote')
     const info = { epoch: leading.core.epoch, leaderId: -1, endpoints: [] }
-    return leading.step({ type: 'answered', id, response: { errorCode: 0, leader: info, isGranted: true } })
+    return leading.step({ type: 'responded', id, response: { errorCode: 0, leader: info, isGranted: true } })
   }
   answerVotes(leading.step({ type: 'tick' }, 1000))
   answerVotes(leading.persist())
@@ -212,7 +212,7 @@ test('one of three voters asks whether it would win before it raises the epoch, 
   const asked = of(step({ type: 'tick' }, 1000), 'send').filter(({ request }) => request.type === 'vote')
   assert.deepEqual([core.role, core.epoch, asked.map(({ to }) => to.nodeId)], ['prospective', 0, [2, 3]])
   const info = { epoch: 0, leaderId: -1, endpoints: [] }
-  const stood = step({ type: 'answered', id: asked[0].id, response: { errorCode: 0, leader: info, isGranted: true } })
+  const stood = step({ type: 'responded', id: asked[0].id, response: { errorCode: 0, leader: info, isGranted: true } })
   assert.deepEqual([core.role, core.epoch, of(stood, 'send')], ['candidate', 1, []])
   const sent = of(persist(), 'send')
   assert.deepEqual(
@@ -220,12 +220,16 @@ test('one of three voters asks whether it would win before it raises the epoch, 
     ['candidate', [false, false]]
   )
   step({
-    type: 'answered',
+    type: 'responded',
     id: sent[0].id,
     response: { errorCode: 0, leader: { ...info, epoch: 1 }, isGranted: false }
   })
   assert.equal(core.role, 'candidate')
-  step({ type: 'answered', id: sent[1].id, response: { errorCode: 0, leader: { ...info, epoch: 1 }, isGranted: true } })
+  step({
+    type: 'responded',
+    id: sent[1].id,
+    response: { errorCode: 0, leader: { ...info, epoch: 1 }, isGranted: true }
+  })
   assert.equal(core.role, 'leader')
 })
 
@@ -287,7 +291,7 @@ test('a follower in contact with its leader refuses pre-votes', () => {
   assert.equal(vote(follower, { epoch: 1, candidate: 3, isPreVote: true }), true)
   const info = { epoch: 1, leaderId: 2, endpoints: [] }
   const fetched = { type: 'records', endOffset: 0, lastEpoch: 0, highWatermark: 0 } as const
-  follower.step({ type: 'answered', id, response: { errorCode: 0, leader: info, fetched } })
+  follower.step({ type: 'responded', id, response: { errorCode: 0, leader: info, fetched } })
   assert.equal(vote(follower, { epoch: 1, candidate: 3, isPreVote: true }), false)
 })
 
@@ -296,10 +300,10 @@ test('an observer grants pre-votes once its leader is silent', () => {
   const observer = member({ voters: [2] })
   const [{ id }] = of(observer.step({ type: 'start' }, 0), 'send')
   const leader = { epoch: 1, leaderId: 2, endpoints: [] }
-  observer.step({ type: 'answered', id, response: { errorCode: 0, leader } })
+  observer.step({ type: 'responded', id, response: { errorCode: 0, leader } })
   const [fetch] = of(observer.persist(), 'send')
   const fetched = { type: 'records', endOffset: 0, lastEpoch: 0, highWatermark: 0 } as const
-  observer.step({ type: 'answered', id: fetch.id, response: { errorCode: 0, leader, fetched } }, 100)
+  observer.step({ type: 'responded', id: fetch.id, response: { errorCode: 0, leader, fetched } }, 100)
   assert.equal(vote(observer, { epoch: 1, isPreVote: true }), false)
   observer.step({ type: 'tick' }, 2100)
   assert.deepEqual([observer.core.role, vote(observer, { epoch: 1, isPreVote: true })], ['observer', true])
@@ -327,18 +331,18 @@ test('the high watermark is the offset that a majority has on disk, and a waitin
   step({ type: 'append', recordCount: 4 })
   assert.deepEqual(of(step({ type: 'logSynced', offset: 5 }), 'highWatermark'), [])
   assert.deepEqual(
-    of(step(fetchFrom(2, 0)), 'answerFetch').map(({ endOffset }) => endOffset),
+    of(step(fetchFrom(2, 0)), 'respondToFetch').map(({ endOffset }) => endOffset),
     [5]
   )
   assert.deepEqual(
-    of(step(fetchFrom(3, 5)), 'answerFetch').map(({ highWatermark }) => highWatermark),
+    of(step(fetchFrom(3, 5)), 'respondToFetch').map(({ highWatermark }) => highWatermark),
     [5]
   )
   assert.equal(core.highWatermark, 5)
-  assert.deepEqual(of(step(fetchFrom(3, 5, { highWatermark: 5 })), 'answerFetch'), [])
+  assert.deepEqual(of(step(fetchFrom(3, 5, { highWatermark: 5 })), 'respondToFetch'), [])
   step({ type: 'append', recordCount: 1 })
   assert.deepEqual(
-    of(step({ type: 'logSynced', offset: 6 }), 'answerFetch').map(({ token, endOffset }) => [token, endOffset]),
+    of(step({ type: 'logSynced', offset: 6 }), 'respondToFetch').map(({ token, endOffset }) => [token, endOffset]),
     [[3, 6]]
   )
 })
@@ -398,17 +402,17 @@ test("a follower truncates its log where it diverges from the leader's, and neve
     const quorumState = { epoch: 4, leaderId: 2, votedId: -1, votedDirectoryId: ZERO_UUID }
     const made = member({ voters: [1, 2, 3], logEndOffset: 10, lastEpoch: 3, quorumState })
     const info = { epoch: 4, leaderId: 2, endpoints: [] }
-    const answerFetch = (effects: readonly RaftEffect[], fetched: object) => {
+    const respondToFetch = (effects: readonly RaftEffect[], fetched: object) => {
       const [{ id }] = of(effects, 'send')
-      return made.step({ type: 'answered', id, response: { errorCode: 0, leader: info, fetched: fetched as never } })
+      return made.step({ type: 'responded', id, response: { errorCode: 0, leader: info, fetched: fetched as never } })
     }
-    const next = answerFetch(made.step({ type: 'start' }), {
+    const next = respondToFetch(made.step({ type: 'start' }), {
       type: 'records',
       endOffset: 10,
       lastEpoch: 3,
       highWatermark
     })
-    return { ...made, cut: () => answerFetch(next, { type: 'diverged', offset: 7 }) }
+    return { ...made, cut: () => respondToFetch(next, { type: 'diverged', offset: 7 }) }
   }
   const { core, cut, step } = follower(7)
   assert.deepEqual(cut(), [{ type: 'truncateLog', offset: 7 }])
@@ -426,7 +430,7 @@ test('a follower fetches again when the fetched records are on disk', () => {
   const [{ id }] = of(step({ type: 'start' }), 'send')
   const fetched = { type: 'records', endOffset: 3, lastEpoch: 4, highWatermark: 2 } as const
   const response = { errorCode: 0, leader: { epoch: 4, leaderId: 2, endpoints: [] }, fetched }
-  assert.deepEqual(step({ type: 'answered', id, response }), [
+  assert.deepEqual(step({ type: 'responded', id, response }), [
     { type: 'appendFetched' },
     { type: 'highWatermark', offset: 2 }
   ])
@@ -442,7 +446,7 @@ test("a follower stands for election at once when the leader's port refuses conn
     const [{ id }] = of(follower.persist(), 'send')
     const leader = { epoch: 1, leaderId: 2, endpoints: [] }
     const fetched = { type: 'records', endOffset: 0, lastEpoch: 0, highWatermark: 0 } as const
-    const [next] = of(follower.step({ type: 'answered', id, response: { errorCode: 0, leader, fetched } }, 20), 'send')
+    const [next] = of(follower.step({ type: 'responded', id, response: { errorCode: 0, leader, fetched } }, 20), 'send')
     assert.equal(vote(follower, { epoch: 1, isPreVote: true }), false)
     follower.step({ type: 'failed', id: next.id, isRefused }, 30)
     return follower
@@ -465,7 +469,7 @@ test('a follower installs only the snapshot that it waits for, and only once', (
   })
   const [{ id }] = of(step({ type: 'start' }), 'send')
   const fetched = { type: 'snapshot', id: { offset: 50, epoch: 4 } } as const
-  step({ type: 'answered', id, response: { errorCode: 0, leader: { epoch: 4, leaderId: 2, endpoints: [] }, fetched } })
+  step({ type: 'responded', id, response: { errorCode: 0, leader: { epoch: 4, leaderId: 2, endpoints: [] }, fetched } })
   const installs = (offset: number) =>
     of(step({ type: 'snapshotFetched', id: { offset, epoch: 4 }, outcome: 'whole' }), 'installSnapshot')
   assert.deepEqual([installs(40).length, installs(50).length, installs(50).length], [0, 1, 0])
@@ -478,6 +482,6 @@ test('a request that names a second leader of the epoch is refused, and the memb
     { type: 'epochBegun', token: 1, leader: second, voter: key(1) },
     { type: 'epochEnded', token: 2, leader: second, successors: [] }
   ] as const)
-    assert.equal(of(leading.step(event), 'answer')[0].errorCode, ErrorCode.INVALID_REQUEST)
+    assert.equal(of(leading.step(event), 'respond')[0].errorCode, ErrorCode.INVALID_REQUEST)
   assert.equal(leading.core.role, 'leader')
 })

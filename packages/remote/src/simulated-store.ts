@@ -1,7 +1,7 @@
 // A remote store in memory that fails as real ones do. All nodes of a simulation share one, and each connects with its own timers: a call
 // of a node that crashes stops where it is, and leaves what it has written so far.
 import type { Prng, Uuid } from '@odradek/base'
-import type { Timers } from '@odradek/world'
+import { sleep, type Timers } from '@odradek/world'
 import {
   type ByteRange,
   clampRange,
@@ -14,7 +14,6 @@ import {
   remoteUnavailable
 } from './remote-storage.ts'
 import type { RemoteSegment } from './segment-metadata.ts'
-import { sleep } from './sleep.ts'
 
 export interface StoreConditions {
   /** Each step of a call takes a random time up to this. */
@@ -135,7 +134,7 @@ export class SimulatedStore {
   }
 
   async #step(timers: Timers, signal: AbortSignal): Promise<void> {
-    await sleep(timers, this.#prng.below(this.conditions.latencyMsMax + 1), signal)
+    await sleep({ timers }, this.#prng.below(this.conditions.latencyMsMax + 1), signal)
     if (this.conditions.isAway) throw remoteUnavailable('The simulated store is away')
     if (this.#prng.chance(this.conditions.failureChance)) throw remoteUnavailable('The simulated store has failed')
   }

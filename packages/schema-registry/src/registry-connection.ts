@@ -140,7 +140,7 @@ export class RegistryConnection {
     const statusText = process.getBuiltinModule('node:http').STATUS_CODES[response.status] ?? ''
     if (isOk && reply !== undefined) return reply
     const { error_code: errorCode, message } = (reply ?? {}) as { error_code?: unknown; message?: unknown }
-    const reason = typeof message === 'string' ? message : isOk ? 'the answer is not JSON' : statusText
+    const reason = typeof message === 'string' ? message : isOk ? 'the response is not JSON' : statusText
     const isElsewhere = isOk || (response.status === 404 && !isAbsence(errorCode))
     const hint = isElsewhere
       ? '. There is no schema registry at this path: Apicurio, for example, uses /apis/ccompat/v7'
@@ -205,7 +205,7 @@ async function sendWithFetch(send: typeof fetch, request: HttpRequest): Promise<
   let size = 0
   for await (const chunk of response.body ?? []) {
     size += chunk.length
-    if (size > responseBytesMax) throw new Error(`an answer of more than ${responseBytesMax} bytes`)
+    if (size > responseBytesMax) throw new Error(`a response of more than ${responseBytesMax} bytes`)
     chunks.push(chunk)
   }
   return { status: response.status, body: Buffer.concat(chunks) }

@@ -269,7 +269,7 @@ function parseSchema(response: unknown): Schema {
     schemaType = 'AVRO',
     references
   } = (response ?? {}) as { schema?: unknown; schemaType?: unknown; references?: unknown }
-  if (typeof schema !== 'string') throw schemaInvalid('The answer of the schema registry has no schema')
+  if (typeof schema !== 'string') throw schemaInvalid('The response of the schema registry has no schema')
   if (!schemaTypes.includes(schemaType))
     throw schemaInvalid(
       `The schema registry has a schema of type ${String(schemaType)}: only ${schemaTypes.join(', ')} are known`
@@ -284,19 +284,19 @@ function parseSchema(response: unknown): Schema {
 function parseRegistered(response: unknown): RegisteredSchema {
   const { subject, version } = (response ?? {}) as { subject?: unknown; version?: unknown }
   if (typeof subject !== 'string' || !Number.isSafeInteger(version))
-    throw schemaInvalid('The answer of the schema registry is not a version of a subject')
+    throw schemaInvalid('The response of the schema registry is not a version of a subject')
   return { ...parseSchema(response), id: parseId(response), subject, version: version as number }
 }
 
 function parseId(response: unknown): number {
   const { id } = (response ?? {}) as { id?: unknown }
   if (!Number.isInteger(id) || (id as number) < 0 || (id as number) > 0x7fff_ffff)
-    throw schemaInvalid('The answer of the schema registry has no id')
+    throw schemaInvalid('The response of the schema registry has no id')
   return id as number
 }
 
 function parseList<T>(response: unknown, isEach: (each: unknown) => each is T): T[] {
   if (!Array.isArray(response) || !response.every(isEach))
-    throw schemaInvalid('The answer of the schema registry is not the expected list')
+    throw schemaInvalid('The response of the schema registry is not the expected list')
   return response as T[]
 }

@@ -7,7 +7,7 @@ import { clientsOf, createConsoleServer, listenForConsole } from '@odradek/serve
 export const serveConsole = (shown: Console, port = 0) =>
   listenForConsole({ host: '127.0.0.1', port }, async () => createConsoleServer(shown))
 
-/** An admin client to which the brokers answer as those of Apache Kafka do: they ignore the names of figures. */
+/** An admin client to which the brokers answer as those of Apache Kafka do: they ignore the names of metrics. */
 export function withoutClusterMetrics(admin: Admin): Admin {
   const describe = admin.describeConfigs.bind(admin)
   admin.describeConfigs = (resources, options) =>

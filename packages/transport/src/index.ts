@@ -12,6 +12,7 @@ export {
   type TokenSource
 } from '@odradek/security'
 export { BrokerApiVersions, type VersionRange } from './api-versions.ts'
+export { type Backoff, backoffMs } from './backoff.ts'
 export {
   ClientConnection,
   type ClientConnectionOptions,
@@ -38,4 +39,3 @@ export {
 } from './server-connection.ts'
 export { SocketServer, type SocketServerOptions } from './socket-server.ts'
 export { checkListenerTls, loadTls, type TlsSettings, tlsLoader } from './tls/load-tls.ts'
-export { type Backoff, backoffMs, sleep, unlessAborted } from './waiting.ts'

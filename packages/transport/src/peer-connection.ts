@@ -6,10 +6,10 @@
 // each other have separate ones.
 import { type BufferPool, OdradekError } from '@odradek/base'
 import type { Input, MessageCodec } from '@odradek/protocol'
-import type { World } from '@odradek/world'
+import { sleep, unlessAborted, type World } from '@odradek/world'
+import { type Backoff, backoffMs } from './backoff.ts'
 import { ClientConnection, type ConnectionObserver, type SendOptions } from './client-connection.ts'
 import type { ClientSecurity } from './client-security.ts'
-import { type Backoff, backoffMs, sleep, unlessAborted } from './waiting.ts'
 
 export interface PeerConnectionOptions {
   readonly world: World

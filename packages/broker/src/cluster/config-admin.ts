@@ -56,7 +56,7 @@ export async function screenResources<R extends Resource>(
     if (outcome === undefined) forwarded.push(resource)
     else responses.push({ ...outcome, resourceType, resourceName })
   }
-  return { forwarded, responses: responses }
+  return { forwarded, responses }
 }
 
 const ALTERED_TYPES: readonly number[] = [

@@ -62,7 +62,7 @@ function accessTransaction(
   }
   return {
     rest: undefined,
-    refused: [{ request, errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, response: response }]
+    refused: [{ request, errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, response }]
   }
 }
 

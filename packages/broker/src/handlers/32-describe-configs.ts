@@ -53,7 +53,7 @@ function handleDescribeConfigs(
   context: RequestContext
 ): Input<DescribeConfigsResponse> {
   limitRepeats(request.resources.map(({ resourceType, resourceName }) => `${resourceType} ${resourceName}`))
-  // Only the first resource of this broker gets figures, so that one request cannot keep the broker busy with them.
+  // Only the first resource of this broker gets metrics, so that one request cannot keep the broker busy with them.
   const own = request.resources.find(
     (one) => one.resourceType === CONFIG_RESOURCE_BROKER && one.resourceName === String(node.nodeId)
   )

@@ -30,7 +30,7 @@ async function handleAlterConfigs(
       resource.configs.map(({ name, value }) => ({ name, op: 'SET', value }))
     )
   )
-  if (forwarded.length === 0) return { responses: responses }
+  if (forwarded.length === 0) return { responses }
   const response = await node.callController('alterConfigs', { ...request, resources: forwarded }, context)
   if (!request.validateOnly) await whenAltered(node, forwarded)
   return { responses: [...responses, ...response.responses] }

@@ -1,6 +1,7 @@
 // SaslAuthenticate: one message of the mechanism. A failed client gets its response after a delay, and the connection is closed.
+
 import { ErrorCode, type Input, SaslAuthenticateRequest, SaslAuthenticateResponse } from '@odradek/protocol'
-import { sleep } from '@odradek/transport'
+import { sleep } from '@odradek/world'
 import { anyone } from '../access/access.ts'
 import type { NodeContext } from '../node/node-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'

@@ -36,7 +36,7 @@ async function handleIncrementalAlterConfigs(
   const { forwarded, responses } = await screenResources(request.resources, (resource) =>
     respond(node, resource, request.validateOnly)
   )
-  if (forwarded.length === 0) return { responses: responses }
+  if (forwarded.length === 0) return { responses }
   const response = await node.callController('incrementalAlterConfigs', { ...request, resources: forwarded }, context)
   if (!request.validateOnly) await whenAltered(node, forwarded)
   return { responses: [...responses, ...response.responses] }

@@ -1,7 +1,7 @@
 // ShareFetch: a member of a share group acknowledges records and gets new ones. Its session belongs to its connection.
 
 import { ErrorCode, type Input, ShareFetchRequest, ShareFetchResponse } from '@odradek/protocol'
-import { sleep } from '@odradek/transport'
+import { sleep } from '@odradek/world'
 import { GROUP, needs, READ } from '../access/access.ts'
 import { createGate } from '../access/gate.ts'
 import { currentLeader, isLeaderError, leaderEndpoints } from '../cluster/current-leader.ts'

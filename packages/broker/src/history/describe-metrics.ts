@@ -1,4 +1,4 @@
-// The figures that a console reads from a broker. Kafka's protocol has no request for them, so they are read-only entries of
+// The metrics that a console reads from a broker. Kafka's protocol has no request for them, so they are read-only entries of
 // DescribeConfigs, with JSON as their value, that appear only when they are asked for by name. Apache Kafka ignores such names, which tells
 // the console to measure by itself. The client needs DescribeConfigs on the cluster, and Describe on each topic and group that is counted
 // or named.

@@ -1,7 +1,6 @@
 // GET /metrics. It only serves scrapers, with few connections, short requests and short timeouts.
 import type { HostPort } from '@odradek/config'
-import { sleep } from '@odradek/transport'
-import type { Listener, World } from '@odradek/world'
+import { type Listener, sleep, type World } from '@odradek/world'
 
 const DEADLINE_MS = 10_000
 const LIMITS = {

@@ -14,8 +14,7 @@ import {
   encodeResponseFrame
 } from '@odradek/protocol'
 import type { FrameHandler, FrameResult, ReleaseFrame, ServerConnection } from '@odradek/transport'
-import { sleep } from '@odradek/transport'
-import type { FileRegion, World } from '@odradek/world'
+import { type FileRegion, sleep, type World } from '@odradek/world'
 import { handleAdmitted } from '../access/access.ts'
 import { LoginQueue } from '../authentication/login-queue.ts'
 import type { SaslSession } from '../authentication/sasl-session.ts'

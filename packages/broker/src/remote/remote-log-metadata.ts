@@ -10,8 +10,8 @@ import {
   remoteLogMetadataPartition,
   type TopicIdPartition
 } from '@odradek/remote'
-import { backoffMs, RateLimitedLog, sleep } from '@odradek/transport'
-import type { World } from '@odradek/world'
+import { backoffMs, RateLimitedLog } from '@odradek/transport'
+import { sleep, type World } from '@odradek/world'
 import { Slices } from '../request/slices.ts'
 import type { MetadataTopic } from './metadata-topic.ts'
 

@@ -1,5 +1,6 @@
 // Serves the remote records of one partition. A read is a synchronous attempt on the caches, which returns either records or the promise
 // of the one thing that it lacks. A fetch never waits for that promise: it goes on with its other partitions, and is woken later.
+
 import { errorText } from '@odradek/base'
 import { ErrorCode, iterateBatches } from '@odradek/protocol'
 import type { RemoteSegment } from '@odradek/remote'
@@ -14,7 +15,7 @@ import {
   type RemoteRecords,
   type TimestampAndOffset
 } from '@odradek/storage'
-import { sleep } from '@odradek/transport'
+import { sleep } from '@odradek/world'
 import type { Partition } from '../replica/partition.ts'
 import { copiedEndOffset, type RemoteSpan, spanAt, spansFrom } from './lineage.ts'
 import type { RemoteSegments } from './remote-log-metadata.ts'

@@ -1,8 +1,8 @@
 // The parts of tiered storage that all partitions of a broker share.
 import type { BrokerConfig } from '@odradek/config'
 import type { RemoteSegment, RemoteStorage } from '@odradek/remote'
-import { type RateLimitedLog, sleep } from '@odradek/transport'
-import type { World } from '@odradek/world'
+import type { RateLimitedLog } from '@odradek/transport'
+import { sleep, type World } from '@odradek/world'
 import { ReplicationQuota } from '../replica/replication-quota.ts'
 import { Permits } from './permits.ts'
 import type { RemoteLogMetadataManager } from './remote-log-metadata.ts'

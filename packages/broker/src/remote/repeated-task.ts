@@ -1,7 +1,8 @@
 // Work that is repeated every remote.log.manager.task.interval.ms and never overlaps itself. A failure is retried sooner, with a growing
 // delay, and is logged once it has lasted.
+
 import { errorText } from '@odradek/base'
-import { sleep } from '@odradek/transport'
+import { sleep } from '@odradek/world'
 import type { HeldUp } from './remote-metrics.ts'
 import type { RemoteServices } from './remote-services.ts'
 

@@ -27,7 +27,7 @@ const LOGGER = 'kafka.log.LogScrubber'
 const FIRST_MS = 600_000
 const DAY_MS = 86_400_000
 const FETCH_BYTES = 1024 * 1024
-/** The first version with topic ids, which any replica responds. */
+/** The first version with topic ids, which any replica answers. */
 const FETCH_VERSION_MIN = 13
 
 type Segment = ReturnType<typeof scrubbable>[number]

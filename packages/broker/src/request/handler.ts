@@ -32,7 +32,7 @@ export interface HandlerOptions<B, Q, R> {
    * its response.
    */
   readonly mayOverlap?: boolean
-  /** True when the handler may respond PARKED. Such a request does not overlap, and `access` refuses no part of it. */
+  /** True when the handler may return PARKED. Such a request does not overlap, and `access` refuses no part of it. */
   readonly mayPark?: boolean
   /** False for requests that are served but not advertised by ApiVersions. */
   readonly isAdvertised?: boolean | ((broker: B) => boolean)

@@ -3,7 +3,7 @@
 
 import { subscribe } from 'node:diagnostics_channel'
 import { addAbortSignal } from 'node:stream'
-import { errorText, isQuoted, OdradekError } from '@odradek/base'
+import { errorText, isQuoted, OdradekError, topicPartitionKey } from '@odradek/base'
 import type { Admin, AdminOptions, KafkaError, TopicPartition } from '@odradek/client'
 import { Pattern } from '@odradek/java'
 import { advertisedHint } from './advertised.ts'
@@ -281,4 +281,4 @@ export function topicFilter(text: string): (topic: string) => boolean {
 }
 
 /** The key of a partition in the client's results; the client's own function would load the client for `--help` too. */
-export const keyOf = ({ topic, partition }: TopicPartition): string => `${topic}-${partition}`
+export const keyOf: (topicPartition: TopicPartition) => string = topicPartitionKey

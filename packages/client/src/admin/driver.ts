@@ -108,7 +108,7 @@ class Driver<V> {
     try {
       const outcomes = new Map(await this.#plan.send(batch, signal))
       for (const key of batch.keys) {
-        const missing = `The broker's answer does not mention ${key}`
+        const missing = `The broker's response does not mention ${key}`
         this.#settle(
           key,
           outcomes.has(key)

@@ -1,4 +1,5 @@
 // auto.offset.reset
+import { durationToMs } from '@odradek/java'
 import { invalidConfig } from '../options.ts'
 import type { ResetStrategy } from './partition-state.ts'
 
@@ -14,11 +15,8 @@ export function parseResetStrategy(text: string): ResetStrategy | undefined {
 
 /** Converts an ISO 8601 duration, in the syntax of java.time.Duration, to ms. */
 export function parseDuration(text: string): number {
-  const match = /^P(?:(\d+)D)?(?:T(?=\d)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:[.,]\d{0,9})?)S)?)?$/i.exec(text)
-  if (match === null || match.slice(1).every((part) => part === undefined))
+  const durationMs = durationToMs(text)
+  if (durationMs === undefined || durationMs < 0)
     throw invalidConfig(`"${text}" is not a duration of the form PnDTnHnMn.nS`)
-  const [days = '0', hours = '0', minutes = '0', seconds = '0'] = match.slice(1)
-  return Math.floor(
-    ((Number(days) * 24 + Number(hours)) * 60 + Number(minutes)) * 60_000 + Number(seconds.replace(',', '.')) * 1000
-  )
+  return Math.floor(durationMs)
 }

@@ -100,9 +100,9 @@ export interface ClientSettings {
   readonly excludeInternalTopics?: boolean | 'true' | 'false'
   /** Whether a subscription by pattern excludes internal topics. Default true. */
   readonly 'exclude.internal.topics'?: boolean | 'true' | 'false'
-  /** Most bytes of one answer to a fetch. Default 52428800. */
+  /** Most bytes of one response to a fetch. Default 52428800. */
   readonly fetchMaxBytes?: number | `${number}`
-  /** Most bytes of one answer to a fetch. Default 52428800. */
+  /** Most bytes of one response to a fetch. Default 52428800. */
   readonly 'fetch.max.bytes'?: number | `${number}`
   /** How long a broker waits for fetch.min.bytes, ms. Default 500. */
   readonly fetchMaxWaitMs?: number | `${number}`
@@ -164,9 +164,9 @@ export interface ClientSettings {
   readonly maxInFlightRequestsPerConnection?: number | `${number}`
   /** Most produce requests in flight to one broker. Default 5. */
   readonly 'max.in.flight.requests.per.connection'?: number | `${number}`
-  /** Most bytes of one partition in an answer to a fetch. Default 1048576. */
+  /** Most bytes of one partition in a response to a fetch. Default 1048576. */
   readonly maxPartitionFetchBytes?: number | `${number}`
-  /** Most bytes of one partition in an answer to a fetch. Default 1048576. */
+  /** Most bytes of one partition in a response to a fetch. Default 1048576. */
   readonly 'max.partition.fetch.bytes'?: number | `${number}`
   /** Longest time between polls before a consumer loses its partitions, ms. Default 300000. */
   readonly maxPollIntervalMs?: number | `${number}`
@@ -192,9 +192,9 @@ export interface ClientSettings {
   readonly metadataMaxIdleMs?: number | `${number}`
   /** Idle time after which a producer drops the metadata of a topic, ms. Default 300000. */
   readonly 'metadata.max.idle.ms'?: number | `${number}`
-  /** Time without an answer after which the client returns to bootstrap.servers, ms. Default 300000. */
+  /** Time without a response after which the client returns to bootstrap.servers, ms. Default 300000. */
   readonly metadataRecoveryRebootstrapTriggerMs?: number | `${number}`
-  /** Time without an answer after which the client returns to bootstrap.servers, ms. Default 300000. */
+  /** Time without a response after which the client returns to bootstrap.servers, ms. Default 300000. */
   readonly 'metadata.recovery.rebootstrap.trigger.ms'?: number | `${number}`
   /** Whether the client returns to bootstrap.servers when no known broker answers. Default rebootstrap. */
   readonly metadataRecoveryStrategy?: 'rebootstrap' | 'none' | 'REBOOTSTRAP' | 'NONE'
@@ -306,9 +306,9 @@ export interface ClientSettings {
   readonly saslLoginConnectTimeoutMs?: number | `${number}` | null
   /** How long connecting to the token endpoint may take, ms. */
   readonly 'sasl.login.connect.timeout.ms'?: number | `${number}` | null
-  /** How long the token endpoint may take to answer, ms. */
+  /** How long the token endpoint may take to respond, ms. */
   readonly saslLoginReadTimeoutMs?: number | `${number}` | null
-  /** How long the token endpoint may take to answer, ms. */
+  /** How long the token endpoint may take to respond, ms. */
   readonly 'sasl.login.read.timeout.ms'?: number | `${number}` | null
   /** Shortest time between the renewal of a token and its end, s. Default 300. */
   readonly saslLoginRefreshBufferSeconds?: number | `${number}`

@@ -313,7 +313,7 @@ export class Sender {
       const { topic, partition } = batch.queue
       const reply = byPartition.get(partitionKey(topic, partition))
       if (reply === undefined) {
-        const message = `The broker's answer has no result for ${topic}-${partition}`
+        const message = `The broker's response has no result for ${topic}-${partition}`
         this.#onError(batch, new KafkaError(ErrorCode.NETWORK_EXCEPTION, { message }), undefined)
       } else if (reply.errorCode === ErrorCode.NONE) this.#acknowledge(batch, reply.baseOffset, reply.logAppendTimeMs)
       else {

@@ -97,7 +97,7 @@ describe('a call for many items', () => {
     fake.handlers.set(ApiKey.CREATE_TOPICS, () => ({ topics: [] }))
     const admin = new Admin(fake.connect())
     const { errors } = await fake.sim.complete(admin.createTopics(['a']).outcomes())
-    assert.equal(errors.get('a')?.message, "The broker's answer does not mention a")
+    assert.equal(errors.get('a')?.message, "The broker's response does not mention a")
     await admin.close()
   })
 

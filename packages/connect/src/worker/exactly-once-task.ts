@@ -5,6 +5,7 @@
 // request of the connector (connector).
 
 import type { Producer } from '@odradek/client'
+import { unlessAborted } from '@odradek/world'
 import type { DeliveredPlace, SourceConnector, SourceContext, SourceRecord, SourceTransaction } from '../connector.ts'
 import type { ConnectObject } from '../data/value.ts'
 import { offsetRecords, type TaskOffsets } from '../offsets/offset-store.ts'
@@ -16,7 +17,7 @@ import { noteOffsets, type SourceOffset, SourceRecords } from './source-records.
 import type { RunningTask, TaskHost, TaskId } from './task.ts'
 import { clientSettings, Gate, SOURCE_BATCH_BYTES, taskName } from './task.ts'
 import { TopicMaker } from './topic-maker.ts'
-import { sleep, unlessAborted } from './waiting.ts'
+import { sleep } from './waiting.ts'
 
 const LOGGER = 'org.apache.kafka.connect.runtime.ExactlyOnceWorkerSourceTask'
 

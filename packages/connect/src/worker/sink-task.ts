@@ -1,7 +1,7 @@
 // Runs a task of a sink: a member of the group `connect-NAME` that passes converted and transformed records to the sink. Offsets are
 // committed after the sink has flushed: records may be delivered again after a crash, but none is skipped.
 
-import { assert } from '@odradek/base'
+import { assert, topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord, TopicPartition } from '@odradek/client'
 import type { Sink, SinkConnector, SinkRecord } from '../connector.ts'
 import { RetriableError } from '../connector.ts'
@@ -23,8 +23,6 @@ const PUT: FailedStage = { name: 'TASK_PUT', type: 'org.apache.kafka.connect.sin
 const LOGGER = 'org.apache.kafka.connect.runtime.WorkerSinkTask'
 
 type PartitionOffset = TopicPartition & { offset: number }
-
-const topicPartitionKey = ({ topic, partition }: TopicPartition): string => `${topic}-${partition}`
 
 class Given {
   constructor(record: SinkRecord) {

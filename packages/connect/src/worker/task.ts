@@ -2,12 +2,12 @@
 
 import type { Admin, Kafka } from '@odradek/client'
 import { adminConfigDefinitions, consumerConfigDefinitions, producerConfigDefinitions } from '@odradek/config'
-import type { World } from '@odradek/world'
+import { unlessAborted, type World } from '@odradek/world'
 import type { TaskOffsets } from '../offsets/offset-store.ts'
 import type { Plugins } from '../plugins.ts'
 import type { Settings } from '../settings.ts'
 import { workerNumber } from '../worker-settings.ts'
-import { endsWithin, unlessAborted } from './waiting.ts'
+import { endsWithin } from './waiting.ts'
 
 const LOGGER = 'org.apache.kafka.connect.runtime.Worker'
 /** Sources yield many records at once. With the producer's usual 16 KiB, most of their time would go into requests. */

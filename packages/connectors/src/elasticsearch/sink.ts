@@ -2,6 +2,7 @@
 // record, so that older records do not replace newer ones; conflicts.ts decides about the records that lose. Upserts have no version, and
 // are repeated in their order.
 
+import { topicPartitionKey } from '@odradek/base'
 import type { Sink, SinkConnector, SinkContext, SinkPartition, SinkRecord } from '@odradek/connect'
 import { RetriableError } from '@odradek/connect'
 import type { World } from '@odradek/world'
@@ -19,7 +20,6 @@ interface Result {
   readonly item: BulkItem
 }
 
-const partitionKey = ({ topic, partition }: SinkPartition): string => `${topic}-${partition}`
 const originalPartition = (record: SinkRecord): SinkPartition => ({
   topic: record.originalTopic ?? record.topic,
   partition: record.partition
@@ -80,16 +80,16 @@ class ElasticsearchSink implements Sink {
   }
 
   heldFrom(partition: SinkPartition): number | undefined {
-    return this.#conflicts.get(partitionKey(partition))?.heldFrom
+    return this.#conflicts.get(topicPartitionKey(partition))?.heldFrom
   }
 
   release(partitions: readonly SinkPartition[]): void {
-    for (const partition of partitions) this.#conflicts.delete(partitionKey(partition))
+    for (const partition of partitions) this.#conflicts.delete(topicPartitionKey(partition))
   }
 
   async #writeDueConflicts(records: readonly SinkRecord[]): Promise<void> {
     for (const record of records) {
-      const conflicts = this.#conflicts.get(partitionKey(originalPartition(record)))
+      const conflicts = this.#conflicts.get(topicPartitionKey(originalPartition(record)))
       if (conflicts !== undefined) conflicts.lastOffset = record.offset
     }
     const partitions = this.#conflicts.size
@@ -142,7 +142,7 @@ class ElasticsearchSink implements Sink {
   #settle(operation: Operation): void {
     this.#finished.add(operation.record)
     if (this.#conflicts.size > 0)
-      this.#conflicts.get(partitionKey(originalPartition(operation.record)))?.settle(operation)
+      this.#conflicts.get(topicPartitionKey(originalPartition(operation.record)))?.settle(operation)
   }
 
   async #onConflict({ operation, item }: Result, endOffsets: Map<string, number>): Promise<void> {
@@ -156,7 +156,7 @@ class ElasticsearchSink implements Sink {
       return this.#settle(operation)
     }
     const partition = originalPartition(operation.record)
-    const key = partitionKey(partition)
+    const key = topicPartitionKey(partition)
     const endOffset = endOffsets.get(key) ?? (await this.#endOffset(partition))
     endOffsets.set(key, endOffset)
     if (version >= endOffset)
@@ -173,7 +173,7 @@ class ElasticsearchSink implements Sink {
     try {
       return (await this.#context.endOffset?.(partition)) ?? Number.POSITIVE_INFINITY
     } catch (error) {
-      const message = `the end of ${partitionKey(partition)} is unknown: ${(error as Error).message}`
+      const message = `the end of ${topicPartitionKey(partition)} is unknown: ${(error as Error).message}`
       throw new RetriableError(message, { cause: error })
     }
   }
@@ -215,7 +215,7 @@ class ElasticsearchSink implements Sink {
   }
 
   #skip(record: SinkRecord, reason: string): void {
-    const source = partitionKey(originalPartition(record))
+    const source = topicPartitionKey(originalPartition(record))
     this.#context.log(`offset ${record.offset} of ${source} is skipped: ${reason}`, 'WARN')
     this.#finished.add(record)
   }

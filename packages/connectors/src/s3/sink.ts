@@ -2,6 +2,7 @@
 // decides when their files end. Files may end anywhere: partition-files.ts explains why each record is still stored once.
 
 import { isDeepStrictEqual } from 'node:util'
+import { topicPartitionKey } from '@odradek/base'
 import type { Settings, Sink, SinkConnector, SinkContext, SinkPartition, SinkRecord } from '@odradek/connect'
 import { DataError, flag, RetriableError } from '@odradek/connect'
 import type { Clock, World } from '@odradek/world'
@@ -28,8 +29,6 @@ const formats = {
   ParquetFormat: parquetFormat,
   ByteArrayFormat: byteArrayFormat
 }
-
-const partitionKey = ({ topic, partition }: SinkPartition): string => `${topic}-${partition}`
 
 export function s3Sinks(world: World, version: string): SinkConnector[] {
   return [ownClass, confluentClass, aivenClass].map((sinkClass) =>
@@ -154,11 +153,11 @@ class S3Sink implements Sink {
   }
 
   heldFrom(partition: SinkPartition): number | undefined {
-    return this.#partitions.get(partitionKey(partition))?.heldFrom
+    return this.#partitions.get(topicPartitionKey(partition))?.heldFrom
   }
 
   release(partitions: readonly SinkPartition[]): void {
-    for (const partition of partitions) this.#partitions.delete(partitionKey(partition))
+    for (const partition of partitions) this.#partitions.delete(topicPartitionKey(partition))
   }
 
   async #take(record: SinkRecord, files: PartitionFiles): Promise<void> {
@@ -186,10 +185,10 @@ class S3Sink implements Sink {
 
   #filesFor(record: SinkRecord): PartitionFiles {
     const source = { topic: record.originalTopic ?? record.topic, partition: record.partition }
-    let files = this.#partitions.get(partitionKey(source))
+    let files = this.#partitions.get(topicPartitionKey(source))
     if (files !== undefined) return files
     files = new PartitionFiles(source.topic, (folder, offset) => this.#options.layout.objectKey(folder, source, offset))
-    this.#partitions.set(partitionKey(source), files)
+    this.#partitions.set(topicPartitionKey(source), files)
     return files
   }
 

@@ -2,8 +2,9 @@
 // progress. Offsets alone do not show the last one, because transaction markers have offsets too, and every working group has some lag.
 // Therefore a record must exist and have waited for a long time, and the committed offset must not change for longer than the usual commit
 // interval.
+import { topicPartitionKey } from '@odradek/base'
 import type { CallOptions, GroupListing } from '@odradek/client'
-import { type Clients, type Partition, topicPartitionKey } from '../cluster/clients.ts'
+import type { Clients, Partition } from '../cluster/clients.ts'
 import { describeGroup, type Group, type GroupPartition, groupPartitions } from '../cluster/groups.ts'
 import { counted, createFinding, type Finding } from './finding.ts'
 

@@ -1,7 +1,7 @@
 // Partitions that cannot be reached or that have too few replicas. Replicas that a reassignment is still copying are not missing.
-import { samplePartitions } from '@odradek/base'
+import { samplePartitions, topicPartitionKey } from '@odradek/base'
 import type { PartitionInfo } from '@odradek/client'
-import { BRIEFLY, type Clients, topicPartitionKey } from '../cluster/clients.ts'
+import { BRIEFLY, type Clients } from '../cluster/clients.ts'
 import { counted, createFinding, EXAMPLES_MAX, type Finding, listed } from './finding.ts'
 
 const TOPICS_MAX = 500

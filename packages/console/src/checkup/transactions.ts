@@ -1,6 +1,7 @@
 // Transactions that block read_committed consumers: those beyond their timeout, and those in a partition that no coordinator knows.
+import { topicPartitionKey } from '@odradek/base'
 import type { PartitionInfo, ProducerState } from '@odradek/client'
-import { type Clients, topicPartitionKey } from '../cluster/clients.ts'
+import type { Clients } from '../cluster/clients.ts'
 import { counted, createFinding, type Finding } from './finding.ts'
 
 const MINUTE_MS = 60_000

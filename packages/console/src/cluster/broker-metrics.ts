@@ -1,12 +1,12 @@
-// Reads the figures that a broker of Odradek keeps (broker/src/figures/describe-figures.ts). They travel as entries of DescribeConfigs, so
+// Reads the metrics that a broker of Odradek keeps (broker/src/history/describe-metrics.ts). They travel as entries of DescribeConfigs, so
 // they need no further port, and the ACLs of the visitor apply.
 import type { Admin } from '@odradek/client'
 
-/** A page does without the figures of a broker that is slower than this. */
+/** A page does without the metrics of a broker that is slower than this. */
 const TIMEOUT_MS = 2000
 
 /**
- * The figure of each broker that has responded; that of Apache Kafka is undefined. No broker answers a client without the permission
+ * The metric of each broker that has responded; that of Apache Kafka is undefined. No broker answers a client without the permission
  * DescribeConfigs on the cluster.
  */
 export async function readClusterMetric<T>(

@@ -46,7 +46,6 @@ export interface Partition {
 }
 
 /** The key of a partition in results of the client. */
-export const topicPartitionKey = ({ topic, partition }: Partition): string => `${topic}-${partition}`
 
 /** The options of a call whose result a page can do without. */
 export const BRIEFLY = { timeoutMs: 5000 }

@@ -1,10 +1,11 @@
 // Sends dead letters back to the partition where they failed, and records that a group cannot handle to a dead letter topic.
+import { topicPartitionKey } from '@odradek/base'
 import { HttpError } from '../http.ts'
 import { createViewer, type RecordView } from '../records/contents.ts'
 import { readDeadLetter } from '../records/dead-letter.ts'
 import { readAll, readRecord } from '../records/read.ts'
 import { copyRecord, type SentRecord, sendRecord } from './actions.ts'
-import { type Clients, type Partition, topicPartitionKey } from './clients.ts'
+import type { Clients, Partition } from './clients.ts'
 import { alterOffsets, describeGroup } from './groups.ts'
 import { readPartitions } from './partitions.ts'
 import { createTopic } from './topics.ts'

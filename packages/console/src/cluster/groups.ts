@@ -1,5 +1,5 @@
 // Groups of all types: members, partitions with offsets and lag, and the offsets after a reset.
-import type { OdradekError } from '@odradek/base'
+import { type OdradekError, topicPartitionKey } from '@odradek/base'
 import type {
   Admin,
   CallOptions,
@@ -9,7 +9,7 @@ import type {
   ShareGroupDescription,
   StreamsGroupDescription
 } from '@odradek/client'
-import { type Partition, topicPartitionKey } from './clients.ts'
+import type { Partition } from './clients.ts'
 
 export interface GroupMember {
   /** `client@host` */

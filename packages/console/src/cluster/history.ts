@@ -1,5 +1,5 @@
 // Throughput, latency and lag of the last day, one point a minute. Each broker of Odradek keeps its own part, and the parts are joined here.
-// The console's samples stand in where the brokers have no figures.
+// The console's samples stand in where the brokers have no metrics.
 import { DAY_MINUTES, MINUTE_MS } from '@odradek/base'
 import { readClusterMetric } from './broker-metrics.ts'
 import type { Clients } from './clients.ts'
@@ -33,7 +33,7 @@ export interface SeriesQuery {
   readonly silent?: readonly number[]
 }
 
-/** Undefined when the brokers give this visitor no figures, and there are no samples that the visitor may see. */
+/** Undefined when the brokers give this visitor no metrics, and there are no samples that the visitor may see. */
 export async function readSeries(
   { admin, samples, user, world }: Clients,
   { kind, name, silent = [] }: SeriesQuery
@@ -81,7 +81,7 @@ export async function busiestTopics(
   return [...rates].filter(([topic]) => !topic.startsWith('__')).sort(([, a], [, b]) => b - a)
 }
 
-/** False when a broker keeps no figures, or does not know the lag of a group. */
+/** False when a broker keeps no metrics, or does not know the lag of a group. */
 export async function hasWholeHistory({ admin }: Clients): Promise<boolean> {
   const brokers = (await admin.describeCluster()).nodes.map(({ id }) => id)
   const byBroker = await readClusterMetric<Points>(admin, brokers, 'lag')

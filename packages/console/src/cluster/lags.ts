@@ -1,6 +1,7 @@
 // The lag of all groups, with a few requests for all of them together. Trend and standstill come from comparing two looks.
+import { topicPartitionKey } from '@odradek/base'
 import type { GroupListing } from '@odradek/client'
-import { BRIEFLY, type Clients, type Partition, topicPartitionKey } from './clients.ts'
+import { BRIEFLY, type Clients, type Partition } from './clients.ts'
 import { listGroupOffsets } from './groups.ts'
 
 export interface GroupLag extends GroupListing {

@@ -1,7 +1,8 @@
 // The next record of a group in each partition where it is behind, or the open transaction that it waits for.
+import { topicPartitionKey } from '@odradek/base'
 import { createViewer, PREVIEW_BYTES, type RecordView, toPreview } from '../records/contents.ts'
 import { readAll } from '../records/read.ts'
-import { type Clients, topicPartitionKey } from './clients.ts'
+import type { Clients } from './clients.ts'
 import type { GroupPartition } from './groups.ts'
 import { listTransactions, type TransactionRow } from './transactions.ts'
 

@@ -1,6 +1,7 @@
 // Running reassignments with their progress.
+import { topicPartitionKey } from '@odradek/base'
 import { HttpError } from '../http.ts'
-import { BRIEFLY, type Clients, type Partition, topicPartitionKey } from './clients.ts'
+import { BRIEFLY, type Clients, type Partition } from './clients.ts'
 
 export interface Reassignment extends Partition {
   readonly from: readonly number[]

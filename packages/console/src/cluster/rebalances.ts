@@ -1,8 +1,8 @@
 // The rebalances of a group and their causes, from the records of its coordinator in __consumer_offsets. The log is the same in Apache
 // Kafka and outlives restarts. It shows that a member is gone, but not whether the member left or its session ended.
-import { javaStringHash } from '@odradek/base'
+import { javaStringHash, topicPartitionKey } from '@odradek/base'
 import { type CoordinatorRecord, coordinatorRecordReader, decodeConsumerSubscription } from '@odradek/protocol'
-import { type Clients, topicPartitionKey } from './clients.ts'
+import type { Clients } from './clients.ts'
 import { memberName } from './groups.ts'
 
 export interface Rebalance {

@@ -1,8 +1,8 @@
-// Figures for the charts that the console measures itself, once a minute: all figures of Apache Kafka, whose brokers keep none, and the lag
-// that Odradek's brokers cannot know. Each sample costs a few requests, so the samples end as soon as the brokers' figures are complete.
-import { DaySeries, MINUTE_MS, type MinuteMetrics } from '@odradek/base'
+// Metrics for the charts that the console measures itself, once a minute: all metrics of Apache Kafka, whose brokers keep none, and the lag
+// that Odradek's brokers cannot know. Each sample costs a few requests, so the samples end as soon as the brokers' metrics are complete.
+import { DaySeries, MINUTE_MS, type MinuteMetrics, topicPartitionKey } from '@odradek/base'
 import type { TimerHandle } from '@odradek/world'
-import { type Clients, type Partition, topicPartitionKey } from './clients.ts'
+import type { Clients, Partition } from './clients.ts'
 import { listGroupOffsets } from './groups.ts'
 import { hasWholeHistory, type Points, type SampleKind } from './history.ts'
 
@@ -32,7 +32,7 @@ export class Samples {
     return this.#state === 'running'
   }
 
-  /** Takes samples for as long as the brokers lack figures. */
+  /** Takes samples for as long as the brokers lack metrics. */
   start(): void {
     if (this.#state !== 'idle') return
     this.#state = 'running'

@@ -1,9 +1,9 @@
 // Changes of a topic that can lose records. Each can say beforehand how many, and none touches the topics in which the cluster keeps its state.
-import { isInternalTopic, REMOTE_LOG_METADATA_TOPIC } from '@odradek/base'
+import { isInternalTopic, REMOTE_LOG_METADATA_TOPIC, topicPartitionKey } from '@odradek/base'
 import type { ConfigEntry } from '@odradek/client'
 import { HttpError, wholeNumber } from '../http.ts'
 import { parseSettingValue } from '../units.ts'
-import { BRIEFLY, type Clients, topicPartitionKey } from './clients.ts'
+import { BRIEFLY, type Clients } from './clients.ts'
 import { readPartitions, untilShown } from './partitions.ts'
 import { readTopic, sumKnown, type TopicPartitionRow } from './topics.ts'
 

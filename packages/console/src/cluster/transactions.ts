@@ -1,7 +1,8 @@
 // Transactions of the cluster, open ones first, because they block read_committed consumers.
+import { topicPartitionKey } from '@odradek/base'
 import type { ProducerState } from '@odradek/client'
 import { HttpError } from '../http.ts'
-import { type Clients, type Partition, topicPartitionKey } from './clients.ts'
+import type { Clients, Partition } from './clients.ts'
 import { readPartitions } from './partitions.ts'
 
 export interface TransactionRow {

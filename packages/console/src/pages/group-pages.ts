@@ -1,7 +1,8 @@
 // One group with its lag and its rebalances.
 
+import { topicPartitionKey } from '@odradek/base'
 import { longWaiting } from '../checkup/groups.ts'
-import { BRIEFLY, type Partition, topicPartitionKey } from '../cluster/clients.ts'
+import { BRIEFLY, type Partition } from '../cluster/clients.ts'
 import { describeGroup, type Group, type GroupPartition, groupPartitions } from '../cluster/groups.ts'
 import { readSeries, type Series } from '../cluster/history.ts'
 import { findObstacles, OBSTACLES_MAX } from '../cluster/obstacles.ts'

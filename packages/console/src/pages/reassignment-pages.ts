@@ -1,6 +1,6 @@
 // Reassignments with their progress, and the plan that balances the cluster.
+import { topicPartitionKey } from '@odradek/base'
 import { type Move, planMoves } from '../cluster/balance.ts'
-import { topicPartitionKey } from '../cluster/clients.ts'
 import { listReassignments, parseBrokers } from '../cluster/reassignments.ts'
 import { HttpError, wholeNumber } from '../http.ts'
 import type { Call, Route } from '../router.ts'

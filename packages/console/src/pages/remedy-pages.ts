@@ -1,8 +1,8 @@
 // Why a group is behind, and the steps that get it going: skip a record, abort a transaction, reset offsets.
+import { topicPartitionKey } from '@odradek/base'
 import { parseSkip } from '../api/requests.ts'
 import { examineGroup } from '../checkup/checkup.ts'
 import { planReset, type Reset, reset } from '../cluster/actions.ts'
-import { topicPartitionKey } from '../cluster/clients.ts'
 import { skipRecord } from '../cluster/dead-letters.ts'
 import { describeGroup, groupPartitions } from '../cluster/groups.ts'
 import { findObstacles, type Obstacle } from '../cluster/obstacles.ts'

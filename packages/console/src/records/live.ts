@@ -1,5 +1,6 @@
 // Follows a topic as it grows.
-import { type Clients, topicPartitionKey } from '../cluster/clients.ts'
+import { topicPartitionKey } from '@odradek/base'
+import type { Clients } from '../cluster/clients.ts'
 import type { RecordView } from './contents.ts'
 import { createFinder } from './finder.ts'
 import { encodeCursor, isolationSettings, type LiveQuery, listPartitions, offsetRanges, parseCursor } from './read.ts'

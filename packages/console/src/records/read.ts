@@ -1,6 +1,7 @@
 // Reads records of a topic without a group: the offsets at which a query begins, one record, or all of them up to the present end.
+import { topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord } from '@odradek/client'
-import { type Clients, type Partition, topicPartitionKey } from '../cluster/clients.ts'
+import type { Clients, Partition } from '../cluster/clients.ts'
 import { noPartition } from '../cluster/partitions.ts'
 import { HttpError } from '../http.ts'
 import { createViewer, type RecordView } from './contents.ts'

@@ -1,11 +1,12 @@
 // odradek consume: prints records in a given format, as JSON, or as lines of values.
+import { topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord, TopicPartition } from '@odradek/client'
 import { toJson } from '@odradek/console/record-json'
 import { type Arguments, type CommandSpec, readArguments, usageError } from './arguments.ts'
 import { withKafka } from './connect.ts'
 import type { CommandIo } from './io.ts'
 import { noSuchTopic } from './missing-topic.ts'
-import { checkIsNoTime, normalizePosition, parseTime, topicPartitionKey, warnTo, wholeNumber } from './positions.ts'
+import { checkIsNoTime, normalizePosition, parseTime, warnTo, wholeNumber } from './positions.ts'
 import { type Format, formatHelp, parseFormat } from './record-format.ts'
 import { decodeOptions, type RecordDecoder, recordDecoder } from './schema-codecs.ts'
 

@@ -1,4 +1,5 @@
 // odradek group: ls, describe, reset, delete.
+import { topicPartitionKey } from '@odradek/base'
 import type { Admin, TopicPartition } from '@odradek/client'
 import { alterOffsets, describeGroup, firstCause, type ResetTarget, resetTargets } from '@odradek/console/groups'
 import { type Arguments, outputOption, parsePattern, runVerb, usageError, type Verb } from './arguments.ts'
@@ -6,7 +7,7 @@ import { adminSettings, withKafka } from './connect.ts'
 import { groupListing } from './group-describe.ts'
 import type { CommandIo } from './io.ts'
 import { outputForm, print, show } from './output.ts'
-import { checkIsNoTime, normalizePosition, parseTime, topicPartitionKey, warnTo, wholeNumber } from './positions.ts'
+import { checkIsNoTime, normalizePosition, parseTime, warnTo, wholeNumber } from './positions.ts'
 
 export const group = (args: readonly string[], io: CommandIo): Promise<number> => runVerb('group', verbs, args, io)
 

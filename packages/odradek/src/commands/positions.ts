@@ -1,10 +1,8 @@
 // Partitions and times as the commands name them. Small, so that help and completion need not load the client for them.
-import type { TopicPartition } from '@odradek/client'
 import { usageError } from './arguments.ts'
 import type { CommandIo } from './io.ts'
 
 /** The key of a partition in the client's results. */
-export const topicPartitionKey = ({ topic, partition }: TopicPartition): string => `${topic}-${partition}`
 
 /** A number from 0 on that consists of digits; NaN for everything else, including an empty text (`--offset "$UNSET"`). */
 export function wholeNumber(text: string): number {

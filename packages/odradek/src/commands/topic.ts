@@ -1,5 +1,5 @@
 // odradek topic: ls, describe, create, add-partitions, delete.
-import { counted } from '@odradek/base'
+import { counted, topicPartitionKey } from '@odradek/base'
 import type { TopicPartitionInfo } from '@odradek/client'
 import { readTieredPartitions } from '@odradek/console/tiers'
 import { type Arguments, outputOption, parsePattern, runVerb, usageError, type Verb } from './arguments.ts'
@@ -7,7 +7,7 @@ import { adminSettings, withKafka } from './connect.ts'
 import type { CommandIo } from './io.ts'
 import { failureLines } from './missing-topic.ts'
 import { show } from './output.ts'
-import { topicPartitionKey, wholeNumber } from './positions.ts'
+import { wholeNumber } from './positions.ts'
 
 const dryRun = { 'dry-run': { help: 'check only, change nothing' } }
 

@@ -3,7 +3,7 @@
 import { crc32c, OdradekError } from '@odradek/base'
 import type { ChunkedLayoutSettings } from '@odradek/config'
 import { COMPRESSION_LEVELS, compress, decompress } from '@odradek/protocol'
-import type { World } from '@odradek/world'
+import { sleep, type World } from '@odradek/world'
 import {
   type ByteRange,
   clampRange,
@@ -14,7 +14,6 @@ import {
   remoteCorrupt
 } from '../remote-storage.ts'
 import type { RemoteSegment } from '../segment-metadata.ts'
-import { sleep } from '../sleep.ts'
 import type { ObjectStore } from '../stores/object-store.ts'
 import { BLOCK_BYTES, findDamagedBlock, withChecksums } from './block-checksums.ts'
 import { decodeCustomMetadata, encodeCustomMetadata, type SegmentKey } from './custom-metadata.ts'
@@ -145,7 +144,7 @@ export class ChunkedLayout implements RemoteStorage {
       if (uploadBytesPerSecond !== undefined) {
         const waitMs = Math.max(0, this.#nextUploadMs - clock.monotonicMs())
         this.#nextUploadMs = clock.monotonicMs() + waitMs + (1000 * stored.length) / uploadBytesPerSecond
-        await sleep(timers, waitMs, signal)
+        await sleep({ timers }, waitMs, signal)
       }
       yield stored
     }

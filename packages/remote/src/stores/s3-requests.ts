@@ -8,9 +8,8 @@ import {
   s3ErrorCode
 } from '@odradek/aws'
 import { parseProperties, type S3Settings } from '@odradek/config'
-import type { HttpResponse, World } from '@odradek/world'
+import { type HttpResponse, sleep, type World } from '@odradek/world'
 import { remoteNotFound, remoteUnavailable } from '../remote-storage.ts'
-import { sleep } from '../sleep.ts'
 import { abortable, objectName } from './object-store.ts'
 
 const ATTEMPTS_MAX = 3
@@ -67,7 +66,7 @@ export class S3Requests {
         this.#adoptRegion(outcome)
         if (isLast || !(region !== this.#region || isTemporary(outcome))) throw this.#refusal(request, outcome)
       }
-      await sleep(timers, BACKOFF_MS * attempt + random.below(BACKOFF_MS), request.signal)
+      await sleep({ timers }, BACKOFF_MS * attempt + random.below(BACKOFF_MS), request.signal)
     }
   }
 

@@ -51,7 +51,7 @@ export class Visits {
     if (options.onIdle !== undefined) this.#closeLater()
   }
 
-  /** Takes samples also without visitors, for as long as the brokers keep no figures of their own. Throws for invalid settings. */
+  /** Takes samples also without visitors, for as long as the brokers keep no metrics of their own. Throws for invalid settings. */
   watch(): void {
     this.#isWatching = true
     this.#opened ??= open(this.#options)

@@ -1,8 +1,7 @@
 // Keeps a running broker in ZooKeeper: its claim, its znode under /brokers/ids, and the view while it is the active controller. The node
 // never waits for any of this, and serves its clients without ZooKeeper. Rounds look at the newest image, so no changes queue up.
 import type { MetadataNode } from '@odradek/metadata'
-import { sleep } from '@odradek/transport'
-import type { TimerHandle, World } from '@odradek/world'
+import { sleep, type TimerHandle, type World } from '@odradek/world'
 import { BrokerRegistry, LOGGER } from './broker-registry.ts'
 import { ControllerView } from './controller-view.ts'
 import { brokerText } from './kafka-znodes.ts'
