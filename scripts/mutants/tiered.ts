@@ -13,6 +13,30 @@ type Row = readonly [name: string, breaks: string, file: string, find: string, r
 
 const rows: readonly Row[] = [
   [
+    'tiered: an empty log leads at once, and reuses the offsets of remote segments',
+    'S1',
+    remote('remote-log-manager'),
+    'log.config.tier === undefined || log.logStartOffset < log.logEndOffset',
+    'true',
+    SWEEP
+  ],
+  [
+    'tiered: a replaced disk trusts the remote metadata that was on it',
+    'S1',
+    remote('resume-leader'),
+    'if (isRecreated) await recoverMetadata(services, id, signal)',
+    '',
+    INCIDENTS
+  ],
+  [
+    'tiered: an empty log continues after records that an unclean election has replaced',
+    'S3',
+    remote('remote-log-metadata'),
+    'lastLeaderEpoch(segment) - lastLeaderEpoch(other) || ',
+    '',
+    INCIDENTS
+  ],
+  [
     'tiered: a copy counts before its record is on disk',
     'S1',
     remote('metadata-topic'),

@@ -10,6 +10,7 @@ import type { Simulation } from '@odradek/world/sim'
 import type { Partition } from '../../packages/broker/src/replica/partition.ts'
 import { SimClient } from '../../packages/testkit/test/support/sim-client.ts'
 import { aimFaults } from './aimed-faults.ts'
+import { DISASTER_SETTINGS } from './disasters.ts'
 import { FaultBudget } from './fault-budget.ts'
 import { operate, operationOf } from './operator.ts'
 import { hostOf, PORT, SimCluster, TOPIC } from './sim-cluster.ts'
@@ -59,6 +60,7 @@ function drawMenu(seed: number) {
     aimed: random.pick([0, 3, 6]),
     /** Two replicas, of which one that is out of sync may lead. */
     isUnclean: seed % 4 === 0,
+    losesAllDisks: seed % 4 === 1,
     retention: random.pick([
       { ms: -1, bytes: -1 },
       { ms: -1, bytes: -1 },
@@ -107,6 +109,7 @@ class Run {
       settings: {
         ...operation.cluster.settings,
         ...TIERED_SETTINGS,
+        ...(menu.losesAllDisks && DISASTER_SETTINGS),
         'follower.fetch.last.tiered.offset.enable': String(menu.beginsAtLastTiered),
         'replica.lag.time.max.ms': '700',
         'broker.session.timeout.ms': '1500'
@@ -292,12 +295,40 @@ class Run {
     }
   }
 
+  get #isStoreWhole(): boolean {
+    return [...this.#store.segments.keys()].every((id) => this.#store.isWhole(id))
+  }
+
+  /** S1: without any log, and without `__remote_log_metadata`, the partition continues after the records in the store. */
+  async loseAllDisks(): Promise<void> {
+    const [sim, cluster, store, random] = [this.#sim, this.#cluster, this.#store, this.#random]
+    await this.#until('half-written copies are gone', () => this.#isStoreWhole)
+    cluster.oracles.length = 0
+    const directories = cluster.brokers.flatMap(({ server }) => server?.logs.directories() ?? [])
+    for (const { node } of cluster.brokers) node.losePower()
+    const storedEnd = Math.max(0, ...Array.from(store.segments.values(), ({ segment }) => segment.endOffset + 1))
+    store.conditions = { ...healthyStore, ...random.pick(STORE_FAULTS) }
+    sim.addInvariant('no leader reuses offsets of the store', () => {
+      for (const { log } of this.#leaders()) assert.ok(log.logEndOffset >= storedEnd, `S1: ${log.logEndOffset}`)
+    })
+    for (const broker of cluster.brokers) {
+      broker.properties['odradek.lost.directory.ids'] = directories.map(({ directoryId }) => directoryId).join()
+      broker.properties['log.dirs'] = '/replaced'
+      await broker.bootWithNewDisk()
+    }
+    await this.#until('the brokers are up', () => cluster.brokers.every(({ isUp }) => isUp))
+    await sim.advance(random.below(1_000))
+    const victim = random.pick(cluster.brokers)
+    victim.node.losePower()
+    victim.boot(victim.node.restart())
+    store.conditions = { ...healthyStore }
+  }
+
   /** S4: half-written copies go by themselves, and all objects go with their records, also when the leader dies meanwhile. */
   async end(): Promise<void> {
     const [cluster, store] = [this.#cluster, this.#store]
     const { ending, isUnclean } = this.#menu
-    const isWhole = (): boolean => [...store.segments.keys()].every((id) => store.isWhole(id))
-    if (!isUnclean && ending !== 'expire') await this.#until('half-written copies are gone', isWhole)
+    if (!isUnclean && ending !== 'expire') await this.#until('half-written copies are gone', () => this.#isStoreWhole)
     cluster.oracles.length = 0
     this.#oracle.releasedOffset = Infinity
     const { leader } = cluster.registration()
@@ -340,9 +371,14 @@ sweepSeeds(
   'tiered records stay for their retention and no longer, through any faults',
   { seeds: 24, faults: (seed) => drawMenu(seed).faults, simulation: { onHalt: SimCluster.onHalt } },
   async (sim, seed, faults) => {
-    const run = await Run.start(sim, { ...drawMenu(seed), faults })
+    const menu = { ...drawMenu(seed), faults }
+    const run = await Run.start(sim, menu)
     await run.suffer()
     await run.settle()
+    if (menu.losesAllDisks) {
+      await run.loseAllDisks()
+      await run.settle()
+    }
     await sim.complete(run.verify())
     await run.end()
   }

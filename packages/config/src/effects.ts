@@ -162,6 +162,7 @@ export const brokerEffects: readonly BrokerConfigName[] = [
   'odradek.lost.directory.ids',
   'odradek.metrics.listener',
   'odradek.remote.cache.bytes',
+  'odradek.remote.new.topics.enable',
   'odradek.schema.registry.ssl.keystore.location',
   'odradek.request.elements.max',
   'odradek.schema.registry.listener',

@@ -62,6 +62,7 @@ export {
   type RemoteLogMetadataSettings,
   remoteLogMetadataSettings,
   remoteStoreSettings,
+  tierOptionProperties,
   tierProperties
 } from './remote-settings.ts'
 export type { ChunkedLayoutSettings, FolderSettings, RemoteStoreSettings, S3Settings } from './remote-store-settings.ts'

@@ -27,6 +27,7 @@ export interface OwnSettings {
   'odradek.lost.directory.ids': readonly string[]
   'odradek.metrics.listener': string | null
   'odradek.remote.cache.bytes': number
+  'odradek.remote.new.topics.enable': boolean
   'odradek.request.elements.max': number
   'odradek.scrub.bytes.per.second': number
   'odradek.unclean.recovery.timeout.ms': number
@@ -113,6 +114,7 @@ export const ownRows: readonly ConfigRow[] = [
     importance: 'LOW',
     internal: true
   },
+  { name: 'odradek.remote.new.topics.enable', type: 'BOOLEAN', default: false, importance: 'LOW', internal: true },
   {
     name: 'odradek.request.elements.max',
     type: 'INT',
@@ -187,6 +189,8 @@ export const ownDocs: Readonly<Record<string, string>> = {
   'odradek.metrics.listener':
     'HOST:PORT that serves GET /metrics in the text format of Prometheus; disabled unless set.',
   'odradek.remote.cache.bytes': 'Memory for records that were read from tiered storage, or are read ahead.',
+  'odradek.remote.new.topics.enable':
+    'The controller gives new topics remote.storage.enable=true, unless they set it, are compacted or begin with an underscore.',
   'odradek.scrub.bytes.per.second':
     'Most bytes a second for the daily check of cold segments, which replaces damaged records from another replica; 0 disables it.',
   'odradek.unclean.recovery.timeout.ms':

@@ -28,6 +28,11 @@ export function tierProperties(url: string): Record<string, string> {
   return { 'remote.log.storage.system.enable': 'true', [CLASS_NAME]: storageManagers.builtIn, 'rsm.config.url': url }
 }
 
+/** The settings that `--tier` stands for. */
+export function tierOptionProperties(url: string): Record<string, string> {
+  return { ...tierProperties(url), 'odradek.remote.new.topics.enable': 'true' }
+}
+
 /** Throws CONFIG_INVALID with the name of a setting that is wrong or not served. */
 export function remoteStoreSettings(config: BrokerConfig): RemoteStoreSettings {
   const className = config.get(CLASS_NAME)

@@ -5,7 +5,13 @@ import { join, resolve } from 'node:path'
 import { OdradekError, randomUuid } from '@odradek/base'
 import type { BrokerServer } from '@odradek/broker'
 import type { TopicConfigs, TopicCreation } from '@odradek/client'
-import { clusterNodeProperties, controllersFor, developmentProperties, portsFor, tierProperties } from '@odradek/config'
+import {
+  clusterNodeProperties,
+  controllersFor,
+  developmentProperties,
+  portsFor,
+  tierOptionProperties
+} from '@odradek/config'
 import { CreateTopicsRequest, ErrorCode, errorByCode } from '@odradek/protocol'
 import { freePort } from '@odradek/server/free-port'
 import type { Logger, LogLevel } from '@odradek/world'
@@ -40,7 +46,7 @@ export interface StartKafkaOptions {
   readonly host?: string
   /** The folder for the data; without it everything is in memory. A new folder is formatted. */
   readonly dataDir?: string
-  /** The store for topics with `remote.storage.enable`: `s3://bucket/prefix`, or a folder. */
+  /** The store for new topics that are not compacted: `s3://bucket/prefix`, or a folder. */
   readonly tier?: string
   /** Created before the promise resolves, unless they exist. */
   readonly topics?: readonly WantedTopic[]
@@ -181,7 +187,7 @@ class Embedded implements EmbeddedKafka {
     const dataDir = options.dataDir === undefined ? undefined : resolve(options.dataDir)
     const alone = {
       ...options,
-      config: { ...(options.tier !== undefined && tierProperties(options.tier)), ...options.config },
+      config: { ...(options.tier !== undefined && tierOptionProperties(options.tier)), ...options.config },
       id: 1,
       host,
       port,

@@ -3,7 +3,13 @@ import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { closest, OdradekError } from '@odradek/base'
-import { developmentProperties, logLevelsFrom, splitOnce, tierProperties, variablesInForce } from '@odradek/config'
+import {
+  developmentProperties,
+  logLevelsFrom,
+  splitOnce,
+  tierOptionProperties,
+  variablesInForce
+} from '@odradek/config'
 import { DEFAULT_CONSOLE_ADDRESS } from '@odradek/server/node-console'
 import { DEFAULT_REGISTRY_ADDRESS } from '@odradek/server/node-registry'
 import type { Started, StartOptions } from '@odradek/server/start-options'
@@ -37,7 +43,7 @@ export async function start(args: readonly string[]): Promise<number> {
 
 function readOptions(args: readonly string[]): StartOptions {
   const values = parse(args)
-  const overrides = new Map(values.tier === undefined ? [] : Object.entries(tierProperties(tierUrl(values.tier))))
+  const overrides = new Map(values.tier === undefined ? [] : Object.entries(tierOptionProperties(tierUrl(values.tier))))
   for (const text of values.override ?? []) {
     const [key, value] = splitOnce(text)
     if (value === undefined) throw new OdradekError('USAGE', `--override must be KEY=VALUE, not ${text}`)
@@ -199,8 +205,8 @@ function welcome(
   { variables, clientFile, isEphemeral, tier }: StartSettings
 ): string {
   const data = isEphemeral ? 'in memory, gone when the broker stops' : directories.join(', ')
-  const store = tier === undefined ? '' : `\n  tiered storage     ${tier}, for topics with remote.storage.enable=true`
-  const tiered = tier === undefined ? '' : ' --config remote.storage.enable=true'
+  const store = tier === undefined ? '' : `\n  tiered storage     ${tier}, for new topics that are not compacted`
+  const tiered = tier === undefined ? '' : ' --config local.retention.ms=3600000'
   const pages = shown === undefined ? '' : `\n  console            ${shown}`
   const schemas = registry === undefined ? '' : `\n  schema registry    ${registry}`
   const scraped = metrics.length === 0 ? '' : `\n  metrics            ${metrics.join()} (GET /metrics)`

@@ -27,7 +27,12 @@ test('the console and the commands say why tiered storage is held up, and show t
   writeFileSync(tier, 'not a folder')
   await using kafka = await startKafka({
     tier,
-    topics: ['plain', { name: 'ledger', config: { 'remote.storage.enable': true, 'local.retention.ms': 1 } }],
+    topics: [
+      { name: 'ledger', config: { 'local.retention.ms': 1 } },
+      { name: 'plain', config: { 'remote.storage.enable': false } },
+      { name: 'compacted', config: { 'cleanup.policy': 'compact,delete' } },
+      '_internal'
+    ],
     config: {
       'remote.log.manager.task.interval.ms': 1000,
       'log.retention.check.interval.ms': 1000,
@@ -45,15 +50,18 @@ test('the console and the commands say why tiered storage is held up, and show t
       await kafka.clock.advance(2000)
       check((await shown.api('/topics/ledger')).partitions[0])
     })
+  const findExamples = async (name: string) =>
+    (await odradek('doctor', '--brokers', kafka.bootstrapServers)).find(({ check }) => check === name)?.examples
+  await eventually(async () =>
+    assert.match(String(await findExamples('remote-store-unusable')), /^broker 1: .*store fails with E/)
+  )
   await client.producer().send('ledger', { value: 'one' })
 
   await afterTime(({ heldUp }) => assert.match(String(heldUp), /store fails with E/))
   const { localBytes, remoteBytes } = await describe('ledger')
   assert.deepEqual([localBytes, remoteBytes], [71, 0])
   assert.match(await shown.page('/topics/ledger'), /Tiered storage is held up.*store fails with E/)
-  const findings = await odradek('doctor', '--brokers', kafka.bootstrapServers)
-  const finding = findings.find(({ check }) => check === 'tiered-storage-held-up')
-  assert.match(String(finding?.examples), /^ledger-0 since .*store fails with E/)
+  assert.match(String(await findExamples('tiered-storage-held-up')), /^ledger-0 since .*store fails with E/)
 
   rmSync(tier)
   await afterTime(({ heldUp, bytes }) => assert.deepEqual([heldUp ?? null, bytes], [null, 0]))
@@ -62,5 +70,9 @@ test('the console and the commands say why tiered storage is held up, and show t
   const off = { name: 'remote.storage.enable', value: 'false' }
   assert.match(await shown.submit('/topics/ledger/settings', off), /up to 1 record will be deleted/)
   assert.doesNotMatch(await shown.page('/topics/plain'), /Remote size/)
-  assert.ok(!('remoteBytes' in (await describe('plain'))))
+  for (const topic of ['plain', 'compacted', '_internal']) assert.ok(!('remoteBytes' in (await describe(topic))), topic)
+  await eventually(async () => {
+    await kafka.clock.advance(2000)
+    assert.equal(await findExamples('remote-store-unusable'), undefined)
+  })
 })

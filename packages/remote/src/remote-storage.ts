@@ -1,5 +1,5 @@
-import { OdradekError } from '@odradek/base'
-import type { RemoteSegment } from './segment-metadata.ts'
+import { OdradekError, type Uuid } from '@odradek/base'
+import type { RemoteSegment, TopicIdPartition } from './segment-metadata.ts'
 
 export const indexTypes = ['offset', 'timestamp', 'producerSnapshot', 'leaderEpoch', 'transaction'] as const
 export type IndexType = (typeof indexTypes)[number]
@@ -31,6 +31,10 @@ export interface RemoteStorage {
   fetchIndex(segment: RemoteSegment, type: IndexType, signal: AbortSignal): Promise<Buffer>
   /** Removes all that any copy of the segment has written. Succeeds when nothing is there. */
   deleteSegment(segment: RemoteSegment, signal: AbortSignal): Promise<void>
+  /** The whole copies in the store that are not `known`, in COPY_SEGMENT_STARTED. Rejects when one of them cannot be described. */
+  findSegments(partition: TopicIdPartition, known: ReadonlySet<Uuid>, signal: AbortSignal): Promise<RemoteSegment[]>
+  /** Writes, reads and deletes a small object of this broker. */
+  checkAccess(nodeId: number, signal: AbortSignal): Promise<void>
 }
 
 /** The store responds, and does not have the object. */

@@ -13,7 +13,7 @@ import {
   remoteNotFound,
   remoteUnavailable
 } from './remote-storage.ts'
-import type { RemoteSegment } from './segment-metadata.ts'
+import type { RemoteSegment, TopicIdPartition } from './segment-metadata.ts'
 
 export interface StoreConditions {
   /** Each step of a call takes a random time up to this. */
@@ -74,8 +74,22 @@ export class SimulatedStore {
       copySegment: (segment, data, signal) => this.#copy(segment, data, step(signal)),
       fetchSegment: (segment, range, signal) => this.#fetchSegment(segment, range, step(signal)),
       fetchIndex: (segment, type, signal) => this.#fetchIndex(segment, type, step(signal)),
-      deleteSegment: (segment, signal) => this.#delete(segment, step(signal))
+      deleteSegment: (segment, signal) => this.#delete(segment, step(signal)),
+      findSegments: (partition, known, signal) => this.#find(partition, known, step(signal)),
+      checkAccess: (_, signal) => this.#step(timers, signal)
     }
+  }
+
+  async #find(
+    { topicId, partition }: TopicIdPartition,
+    known: ReadonlySet<Uuid>,
+    step: () => Promise<void>
+  ): Promise<RemoteSegment[]> {
+    await step()
+    return Array.from(this.segments.values(), ({ segment }) => segment)
+      .filter(({ topicIdPartition: id }) => id.topicId === topicId && id.partition === partition)
+      .filter(({ segmentId }) => this.isWhole(segmentId) && !known.has(segmentId))
+      .map((segment) => ({ ...segment, customMetadata: Buffer.from(segment.segmentId) }))
   }
 
   async #copy(segment: RemoteSegment, data: LogSegmentData, step: () => Promise<void>): Promise<Buffer> {

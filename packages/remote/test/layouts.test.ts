@@ -6,7 +6,7 @@ import type { Disk, World } from '@odradek/world'
 import { createMemoryDisk } from '@odradek/world/node'
 import { indexTypes, type RemoteStorage } from '../src/index.ts'
 import { SimulatedStore } from '../src/simulated-store.ts'
-import { createSegmentData, createWorld, openStorage, signal } from './support.ts'
+import { createSegmentData, createWorld, openStorage, signal, topicIdPartition } from './support.ts'
 
 const LOCAL = 'org.apache.kafka.server.log.remote.storage.LocalTieredStorage'
 const AIVEN = 'io.aiven.kafka.tieredstorage.RemoteStorageManager'
@@ -197,4 +197,34 @@ test('uploads share their rate limit', async () => {
     await sim.complete(Promise.all(segments.map(({ segment, data }) => storage.copySegment(segment, data, signal))))
     assert.ok(sim.nowMs - startMs >= 500 && sim.nowMs - startMs < 750, `${sim.nowMs - startMs} ms`)
   })
+})
+
+test('the manifests of a partition describe its segments', async () => {
+  const world = createWorld()
+  const storage = await builtIn(world)
+  const leaderEpochs = [
+    { leaderEpoch: 9, startOffset: 100 },
+    { leaderEpoch: 10, startOffset: 150 }
+  ]
+  const [known, lost] = [createSegmentData(1, 100), createSegmentData(2, 200, { hasTxnIndex: false })]
+  const find = (partition = topicIdPartition) =>
+    storage.findSegments(partition, new Set([known.segment.segmentId]), signal)
+  assert.deepEqual(await find(), [])
+  await storage.copySegment({ ...lost.segment, leaderEpochs }, lost.data, signal)
+  const repair = await changeFile(world.disk, 'manifest', (bytes) =>
+    Buffer.from(String(bytes).replace('"startOffset":100', '"startOffset":101'))
+  )
+  await assert.rejects(find(), /describes another segment; restore it/)
+  await repair()
+  await storage.copySegment(known.segment, known.data, signal)
+  assert.deepEqual(await find(), [{ ...lost.segment, leaderEpochs }])
+  assert.deepEqual(await find({ ...topicIdPartition, partition: 70 }), [])
+})
+
+test('files of LocalTieredStorage without their metadata are not passed over', async () => {
+  const storage = await onDisk.LocalTieredStorage(createWorld())
+  const { segment, data } = createSegmentData(1, 100)
+  await storage.copySegment(segment, data, signal)
+  assert.deepEqual(await storage.findSegments(topicIdPartition, new Set([segment.segmentId]), signal), [])
+  await assert.rejects(storage.findSegments(topicIdPartition, new Set(), signal), /lacks 0+100-.*restore that topic/)
 })

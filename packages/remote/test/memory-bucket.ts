@@ -47,6 +47,7 @@ export class MemoryBucket {
     if (method === 'PUT' && headers['content-md5'] !== hash('md5', body ?? '', 'base64'))
       return s3Error(400, 'BadDigest')
     if (query.has('uploads') || query.has('uploadId')) return this.#serveUpload(method, key, query, body as Buffer)
+    if (query.has('list-type')) return this.#serveList(query)
     if (method === 'PUT') this.objects.set(key, Buffer.from(body as Buffer))
     if (method === 'DELETE') this.objects.delete(key)
     if (method === 'PUT' || method === 'DELETE') return ok()
@@ -59,6 +60,15 @@ export class MemoryBucket {
     const bytes = Buffer.from(object.subarray(first, last + 1))
     const range = `bytes ${first}-${first + bytes.length - 1}/${object.length}`
     return { status: 206, headers: { 'content-range': range }, body: bytes }
+  }
+
+  /** Two keys on a page. */
+  #serveList(query: URLSearchParams): HttpResponse {
+    const keys = [...this.objects.keys()].filter((key) => key.startsWith(query.get('prefix') ?? '')).sort()
+    const first = Number(query.get('continuation-token'))
+    const listed = keys.slice(first, first + 2).map((key) => `<Key>${key.replaceAll('&', '&amp;')}</Key>`)
+    const next = `<IsTruncated>${first + 2 < keys.length}</IsTruncated><NextContinuationToken>${first + 2}</NextContinuationToken>`
+    return ok(`<ListBucketResult>${listed.join('')}${next}</ListBucketResult>`)
   }
 
   #serveUpload(method: string, key: string, query: URLSearchParams, body: Buffer): HttpResponse {

@@ -138,3 +138,25 @@ test('a file of credentials is read again when its keys are refused', async () =
   assert.deepEqual(await storage.fetchIndex(small.segment, 'offset', signal), small.data.indexes.offset)
   assert.equal(bucket.requests.at(-1)?.headers['x-amz-security-token'], 'c')
 })
+
+test('segments are found on all pages of a list, and a response that is no list is refused', async () => {
+  const bucket = new MemoryBucket()
+  const storage = await bucket.open()
+  const copies = [1, 2, 3].map((seed) => createSegmentData(seed, 100))
+  for (const { segment, data } of copies) await storage.copySegment(segment, data, signal)
+  const find = () => storage.findSegments(small.segment.topicIdPartition, new Set(), signal)
+  assert.deepEqual(new Set(await find()), new Set(copies.map(({ segment }) => segment)))
+  bucket.intercept = () => ({ status: 200, body: Buffer.from('<ListBucketResult>') })
+  await assert.rejects(find(), { code: 'REMOTE_CORRUPT' })
+})
+
+test('the check of access leaves nothing, and fails without any of the permissions', async () => {
+  const bucket = new MemoryBucket()
+  const storage = await bucket.open()
+  await storage.checkAccess(1, signal)
+  assert.equal(bucket.objects.size, 0)
+  for (const method of ['PUT', 'GET', 'DELETE']) {
+    bucket.intercept = (request, serve) => (request.method === method ? s3Error(403, 'AccessDenied') : serve(request))
+    await assert.rejects(storage.checkAccess(1, signal), /check the credentials/)
+  }
+})

@@ -22,6 +22,7 @@ export {
 export type { LogDirectory, StorageLimits } from './directory/log-directory.ts'
 export { defaultStorageLimits, isDiskFull } from './directory/log-directory.ts'
 export { findRemoteData } from './directory/remote-data.ts'
+export { EpochCache } from './log/epoch-cache.ts'
 export type { LogConfig, TierConfig } from './log/log-config.ts'
 export { decompressedBytesMax, defaultLogConfig, localRetention } from './log/log-config.ts'
 export { logConfigFrom, logManagerSettingsFrom } from './log/log-config-from.ts'
@@ -30,6 +31,7 @@ export type { ReadOptions, ReadResult } from './log/log-reader.ts'
 export {
   type LogHistory,
   prepareCopy,
+  RECREATED_LOG_FILE,
   type RemoteLoad,
   type RemoteRead,
   type RemoteReadOptions,

@@ -17,7 +17,7 @@ interface HistorySources {
   readonly world: Pick<World, 'clock'>
   readonly image: MetadataImage
   readonly history?: History
-  readonly remote?: { status(): TieredStatus[] } | undefined
+  readonly remote?: { status(): TieredStatus[]; readonly storeFailure: string | undefined } | undefined
 }
 
 /** The name of a figure and its argument, as in `odradek.figures.records:orders`. */
@@ -72,6 +72,7 @@ function readClusterMetric(node: HistorySources, key: string, gate: Gate | undef
   if (named === 'overview') return clusterOverview(image, gate)
   if (named === 'topics') return listTopicPage(image, gate, name ?? '')
   if (named === 'tiered') return tieredPartitions(node, name, gate)
+  if (named === 'store') return { failure: node.remote?.storeFailure }
   if (named === 'busiest')
     return [...(history?.rates() ?? [])]
       .filter(([topic]) => !topic.startsWith('__') && gate?.shows(DESCRIBE, TOPIC, topic) !== false)

@@ -23,7 +23,14 @@ import {
   replicaDirectory,
   type TopicImage
 } from '@odradek/metadata'
-import { type FindOwner, type LogConfig, type LogManager, logConfigFrom, type PartitionLog } from '@odradek/storage'
+import {
+  type FindOwner,
+  type LogConfig,
+  type LogManager,
+  logConfigFrom,
+  type PartitionLog,
+  RECREATED_LOG_FILE
+} from '@odradek/storage'
 import type { World } from '@odradek/world'
 
 export interface PartitionLogsOptions {
@@ -84,6 +91,8 @@ export class PartitionLogs {
   readonly #options: PartitionLogsOptions
   /** Partitions whose log could not be created, for example on a full disk. They have no records here, whatever the metadata says. */
   readonly #uncreated = new Set<string>()
+  /** Tiered logs that were created in place of missing ones, until they have their marker file (remote/resume-leader.ts). */
+  readonly #unmarked = new Set<string>()
   /** Read only when a log has no topic. */
   #deletedTopics: Promise<ReadonlySet<Uuid>> | undefined
 
@@ -94,6 +103,10 @@ export class PartitionLogs {
   /** The log of a local replica, in any role. */
   async open(change: ReplicaChange): Promise<PartitionLog> {
     const log = await this.#open(change)
+    const key = `${change.topic.id}-${change.index}`
+    if (this.#unmarked.has(key))
+      await this.#options.world.disk.writeFileAtomic(`${log.path}/${RECREATED_LOG_FILE}`, Buffer.alloc(0))
+    this.#unmarked.delete(key)
     this.checkDirectory(change, log)
     return log
   }
@@ -128,6 +141,7 @@ export class PartitionLogs {
       )
     const key = `${topic.id}-${index}`
     if (mayExist && !this.#uncreated.has(key)) this.#checkThatLogIsNew(change)
+    if (mayExist && logConfig.tier !== undefined) this.#unmarked.add(key)
     this.#uncreated.add(key)
     const assigned = replicaDirectory(registration, nodeId)
     for (;;) {

@@ -33,7 +33,7 @@ export interface NodeContext extends ForwardingNode {
   /** Undefined on a controller listener. */
   readonly history?: History
   /** Undefined on a controller listener, and without a remote store. */
-  readonly remote?: { status(): TieredStatus[] } | undefined
+  readonly remote?: { status(): TieredStatus[]; readonly storeFailure: string | undefined } | undefined
   /** Undefined when the levels of the logger cannot be changed. */
   readonly loggers: LoggerLevels | undefined
   /** The address of this node for clients of the listener. */

@@ -17,6 +17,7 @@ import { RemoteLimits, type RemoteServices } from './remote-services.ts'
 import { RepeatedTask } from './repeated-task.ts'
 import { restoreReplica } from './restore-replica.ts'
 import { SegmentChunks } from './segment-chunks.ts'
+import { StoreCheck } from './store-check.ts'
 import { TieredPartition } from './tiered-partition.ts'
 
 export interface RemoteLogManagerOptions extends MetadataTopicOptions {
@@ -31,6 +32,7 @@ export class RemoteLogManager {
   readonly #topic: MetadataTopic
   readonly #chunks: SegmentChunks
   readonly #orphans: OrphanedSegments
+  readonly #storeCheck: StoreCheck
   readonly #abandoned = new AbandonedCopies()
   readonly #closing = new AbortController()
   readonly #tiered = new Map<Partition, TieredPartition>()
@@ -60,7 +62,22 @@ export class RemoteLogManager {
     process.getBuiltinModule('node:events').setMaxListeners(0, closing)
     this.#chunks = new SegmentChunks(this.#services)
     this.#orphans = new OrphanedSegments(this.#services, options.cluster)
+    this.#storeCheck = new StoreCheck(this.#services)
     new RepeatedTask(this.#services, 'The deletion of half-written copies', () => this.#tidy(), closing)
+  }
+
+  /** Why the store has not worked since the start. */
+  get storeFailure(): string | undefined {
+    return this.#storeCheck.failure
+  }
+
+  /** Only an empty log waits (resume-leader.ts). The first leader of a partition has no predecessor, and no copy precedes the metadata topic. */
+  mayLead(partition: Partition): boolean {
+    const { log, leaderEpoch } = partition
+    if (log.config.tier === undefined || log.logStartOffset < log.logEndOffset) return true
+    return (
+      leaderEpoch === 0 || this.#topic.image === undefined || this.#tiered.get(partition)?.resumedEpoch === leaderEpoch
+    )
   }
 
   /** Called whenever the role or the settings of a partition may have changed. */
@@ -77,6 +94,7 @@ export class RemoteLogManager {
     tiered.close()
     this.#tiered.delete(partition)
     partition.wakeFetches()
+    if (tiered.isResuming && partition.errorCode === ErrorCode.NONE) partition.takeLateRole()
     if (!partition.isLeader) return
     this.#orphans.deleteIfOrphaned(tiered.id).catch((error: unknown) => {
       const message = `The remote segments of ${partition.log.name} are deleted later: ${errorText(error)}`

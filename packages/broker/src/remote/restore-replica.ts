@@ -33,12 +33,7 @@ export async function restoreReplica(
     .sort((a, b) => a.endOffset - b.endOffset)
   const segment = await firstOfLeader(candidates, leader)
   if (segment === undefined) throw new Error(`no remote segment of the leader has offset ${offset - 1}`)
-  const [epochs, producerSnapshot] = await Promise.all([
-    fetchEpochs(chunks, segment),
-    chunks.fetchIndex(segment, 'producerSnapshot')
-  ])
-  if (parseProducerSnapshot(producerSnapshot) === undefined)
-    throw remoteCorrupt(`The producer snapshot of the remote segment ${segment.segmentId} is damaged`)
+  const { epochs, producerSnapshot } = await fetchHistory(chunks, segment)
   if (partition.leaderEpoch !== leaderEpoch || partition.isLeader || log.isClosed) return
   await partition.startAnewAt(segment.endOffset + 1, { logStartOffset, epochs, producerSnapshot })
   const message = `${log.name} continues at offset ${segment.endOffset + 1}: the records from ${logStartOffset} on are in the remote store`
@@ -56,6 +51,20 @@ async function firstOfLeader(
     if (end.epoch === epoch && end.endOffset > segment.endOffset) return segment
   }
   return undefined
+}
+
+/** The state of a log at the end of the segment. */
+export async function fetchHistory(
+  chunks: Pick<SegmentChunks, 'fetchIndex'>,
+  segment: RemoteSegment
+): Promise<Omit<LogHistory, 'logStartOffset'>> {
+  const [epochs, producerSnapshot] = await Promise.all([
+    fetchEpochs(chunks, segment),
+    chunks.fetchIndex(segment, 'producerSnapshot')
+  ])
+  if (parseProducerSnapshot(producerSnapshot) === undefined)
+    throw remoteCorrupt(`The producer snapshot of the remote segment ${segment.segmentId} is damaged`)
+  return { epochs, producerSnapshot }
 }
 
 /** The leader epochs of the log up to the end of the segment. */

@@ -59,6 +59,10 @@ export class SegmentCopier {
     const services = this.#services
     const { metadata, storage, traffic, config, world } = services
     this.#checkSource(local)
+    // After a power loss, a single replica would give the offsets of a copy to new records.
+    const { state } = this.#log
+    if (state.syncedOffset < state.segmentEnd(state.segments.indexOf(local))) await this.#log.flush()
+    this.#checkSource(local)
     const { indexes, maxTimestamp } = await prepareCopy(this.#log, local)
     this.#checkSource(local)
     let segment = this.#describe(local, maxTimestamp, indexes.transaction.length === 0)

@@ -12,6 +12,7 @@ import { RemoteReader, type SegmentSource } from './remote-reader.ts'
 import type { RemoteServices } from './remote-services.ts'
 import { RepeatedTask } from './repeated-task.ts'
 import { fetchEpochs } from './restore-replica.ts'
+import { resumeLeader } from './resume-leader.ts'
 import type { SegmentChunks } from './segment-chunks.ts'
 import { SegmentCopier } from './segment-copier.ts'
 
@@ -20,7 +21,8 @@ const COPY_GRACE_INTERVALS = 10
 
 interface Role {
   readonly leaderEpoch: number
-  readonly isLeader: boolean
+  /** `resuming`: elected, and not leading yet. */
+  readonly kind: 'leader' | 'follower' | 'resuming'
   readonly ending: AbortController
   readonly tasks: RepeatedTask[]
   /** True when the metadata was read to its end in this role. */
@@ -29,6 +31,8 @@ interface Role {
 
 export class TieredPartition implements SegmentSource {
   readonly id: TopicIdPartition
+  /** The leader epoch in which the log is known to end after the remote records. */
+  resumedEpoch = -1
   readonly #services: RemoteServices
   readonly #chunks: SegmentChunks
   readonly #partition: Partition
@@ -51,9 +55,18 @@ export class TieredPartition implements SegmentSource {
     return this.#hasCaughtUp ? this.#services.metadata.segments(this.id) : undefined
   }
 
+  get isResuming(): boolean {
+    return this.#role.kind === 'resuming'
+  }
+
+  get #roleKind(): Role['kind'] {
+    const { isLeader, leaderId } = this.#partition
+    if (isLeader) return 'leader'
+    return leaderId === this.#services.config.nodeId ? 'resuming' : 'follower'
+  }
+
   onRole(): void {
-    const { leaderEpoch, isLeader } = this.#partition
-    if (leaderEpoch === this.#role.leaderEpoch && isLeader === this.#role.isLeader) return
+    if (this.#partition.leaderEpoch === this.#role.leaderEpoch && this.#roleKind === this.#role.kind) return
     this.#role.ending.abort()
     this.#role = this.#beginRole()
   }
@@ -67,8 +80,9 @@ export class TieredPartition implements SegmentSource {
 
   #beginRole(): Role {
     const services = this.#services
-    const { leaderEpoch, isLeader, log } = this.#partition
-    const role: Role = { leaderEpoch, isLeader, ending: new AbortController(), tasks: [], hasCaughtUp: false }
+    const { leaderEpoch, log } = this.#partition
+    const kind = this.#roleKind
+    const role: Role = { leaderEpoch, kind, ending: new AbortController(), tasks: [], hasCaughtUp: false }
     const { signal } = role.ending
     const repeat = (subject: string, work?: () => Promise<void>): void => {
       const run = async (): Promise<void> => {
@@ -81,13 +95,29 @@ export class TieredPartition implements SegmentSource {
       role.tasks.push(new RepeatedTask(services, subject, run, signal))
     }
     this.#obsolete = []
-    if (!isLeader) repeat(`The deletion of local segments of ${log.name}`)
+    if (kind === 'resuming') {
+      const subject = `${log.name} has no leader: its log is empty, and the search for its remote segments`
+      role.tasks.push(new RepeatedTask(services, subject, () => this.#resume(role), signal))
+    } else if (kind === 'follower') repeat(`The deletion of local segments of ${log.name}`)
     else {
       const copier = new SegmentCopier(services, log, this.id, signal)
       repeat(`Copying ${log.name} to the remote store, and the deletion of its local segments,`, () => copier.copyAll())
       repeat(`The deletion of remote segments of ${log.name}`, () => this.#expire(role, copier))
     }
     return role
+  }
+
+  async #resume({ leaderEpoch, ending }: Role): Promise<void> {
+    const partition = this.#partition
+    const { log } = partition
+    // A truncation may leave the log empty, also one that a full disk holds up.
+    await log.whenIdle()
+    if (log.status !== 'open') throw new Error(`its log is ${log.status}`)
+    if (log.logStartOffset === log.logEndOffset)
+      await resumeLeader(this.#services, this.#chunks, partition, ending.signal)
+    ending.signal.throwIfAborted()
+    this.resumedEpoch = leaderEpoch
+    partition.takeLateRole()
   }
 
   async refresh(ageMsMax = 0): Promise<RemoteSegments> {
@@ -171,7 +201,7 @@ export class TieredPartition implements SegmentSource {
     return {
       topic: this.id.topic,
       partition: this.id.partition,
-      isLeader,
+      isLeader: isLeader || this.isResuming,
       localBytes: log.sizeInBytes,
       remoteBytes: segments?.finishedBytes ?? 0,
       remoteSegments: segments?.segmentCount ?? 0,

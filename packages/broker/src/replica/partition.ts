@@ -81,6 +81,8 @@ export interface PartitionHost extends Omit<CommitRules, 'nowMs' | 'lagMaxMs'> {
   readonly followerQuota: Pick<ReplicationQuota, 'isExceeded' | 'record'>
   /** True when consumers may read from followers, which must then learn the high watermark immediately. */
   readonly isReadAtFollowers: boolean
+  /** False while an elected replica may lack records of its remote store. `takeLateRole` follows. */
+  mayLead(partition: Partition): boolean
   /** Called when the partition becomes a leader or follower, or is removed. */
   onRole(partition: Partition): void
 }
@@ -244,6 +246,7 @@ export class Partition implements RestingSource {
     const isSameEpoch = this.#leader?.leaderEpoch === leaderEpoch
     // A truncation may have been interrupted by a full disk: the new epoch begins at the end of the log after it.
     if (leader !== this.#host.nodeId || (!isSameEpoch && this.log.status === 'truncating')) this.#follow()
+    else if (!isSameEpoch && !this.#host.mayLead(this)) this.#follow()
     else {
       const nowMs = this.#host.nowMs()
       if (isSameEpoch) this.#leader?.setReplicas(replicas, nowMs)
@@ -272,10 +275,12 @@ export class Partition implements RestingSource {
       leader.epochStartOffset = logEndOffset
       this.log.assignEpoch(leader.leaderEpoch, logEndOffset)
     }
-    this.#takeLateRole()
+    this.takeLateRole()
   }
 
-  #takeLateRole(): void {
+  /** Takes the role that a truncation or the host has held up. */
+  takeLateRole(): void {
+    if (this.#truncations > 0) return
     const wasLeader = this.isLeader
     this.#takeRole()
     if (this.isLeader && !wasLeader) this.#onLateLeader?.()
@@ -502,7 +507,7 @@ export class Partition implements RestingSource {
     try {
       await work()
     } finally {
-      if (--this.#truncations === 0) this.#takeLateRole()
+      if (--this.#truncations === 0) this.takeLateRole()
     }
   }
 

@@ -15,6 +15,11 @@ import type { ReplicaManager } from './replica-manager.ts'
 import { isRackAware } from './replica-selector.ts'
 import { ReplicationQuota } from './replication-quota.ts'
 
+interface TieredRoles {
+  updatePartition(partition: Partition): void
+  mayLead(partition: Partition): boolean
+}
+
 export interface ReplicationOptions {
   readonly world: World
   readonly config: BrokerConfig
@@ -24,7 +29,7 @@ export interface ReplicationOptions {
   readonly brokerEpoch: () => number
   readonly connect: ReplicaFetchersOptions['connect']
   /** Undefined on a broker without a remote store. */
-  readonly remote: () => (TieredStorage & { updatePartition(partition: Partition): void }) | undefined
+  readonly remote: () => (TieredStorage & TieredRoles) | undefined
 }
 
 /** The first version of Fetch that has the epoch of the broker (KIP-903). */
@@ -156,6 +161,10 @@ export class Replication implements PartitionHost {
 
   requestIsr(partition: Partition, change: IsrChange, cause: string): void {
     this.#isrChanges.request(partition, change, cause)
+  }
+
+  mayLead(partition: Partition): boolean {
+    return this.#options.remote()?.mayLead(partition) ?? true
   }
 
   onRole(partition: Partition): void {

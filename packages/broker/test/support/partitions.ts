@@ -53,6 +53,10 @@ export class TestHost implements PartitionHost {
     this.changes.push(change)
   }
 
+  mayLead(): boolean {
+    return true
+  }
+
   onRole(): void {}
 }
 

@@ -32,3 +32,9 @@ export async function readTieredPartitions(
 export function readHeldUpPartitions(admin: Admin, brokers: readonly number[]): Promise<TieredPartition[]> {
   return readTiers(admin, brokers, 'tiered')
 }
+
+/** By broker: why its remote store has not worked since its start. */
+export async function readStoreFailures(admin: Admin, brokers: readonly number[]): Promise<[number, string][]> {
+  const stores = await readClusterMetric<{ failure?: string }>(admin, brokers, 'store')
+  return [...stores].flatMap(([id, store]) => (store?.failure === undefined ? [] : [[id, store.failure]]))
+}

@@ -50,6 +50,14 @@ export class ConfigRules {
     return this.#static.get('min.insync.replicas')
   }
 
+  /** The overrides of a new topic. Tiered storage is one of them, not a default, so that Apache Kafka and later starts see it too. */
+  newTopicOverrides(name: string, given: Texts, image: MetadataImage): Texts {
+    const isWanted = this.#static.get('odradek.remote.new.topics.enable') && !name.startsWith('_')
+    if (!isWanted || given.has('remote.storage.enable')) return given
+    if (this.topicConfig(given, image).isCompacted) return given
+    return new Map([...given, ['remote.storage.enable', 'true']])
+  }
+
   /** All settings of a topic with these overrides, by name, for the response to CreateTopics. */
   describeTopic(overrides: Texts, image: MetadataImage): DescribedConfigs {
     return describeTopicConfig(this.#brokerConfig(image), overrides)

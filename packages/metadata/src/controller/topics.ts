@@ -91,7 +91,8 @@ function createTopic(state: ControllerState, topic: NewTopic, records: MetadataR
       apiError('INVALID_CONFIG', `Null value not supported for topic configs: ${nullConfigs.join(',')}`)
     )
   }
-  const configs = new Map(topic.configs.map((config) => [config.name, config.value as string]))
+  const given = new Map(topic.configs.map((config) => [config.name, config.value as string]))
+  const configs = state.options.configRules.newTopicOverrides(topic.name, given, state.image)
   const changes = new Map<string, string | null>(configs)
   const configRecords = changedConfigRecords(state, { type: CONFIG_RESOURCE_TOPIC, name: topic.name }, changes, {
     isNewResource: true

@@ -1,6 +1,6 @@
 // The layout of Aiven's plug-in, which is also the built-in one. A segment is three objects: its records, in chunks that may be
 // compressed one by one; its indexes, one after the other; and a manifest, which is written last and deleted first.
-import { crc32c, OdradekError } from '@odradek/base'
+import { crc32c, OdradekError, type Uuid } from '@odradek/base'
 import type { ChunkedLayoutSettings } from '@odradek/config'
 import { COMPRESSION_LEVELS, compress, decompress } from '@odradek/protocol'
 import { sleep, type World } from '@odradek/world'
@@ -13,17 +13,18 @@ import {
   type RemoteStorage,
   remoteCorrupt
 } from '../remote-storage.ts'
-import type { RemoteSegment } from '../segment-metadata.ts'
-import type { ObjectStore } from '../stores/object-store.ts'
+import type { RemoteSegment, TopicIdPartition } from '../segment-metadata.ts'
+import { checkAccess, type ObjectStore } from '../stores/object-store.ts'
 import { BLOCK_BYTES, findDamagedBlock, withChecksums } from './block-checksums.ts'
 import { decodeCustomMetadata, encodeCustomMetadata, type SegmentKey } from './custom-metadata.ts'
-import { decodeManifest, encodeManifest, type Manifest } from './manifest.ts'
+import { decodeManifest, describeSegment, encodeManifest, type Manifest } from './manifest.ts'
 import { RecentlyUsed } from './recently-used.ts'
-import { PIECE_BYTES, readPieces, segmentName } from './segment-pieces.ts'
+import { PIECE_BYTES, readPieces, segmentName, segmentsWithSuffix } from './segment-pieces.ts'
 
 const MANIFEST_CACHE_BYTES = 8 * 1024 * 1024
 /** Fetches that are smaller than a chunk would otherwise download and decompress it again and again. */
 const CHUNK_CACHE_BYTES = 32 * 1024 * 1024
+const MANIFESTS_AT_ONCE = 16
 /** The low byte of a batch's attributes, whose three lowest bits name the codec. */
 const CODEC_POSITION = 22
 /** zstd makes a chunk at most this much larger. */
@@ -112,9 +113,31 @@ export class ChunkedLayout implements RemoteStorage {
     await this.#store.delete(`${key}.log`, signal, { bytesMax })
   }
 
+  async findSegments(
+    partition: TopicIdPartition,
+    known: ReadonlySet<Uuid>,
+    signal: AbortSignal
+  ): Promise<RemoteSegment[]> {
+    const folder = this.#settings.keyPrefix + partitionPath(partition)
+    const manifests = segmentsWithSuffix(await this.#store.list(folder, signal), 'rsm-manifest')
+    const unknown = manifests.filter(({ segmentId }) => !known.has(segmentId))
+    const describe = async ({ name }: { name: string }): Promise<RemoteSegment[]> => {
+      const bytes = await this.#store.get(`${folder}/${name}`, signal)
+      // A crash may leave the file of a folder store empty.
+      return bytes.length === 0 ? [] : [describeSegment(partition, name, bytes)]
+    }
+    const found: RemoteSegment[] = []
+    for (let first = 0; first < unknown.length; first += MANIFESTS_AT_ONCE)
+      found.push(...(await Promise.all(unknown.slice(first, first + MANIFESTS_AT_ONCE).map(describe))).flat())
+    return found
+  }
+
+  checkAccess(nodeId: number, signal: AbortSignal): Promise<void> {
+    return checkAccess(this.#store, { prefix: this.#settings.keyPrefix, nodeId }, signal)
+  }
+
   #segmentKey(segment: RemoteSegment): SegmentKey {
-    const { topic, topicId, partition } = segment.topicIdPartition
-    const path = `${topic}-${topicId}/${partition}/${segmentName(segment)}`
+    const path = `${partitionPath(segment.topicIdPartition)}/${segmentName(segment)}`
     const custom = segment.customMetadata?.length ? decodeCustomMetadata(segment.customMetadata) : {}
     const key = { prefix: this.#settings.keyPrefix, path, ...custom }
     // Whoever can write to the metadata topic must not reach other files or objects.
@@ -219,3 +242,4 @@ export class ChunkedLayout implements RemoteStorage {
 }
 
 const joinKey = ({ prefix, path }: SegmentKey): string => prefix + path
+const partitionPath = ({ topic, topicId, partition }: TopicIdPartition): string => `${topic}-${topicId}/${partition}`

@@ -1,4 +1,5 @@
 // The layout of Kafka's LocalTieredStorage: a folder for each partition, with a file for each part of a segment. It has no checksums.
+import type { Uuid } from '@odradek/base'
 import {
   type ByteRange,
   clampRange,
@@ -9,9 +10,9 @@ import {
   type RemoteStorage,
   remoteCorrupt
 } from '../remote-storage.ts'
-import type { RemoteSegment } from '../segment-metadata.ts'
-import type { ObjectStore } from '../stores/object-store.ts'
-import { readPieces, segmentName } from './segment-pieces.ts'
+import type { RemoteSegment, TopicIdPartition } from '../segment-metadata.ts'
+import { checkAccess, type ObjectStore } from '../stores/object-store.ts'
+import { readPieces, segmentName, segmentsWithSuffix } from './segment-pieces.ts'
 
 const suffixes: Readonly<Record<IndexType | 'log', string>> = {
   log: 'log',
@@ -24,9 +25,10 @@ const suffixes: Readonly<Record<IndexType | 'log', string>> = {
 
 const entryBytes: Readonly<Partial<Record<IndexType, number>>> = { offset: 8, timestamp: 12, transaction: 34 }
 
+const folderKey = ({ topic, partition, topicId }: TopicIdPartition): string => `${topic}-${partition}-${topicId}`
+
 function fileKey(segment: RemoteSegment, part: IndexType | 'log'): string {
-  const { topic, partition, topicId } = segment.topicIdPartition
-  return `${topic}-${partition}-${topicId}/${segmentName(segment)}.${suffixes[part]}`
+  return `${folderKey(segment.topicIdPartition)}/${segmentName(segment)}.${suffixes[part]}`
 }
 
 export class FilesLayout implements RemoteStorage {
@@ -65,5 +67,20 @@ export class FilesLayout implements RemoteStorage {
 
   async deleteSegment(segment: RemoteSegment, signal: AbortSignal): Promise<void> {
     for (const part of ['log', ...indexTypes] as const) await this.#store.delete(fileKey(segment, part), signal)
+  }
+
+  /** These files do not describe their segment. */
+  async findSegments(partition: TopicIdPartition, known: ReadonlySet<Uuid>, signal: AbortSignal): Promise<never[]> {
+    const folder = folderKey(partition)
+    const logs = segmentsWithSuffix(await this.#store.list(folder, signal), suffixes.log)
+    const unknown = logs.find(({ segmentId }) => !known.has(segmentId))
+    if (unknown === undefined) return []
+    throw remoteCorrupt(
+      `__remote_log_metadata lacks ${unknown.name} of ${this.location}/${folder}: restore that topic, or move the files that it lacks away to give up their records`
+    )
+  }
+
+  checkAccess(nodeId: number, signal: AbortSignal): Promise<void> {
+    return checkAccess(this.#store, { prefix: '', nodeId }, signal)
   }
 }

@@ -3,7 +3,8 @@
 // The plug-in refuses unknown fields, but never reads `remoteLogSegmentMetadata`, so the checksums that it lacks are kept there.
 import { compress, decompress } from '@odradek/protocol'
 import { type ByteRange, type IndexType, indexTypes, remoteCorrupt } from '../remote-storage.ts'
-import type { RemoteSegment } from '../segment-metadata.ts'
+import type { RemoteSegment, TopicIdPartition } from '../segment-metadata.ts'
+import { segmentName } from './segment-pieces.ts'
 
 /** CRC-32C of the indexes, and of each block of the segment before compression. */
 export interface Checksums {
@@ -22,13 +23,19 @@ export interface Manifest {
   readonly checksums: Checksums | undefined
 }
 
+const NUMBER_FIELDS = ['startOffset', 'endOffset', 'maxTimestampMs', 'brokerId', 'eventTimestampMs'] as const
+
 interface ManifestJson {
   version: string
   chunkIndex: { type: string; originalChunkSize: number; originalFileSize: number; transformedChunks?: string }
   segmentIndexes: Record<IndexType, { position: number; size: number } | null>
   compression: boolean
   encryption?: unknown
-  remoteLogSegmentMetadata?: { crc32c?: Omit<Checksums, 'blocks'> & { blocks: string } }
+  remoteLogSegmentMetadata?: Pick<RemoteSegment, (typeof NUMBER_FIELDS)[number]> & {
+    remoteLogSegmentId: { id: string }
+    segmentLeaderEpochs: Record<string, number>
+    crc32c?: Omit<Checksums, 'blocks'> & { blocks: string }
+  }
 }
 
 export function encodeManifest(segment: RemoteSegment, manifest: Manifest): Buffer {
@@ -74,6 +81,43 @@ export function decodeManifest(segment: RemoteSegment, bytes: Buffer): Manifest 
       `The manifest of segment ${segment.segmentId} cannot be used: ${(error as Error).message}`,
       error
     )
+  }
+}
+
+/** The metadata of a segment as its manifest has it. Throws REMOTE_CORRUPT. */
+export function describeSegment(topicIdPartition: TopicIdPartition, name: string, bytes: Buffer): RemoteSegment {
+  try {
+    const json: ManifestJson = JSON.parse(String(bytes))
+    const described = json.remoteLogSegmentMetadata
+    if (described === undefined || !NUMBER_FIELDS.every((field) => Number.isInteger(described[field])))
+      throw new Error('it does not describe its segment')
+    const { startOffset, endOffset, maxTimestampMs, brokerId, eventTimestampMs } = described
+    const leaderEpochs = Object.entries(described.segmentLeaderEpochs).map(([epoch, offset]) => ({
+      leaderEpoch: wholeNumber(Number(epoch), 0),
+      startOffset: offset
+    }))
+    const segment: RemoteSegment = {
+      type: 'segment',
+      topicIdPartition,
+      segmentId: described.remoteLogSegmentId.id,
+      startOffset,
+      endOffset,
+      maxTimestampMs,
+      brokerId,
+      eventTimestampMs,
+      leaderEpochs,
+      sizeInBytes: wholeNumber(json.chunkIndex.originalFileSize, 1),
+      customMetadata: null,
+      state: 'COPY_SEGMENT_STARTED',
+      isTxnIndexEmpty: json.segmentIndexes.transaction === null
+    }
+    const hasEpochs = leaderEpochs.length > 0 && leaderEpochs.every((entry) => Number.isInteger(entry.startOffset))
+    if (name !== `${segmentName(segment)}.rsm-manifest` || endOffset < startOffset || !hasEpochs)
+      throw new Error('it describes another segment')
+    return segment
+  } catch (error) {
+    const remedy = 'restore it, or delete it to give up its records'
+    throw remoteCorrupt(`The manifest ${name} cannot be used: ${(error as Error).message}; ${remedy}`, error)
   }
 }
 

@@ -1,4 +1,4 @@
-import { assert } from '@odradek/base'
+import { assert, type Uuid } from '@odradek/base'
 import type { LogSegmentData } from '../remote-storage.ts'
 import type { RemoteSegment } from '../segment-metadata.ts'
 
@@ -21,4 +21,12 @@ export async function* readPieces(
 /** The name of a segment's objects in both layouts, without the suffix. */
 export function segmentName({ startOffset, segmentId }: RemoteSegment): string {
   return `${String(startOffset).padStart(20, '0')}-${segmentId}`
+}
+
+/** The segments that have an object with this suffix among `names`. */
+export function segmentsWithSuffix(names: readonly string[], suffix: string): { name: string; segmentId: Uuid }[] {
+  return names.flatMap((name) => {
+    const [, segmentId, found] = /^\d{20}-([\w-]{22})\.(.+)$/.exec(name) ?? []
+    return found === suffix ? [{ name, segmentId }] : []
+  })
 }

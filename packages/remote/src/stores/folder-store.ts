@@ -37,6 +37,20 @@ export class FolderStore implements ObjectStore {
     return abortable(this.#unlink(key), signal)
   }
 
+  list(folder: string, signal: AbortSignal): Promise<string[]> {
+    return abortable(this.#list(folder), signal)
+  }
+
+  async #list(folder: string): Promise<string[]> {
+    try {
+      return await this.#disk.readdir(`${this.location}/${folder}`)
+    } catch (error) {
+      if (systemErrorCode(error) !== 'ENOENT') throw this.#unavailable(folder, error)
+      if (!this.#createsRoot) await this.#checkRoot(folder)
+      return []
+    }
+  }
+
   async #write(key: string, content: ObjectContent, signal: AbortSignal): Promise<number> {
     const onDisk = <T>(operation: Promise<T>): Promise<T> => this.#onDisk(key, operation)
     const path = `${this.location}/${key}`

@@ -1,4 +1,4 @@
-import type { ByteRange } from '../remote-storage.ts'
+import { type ByteRange, remoteCorrupt } from '../remote-storage.ts'
 
 /** Bytes in one piece, or in pieces that are made when the store asks for them. */
 export type ObjectContent = Buffer | AsyncIterable<Buffer>
@@ -17,6 +17,22 @@ export interface ObjectStore {
   get(key: string, signal: AbortSignal): Promise<Buffer>
   /** Succeeds when the object does not exist. `bytesMax` says whether an interrupted `put` can have left parts of it. */
   delete(key: string, signal: AbortSignal, options?: { bytesMax: number }): Promise<void>
+  /** The names of the objects whose keys are `folder`, a slash and that name. */
+  list(folder: string, signal: AbortSignal): Promise<string[]>
+}
+
+/** The key is the same at each start, so that interrupted checks leave one object at most. */
+export async function checkAccess(
+  store: ObjectStore,
+  { prefix, nodeId }: { prefix: string; nodeId: number },
+  signal: AbortSignal
+): Promise<void> {
+  const key = `${prefix}odradek-access-check-${nodeId}`
+  const content = Buffer.from(objectName(key))
+  await store.put(key, content, signal)
+  if (!content.equals(await store.get(key, signal)))
+    throw remoteCorrupt(`${store.location} returns other bytes than were written`)
+  await store.delete(key, signal)
 }
 
 export const WHOLE_BYTES_MAX = 256 * 1024 * 1024

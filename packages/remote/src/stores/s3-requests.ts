@@ -106,7 +106,7 @@ export class S3Requests {
     if (code === 'NoSuchBucket') return remoteUnavailable(`${message}: create the bucket, or correct its name`)
     if (status !== 403) return remoteUnavailable(message)
     return remoteUnavailable(
-      `${message}: check the credentials, and their permissions s3:PutObject, s3:GetObject, s3:DeleteObject and s3:AbortMultipartUpload`
+      `${message}: check the credentials, and their permissions s3:PutObject, s3:GetObject, s3:DeleteObject, s3:ListBucket and s3:AbortMultipartUpload`
     )
   }
 }

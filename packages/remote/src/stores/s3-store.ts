@@ -13,6 +13,7 @@ const PARTS_IN_FLIGHT_MAX = 2
 /** MD5 of this many bytes takes a quarter of a millisecond of the event loop. */
 const SLICE_BYTES = 128 * 1024
 const ERROR_BYTES_MAX = 64 * 1024
+const LIST_BYTES_MAX = 4 * 1024 * 1024
 const ABORT_TIMEOUT_MS = 5_000
 
 interface Part {
@@ -77,6 +78,24 @@ export class S3Store implements ObjectStore {
   async delete(key: string, signal: AbortSignal, { bytesMax } = { bytesMax: 0 }): Promise<void> {
     if (bytesMax > PART_BYTES_MIN) await this.#abortUploads(key, signal)
     await this.#requests.send({ method: 'DELETE', key, signal, acceptsCode: 'NoSuchKey' })
+  }
+
+  async list(folder: string, signal: AbortSignal): Promise<string[]> {
+    const names: string[] = []
+    const prefix = `${folder}/`
+    for (let page = {}, previous: string | undefined; ; ) {
+      const query = { 'list-type': '2', prefix, ...page }
+      const request = { method: 'GET', key: '', query, bodyBytesMax: LIST_BYTES_MAX, signal } as const
+      const xml = String((await this.#requests.send(request)).body)
+      // An incomplete list would pass for lost segments.
+      if (!xml.includes('</ListBucketResult>')) throw remoteCorrupt(`${this.location} does not list its objects`)
+      for (const key of xmlTexts(xml, 'Key')) if (key === prefix + objectName(key)) names.push(objectName(key))
+      if (xmlTexts(xml, 'IsTruncated')[0] !== 'true') return names
+      const [token] = xmlTexts(xml, 'NextContinuationToken')
+      if (token === undefined || token === previous) throw remoteCorrupt(`${this.location} does not continue its list`)
+      page = { 'continuation-token': token }
+      previous = token
+    }
   }
 
   async #putBody(
