@@ -6,6 +6,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode, encodeBatch, encodeEndTransactionMarker, FetchRequest } from '@odradek/protocol'
 import { anonymous } from '@odradek/security'
+import { MemoryBudget } from '@odradek/transport'
 import { createSimulation } from '@odradek/world/sim'
 import type { DelayedFetch } from '../src/fetch/delayed-fetch.ts'
 import { FetchSessionCache } from '../src/fetch/fetch-session.ts'
@@ -101,7 +102,7 @@ class Run {
       ),
       authorizer: { allows: () => this.isAllowed },
       quotas: { isActive: false, fetchBytesMax: () => 1 << 20 },
-      responseMemory: { isNearlyFull: false, reserve() {}, release() {} },
+      responseMemory: new MemoryBudget(1 << 30),
       fetchBytesMax: () => 1 << 20
     }
   }

@@ -61,9 +61,32 @@ test('consumers that have stopped reading large responses do not delay one that 
   await createTopic(client, 'topic')
   await produce(client, 'topic', batchOf('a'))
   const { server } = broker
-  for (let stopped = 0; stopped < 25; stopped++) server.responseMemory.reserve(server.fetchBytesMax())
+  for (let stopped = 0; stopped < 25; stopped++) server.responseMemory.reserve(server.fetchBytesMax({ owner: '' }))
   assert.ok(server.responseMemory.isScarce, 'they are closed after a few seconds')
   assert.deepEqual(valuesOf((await fetchOne(client, 'topic', 0)).records), ['a'])
+})
+
+test('an owner with too many unread responses waits, and leaves the others fetches of the full size', async () => {
+  await using broker = await startBroker()
+  const [client, producer] = [await broker.connect(), await broker.connect()]
+  await createTopic(client, 'topic')
+  await produce(client, 'topic', batchOf('a'))
+  const { server } = broker
+  const [own, other] = ['User:ANONYMOUS at 127.0.0.1', 'User:other'].map((owner) => ({ owner }))
+  const fullBytes = server.fetchBytesMax(own)
+  const unreadBytes = server.responseMemory.limitBytes * 0.95
+  const otherShare = server.responseMemory.join(other.owner)
+  otherShare.reserve(unreadBytes)
+  assert.deepEqual([server.fetchBytesMax(own), server.fetchBytesMax(other)], [fullBytes, 1024 * KIB])
+  assert.deepEqual(valuesOf((await fetchOne(client, 'topic', 0)).records), ['a'])
+  otherShare.release(unreadBytes)
+  const ownShare = server.responseMemory.seenBy(own.owner)
+  ownShare.reserve(unreadBytes)
+  assert.equal(server.fetchBytesMax(other), fullBytes)
+  const fetched = fetchOne(client, 'topic', 0)
+  for (const value of ['b', 'c']) await produce(producer, 'topic', batchOf(value))
+  ownShare.release(unreadBytes)
+  assert.deepEqual(valuesOf((await fetched).records), ['a', 'b', 'c'])
 })
 
 async function describeControllers(client: RawClient, paddingBytes: number): Promise<number> {

@@ -2,15 +2,14 @@
 // stop reading and continue in the order of their requests. One holder may exceed a full budget, so that partly received frames can never
 // block each other forever; the real bound is therefore the limit plus one frame.
 //
-// Each principal has a share, of which at most COUNTED_SHARE counts for the others: a principal that uses all of it leaves them a quarter.
-// The total can therefore exceed the limit by up to a quarter, and by one frame more.
+// Each principal has a share as large as the budget, of which at most `countedShare` counts for the others: a principal that uses all of it
+// leaves them the rest. The total can therefore exceed the limit by that rest, and by one frame more.
 
 export interface BudgetHolder {
   /** Called when there is room again. */
   onBudget(): void
 }
 
-const COUNTED_SHARE = 0.75
 /** Patient holders, which are the fetches of consumers, leave the rest of a budget to all other answers. */
 const PATIENT_SHARE = 15 / 16
 /** Beyond this share fetches get small responses and peers that do not read are closed, so that those which read need not wait. */
@@ -18,6 +17,7 @@ const AMPLE_SHARE = 0.75
 
 export class MemoryBudget {
   readonly limitBytes: number
+  readonly countedBytesMax: number
   #usedBytes = 0
   /** The used bytes that belong to no holder and are released independently: see `pin`. */
   #pinnedBytes = 0
@@ -26,8 +26,9 @@ export class MemoryBudget {
   readonly #patient = new Set<BudgetHolder>()
   readonly #shares = new Map<string, MemoryShare>()
 
-  constructor(limitBytes: number) {
+  constructor(limitBytes: number, countedShare = 0.75) {
     this.limitBytes = limitBytes
+    this.countedBytesMax = limitBytes * countedShare
   }
 
   get usedBytes(): number {
@@ -47,6 +48,11 @@ export class MemoryBudget {
     return this.roomBytes <= 0
   }
 
+  /** While this is false, no share has less room than the whole budget, and none needs to be looked up. */
+  get isInDemand(): boolean {
+    return this.#usedBytes >= this.countedBytesMax
+  }
+
   /** True when patient holders wait. */
   get isNearlyFull(): boolean {
     return this.#usedBytes >= this.limitBytes * PATIENT_SHARE
@@ -63,6 +69,11 @@ export class MemoryBudget {
   part(share: MemoryShare): void {
     share.connections--
     if (share.connections === 0) this.#shares.delete(share.principal)
+  }
+
+  /** The limits that a principal sees. Without a connection it has no bytes of its own. */
+  seenBy(principal: string): MemoryBudget | MemoryShare {
+    return this.#shares.get(principal) ?? this
   }
 
   isExempt(holder: BudgetHolder): boolean {
@@ -160,6 +171,34 @@ export class MemoryShare {
     return this.#own.isFull || this.#all.isFull
   }
 
+  get roomBytes(): number {
+    return Math.min(this.#own.roomBytes, this.#all.roomBytes)
+  }
+
+  get isScarce(): boolean {
+    return this.roomBytes <= 0
+  }
+
+  get isNearlyFull(): boolean {
+    return this.#own.isNearlyFull || this.#all.isNearlyFull
+  }
+
+  hasRoomFor(holder: BudgetHolder): boolean {
+    return this.#own.hasRoomFor(holder) && this.#all.hasRoomFor(holder)
+  }
+
+  endExemption(holder: BudgetHolder): void {
+    this.#own.endExemption(holder)
+    this.#all.endExemption(holder)
+  }
+
+  /** A connection leaves the share with so many bytes. */
+  part(holder: BudgetHolder, bytes: number): void {
+    this.release(bytes)
+    this.leave(holder)
+    this.#all.part(this)
+  }
+
   reserve(bytes: number): void {
     this.#own.reserve(bytes)
     this.#count()
@@ -182,7 +221,7 @@ export class MemoryShare {
 
   /** Holders woken by a release may already have counted their bytes. */
   #count(): void {
-    const change = Math.min(this.#own.usedBytes, this.#own.limitBytes * COUNTED_SHARE) - this.#countedBytes
+    const change = Math.min(this.#own.usedBytes, this.#all.countedBytesMax) - this.#countedBytes
     this.#countedBytes += change
     if (change > 0) this.#all.reserve(change)
     else if (change < 0) this.#all.release(-change)

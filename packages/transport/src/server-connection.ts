@@ -143,6 +143,8 @@ export class ServerConnection implements BudgetHolder {
   #isProducer = false
   /** The principal's share of the memory for requests. */
   #share: MemoryShare
+  /** The owner's share of the memory for responses. */
+  #responseShare: MemoryShare
   #paused = false
   #draining = false
   #flushScheduled = false
@@ -162,6 +164,7 @@ export class ServerConnection implements BudgetHolder {
     this.socket = options.socket
     this.identity = options.identity
     this.#share = options.requestMemory.join(this.#principal)
+    this.#responseShare = options.responseMemory.join(this.identity?.owner ?? '')
     this.#reader = new FrameReader(() => options.requestBytesMax(this), options.buffers)
     this.#lastActiveMs = options.world.clock.monotonicMs()
     options.socket.setHandlers({
@@ -207,9 +210,9 @@ export class ServerConnection implements BudgetHolder {
     return this.#slots.length > 0 ? 0 : now - this.#lastActiveMs
   }
 
-  /** True when the peer does not read its responses. */
+  /** True when the peer does not read its responses, and memory for them is scarce. */
   get isStalled(): boolean {
-    return this.#draining
+    return this.#draining && this.#responseShare.isScarce
   }
 
   /** The time since the first byte of an incomplete frame, ms; 0 without one. */
@@ -355,14 +358,10 @@ export class ServerConnection implements BudgetHolder {
     if (this.isClosed) return
     this.#enter('closed')
     this.#mute?.cancel()
-    const { requestMemory, responseMemory } = this.#options
-    this.#share.release(this.#reservedBytes)
-    responseMemory.release(this.#unwrittenBytes)
+    this.#share.part(this, this.#reservedBytes)
+    this.#responseShare.part(this, this.#unwrittenBytes)
     this.#reservedBytes = 0
     this.#unwrittenBytes = 0
-    this.#share.leave(this)
-    requestMemory.part(this.#share)
-    responseMemory.leave(this)
     this.#reader.clear()
     this.#next = undefined
     this.#outgoing = []
@@ -418,7 +417,7 @@ export class ServerConnection implements BudgetHolder {
       this.#mute === undefined &&
       this.#isItsTurn(frame) &&
       this.#options.loopShares.mayStart(this.identity?.owner ?? '', this) &&
-      this.#options.responseMemory.mayGrow(this)
+      this.#responseShare.mayGrow(this)
     )
   }
 
@@ -575,9 +574,8 @@ export class ServerConnection implements BudgetHolder {
     if (this.isClosed || this.#outgoing.length === 0) return
     // The list itself is old, and would keep the responses alive until a full collection if it were handed over.
     const buffers = this.#outgoing.splice(0)
-    this.#options.responseMemory.reserve(this.#outgoingBytes)
-    this.#unwrittenBytes += this.#outgoingBytes
-    this.sentBytes += this.#outgoingBytes
+    const writtenBytes = this.#outgoingBytes
+    this.sentBytes += writtenBytes
     this.#outgoingBytes = 0
     if (this.#timed.length > 0) {
       const nowMs = this.#options.world.clock.monotonicMs()
@@ -589,7 +587,7 @@ export class ServerConnection implements BudgetHolder {
     const hasRoom = this.socket.write(buffers)
     if (!hasRoom) this.#draining = true
     else if (this.#sending.length > 0) this.#recordSendTimes()
-    this.#settleResponseMemory()
+    this.#settleResponseMemory(writtenBytes)
     this.#releaseSent()
   }
 
@@ -599,14 +597,15 @@ export class ServerConnection implements BudgetHolder {
     this.#sending.length = 0
   }
 
-  /** Releases memory of responses that the kernel has taken. */
-  #settleResponseMemory(): void {
-    const { responseMemory } = this.#options
-    const unwritten = this.#draining ? Math.min(this.socket.bufferedBytes, this.#unwrittenBytes) : 0
-    const taken = this.#unwrittenBytes - unwritten
+  /** Counts the bytes of responses that the kernel has not taken. */
+  #settleResponseMemory(writtenBytes = 0): void {
+    if (this.isClosed) return
+    const unwritten = this.#draining ? Math.min(this.socket.bufferedBytes, this.#unwrittenBytes + writtenBytes) : 0
+    const change = unwritten - this.#unwrittenBytes
     this.#unwrittenBytes = unwritten
-    if (taken > 0) responseMemory.release(taken)
-    if (unwritten === 0) responseMemory.endExemption(this)
+    if (change > 0) this.#responseShare.reserve(change)
+    else if (change < 0) this.#responseShare.release(-change)
+    if (unwritten === 0) this.#responseShare.endExemption(this)
   }
 
   #endIfDrained(): void {
@@ -653,13 +652,15 @@ export class ServerConnection implements BudgetHolder {
 
   /** The client has authenticated, or has changed its identity. */
   #changeShare(): void {
-    const { requestMemory } = this.#options
-    const before = this.#share
-    this.#share = requestMemory.join(this.#principal)
+    const [requests, responses] = [this.#share, this.#responseShare]
+    this.#share = this.#options.requestMemory.join(this.#principal)
+    this.#responseShare = this.#options.responseMemory.join(this.identity?.owner ?? '')
     this.#share.reserve(this.#reservedBytes)
-    before.release(this.#reservedBytes)
-    before.leave(this)
-    requestMemory.part(before)
+    this.#responseShare.reserve(this.#unwrittenBytes)
+    // A release may wake this connection, which changes its bytes.
+    const unwrittenBytes = this.#unwrittenBytes
+    requests.part(this, this.#reservedBytes)
+    responses.part(this, unwrittenBytes)
   }
 
   #release(bytes: number): void {

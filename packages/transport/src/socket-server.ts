@@ -217,7 +217,7 @@ export class SocketServer {
   }
 
   #closeExpired(): void {
-    const { world, responseMemory } = this.#options
+    const { world } = this.#options
     const now = world.clock.monotonicMs()
     const knownIdleMs = this.#options.idleMs()
     const frameDeadlineMs = this.#options.frameDeadlineMs?.() ?? FRAME_DEADLINE_MS
@@ -234,7 +234,7 @@ export class SocketServer {
           `Closing connection ${connection.id}: a request took longer than ${frameDeadlineMs} ms to arrive`
         )
         connection.destroy()
-      } else if (connection.isStalled && responseMemory.isScarce && quietMs > STALL_MS) {
+      } else if (connection.isStalled && quietMs > STALL_MS) {
         this.#log.log(
           'WARN',
           'stalled',

@@ -514,6 +514,26 @@ describe('memory of responses', () => {
 })
 
 describe('full memory of responses', () => {
+  test('delays only the owner that does not read, also when it has logged in after connecting', async () => {
+    const { fake, connect, responseMemory } = setUp({ responseBytes: 100 })
+    const alice = new Identity({ principal: { type: 'User', name: 'alice' }, host: '10.0.0.1', proof: 'PLAIN' })
+    const [stalled, exempt, waiting] = ['s', 'e', 'w'].map((id) => connect(id))
+    for (const { connection } of [stalled, exempt, waiting]) connection.identity = alice
+    stalled.socket.peerReads = false
+    stalled.socket.receive(frame('big'))
+    await fake.turn()
+    exempt.socket.receive(frame('wait1'))
+    waiting.socket.receive(frame('echo2'))
+    const other = connect('o')
+    other.socket.receive(frame('echo3'))
+    await fake.turn()
+    assert.deepEqual([waiting.socket.answers, other.socket.answers], [[], ['echo3']])
+    assert.equal(stalled.connection.isStalled, true)
+    stalled.connection.destroy()
+    await fake.turn()
+    assert.deepEqual([waiting.socket.answers, responseMemory.usedBytes], [['echo2'], 0])
+  })
+
   test('delays a request even if the response before it is sent meanwhile', async () => {
     const { fake, handler, connect, socket: first } = setUp({ responseBytes: 100 })
     const second = connect('c2').socket

@@ -167,7 +167,7 @@ class Fetch {
     const follower = fetchingFollower(request, context)
     const quotaBytes =
       follower === undefined ? broker.quotas.fetchBytesMax(context.identity, context.clientId) : request.maxBytes
-    const maxBytes = Math.max(0, Math.min(request.maxBytes, quotaBytes, broker.fetchBytesMax()))
+    const maxBytes = Math.max(0, Math.min(request.maxBytes, quotaBytes, broker.fetchBytesMax(context.identity)))
     const mayBeFollower = follower === undefined && context.apiVersion >= FETCH_FROM_FOLLOWERS_VERSION
     const refuses = checkFollower(broker, follower, context)
     const reader = mayBeFollower && request.rackId !== '' && isRackAware(broker.config) ? request : undefined
@@ -188,13 +188,14 @@ class Fetch {
 
   /** Consumers wait while clients have too many unread responses. Followers do not, because producers wait for them. */
   start(): Outcome | Promise<Outcome> {
-    const { responseMemory } = this.#broker
-    if (!responseMemory.isNearlyFull || this.#limits.follower !== undefined) return this.run()
+    if (!this.#broker.responseMemory.isInDemand || this.#limits.follower !== undefined) return this.run()
+    const responseMemory = this.#broker.responseMemory.seenBy(this.#context.identity.owner)
+    if (!responseMemory.isNearlyFull) return this.run()
     return new Promise((resolve, reject) => {
       const holder = {
         onBudget: () => {
           this.#context.whenAbandoned(undefined)
-          new Promise<Outcome>((started) => started(this.run())).then(resolve, reject)
+          new Promise<Outcome>((started) => started(this.start())).then(resolve, reject)
         }
       }
       this.#context.whenAbandoned(() => responseMemory.leave(holder))
@@ -273,7 +274,7 @@ class Fetch {
     let bytes = 0
     for (const { maxBytes } of entries) bytes += Math.max(0, maxBytes)
     const reserved = Math.min(bytes, this.#limits.maxBytes)
-    const { responseMemory } = this.#broker
+    const responseMemory = this.#broker.responseMemory.seenBy(this.#context.identity.owner)
     responseMemory.reserve(reserved)
     return reads.finally(() => responseMemory.release(reserved))
   }

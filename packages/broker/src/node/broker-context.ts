@@ -37,7 +37,7 @@ export interface BrokerContext extends NodeContext {
   /** Bytes of responses that clients have not read yet, including those that are being read from files. */
   readonly responseMemory: MemoryBudget
   /** fetch.max.bytes, or less while memory for responses is short. */
-  fetchBytesMax(): number
+  fetchBytesMax(client: { readonly owner: string }): number
   /** The log of the partition has begun to move to another directory. */
   onLogMoving(partition: Partition): void
 }

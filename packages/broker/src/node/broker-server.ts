@@ -266,9 +266,10 @@ export class BrokerServer implements BrokerContext {
     return this.#node.listeners.endpointFor(context)
   }
 
-  fetchBytesMax(): number {
-    const { limitBytes, roomBytes } = this.#node.listeners.responseMemory
-    const share = Math.max(RESPONSE_BYTES_MIN, Math.floor(Math.min(limitBytes * RESPONSE_SHARE, roomBytes)))
+  fetchBytesMax({ owner }: Pick<RequestContext['identity'], 'owner'>): number {
+    const all = this.#node.listeners.responseMemory
+    const { roomBytes } = all.isInDemand ? all.seenBy(owner) : all
+    const share = Math.max(RESPONSE_BYTES_MIN, Math.floor(Math.min(all.limitBytes * RESPONSE_SHARE, roomBytes)))
     return Math.min(this.config.get('fetch.max.bytes'), share)
   }
 

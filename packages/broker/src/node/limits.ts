@@ -19,6 +19,8 @@ const MEMORY_SHARE = 0.25
 /** About as much as a disk writes in a tenth of a second. More requests in flight would add no throughput and cost page faults. */
 const REQUEST_BYTES_MAX = 32 * 1024 ** 2
 const RESPONSE_BYTES_MAX = 128 * 1024 ** 2
+/** An owner that reads nothing leaves the others room for responses of the full size. */
+export const COUNTED_RESPONSE_SHARE = 5 / 8
 
 /** An address of this machine. Its many processes do not share the limit of one address. */
 export function isLoopback(address: string): boolean {

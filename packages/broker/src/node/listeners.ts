@@ -8,7 +8,13 @@ import type { Authentication } from '../authentication/authentication.ts'
 import type { ClientQuotas } from '../quotas/client-quotas.ts'
 import type { RequestFacts } from '../request/request-context.ts'
 import { HandlerSlot } from './handler-slot.ts'
-import { connectionLimitsFrom, isLoopback, requestMemoryFrom, responseMemoryFrom } from './limits.ts'
+import {
+  COUNTED_RESPONSE_SHARE,
+  connectionLimitsFrom,
+  isLoopback,
+  requestMemoryFrom,
+  responseMemoryFrom
+} from './limits.ts'
 
 export interface ListenersOptions {
   readonly authentication: Authentication
@@ -63,7 +69,7 @@ export class Listeners {
       }))
     this.#quotas = { broker: newQuotas(), controller: newQuotas() }
     this.requestMemory = new MemoryBudget(requestMemoryFrom(config, memoryBytes))
-    this.responseMemory = new MemoryBudget(responseMemoryFrom(memoryBytes))
+    this.responseMemory = new MemoryBudget(responseMemoryFrom(memoryBytes), COUNTED_RESPONSE_SHARE)
     this.#controllerMemory = {
       requestMemory: new MemoryBudget(this.requestMemory.limitBytes),
       responseMemory: new MemoryBudget(this.responseMemory.limitBytes)

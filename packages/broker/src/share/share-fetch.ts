@@ -22,7 +22,7 @@ import type { Sharing } from './sharing.ts'
 interface ShareFetchSources extends ReadSources, Authorizing {
   readonly config: BrokerConfig
   readonly sharing: Sharing
-  fetchBytesMax(): number
+  fetchBytesMax(client: { readonly owner: string }): number
 }
 
 export interface ShareFetchOptions {
@@ -143,7 +143,7 @@ export class ShareFetch {
     isLast: boolean
   ): Promise<{ reads: SharedRead[]; missingBytes: number }> {
     const { minBytes, maxBytes: wantedBytes, maxRecords } = this.#options
-    const maxBytes = Math.min(wantedBytes, this.#broker.fetchBytesMax())
+    const maxBytes = Math.min(wantedBytes, this.#broker.fetchBytesMax(this.#context.identity))
     const partitions = [...readable.keys()]
     // Clients allow 50 MB and take 500 records by default, so the size of the earlier records limits the read.
     const readBytes = ({ recordBytes = maxBytes }: SharePartition) =>
