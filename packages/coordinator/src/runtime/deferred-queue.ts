@@ -6,6 +6,9 @@ interface Deferred {
   readonly complete: (errorCode: number) => void
 }
 
+/** Takes the place of a completed item, whose callback would keep its request in memory. */
+const COMPLETED: Deferred = { offset: 0, deadlineMs: 0, complete: () => undefined }
+
 export class DeferredQueue {
   #items: Deferred[] = []
   #head = 0
@@ -35,7 +38,8 @@ export class DeferredQueue {
   }
 
   #take(): Deferred {
-    const item = this.#items[this.#head++]
+    const item = this.#items[this.#head]
+    this.#items[this.#head++] = COMPLETED
     if (this.#head > 1024 && this.#head * 2 > this.#items.length) {
       this.#items = this.#items.slice(this.#head)
       this.#head = 0

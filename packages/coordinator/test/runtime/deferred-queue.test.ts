@@ -1,0 +1,22 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { queryObjects } from 'node:v8'
+import { DeferredQueue } from '../../src/runtime/deferred-queue.ts'
+
+class Request {
+  errorCode = -1
+}
+
+function defer(queue: DeferredQueue, offset: number): void {
+  const request = new Request()
+  queue.add(offset, 0, (errorCode) => {
+    request.errorCode = errorCode
+  })
+}
+
+test('a request is not kept in memory after its response', () => {
+  const queue = new DeferredQueue()
+  for (let offset = 1; offset <= 100; offset++) defer(queue, offset)
+  queue.completeUpTo(97)
+  assert.deepEqual([queryObjects(Request, { format: 'count' }), queue.size], [3, 3])
+})
