@@ -14,11 +14,17 @@ const EXPANDED_LENGTH_MAX = 5_000
 const FOLDED_CHARACTERS_MAX = 70_000
 /** A class such as `\pL` has hundreds of ranges, which the compiler sorts. */
 const UNICODE_CLASSES_MAX = 16
-/** The instructions times characters in one turn of the event loop: some thousand ordinary names, or 50 ms for the worst expressions. */
+/** The instructions times characters in one turn of the event loop: some thousand ordinary names, or 12 ms for the worst expressions. */
 export const SLICE_STEPS = 500_000
 
 /** An escape, a class of characters, a counted repetition, or one character. */
 const TOKEN = /\\Q.*?(?:\\E|$)|\\[pPx]\{[^}]*\}|\\.|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]\\])*\]|\{(\d+)(?:,(\d*))?\}|./gs
+
+/**
+ * An alternative that matches nothing. With it the engine builds no tables for an expression that begins with `^`, which take the time
+ * of its instructions times the ranges of their classes.
+ */
+const NEVER = '\\b\\B|'
 
 /** Undefined: the expression is valid. */
 export function regexProblem(regex: string): string | undefined {
@@ -33,14 +39,19 @@ export function regexProblem(regex: string): string | undefined {
     compileRe2(regex)
     return undefined
   } catch (error) {
-    return errorText(error)
+    return errorText(error).replace(NEVER, '')
   }
 }
 
 /** Throws for an invalid expression. */
 export function compileRe2(regex: string): RE2JS {
   const engine: { RE2JS: typeof RE2JS } = createRequire(import.meta.url)('re2js')
-  return engine.RE2JS.compile(regex)
+  return engine.RE2JS.compile(NEVER + regex)
+}
+
+/** `matches` of the expression itself would build an automaton, whose cost `matchCost` does not bound. */
+export function matchesWhole(expression: RE2JS, text: string): boolean {
+  return expression.matcher(text).matches()
 }
 
 /** The most steps of one match. */

@@ -8,7 +8,8 @@ import {
   ListTransactionsRequest,
   OffsetCommitRequest
 } from '@odradek/protocol'
-import { regexProblem } from '../src/re2.ts'
+import { RE2JS } from 're2js'
+import { compileRe2, matchesWhole, regexProblem } from '../src/re2.ts'
 import { GroupBench } from './support/group-bench.ts'
 import { TransactionBench } from './support/transaction-bench.ts'
 
@@ -51,6 +52,33 @@ test('groups that were loaded count for the node', async () => {
   const after = await countAccepted((index) => commit(bench, 'mallory', `h${index}`))
   assert.ok(after > 0 && after < before)
   assert.equal(await commit(bench, 'mallory', 'g0', 1), NONE)
+})
+
+test('a principal that invents groups after each failover still leaves room for the others', async () => {
+  const bench = await GroupBench.start({ config: { stateBytesMax } })
+  for (const round of ['a', 'b', 'c']) {
+    assert.ok((await countAccepted((index) => commit(bench, 'mallory', `${round}${index}`))) > 0)
+    assert.equal(await commit(bench, 'alice', `shop-${round}`), NONE)
+    await bench.failOver()
+  }
+})
+
+test('the growth of a loaded group counts for its sender', async () => {
+  const bench = await GroupBench.start({ config: { stateBytesMax } })
+  for (const owner of ['mallory', 'alice']) await commit(bench, owner, owner)
+  await bench.failOver()
+  assert.ok((await countAccepted((index) => commit(bench, 'mallory', 'mallory', index))) > 50)
+  assert.deepEqual([await commit(bench, 'alice', 'alice', 1), await commit(bench, 'alice', 'new')], [NONE, NONE])
+})
+
+test('groups beyond the limit are loaded, and their offsets can be replaced', async () => {
+  let bytesMax = 100_000
+  const bench = await GroupBench.start({ config: { stateBytesMax: () => bytesMax } })
+  const groups = await countAccepted((index) => commit(bench, 'alice', `g${index}`))
+  bytesMax = 10_000
+  await bench.failOver()
+  for (let index = 0; index < groups; index++) assert.equal(await commit(bench, 'alice', `g${index}`), NONE)
+  assert.equal(await commit(bench, 'alice', 'new'), REFUSED)
 })
 
 test('members of both protocols count by the length of their names', async () => {
@@ -148,4 +176,22 @@ test('expressions that are slow to compile are refused, and ordinary ones are no
   assert.match(regexProblem('\\pL'.repeat(17)) ?? '', /Unicode classes/)
   for (const regex of ['(?i)orders-[a-z0-9]+-(eu|us)', '[\\p{L}\\d]{1,64}', '[B-\u{1E942}]+'])
     assert.equal(regexProblem(regex), undefined)
+})
+
+test('expressions keep their meaning and their errors, and the engine builds no tables for them', () => {
+  const parts = ['', '^', '$', 'a', 'b|', '*', '{2}', '(?i)', '(', ')', '\\Q', '\\b', '[^a]?']
+  const texts = ['', 'a', 'A', 'aa', 'b', 'ab', ')']
+  for (const regex of parts.flatMap((first) => parts.flatMap((second) => parts.map((last) => first + second + last)))) {
+    let plain: RE2JS
+    try {
+      plain = RE2JS.compile(regex)
+    } catch (error) {
+      assert.equal(regexProblem(regex), (error as Error).message)
+      continue
+    }
+    const own = compileRe2(regex)
+    for (const text of texts) assert.equal(matchesWhole(own, text), plain.matches(text), `${regex} and ${text}`)
+  }
+  const hasTables = (expression: RE2JS) => (expression.re2() as unknown as { onepass: unknown }).onepass !== null
+  assert.deepEqual([hasTables(RE2JS.compile('^\\pL{9}$')), hasTables(compileRe2('^\\pL{9}$'))], [true, false])
 })

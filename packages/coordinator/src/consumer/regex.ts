@@ -3,7 +3,7 @@
 import type { MetadataImage } from '@odradek/metadata'
 import { ConsumerGroupRegularExpressionValue } from '@odradek/protocol'
 import type { RE2JS } from 're2js'
-import { compileRe2, matchCost, SLICE_STEPS } from '../re2.ts'
+import { compileRe2, matchCost, matchesWhole, SLICE_STEPS } from '../re2.ts'
 import { type ConsumerGroupRecord, consumerRecord } from './records.ts'
 
 export class RegexMatch {
@@ -33,7 +33,7 @@ export class RegexMatch {
       }
       const { name } = next.value
       steps += matchCost(this.#pattern, name)
-      if (this.#pattern.matches(name) && this.#maySee(name)) this.topics.push(name)
+      if (matchesWhole(this.#pattern, name) && this.#maySee(name)) this.topics.push(name)
     }
     return false
   }

@@ -87,6 +87,7 @@ export class GroupState {
 
   /** Returns whether the group may be created or may grow. */
   hasRoomFor(groupId: string): boolean {
+    this.memory.claim(groupId)
     return this.#nodeMemory?.hasRoom(this.memory, groupId) ?? true
   }
 
@@ -173,10 +174,15 @@ export class GroupState {
   /** Keeps the membership in memory, because it now contains more than the record. */
   keep(group: ClassicGroup): void {
     this.#classicGroups.set(group.groupId, group)
-    const owner = this.memory.owner(group.groupId)
+    let owner = this.memory.owner(group.groupId)
+    let countedBytes = 0
     group.countMetadataWith((bytes) => {
       this.metrics.memberMetadataBytes += bytes
-      this.#nodeMemory?.addUnlogged(owner, bytes)
+      this.#nodeMemory?.addUnlogged(owner, -countedBytes)
+      // A loaded group gets its owner when it grows.
+      if (bytes > 0) owner ||= this.memory.owner(group.groupId)
+      countedBytes += bytes
+      this.#nodeMemory?.addUnlogged(owner, countedBytes)
     })
   }
 

@@ -1,5 +1,6 @@
 // The memory that groups and transactional ids take on a node, and the shares of their owners. The owner of an id is the principal whose
-// request created it. The log does not contain owners, so ids that were loaded count only for the node. Sizes are estimates.
+// request created it. The log does not contain owners: a loaded group gets the first principal that enlarges it, and until then it
+// makes all shares smaller, so that a restart gives no principal the room of the others. Sizes are estimates.
 //
 // New ids are refused earlier than the growth of existing ones, and one owner earlier than the others, so that a client that invents ids
 // stops neither running applications nor other principals. Requests that need no more memory are never refused.
@@ -26,6 +27,7 @@ interface Account {
 export class ShardMemory {
   /** The owner of the ids that the next records create. */
   sender = NO_OWNER
+  #claim: { readonly id: string; readonly owner: string } | undefined
   readonly #registry: SnapshotRegistry
   readonly #accounts: TimelineMap<string, Account>
   readonly #byOwner: TimelineMap<string, number>
@@ -52,14 +54,22 @@ export class ShardMemory {
   }
 
   owner(id: string): string {
-    return this.#accounts.get(id)?.owner ?? this.sender
+    const owner = this.#accounts.get(id)?.owner ?? this.sender
+    return owner === NO_OWNER && this.#claim?.id === id ? this.#claim.owner : owner
+  }
+
+  /** If the id has no owner, the sender becomes it with the id's next growth. */
+  claim(id: string): void {
+    if (this.#accounts.get(id)?.owner === NO_OWNER) this.#claim = { id, owner: this.sender }
   }
 
   add(id: string, bytes: number): void {
     const account = this.#accounts.get(id) ?? this.#open(id)
     if (bytes === 0) return
-    this.#accounts.set(id, { ...account, bytes: account.bytes + bytes })
-    this.#count(account.owner, bytes)
+    const owner = account.owner === NO_OWNER && bytes > 0 ? this.owner(id) : account.owner
+    this.#accounts.set(id, { ...account, owner, bytes: account.bytes + bytes })
+    if (owner !== account.owner) this.#count(account.owner, -account.bytes)
+    this.#count(owner, owner === account.owner ? bytes : account.bytes + bytes)
   }
 
   /** Counts a record in place of the previous one with the same key; 0 for its tombstone. */
@@ -101,6 +111,8 @@ export interface NodeMemoryOptions {
   /** Undefined: no limit. */
   readonly bytesMax: (() => number) | undefined
   readonly shards: () => readonly ShardMemory[]
+  /** Idle ids make room, so those without an owner need not make the shares smaller. */
+  readonly expiresEarly?: boolean
 }
 
 /** The sum of all shards of a coordinator. */
@@ -144,13 +156,17 @@ export class NodeMemory {
     if (bytesMax === undefined) return undefined
     const shares = shard.has(id) ? GROWTH : NEW_IDS
     const owner = shard.owner(id)
+    let unownedBytes = this.#unlogged.get(NO_OWNER) ?? 0
     let ownBytes = this.#unlogged.get(owner) ?? 0
     let allBytes = this.#unloggedBytes
     for (const each of this.#options.shards()) {
       ownBytes += each.bytes(owner)
       allBytes += each.bytes()
+      unownedBytes += each.bytes(NO_OWNER)
     }
-    if (owner !== NO_OWNER && ownBytes >= bytesMax * shares.owner) return { owner, bytes: ownBytes }
+    const sharedBytes = this.#options.expiresEarly === true ? bytesMax : bytesMax - unownedBytes / shares.node
+    const shareBytes = sharedBytes * shares.owner
+    if (owner !== NO_OWNER && shareBytes > 0 && ownBytes >= shareBytes) return { owner, bytes: ownBytes }
     return allBytes < bytesMax * shares.node ? undefined : { bytes: allBytes }
   }
 

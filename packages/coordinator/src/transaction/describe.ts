@@ -5,7 +5,7 @@ import {
   type Input,
   type ListTransactionsRequest
 } from '@odradek/protocol'
-import { compileRe2, matchCost, SLICE_STEPS } from '../re2.ts'
+import { compileRe2, matchCost, matchesWhole, SLICE_STEPS } from '../re2.ts'
 import { TRANSACTION_STATES, type TransactionMetadata } from './transaction-metadata.ts'
 
 type Described = Input<DescribeTransactionsResponse['transactionStates'][number]>
@@ -25,7 +25,7 @@ export function describeTransaction(transactionalId: string, metadata: Transacti
 }
 
 /** Ids can be a hundred times as long as topic names, and one match cannot be interrupted. */
-const ID_STEPS_MAX = 4 * SLICE_STEPS
+const ID_STEPS_MAX = 3 * SLICE_STEPS
 
 const USUAL_ID_LENGTH_MAX = 1_024
 
@@ -45,7 +45,7 @@ export async function matchIds<Entry extends { readonly transactionalId: string 
     const steps = matchCost(expression, entry.transactionalId)
     if (steps > ID_STEPS_MAX && entry.transactionalId.length > USUAL_ID_LENGTH_MAX) continue
     if (steps > ID_STEPS_MAX) return undefined
-    if (expression.matches(entry.transactionalId)) found.push(entry)
+    if (matchesWhole(expression, entry.transactionalId)) found.push(entry)
     sliceSteps += steps
     if (sliceSteps < SLICE_STEPS) continue
     sliceSteps = 0

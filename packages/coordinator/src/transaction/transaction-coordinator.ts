@@ -88,7 +88,13 @@ export class TransactionCoordinator {
     this.#options = options
     const { world, config, log } = options
     const shards = () => this.#runtime.shards().map(({ memory }) => memory)
-    this.#memory = new NodeMemory({ world, subject: 'transactional ids', bytesMax: config.stateBytesMax, shards })
+    this.#memory = new NodeMemory({
+      world,
+      subject: 'transactional ids',
+      bytesMax: config.stateBytesMax,
+      shards,
+      expiresEarly: true
+    })
     this.#runtime = new CoordinatorRuntime<TransactionShard, TransactionRecord>({
       world,
       topic: TRANSACTION_STATE_TOPIC,
