@@ -74,7 +74,7 @@ export const zookeeperMutants: readonly Mutant[] = [
   bug(
     'an event is sent before its transaction is in the log',
     'request-processor',
-    ['type, path, transaction.zxid)', 'type, path)'],
+    ['send(event, transaction.zxid)', 'send(event, this.#tree.lastZxid)'],
     PROCESSOR
   ),
   bug(

@@ -212,6 +212,10 @@ export class ClientConnection implements Client {
     this.#owner.flushSoon(this)
   }
 
+  abort(reason: string): void {
+    this.#owner.onBroken(this, reason)
+  }
+
   /** Requests that wait in the reader are dropped, because their session may have ended. */
   destroy(): void {
     this.#isFinishing = true

@@ -238,5 +238,5 @@ function newNode({ data, acl, kind, ttlMs }: CreateNode, zxid: number, timeMs: n
 
 const dataLength = (data: Buffer | null): number => data?.length ?? 0
 
-const aclBytes = (acl: readonly AclEntry[]): number =>
+export const aclBytes = (acl: readonly AclEntry[]): number =>
   acl === OPEN_ACL ? 0 : acl.reduce((sum, { id }) => sum + ACL_ENTRY_BYTES + id.length, 0)

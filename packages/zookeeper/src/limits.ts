@@ -29,6 +29,40 @@ export class MultiSteps {
   }
 }
 
+const EVENT_STEPS_MAX = 50_000
+const ADDRESS_EVENT_STEPS_MAX = 25_000
+/** Watchers of a few of the changed znodes, such as Kafka's brokers, are never closed. */
+const FEW_EVENTS = 4
+const ACL_CHECKS_PER_STEP = 8
+
+interface Watcher {
+  readonly address: string
+  readonly identities: readonly unknown[]
+}
+
+/**
+ * Counts the events of one transaction, which are its changes times their watchers. Beyond the limit the watcher is closed, because a
+ * refused change would let watchers stop writers. A client that reconnects sets its watches again, and is told what it has missed as after
+ * any loss of its connection.
+ */
+export class EventSteps {
+  readonly #byAddress = new Map<string, number>()
+  readonly #events = new Map<Watcher, number>()
+  #steps = 0
+
+  /** Returns whether the watcher may get one more event. */
+  add(watcher: Watcher, aclEntries: number): boolean {
+    const events = (this.#events.get(watcher) ?? 0) + 1
+    const addressSteps = this.#byAddress.get(watcher.address) ?? 0
+    if (events > FEW_EVENTS && (addressSteps >= ADDRESS_EVENT_STEPS_MAX || this.#steps >= EVENT_STEPS_MAX)) return false
+    const steps = Math.ceil((aclEntries * watcher.identities.length) / ACL_CHECKS_PER_STEP) || 1
+    this.#events.set(watcher, events)
+    this.#byAddress.set(watcher.address, addressSteps + steps)
+    this.#steps += steps
+    return true
+  }
+}
+
 export function heapBytes(): number {
   return process.getBuiltinModule('node:v8').getHeapStatistics().heap_size_limit
 }

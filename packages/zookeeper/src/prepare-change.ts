@@ -2,7 +2,7 @@
 // in a draft over the tree.
 import { type AclEntry, completeAcl, type Identity, isAllowed } from './acl.ts'
 import { CreateFlag, OpCode, Permission, ZkError, type ZkErrorCode } from './codes.ts'
-import type { DataTree } from './data-tree.ts'
+import { aclBytes, type DataTree } from './data-tree.ts'
 import { MultiSteps, PATH_DEPTH_MAX, PATH_LENGTH_MAX } from './limits.ts'
 import { type Change, type CreateNode, type NodeKind, ownBytes } from './transactions.ts'
 import type { CreateRequest, WriteRequest } from './write-requests.ts'
@@ -25,13 +25,14 @@ export interface Requester {
   readonly identities: readonly Identity[]
   /** Znodes with a time to live are allowed (`extendedTypesEnabled`). */
   readonly hasExtendedTypes: boolean
-  /** The tree has reached its limit of memory: only changes that need no more are allowed. */
+  /** The tree or the requester's share of it is full: only changes that need no more are allowed. */
   readonly isTreeFull?: boolean
 }
 
 /** The limit of 40 bits in ms. */
 const TTL_MAX_MS = 2 ** 40 - 1
 const ANY_VERSION = -1
+const ACL_BYTES_PER_STEP = 256
 
 export function prepareChange(find: FindNode, request: WriteRequest, requester: Requester): Change | ZkErrorCode {
   if (request.type === 'create') return prepareCreate(find, request, requester)
@@ -49,7 +50,9 @@ export function prepareChange(find: FindNode, request: WriteRequest, requester: 
   if (request.version !== ANY_VERSION && request.version !== version) return ZkError.badVersion
   if (request.type === 'check') return { type: 'check', path }
   const grows =
-    request.type === 'setAcl' ? acl.length > node.acl.length : (request.data?.length ?? 0) > (node.data?.length ?? 0)
+    request.type === 'setAcl'
+      ? aclBytes(acl) > aclBytes(node.acl)
+      : (request.data?.length ?? 0) > (node.data?.length ?? 0)
   if (grows && requester.isTreeFull) return ZkError.quotaExceeded
   const next = (version + 1) | 0
   if (request.type === 'setAcl') return { type: 'setAcl', path, acl, version: next }
@@ -127,6 +130,8 @@ export function prepareMulti(
         )
       }
     }
+    // An entry `auth` of a few bytes becomes the identities of the client.
+    if ('acl' in change) steps.add(Math.floor(aclBytes(change.acl) / ACL_BYTES_PER_STEP))
     enter(change, draft, find)
     changes.push(change)
   }

@@ -3,24 +3,37 @@
 // could undo.
 import { DecodeError } from '@odradek/base'
 import { digestIdentity, type Identity, isAllowed, SUPER_USER } from './acl.ts'
-import { type EventTypeCode, OpCode, Permission, SYNC_CONNECTED, Xid, ZkError, type ZkErrorCode } from './codes.ts'
+import {
+  EventType,
+  type EventTypeCode,
+  OpCode,
+  Permission,
+  SYNC_CONNECTED,
+  Xid,
+  ZkError,
+  type ZkErrorCode
+} from './codes.ts'
 import type { DataTree, Znode } from './data-tree.ts'
 import { JuteReader, JuteWriter } from './jute.ts'
-import { IDENTITIES_MAX, IDENTITY_LENGTH_MAX, MultiSteps } from './limits.ts'
+import { EventSteps, IDENTITIES_MAX, IDENTITY_LENGTH_MAX, MultiSteps } from './limits.ts'
 import { prepareChange, prepareMulti, type Requester } from './prepare-change.ts'
 import { handleRead, type Reading } from './read-requests.ts'
 import { type Outcome, writeStat } from './responses.ts'
 import type { Change, Transaction } from './transactions.ts'
+import { TreeShares } from './tree-shares.ts'
 import { WatchTable } from './watch-table.ts'
 import { readParts, readWriteRequest, type WriteRequest } from './write-requests.ts'
 
 export interface Client {
   readonly sessionId: number
+  readonly address: string
   identities: readonly Identity[]
   /** Sends a frame when the transaction `afterZxid` is committed, after all earlier frames. */
   send(frame: Buffer, afterZxid: number): void
   /** Closes the connection after the responses already sent. */
   finish(): void
+  /** Closes the connection at once, and logs the reason. */
+  abort(reason: string): void
 }
 
 export interface ProcessorOptions {
@@ -48,6 +61,7 @@ export class RequestProcessor {
   readonly watches = new WatchTable<Client>()
   readonly #options: ProcessorOptions
   readonly #tree: DataTree
+  readonly #shares = new TreeShares()
   readonly #responses = new JuteWriter()
   readonly #events = new JuteWriter()
 
@@ -93,7 +107,8 @@ export class RequestProcessor {
   }
 
   #reading({ client, body }: Request): Reading<Client> {
-    const notify = (type: EventTypeCode, path: string): void => this.#notify(client, type, path)
+    const notify = (type: EventTypeCode, path: string): void =>
+      client.send(this.#encodeEvent(type, path), this.#tree.lastZxid)
     return { tree: this.#tree, watches: this.watches, client, request: body, notify }
   }
 
@@ -116,7 +131,7 @@ export class RequestProcessor {
     let changed: Znode | undefined
     // a comparison changes nothing
     if (change.type !== 'check') {
-      this.#commit(client.sessionId, [change], (_, node) => {
+      this.#commit(client, [change], (_, node) => {
         changed = node
       })
     }
@@ -141,37 +156,55 @@ export class RequestProcessor {
     if (!Array.isArray(prepared)) for (const error of prepared.errors) writeError(writer, error)
     else if (prepared.length > 0) {
       let index = 0
-      this.#commit(client.sessionId, prepared, (change, node) => writeResult(writer, parts[index++], change, node))
+      this.#commit(client, prepared, (change, node) => writeResult(writer, parts[index++], change, node))
     }
     writeHeader(writer, OpCode.error, true, -1)
     client.send(writer.frame(), this.#tree.lastZxid)
   }
 
-  #requester({ identities }: Client): Requester {
+  #requester({ identities, address }: Client): Requester {
     const { hasExtendedTypes, treeBytesMax = Number.POSITIVE_INFINITY } = this.#options
-    return { identities, hasExtendedTypes, isTreeFull: this.#tree.memoryBytes >= treeBytesMax }
+    const isTreeFull = !this.#shares.hasRoom(address, treeBytesMax - this.#tree.memoryBytes)
+    return { identities, hasExtendedTypes, isTreeFull }
   }
 
   #commit(
-    sessionId: number,
+    { sessionId, address = '' }: { readonly sessionId: number; readonly address?: string },
     changes: readonly Change[],
     onChanged: (change: Change, node: Znode | undefined) => void = () => undefined
   ): void {
     const transaction = { zxid: this.#tree.lastZxid + 1, timeMs: this.#options.now(), sessionId, changes }
+    let { memoryBytes } = this.#tree
+    let steps: EventSteps | undefined
     this.#tree.replay(transaction, {
-      onChanged,
+      onChanged: (change, node) => {
+        if ('path' in change && node !== undefined)
+          this.#shares.onResized(change.path, address, this.#tree.memoryBytes - memoryBytes)
+        memoryBytes = this.#tree.memoryBytes
+        onChanged(change, node)
+      },
       onEvent: (type, path, acl) => {
+        if (type === EventType.deleted) this.#shares.onDeleted(path)
+        let event: Buffer | undefined
         for (const watcher of this.watches.take(type, path)) {
-          if (isAllowed(acl, Permission.read, watcher.identities)) this.#notify(watcher, type, path, transaction.zxid)
+          steps ??= new EventSteps()
+          event ??= this.#encodeEvent(type, path)
+          if (!steps.add(watcher, acl.length)) this.#dropWatcher(watcher)
+          else if (isAllowed(acl, Permission.read, watcher.identities)) watcher.send(event, transaction.zxid)
         }
       }
     })
     this.#options.append(transaction)
   }
 
-  #notify(client: Client, type: EventTypeCode, path: string, afterZxid = this.#tree.lastZxid): void {
+  #dropWatcher(watcher: Client): void {
+    this.watches.removeAll(watcher)
+    watcher.abort('one transaction causes too many events for its watches')
+  }
+
+  #encodeEvent(type: EventTypeCode, path: string): Buffer {
     const writer = this.#events.beginFrame().int32(Xid.notification).int64(-1).int32(ZkError.ok)
-    client.send(writer.int32(type).int32(SYNC_CONNECTED).text(path).frame(), afterZxid)
+    return writer.int32(type).int32(SYNC_CONNECTED).text(path).frame()
   }
 
   // ---- several reads in one request
@@ -228,13 +261,13 @@ export class RequestProcessor {
    */
   createSession(timeoutMs: number, password: Buffer): number {
     const sessionId = Math.max(this.#tree.lastSessionId + 1, this.#options.now() * 1024)
-    this.#commit(sessionId, [{ type: 'createSession', timeoutMs, password }])
+    this.#commit({ sessionId }, [{ type: 'createSession', timeoutMs, password }])
     return sessionId
   }
 
   /** Ends a session and deletes its ephemeral znodes; does nothing if it has already ended. */
   closeSession(sessionId: number): void {
-    if (this.#tree.sessions.has(sessionId)) this.#commit(sessionId, [{ type: 'closeSession' }])
+    if (this.#tree.sessions.has(sessionId)) this.#commit({ sessionId }, [{ type: 'closeSession' }])
   }
 
   /** Deletes containers whose last child was deleted, and znodes whose time to live is over. */
@@ -244,7 +277,7 @@ export class RequestProcessor {
       const node = this.#tree.nodes.get(path) as Znode
       if ((node.children?.size ?? 0) > 0) continue
       const isAbandoned = node.kind === 'container' ? node.creations > 0 : now - node.modifiedMs > node.ttlMs
-      if (isAbandoned) this.#commit(0, [{ type: 'delete', path }])
+      if (isAbandoned) this.#commit({ sessionId: 0 }, [{ type: 'delete', path }])
     }
   }
 }

@@ -27,7 +27,7 @@ const multi = (
   })
 const READS = [OpCode.multiRead, OpCode.getData]
 
-const inputs: Record<string, (client: ZooKeeperClient) => Promise<unknown>> = {
+const inputs: Record<string, (client: ZooKeeperClient, connect: () => Promise<ZooKeeperClient>) => Promise<unknown>> = {
   'a large znode many times': (client) => multi(client, READS, 20_000, (writer) => writer.text('/big').bool(false)),
   'a long ACL many times': (client) => multi(client, READS, 50_000, (writer) => writer.text('/wide').bool(false)),
   'a huge ACL': (client) => client.create('/huge', null, { acl: addresses(35_000) }),
@@ -42,6 +42,14 @@ const inputs: Record<string, (client: ZooKeeperClient) => Promise<unknown>> = {
       await multi(client, READS, 19_000, (writer) => writer.text('/').bool(true)).then(() =>
         client.addWatch(`/${round}`.padEnd(1_000_000, 'x'))
       )
+  },
+  'a large multi with many persistent watchers': async (client, connect) => {
+    const watchers = await Promise.all(times(50, connect))
+    await Promise.all(watchers.map((watcher) => watcher.addWatch('/watched')))
+    await multi(client, [OpCode.multi, OpCode.setData], 19_000, (writer) =>
+      writer.text('/watched').buffer(null).int32(-1)
+    )
+    for (const watcher of watchers) watcher.abandon()
   },
   'a tree without an end': async (client) => {
     const acl = [{ permissions: 31, scheme: 'digest', id: `${'u'.repeat(1_000)}:x` }]
@@ -69,15 +77,19 @@ test('no client harms another', { timeout: 300_000 }, async (t) => {
     return receive()
   }
   const servers = `127.0.0.1:${await receive()}`
-  const client = await ZooKeeperClient.connect({ world: createNodeWorld({ logLevel: 'OFF' }), servers })
+  const connect = () => ZooKeeperClient.connect({ world: createNodeWorld({ logLevel: 'OFF' }), servers })
+  const client = await connect()
   t.after(() => client.abandon())
   await client.create('/big', Buffer.alloc(1_000_000))
+  await client.create('/watched', null)
   await client.create('/wide', null, { acl: addresses(256) })
   for (const [name, send] of Object.entries(inputs)) {
     let waitMs = Number.POSITIVE_INFINITY
     for (let attempts = 0; attempts < ATTEMPTS_MAX && waitMs > WAIT_MS_MAX; attempts++) {
       await takeWaitMs()
-      await send(client).catch((error) => assert.ok(error instanceof ZooKeeperError && !client.isClosed, error))
+      await send(client, connect).catch((error) =>
+        assert.ok(error instanceof ZooKeeperError && !client.isClosed, error)
+      )
       waitMs = await takeWaitMs()
     }
     t.diagnostic(`${Math.round(waitMs)} ms: ${name}`)

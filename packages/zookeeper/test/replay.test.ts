@@ -39,7 +39,9 @@ function begin(random: Prng): Run {
     const sessionId = processor.createSession(6000, Buffer.from('password'))
     const client: Client = {
       sessionId,
+      address: '',
       identities: [],
+      abort() {},
       send: (frame) => errors.add(new JuteReader(frame, 16).int32()),
       finish: () => clients.delete(sessionId)
     }

@@ -43,7 +43,8 @@ const multi = (parts: readonly Request[], opCode: number = OpCode.multi): Reques
 ]
 
 function setUp(options: Partial<ProcessorOptions> = {}) {
-  const tree = new DataTree()
+  const { tree = new DataTree() } = options
+  const aborted: string[] = []
   const logged: number[] = []
   const processor = new RequestProcessor({
     tree,
@@ -54,13 +55,15 @@ function setUp(options: Partial<ProcessorOptions> = {}) {
     superDigest: digestIdentity('root:secret').id,
     ...options
   })
-  const connect = () => {
+  const connect = (address = '10.1.2.3') => {
     const sent: { error: number; afterZxid: number; frame: Buffer }[] = []
     const client: Client = {
       sessionId: processor.createSession(1_000, Buffer.alloc(16)),
-      identities: [{ scheme: 'ip', id: '10.1.2.3' }],
+      address,
+      identities: [{ scheme: 'ip', id: address }],
       send: (frame, afterZxid) => sent.push({ error: new JuteReader(frame, 16).int32(), afterZxid, frame }),
-      finish() {}
+      finish() {},
+      abort: () => aborted.push(address)
     }
     const ask = ([opCode, write]: Request) => {
       const writer = new JuteWriter().int32(1).int32(opCode)
@@ -70,7 +73,7 @@ function setUp(options: Partial<ProcessorOptions> = {}) {
     }
     return { client, sent, ask, errors: (...requests: Request[]) => requests.map((request) => ask(request).error) }
   }
-  return { tree, logged, processor, connect, ...connect() }
+  return { tree, logged, aborted, processor, connect, ...connect() }
 }
 
 test('responses and events wait for the transactions that they reveal', () => {
@@ -218,4 +221,54 @@ test('ACLs, identities, paths and the tree have limits', () => {
     [0, 0, ZkError.quotaExceeded, ZkError.quotaExceeded, 0, 0]
   )
   assert.equal(tree.memoryBytes, empty)
+})
+
+/** Creates znodes of about 1 KB until one is refused. */
+function fill({ ask }: Pick<ReturnType<typeof setUp>, 'ask'>, prefix: string): number {
+  const acl = [...everyone(31), { permissions: 1, scheme: 'digest', id: `${'u'.repeat(300)}:x` }]
+  let count = 0
+  while (count < 1_000 && ask(create(`${prefix}${count}`, acl, CreateFlag.ephemeral)).error === ZkError.ok) count++
+  return count
+}
+
+test('an address that fills the tree leaves room for others, also after a restart, and gets its share back', () => {
+  const treeBytesMax = 200_000
+  const first = setUp({ treeBytesMax })
+  const count = fill(first, '/a')
+  assert.equal(Math.round((first.tree.memoryBytes / treeBytesMax) * 20), 15)
+  assert.deepEqual(first.errors(create('/own'), setData('/a0')), [ZkError.quotaExceeded, ZkError.quotaExceeded])
+  assert.deepEqual(first.connect('10.0.0.9').errors(create('/other'), remove('/other')), [0, 0])
+  first.processor.closeSession(first.client.sessionId)
+  assert.equal(fill(first.connect(), '/b'), count)
+  const restarted = setUp({ treeBytesMax, tree: first.tree })
+  assert.ok(fill(restarted, '/c') > 0)
+  assert.deepEqual(restarted.connect('10.0.0.9').errors(create('/other')), [0])
+  const smaller = setUp({ treeBytesMax: 1_000, tree: first.tree })
+  assert.deepEqual(smaller.errors(getData('/b0'), create('/more'), remove('/b0')), [0, ZkError.quotaExceeded, 0])
+})
+
+test('longer ids in an ACL are growth', () => {
+  const acl = (length: number) => [...everyone(31), { permissions: 1, scheme: 'digest', id: `${'u'.repeat(length)}:x` }]
+  const { errors } = setUp({ treeBytesMax: 10_000 })
+  assert.deepEqual(errors(create('/a', acl(5)), setData('/a', 9_000), setAcl('/a', acl(6)), setAcl('/a', acl(4))), [
+    0,
+    0,
+    ZkError.quotaExceeded,
+    0
+  ])
+})
+
+test('watchers cannot multiply the work of a multi: those of the address with too many events are closed', () => {
+  const { errors, connect, processor, aborted } = setUp()
+  const [many, few] = [Array.from({ length: 300 }, () => connect('10.0.0.6')), connect('10.0.0.7')]
+  errors(create('/a'))
+  for (const { client } of [...many, few]) processor.watches.add('recursive', '/', client)
+  assert.deepEqual(errors(multi(Array(50).fill(setData('/a')))), [0])
+  assert.deepEqual([aborted, many[299].sent.length], [[], 50])
+  assert.deepEqual(errors(multi(Array(400).fill(setData('/a')))), [0])
+  assert.deepEqual([aborted, few.sent.length], [Array(300).fill('10.0.0.6'), 450])
+  assert.equal(
+    many.reduce((sum, { sent }) => sum + sent.length - 50, 0),
+    25_000
+  )
 })
