@@ -219,7 +219,8 @@ test('validateNewSchemas=false lets in Avro namespaces with dashes and wrong def
     ['POST /subjects/s/versions', { id: 1 }, dashed([int('a')])],
     ['POST /subjects/s/versions', { id: 2 }, dashed([int('a'), next])],
     ['POST /subjects/s/versions', 40901, dashed([int('b')])],
-    ['POST /subjects/t/versions', 42201, dashed([int('a'), int('a')])]
+    ['POST /subjects/t/versions', 42201, dashed([int('a'), int('a')])],
+    ['POST /subjects/t/versions', { id: 3 }, dashed([int('a-b')])]
   ])
 })
 

@@ -1,6 +1,8 @@
 // Registries accept schemas that avsc refuses: a default of any branch of a union or of none, and dashes in the names of types. Such a
 // schema is changed into one with the same bytes.
 
+import { NameEscaper } from './avro-names.ts'
+
 /** `written`: a record was written with the schema. `reader`: values are converted to it. `writer`: values are encoded with it. */
 export type SchemaRole = 'written' | 'reader' | 'writer'
 
@@ -32,6 +34,11 @@ export function repairSchema(schema: unknown, role: SchemaRole): unknown {
   if (Array.isArray(repaired.fields)) repaired.fields = repaired.fields.map((field) => repairField(field, role))
   if (role === 'written') repaired.default = undefined
   return repaired
+}
+
+/** For a check of what Java's parser accepts without its validation of names. */
+export function repairWithNames(schema: unknown): unknown {
+  return new NameEscaper().escape(repairSchema(schema, 'written'))
 }
 
 function repairField(field: Json, role: SchemaRole): Json {

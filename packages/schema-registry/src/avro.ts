@@ -1,5 +1,6 @@
 import avsc from 'avsc'
 import { createCountsChecker } from './avro-counts.ts'
+import { NameEscaper, translateNames } from './avro-names.ts'
 import { repairSchema, type SchemaRole } from './avro-repair.ts'
 import { createConverter } from './avro-resolution.ts'
 import { configInvalid, messageOf, schemaInvalid } from './errors.ts'
@@ -31,7 +32,7 @@ export class AvroFormat<T, In> implements SchemaFormat<T, In> {
   }
 
   recordName(schema: ResolvedSchema): string {
-    const { name } = parseAvro(schema, 'writer', this.#longs)
+    const { name } = parseAvro(schema, 'writer', this.#longs, new NameEscaper())
     if (name === undefined) throw configInvalid('Only a named Avro schema (a record) can name a subject')
     // The parsed name may have been repaired.
     const { name: own = name, namespace } = JSON.parse(schema.schema)
@@ -39,37 +40,42 @@ export class AvroFormat<T, In> implements SchemaFormat<T, In> {
   }
 
   createWriter(schema: ResolvedSchema): (value: In) => readonly Uint8Array[] {
-    const type = parseAvro(schema, 'writer', this.#longs)
+    const names = new NameEscaper()
+    const type = parseAvro(schema, 'writer', this.#longs, names)
     if (isBytes(type)) return (value) => [requireBytes(value)]
+    if (names.hasEscaped) return (value) => [type.toBuffer(translateNames(type, value, 'escaped'))]
     return (value) => [type.toBuffer(value)]
   }
 
   createReader(written: ResolvedSchema, own: ResolvedSchema | undefined): (payload: Buffer) => T {
-    const writer = parseAvro(written, 'written', this.#longs)
+    const names = new NameEscaper()
+    const writer = parseAvro(written, 'written', this.#longs, names)
     // Java's serializer writes bare bytes without their length.
     if (isBytes(writer)) return (payload) => payload as T
     const check = hasCounts(written) ? createCountsChecker(writer) : undefined
-    if (own === undefined)
-      return (payload) => {
-        check?.(payload)
-        return writer.fromBuffer(payload)
-      }
-    const read = createResolvedReader<T>(writer, parseAvro(own, 'reader', this.#longs))
+    const reader = own && parseAvro(own, 'reader', this.#longs, names)
+    const read = reader ? createResolvedReader<T>(writer, reader) : (payload: Buffer): T => writer.fromBuffer(payload)
+    const { hasEscaped } = names
     return (payload) => {
       check?.(payload)
-      return read(payload)
+      return hasEscaped ? (translateNames(reader ?? writer, read(payload), 'original') as T) : read(payload)
     }
   }
 }
 
+/** Without `names`, fields and symbols must be identifiers. */
 export function parseAvro(
   { schema, imports }: ResolvedSchema,
   role: SchemaRole,
-  longs: 'number' | 'bigint'
+  longs: 'number' | 'bigint',
+  names?: NameEscaper
 ): avsc.Type {
   const registry: Record<string, avsc.Type> = longs === 'bigint' ? { long: bigintLong } : {}
   const options = { registry, omitRecordMethods: true, wrapUnions: 'auto' as const }
-  const parse = (text: string) => avsc.Type.forSchema(repairSchema(JSON.parse(text), role) as avsc.Schema, options)
+  const parse = (text: string) => {
+    const repaired = repairSchema(JSON.parse(text), role)
+    return avsc.Type.forSchema((names?.escape(repaired) ?? repaired) as avsc.Schema, options)
+  }
   let at = 'The schema'
   try {
     for (const each of imports) {

@@ -71,7 +71,8 @@ const TEXTS = new Map([
   [
     'confluent/type/decimal.proto',
     `package confluent.type; ${message('Decimal', 'bytes value, uint32 precision, int32 scale')}`
-  ]
+  ],
+  ['confluent/type/variant.proto', `package confluent.type; ${message('Variant', 'bytes metadata, bytes value')}`]
 ])
 /** protobufjs has these in files of their own. */
 const SEPARATE = /^google\/protobuf\/(api|descriptor|source_context|type)\.proto$/

@@ -62,6 +62,47 @@ test("Avro: a writer's defaults and the dashes in its namespace do not matter, a
   assert.deepEqual(await read(avro, record(note), [0], { schema: record(note) }), { note: null })
 })
 
+test("Protobuf: Confluent's variant needs no reference", async () => {
+  const schema = 'syntax = "proto3"; import "confluent/type/variant.proto"; message A { confluent.type.Variant v = 1; }'
+  assert.deepEqual(await read(protobuf, schema, [0, 10, 6, 10, 1, 7, 18, 1, 8]), {
+    v: { metadata: Buffer.of(7), value: Buffer.of(8) }
+  })
+})
+
+test('Avro: names of fields and symbols need not be identifiers, and keys of maps and texts stay as they are', async () => {
+  const record = (name: string, ...fields: object[]) => ({ type: 'record', name, fields })
+  const state = { type: 'enum', name: 'State', symbols: ['in-stock', '2nd'] }
+  const inner = record('Inner', { name: 'größe', type: ['null', state] })
+  const written = record(
+    'A',
+    { name: 'unit price', type: { type: 'map', values: inner } },
+    { name: '_0x6100', type: { type: 'array', items: ['Inner', record('B', { name: 'a;b', type: 'string' })] } }
+  )
+  const payload = [2, 2, 45, 2, 2, 0, 4, 0, 0, 2, 2, 45, 0]
+  const value = {
+    'unit price': { '-': { größe: '2nd' } },
+    _0x6100: [{ Inner: { größe: null } }, { B: { 'a;b': '-' } }]
+  }
+  assert.deepEqual(await read(avro, written, payload), value)
+  const schema = record(
+    'A',
+    { name: 'prices', aliases: ['unit price'], type: { type: 'map', values: inner } },
+    { name: 'new-state', type: 'State', default: 'in-stock' },
+    { name: 'new', type: record('C', { name: 'a-b', type: 'string' }), default: { 'a-b': 'in-stock' } }
+  )
+  assert.deepEqual(await read(avro, written, payload, { schema }), {
+    prices: value['unit price'],
+    'new-state': 'in-stock',
+    new: { 'a-b': 'in-stock' }
+  })
+  const { registry } = registryWith({
+    '/subjects/orders-value/versions': { id: 1 },
+    '/schemas/ids/1': { schema: JSON.stringify(written) }
+  })
+  const serde = await avro({ registry, topic: 'orders', schema: written, preloadVersions: 0 })
+  assert.deepEqual([...(serde.serialize(value, 'orders') ?? [])].slice(5), payload)
+})
+
 test('JSON Schema: drafts from 04 on in any spelling, and patterns of Java', async () => {
   const drafts = [
     'http://json-schema.org/draft-04/schema#',

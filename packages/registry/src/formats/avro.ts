@@ -1,5 +1,5 @@
 // Avro schemas as a graph, their text as Apache Avro's Java library prints it, and the resolution rules of the specification.
-import { repairSchema } from '@odradek/schema-registry/avro-repair'
+import { repairWithNames } from '@odradek/schema-registry/avro-repair'
 import avsc from 'avsc'
 import { digits, isObject, type JsonObject, parseExact, sortKeys } from '../json.ts'
 import { type Import, Pairs, type Parsed, type Reason } from './format.ts'
@@ -69,7 +69,7 @@ class AvroSchema implements Parsed {
   validate({ isLenient = false } = {}): void {
     // avsc refuses defaults that Java accepts, such as large longs, so it gets none.
     const bare = print(this.#root, '', { known: new Set(), isBare: true })
-    avsc.Type.forSchema((isLenient ? repairSchema(bare, 'written') : bare) as avsc.Schema, { wrapUnions: true })
+    avsc.Type.forSchema((isLenient ? repairWithNames(bare) : bare) as avsc.Schema, { wrapUnions: true })
     if (isLenient) return
     const budget = new Pairs()
     for (const { name, fields } of this.#names.values())
