@@ -4,6 +4,7 @@ import { connectorMutants } from './connectors.ts'
 import { consoleMutants } from './console.ts'
 import { controllerMutants } from './controller.ts'
 import { diskMutants } from './disks.ts'
+import { limitMutants } from './limits.ts'
 import { mirrorMutants } from './mirror.ts'
 import type { Mutant } from './mutant.ts'
 import { networkThreadMutants } from './network-threads.ts'
@@ -45,6 +46,7 @@ export const allMutants: readonly Mutant[] = [
   ...streamsMutants,
   ...connectMutants,
   ...securityMutants,
+  ...limitMutants,
   ...zookeeperMutants,
   ...connectorMutants,
   ...postgresMutants,

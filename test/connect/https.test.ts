@@ -1,9 +1,12 @@
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
+import { connect } from 'node:tls'
 import type { Settings } from '@odradek/connect'
+import { createConsoleServer, listenForConsole, readKeyStore } from '@odradek/server/console'
 import type { HttpRequest, TlsOptions } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
 import { restWarnings } from '../../packages/cli/src/connect/addresses.ts'
@@ -192,4 +195,44 @@ test('wrong settings are refused with their names, and settings without an effec
     /set listeners\.https\.ssl\.client\.auth/
   )
   assert.match(warnings({ listeners: HTTP, 'rest.advertised.listener': 'https' }), /listeners has no https/)
+})
+
+test('new connections get a renewed certificate, and a damaged store leaves the previous one in use', async (t) => {
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() })
+  const keyStore = join(folder, 'renewed.pem')
+  const install = (authority: CertificateFolder) =>
+    writeFileSync(keyStore, readFileSync(authority.issue('127.0.0.1', ['127.0.0.1'])))
+  install(ours)
+  await using worker = await listening({
+    listeners: HTTPS,
+    'ssl.keystore.type': 'PEM',
+    'ssl.keystore.location': keyStore
+  })
+  const registry = await listenForConsole({ host: '127.0.0.1', port: 0, hasTls: true }, async () =>
+    createConsoleServer({ answer: async () => ({ status: 200, headers: {}, body: '' }) }, readKeyStore(keyStore), {
+      keyStore
+    })
+  )
+  t.after(() => registry.close())
+  const isSignedBy = async (authority: CertificateFolder) => {
+    t.mock.timers.tick(5_000)
+    const ca = readFileSync(authority.file('ca.pem'))
+    const accepts = async (url: string) => {
+      const socket = connect({ host: '127.0.0.1', port: Number(new URL(url).port), ca })
+      return await once(socket, 'secureConnect')
+        .then(
+          () => true,
+          () => false
+        )
+        .finally(() => socket.destroy())
+    }
+    return [await accepts(worker.urls[0]), await accepts(registry.url)]
+  }
+  assert.deepEqual(await isSignedBy(ours), [true, true])
+  install(theirs)
+  // A slow read of the store does not hold up a connection.
+  for (let tries = 0; (await isSignedBy(theirs)).includes(false); tries++)
+    assert.ok(tries < 30, 'the certificate is not renewed')
+  writeFileSync(keyStore, 'half a file')
+  assert.deepEqual(await isSignedBy(theirs), [true, true])
 })

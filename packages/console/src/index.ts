@@ -37,7 +37,9 @@ const pageRouter = new Router(pageRoutes)
 
 export interface ConsoleOptions extends Pick<Frame, 'name' | 'clusters' | 'isReadOnly'> {
   /** The clients of all visitors, or a login that gives each visitor's own, and undefined for a wrong password. */
-  readonly clients: Clients | ((credentials: Credentials, address?: string) => Promise<Clients | undefined>)
+  readonly clients:
+    | Clients
+    | ((credentials: Credentials, address?: string, signal?: AbortSignal) => Promise<Clients | undefined>)
   /** Further names of this machine in the browser, beside localhost and IP addresses. */
   readonly hostNames?: readonly string[]
   /** The path below which a proxy shows the console, such as `/kafka`. The proxy may pass it on or remove it. */
@@ -149,7 +151,7 @@ export class Console {
     const { clients } = this.#options
     if (typeof clients !== 'function') return clients
     const credentials = readCredentials(request)
-    const own = credentials && (await clients(credentials, request.address))
+    const own = credentials && (await clients(credentials, request.address, request.signal))
     if (own === undefined) throw new HttpError(401, 'Log in with the name and password of a user of the cluster')
     return own
   }

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { setMaxListeners } from 'node:events'
 import { test } from 'node:test'
 import type { Clients } from '@odradek/console'
 import { startKafka } from 'odradek'
@@ -18,12 +19,17 @@ test('a known name does not let a wrong password in, and wrong passwords do not 
   await using kafka = await startKafka({ config, logLevel: 'OFF' })
   const settings = { 'security.protocol': 'SASL_PLAINTEXT' }
   await using logins = new Logins({ brokers: kafka.bootstrapServers, settings, clientsOf: () => ({}) as Clients })
-  const login = async (username: string, password: string) =>
-    (await logins.clientsFor({ username, password }, '127.0.0.1'))?.user
-  const guesses = Array.from({ length: 130 }, (_, index) => login('nobody', `${index}`).catch(({ code }) => code))
-  assert.equal(await login('alice', 'right'), 'alice')
-  assert.deepEqual(
-    new Set(await Promise.all([...guesses, login('alice', 'wrong')])),
-    new Set([undefined, 'CONSOLE_BUSY'])
+  const login = async (username: string, password: string, signal?: AbortSignal) =>
+    (await logins.clientsFor({ username, password }, { address: '127.0.0.1', signal }))?.user
+  const leaving = new AbortController()
+  setMaxListeners(0, leaving.signal)
+  // These take all checks of the name, so the right password has to wait.
+  const guesses = Array.from({ length: 130 }, (_, index) =>
+    login('alice', `${index}`, leaving.signal).catch(({ code }) => code)
   )
+  const right = [login('alice', 'right'), login('alice', 'right')]
+  leaving.abort()
+  assert.deepEqual(await Promise.all(right), ['alice', 'alice'])
+  assert.deepEqual(await Promise.all(guesses), [...Array(32).fill(undefined), ...Array(98).fill('CONSOLE_BUSY')])
+  assert.equal(await login('alice', 'wrong'), undefined)
 })

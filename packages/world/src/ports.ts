@@ -318,6 +318,8 @@ export interface HttpServerOptions {
    */
   readonly singleRequestMs?: number
   readonly tls?: TlsListenerOptions | undefined
+  /** Reads `tls` again, for a new connection and at most every few seconds. After a rejection the previous options stay in use. */
+  readonly renewTls?: (() => Promise<TlsListenerOptions>) | undefined
 }
 
 export interface Network {

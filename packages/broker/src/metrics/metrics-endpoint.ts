@@ -18,20 +18,27 @@ export function serveMetrics(
   address: HostPort,
   collect: () => Promise<Iterable<string>>
 ): Promise<Listener> {
-  /** One chunk in each turn of the event loop. */
-  async function* chunks(): AsyncGenerator<string> {
+  let lastTurn: Promise<unknown> = Promise.resolve()
+  /** All scrapes together get one step in each turn of the event loop. */
+  const nextTurn = (): Promise<unknown> => {
+    lastTurn = lastTurn.then(() => sleep(world, 0))
+    return lastTurn
+  }
+  async function* chunks(signal: AbortSignal): AsyncGenerator<string> {
     try {
+      await nextTurn()
+      if (signal.aborted) return
       for (const chunk of await collect()) {
         yield chunk
-        await sleep(world, 0)
+        await nextTurn()
       }
     } catch (error) {
       world.logger.log('ERROR', 'kafka.metrics', 'The metrics could not be collected', error)
       throw error
     }
   }
-  return world.network.serveHttp({ ...address, ...LIMITS }, async ({ method, url }) => {
+  return world.network.serveHttp({ ...address, ...LIMITS }, async ({ method, url, signal }) => {
     if (url.split('?')[0] !== '/metrics') return { status: 404 }
-    return method === 'GET' ? { status: 200, headers: HEADERS, body: chunks() } : { status: 405 }
+    return method === 'GET' ? { status: 200, headers: HEADERS, body: chunks(signal) } : { status: 405 }
   })
 }

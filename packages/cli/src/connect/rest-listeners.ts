@@ -4,7 +4,7 @@ import type { TlsOptions, World } from '@odradek/world'
 import { advertisedListener, type Listener, listenerUrl, ownListener, parseListeners } from './addresses.ts'
 import { responseHeaders } from './response-headers.ts'
 import { type Admission, type RequestHandler, RestBudgets, RestServer } from './rest-server.ts'
-import { loadListenerTls, storesLoader } from './rest-tls.ts'
+import { listenerTlsLoader, storesLoader } from './rest-tls.ts'
 
 const NOT_FOUND = { status: 404, body: { error_code: 404, message: 'HTTP 404 Not Found' } }
 
@@ -31,8 +31,9 @@ export async function openRest(world: World, worker: Settings, admits?: Admissio
   try {
     for (const listener of parseListeners(worker)) {
       const { protocol, setting } = listener
-      const tls = protocol === 'https' ? await loadListenerTls(world, worker, setting) : undefined
-      const server = new RestServer({ world, admits, budgets, headers, tls })
+      const renewTls = listenerTlsLoader(world, worker, setting)
+      const tls = protocol === 'https' ? await renewTls() : undefined
+      const server = new RestServer({ world, admits, budgets, headers, tls, renewTls })
       opened.push({ server, listener: { ...listener, ...(await server.listen(listener, setting)) } })
     }
     const listeners = opened.map(({ listener }) => listener)

@@ -34,6 +34,7 @@ export interface RestServerOptions {
   /** Added to every response. */
   readonly headers?: ReadonlyMap<string, readonly string[]>
   readonly tls?: TlsListenerOptions | undefined
+  readonly renewTls?: () => Promise<TlsListenerOptions>
 }
 
 export type RequestHandler = (request: RestRequest) => Promise<RestResponse>
@@ -63,9 +64,11 @@ export class RestServer {
 
   /** Resolves to the address. Until `serve` is called, requests get the response that the worker is starting. */
   async listen({ host, port }: Address, setting = 'listeners'): Promise<Address> {
-    const { world, tls } = this.#options
+    const { world, tls, renewTls } = this.#options
     try {
-      this.#listener = await world.network.serveHttp({ ...LIMITS, host, port, tls }, (request) => this.#handle(request))
+      this.#listener = await world.network.serveHttp({ ...LIMITS, host, port, tls, renewTls }, (request) =>
+        this.#handle(request)
+      )
     } catch (error) {
       if ((error as { syscall?: string }).syscall === undefined) throw error
       throw new ConfigError(`${setting}: ${(error as Error).message}; choose another address`)

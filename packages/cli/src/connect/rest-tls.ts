@@ -10,15 +10,26 @@ export type ListenersSetting = 'listeners' | 'admin.listeners'
 
 const CLIENT_AUTH = 'ssl.client.auth'
 
-export async function loadListenerTls(
-  { network }: World,
+/** Each call reads the files again. */
+export function listenerTlsLoader(
+  world: World,
   worker: Settings,
   setting: ListenersSetting
+): () => Promise<TlsListenerOptions> {
+  const loadStores = storesLoader(worker, setting)
+  return () => loadListenerTls(world, worker, setting, loadStores)
+}
+
+async function loadListenerTls(
+  { network }: World,
+  worker: Settings,
+  setting: ListenersSetting,
+  loadStores: () => Promise<TlsOptions>
 ): Promise<TlsListenerOptions> {
   const prefix = tlsPrefix(worker, setting)
   const name = prefix + CLIENT_AUTH
   const clientAuth = oneOf({ [name]: worker[name]?.toLowerCase() ?? 'none' }, name, ['none', 'requested', 'required'])
-  const options = { ...(await storesLoader(worker, setting)()), clientAuth }
+  const options = { ...(await loadStores()), clientAuth }
   if (options.cert === undefined) {
     const hint =
       prefix === ''

@@ -42,8 +42,9 @@ export async function console(argv: readonly string[], io: CommandIo): Promise<n
   const server = await import('@odradek/server/console')
   const port = args.number('port') ?? server.DEFAULT_CONSOLE_ADDRESS.port
   if (port > PORT_MAX) throw usageError(`--port must be a number from 0 to ${PORT_MAX}, not ${port}`)
-  const keyStore = args.text('tls')
-  const pem = keyStore === undefined ? undefined : server.readKeyStore(resolve(io.cwd, keyStore))
+  const given = args.text('tls')
+  const keyStore = given === undefined ? undefined : resolve(io.cwd, given)
+  const pem = keyStore === undefined ? undefined : server.readKeyStore(keyStore)
   const address = {
     host: args.text('host') ?? server.DEFAULT_CONSOLE_ADDRESS.host,
     port,
@@ -68,7 +69,9 @@ export async function console(argv: readonly string[], io: CommandIo): Promise<n
       visits.watch()
     }
     const served = consoles.get(basePath) ?? server.severalClusters(consoles, basePath)
-    const listener = await server.listenForConsole(address, async () => server.createConsoleServer(served, pem))
+    const listener = await server.listenForConsole(address, async () =>
+      server.createConsoleServer(served, pem, { keyStore })
+    )
     io.out(`${listener.url}${basePath}\n`)
     if (!io.signal.aborted) await once(io.signal, 'abort')
     await listener.close()

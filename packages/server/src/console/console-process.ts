@@ -7,6 +7,7 @@ interface Options
   extends Pick<VisitOptions, 'brokers' | 'settings' | 'hasLogin' | 'hostNames' | 'isReadOnly' | 'registry'> {
   /** The key and the certificates for TLS. */
   readonly pem: string | undefined
+  readonly keyStore: string | undefined
 }
 
-serveParent<Options>((options, onIdle) => createConsoleServer(new Visits({ ...options, onIdle }), options.pem))
+serveParent<Options>((options, onIdle) => createConsoleServer(new Visits({ ...options, onIdle }), options.pem, options))

@@ -1,6 +1,21 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
 import { OdradekError } from '@odradek/base'
+
+/** A PEM file, or else the `ssl.*` settings of a listener. */
+export interface KeySource {
+  readonly keyStore?: string | undefined
+  readonly listenerTls?: Readonly<Record<string, string>> | undefined
+}
+
+/** The key and its certificates; undefined without a source. */
+export async function readPem({ keyStore, listenerTls }: KeySource, name?: string): Promise<string | undefined> {
+  if (keyStore !== undefined) return readKeyStore(keyStore, name)
+  if (listenerTls === undefined) return undefined
+  const { key, cert } = await (await import('../stores.ts')).loadStores(listenerTls, readFile)
+  return `${key}\n${cert}`
+}
 
 /** Reads a PEM file with a private key and its certificates, so that a wrong one fails the start and not the first visit. */
 export function readKeyStore(path: string, name = 'console'): string {

@@ -20,13 +20,24 @@ interface Visit<Clients> {
   checkedAtMs: number
 }
 
+interface Visitor {
+  readonly address?: string | undefined
+  /** Aborted when the visitor has left. */
+  readonly signal?: AbortSignal | undefined
+}
+
+type Release = () => void
+
 const MECHANISMS = ['SCRAM-SHA-512', 'SCRAM-SHA-256', 'PLAIN'] as const
 const VISITS_MAX = 64
 /** The broker delays its refusals, so wrong passwords hold their checks for long. */
-const CHECKS_MAX = 512
-const CHECKS_PER_ADDRESS_MAX = 128
+const CHECKS_MAX = 1024
+/** More than an address has connections, so that a login waits only behind checks whose visitors have left. */
+const CHECKS_PER_ADDRESS_MAX = 256
 /** Clients with an outdated password, or guesses at one user's, leave room for other users at the same address. */
 const CHECKS_PER_USER_MAX = 32
+/** More than the server has connections. */
+const WAITING_MAX = 2048
 const TRUST_MS = 60_000
 const silent = { isEnabled: () => false, log: () => {} }
 
@@ -37,13 +48,16 @@ export class Logins<Clients extends object> implements AsyncDisposable {
   readonly #checks = new Map<string, Promise<Visit<Clients> | undefined>>()
   readonly #shares = new Shares(CHECKS_MAX, CHECKS_PER_ADDRESS_MAX)
   readonly #userShares = new Shares(CHECKS_MAX, CHECKS_PER_USER_MAX)
+  /** The logins that wait for a share, in their order. Each function tries to take one. */
+  readonly #waiting = new Set<() => void>()
+  #isClosed = false
 
   constructor(options: LoginOptions<Clients>) {
     this.#options = options
   }
 
   /** Undefined when the cluster refuses the password. */
-  async clientsFor(credentials: Credentials, address = ''): Promise<Clients | undefined> {
+  async clientsFor(credentials: Credentials, visitor: Visitor = {}): Promise<Clients | undefined> {
     const key = createHash('sha256').update(JSON.stringify(credentials)).digest('hex')
     const known = this.#visits.get(key)
     if (known !== undefined) {
@@ -53,9 +67,13 @@ export class Logins<Clients extends object> implements AsyncDisposable {
     }
     if (!this.#checks.has(key)) {
       // A visitor who is logged in does not compete with strangers.
-      const release = known === undefined ? this.#takeShare(credentials, address) : () => {}
-      if (release === undefined)
-        throw new OdradekError('CONSOLE_BUSY', 'Too many logins at once: try again', { retriable: true })
+      const take = () => this.#takeShare(credentials, visitor.address ?? '')
+      const release = known === undefined ? (take() ?? (await this.#awaitShare(take, visitor))) : () => {}
+      // Another request with these credentials may have had its turn earlier.
+      if (known === undefined && (this.#checks.has(key) || this.#visits.has(key))) {
+        release()
+        return await this.clientsFor(credentials, visitor)
+      }
       const check = known === undefined ? this.#open(key, credentials) : this.#renew(key, known)
       this.#checks.set(
         key,
@@ -69,16 +87,40 @@ export class Logins<Clients extends object> implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#isClosed = true
+    for (const retry of this.#waiting) retry()
     await Promise.allSettled(this.#checks.values())
     await Promise.all([...this.#visits.keys()].map((key) => this.#end(key)))
   }
 
-  #takeShare({ username }: Credentials, address: string): (() => void) | undefined {
+  #takeShare({ username }: Credentials, address: string): Release | undefined {
     const releases = [this.#shares.take(address), this.#userShares.take(`${address} ${username}`)]
     const releaseAll = (): void => {
       for (const release of releases) release?.()
     }
-    return releases.includes(undefined) ? void releaseAll() : releaseAll
+    if (releases.includes(undefined)) return void releaseAll()
+    return () => {
+      releaseAll()
+      for (const retry of this.#waiting) retry()
+    }
+  }
+
+  /** A refusal would let wrong passwords take each share as soon as it is free. */
+  #awaitShare(take: () => Release | undefined, { signal }: Visitor): Promise<Release> {
+    return new Promise((resolve, reject) => {
+      const retry = (): void => {
+        const isOver = this.#isClosed || signal?.aborted === true || this.#waiting.size > WAITING_MAX
+        const release = isOver ? undefined : take()
+        if (!isOver && release === undefined) return
+        this.#waiting.delete(retry)
+        signal?.removeEventListener('abort', retry)
+        if (release !== undefined) resolve(release)
+        else reject(new OdradekError('CONSOLE_BUSY', 'Too many logins at once: try again', { retriable: true }))
+      }
+      this.#waiting.add(retry)
+      signal?.addEventListener('abort', retry)
+      retry()
+    })
   }
 
   async #open(key: string, credentials: Credentials): Promise<Visit<Clients> | undefined> {

@@ -82,7 +82,7 @@ export async function serveNodeConsole(
     const { ServedInProcess } = await import('./in-process.ts')
     return new ServedInProcess(
       { name: 'console', program: 'console-process' },
-      { ...access, hostNames, isReadOnly: plan.isReadOnly, pem, registry }
+      { ...access, hostNames, isReadOnly: plan.isReadOnly, pem, keyStore: plan.keyStore, registry }
     )
   }
   try {

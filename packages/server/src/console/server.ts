@@ -2,6 +2,7 @@
 import type { Console } from '@odradek/console'
 import type { Logger, ServedRequest, ServedResponse } from '@odradek/world'
 import { createHttpServer, type Upgrade } from '@odradek/world/http-server'
+import { type KeySource, readPem } from './key-store.ts'
 import type { ConnectionTaker } from './listener.ts'
 
 const BODY_BYTES_MAX = 2 * 1024 * 1024
@@ -22,12 +23,16 @@ const logger: Logger = {
 
 export type ConsoleHandler = Pick<Console, 'answer'> & { close?(): Promise<void> }
 
-/** With `pem`, a key and its certificates, it serves TLS. */
-export function createConsoleServer(console: ConsoleHandler, pem?: string): ConnectionTaker {
-  const tls = pem === undefined ? undefined : ({ key: pem, cert: pem, clientAuth: 'none' } as const)
+/** With `pem`, a key and its certificates, it serves TLS. Renewed ones are read from `keySource`. */
+export function createConsoleServer(console: ConsoleHandler, pem?: string, keySource?: KeySource): ConnectionTaker {
+  const tlsOptions = (text = pem) => ({ key: text, cert: text, clientAuth: 'none' }) as const
+  const tls = pem === undefined ? undefined : tlsOptions()
+  const renewTls = keySource && (async () => tlsOptions(await readPem(keySource, 'server')))
   const onWebSocket = async (upgrade: Upgrade) =>
     (await import('./socket.ts')).serveSocket(console, { ...upgrade, messageBytesMax: BODY_BYTES_MAX })
-  const server = createHttpServer({ ...LIMITS, tls, logger, onWebSocket }, (request) => respond(console, request))
+  const server = createHttpServer({ ...LIMITS, tls, renewTls, logger, onWebSocket }, (request) =>
+    respond(console, request)
+  )
   return {
     take: server.take,
     close: async () => {

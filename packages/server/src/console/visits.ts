@@ -119,7 +119,8 @@ function open(options: VisitOptions): Opened {
   })
   const clients =
     own === undefined || hasLogin
-      ? (credentials: Credentials, address?: string) => logins.clientsFor(credentials, address)
+      ? (credentials: Credentials, address?: string, signal?: AbortSignal) =>
+          logins.clientsFor(credentials, { address, signal })
       : { ...own, ...shared, ...schemaClients(registry) }
   return {
     console: new Console({ name: brokers, ...options, clients }),

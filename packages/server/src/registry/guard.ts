@@ -14,7 +14,10 @@ export interface GuardOptions {
   readonly authorizer?: { readonly superUsers: readonly string[]; readonly allowsWithoutAcl: boolean } | undefined
 }
 
-type Request = Parameters<Registry['handle']>[0] & { readonly address?: string | undefined }
+type Request = Parameters<Registry['handle']>[0] & {
+  readonly address?: string | undefined
+  readonly signal?: AbortSignal
+}
 type Response = Awaited<ReturnType<Registry['handle']>>
 
 /** A permission that was removed lasts this long. A refusal always rests on current ACLs. */
@@ -60,13 +63,13 @@ export class Guard {
     await this.#logins?.[Symbol.asyncDispose]()
   }
 
-  async #authenticate({ headers, address }: Request): Promise<Identity | undefined> {
+  async #authenticate({ headers, address, signal }: Request): Promise<Identity | undefined> {
     if (address === undefined) return undefined
     if (this.#logins === undefined) return new Identity({ principal: ANONYMOUS, host: address, proof: 'none' })
     const [, encoded = ''] = /^Basic +(\S+)$/i.exec(String(headers.authorization ?? '')) ?? []
     const [, username, password] = /^([^:\0]+):([^\0]+)$/.exec(Buffer.from(encoded, 'base64').toString()) ?? []
     if (username === undefined || encoded.length > CREDENTIALS_LENGTH_MAX) return undefined
-    if ((await this.#logins.clientsFor({ username, password }, address)) === undefined) return undefined
+    if ((await this.#logins.clientsFor({ username, password }, { address, signal })) === undefined) return undefined
     return new Identity({ principal: { type: 'User', name: username }, host: address, proof: 'PLAIN' })
   }
 

@@ -1,11 +1,9 @@
 // The schema registry that a node serves beside its listeners. It writes as the node, and lets in whom the node's listeners let in.
-import { readFile } from 'node:fs/promises'
 import { isIP } from 'node:net'
 import type { HostPort } from '@odradek/config'
 import { type ConnectionTaker, type ConsoleAddress, listenForConsole } from '../console/listener.ts'
 import { type ConsolePlan, LOOPBACK, type NodeConsole } from '../console/node-console.ts'
 import type { RegistryAccess } from '../console/schemas.ts'
-import type { RegistryPlan } from './node-client.ts'
 import type { RegistryServerOptions } from './server.ts'
 
 export const DEFAULT_REGISTRY_ADDRESS: HostPort = { host: '127.0.0.1', port: 8081 }
@@ -34,8 +32,10 @@ export async function serveNodeRegistry(
     return { text: 'none, because no listener of this node lets a client in by a password; see schema-registry-start' }
   const login = typeof access !== 'string' && access.hasLogin ? access : undefined
   const host = listener.host || '0.0.0.0'
-  const pem = await readPem(plan)
-  const options = { ...client, login, authorizer, pem, isLocal: LOOPBACK.test(host) && pem === undefined }
+  const keySource = { keyStore: plan.keyStore, listenerTls: plan.listenerTls }
+  const hasKeys = (plan.keyStore ?? plan.listenerTls) !== undefined
+  const pem = hasKeys ? await (await import('../console/key-store.ts')).readPem(keySource, REGISTRY_NAME) : undefined
+  const options = { ...client, login, authorizer, pem, keySource, isLocal: LOOPBACK.test(host) && pem === undefined }
   try {
     const address = { ...listener, host, hasTls: pem !== undefined, name: REGISTRY_NAME }
     const served = await listenForConsole(address, () => load(options))
@@ -51,11 +51,4 @@ export async function serveNodeRegistry(
     if (plan.listener !== undefined) throw error
     return { text: `none. ${(error as Error).message}` }
   }
-}
-
-async function readPem({ keyStore, listenerTls }: RegistryPlan): Promise<string | undefined> {
-  if (keyStore !== undefined) return (await import('../console/key-store.ts')).readKeyStore(keyStore, REGISTRY_NAME)
-  if (listenerTls === undefined) return undefined
-  const { key, cert } = await (await import('../stores.ts')).loadStores(listenerTls, readFile)
-  return `${key}\n${cert}`
 }

@@ -1,5 +1,6 @@
 // A schema registry behind the HTTP server of the console, which limits connections, requests and bodies.
 import type { Registry } from '@odradek/registry'
+import type { KeySource } from '../console/key-store.ts'
 import type { ConnectionTaker } from '../console/listener.ts'
 import { createConsoleServer } from '../console/server.ts'
 import { Guard, type GuardOptions } from './guard.ts'
@@ -8,6 +9,7 @@ import { type OpenOptions, openRegistry } from './open-registry.ts'
 export interface RegistryServerOptions extends OpenOptions, GuardOptions {
   /** The key and the certificates for TLS. */
   readonly pem?: string
+  readonly keySource?: KeySource
 }
 
 export function createRegistryServer(options: RegistryServerOptions): ConnectionTaker & Pick<Registry, 'load'> {
@@ -16,6 +18,10 @@ export function createRegistryServer(options: RegistryServerOptions): Connection
   const close = async (): Promise<void> => {
     await Promise.all([guard?.close(), registry.close()])
   }
-  const server = createConsoleServer({ answer: (request) => (guard ?? registry).handle(request), close }, options.pem)
+  const server = createConsoleServer(
+    { answer: (request) => (guard ?? registry).handle(request), close },
+    options.pem,
+    options.keySource
+  )
   return { ...server, load: registry.load }
 }

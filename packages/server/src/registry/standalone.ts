@@ -79,6 +79,7 @@ export function readRegistryProperties(
     brokers: servers.replace(/\w+:\/\//g, ''),
     settings,
     pem: hasTls && keyStore !== undefined ? readKeyStore(keyStore) : undefined,
+    keySource: { keyStore },
     isLocal: LOOPBACK.test(host) && !hasTls,
     topic: given['kafkastore.topic'],
     groupId: given['schema.registry.group.id'],

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import type { HttpHandler, HttpServerOptions, Logger } from '../ports.ts'
+import type { HttpHandler, HttpServerOptions, Logger, TlsListenerOptions } from '../ports.ts'
 import type { ConnectionTaker } from './lazy-listener.ts'
 
 /** The handshake of a WebSocket. */
@@ -23,6 +23,10 @@ interface NodeHttpServerOptions extends HttpServerOptions {
   readonly onWebSocket?: (upgrade: Upgrade) => Promise<void>
 }
 
+/** The requests of a connection that may wait for the response to an earlier one. */
+const PIPELINED_MAX = 16
+const PARSER_STOPS = 2
+
 export function createHttpServer(options: NodeHttpServerOptions, handler: HttpHandler): ConnectionTaker {
   const { headersMs, singleRequestMs, tls, logger, onWebSocket } = options
   const isSingle = singleRequestMs !== undefined
@@ -40,11 +44,14 @@ export function createHttpServer(options: NodeHttpServerOptions, handler: HttpHa
   // An import of node:http would also load Node's HTTP client, which takes a quarter of the first request's time.
   const { createServer } = process.getBuiltinModule('node:http')
   const server = createServer(settings, (request, response) => {
-    const isFirst = connections.onRequest(request.socket)
-    // Node would call the handler for all pipelined requests at once. The connection ends before their turn.
-    if (isSingle && !isFirst) return
+    const { socket } = request
+    const begin = (): void => void respond(handler, request, response).catch(() => response.destroy())
+    const waiting = connections.onRequest(socket, response)
     if (isSingle) response.shouldKeepAlive = false
-    respond(handler, request, response).catch(() => response.destroy())
+    // Node would call the handler for all pipelined requests at once. A response gets the socket when the previous one has ended.
+    if (waiting > PIPELINED_MAX) closeWithoutParsing(socket)
+    else if (response.socket === null) response.once('socket', () => queueMicrotask(begin))
+    else begin()
   })
   // A client like netcat closes its side after its request. Elsewhere that must end a stream of events.
   Object.assign(server, { httpAllowHalfOpen: isSingle })
@@ -56,9 +63,7 @@ export function createHttpServer(options: NodeHttpServerOptions, handler: HttpHa
     socket.resume()
   }
   // Connections get the broker's handshake, with its limits and its rules of trust.
-  const acceptor =
-    tls &&
-    import('./tls-server.ts').then(({ tlsAcceptor }) => tlsAcceptor(() => tls, { logger, onSecure: readRequests }))
+  const acceptor = tls && createAcceptor(tls, options, readRequests)
   acceptor?.catch((error) => logger.log('ERROR', 'kafka.network.Acceptor', 'TLS cannot be served', error))
   return {
     take(socket) {
@@ -73,10 +78,28 @@ export function createHttpServer(options: NodeHttpServerOptions, handler: HttpHa
   }
 }
 
+async function createAcceptor(
+  tls: TlsListenerOptions,
+  { renewTls, logger }: NodeHttpServerOptions,
+  onSecure: (socket: Socket) => void
+) {
+  const [{ tlsAcceptor }, { RenewedTls }] = await Promise.all([import('./tls-server.ts'), import('./renewed-tls.ts')])
+  const renewed = new RenewedTls(tls, renewTls, logger)
+  const acceptor = tlsAcceptor(() => renewed.current, { logger, onSecure })
+  return {
+    close: acceptor.close,
+    async accept(socket: Socket): Promise<void> {
+      await renewed.renew()
+      acceptor.accept(socket)
+    }
+  }
+}
+
 class Connections {
   readonly #limits: HttpServerOptions
   readonly #byAddress = new Map<string, Set<Socket>>()
-  readonly #withRequest = new WeakSet<Socket>()
+  /** The unanswered requests of each connection that has sent one. */
+  readonly #withRequest = new WeakMap<Socket, number>()
   #count = 0
 
   constructor(limits: HttpServerOptions) {
@@ -99,11 +122,12 @@ class Connections {
     return true
   }
 
-  /** True for the first request of the connection. */
-  onRequest(socket: Socket): boolean {
-    const isFirst = !this.#withRequest.has(socket)
-    this.#withRequest.add(socket)
-    return isFirst
+  /** Returns the number of earlier requests of the connection that have no response yet. */
+  onRequest(socket: Socket, response: ServerResponse): number {
+    const earlier = this.#withRequest.get(socket) ?? 0
+    this.#withRequest.set(socket, earlier + 1)
+    response.once('finish', () => this.#withRequest.set(socket, (this.#withRequest.get(socket) ?? 1) - 1))
+    return earlier
   }
 
   /** Ends a connection of the address with the most, a silent one if it has one, so that no peer can shut the others out. */
@@ -120,6 +144,12 @@ class Connections {
     this.#count--
     if (sockets.size === 0) this.#byAddress.delete(address)
   }
+}
+
+/** Node would parse the rest of the received chunk, which may hold thousands of requests. Its parser stops at the result of an upgrade. */
+function closeWithoutParsing(socket: Socket & { parser?: { onIncoming: unknown } | null }): void {
+  if (socket.parser) socket.parser.onIncoming = () => PARSER_STOPS
+  socket.destroy()
 }
 
 function acceptWebSockets(server: Server, onWebSocket: (upgrade: Upgrade) => Promise<void>): void {

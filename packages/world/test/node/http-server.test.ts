@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { type TestContext, test } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
 import { createNodeWorld } from '../../src/node/index.ts'
 import type { HttpHandler, HttpServerOptions } from '../../src/ports.ts'
 
@@ -78,4 +79,19 @@ test('a handler that stops reading can still respond, and a body that fails brea
   })
   assert.match(await text(await open('POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 99\r\n\r\nx')), /^HTTP\/1.1 413/)
   await assert.rejects(async () => (await fetch(`http://127.0.0.1:${(await open()).remotePort}/`)).text())
+})
+
+test('pipelined requests are handled one after the other, and too many close the connection', async (t) => {
+  let running = 0
+  let runningMax = 0
+  const open = await serve(t, {}, async (request) => {
+    runningMax = Math.max(runningMax, ++running)
+    await setImmediate()
+    running--
+    return ok(request)
+  })
+  const last = GET.replace('Host', 'Connection: close\r\nHost')
+  assert.equal((await text(await open(GET.repeat(9) + last))).match(/HTTP\/1.1 200/g)?.length, 10)
+  assert.equal(runningMax, 1)
+  await closed(await open(GET.repeat(500)))
 })

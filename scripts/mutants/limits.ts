@@ -1,0 +1,103 @@
+// Planted bugs of the limits that keep one client from harming another.
+import type { Mutant } from './mutant.ts'
+
+const bug = (name: string, file: string, edit: [find: string, replace: string], test: string): Mutant => ({
+  name: `limits: ${name}`,
+  breaks: '–',
+  file: `packages/${file}.ts`,
+  edits: [edit],
+  tests: [`${test.startsWith('test/') ? '' : 'packages/'}${test}.test.ts`]
+})
+
+const GROUPS = 'coordinator/test/limits'
+const ZNODES = 'zookeeper/test/request-processor'
+
+export const limitMutants: readonly Mutant[] = [
+  bug(
+    'a coordinator keeps answered requests',
+    'coordinator/src/runtime/deferred-queue',
+    ['this.#items[this.#head++] = COMPLETED', 'this.#head++'],
+    'coordinator/test/runtime/deferred-queue'
+  ),
+  bug(
+    'a failover gives an owner a new share',
+    'coordinator/src/runtime/state-memory',
+    ['bytesMax - unownedBytes / shares.node', 'bytesMax'],
+    GROUPS
+  ),
+  bug(
+    'a loaded group grows for nobody',
+    'coordinator/src/group/group-state',
+    ['this.memory.claim(groupId)', ''],
+    GROUPS
+  ),
+  bug(
+    'the engine builds tables for an expression',
+    'coordinator/src/re2',
+    ['compile(NEVER + regex)', 'compile(regex)'],
+    GROUPS
+  ),
+  bug(
+    'unread responses count for the owner before the login',
+    'transport/src/server-connection',
+    [
+      "this.#options.responseMemory.join(this.identity?.owner ?? '')",
+      'this.#options.responseMemory.join(responses.principal)'
+    ],
+    'transport/test/server-connection'
+  ),
+  bug(
+    "a fetch ignores its owner's unread responses",
+    'broker/src/handlers/01-fetch',
+    ['if (!responseMemory.isNearlyFull) return', 'if (!this.#broker.responseMemory.isNearlyFull) return'],
+    'broker/test/full-memory'
+  ),
+  bug(
+    'an address may fill the tree',
+    'zookeeper/src/tree-shares',
+    ['(this.#byAddress.get(address) ?? 0) < BYTES', '0 < BYTES'],
+    ZNODES
+  ),
+  bug(
+    'a deleted znode stays charged',
+    'zookeeper/src/request-processor',
+    ['this.#shares.onDeleted(path)', 'void 0'],
+    ZNODES
+  ),
+  bug(
+    'longer ids in an ACL are no growth',
+    'zookeeper/src/prepare-change',
+    ['aclBytes(acl) > aclBytes(node.acl)', 'acl.length > node.acl.length'],
+    ZNODES
+  ),
+  bug(
+    'the events of a multi have no limit',
+    'zookeeper/src/request-processor',
+    ['!steps.add(watcher, acl.length)', 'false'],
+    ZNODES
+  ),
+  bug(
+    'a login does not wait for its turn',
+    'server/src/console/logins',
+    ['this.#waiting.size > WAITING_MAX', 'true'],
+    'server/test/logins'
+  ),
+  bug(
+    'pipelined HTTP requests run at once',
+    'world/src/node/http-server',
+    ['response.socket === null', 'false'],
+    'world/test/node/http-server'
+  ),
+  bug(
+    'a renewed certificate is not used',
+    'world/src/node/renewed-tls',
+    ['this.current = next', ''],
+    'test/connect/https'
+  ),
+  bug(
+    'escaped names of Avro reach the application',
+    'schema-registry/src/avro',
+    ['return hasEscaped ?', 'return false ?'],
+    'schema-registry/test/accepted-schemas'
+  )
+]
