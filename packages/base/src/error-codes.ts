@@ -37,7 +37,7 @@ interface OperationalCodes {
    * (`--console`, `odradek.console.listener`; `--port` and `--host` of `odradek console`).
    */
   CONSOLE_ADDRESS: true
-  /** The console is checking 16 other passwords. Remedy: Try again. */
+  /** Too many logins wait for their check. Remedy: Try again. */
   CONSOLE_BUSY: true
   /** Another controller with this `node.id` takes part in the quorum. Remedy: Give each node its own id. */
   CONTROLLER_DOUBLED: true
