@@ -1,4 +1,4 @@
-// Planted bugs of the client, which its fault tests and test/client/lessons.sim.ts must find.
+// Planted bugs of the client and of the interface of kafkajs.
 import type { Mutant } from './mutant.ts'
 
 const consumer = 'packages/client/src/consumer'
@@ -8,6 +8,193 @@ const consumerFaults = 'test/client/consumer-faults.sim.ts'
 const producerFaults = 'test/client/producer-faults.sim.ts'
 
 export const clientMutants: readonly Mutant[] = [
+  {
+    name: 'kafkajs: a message is resolved before its handler has run',
+    breaks: '–',
+    file: 'packages/kafkajs/src/consumer-runner.ts',
+    edits: [
+      [
+        '      await handled.run(work, async () => config.eachMessage?.(',
+        '      work.resolve(message.offset, version)\n      await handled.run(work, async () => config.eachMessage?.('
+      ]
+    ],
+    tests: ['packages/kafkajs/test/applications.test.ts']
+  },
+  {
+    name: 'kafkajs: eachBatchAutoResolve: false is ignored',
+    breaks: '–',
+    file: 'packages/kafkajs/src/consumer-runner.ts',
+    edits: [['if (config.eachBatchAutoResolve ?? true) work', 'work']],
+    tests: ['packages/kafkajs/test/consumer-runner.test.ts']
+  },
+  {
+    name: 'kafkajs: unresolved messages are not read again',
+    breaks: '–',
+    file: 'packages/kafkajs/src/consumer-runner.ts',
+    edits: [['wanted !== work.end && this.isRunning', 'false && this.isRunning']],
+    tests: ['packages/kafkajs/test/consumer-runner.test.ts']
+  },
+  {
+    name: 'kafkajs: autoCommit: false commits when partitions are revoked',
+    breaks: '–',
+    file: 'packages/kafkajs/src/consumer-runner.ts',
+    edits: [
+      [
+        "    if (this.#autoCommits)\n      await this.#commitUnlessRebalancing().catch((error) => this.#warn('The commit before",
+        "    if (true)\n      await this.#commitUnlessRebalancing().catch((error) => this.#warn('The commit before"
+      ]
+    ],
+    tests: ['packages/kafkajs/test/consumer-runner.test.ts']
+  },
+  {
+    name: 'kafkajs: fromBeginning of one topic is lost beside another topic',
+    breaks: '–',
+    file: 'packages/kafkajs/src/consumer-runner.ts',
+    edits: [['if (first.length > 0) native.seekToBeginning(first)', '']],
+    tests: ['packages/kafkajs/test/consumer-runner.test.ts']
+  },
+  {
+    name: 'kafkajs: a message from before a seek is resolved',
+    breaks: '–',
+    file: 'packages/kafkajs/src/partition-work.ts',
+    edits: [['    if (version !== this.version) return\n', '']],
+    tests: ['packages/kafkajs/test/consumer-runner.test.ts']
+  },
+  {
+    name: 'kafkajs: a marker resolves the unresolved messages before it',
+    breaks: '–',
+    file: 'packages/kafkajs/src/partition-work.ts',
+    edits: [[' || (this.next ?? from) !== from) return false', ') return false']],
+    tests: ['packages/kafkajs/test/consumer-runner.test.ts']
+  },
+  {
+    name: 'kafkajs: acks are 1 by default',
+    breaks: '–',
+    file: 'packages/kafkajs/src/producer.ts',
+    edits: [['Number(batch.acks ?? -1)', 'Number(batch.acks ?? (this.#idempotent || transaction ? -1 : 1))']],
+    tests: ['packages/kafkajs/test/applications.test.ts']
+  },
+  {
+    name: 'kafkajs: a send succeeds when only some of its messages failed',
+    breaks: '–',
+    file: 'packages/kafkajs/src/producer.ts',
+    edits: [
+      [
+        'if (failed !== undefined) throw this.#sendError(failed.reason)',
+        "if (failed !== undefined && outcomes[0].status === 'rejected') throw this.#sendError(failed.reason)\n      if (failed !== undefined) return []"
+      ]
+    ],
+    tests: ['packages/kafkajs/test/applications.test.ts']
+  },
+  {
+    name: 'kafkajs: abort commits',
+    breaks: '–',
+    file: 'packages/kafkajs/src/producer.ts',
+    edits: [['ending(() => native.abortTransaction())', 'ending(() => native.commitTransaction())']],
+    tests: ['packages/kafkajs/test/applications.test.ts']
+  },
+  {
+    name: 'kafkajs: a checkServerIdentity that refuses names switches the check off',
+    breaks: '–',
+    file: 'packages/kafkajs/src/config.ts',
+    edits: [["if (ssl.checkServerIdentity('host.invalid', {} as never) !== undefined)", 'if (false)']],
+    tests: ['packages/kafkajs/test/applications.test.ts']
+  },
+  {
+    name: 'kafkajs: the host of an ACL or its filter is dropped',
+    breaks: '–',
+    file: 'packages/kafkajs/src/admin-acls.ts',
+    edits: [['    host,\n    operation: nameOf', '    operation: nameOf']],
+    tests: ['packages/kafkajs/test/applications.test.ts']
+  },
+  {
+    name: 'client: a producer stays aborted after its abort marker',
+    breaks: '–',
+    file: 'packages/client/src/consumer/fetched-records.ts',
+    edits: [["if (marker?.record.type === 'ABORT') this.#abortedProducers.delete(batch.producerId)", '']],
+    tests: ['packages/client/test/consumer/consumer-cores.test.ts']
+  },
+  {
+    name: 'client: aborted transactions are taken in the order of the response',
+    breaks: '–',
+    file: 'packages/client/src/consumer/fetched-records.ts',
+    edits: [['.toSorted((a, b) => a.firstOffset - b.firstOffset)', '.slice()']],
+    tests: ['packages/client/test/consumer/consumer-cores.test.ts']
+  },
+  {
+    name: 'client: the CRC of a fetched batch is not checked',
+    breaks: '–',
+    file: 'packages/client/src/consumer/fetched-records.ts',
+    edits: [['if (this.#settings.checksCrc) batch.ensureValid()', '']],
+    tests: ['packages/client/test/consumer/consumer-cores.test.ts']
+  },
+  {
+    name: 'client: an acknowledgement from before a seek finishes a record',
+    breaks: '–',
+    file: 'packages/client/src/consumer/fetched-records.ts',
+    edits: [['if (state.version === version) state.unfinished', 'state.unfinished']],
+    tests: ['packages/client/test/consumer/consumer-cores.test.ts']
+  },
+  {
+    name: 'client: a transaction that committed without a response is processed again',
+    breaks: '–',
+    file: 'packages/client/src/consumer/transactional-work.ts',
+    edits: [['Math.max(first.offset, committed?.get(key)?.offset ?? 0)', 'first.offset']],
+    tests: ['packages/client/test/consumer/transactional-work.test.ts']
+  },
+  {
+    name: 'client: offsets of a transaction are sent without the generation',
+    breaks: '–',
+    file: 'packages/client/src/consumer/transactional-work.ts',
+    edits: [['this.#consumer.groupMetadata(), { signal }', 'this.#consumer.groupMetadata().groupId, { signal }']],
+    tests: ['packages/client/test/consumer/transactional-work.test.ts']
+  },
+  {
+    name: 'client: a transaction with a failed batch can commit',
+    breaks: '–',
+    file: 'packages/client/src/producer/transactions.ts',
+    edits: [
+      ['else if (this.#isRunning) this.#becomeAbortable(error)\n  }\n\n  /** No records', '}\n\n  /** No records']
+    ],
+    tests: ['packages/client/test/producer/transactions.test.ts']
+  },
+  {
+    name: 'client: a commit overtakes offsets that were not awaited',
+    breaks: '–',
+    file: 'packages/client/src/producer/transactions.ts',
+    edits: [['await unlessAborted(Promise.allSettled(this.#sendingOffsets), options.signal)', '']],
+    tests: ['packages/client/test/producer/transactions.test.ts']
+  },
+  {
+    name: 'client: an abort after a commit without a response keeps the epoch',
+    breaks: '–',
+    file: 'packages/client/src/producer/transactions.ts',
+    edits: [
+      ["this.#state === 'aborting') this.#needsEpoch = true", "this.#state === 'aborting') this.#needsEpoch = false"]
+    ],
+    tests: ['packages/client/test/producer/transactions.test.ts']
+  },
+  {
+    name: 'client: a second batch is sent before the broker knows the producer',
+    breaks: '–',
+    file: 'packages/client/src/producer/identity.ts',
+    edits: [['if (oldest !== undefined && queue.lastAckedSequence < 0) return false', '']],
+    tests: ['packages/client/test/producer/transactions.test.ts']
+  },
+  {
+    name: 'client: a forgotten partition starts at sequence 0 in the same epoch',
+    breaks: '–',
+    file: 'packages/client/src/producer/identity.ts',
+    edits: [['if (known?.identity === this.current) Object.assign(queue, known)', '']],
+    tests: ['packages/client/test/producer/transactions.test.ts']
+  },
+  {
+    name: 'client: tls is ignored beside security.protocol=PLAINTEXT',
+    breaks: '–',
+    file: 'packages/client/src/security/security.ts',
+    edits: [['if (tls !== false && !isTls)', 'if (false)']],
+    tests: ['packages/client/test/security/security.test.ts']
+  },
   {
     name: 'the client commits unfinished records',
     breaks: 'G2',

@@ -18,6 +18,90 @@ const failures = 'connect/src/worker/failures'
 const fencing = 'connect/src/distributed/fencing'
 
 export const connectMutants: readonly Mutant[] = [
+  {
+    name: 'Connect: a task starts its transactions without checking that it is current',
+    breaks: '–',
+    file: 'packages/connect/src/worker/exactly-once-task.ts',
+    edits: [['await unlessAborted(this.#duties.verify(), signal)', '']],
+    tests: ['packages/connect/test/worker/exactly-once-task.test.ts']
+  },
+  {
+    name: "Connect: a stop commits a connector's open transaction",
+    breaks: '–',
+    file: 'packages/connect/src/worker/exactly-once-task.ts',
+    edits: [
+      ["this.#boundary === 'connector' ? this.#inTurn(() => this.#rollBack()) : this.#commit()", 'this.#commit()']
+    ],
+    tests: ['packages/connect/test/worker/exactly-once-task.test.ts']
+  },
+  {
+    name: "Connect: a pause commits a connector's open transaction",
+    breaks: '–',
+    file: 'packages/connect/src/worker/exactly-once-task.ts',
+    edits: [["isPaused && this.#boundary !== 'connector'", 'isPaused']],
+    tests: ['packages/connect/test/worker/exactly-once-task.test.ts']
+  },
+  {
+    name: 'Connect: a task that runs exactly once reads stale offsets',
+    breaks: '–',
+    file: 'packages/connect/src/worker/exactly-once-task.ts',
+    edits: [['        await offsets.refresh()\n', '']],
+    tests: ['packages/connect/test/worker/exactly-once-task.test.ts']
+  },
+  {
+    name: "Connect: the workers' offsets win over those of a connector's own topic",
+    breaks: '–',
+    file: 'packages/connect/src/distributed/source-offsets.ts',
+    edits: [
+      [
+        'this.#own?.get(connector, partition) ?? this.#shared.get(connector, partition)',
+        'this.#shared.get(connector, partition) ?? this.#own?.get(connector, partition)'
+      ]
+    ],
+    tests: ['packages/connect/test/distributed/source-offsets.test.ts']
+  },
+  {
+    name: "Connect: a deleted offset stays in the workers' topic",
+    breaks: '–',
+    file: 'packages/connect/src/distributed/source-offsets.ts',
+    edits: [['if (forgotten.length > 0) await this.#shared.put(connector, forgotten)', '']],
+    tests: ['packages/connect/test/distributed/source-offsets.test.ts']
+  },
+  {
+    name: 'Connect: offsets of aborted transactions are read',
+    breaks: '–',
+    file: 'packages/connect/src/distributed/source-offsets.ts',
+    edits: [['offsets`, isReadCommitted })', 'offsets`, isReadCommitted: false })']],
+    tests: ['packages/connect/test/distributed/source-offsets.test.ts']
+  },
+  {
+    name: 'Connect: new task configs need no fencing',
+    breaks: '–',
+    file: 'packages/connect/src/distributed/config-state.ts',
+    edits: [['    this.#unfenced.add(connector)\n', '']],
+    tests: ['packages/connect/test/distributed/fencing.test.ts']
+  },
+  {
+    name: 'Connect: an internal topic with compact,delete is accepted',
+    breaks: '–',
+    file: 'packages/connect/src/distributed/internal-topics.ts',
+    edits: [["policy !== 'compact')", "!policy.includes('compact'))"]],
+    tests: ['packages/connect/test/distributed/source-offsets.test.ts']
+  },
+  {
+    name: 'Connect: internal topics ignore their replication factor',
+    breaks: '–',
+    file: 'packages/connect/src/distributed/internal-topics.ts',
+    edits: [['      replicationFactor,\n', '']],
+    tests: ['packages/connect/test/distributed/source-offsets.test.ts']
+  },
+  {
+    name: 'Connect: a password in the query of a URL is shown',
+    breaks: '–',
+    file: 'packages/connect/src/herder/secrets.ts',
+    edits: [['|([?&;](?:ssl)?password=)[^&;\\s]+/gi', '|(\\0)/gi']],
+    tests: ['packages/connect/test/rest/limits.test.ts']
+  },
   ...foundBy('connect/test/worker/sink-task', 'CN1', [
     [
       'a sink commits offsets after its flush failed',

@@ -1,4 +1,4 @@
-// Planted bugs of the sinks for Elasticsearch, S3 and HTTP, which the quick tests of their package must find.
+// Planted bugs of the connectors for files, Elasticsearch, S3 and HTTP, which the quick tests of their package must find.
 import type { Mutant } from './mutant.ts'
 
 const bug =
@@ -16,6 +16,41 @@ const http = bug('http', 'http/sink')
 const retries = bug('http', 'retries')
 
 export const connectorMutants: readonly Mutant[] = [
+  {
+    name: 'offsets of the file sink are committed without a sync',
+    breaks: 'R2',
+    file: 'packages/connectors/src/file/sink.ts',
+    edits: [["(path === '/dev/null' ? undefined : file.sync())", 'undefined']],
+    tests: ['packages/connectors/test/file.test.ts']
+  },
+  {
+    name: 'a partly written delivery stays in the file',
+    breaks: 'R2',
+    file: 'packages/connectors/src/file/sink.ts',
+    edits: [['    await file.truncate(size)\n', '']],
+    tests: ['packages/connectors/test/file.test.ts']
+  },
+  {
+    name: 'a line end that two reads divide gives an empty line',
+    breaks: 'R2',
+    file: 'packages/connectors/src/file/source.ts',
+    edits: [[' || (at === carriage && at + 1 === bytes.length)', '']],
+    tests: ['packages/connectors/test/file.test.ts']
+  },
+  {
+    name: 'every certificate is accepted',
+    breaks: '–',
+    file: 'packages/connectors/src/http-client.ts',
+    edits: [['trustsAll ? {', 'true ? {']],
+    tests: ['packages/connectors/test/http.test.ts']
+  },
+  {
+    name: 'messages show the whole URL',
+    breaks: '–',
+    file: 'packages/connectors/src/http-client.ts',
+    edits: [['return new URL(url).host', 'return url']],
+    tests: ['packages/connectors/test/http.test.ts']
+  },
   search('outcomes')(
     'an unknown error of Elasticsearch skips its record',
     "? 'malformed' : 'fatal'",

@@ -3,6 +3,55 @@ import type { Mutant } from './mutant.ts'
 
 export const consoleMutants: readonly Mutant[] = [
   {
+    name: 'console: a page of a sibling site may write',
+    breaks: 'the console',
+    file: 'packages/console/src/http.ts',
+    edits: [["if (site === 'same-origin') return", "if (site === 'same-origin' || site === 'same-site') return"]],
+    tests: ['packages/odradek/test/console.test.ts']
+  },
+  {
+    name: 'console: a form of another site counts as a link',
+    breaks: 'the console',
+    file: 'packages/console/src/http.ts',
+    edits: [
+      ["request.method === 'GET' && request.isSocket !== true && readHeader", 'request.isSocket !== true && readHeader']
+    ],
+    tests: ['packages/console/test/refusals.test.ts']
+  },
+  {
+    name: 'console: a read-only console deletes',
+    breaks: 'the console',
+    file: 'packages/console/src/index.ts',
+    edits: [
+      [
+        "request.method !== 'GET' && request.method !== 'HEAD')\n        throw",
+        "request.method === 'POST')\n        throw"
+      ]
+    ],
+    tests: ['packages/console/test/harm.test.ts']
+  },
+  {
+    name: 'console: a transaction that its coordinator knows is aborted in one partition',
+    breaks: 'the console',
+    file: 'packages/console/src/cluster/transactions.ts',
+    edits: [['if (topicPartitions.some((each) => topicPartitionKey(each) === topicPartitionKey(one)))', 'if (false)']],
+    tests: ['packages/console/test/refusals.test.ts']
+  },
+  {
+    name: 'console: a console with credentials of its own skips the login',
+    breaks: 'the console',
+    file: 'packages/server/src/console/visits.ts',
+    edits: [['own === undefined || hasLogin', 'own === undefined']],
+    tests: ['packages/server/test/visits.test.ts']
+  },
+  {
+    name: 'console: a changed password stays valid',
+    breaks: 'the console',
+    file: 'packages/server/src/console/logins.ts',
+    edits: [['else await this.#end(key)\n    return', 'return']],
+    tests: ['packages/server/test/visits.test.ts']
+  },
+  {
     name: 'console: quotes are not escaped in a page',
     breaks: 'the console',
     file: 'packages/console/src/pages/html.ts',

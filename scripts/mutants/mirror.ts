@@ -17,6 +17,41 @@ const pair = bug('pair', 'topics', 'X2')
 const liveness = (file: string) => bug(file, 'failures', 'X2')
 
 export const mirrorMutants: readonly Mutant[] = [
+  {
+    name: 'MirrorMaker: a restart skips one record',
+    breaks: 'R2',
+    file: 'packages/mirror/src/source.ts',
+    edits: [['const position = offset + 1', 'const position = offset + 2']],
+    tests: ['packages/mirror/test/source.test.ts']
+  },
+  {
+    name: 'MirrorMaker: tombstones are copied as empty values',
+    breaks: 'R2',
+    file: 'packages/mirror/src/source.ts',
+    edits: [['value: rawValue,', 'value: rawValue ?? Buffer.alloc(0),']],
+    tests: ['packages/mirror/test/source.test.ts']
+  },
+  {
+    name: 'MirrorMaker: headers are not copied',
+    breaks: 'R2',
+    file: 'packages/mirror/src/source.ts',
+    edits: [['headers: headers.map(({ key, value }) => ({ name: key, schema: null, value })),', 'headers: [],']],
+    tests: ['packages/mirror/test/source.test.ts']
+  },
+  {
+    name: 'MirrorMaker: a topic that was created again is copied from the old position',
+    breaks: 'R2',
+    file: 'packages/mirror/src/source.ts',
+    edits: [['if (isOtherTopic(earlierId, topicId)) this.#seekToNewTopic(topicPartition)\n      else if', 'if']],
+    tests: ['packages/mirror/test/source.test.ts']
+  },
+  {
+    name: 'MirrorMaker: exactly once is claimed without read_committed',
+    breaks: 'R2',
+    file: 'packages/mirror/src/source.ts',
+    edits: [["?.trim() === 'read_committed'", "?.trim() !== ''"]],
+    tests: ['packages/mirror/test/source.test.ts']
+  },
   syncs(
     'offsets are translated by their distance (KAFKA-12468)',
     'sync.downstreamOffset : sync.downstreamOffset + 1',

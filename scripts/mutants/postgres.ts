@@ -17,6 +17,27 @@ const mutant = (name: string, file: string, test: string, find: string, replace:
 })
 
 export const postgresMutants: readonly Mutant[] = [
+  {
+    name: 'rows of different tables share a statement',
+    breaks: 'R2',
+    file: 'packages/connectors/src/postgres/sink-statements.ts',
+    edits: [['[action, table, key.length', '[action, key.length']],
+    tests: ['packages/connectors/test/postgres-sink.test.ts']
+  },
+  {
+    name: 'a truncation is applied without truncate.enabled',
+    breaks: 'R2',
+    file: 'packages/connectors/src/postgres/sink-rows.ts',
+    edits: [['return settings.canTruncate ?', 'return true ?']],
+    tests: ['packages/connectors/test/postgres-sink.test.ts']
+  },
+  {
+    name: 'a tombstone deletes its row without delete.enabled',
+    breaks: 'R2',
+    file: 'packages/connectors/src/postgres/sink-rows.ts',
+    edits: [['    if (!settings.canDelete) return undefined\n', '']],
+    tests: ['packages/connectors/test/postgres-sink.test.ts']
+  },
   mutant(
     "an old offset of the PostgreSQL source gets Debezium's keys",
     `${connectors}/position.ts`,

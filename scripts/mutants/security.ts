@@ -15,6 +15,46 @@ const bug = (name: string, file: string, edit: [find: string, replace: string], 
 })
 
 export const securityMutants: readonly Mutant[] = [
+  {
+    name: "the SCRAM client does not compare the server's signature",
+    breaks: '–',
+    file: 'packages/security/src/sasl/scram.ts',
+    edits: [[' || !timingSafeEqual(signature, expected)', '']],
+    tests: ['packages/security/test/sasl/mechanisms.test.ts']
+  },
+  {
+    name: 'the SCRAM client accepts few iterations',
+    breaks: '–',
+    file: 'packages/security/src/sasl/scram.ts',
+    edits: [['iterations < MIN_ITERATIONS || ', '']],
+    tests: ['packages/security/test/sasl/mechanisms.test.ts']
+  },
+  {
+    name: 'SCRAM accepts the authorization id of another user',
+    breaks: '–',
+    file: 'packages/security/src/sasl/scram-server.ts',
+    edits: [['authorizationId !== undefined && unescaped(authorizationId) !== userName', 'false']],
+    tests: ['packages/security/test/sasl/servers.test.ts']
+  },
+  {
+    name: 'SCRAM accepts another channel binding',
+    breaks: '–',
+    file: 'packages/security/src/sasl/scram-server.ts',
+    edits: [["binding !== Buffer.from(header, 'utf8').toString('base64')", 'false']],
+    tests: ['packages/security/test/sasl/servers.test.ts']
+  },
+  {
+    name: 'a mapping rule applies to a part of a name',
+    breaks: '–',
+    file: 'packages/security/src/principal-mapping.ts',
+    edits: [
+      [
+        'if (!whole.test(name)) return undefined',
+        'if (replacer.all(name) === name && !whole.test(name)) return undefined'
+      ]
+    ],
+    tests: ['packages/security/test/principal-mapping.test.ts']
+  },
   bug('the issuer of a JWT is not checked', 'sasl/json-web-token', ['iss !== rules.issuer', 'iss === 0'], TOKENS),
   bug(
     'a JWT is accepted before its nbf',

@@ -12,6 +12,78 @@ function bug(name: string, file: string, test: string, edit: readonly [find: str
 }
 
 export const streamsMutants: readonly Mutant[] = [
+  {
+    name: 'Streams: a global store continues in a topic that was created again',
+    breaks: 'Streams',
+    file: 'packages/streams/src/restore/global-stores.ts',
+    edits: [['id === first.topic && offsets', 'offsets']],
+    tests: ['test/streams/kept-state.test.ts']
+  },
+  {
+    name: 'Streams: the checkpoint of a global store skips a record',
+    breaks: 'Streams',
+    file: 'packages/streams/src/restore/global-stores.ts',
+    edits: [['= record.offset + 1', '= record.offset + 2']],
+    tests: ['test/streams/kept-state.test.ts']
+  },
+  {
+    name: 'Streams: a standby reads its source topic beyond the committed offset',
+    breaks: 'Streams',
+    file: 'packages/streams/src/restore/standby-reader.ts',
+    edits: [
+      ['committed.get(partitionKey(changelog.topic, changelog.partition))?.offset ?? 0', 'Number.POSITIVE_INFINITY']
+    ],
+    tests: ['packages/streams/test/record-collector.test.ts']
+  },
+  {
+    name: 'Streams: a refused changelog record is skipped',
+    breaks: 'Streams',
+    file: 'packages/streams/src/thread/record-collector.ts',
+    edits: [['topic === deadLetters || isChangelog', 'topic === deadLetters']],
+    tests: ['packages/streams/test/record-collector.test.ts']
+  },
+  {
+    name: 'Streams: records are skipped for missing rights',
+    breaks: 'Streams',
+    file: 'packages/streams/src/thread/record-collector.ts',
+    edits: [['/AUTHORIZATION|AUTHENTICATION/', '/AUTHENTICATION/']],
+    tests: ['packages/streams/test/record-collector.test.ts']
+  },
+  {
+    name: 'Streams: offsets are committed after a failed send',
+    breaks: 'Streams',
+    file: 'packages/streams/src/thread/record-collector.ts',
+    edits: [['if (error !== null) this.#failure ??= error\n    else if', 'if']],
+    tests: ['packages/streams/test/record-collector.test.ts']
+  },
+  {
+    name: 'Streams: the output of an aborted transaction is sent with the next one',
+    breaks: 'Streams',
+    file: 'packages/streams/src/thread/record-collector.ts',
+    edits: [['    this.#failure = undefined\n    this.#waiting.length = 0\n', '    this.#failure = undefined\n']],
+    tests: ['packages/streams/test/record-collector.test.ts']
+  },
+  {
+    name: 'Streams: a transaction commits offsets without a generation',
+    breaks: 'Streams',
+    file: 'packages/streams/src/thread/record-collector.ts',
+    edits: [['if (consumer.groupMetadata().generationId < 0)', 'if (false)']],
+    tests: ['packages/streams/test/record-collector.test.ts']
+  },
+  {
+    name: 'Streams: an emptied store on disk keeps its offset',
+    breaks: 'Streams',
+    file: 'packages/streams/src/state/disk/disk-storage.ts',
+    edits: [['      this.#positions.removeSync(Buffer.from(store))\n', '']],
+    tests: ['test/streams/kept-state.test.ts']
+  },
+  {
+    name: 'Streams: a truncated file is deleted with stores that have no changelog',
+    breaks: 'Streams',
+    file: 'packages/streams/src/state/disk/disk-storage.ts',
+    edits: [['if (unlogged.length > 0) {', 'if (false) {']],
+    tests: ['test/streams/kept-state.test.ts']
+  },
   bug(
     'Streams: a stream-stream join result has the time of the arriving record',
     'processor/stream-join.ts',

@@ -12,6 +12,57 @@ const bug = (name: string, file: string, edit: [find: string, replace: string], 
 })
 
 export const zookeeperMutants: readonly Mutant[] = [
+  {
+    name: 'ZooKeeper: any password of the right length takes over a session',
+    breaks: '–',
+    file: 'packages/zookeeper/src/zookeeper-server.ts',
+    edits: [['timingSafeEqual(session.password, password)', 'true']],
+    tests: ['packages/zookeeper/test/zookeeper-server.test.ts']
+  },
+  {
+    name: 'ZooKeeper: a client that has seen more than the server is served',
+    breaks: '–',
+    file: 'packages/zookeeper/src/zookeeper-server.ts',
+    edits: [['if (lastZxidSeen > tree.lastZxid) {', 'if (false) {']],
+    tests: ['packages/zookeeper/test/zookeeper-server.test.ts']
+  },
+  {
+    name: 'ZooKeeper: sessions from before a restart never expire',
+    breaks: '–',
+    file: 'packages/zookeeper/src/zookeeper-server.ts',
+    edits: [
+      ['of tree.sessions) this.#sessions.begin(sessionId, timeoutMs)', 'of tree.sessions) void [sessionId, timeoutMs]']
+    ],
+    tests: ['packages/zookeeper/test/zookeeper-server.test.ts']
+  },
+  {
+    name: 'ZooKeeper: a replay opens a znode that belongs to one user',
+    breaks: '–',
+    file: 'packages/zookeeper/src/transactions.ts',
+    edits: [[" && first.scheme === 'world'", '']],
+    tests: ['packages/zookeeper/test/zookeeper-server.test.ts']
+  },
+  {
+    name: 'ZooKeeper: a migration puts all replicas in sync',
+    breaks: '–',
+    file: 'packages/zookeeper/src/migration/cluster-records.ts',
+    edits: [['isr: inSyncReplicas', 'isr: replicas']],
+    tests: ['packages/zookeeper/test/migration.test.ts']
+  },
+  {
+    name: 'ZooKeeper: a migration makes prefixed ACLs literal',
+    breaks: '–',
+    file: 'packages/zookeeper/src/migration/cluster-records.ts',
+    edits: [["acl.patternType === 'Literal' ? PatternType.LITERAL : PatternType.PREFIXED", 'PatternType.LITERAL']],
+    tests: ['packages/zookeeper/test/migration.test.ts']
+  },
+  {
+    name: 'ZooKeeper: a migration hands out producer ids again',
+    breaks: '–',
+    file: 'packages/zookeeper/src/migration/cluster-records.ts',
+    edits: [['if (cluster.nextProducerId > 0)', 'if (false)']],
+    tests: ['packages/zookeeper/test/migration.test.ts']
+  },
   bug(
     'delete needs WRITE on the parent, not DELETE',
     'prepare-change',

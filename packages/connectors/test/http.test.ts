@@ -157,3 +157,12 @@ test('a RetriableError from another installation is recognized', async () => {
   assert.ok(!(new Error() instanceof RetriableError))
   assert.ok(!(new RetriableError() instanceof class extends RetriableError {}))
 })
+
+test('the certificate of a server is checked unless the settings say otherwise', async () => {
+  const isChecked = async (settings: Settings) => {
+    const { write, requests } = await open({ 'http.url': 'https://127.0.0.1:1/x', ...settings })
+    await write(values('a'))
+    return requests[0].tls?.rejectUnauthorized ?? true
+  }
+  assert.deepEqual([await isChecked({}), await isChecked({ 'http.ssl.trust.all.certs': 'true' })], [true, false])
+})

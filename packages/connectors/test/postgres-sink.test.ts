@@ -4,6 +4,7 @@ import type { ConnectValue, Schema, SinkRecord } from '@odradek/connect'
 import { SINK_CLASSES } from '../src/postgres/sink-dialect.ts'
 import { toRow } from '../src/postgres/sink-rows.ts'
 import { readSinkSettings } from '../src/postgres/sink-settings.ts'
+import { groupIntoRuns } from '../src/postgres/sink-statements.ts'
 import { columnDefinition } from '../src/postgres/sink-tables.ts'
 import { toSqlText } from '../src/postgres/sink-types.ts'
 
@@ -37,6 +38,36 @@ test('each class names tables as its original does', () => {
   ] as const
   for (const [name, topic, more, table] of cases)
     assert.equal(row({ topic, value: {} }, { 'connector.class': name, ...more }).table.created[0], table)
+})
+
+test('rows are removed only with delete.enabled or truncate.enabled', () => {
+  const actions = (settings: Record<string, string>) => {
+    const read = readSinkSettings({
+      'connection.url': 'postgres://u@127.0.0.1/shop',
+      'pk.mode': 'record_key',
+      ...settings
+    })
+    const changes = ['d', 't'].map((op) => ({ op, before: null, after: null, source: {}, ts_ms: 0 }))
+    return [null, ...changes].map((value) => toRow({ ...RECORD, topic: 't', value }, read)?.action)
+  }
+  assert.deepEqual(actions({}), [undefined, undefined, undefined])
+  assert.deepEqual(actions({ 'delete.enabled': 'true' }), ['delete', 'delete', undefined])
+  assert.deepEqual(actions({ 'truncate.enabled': 'true' }), [undefined, undefined, 'truncate'])
+})
+
+test('rows share a statement only with neighbours of the same table', () => {
+  const rows = ['a', 'a', 'b', 'a'].map((table) => ({
+    action: 'insert' as const,
+    table,
+    key: [],
+    others: ['x'],
+    values: ['1'],
+    record: { ...RECORD, topic: table, value: 1 }
+  }))
+  assert.deepEqual(
+    groupIntoRuns(rows, 100).map((run) => run.map(({ table }) => table).join()),
+    ['a,a', 'b', 'a']
+  )
 })
 
 test('the placeholder is not written in any of its spellings', () => {

@@ -3,8 +3,12 @@ import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
 import { type EmbeddedKafka, startKafka } from 'odradek'
+import { createAcls } from '../src/admin-acls.ts'
 import { WORK_MS } from '../src/connection.ts'
 import {
+  AclOperationTypes,
+  AclPermissionTypes,
+  AclResourceTypes,
   type Consumer,
   type ConsumerConfig,
   type ConsumerRunConfig,
@@ -13,7 +17,8 @@ import {
   logLevel,
   type Producer,
   type ProducerConfig,
-  type ProducerRecord
+  type ProducerRecord,
+  ResourcePatternTypes
 } from '../src/index.ts'
 
 let broker: EmbeddedKafka
@@ -100,6 +105,34 @@ test('an unfinished message is not committed when the consumer ends', async () =
   await until(() => got.length === 1)
   await consumer.disconnect()
   assert.equal(await committed(), '1')
+})
+
+test('a send fails when one of its messages fails', async () => {
+  await newTopic('partly')
+  const messages = [{ value: 'a' }, { value: 'b', partition: 5 }]
+  await assert.rejects((await producer()).send({ topic: 'partly', messages }), /there is no partition 5/)
+})
+
+test('a checkServerIdentity that refuses names is not taken for one that accepts all', () => {
+  const ssl = { checkServerIdentity: () => new Error('another host') }
+  assert.throws(() => new Kafka({ brokers: [broker.bootstrapServers], ssl }), /checkServerIdentity is not available/)
+})
+
+test('an ACL keeps its host', async () => {
+  const created: unknown[] = []
+  const rule = { resourceName: 'a', principal: 'User:bob', host: '192.0.2.7' }
+  await createAcls({ createAcls: (acls: unknown[]) => created.push(...acls) } as never, [
+    {
+      ...rule,
+      resourceType: AclResourceTypes.TOPIC,
+      resourcePatternType: ResourcePatternTypes.LITERAL,
+      operation: AclOperationTypes.READ,
+      permissionType: AclPermissionTypes.ALLOW
+    }
+  ])
+  assert.deepEqual(created, [
+    { ...rule, resourceType: 'TOPIC', patternType: 'LITERAL', operation: 'READ', permission: 'ALLOW' }
+  ])
 })
 
 test('a handler may await the end of its own consumer', async () => {

@@ -100,6 +100,23 @@ test('a session keeps its ephemeral znodes when its client reconnects, also afte
   )
 })
 
+test('after a restart a private znode stays private, and a session whose client stays away expires', async (t) => {
+  const first = await startService(t)
+  const client = await first.connect()
+  await client.create('/live', null, { flags: CreateFlag.ephemeral })
+  const acl = [{ permissions: 31, scheme: 'digest', id: 'owner:x' }]
+  await client.create('/private', null, { acl })
+  client.abandon()
+  await first.server.stop()
+
+  const clock = new TestClock()
+  const { server } = await startService(t, { disk: first.disk, clock })
+  const { nodes } = server.log.tree
+  assert.deepEqual([nodes.get('/private')?.acl, nodes.has('/live')], [acl, true])
+  for (let seconds = 0; seconds < 35; seconds++) await clock.advance(1000)
+  await until(() => !nodes.has('/live'), 'the end of the session')
+})
+
 test('the session of a silent client expires, and watchers are notified', async (t) => {
   const clock = new TestClock()
   const service = await startService(t, { clock, properties: { tickTime: '1000' } })

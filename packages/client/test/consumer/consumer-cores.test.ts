@@ -140,6 +140,33 @@ test('read_committed returns committed records after the marker of a transaction
   assert.deepEqual(offsets(read(open, { from: 5, isReadCommitted: true, aborted: [[1, 0]] })), [6, 7, 8, 9])
 })
 
+test('read_committed hides aborted transactions that the broker lists in the order of their ends', () => {
+  const from = (producerId: number) => ({ producerId, producerEpoch: 0, baseSequence: 0, isTransactional: true })
+  const log = Buffer.concat([batch(0, 1, from(1)), batch(1, 1, from(2)), batch(2, 1)])
+  assert.deepEqual(
+    offsets(
+      read(log, {
+        isReadCommitted: true,
+        aborted: [
+          [2, 1],
+          [1, 0]
+        ]
+      })
+    ),
+    [2]
+  )
+})
+
+test('a record from before a seek does not finish its second delivery', () => {
+  const fetched = read(batch(0, 1))
+  const records: ConsumerRecord[] = []
+  fetched.take(1, {}, records)
+  fetched.state.seek(0)
+  fetched.state.unfinished.add(0)
+  records[0].ack()
+  assert.equal(fetched.state.unfinished.first, 0)
+})
+
 test('the epoch of a position inside a batch is the epoch of the batch', () => {
   const fetched = read(
     Buffer.concat([batch(0, 3, { partitionLeaderEpoch: 5 }), batch(3, 4, { partitionLeaderEpoch: 6 })])

@@ -12,6 +12,7 @@ import { KafkaError } from '../../src/errors.ts'
 import type { Producer } from '../../src/producer/producer.ts'
 
 const topicPartition = { topic: 'a', partition: 0 }
+const MEMBER = { groupId: 'g', generationId: 3, memberId: 'm' }
 
 /** A partition with offsets 10 to 14, and a producer whose commits fail. With `wasCommitted` a commit takes effect despite its error. */
 async function failing({
@@ -24,18 +25,19 @@ async function failing({
   const sim = createSimulation({ seed: 1 })
   const seeks: number[] = []
   const records = [10, 11, 12, 13, 14].map((offset) => ({ offset })) as unknown as ConsumerRecord[]
+  const senders: unknown[] = []
   let committed = 10
   const consumer = {
     poll: async () => new ConsumerRecords(records, [{ state: new PartitionState('a', 0), from: 0, to: 5 }]),
     consumedOffsets: () => [{ ...topicPartition, offset: 15 }],
     assignment: () => [topicPartition],
-    groupMetadata: () => ({ groupId: 'g' }),
+    groupMetadata: () => MEMBER,
     committed: async () => new Map([['a-0', { offset: committed }]]),
     seek: (_: unknown, offset: number) => void seeks.push(offset)
   }
   const producer = {
     transaction: async (body: (transaction: object) => Promise<void>) => {
-      await body({ sendOffsets: async () => {} })
+      await body({ sendOffsets: async (_: unknown, group: unknown) => senders.push(group) })
       if (wasCommitted) committed = 15
       throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT)
     },
@@ -54,6 +56,7 @@ async function failing({
       { retries: 0 }
     )
   )
+  assert.deepEqual(senders, inBody ? [] : [MEMBER], 'the generation fences a member that has lost its partitions')
   return seeks
 }
 

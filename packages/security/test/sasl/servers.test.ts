@@ -86,6 +86,12 @@ describe('SCRAM of a broker', () => {
       assert.throws(() => pencil().step(text(wrong)), isRefused, wrong)
   })
 
+  test('refuses a right proof when the header of the first message was changed on its way', () => {
+    const server = pencil()
+    server.step(text(first.replace('n,,', 'n,a=user,')))
+    assert.throws(() => server.step(text(final)), isRefused)
+  })
+
   test('names the cause when an old librdkafka repeats its nonce', () => {
     const server = pencil()
     server.step(text(first))

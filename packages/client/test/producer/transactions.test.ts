@@ -1,0 +1,111 @@
+// The states of a transaction and the sequences of batches, with a coordinator that is a plain object.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
+import { EndTxnRequest, ErrorCode, InitProducerIdRequest, TxnOffsetCommitRequest } from '@odradek/protocol'
+import { KafkaError } from '../../src/errors.ts'
+import { IdentityKeeper } from '../../src/producer/identity.ts'
+import { PartitionQueue } from '../../src/producer/partition-queue.ts'
+import { ProducerBatch } from '../../src/producer/producer-batch.ts'
+import { TransactionManager } from '../../src/producer/transactions.ts'
+
+const OFFSETS = [{ topic: 'a', partition: 0, offset: 1 }]
+
+/** An open transaction before KIP-890. `onRequest` may delay or fail a request. */
+async function begin(onRequest: (request: unknown) => unknown = () => undefined) {
+  const requests: unknown[] = []
+  let producerEpoch = -1
+  const cluster = {
+    retry: async () => ({ versionFor: () => 5, features: new Map() }),
+    async call(_: unknown, request: unknown) {
+      requests.push(request)
+      await onRequest(request)
+      if (request === InitProducerIdRequest) producerEpoch++
+      return { producerId: 1, producerEpoch }
+    }
+  }
+  const identity = new IdentityKeeper(true)
+  const callbacks = { wake() {}, onFailure() {} }
+  const manager = new TransactionManager({
+    cluster: cluster as never,
+    transactionalId: 't',
+    timeoutMs: 1,
+    identity,
+    ...callbacks
+  })
+  await manager.init()
+  manager.begin()
+  return { manager, identity, requests }
+}
+
+test('a transaction with a failed batch can only be aborted', async () => {
+  const { manager } = await begin()
+  manager.beginCommit()
+  manager.batchFailed(new KafkaError(ErrorCode.MESSAGE_TOO_LARGE))
+  await assert.rejects(manager.commit({}), /can only be aborted/)
+})
+
+test('a commit waits for offsets that the program has not awaited, and fails with them', async () => {
+  const response = Promise.withResolvers<void>()
+  const { manager, requests } = await begin((request) => request === TxnOffsetCommitRequest && response.promise)
+  const sending = manager.sendOffsets(OFFSETS, { groupId: 'g' }, {})
+  manager.beginCommit()
+  const outcomes = Promise.allSettled([sending, manager.commit({})])
+  await setImmediate()
+  response.reject(new KafkaError(ErrorCode.ILLEGAL_GENERATION))
+  assert.deepEqual(
+    (await outcomes).map(({ status }) => status),
+    ['rejected', 'rejected']
+  )
+  assert.equal(requests.includes(EndTxnRequest), false)
+})
+
+test('a commit without a response cannot end the transaction after the next abort', async () => {
+  let ends = 0
+  const { manager, identity } = await begin((request) => {
+    if (request === EndTxnRequest && ends++ === 0) throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT)
+  })
+  await manager.sendOffsets(OFFSETS, { groupId: 'g' }, {})
+  manager.beginCommit()
+  await assert.rejects(manager.commit({}), { code: 'REQUEST_TIMED_OUT' })
+  manager.beginAbort()
+  await manager.abort({})
+  assert.equal(identity.current?.producerEpoch, 1)
+})
+
+function createBatch(queue: PartitionQueue): ProducerBatch {
+  const batch = new ProducerBatch(
+    queue,
+    0,
+    { compression: 'none', compressionLevel: undefined, isTransactional: false },
+    128
+  )
+  batch.append(1, null, 'value', [])
+  batch.seal()
+  return batch
+}
+
+function sendFirstBatch() {
+  const identity = new IdentityKeeper(false)
+  identity.set({ producerId: 1, producerEpoch: 0 })
+  const queue = new PartitionQueue('a', 0)
+  const first = createBatch(queue)
+  identity.assign(queue, first)
+  return { identity, queue, first }
+}
+
+test('the second batch of a partition waits until the first is acknowledged', () => {
+  const { identity, queue, first } = sendFirstBatch()
+  assert.equal(identity.maySend(queue, createBatch(queue)), false)
+  identity.acknowledged(queue, first)
+  assert.equal(identity.maySend(queue, createBatch(queue)), true)
+})
+
+test('a partition that was idle continues its sequence, which a broker would otherwise take for a duplicate', () => {
+  const { identity, queue, first } = sendFirstBatch()
+  identity.acknowledged(queue, first)
+  identity.forget(queue)
+  const next = createBatch(new PartitionQueue('a', 0))
+  identity.assign(next.queue, next)
+  assert.equal(next.baseSequence, 1)
+})

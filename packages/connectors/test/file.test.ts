@@ -1,0 +1,45 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { RetriableError, readFrom } from '@odradek/connect'
+import { createMemoryDisk, createNodeWorld } from '@odradek/world/node'
+import { fileSink } from '../src/file/sink.ts'
+import { fileSource } from '../src/file/source.ts'
+
+test('lines and their ends may cross the chunks in which a file is read', async () => {
+  const disk = createMemoryDisk()
+  const source = fileSource(createNodeWorld({ disk }), '1')
+  const chunk = 64 * 1024
+  const lines = [`${'a'.repeat(chunk - 1)}\r\n`, `${'ž'.repeat(2 * chunk)}\r`, '\r\n', 'b\n']
+  await disk.writeFileAtomic('/lines', Buffer.from(`${lines.join('')}half`))
+  const settings = { file: '/lines', topic: 't', 'batch.size': '2' }
+  const records = await readFrom(source, settings, { records: 4 })
+  assert.deepEqual(
+    records.map(({ value, offset }) => [value, offset.position]),
+    lines.map((line, at) => [line.trimEnd(), Buffer.byteLength(lines.slice(0, at + 1).join(''))])
+  )
+  const [next] = await readFrom(source, settings, { records: 1, offsets: [records[2]] })
+  assert.equal(next.value, 'b')
+})
+
+test('the sink removes the part of a delivery that a full disk has taken, and syncs before offsets are committed', async () => {
+  let text = 'old\n'
+  let synced = ''
+  let roomBytes = 2
+  const file = {
+    stat: async () => ({ size: text.length }),
+    truncate: async (size: number) => (text = text.slice(0, size)),
+    sync: async () => (synced = text),
+    async write(_: number, [bytes]: Buffer[]) {
+      text += bytes.subarray(0, roomBytes)
+      if (bytes.length > roomBytes) throw new Error('no space left')
+    }
+  }
+  const connector = fileSink({ disk: { open: async () => file } } as never, '1')
+  const sink = await connector.open({ settings: { file: '/lines' } } as never)
+  const records = [{ valueSchema: null, value: 'new' }] as never
+  await assert.rejects(async () => sink.write(records), RetriableError)
+  roomBytes = 100
+  await sink.write(records)
+  await sink.flush?.()
+  assert.equal(synced, 'old\nnew\n')
+})
