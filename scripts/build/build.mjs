@@ -16,6 +16,7 @@ const oldestNode = '22.15'
 /** A node starts these modules by their paths, so no import leads to them. */
 const childPrograms = [
   'server/network-thread.js',
+  'cli/connect/tasks/configs-program.js',
   'cli/connect/tasks/program.js',
   'server/console/console-process.js',
   'server/registry/checker-process.js',

@@ -102,6 +102,30 @@ export const connectMutants: readonly Mutant[] = [
     edits: [['|([?&;](?:ssl)?password=)[^&;\\s]+/gi', '|(\\0)/gi']],
     tests: ['packages/connect/test/rest/limits.test.ts']
   },
+  ...foundBy('connect/test/rest/limits', 'CN1', [
+    [
+      'an unknown setting of a converter is accepted',
+      'connect/src/worker/converters',
+      'warnings.length > 0 && !mayHaveRun',
+      'false'
+    ],
+    ['a misspelled setting of Debezium is accepted', 'connect/src/worker/chain', 'isStored && part.name', 'part.name']
+  ]),
+  ...foundBy('connect/test/routing-transforms', 'CN1', [
+    [
+      'null is greater than a number in a condition',
+      'connect/src/transforms/debezium/groovy-values',
+      'order(a !== null, b !== null)',
+      'order(a === null, b === null)'
+    ],
+    [
+      'a time in a gap gets the later offset',
+      'connect/src/transforms/debezium/timezone-converter',
+      ' || offsetAt(localMs - after) !== after',
+      ''
+    ],
+    ["Filter is Debezium's", 'connect/src/settings', "full.startsWith('org.apache.')", 'full']
+  ]),
   ...foundBy('connect/test/worker/sink-task', 'CN1', [
     [
       'a sink commits offsets after its flush failed',

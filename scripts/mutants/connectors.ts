@@ -51,6 +51,16 @@ export const connectorMutants: readonly Mutant[] = [
     edits: [['return new URL(url).host', 'return url']],
     tests: ['packages/connectors/test/http.test.ts']
   },
+  search('sink')(
+    'topic.index.map divides the documents of a running connector',
+    'const index = isBegun &&',
+    'const index = false &&'
+  ),
+  bug('registry/converters', 'registry/framing')(
+    'a global id is written without its header',
+    'headers?.push(...added)',
+    ''
+  ),
   search('outcomes')(
     'an unknown error of Elasticsearch skips its record',
     "? 'malformed' : 'fatal'",

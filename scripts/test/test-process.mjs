@@ -7,6 +7,7 @@ import { resolveSourcesQuickly } from '../../packages/cli/bin/launch.mjs'
 const minutes = 10
 
 resolveSourcesQuickly()
+if (isMainThread && process.env.METADATA_DELAY_MS) await import('./late-metadata.ts')
 
 if (isMainThread && (process.env.FUZZ_SECONDS ?? process.env.ODRADEK_TEST_SECONDS) === undefined) {
   setTimeout(() => {

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { registryConverters } from '@odradek/connectors'
 import { SchemaRegistry } from '@odradek/schema-registry'
 import { startKafka } from 'odradek'
 import { eventually, TestWorker } from './worker.ts'
@@ -15,8 +14,7 @@ test('lines go through a topic as Avro in their order, while the converters wait
   }
   await using worker = await TestWorker.start({
     bootstrapServers: broker.bootstrapServers,
-    worker: avro,
-    connectors: registryConverters('1')
+    worker: avro
   })
   const [from, to] = [join(worker.folder, 'in'), join(worker.folder, 'out')]
   await writeFile(from, 'one\ntwo\n')

@@ -8,7 +8,7 @@ import { ownConnectors } from '@odradek/connectors'
 import { createNodeWorld } from '@odradek/world/node'
 import { startKafka } from 'odradek'
 import { openRest, type Rest } from '../../packages/cli/src/connect/rest-listeners.ts'
-import { JSON_CONVERTERS, METADATA_DELAY_MS } from './worker.ts'
+import { JSON_CONVERTERS } from './worker.ts'
 
 export interface Answered {
   readonly status: number
@@ -63,7 +63,7 @@ export class TestCluster implements AsyncDisposable {
     options: { worker?: Record<string, string>; connectors?: readonly Connector[]; metadataDelayMs?: number } = {}
   ): Promise<TestCluster> {
     const broker = await startKafka()
-    broker.metadataDelayMs = options.metadataDelayMs ?? METADATA_DELAY_MS
+    broker.metadataDelayMs = options.metadataDelayMs ?? 0
     const folder = await mkdtemp(join(tmpdir(), 'odradek-connect-'))
     return new TestCluster(broker.bootstrapServers, folder, options, () => broker.stop())
   }

@@ -33,6 +33,7 @@ export default [
   } },
   { ...common, type: 'source', name: 'faulty', async *read({ settings }) { fail(settings.how) } },
   { ...common, type: 'source', name: 'picky', check: faults.spin, async *read() {} },
+  { ...common, type: 'source', name: 'late', async *read() {}, async tasks(settings) { await sleep(1); fail(settings.how) } },
   { ...common, type: 'transformation', name: 'bad', create: ({ how }) => () => fail(how) },
   { ...common, type: 'converter', name: 'worse', create: ({ how }) => ({ toConnect: () => fail(how) }) },
   { ...common, type: 'sink', name: 'append', open: ({ settings, reject }) => ({ async write(records) {
@@ -163,6 +164,10 @@ test('a task or a check of settings that spins fails after its time', async () =
   await worker.create('spin', 'faulty', { how: 'spin' })
   await worker.shows('spin/status', /FAILED.*odradek\.task\.stall\.timeout\.ms/)
   assert.match(await worker.request('PUT', 'picky/config', { 'connector.class': 'picky' }), /^400.*picky computed for/)
+  for (const how of ['spin', 'exit']) {
+    await worker.request('PUT', `late-${how}/config`, { 'connector.class': 'late', how })
+    await worker.shows(`late-${how}/status`, /FAILED.*late has generated no task configs/)
+  }
 })
 
 test('a source whose process is killed delivers each record exactly once', async () => {

@@ -14,7 +14,7 @@ import {
   type RestResponse,
   StandaloneHerder
 } from '@odradek/connect'
-import { ownConnectors } from '@odradek/connectors'
+import { binaryDataConverter, cloudEventsConverter, ownConnectors, registryConverters } from '@odradek/connectors'
 import type { Check } from '@odradek/testkit'
 import { createNodeWorld, type TestClock } from '@odradek/world/node'
 import { startKafka } from 'odradek'
@@ -23,9 +23,6 @@ export const JSON_CONVERTERS = {
   'key.converter': 'org.apache.kafka.connect.json.JsonConverter',
   'value.converter': 'org.apache.kafka.connect.json.JsonConverter'
 }
-
-/** `METADATA_DELAY_MS=1000` runs the tests on brokers whose metadata arrives late. */
-export const METADATA_DELAY_MS = Number(process.env.METADATA_DELAY_MS ?? 0)
 
 export class TestWorker implements AsyncDisposable {
   readonly kafka: Kafka
@@ -45,12 +42,17 @@ export class TestWorker implements AsyncDisposable {
     } = {}
   ) {
     const broker = options.bootstrapServers === undefined ? await startKafka() : undefined
-    if (broker !== undefined) broker.metadataDelayMs = METADATA_DELAY_MS
     const folder = options.folder ?? (await mkdtemp(join(tmpdir(), 'odradek-connect-')))
     const kafka = new Kafka({ brokers: options.bootstrapServers ?? broker?.bootstrapServers })
     const world = createNodeWorld({ clock: options.clock, logger: { log: () => undefined, isEnabled: () => false } })
     const plugins = new Plugins()
-    for (const connector of [...ownConnectors(world, '4.3.1'), ...(options.connectors ?? [])]) plugins.add(connector)
+    for (const connector of [
+      ...ownConnectors(world, '4.3.1'),
+      ...registryConverters('4.3.1'),
+      ...(options.connectors ?? [])
+    ])
+      plugins.add(connector)
+    for (const create of [binaryDataConverter, cloudEventsConverter]) plugins.add(create(plugins, '4.3.1'))
     const offsets = new OffsetStore(new FileBacking(world.disk, join(folder, 'offsets')))
     const worker = {
       ...JSON_CONVERTERS,

@@ -123,6 +123,21 @@ await avro({ ...named('avro'), schema: { type: 'record', name: 'T', fields: [] }
 if (names.filter((name) => name === 'T').length === 3) console.log(names.filter((name) => name !== 'T').join(' '))
 `
 
+const connector = `
+import { once } from 'node:events'
+import { RetriableError } from 'odradek/connect'
+export default {
+  type: 'source',
+  name: 'pids',
+  version: new RetriableError().name,
+  tasks: async (settings) => [{ ...settings, pid: String(process.pid) }],
+  async *read({ settings, signal }) {
+    yield { value: [settings.pid, process.pid, process.ppid].join(' '), partition: {}, offset: {} }
+    if (!signal.aborted) await once(signal, 'abort')
+  }
+}
+`
+
 const typed = `
 import { json, Kafka, startKafka, string, topic } from 'odradek'
 import { Kafka as KafkaJS } from 'odradek/kafkajs'
@@ -328,6 +343,54 @@ describe('the package odradek', () => {
       ])
     await topics('--create', '--topic', 'made')
     assert.equal(await topics('--list'), 'made\n')
+  })
+
+  test('runs a connector of a package in processes of its own, also on the oldest supported Node', async (t) => {
+    const runtimes = toolchain(t, 'Node 22, Bun and Deno from npm', otherRuntimes)
+    if (runtimes === undefined) return
+    await using broker = await startBroker({ kind: 'odradek' })
+    writeFileSync(file('connector.mjs'), connector)
+    for (const [at, node] of [process.execPath, runtimes.node22].entries()) {
+      const write = (name: string, lines: string[]): string => {
+        writeFileSync(file(`${name}-${at}`), lines.join('\n'))
+        return file(`${name}-${at}`)
+      }
+      const files = [
+        write('worker', [
+          `bootstrap.servers=${broker.bootstrapServers}`,
+          'listeners=http://127.0.0.1:0',
+          'key.converter=StringConverter',
+          'value.converter=StringConverter',
+          `offset.storage.file.filename=${file(`offsets-${at}`)}`,
+          `plugin.path=${file('connector.mjs')}`
+        ]),
+        write('source', ['name=pids', 'connector.class=pids', `topic=pids-${at}`]),
+        write('sink', [
+          `name=file-${at}`,
+          'connector.class=FileStreamSink',
+          `topics=pids-${at}`,
+          `file=${file(`out-${at}`)}`
+        ])
+      ]
+      const worker = spawn(node, [file('node_modules/.bin/connect-standalone'), ...files])
+      const closed = once(worker, 'close')
+      let output = ''
+      for (const stream of [worker.stdout, worker.stderr]) stream.on('data', (chunk) => (output += chunk))
+      try {
+        await eventually(
+          () => assert.ok(existsSync(file(`out-${at}`)) && statSync(file(`out-${at}`)).size > 0, output),
+          120_000
+        )
+        const [ofConfigs, ofTask, parent] = readFileSync(file(`out-${at}`), 'utf8')
+          .trim()
+          .split(' ')
+          .map(Number)
+        assert.deepEqual([new Set([ofConfigs, ofTask, parent]).size, parent], [3, worker.pid])
+      } finally {
+        worker.kill()
+      }
+      assert.equal((await closed)[0], 0, output)
+    }
   })
 
   const start = (...args: string[]) => [file('node_modules/.bin/odradek'), 'start', ...args]

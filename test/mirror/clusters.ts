@@ -2,14 +2,12 @@ import { Kafka } from '@odradek/client'
 import { MirrorMaker, parseRoutes } from '@odradek/mirror'
 import { createNodeWorld } from '@odradek/world/node'
 import { startKafka } from 'odradek'
-import { METADATA_DELAY_MS } from '../connect/worker.ts'
 
 export const quiet = { log: () => undefined, isEnabled: () => false }
 
 /** Two clusters, a client of each, and a MirrorMaker between them. */
 export async function clusters(settings: Record<string, string>, config: Record<string, string> = {}) {
   const [west, east] = await Promise.all([startKafka({ config }), startKafka({ config })])
-  for (const cluster of [west, east]) cluster.metadataDelayMs = METADATA_DELAY_MS
   const properties = {
     clusters: 'west, east',
     'west.bootstrap.servers': west.bootstrapServers,

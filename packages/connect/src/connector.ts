@@ -61,6 +61,8 @@ export interface SourceRecord {
   readonly offset: ConnectObject
   /** Nothing is sent, but the offset is stored after those of earlier records: the source has advanced without data. */
   readonly isOffsetOnly?: boolean
+  /** The StringConverter writes its key and value as Java does, `Struct{id=1}`, and not as JSON. */
+  readonly hasJavaText?: boolean
 }
 
 export interface SourceContext {

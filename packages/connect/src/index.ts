@@ -1,11 +1,12 @@
 export * from './connector.ts'
-export { type RecordConverter, ServiceError } from './converters/converter.ts'
+export { type RawHeader, type RecordConverter, ServiceError } from './converters/converter.ts'
 export { JsonConverter, toTicks } from './converters/json-converter.ts'
 export { isJsonObject, type Json, NumberText, parseJson } from './converters/json-text.ts'
 export { isChangeEvent } from './data/change-event.ts'
 export { dateFormat } from './data/date-format.ts'
 export { Decimal } from './data/decimal.ts'
 export { copyFloatMarks, floatMark, formatFloat, markAt, markedObject, setMark, withoutMark } from './data/floats.ts'
+export { localTime } from './data/local-time.ts'
 export type { Field, Schema, SchemaAndValue, SchemaType } from './data/schema.ts'
 export {
   DATE,

@@ -5,6 +5,7 @@ import type { Converter, RecordConverter } from './converters/converter.ts'
 import { converters } from './converters/index.ts'
 import { SCHEMAS_CACHE_SIZE } from './converters/json-converter.ts'
 import type { Settings } from './settings.ts'
+import { debeziumSettingNames } from './transforms/debezium/index.ts'
 import { transforms } from './transforms/index.ts'
 import { type Predicate, predicates } from './transforms/predicates.ts'
 import type { Transform, TransformContext } from './transforms/transform.ts'
@@ -23,6 +24,8 @@ export interface Part<T> {
   readonly version: string
   /** With definitions, other settings are refused. */
   readonly settings?: Definitions | undefined
+  /** The converters that this one uses, with the prefixes of their settings. */
+  delegates?(settings: Settings): readonly { readonly type: string; readonly prefix: string }[]
   /** Called for each task, and to validate settings: it throws for wrong ones, and opens nothing. */
   create(settings: Settings, context: PartContext): T
 }
@@ -69,6 +72,13 @@ const defaults: Definitions = {
 
 const byFamily: Readonly<Record<string, Definitions>> = {
   Cast: { spec: needed('The type for the whole, or items FIELD:TYPE.', 'LIST'), ...defaults },
+  Drop: { 'schema.behavior': text('nullify, retain, validate or force_optional.', 'nullify') },
+  ExtractTopic: {
+    field: text('The field or header with the topic; by default the whole.', ''),
+    'field.format': text('With JSON_PATH, field is a path such as $.a.b.', 'PLAIN'),
+    'skip.missing.or.null': { type: 'BOOLEAN', default: 'false', doc: 'Whether a record without it keeps its topic.' }
+  },
+  TombstoneHandler: { behavior: text('ignore and warn drop a record without a value, and fail refuses it.', 'warn') },
   DropHeaders: { headers: needed('The headers to remove.', 'LIST') },
   ExtractField: {
     field: needed('The field that replaces the whole.'),
@@ -162,6 +172,8 @@ const byFamily: Readonly<Record<string, Definitions>> = {
 
 /** The settings of a class by its full name. */
 function definitionsOfPart(name: string): Definitions {
+  const debezium = debeziumSettingNames.get(name)
+  if (debezium !== undefined) return Object.fromEntries(debezium.map((setting) => [setting, text('As in Debezium.')]))
   return byFamily[name.replace(/^.*\.|\$.*$/g, '')] ?? {}
 }
 

@@ -78,7 +78,11 @@ export function caseless<T extends string>(settings: Settings, name: string, val
 /** The full name of a Java class that is given with or without its package, and a converter also without that word. */
 export function classNamed(given: string, names: Iterable<string>): string | undefined {
   const name = given.trim()
-  return [...names].find((full) => full === name || full.endsWith(`.${name}`) || full.endsWith(`.${name}Converter`))
+  const found = [...names].filter(
+    (full) => full === name || full.endsWith(`.${name}`) || full.endsWith(`.${name}Converter`)
+  )
+  // Debezium has a Filter and a ByteArrayConverter too.
+  return found.find((full) => full.startsWith('org.apache.')) ?? found[0]
 }
 
 export function withPrefix(settings: Settings, prefix: string): Settings {

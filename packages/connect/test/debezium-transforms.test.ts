@@ -108,5 +108,5 @@ test('joined tables keep their keys apart, also in tombstones', () => {
 
 test('a setting that is not served is refused by its name', () => {
   const make = new Map(debeziumTransforms).get('io.debezium.transforms.ExtractNewRecordState')
-  assert.throws(() => make?.({ 'add.source.fields': 'table' }), /add.source.fields/)
+  assert.throws(() => make?.({ 'add.source.fields': 'table' }, { now: () => 0 }), /add.source.fields/)
 })

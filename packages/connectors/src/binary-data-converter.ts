@@ -8,9 +8,10 @@ export function binaryDataConverter(plugins: Plugins, version: string): Converte
   return {
     type: 'converter',
     name: 'io.debezium.converters.BinaryDataConverter',
-    aliases: ['io.debezium.converters.ByteBufferConverter'],
+    aliases: ['io.debezium.converters.ByteBufferConverter', 'io.debezium.converters.ByteArrayConverter'],
     version,
     settings: { [DELEGATE]: { doc: `The converter for values that are no bytes; its settings are ${DELEGATE}.*.` } },
+    delegates: (settings) => (DELEGATE in settings ? [{ type: settings[DELEGATE], prefix: `${DELEGATE}.` }] : []),
     create(settings, context) {
       const type = settings[DELEGATE]
       const delegate =
@@ -19,6 +20,7 @@ export function binaryDataConverter(plugins: Plugins, version: string): Converte
           : plugins.part('converter', type, DELEGATE).create(withPrefix(settings, `${DELEGATE}.`), context)
       return {
         toConnect: (value) => ({ schema: { type: 'BYTES', optional: true }, value }),
+        // As in Debezium, the other converter gets no headers.
         fromConnect(schema, value, topic) {
           const mayBeBytes = schema === null || schema.type === 'BYTES'
           if (mayBeBytes && value === null) return null

@@ -11,6 +11,7 @@ import { postgresSource } from './postgres/source.ts'
 import { s3Sinks } from './s3/sink.ts'
 
 export { binaryDataConverter } from './binary-data-converter.ts'
+export { cloudEventsConverter } from './cloud-events/converter.ts'
 export { registryConverters } from './registry/converters.ts'
 export type { StandardStreams }
 

@@ -160,13 +160,34 @@ test("Confluent's class deletes for a tombstone, waits for its server, and needs
 })
 
 test('a stored connector starts with the settings that had no effect when it was created', async () => {
-  const ignored = { 'topic.index.map': 't:other', 'behavior.on.null.value': 'fail' }
+  const ignored = { 'kerberos.user.principal': 'me', 'behavior.on.null.value': 'fail' }
   const settings = { 'connection.url': 'http://127.0.0.1:1/', ...ignored }
   const run = await openSink(CONFLUENT, settings, createIndex().respond, { isStored: true })
   await run.write([{ key: 'a', value: {} }])
   assert.match(run.bodies()[0], /"_index":"t"/)
   for (const name of Object.keys(ignored)) assert.ok(run.warnings[0].includes(name), name)
   assert.equal((await open({ 'behavior.on.version.conflict': 'warn' }, createIndex().respond)).warnings.length, 1)
+})
+
+test('topic.index.map names the index, unless the documents of the topic are in its own one', async () => {
+  for (const [counts, expected] of [
+    [{}, 'other'],
+    [{ t: 0 }, 'other'],
+    [{ t: 1 }, 't'],
+    [{ t: 1, other: 0 }, 'other']
+  ] as [Record<string, number>, string][]) {
+    const bulk = createIndex().respond
+    const respond = (request: HttpRequest): Response => {
+      const index = /(\w+)\/_count/.exec(request.url)?.[1]
+      return index === undefined
+        ? bulk(request)
+        : { status: index in counts ? 200 : 404, body: { count: counts[index] } }
+    }
+    const run = await open({ 'topic.index.map': 't:other' }, respond, CONFLUENT)
+    await run.write([{ key: 'a', value: {} }])
+    assert.match(String(run.requests.at(-1)?.body), new RegExp(`"_index":"${expected}"`))
+    assert.equal(run.warnings.length, expected === 't' ? 1 : 0)
+  }
 })
 
 test('requests go through the proxy of the settings', async () => {
@@ -222,7 +243,7 @@ test('settings that contradict each other or are not served are refused by name'
     { 'data.stream.dataset': 'shop' },
     { 'write.method': 'upsert', 'data.stream.dataset': 'shop', 'data.stream.type': 'logs' },
     { 'topic.to.external.resource.mapping': 'a:b' },
-    { 'topic.index.map': 'a:b' },
+    { 'topic.index.map': 'a' },
     { 'proxy.host': 'socks5://p' },
     { 'behavior.on.null.value': 'delete' }
   ]

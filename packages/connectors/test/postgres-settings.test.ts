@@ -36,6 +36,8 @@ test('a wrong or unsupported setting is refused by its name', () => {
     'skipped.operations': 'r',
     'column.mask.hash.OTHER.with.salt.s': 'a.b.c',
     'signal.data.collection': 'signals',
+    'signal.enabled.channels': 'source,kafka',
+    'topic.naming.strategy': 'com.example.Names',
     'database.sslpassword': 'secret',
     'flush.lsn.source': 'false',
     'snapshot.mode': 'initial_only',

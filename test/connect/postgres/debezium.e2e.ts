@@ -6,7 +6,7 @@ import { connectClassPath, debeziumPlugins, toolchain } from '../../interop/supp
 import { eventually, TestWorker } from '../worker.ts'
 import { differences } from './debezium/compare.ts'
 import * as run from './debezium/run.ts'
-import { CHANGES, SETUP, sinkSetup } from './debezium/scenario.ts'
+import { CHANGES, SETUP, SIGNALS, sinkSetup } from './debezium/scenario.ts'
 import { postgresTest } from './server.ts'
 
 postgresTest("topics and tables equal those of Debezium's connectors", async (database, context) => {
@@ -23,8 +23,8 @@ postgresTest("topics and tables equal those of Debezium's connectors", async (da
   await using theirKafka = new Kafka({ brokers: theirBroker.bootstrapServers })
   await using theirs = await run.startJavaWorker(java, database.server.folder, theirBroker.bootstrapServers)
   await using ours = await TestWorker.start({ bootstrapServers: ourBroker.bootstrapServers })
-  await run.startSources(theirs, database, 'theirs')
-  await run.startSources(ours, database, 'ours')
+  await run.startSources(theirs, database, 'theirs', theirBroker.bootstrapServers)
+  await run.startSources(ours, database, 'ours', ourBroker.bootstrapServers)
   for (const statements of CHANGES) await database.sql(statements)
   await run.sourcesFinish(theirs, theirKafka)
   await run.sourcesFinish(ours, ours.kafka)
@@ -36,6 +36,27 @@ postgresTest("topics and tables equal those of Debezium's connectors", async (da
       assert.deepEqual(differences(expected, actual), [])
       assert.ok(Object.keys(expected).length > 70)
     })
+  })
+
+  await context.test('signals in a table and in a topic give the same incremental snapshots', async () => {
+    const sides = [
+      [theirs, theirKafka],
+      [ours, ours.kafka]
+    ] as const
+    const read = (kafka: Kafka) => run.readTopics(kafka, /^signalled\.public/)
+    for (const [channel, { topic, data, rows }] of Object.entries(SIGNALS)) {
+      const count = (await read(theirKafka))[topic].length + rows
+      const type = 'execute-snapshot'
+      if (channel === 'table')
+        await database.sql(`INSERT INTO control.signals VALUES ('1', '${type}', '${JSON.stringify(data)}')`)
+      else
+        for (const [, kafka] of sides)
+          for (const key of ['another', 'signalled'])
+            await kafka.producer().send('signalled-signal', { key, value: JSON.stringify({ type, data }) })
+      for (const [worker, kafka] of sides)
+        await run.whileRunning(worker, async () => assert.ok((await read(kafka))[topic].length >= count, topic))
+    }
+    assert.deepEqual(differences(await read(theirKafka), await read(ours.kafka)), [])
   })
 
   await context.test("each sink makes the same tables of the other's topics", async () => {

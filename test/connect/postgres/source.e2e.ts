@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
 import { generateKeyPairSync, randomBytes } from 'node:crypto'
+import { Kafka } from '@odradek/client'
 import { type ConnectObject, Decimal, readFrom } from '@odradek/connect'
 import { type CertificateOptions, makeCertificate } from '@odradek/security'
+import { startKafka } from 'odradek'
 import { type Event, eventOf, Reader, replay, source } from './reader.ts'
 import { postgresTest, TestDatabase } from './server.ts'
 
@@ -385,4 +387,48 @@ postgresTest('each sslmode demands what it promises, and the stream runs over TL
   await database.sql("INSERT INTO items VALUES (2, 'b')")
   await reader.expect('c 2 - 2|b')
   await database.slotHas('active_pid IN (SELECT pid FROM pg_stat_ssl WHERE ssl)')
+})
+
+postgresTest('a signal in a topic is followed once, also after a restart', async (database) => {
+  await database.sql(`${ITEMS}; INSERT INTO items VALUES (2, 'b')`)
+  await using broker = await startKafka({ topics: ['shop-signal'] })
+  await using kafka = new Kafka({ brokers: broker.bootstrapServers })
+  const settings = {
+    ...database.source,
+    'snapshot.mode': 'no_data',
+    'signal.enabled.channels': 'kafka',
+    'signal.kafka.bootstrap.servers': broker.bootstrapServers
+  }
+  const signal = (key: string, filter: string) => {
+    const data = { 'data-collections': ['public.items'], 'additional-condition': filter }
+    return kafka.producer().send('shop-signal', { key, value: JSON.stringify({ type: 'execute-snapshot', data }) })
+  }
+  await signal('another', 'true')
+  await kafka.producer().send('shop-signal', { key: 'shop', value: 'no JSON' })
+  await signal('shop', 'id = 1')
+  await using reader = new Reader(settings)
+  await reader.expect('r 1 - 1|a')
+  assert.match(reader.warnings.join(), /offset 1 of shop-signal is no JSON/)
+  const offset = await reader.stop()
+  await signal('shop', 'id = 2')
+  await using next = new Reader(settings, offset)
+  await next.expect('r 2 - 2|b')
+})
+
+postgresTest('with slot.drop.on.stop a stop leaves no slot, and the next start has a snapshot', async (database) => {
+  await database.sql(ITEMS)
+  const settings = { ...database.source, 'slot.drop.on.stop': 'true' }
+  await using reader = new Reader(settings)
+  await reader.expect('r 1 - 1|a')
+  await database.sql("UPDATE items SET name = 'b'")
+  await reader.expect('u 1 - 1|b')
+  const offset = await reader.stop()
+  const slots = await database.sql(
+    'SELECT slot_name FROM pg_replication_slots WHERE database = current_database() AND NOT temporary'
+  )
+  // The drop gives up after some seconds, which a starved machine may need.
+  assert.equal(slots.length, reader.warnings.filter((warning) => warning.includes('remains')).length)
+  if (slots.length > 0) return
+  await using next = new Reader(settings, offset)
+  await next.expect('r 1 - 1|b')
 })

@@ -22,4 +22,17 @@
     <dependency><groupId>com.fasterxml.jackson.datatype</groupId><artifactId>jackson-datatype-jdk8</artifactId><version>2.19.0</version></dependency>
     <dependency><groupId>com.fasterxml.jackson.module</groupId><artifactId>jackson-module-jakarta-xmlbind-annotations</artifactId><version>2.19.0</version></dependency>
   </dependencies>
+  <profiles>
+    <profile>
+      <id>scripts</id>
+      <activation><property><name>connector</name><value>postgres</value></property></activation>
+      <dependencies>
+        <dependency>
+          <groupId>io.debezium</groupId><artifactId>debezium-scripting</artifactId><version>3.3.1.Final</version>
+          <exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions>
+        </dependency>
+        <dependency><groupId>org.apache.groovy</groupId><artifactId>groovy-jsr223</artifactId><version>4.0.27</version></dependency>
+      </dependencies>
+    </profile>
+  </profiles>
 </project>

@@ -26,6 +26,13 @@ const LOGGER = 'org.apache.kafka.connect.runtime.Worker'
 /** Checks of settings run in the worker, whose session in its group lasts 10 s. */
 const CHECK_MS_MAX = 5000
 
+/** Calls `tasks` of a connector outside of the worker's process: no time limit could interrupt its part after an `await`. */
+export type GenerateTaskConfigs = (call: {
+  name: string
+  settings: Settings
+  maxTasks: number
+}) => Promise<readonly Settings[]>
+
 /** The calls of one task, and everything that they have started. */
 class Scope {
   readonly #scopes: AsyncLocalStorage<Scope>
@@ -82,7 +89,7 @@ export class Guard {
   }
 
   /** The plug-in keeps its own `this`, because it may be an instance of a class. Each call gets the defaults of its settings. */
-  around(plugin: Plugin): Plugin {
+  around(plugin: Plugin, generate?: GenerateTaskConfigs): Plugin {
     const complete = (settings: Settings): Settings => withDefaults(plugin.settings, settings)
     return new Proxy({} as Plugin, {
       get: (_, name) => {
@@ -93,6 +100,9 @@ export class Guard {
         if (name === 'open' && plugin.type === 'sink')
           return (context: SinkContext) =>
             this.#open(() => plugin.open({ ...context, settings: complete(context.settings) }), context)
+        if (name === 'tasks' && generate !== undefined)
+          return (settings: Settings, maxTasks: number) =>
+            generate({ name: plugin.name, settings: complete(settings), maxTasks })
         if (name === 'create' && isPart(plugin))
           return (settings: Settings, context: PartContext) => this.#create(plugin, complete(settings), context)
         return (settings: Settings, ...rest: unknown[]) =>

@@ -4,13 +4,20 @@ import { on } from 'node:events'
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { isAbsolute, join, resolve } from 'node:path'
-import { pathToFileURL } from 'node:url'
-import { ConfigError, list, type Plugin, Plugins, type Settings } from '@odradek/connect'
-import { binaryDataConverter, ownConnectors, registryConverters, type StandardStreams } from '@odradek/connectors'
+import { ConfigError, list, type Plugin, Plugins, type Settings, taskIsolation } from '@odradek/connect'
+import {
+  binaryDataConverter,
+  cloudEventsConverter,
+  ownConnectors,
+  registryConverters,
+  type StandardStreams
+} from '@odradek/connectors'
 import { mirrorConnectors } from '@odradek/mirror'
 import type { World } from '@odradek/world'
 import { restrictFileConnectors } from './file-access.ts'
-import { Guard } from './guard.ts'
+import { type GenerateTaskConfigs, Guard } from './guard.ts'
+import { connectorsIn } from './import-plugins.ts'
+import { requestTaskConfigs } from './tasks/launcher.ts'
 
 const LOGGER = 'org.apache.kafka.connect.runtime.isolation.Plugins'
 
@@ -41,7 +48,7 @@ export async function loadPlugins(
   const builtIn = restrictFileConnectors(world, worker, (given) => ownConnectors(given, version, streams))
   for (const connector of [...builtIn, ...mirrorConnectors(world, version), ...registryConverters(version)])
     plugins.add(connector)
-  plugins.add(binaryDataConverter(plugins, version))
+  for (const create of [binaryDataConverter, cloudEventsConverter]) plugins.add(create(plugins, version))
   let guard: Guard | undefined
   for (const item of path) {
     // Kafka's quickstart names the jar of the file connectors, which are built in.
@@ -53,28 +60,23 @@ export async function loadPlugins(
     }
     for (const entry of findPluginEntries(item)) {
       guard ??= new Guard(world)
-      for (const { name } of await load(plugins, guard, { entry, item }))
+      const generate: GenerateTaskConfigs | undefined =
+        taskIsolation(worker) === 'none' ? undefined : (call) => requestTaskConfigs(world, worker, { ...call, entry })
+      for (const { name } of await load(plugins, guard, { entry, item, generate }))
         packageFiles.set(name, [...(packageFiles.get(name) ?? []), entry])
     }
   }
   return { plugins, packageFiles }
 }
 
-/** The plug-ins are not checked yet. */
-export async function connectorsIn(entry: string): Promise<Plugin[]> {
-  const module = await import(pathToFileURL(entry).href)
-  const exported: unknown = module.default?.default ?? module.default ?? module
-  return Array.isArray(exported) ? exported : [exported as Plugin]
-}
-
 async function load(
   plugins: Plugins,
   guard: Guard,
-  { entry, item }: { entry: string; item: string }
+  { entry, item, generate }: { entry: string; item: string; generate: GenerateTaskConfigs | undefined }
 ): Promise<Plugin[]> {
   try {
     const loaded = await guard.outsideTasks(item, () => connectorsIn(entry))
-    for (const plugin of loaded) plugins.add(guard.around(plugin))
+    for (const plugin of loaded) plugins.add(guard.around(plugin, generate))
     return loaded
   } catch (error) {
     throw new ConfigError(`plugin.path: ${item} cannot be used as a connector: ${(error as Error).message}`, {

@@ -9,11 +9,27 @@ export interface Converter {
   toConnect(bytes: Uint8Array | null): SchemaAndValue
 }
 
+export interface RawHeader {
+  readonly key: string
+  readonly value: Buffer | null
+}
+
 /** A converter of keys or values. It may return a promise, for example while it loads a schema; the task waits for it. */
 export interface RecordConverter {
   readonly keepsText?: boolean
-  fromConnect(schema: Schema | null, value: ConnectValue, topic: string): Buffer | null | Promise<Buffer | null>
-  toConnect(bytes: Uint8Array | null, topic: string): SchemaAndValue | Promise<SchemaAndValue>
+  /** Whether `fromConnect` gets the headers of the record, to read them or to add some. */
+  readonly usesHeaders?: boolean
+  fromConnect(
+    schema: Schema | null,
+    value: ConnectValue,
+    topic: string,
+    headers?: RawHeader[]
+  ): Buffer | null | Promise<Buffer | null>
+  toConnect(
+    bytes: Uint8Array | null,
+    topic: string,
+    headers?: readonly RawHeader[]
+  ): SchemaAndValue | Promise<SchemaAndValue>
 }
 
 /** A service of a converter refuses its work. The record is not at fault, so the task ends even when errors are tolerated. */

@@ -35,8 +35,8 @@ export class Validation {
     this.#add(commonFields(connector, worker))
     this.#add(definitionFields(connector.settings ?? {}))
     this.#check('errors.tolerance', () => caseless(settings, 'errors.tolerance', ['none', 'all'], 'none'))
-    this.#checkParts(host, 'transforms')
-    this.#checkParts(host, 'predicates')
+    this.#checkParts(host, 'transforms', origin)
+    this.#checkParts(host, 'predicates', origin)
     for (const setting of CONVERTERS)
       this.#check(setting, () => this.warnings.push(...checkConverter(host, settings, setting, origin)), `${setting}.`)
     for (const [setting, value] of Object.entries(settings)) {
@@ -82,7 +82,7 @@ export class Validation {
     }
   }
 
-  #checkParts(host: ConverterHost, setting: 'transforms' | 'predicates'): void {
+  #checkParts(host: ConverterHost, setting: 'transforms' | 'predicates', origin: SettingsOrigin): void {
     const all = Object.entries(this.#settings).filter(([name]) => name.startsWith(`${setting}.`))
     const aliases = new Set(list(this.#settings[setting]))
     const characters = all.reduce((sum, [name, value]) => sum + (PATTERN.test(name) ? value.length : 0), 0)
@@ -115,7 +115,9 @@ export class Validation {
         (name) => !ofWorker.includes(name) && !longer.some((other) => `${alias}.${name}`.startsWith(other))
       )
       if (part !== undefined)
-        this.#check(`${prefix}type`, () => this.warnings.push(...checkPartSettings(part, { prefix, given: names })))
+        this.#check(`${prefix}type`, () =>
+          this.warnings.push(...checkPartSettings(part, { prefix, given: names, ...origin }))
+        )
     }
   }
 }

@@ -1,6 +1,7 @@
 // The built-in transforms, by the names in settings.
 
 import { cast } from './cast.ts'
+import { confluentTransforms } from './confluent.ts'
 import { debeziumTransforms } from './debezium/index.ts'
 import { extractField, hoistField, insertField, maskField, replaceField, valueToKey } from './fields.ts'
 import { dropHeaders, headerFrom, insertHeader } from './headers.ts'
@@ -41,5 +42,6 @@ export const transforms: ReadonlyMap<string, CreateTransform> = new Map([
     PACKAGE + name,
     (settings, context) => make(settings, 'value', context)
   ]),
+  ...confluentTransforms,
   ...debeziumTransforms
 ])

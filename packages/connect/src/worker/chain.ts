@@ -2,6 +2,7 @@
 
 import { closest } from '@odradek/base'
 import type { World } from '@odradek/world'
+import type { SettingsOrigin } from '../connector.ts'
 import type { Part, PartContext } from '../parts.ts'
 import type { Plugins } from '../plugins.ts'
 import type { ConnectRecord } from '../record.ts'
@@ -11,8 +12,7 @@ import type { Predicate } from '../transforms/predicates.ts'
 import type { Transform } from '../transforms/transform.ts'
 import type { FailedStage } from './failures.ts'
 
-/** Debezium's transforms check their own settings, and no setting changes the bytes of a converter of one type. */
-const CHECKED_ELSEWHERE = /^io\.debezium\.|^org\.apache\.kafka\.connect\.(?:storage|converters)\./
+const JAVA_CLASS = /^(?:org\.apache\.kafka|io\.debezium|io\.confluent)\./
 /** Apache Kafka added these to most plug-ins; where one lacks them, they could change nothing. */
 const ACCEPTED = ['plugin.version', 'replace.null.with.default']
 
@@ -67,24 +67,31 @@ export function partContext({ world }: PartHost): PartContext {
   return { now: () => world.clock.now(), isKey: false }
 }
 
-/**
- * Throws for a misspelled setting, which could let fields through that were to be masked or removed. Apache Kafka's plug-ins ignore other
- * unknown settings, and real files have them, so those are returned as warnings. With `allowsMisspelled` all are.
- */
-export function checkPartSettings(
-  { name, settings }: Part<unknown>,
-  { prefix, given, allowsMisspelled = false }: { prefix: string; given: readonly string[]; allowsMisspelled?: boolean }
-): string[] {
-  if (settings === undefined || CHECKED_ELSEWHERE.test(name)) return []
+/** The settings among `given` that a plug-in does not have, each with the one that may be meant. */
+export function unknownSettings({ name, settings }: Part<unknown>, prefix: string, given: readonly string[]) {
+  if (settings === undefined) return []
   const names = Object.keys(settings)
   const unset = names.filter((setting) => !given.includes(setting))
   const unknown = given.filter((setting) => !names.includes(setting) && !ACCEPTED.includes(setting))
   return unknown.map((setting) => {
     const meant = closest(setting.slice(0, 100), unset)
     const hint = meant === undefined ? `it has ${names.join(', ') || 'none'}` : `did you mean ${meant}?`
-    const message = `${prefix}${setting} is not a setting of ${name}; ${hint}`
-    if (!name.startsWith('org.apache.kafka.') || (meant !== undefined && !allowsMisspelled))
-      throw new ConfigError(message)
+    return { setting, meant, message: `${prefix}${setting} is not a setting of ${name}; ${hint}` }
+  })
+}
+
+/**
+ * Throws for a misspelled setting of a transform or predicate, which could let fields through that were to be masked or removed. Java's
+ * plug-ins ignore other unknown settings, and real files have them, so those are returned as warnings.
+ */
+export function checkPartSettings(
+  part: Part<unknown>,
+  { prefix, given, isStored = false }: { prefix: string; given: readonly string[] } & SettingsOrigin
+): string[] {
+  // A stored connector may have run with a misspelled setting of Debezium's transforms.
+  const allowsMisspelled = isStored && part.name.startsWith('io.debezium.')
+  return unknownSettings(part, prefix, given).map(({ meant, message }) => {
+    if (!JAVA_CLASS.test(part.name) || (meant !== undefined && !allowsMisspelled)) throw new ConfigError(message)
     return message
   })
 }

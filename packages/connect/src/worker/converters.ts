@@ -1,10 +1,11 @@
 // The converters of a task: those of its connector, otherwise those of the worker.
 
+import { closest } from '@odradek/base'
 import type { SettingsOrigin } from '../connector.ts'
 import type { Converter, RecordConverter } from '../converters/converter.ts'
 import type { Part } from '../parts.ts'
-import { required, type Settings, withPrefix } from '../settings.ts'
-import { checkPartSettings, type PartHost, partContext } from './chain.ts'
+import { ConfigError, required, type Settings, withPrefix } from '../settings.ts'
+import { type PartHost, partContext, unknownSettings } from './chain.ts'
 
 export const CONVERTERS = ['key.converter', 'value.converter', 'header.converter'] as const
 type ConverterSetting = (typeof CONVERTERS)[number]
@@ -23,6 +24,8 @@ export interface ConverterSet {
 
 export type ConverterHost = PartHost & { readonly worker: Settings }
 
+/** Each unknown name is compared with all known ones. */
+const SETTINGS_MAX = 200
 /** Files pass these to every converter, or keep them from a former one. */
 const OF_OTHER_CONVERTERS =
   /^(?:schemas\.enable|converter\.(?:type|encoding)|plugin\.version|(?:schema\.registry|basic\.auth|apicurio)\..*)$/s
@@ -38,7 +41,10 @@ export function taskConverters(host: ConverterHost, connector: Settings): Conver
   return { key, value, header: header as Named<Converter> }
 }
 
-/** Throws a ConfigError for an unknown class or an invalid setting. Returns warnings of settings without effect. */
+/**
+ * Throws a ConfigError for an unknown class, or an invalid or unknown setting. Apache Kafka's converters only get a warning for an unknown
+ * setting in a worker's file or a stored connector, which may have run with it. Returns the warnings.
+ */
 export function checkConverter(
   host: ConverterHost,
   connector: Settings,
@@ -47,9 +53,30 @@ export function checkConverter(
 ): string[] {
   const { part, own } = findConverter(host, connector, setting)
   part.create(own, { ...partContext(host), isKey: setting === 'key.converter' })
-  const names = Object.keys(own).filter((name) => !OF_OTHER_CONVERTERS.test(name))
-  const allowsMisspelled = isStored || connector[setting] === undefined
-  return checkPartSettings(part, { prefix: `${setting}.`, given: names, allowsMisspelled })
+  const isOfWorker = connector[setting] === undefined
+  const mayHaveRun = (isStored || isOfWorker) && part.name.startsWith('org.apache.kafka.')
+  const warnings = findMistakes(host, part, own, `${setting}.`)
+  if (warnings.length > 0 && !mayHaveRun) throw new ConfigError(warnings[0])
+  const [ignored] = isOfWorker ? Object.keys(withPrefix(connector, `${setting}.`)) : []
+  if (ignored === undefined) return warnings
+  return [...warnings, `${setting}.${ignored} has no effect, because the connector does not set ${setting}`]
+}
+
+/** A setting of another converter changes nothing in Java either, however it is spelled, unless it resembles one of this converter. */
+function findMistakes(host: ConverterHost, part: Part<RecordConverter>, own: Settings, prefix: string): string[] {
+  const inner = part.delegates?.(own) ?? []
+  const ofInner = inner.flatMap(({ type, prefix: start }) =>
+    findMistakes(host, host.plugins.part('converter', type, prefix + start), withPrefix(own, start), prefix + start)
+  )
+  const given = Object.keys(own).filter(
+    (name) => !OF_OTHER_CONVERTERS.test(name) && !inner.some(({ prefix: start }) => name.startsWith(start))
+  )
+  const ofAll = host.plugins.parts.converter.flatMap(({ settings = {} }) => Object.keys(settings))
+  const mistakes = unknownSettings(part, prefix, given.slice(0, SETTINGS_MAX)).filter(
+    ({ setting, meant }) =>
+      !ofAll.includes(setting) && (meant !== undefined || closest(setting.slice(0, 100), ofAll) === undefined)
+  )
+  return [...mistakes.map(({ message }) => message), ...ofInner]
 }
 
 function findConverter(

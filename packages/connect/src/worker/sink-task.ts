@@ -314,9 +314,9 @@ export class SinkTask implements RunningTask {
   #convert(raw: RawRecord, step: Step): SinkRecord | undefined | Promise<SinkRecord | undefined> {
     const { key: keys, value: values } = this.#converters
     enter(step, 'KEY_CONVERTER', keys)
-    return andThen(keys.converter.toConnect(raw.key, raw.topic), (key) => {
+    return andThen(keys.converter.toConnect(raw.key, raw.topic, raw.headers), (key) => {
       enter(step, 'VALUE_CONVERTER', values)
-      return andThen(values.converter.toConnect(raw.value, raw.topic), (value) =>
+      return andThen(values.converter.toConnect(raw.value, raw.topic, raw.headers), (value) =>
         this.#transform(raw, key, value, step)
       )
     })

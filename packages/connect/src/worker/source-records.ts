@@ -1,7 +1,10 @@
 // Converts the records of a source for a topic. A record that fails is skipped, or ends the task.
 
 import type { SourceRecord } from '../connector.ts'
-import type { ConnectObject } from '../data/value.ts'
+import { StringConverter } from '../converters/simple-converters.ts'
+import { javaText } from '../data/java-text.ts'
+import type { Schema } from '../data/schema.ts'
+import type { ConnectObject, ConnectValue } from '../data/value.ts'
 import { partitionText } from '../offsets/offset-store.ts'
 import type { ConnectRecord } from '../record.ts'
 import type { Settings } from '../settings.ts'
@@ -36,6 +39,10 @@ export function noteOffsets(offsets: Map<string, SourceOffset>, records: readonl
     if (at === records.length - 1 || partition !== records[at + 1].partition)
       offsets.set(partitionText(partition), { partition, offset })
   }
+}
+
+function asInJava({ converter }: ConverterSet['key'], schema: Schema | null, value: ConnectValue): ConnectValue {
+  return converter instanceof StringConverter && value !== null ? javaText(schema, value) : value
 }
 
 export class SourceRecords {
@@ -77,21 +84,24 @@ export class SourceRecords {
     const { key: keys, value: values, header } = this.#converters
     enter(step, 'HEADER_CONVERTER', header)
     const headers =
-      transformed.headers.length === 0
+      transformed.headers.length === 0 && !keys.converter.usesHeaders && !values.converter.usesHeaders
         ? undefined
         : transformed.headers.map((item) => ({
             key: item.name,
             value: header.converter.fromConnect(item.schema, item.value)
           }))
     enter(step, 'KEY_CONVERTER', keys)
-    const stable = stableKey(keySchema, transformed.key)
-    return andThen(keys.converter.fromConnect(stable.schema, stable.value, topic), (key) => {
+    const stable = stableKey(
+      keySchema,
+      record.hasJavaText ? asInJava(keys, keySchema, transformed.key) : transformed.key
+    )
+    return andThen(keys.converter.fromConnect(stable.schema, stable.value, topic, headers), (key) => {
       enter(step, 'VALUE_CONVERTER', values)
-      const given = transformed.value
+      const given = record.hasJavaText ? asInJava(values, valueSchema, transformed.value) : transformed.value
       const bytes =
         typeof given === 'string' && values.converter.keepsText
           ? given
-          : values.converter.fromConnect(valueSchema, given, topic)
+          : values.converter.fromConnect(valueSchema, given, topic, headers)
       return andThen(bytes, (value) => ({
         topic,
         key,

@@ -82,6 +82,37 @@ test('a misspelled setting of a transform or a converter is refused by name', as
   assert.match(await create(harmless), /^201/)
 })
 
+test('an unknown setting of a converter is refused, unless it belongs to another converter', async () => {
+  const validate = async (type: string, name: string): Promise<string> => {
+    const config = {
+      'connector.class': 'sink',
+      name: 'v',
+      topics: 'in',
+      'value.converter': type,
+      [`value.converter.${name}`]: 'true'
+    }
+    return await ask('PUT', '/connector-plugins/sink/config/validate', JSON.stringify(config))
+  }
+  for (const type of ['JsonConverter', 'StringConverter', 'ByteArrayConverter']) {
+    assert.match(await validate(type, 'encrypt'), /"error_count":1.*value.converter.encrypt is not a setting/)
+    for (const name of ['schemas.enable', 'schema.registry.url'])
+      assert.match(await validate(type, name), /"error_count":0/)
+  }
+  assert.match(await validate('StringConverter', 'decimal.format'), /"error_count":0/)
+})
+
+test("a misspelled setting of Debezium's transforms is refused, and only reported for a stored connector", async () => {
+  const unwrap = {
+    transforms: 'a',
+    'transforms.a.type': 'ExtractNewRecordState',
+    'transforms.a.drop.tombstone': 'false'
+  }
+  const settings = { 'connector.class': 'sink', name: 'old', topics: 'in', ...unwrap }
+  assert.throws(() => herder.checks.validated(settings), /did you mean drop.tombstones/)
+  herder.checks.validated(settings, { isStored: true })
+  assert.match(fake.lines.join(), /transforms.a.drop.tombstone is not a setting/)
+})
+
 test('a connector can have 1,000 transforms and settings of some megabytes', async () => {
   const aliases = Array.from({ length: 1000 }, (_, at) => `t${at}`)
   const transforms = aliases.flatMap((alias) => [
@@ -95,17 +126,16 @@ test('a connector can have 1,000 transforms and settings of some megabytes', asy
   assert.match(response.slice(0, 100), /^200 .*"error_count":0/)
 })
 
-test('settings that no transform or converter could mean get a warning', () => {
+test('settings that no transform could mean, and those of a converter that is not named, get a warning', () => {
   const leftOver = {
     transforms: 'a',
     'transforms.a.type': 'ExtractField$Value',
     'transforms.a.field': 'id',
     'transforms.a.fields': 'id',
-    'value.converter': 'JsonConverter',
-    'value.converter.auto.register.schemas': 'true'
+    'value.converter.schemas.enable': 'false'
   }
   herder.checks.validated({ 'connector.class': 'sink', name: 'left', topics: 'in', ...leftOver })
-  assert.match(fake.lines.join(), /transforms.a.fields is not a setting.*auto.register.schemas is not a setting/)
+  assert.match(fake.lines.join(), /transforms.a.fields is not a setting.*value.converter.schemas.enable has no effect/)
 })
 
 test('a misspelled setting of a converter in a file of the worker or the connector gets a warning', async () => {

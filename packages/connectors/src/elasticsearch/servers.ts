@@ -18,6 +18,7 @@ const TEMPLATE_PRIORITY = 200
 
 interface Body {
   readonly error?: ServerError
+  readonly count?: number
   readonly items?: readonly Readonly<Record<string, BulkItem>>[]
   readonly docs?: readonly { readonly _source?: Readonly<Record<string, unknown>> }[]
 }
@@ -90,6 +91,11 @@ export class Servers {
     this.#mapped.delete(index)
     if (this.#options.dataStream !== undefined) await this.#createDataStream(index)
     else await this.#put(encodeURIComponent(index), `the index ${index}`)
+  }
+
+  /** Undefined for an index that does not exist, or that the user may not read. */
+  async count(index: string): Promise<number | undefined> {
+    return parseBody(await this.#request('GET', `${encodeURIComponent(index)}/_count?terminate_after=1`)).count
   }
 
   /** The `@timestamp` of each document; undefined when the user may not read them. */

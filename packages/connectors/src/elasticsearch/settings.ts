@@ -12,6 +12,7 @@ const ID_STRATEGIES = ['topic.partition.offset', 'record.key', 'none'] as const
 const INDEX_LENGTH_MAX = 255
 const NAMESPACE_LENGTH_MAX = 100
 const MAPPINGS = ['topic.to.external.resource.mapping', 'topic.to.existing.resource.mapping']
+const AIVEN = 'io.aiven.connect.elasticsearch.ElasticsearchSinkConnector'
 const JAVA_DEFAULTS = { 'max.retries': '5', 'retry.backoff.ms': '100', 'schema.ignore': 'false' }
 
 const common: Definitions = {
@@ -26,6 +27,10 @@ const common: Definitions = {
     doc: 'With false an index gets a mapping from the schema. That is the default under the Java classes. It needs the right to do so, and an index without a mapping.'
   },
   'topic.schema.ignore': { type: 'LIST', default: '', doc: 'The topics for which schema.ignore is true.' },
+  'topic.index.map': {
+    type: 'LIST',
+    doc: "The indices of some topics, as TOPIC:INDEX. Except under Aiven's class, a topic stays in an index with its own name that has documents, until INDEX exists."
+  },
   'compact.map.entries': { type: 'BOOLEAN', default: 'true', doc: 'With false every map is a list of entries.' },
   'behavior.on.null.values': { default: 'delete', values: ON_NULL, doc: 'The effect of a record without a value.' },
   'behavior.on.malformed.documents': {
@@ -99,9 +104,8 @@ const confluentSettings = {
     'max.external.resource.mappings',
     'auto.create.indices.at.start'
   ],
-  // Version 11 has dropped topic.index.map, so a file does not tell which index its author expects.
-  unsupported: { 'topic.index.map': '', 'kerberos.user.principal': '', 'kerberos.keytab.path': '' },
-  toleratedWhenStored: ['topic.index.map', 'kerberos.user.principal', 'kerberos.keytab.path'],
+  unsupported: { 'kerberos.user.principal': '', 'kerberos.keytab.path': '' },
+  toleratedWhenStored: ['kerberos.user.principal', 'kerberos.keytab.path'],
   families,
   servedFamilies: /^elastic\.https\.ssl\./,
   verbatim: ['elastic.https.ssl.endpoint.identification.algorithm']
@@ -117,11 +121,8 @@ export const sinkClasses: readonly SinkClass[] = [
     served: changeDefaults(confluent, { 'schema.ignore': 'false', 'elastic.security.protocol': 'PLAINTEXT' })
   },
   {
-    name: 'io.aiven.connect.elasticsearch.ElasticsearchSinkConnector',
-    served: {
-      ...changeDefaults(common, { ...JAVA_DEFAULTS, 'behavior.on.null.values': 'ignore' }),
-      'topic.index.map': { type: 'LIST', doc: 'The indices of some topics, as TOPIC:INDEX.' }
-    },
+    name: AIVEN,
+    served: changeDefaults(common, { ...JAVA_DEFAULTS, 'behavior.on.null.values': 'ignore' }),
     withoutEffect: TUNING,
     unsupported: {},
     families
@@ -164,7 +165,7 @@ export interface DataStream {
 export type Options = ReturnType<typeof readOptions>
 
 /** `settings` has the defaults of its class. The names of other classes are not read, as their original would not. */
-export function readOptions(given: Settings, { served, servedFamilies }: SinkClass) {
+export function readOptions(given: Settings, { name: className, served, servedFamilies }: SinkClass) {
   const isServed = (name: string): boolean => Object.hasOwn(served, name) || servedFamilies?.test(name) === true
   const settings = Object.fromEntries(Object.entries(given).filter(([name]) => isServed(name)))
   const urls = requiredList(settings, 'connection.url')
@@ -193,6 +194,8 @@ export function readOptions(given: Settings, { served, servedFamilies }: SinkCla
     isUpsert,
     dataStream,
     indexName: readIndexNames(settings),
+    /** Confluent's connector ignores `topic.index.map` from version 11 on, so a connector may have run without it. */
+    unmappedName: className === AIVEN ? undefined : readIndexNames({ ...settings, 'topic.index.map': '' }),
     /** The indices were named one by one, and must exist. */
     usesExisting: usesExisting(settings),
     idStrategy: readIdStrategy(settings, isUpsert),

@@ -15,6 +15,9 @@ import { type BulkItem, classify, describeError, parseCurrentVersion } from './o
 import { Servers } from './servers.ts'
 import { type Options, readOptions, sinkClasses } from './settings.ts'
 
+/** A transform may make a new topic each day. */
+const TOPICS_MAX = 10_000
+
 interface Result {
   readonly operation: Operation
   readonly item: BulkItem
@@ -46,6 +49,8 @@ class ElasticsearchSink implements Sink {
   /** A retry brings all records again. Those that were written or rejected are left out, so that no dead letter is repeated. */
   readonly #finished = new WeakSet<SinkRecord>()
   readonly #conflicts = new Map<string, Conflicts>()
+  /** By topic. */
+  readonly #indices = new Map<string, string>()
   #hasWarnedOfVersions = false
 
   constructor(context: SinkContext, options: Options, servers: Servers, retries: Retries) {
@@ -60,7 +65,7 @@ class ElasticsearchSink implements Sink {
       const operations: Operation[] = []
       for (const record of records) {
         if (this.#finished.has(record)) continue
-        const index = this.#options.indexName(record.topic)
+        const index = this.#indices.get(record.topic) ?? (await this.#chooseIndex(record.topic))
         let operation: Operation | undefined
         try {
           operation = toOperation(record, index, this.#options)
@@ -85,6 +90,22 @@ class ElasticsearchSink implements Sink {
 
   release(partitions: readonly SinkPartition[]): void {
     for (const partition of partitions) this.#conflicts.delete(topicPartitionKey(partition))
+  }
+
+  /** The documents of a topic must not be divided between two indices when `topic.index.map` begins to take effect. */
+  async #chooseIndex(topic: string): Promise<string> {
+    const mapped = this.#options.indexName(topic)
+    const unmapped = this.#options.unmappedName?.(topic) ?? mapped
+    const isBegun = unmapped !== mapped && Boolean(await this.#servers.count(unmapped))
+    const index = isBegun && (await this.#servers.count(mapped)) === undefined ? unmapped : mapped
+    if (index !== mapped)
+      this.#context.log(
+        `topic.index.map: ${topic} stays in ${index}, which has documents; to change that, create ${mapped} and restart the connector`,
+        'WARN'
+      )
+    if (this.#indices.size >= TOPICS_MAX) this.#indices.clear()
+    this.#indices.set(topic, index)
+    return index
   }
 
   async #writeDueConflicts(records: readonly SinkRecord[]): Promise<void> {

@@ -100,7 +100,8 @@ export class Changes {
   }
 
   async #followSignal({ op, after }: RowChange): Promise<void> {
-    if (op === 'c' && after !== undefined) this.position = await followSignal(this.#session, this.position, after)
+    if (op === 'c' && after !== undefined && this.#session.settings.followsSignalTable)
+      this.position = await followSignal(this.#session, this.position, after)
   }
 
   #origin(lsn: bigint): Origin {

@@ -111,6 +111,7 @@ export class Envelopes {
     }
     const record = {
       topic: this.#topic,
+      hasJavaText: isDebezium,
       keySchema: key === null ? null : this.#keySchema,
       key,
       valueSchema: this.#valueSchema,
@@ -197,5 +198,5 @@ export class Envelopes {
 export function markSnapshot({ settings }: Source, record: SourceRecord | undefined, mark: string): void {
   const source = record !== undefined && isObject(record.value) ? record.value.source : null
   if (settings.format === 'debezium' && isObject(source) && (source.snapshot !== 'first' || mark === 'last'))
-    Object.assign(source, { snapshot: mark })
+    Object.assign(source, { snapshot: mark }, mark === 'incremental' && { lsn: null })
 }

@@ -64,6 +64,7 @@ export function contextHeaders(settings: SourceSettings, world: World): ConnectH
 export function heartbeatRecord({ settings, partition, world }: Source, offset: ConnectObject): SourceRecord {
   return {
     topic: settings.heartbeatTopic,
+    hasJavaText: true,
     keySchema: HEARTBEAT_KEY,
     key: { serverName: settings.prefix },
     valueSchema: HEARTBEAT,
@@ -87,7 +88,18 @@ export function messageRecord(source: Source, { prefix, content }: LogicalMessag
   }
   const valueSchema = schema.type === 'BYTES' ? BYTES_MESSAGE : TEXT_MESSAGE
   const topic = `${settings.prefix}.message`
-  return [{ topic, keySchema: MESSAGE_KEY, key: { prefix }, valueSchema, value, partition, offset: origin.offset }]
+  return [
+    {
+      topic,
+      hasJavaText: true,
+      keySchema: MESSAGE_KEY,
+      key: { prefix },
+      valueSchema,
+      value,
+      partition,
+      offset: origin.offset
+    }
+  ]
 }
 
 /** Counts the records of one transaction, and makes its BEGIN and END. */
@@ -131,6 +143,7 @@ export class TransactionRecords {
     const value = { ...fields, id, ts_ms: Math.floor(this.#begin.timeUs / 1000) }
     return {
       topic: settings.transactionTopic,
+      hasJavaText: settings.format === 'debezium',
       keySchema: BOUND_KEY,
       key: { id },
       valueSchema: BOUND,

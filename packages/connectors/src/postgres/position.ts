@@ -22,6 +22,8 @@ export interface Position {
   readonly scope: string | undefined
   /** The snapshots that signals have asked for, and that are not complete. */
   readonly requests: readonly SnapshotRequest[]
+  /** The next record in the topic of signals, as TOPIC:OFFSET. */
+  readonly nextSignal?: string
 }
 
 export interface SnapshotRequest {
@@ -59,7 +61,7 @@ export const copiedMarks = ({ tables }: Position): Set<string> => new Set(tables
 
 /** The entries are flat, because Java workers accept no other offsets. */
 export function toOffset(position: Position): ConnectObject {
-  const { format, system, timeline, lsn, changes, tables, partial, scope, requests } = position
+  const { format, system, timeline, lsn, changes, tables, partial, scope, requests, nextSignal } = position
   return {
     format,
     system,
@@ -69,7 +71,8 @@ export function toOffset(position: Position): ConnectObject {
     changes,
     tables: tables ?? null,
     partial: partial === undefined ? null : JSON.stringify(partial),
-    ...(requests.length > 0 && { requests: JSON.stringify(requests) })
+    ...(requests.length > 0 && { requests: JSON.stringify(requests) }),
+    ...(nextSignal !== undefined && { nextSignal })
   }
 }
 
@@ -78,7 +81,7 @@ export const isDebeziumOffset = ({ system, lsn }: ConnectObject): boolean =>
   system === undefined && (typeof lsn === 'number' || typeof lsn === 'bigint')
 
 export function fromOffset(offset: ConnectObject): Position {
-  const { format, system, timeline, lsn, changes = 0, tables, partial, scope, requests } = offset
+  const { format, system, timeline, lsn, changes = 0, tables, partial, scope, requests, nextSignal } = offset
   const isValid =
     typeof system === 'string' &&
     /^[0-9A-F]{1,8}\/[0-9A-F]{1,8}$/i.test(String(lsn)) &&
@@ -99,7 +102,8 @@ export function fromOffset(offset: ConnectObject): Position {
     changes: Number(changes),
     tables: tables?.toString(),
     partial: typeof partial === 'string' ? JSON.parse(partial) : undefined,
-    requests: typeof requests === 'string' ? JSON.parse(requests) : []
+    requests: typeof requests === 'string' ? JSON.parse(requests) : [],
+    ...(typeof nextSignal === 'string' && /^[\w.-]+:\d+$/.test(nextSignal) && { nextSignal })
   }
 }
 

@@ -1,7 +1,6 @@
 // The settings of the sink, by the names of Confluent's JDBC sink. The names of Debezium's and Aiven's JDBC sinks are accepted too.
 
-import { ConfigError, caseless, flag, list, type Settings, type SettingsOrigin } from '@odradek/connect'
-import { localTime } from '../local-time.ts'
+import { ConfigError, caseless, flag, list, localTime, type Settings, type SettingsOrigin } from '@odradek/connect'
 import { type Address, SSL_MODES } from './database.ts'
 import {
   anyName,

@@ -5,10 +5,11 @@ import { type ConnectObject, RetriableError, sleep } from '@odradek/connect'
 import { quoteName } from './database.ts'
 import { formatLsn, fromOffset, isDebeziumOffset, type Position, parseLsn } from './position.ts'
 import { createPublication, hasPublication, publishTables } from './publication.ts'
-import { type Session, withReplication } from './session.ts'
+import { connect, type Session, type Source, withReplication } from './session.ts'
 
 const RELEASE_CHECKS_MAX = 30
 const RELEASE_CHECK_MS = 100
+const DROP_MS = 4000
 
 interface Slot {
   readonly isOurs: boolean
@@ -72,6 +73,7 @@ export async function findStart(session: Session, reached: Position | undefined)
     timeline: server.timeline,
     scope: undefined,
     requests: [],
+    ...(known?.nextSignal !== undefined && { nextSignal: known.nextSignal }),
     lsn,
     changes: 0,
     tables: settings.hasSnapshots ? '' : undefined,
@@ -170,4 +172,28 @@ async function createSlot(session: Session): Promise<string> {
   const statement = `CREATE_REPLICATION_SLOT ${quoteName(slot)} LOGICAL pgoutput ${options}`
   const [[, lsn]] = await withReplication(session, (database) => database.query(statement))
   return String(lsn)
+}
+
+/** For `slot.drop.on.stop`. The task's signal is aborted, and the server may need a moment to notice that the stream has ended. */
+export async function dropSlot(source: Omit<Source, 'storedLsn'>): Promise<void> {
+  const { world, settings } = source
+  const stopped = new AbortController()
+  const timer = world.timers.schedule(DROP_MS, () => stopped.abort())
+  try {
+    const database = await connect({ ...source, signal: stopped.signal })
+    const slots = 'FROM pg_replication_slots WHERE slot_name = $1 AND database = current_database()'
+    try {
+      while ((await database.query(`SELECT ${slots} AND active`, [settings.slot])).length > 0) {
+        await sleep(world, RELEASE_CHECK_MS, stopped.signal)
+        stopped.signal.throwIfAborted()
+      }
+      await database.query(`SELECT pg_drop_replication_slot(slot_name) ${slots}`, [settings.slot])
+    } finally {
+      await database.close()
+    }
+  } catch (error) {
+    source.warn(`slot.drop.on.stop: the replication slot ${settings.slot} remains: ${(error as Error).message}`)
+  } finally {
+    timer.cancel()
+  }
 }

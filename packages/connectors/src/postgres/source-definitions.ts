@@ -11,6 +11,7 @@ export const SOURCE_SETTINGS = {
     doc: 'The format of records and the defaults. By default that of the offset, or else that of the class name.'
   },
   'topic.delimiter': { default: '.', doc: 'The text between the parts of the name of a topic.' },
+  'topic.naming.strategy': { doc: "With Debezium's DefaultTopicNamingStrategy, topics are named PREFIX.TABLE." },
   'database.hostname': { required: true, importance: 'HIGH', doc: 'The host of the server.' },
   'database.port': { type: 'INT', default: '5432', doc: 'The port of the server.' },
   'database.dbname': { required: true, importance: 'HIGH', doc: 'The database with the tables.' },
@@ -32,6 +33,11 @@ export const SOURCE_SETTINGS = {
     type: 'BOOLEAN',
     default: 'false',
     doc: 'Whether standbys synchronize the new slot. Needs PostgreSQL 17.'
+  },
+  'slot.drop.on.stop': {
+    type: 'BOOLEAN',
+    default: 'false',
+    doc: 'For trials: each stop of the task drops the slot, and the next start is like the first.'
   },
   'publication.name': {
     default: 'dbz_publication',
@@ -67,6 +73,17 @@ export const SOURCE_SETTINGS = {
   },
   'snapshot.include.collection.list': { doc: 'Patterns for the only tables whose existing rows are copied.' },
   'signal.data.collection': { doc: 'The table for signals, as SCHEMA.TABLE.' },
+  'signal.enabled.channels': {
+    type: 'LIST',
+    default: 'source',
+    doc: 'The ways of signals: source (that table) and kafka.'
+  },
+  'signal.kafka.topic': { doc: 'The topic for signals, whose key is topic.prefix. Default: PREFIX-signal.' },
+  'signal.kafka.bootstrap.servers': { doc: 'Its brokers. Other settings of the consumer are signal.consumer.*.' },
+  'signal.kafka.groupId': {
+    default: 'kafka-signal',
+    doc: 'The group whose offset names the first signal. It gets no commits.'
+  },
   'skip.messages.without.change': {
     type: 'BOOLEAN',
     default: 'false',
@@ -192,20 +209,19 @@ export const SOURCE_VOCABULARY: Vocabulary = {
     column.mask.* column.truncate.* sanitize.field.names truncate.handling.mode
     database.query.timeout.ms database.tcpKeepAlive database.include.list database.exclude.list database.history*
     schema.history.* include.schema.changes schema.refresh.mode table.ignore.builtin read.only memory.management.*
-    incremental.snapshot.* signal.poll.interval.ms signal.emit.* notification.* openlineage.* custom.metric.tags
+    incremental.snapshot.* signal.poll.interval.ms signal.consumer.* signal.kafka.poll.timeout.ms signal.emit.* notification.* openlineage.* custom.metric.tags
     custom.sanitize.pattern statistics.metrics.enabled guardrail.collections.max internal.* topic.cache.size
     snapshot.delay.ms snapshot.fetch.size snapshot.max.threads* legacy.snapshot.max.threads snapshot.lock.timeout.ms
     snapshot.tables.order.by.row.count snapshot.isolation.mode snapshot.mode.* *.mode.custom.name streaming.delay.ms
     query.fetch.size retriable.restart.connector.wait.ms max.queue.size* poll.interval.ms poll.dispatch.interval.ms
     queue.provider.type connection.validation.timeout.ms executor.shutdown.timeout.ms slot.max.retries
     slot.retry.delay.ms status.update.interval.ms lsn.flush.timeout.*`),
-  alwaysRefused: anyName('converters post.processors snapshot.select.* slot.drop.on.stop topic.naming.strategy'),
+  alwaysRefused: anyName('converters post.processors snapshot.select.*'),
   unserved: [
-    [anyName('topic.naming.strategy'), /^io\.debezium\.schema\.SchemaTopicNamingStrategy$/],
     [anyName('transaction.metadata.factory'), /^io\.debezium\..*\.DefaultTransactionMetadataFactory$/],
     [anyName('sourceinfo.struct.maker'), /^io\.debezium\..*\.PostgresSourceInfoStructMaker$/],
     [anyName('source.struct.version'), /^v2$/i],
-    [anyName('signal.enabled.channels'), /^source$/i],
+    [anyName('notification.enabled.channels'), /^log$/i],
     [anyName('snapshot.query.mode'), /^select_all$/i],
     [anyName('snapshot.locking.mode'), /^(?:none|shared)$/i],
     [anyName('flush.lsn.source'), /^true$/i],
@@ -215,9 +231,9 @@ export const SOURCE_VOCABULARY: Vocabulary = {
     [anyName('xmin.fetch.interval.ms'), /^0$/],
     [
       anyName(`
-        converters post.processors notification.enabled.channels openlineage.integration.enabled
+        converters post.processors openlineage.integration.enabled
         include.schema.comments column.propagate.source.type datatype.propagate.source.type snapshot.select.*
-        snapshot.custom.class slot.drop.on.stop slot.drop_on_stop slot.stream.params transaction.topic driver.*
+        snapshot.custom.class slot.drop_on_stop slot.stream.params transaction.topic driver.*
         database.initial.statements database.ssl* database.options database.targetServerType database.socketFactory
         database.channelBinding database.gss* database.authenticationPluginClassName`)
     ]

@@ -1,7 +1,7 @@
 // Reads the settings of the source.
 
 import { hash } from 'node:crypto'
-import { adjustName, ConfigError, flag, list, type Settings, type SettingsOrigin } from '@odradek/connect'
+import { adjustName, ConfigError, flag, list, type Settings, type SettingsOrigin, withPrefix } from '@odradek/connect'
 import { readColumnMasks } from './column-masks.ts'
 import { DefinedSettings, missingSetting } from './defined-settings.ts'
 import { type NamePattern, namePatterns } from './name-patterns.ts'
@@ -37,7 +37,9 @@ export function readSourceSettings(settings: Settings, begun?: Format, mayHaveRu
     address: readAddress(read),
     ...readNames(read, format),
     ...readFilters(read),
+    ...readSignalChannels(read, settings, mayHaveRun),
     slot: read.matching('slot.name', /^[a-z0-9_]{1,63}$/, 'at most 63 small letters, digits and underscores'),
+    dropsSlot: read.flag('slot.drop.on.stop'),
     isFailoverSlot: read.flag('slot.failover'),
     publication: read.matching('publication.name', /^[ -~]{1,63}$/, 'at most 63 ASCII characters'),
     publicationMode: read.choice('publication.autocreate.mode'),
@@ -51,7 +53,7 @@ export function readSourceSettings(settings: Settings, begun?: Format, mayHaveRu
     tablePollMs: read.number('table.poll.interval.ms'),
     hasSnapshots: snapshotMode !== 'no_data' && snapshotMode !== 'never',
     snapshotsAtEachStart: snapshotMode === 'always',
-    canStartAnew: snapshotMode === 'when_needed' || snapshotMode === 'always',
+    canStartAnew: snapshotMode === 'when_needed' || snapshotMode === 'always' || read.flag('slot.drop.on.stop'),
     skipped: new Set(list(skipped)),
     skipsUnchanged: read.flag('skip.messages.without.change'),
     hasTombstones: read.flag('tombstones.on.delete'),
@@ -134,13 +136,18 @@ function readNames(read: Reader, format: Format) {
   const part = (name: keyof typeof SOURCE_SETTINGS): string =>
     read.matching(name, /^[\w.-]*$/, 'letters, digits, dots, hyphens and underscores')
   const [prefix, delimiter] = [part('topic.prefix'), part('topic.delimiter')]
+  const strategy = /^(?:io\.debezium\.schema\.(?:Schema|Default)TopicNamingStrategy)?$/
+  const hasSchema = !read
+    .matching('topic.naming.strategy', strategy, "Debezium's SchemaTopicNamingStrategy or DefaultTopicNamingStrategy")
+    .includes('Default')
   const adjuster = (kind: 'schema' | 'field') => {
     const mode = format === 'debezium' ? read.choice(`${kind}.name.adjustment.mode`) : 'none'
     return (name: string) => adjustName(name, mode, kind)
   }
   return {
     prefix,
-    tableTopic: ({ schema, name }: Table) => [prefix, schema, name].join(delimiter).replace(/[^\w.-]/gu, '_'),
+    tableTopic: ({ schema, name }: Table) =>
+      (hasSchema ? [prefix, schema, name] : [prefix, name]).join(delimiter).replace(/[^\w.-]/gu, '_'),
     transactionTopic: prefix + delimiter + part('topic.transaction'),
     heartbeatTopic: part('topic.heartbeat.name') || part('topic.heartbeat.prefix') + delimiter + prefix,
     schemaName: adjuster('schema'),
@@ -180,6 +187,35 @@ function readFilters(read: Reader) {
       snapshotted.length === 0 || snapshotted.some(({ matches }) => matches(`${schema}.${name}`)),
     hasColumn: columns.has,
     hasMessage: filter('message.prefix').has
+  }
+}
+
+/** A connector that may have run with other channels, or without brokers for its signals, goes on without them. */
+function readSignalChannels(read: Reader, settings: Settings, mayHaveRun: boolean) {
+  const name = 'signal.enabled.channels'
+  const channels = list(read.text(name).toLowerCase())
+  const brokers = read.text('signal.kafka.bootstrap.servers')
+  const served = brokers === '' ? ['source'] : ['source', 'kafka']
+  const isServed = channels.every((channel) => served.includes(channel))
+  if (!isServed && !mayHaveRun)
+    throw new ConfigError(
+      `Invalid value ${channels} for configuration ${name}: There are source, and kafka with signal.kafka.bootstrap.servers`
+    )
+  if (!isServed) read.unknown.push(name)
+  // The author of a connector must not read the worker's files through further providers.
+  const own = Object.entries(withPrefix(settings, 'signal.consumer.')).filter(
+    ([setting]) => !/^config\.providers|\.deserializer$/.test(setting)
+  )
+  const consumer = {
+    'bootstrap.servers': brokers,
+    'group.id': read.text('signal.kafka.groupId'),
+    ...Object.fromEntries(own)
+  }
+  const topic =
+    read.matching('signal.kafka.topic', /^[\w.-]*$/, 'the name of a topic') || `${read.text('topic.prefix')}-signal`
+  return {
+    followsSignalTable: channels.includes('source'),
+    signalTopic: brokers !== '' && channels.includes('kafka') ? { topic, consumer } : undefined
   }
 }
 

@@ -19,7 +19,8 @@ import {
 import { captureScope, publishTables, setIdentities } from './publication.ts'
 import { ReplicationStream } from './replication.ts'
 import { connect, type Session, type Source } from './session.ts'
-import { findStart, verifySlot } from './slot.ts'
+import { SignalTopic } from './signal-topic.ts'
+import { dropSlot, findStart, verifySlot } from './slot.ts'
 import { Snapshot } from './snapshot.ts'
 import { SOURCE_DEFINITIONS } from './source-definitions.ts'
 import { checkSourceSettings, readSourceSettings } from './source-settings.ts'
@@ -55,13 +56,6 @@ async function* read(world: World, version: string, context: SourceContext): Asy
   const begun = stored && (isDebeziumOffset(stored) ? 'debezium' : fromOffset(stored).format)
   const settings = readSourceSettings(context.settings, begun)
   const driver = await loadDriver()
-  let storedLsn = 0n
-  let reached: Position | undefined
-  context.onCommitted((_, offset) => {
-    const { system, timeline, lsn } = fromOffset(offset)
-    // An offset from before a fail-over may be stored after it.
-    if (system === reached?.system && timeline === reached.timeline) storedLsn = lsn
-  })
   const warnings = new Set<string>()
   const warn = (message: string): void => {
     if (!warnings.has(message)) context.log(message, 'WARN')
@@ -79,9 +73,25 @@ async function* read(world: World, version: string, context: SourceContext): Asy
     context,
     version,
     partition,
-    warn,
-    storedLsn: () => storedLsn
+    warn
   }
+  try {
+    yield* readWithRetries(source, stored !== undefined)
+  } finally {
+    if (settings.dropsSlot && signal.aborted) await dropSlot(source)
+  }
+}
+
+async function* readWithRetries(base: Omit<Source, 'storedLsn'>, hasOffset: boolean): AsyncGenerator<SourceRecord[]> {
+  const { world, context, signal, settings, partition } = base
+  let storedLsn = 0n
+  let reached: Position | undefined
+  context.onCommitted((_, offset) => {
+    const { system, timeline, lsn } = fromOffset(offset)
+    // An offset from before a fail-over may be stored after it.
+    if (system === reached?.system && timeline === reached.timeline) storedLsn = lsn
+  })
+  const source = { ...base, storedLsn: () => storedLsn }
   for (let retries = 0; !signal.aborted; retries++) {
     try {
       for await (const { records, position } of readSession(source, reached)) {
@@ -94,9 +104,7 @@ async function* read(world: World, version: string, context: SourceContext): Asy
     } catch (error) {
       if (signal.aborted) return
       const retriesMax =
-        settings.retriesMax < 0 && stored === undefined && reached === undefined
-          ? FIRST_RETRIES_MAX
-          : settings.retriesMax
+        settings.retriesMax < 0 && !hasOffset && reached === undefined ? FIRST_RETRIES_MAX : settings.retriesMax
       if (!(error instanceof RetriableError)) throw error
       // The worker would go on after a RetriableError.
       if (retries === retriesMax) throw new Error(error.message, { cause: error })
@@ -110,6 +118,7 @@ async function* read(world: World, version: string, context: SourceContext): Asy
 async function* readSession(source: Source, reached: Position | undefined): AsyncGenerator<Batch> {
   const database = await connect(source)
   const { settings } = source
+  let signals: SignalTopic | undefined
   try {
     const [[version]] = await database.query('SHOW server_version_num')
     const session = { ...source, database, serverVersion: Number(version) }
@@ -133,17 +142,18 @@ async function* readSession(source: Source, reached: Position | undefined): Asyn
       position = { ...position, tables: captured.map(({ mark }) => mark).join(), scope: await captureScope(session) }
     // An old slot cannot be read before the creation of its publication, so a new connector's first offset is that of its snapshot.
     if (hasPast || !settings.hasSnapshots) yield { records: [], position }
+    signals = SignalTopic.open(session, position)
     for (; !session.signal.aborted; hasPast = true) {
       if (hasPast) position = await withStreamedTables(session, position)
       if ((settings.hasSnapshots && !hasPast) || (await needsSnapshot(session, position))) {
         const snapshot = await Snapshot.begin(session, position)
-        if (hasPast) position = yield* follow(session, position, snapshot)
+        if (hasPast) position = yield* follow(session, position, { snapshot })
         position = yield* snapshot.copy(position)
       }
-      position = yield* follow(session, position)
+      position = yield* follow(session, position, { signals })
     }
   } finally {
-    await database.close()
+    await Promise.all([database.close(), signals?.close()])
   }
 }
 
@@ -179,7 +189,11 @@ async function needsSnapshot(session: Session, position: Position): Promise<bool
 }
 
 /** Streams up to the place of `snapshot`, or without one until a table needs a snapshot. */
-async function* follow(session: Session, start: Position, snapshot?: Snapshot): AsyncGenerator<Batch, Position> {
+async function* follow(
+  session: Session,
+  start: Position,
+  { snapshot, signals }: { snapshot?: Snapshot; signals?: SignalTopic | undefined }
+): AsyncGenerator<Batch, Position> {
   const { world, settings, storedLsn } = session
   const { slot, publication } = settings
   await verifySlot(session, start)
@@ -215,6 +229,7 @@ async function* follow(session: Session, start: Position, snapshot?: Snapshot): 
         if (isDone) break
         if (records.length >= settings.batchSize || changes.reselectedBytes >= RESELECTED_BYTES_MAX) yield takeBatch()
       }
+      if (signals !== undefined) changes.position = await signals.follow(changes.position)
       const nowMs = world.clock.monotonicMs()
       // The connection for SQL is read-only while it holds a snapshot.
       if (snapshot === undefined && nowMs - beatMs >= settings.heartbeatMs) {

@@ -6,6 +6,7 @@ import {
   type ConnectValue,
   type ConverterPlugin,
   DataError,
+  type RawHeader,
   type RecordConverter,
   RetriableError,
   type Schema,
@@ -17,15 +18,16 @@ import type { SchemaRegistry } from '@odradek/schema-registry'
 import { createNodeWorld } from '@odradek/world/node'
 import { loadHttpsOptions } from '../http-client.ts'
 import { importOptional } from '../optional-package.ts'
+import { ApicurioRegistry, type Registry } from './apicurio-registry.ts'
 import type { Format } from './format.ts'
+import { framer, unframe } from './framing.ts'
 import { apicurioSettings, checkDefined, confluentSettings, definitions, type RegistrySettings } from './settings.ts'
 
 type RegistryPackage = typeof import('@odradek/schema-registry')
 type LoadFormat = (settings: Settings, registryPackage: RegistryPackage) => Promise<Format>
-type Writer = (value: ConnectValue) => Buffer
+type Writer = (value: ConnectValue, headers: RawHeader[] | undefined) => Buffer
 type Reader = (payload: Buffer) => SchemaAndValue
 
-const HEADER_BYTES = 5
 const CACHED_MAX = 1000
 const SCHEMA_NOT_FOUND = 40403
 const NO_SCHEMA: Schema = { type: 'STRUCT' }
@@ -49,7 +51,7 @@ export function registryConverters(version: string): ConverterPlugin[] {
         definitions[kind],
         kind === 'apicurio' ? /^apicurio\./ : /^(?:schema\.registry|basic\.auth)\./
       )
-      const own = kind === 'apicurio' ? apicurioSettings(settings) : confluentSettings(settings, isKey)
+      const own = kind === 'apicurio' ? apicurioSettings(settings, isKey) : confluentSettings(settings, isKey)
       return new RegistryConverter(own, isKey, async () => {
         const loaded = await importOptional<RegistryPackage>('@odradek/schema-registry', { neededBy: name })
         const prefix = 'schema.registry.'
@@ -57,7 +59,12 @@ export function registryConverters(version: string): ConverterPlugin[] {
         const ssl = Object.fromEntries(stores.map(([setting, value]) => [setting.slice(prefix.length), value]))
         const tls =
           stores.length === 0 ? undefined : await loadHttpsOptions(createNodeWorld(), ssl, { trustsAll: false })
-        return { registry: new loaded.SchemaRegistry({ ...own.connection, tls }), format: await load(settings, loaded) }
+        const registry = new loaded.SchemaRegistry({ ...own.connection, tls })
+        return {
+          registry: own.apicurio === undefined ? registry : new ApicurioRegistry(createNodeWorld(), own.apicurio),
+          resolve: (schema) => registry.resolve(schema),
+          format: await load(settings, loaded)
+        }
       })
     }
   })
@@ -70,11 +77,13 @@ export function registryConverters(version: string): ConverterPlugin[] {
 }
 
 interface Loaded {
-  readonly registry: SchemaRegistry
+  readonly registry: Registry
+  readonly resolve: SchemaRegistry['resolve']
   readonly format: Format
 }
 
 class RegistryConverter implements RecordConverter {
+  readonly usesHeaders: boolean
   readonly #settings: RegistrySettings
   readonly #isKey: boolean
   readonly #load: () => Promise<Loaded>
@@ -85,26 +94,34 @@ class RegistryConverter implements RecordConverter {
   readonly #readers = new Map<string, Reader>()
 
   constructor(settings: RegistrySettings, isKey: boolean, load: () => Promise<Loaded>) {
+    this.usesHeaders = settings.framing.header !== undefined
     this.#settings = settings
     this.#isKey = isKey
     this.#load = load
   }
 
-  fromConnect(schema: Schema | null, value: ConnectValue, topic: string): Buffer | null | Promise<Buffer> {
+  fromConnect(
+    schema: Schema | null,
+    value: ConnectValue,
+    topic: string,
+    headers?: RawHeader[]
+  ): Buffer | null | Promise<Buffer> {
     if (value === null) return null
     const known = this.#writers.get(schema ?? NO_SCHEMA)?.get(topic)
-    return known?.(value) ?? this.#asking((loaded) => this.#writer(loaded, schema, topic)).then((write) => write(value))
+    return (
+      known?.(value, headers) ??
+      this.#asking((loaded) => this.#writer(loaded, schema, topic)).then((write) => write(value, headers))
+    )
   }
 
-  toConnect(given: Uint8Array | null, topic: string): SchemaAndValue | Promise<SchemaAndValue> {
+  toConnect(
+    given: Uint8Array | null,
+    topic: string,
+    headers?: readonly RawHeader[]
+  ): SchemaAndValue | Promise<SchemaAndValue> {
     if (given === null) return { schema: null, value: null }
     const bytes = Buffer.from(given.buffer, given.byteOffset, given.length)
-    if (bytes.length < HEADER_BYTES || bytes[0] !== 0)
-      throw new DataError(
-        `Unknown magic byte: a record of ${topic} was not written by the serializer of a schema registry`
-      )
-    const id = bytes.readInt32BE(1)
-    const payload = bytes.subarray(HEADER_BYTES)
+    const { id, payload } = unframe(this.#settings.framing, bytes, { topic, headers })
     return (
       this.#readers.get(`${id} ${topic}`)?.(payload) ??
       this.#asking((loaded) => this.#reader(loaded, id, topic)).then((read) => read(payload))
@@ -117,7 +134,7 @@ class RegistryConverter implements RecordConverter {
       this.#loaded ??= this.#load()
       return await ask(await this.#loaded)
     } catch (cause) {
-      if (cause instanceof DataError || cause instanceof ServiceError) throw cause
+      if (cause instanceof DataError || cause instanceof ServiceError || cause instanceof RetriableError) throw cause
       const { message, retriable } = cause as Error & { retriable?: boolean }
       throw retriable ? new RetriableError(message, { cause }) : new ServiceError(message, { cause })
     }
@@ -130,7 +147,7 @@ class RegistryConverter implements RecordConverter {
     return strategy === 'RecordName' ? recordName : `${topic}-${recordName}`
   }
 
-  async #writer({ registry, format }: Loaded, schema: Schema | null, topic: string): Promise<Writer> {
+  async #writer({ registry, resolve, format }: Loaded, schema: Schema | null, topic: string): Promise<Writer> {
     const { schemaSource, normalize } = this.#settings
     const { text, name } = format.describe(schema)
     const subject = this.#subject(topic, name)
@@ -147,10 +164,9 @@ class RegistryConverter implements RecordConverter {
         (schemaSource === 'register'
           ? await registry.register(subject, own, { normalize })
           : (await registry.lookup(subject, own, { normalize })).id)
-      const write = format.writer(schema, await registry.resolve(latest ?? own))
-      const header = Buffer.alloc(HEADER_BYTES)
-      header.writeInt32BE(id, 1)
-      writer = (value) => Buffer.concat([header, write(value)])
+      const write = format.writer(schema, await resolve(latest ?? own))
+      const frame = framer(this.#settings.framing, id)
+      writer = (value, headers) => frame(write(value), headers)
       remember(this.#writersByText, key, writer)
     }
     const byTopic = this.#writers.get(schema ?? NO_SCHEMA) ?? new Map<string, Writer>()
@@ -158,7 +174,7 @@ class RegistryConverter implements RecordConverter {
     return remember(byTopic, topic, writer)
   }
 
-  async #reader({ registry, format }: Loaded, id: number, topic: string): Promise<Reader> {
+  async #reader({ registry, resolve, format }: Loaded, id: number, topic: string): Promise<Reader> {
     const { hasVersions, strategy } = this.#settings
     const registered = await registry.getById(id).catch((error) => {
       throw error.errorCode === SCHEMA_NOT_FOUND ? new DataError(`The registry has no schema with the id ${id}`) : error
@@ -172,7 +188,7 @@ class RegistryConverter implements RecordConverter {
             if (error.retriable) throw error
           })
         : undefined
-    return remember(this.#readers, `${id} ${topic}`, format.reader(await registry.resolve(registered), found?.version))
+    return remember(this.#readers, `${id} ${topic}`, format.reader(await resolve(registered), found?.version))
   }
 }
 

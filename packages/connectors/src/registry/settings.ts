@@ -11,6 +11,9 @@ import {
   wholeNumber
 } from '@odradek/connect'
 import type { SchemaRegistryOptions } from '@odradek/schema-registry'
+import { basicAuthorization } from '../http-client.ts'
+import type { ApicurioAccess } from './apicurio-registry.ts'
+import type { Framing } from './framing.ts'
 
 type Definitions = Readonly<Record<string, SettingDefinition>>
 
@@ -21,6 +24,9 @@ export interface RegistrySettings {
   readonly strategy: 'TopicName' | 'RecordName' | 'TopicRecordName'
   /** Whether the schemas of read values have the version of their subject. */
   readonly hasVersions: boolean
+  readonly framing: Framing
+  /** Only for ids that Confluent's interface does not know. */
+  readonly apicurio?: ApicurioAccess | undefined
 }
 
 const named = (names: string, definition: SettingDefinition): Definitions =>
@@ -85,17 +91,19 @@ export const definitions = {
     'apicurio.registry.url': {
       required: true,
       importance: 'HIGH',
-      doc: 'The address of the registry, with /apis/registry/v3.'
+      doc: 'The address of the registry, with /apis/registry/v3 or v2. The version chooses the defaults.'
     },
     ...named('apicurio.registry.auth.username apicurio.auth.username', { doc: 'The user.' }),
     ...named('apicurio.registry.auth.password apicurio.auth.password', { type: 'PASSWORD', doc: 'The password.' }),
-    ...named('apicurio.registry.auto-register apicurio.registry.find-latest', {
-      type: 'BOOLEAN',
-      doc: "As in Apicurio's converter."
-    }),
-    ...only('false', 'apicurio.registry.headers.enabled'),
-    ...only('true', 'apicurio.registry.as-confluent'),
-    ...only('contentId', 'apicurio.registry.use-id'),
+    ...named(
+      'apicurio.registry.auto-register apicurio.registry.find-latest apicurio.registry.headers.enabled apicurio.registry.as-confluent',
+      {
+        type: 'BOOLEAN',
+        doc: "As in Apicurio's converter."
+      }
+    ),
+    'apicurio.registry.use-id': { values: ['globalId', 'contentId'], isCaseless: true, doc: 'The kind of the ids.' },
+    ...only('RETURN_OR_UPDATE', 'apicurio.registry.auto-register.if-exists'),
     ...withoutEffect('apicurio.registry.check-period-ms')
   }
 } satisfies Record<string, Definitions>
@@ -150,22 +158,29 @@ export function confluentSettings(settings: Settings, isKey: boolean): RegistryS
         : 'lookUp',
     normalize: flag(settings, 'normalize.schemas', false),
     strategy: strategy as RegistrySettings['strategy'],
-    hasVersions: true
+    hasVersions: true,
+    framing: { idBytes: 4 }
   }
 }
 
 /** Apicurio 3 writes content ids in Confluent's format, and its registry serves them under Confluent's interface too. */
-export function apicurioSettings(settings: Settings): RegistrySettings {
+export function apicurioSettings(settings: Settings, isKey: boolean): RegistrySettings {
   const { origin, pathname } = parseUrl(required(settings, 'apicurio.registry.url'), 'apicurio.registry.url')
   const [, base, version] = /^(.*)\/apis\/registry\/v([23])\/?$/.exec(pathname) ?? []
   if (version === undefined)
     throw new ConfigError('apicurio.registry.url must end with /apis/registry/v3 or /apis/registry/v2')
-  if (
-    version === '2' &&
-    ['as-confluent', 'headers.enabled', 'use-id'].some((name) => !(`apicurio.registry.${name}` in settings))
+  const isOld = version === '2'
+  const idKind = caseless(
+    settings,
+    'apicurio.registry.use-id',
+    ['globalId', 'contentId'],
+    isOld ? 'globalId' : 'contentId'
   )
+  const hasHeaders = flag(settings, 'apicurio.registry.headers.enabled', isOld)
+  const idBytes = flag(settings, 'apicurio.registry.as-confluent', !isOld) ? 4 : 8
+  if (!isOld && (hasHeaders || idBytes === 8 || idKind === 'globalId'))
     throw new ConfigError(
-      "Apicurio 2's ids in headers are not supported: set apicurio.registry.as-confluent=true, apicurio.registry.headers.enabled=false and apicurio.registry.use-id=contentId, for the topic's other clients too"
+      'apicurio.registry.headers.enabled, use-id and as-confluent can only differ from their defaults with /apis/registry/v2'
     )
   const [username, password = ''] = ['username', 'password'].map(
     (name) => settings[`apicurio.registry.auth.${name}`] ?? settings[`apicurio.auth.${name}`]
@@ -183,6 +198,11 @@ export function apicurioSettings(settings: Settings): RegistrySettings {
         : 'lookUp',
     normalize: false,
     strategy: 'TopicName',
-    hasVersions: false
+    hasVersions: false,
+    framing: { idBytes, header: hasHeaders ? `apicurio.${isKey ? 'key' : 'value'}.${idKind}` : undefined },
+    apicurio:
+      idKind === 'globalId'
+        ? { url: `${origin}${base}/apis/registry/v2`, headers: basicAuthorization(username, password) }
+        : undefined
   }
 }

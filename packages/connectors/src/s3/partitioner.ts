@@ -8,13 +8,13 @@ import {
   dateFormat,
   describeKind,
   isObject,
+  localTime,
   required,
   requiredList,
   type Settings,
   wholeNumber
 } from '@odradek/connect'
 import type { Clock } from '@odradek/world'
-import { localTime } from '../local-time.ts'
 import { refuse } from '../sink-class.ts'
 import { readClassName } from './settings.ts'
 

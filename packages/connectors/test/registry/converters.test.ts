@@ -7,6 +7,7 @@ import { after, test } from 'node:test'
 import {
   DataError,
   JsonConverter,
+  type RawHeader,
   RetriableError,
   type SchemaAndValue,
   ServiceError,
@@ -17,6 +18,7 @@ import { parseAvro } from '../../src/registry/avro-types.ts'
 import { ALL_TYPES, AVRO_SAMPLES, RECORDED } from './samples.ts'
 
 const schemas: { schema: string; schemaType?: string }[] = []
+const GLOBAL_ID = 2 ** 32 + 2
 const requests: string[] = []
 let refusal: number | undefined
 
@@ -24,12 +26,15 @@ const server = createServer(async (request, response) => {
   const body = await text(request)
   const { url = '', headers } = request
   requests.push(`${url} ${headers.authorization ?? ''}`.trim())
+  if (url.includes('/registry/v2/groups/')) return response.end(JSON.stringify({ globalId: GLOBAL_ID }))
+  if (url.includes(`/globalIds/${GLOBAL_ID}?`)) return response.end('"string"')
+  if (url.includes('/globalIds/')) return response.writeHead(404).end('{"name":"ArtifactNotFoundException"}')
   const id = /ids\/(\d+)/.exec(url)?.[1]
   const found =
     id === undefined ? { subject: 's', version: 3, id: schemas.length - 1, ...schemas.at(-1) } : schemas[Number(id)]
   const result = url.includes('/versions?') ? { id: schemas.push(JSON.parse(body)) - 1 } : found
   const status = refusal ?? (result === undefined ? 404 : 200)
-  response
+  return response
     .writeHead(status)
     .end(JSON.stringify(status === 200 ? result : { error_code: refusal ?? 40403, message: 'no' }))
 })
@@ -187,5 +192,37 @@ test('settings that are not served are refused by name', () => {
     /ssl.provider is not supported/
   )
   assert.throws(() => converter('Protobuf', { ...confluent, 'flatten.unions': 'true' }), /flatten.unions/)
-  assert.throws(() => converter('apicurio', { 'apicurio.registry.url': `${url}/apis/registry/v2` }), /ids in headers/)
+  assert.throws(
+    () =>
+      converter('apicurio', {
+        'apicurio.registry.url': `${url}/apis/registry/v3`,
+        'apicurio.registry.headers.enabled': 'true'
+      }),
+    /headers.enabled/
+  )
+})
+
+test("Apicurio 2's global id is in a header, or before the payload", async () => {
+  const given = { schema: { type: 'STRING' }, value: 'a' } as const
+  const formats: [Settings, string, string[]][] = [
+    [{}, '0261', ['apicurio.value.globalId 0000000100000002', 'apicurio.value.encoding 42494e415259']],
+    [{ 'apicurio.registry.headers.enabled': 'false' }, '0000000001000000020261', []]
+  ]
+  for (const [settings, hex, expected] of formats) {
+    const create = () =>
+      converter('apicurio', {
+        'apicurio.registry.url': `${url}/apis/registry/v2`,
+        'apicurio.registry.auto-register': 'true',
+        ...settings
+      })
+    const headers: RawHeader[] = []
+    const bytes = await create().fromConnect(given.schema, given.value, 't', headers)
+    assert.deepEqual(
+      [bytes?.toString('hex'), headers.map(({ key, value }) => `${key} ${value?.toString('hex')}`)],
+      [hex, expected]
+    )
+    assert.equal((await create().toConnect(bytes, 't', headers)).value, 'a')
+  }
+  const reader = converter('apicurio', { 'apicurio.registry.url': `${url}/apis/registry/v2` })
+  await assert.rejects(async () => reader.toConnect(Buffer.alloc(10), 't'), DataError)
 })

@@ -5,6 +5,10 @@ type Topics = Readonly<Record<string, readonly Written[]>>
 
 const MASKS: readonly (readonly [RegExp, string])[] = [
   [/"version":"[^"]*","connector"/g, '"version":…,"connector"'],
+  [/"iodebeziumversion":"[^"]*"/, '…'],
+  [/(sequence:|"iodebeziumsequence":")\[[^,]*/g, '$1…'],
+  [/"ts_ms":\d+(,"snapshot":"incremental",.*?)"sequence".*?("schema")/, '…$1…$2'],
+  [/^Struct\{after=(.*),source=Struct.*/, '$1…'],
   [/(runId=).*/, '$1…'],
   // The time of processing follows the operation, and is all that a heartbeat has.
   [/("op":"\w","ts_ms":|"payload":\{"ts_ms":)\d+(?:,"ts_us":\d+,"ts_ns":\d+)?/, '$1…'],

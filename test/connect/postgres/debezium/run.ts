@@ -91,8 +91,14 @@ export async function whileRunning(worker: Worker, check: () => Promise<void>): 
   assert.equal(failure, undefined)
 }
 
-export async function startSources(worker: Worker, database: TestDatabase, side: string): Promise<void> {
-  const { 'schema.exclude.list': _, ...common } = database.debezium
+export async function startSources(
+  worker: Worker,
+  database: TestDatabase,
+  side: string,
+  brokers: string
+): Promise<void> {
+  const { 'schema.exclude.list': _, ...shared } = database.debezium
+  const common = { ...shared, 'signal.kafka.bootstrap.servers': brokers }
   for (const [i, [prefix, own]] of Object.entries(SOURCES).entries())
     await create(worker, prefix, { ...common, 'topic.prefix': prefix, 'slot.name': `${side}_${i}`, ...own })
   const streams = `SELECT count(*) FROM pg_replication_slots JOIN pg_stat_replication ON pid = active_pid
@@ -117,21 +123,30 @@ export async function startSinks(worker: Worker, database: TestDatabase, schema:
     })
 }
 
-export async function readTopics(kafka: Kafka, pattern = /^(?!__consumer)/): Promise<Record<string, Written[]>> {
+/** A partition other than the first has its number in its name. */
+export async function readTopics(
+  kafka: Kafka,
+  pattern = /^(?!__consumer|signalled-signal)/
+): Promise<Record<string, Written[]>> {
   await using admin = kafka.admin()
   await using consumer = kafka.consumer({ 'auto.offset.reset': 'earliest' })
   const topics = [...(await admin.listTopics()).keys()].filter((topic) => pattern.test(topic)).sort()
-  const partitions = topics.map((topic) => ({ topic, partition: 0 }))
-  const written = Object.fromEntries(topics.map((topic): [string, Written[]] => [topic, []]))
+  const described = await admin.describeTopics(topics)
+  const partitions = topics.flatMap((topic) =>
+    (described.get(topic)?.partitions ?? []).map((_, partition) => ({ topic, partition }))
+  )
+  const name = ({ topic, partition }: { topic: string; partition: number }): string =>
+    partition === 0 ? topic : `${topic}-${partition}`
+  const written = Object.fromEntries(partitions.map((partition): [string, Written[]] => [name(partition), []]))
   consumer.assign(partitions)
   const ends = await consumer.endOffsets(partitions)
   const signal = AbortSignal.timeout(60_000)
-  while (topics.some((topic) => written[topic].length < Number(ends.get(`${topic}-0`))))
-    for (const { topic, rawKey, rawValue, headers } of await consumer.poll({ timeoutMs: 100, signal }))
-      written[topic].push({
-        key: rawKey?.toString() ?? null,
-        value: rawValue?.toString() ?? null,
-        headers: [...headers].map(({ key, value }) => `${key}=${value}`)
+  while (partitions.some((one) => written[name(one)].length < Number(ends.get(`${one.topic}-${one.partition}`))))
+    for (const record of await consumer.poll({ timeoutMs: 100, signal }))
+      written[name(record)].push({
+        key: record.rawKey?.toString() ?? null,
+        value: record.rawValue?.toString() ?? null,
+        headers: [...record.headers].map(({ key, value }) => `${key}=${value}`)
       })
   return written
 }
@@ -139,7 +154,7 @@ export async function readTopics(kafka: Kafka, pattern = /^(?!__consumer)/): Pro
 export function sourcesFinish(worker: Worker, kafka: Kafka): Promise<void> {
   return whileRunning(worker, async () => {
     const topics = Object.values(await readTopics(kafka, /finish$/))
-    const finished = topics.filter((records) => records.at(-1)?.key?.endsWith('{"id":1}}'))
+    const finished = topics.filter((records) => /\{"id":1\}\}$|\{id=1\}$/.test(records.at(-1)?.key ?? ''))
     assert.equal(finished.length, Object.keys(SOURCES).length)
   })
 }

@@ -166,6 +166,22 @@ const typedRows = (firstId: number): string =>
 const event = (id: number, payload: string): string =>
   `INSERT INTO outbox VALUES ('a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a1${id}', 'Order', 'k${id}', 'Made', ${payload}, '2024-01-15 10:30', 0);`
 
+/** Around the changes of the clocks in Prague. */
+const timeRows = (firstId: number): string =>
+  [
+    '2024-01-15 10:30:00.12',
+    '2024-03-31 01:30',
+    '2024-03-31 02:30',
+    '2024-10-27 02:30',
+    '2024-10-27 03:00',
+    '1969-07-20 20:17:40.000001'
+  ]
+    .map(
+      (time, i) =>
+        `INSERT INTO times VALUES (${firstId + i}, '${time}', '${time}', '${time}Z', '23:30:00.5Z', '${time}', '${time}');`
+    )
+    .join('')
+
 export const SETUP = `
 CREATE EXTENSION hstore; CREATE EXTENSION citext; CREATE EXTENSION ltree;
 CREATE TYPE mood AS ENUM ('sad', 'glad'); CREATE TYPE pair AS (n int, t text);
@@ -206,6 +222,10 @@ INSERT INTO big VALUES (1, 0, repeat('x', 2100), repeat('y', 2100)::bytea, to_js
 CREATE TABLE outbox (id uuid PRIMARY KEY, aggregatetype text NOT NULL, aggregateid text NOT NULL, type text NOT NULL,
   payload jsonb, at timestamp, part int);
 ${event(0, `'{"a": 1}'`)}
+CREATE TABLE times (id int PRIMARY KEY, local timestamp, short timestamp(3), zoned timestamptz, clock timetz, day date, kept timestamp);
+${timeRows(0)}
+CREATE TABLE packets (id uuid PRIMARY KEY, aggregatetype text NOT NULL, aggregateid text NOT NULL, payload bytea);
+CREATE SCHEMA control; CREATE TABLE control.signals (id varchar(42) PRIMARY KEY, type varchar(32), data varchar(2048));
 CREATE TABLE finish (id int PRIMARY KEY); INSERT INTO finish VALUES (0);
 CREATE PUBLICATION dbz_publication FOR ALL TABLES`
 
@@ -226,6 +246,8 @@ export const CHANGES: readonly string[] = [
   'UPDATE indexed SET n = 4; UPDATE indexed SET a = 5; DELETE FROM indexed; UPDATE only_unique SET n = 2; DELETE FROM only_unique',
   "INSERT INTO two_keys VALUES (2, 'b'); UPDATE parted SET id = 12 WHERE id = 1; INSERT INTO computed VALUES (2)",
   'UPDATE big SET n = 1',
+  timeRows(10),
+  "INSERT INTO packets VALUES ('a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11', 'Packet', 'k', 'raw bytes')",
   `${event(1, `'{"n": 1, "big": 12345678901, "f": 2.0, "none": null, "empty": [], "items": [{"a": "x"}, {"a": "y"}], "o": {"t": true}}'`)}
    ${event(2, 'NULL')} UPDATE outbox SET type = 'Other'; DELETE FROM outbox`,
   "SELECT pg_logical_emit_message(true, 'audit', 'hello'), pg_logical_emit_message(true, 'other', 'x')",
@@ -247,9 +269,12 @@ const tables = (...names: string[]): Settings => ({
 /** Transforms by their aliases. They leave the topic of the table `finish` alone. */
 function transforms(all: Record<string, Settings>): Settings {
   const entries = Object.entries(all).flatMap(([alias, { type, ...own }]) =>
-    Object.entries({ ...own, type: `io.debezium.transforms.${type}`, predicate: 'finish', negate: 'true' }).map(
-      ([name, value]) => [`transforms.${alias}.${name}`, value]
-    )
+    Object.entries({
+      ...own,
+      type: type.startsWith('org.') ? type : `io.debezium.transforms.${type}`,
+      predicate: 'finish',
+      negate: 'true'
+    }).map(([name, value]) => [`transforms.${alias}.${name}`, value])
   )
   return {
     ...Object.fromEntries(entries),
@@ -260,6 +285,12 @@ function transforms(all: Record<string, Settings>): Settings {
   }
 }
 
+const groovy = { language: 'jsr223.groovy' }
+const CLOUD_EVENTS = 'io.debezium.converters.CloudEventsConverter'
+const STRING_CONVERTER = 'org.apache.kafka.connect.storage.StringConverter'
+const JSON_CONVERTER = 'org.apache.kafka.connect.json.JsonConverter'
+/** The snapshots of two connectors have different places in the log. */
+const streamed = { 'snapshot.mode': 'no_data' }
 const typed = tables('common', 'rare', 'exotic', 'required', 'defaults')
 
 /** Sources by their `topic.prefix`. */
@@ -373,6 +404,105 @@ export const SOURCES: Readonly<Record<string, Settings>> = {
         'route.tombstone.on.empty.payload': 'true'
       }
     })
+  },
+  binary: {
+    ...tables('packets'),
+    ...streamed,
+    ...transforms({ out: { type: 'outbox.EventRouter' } }),
+    'value.converter': 'io.debezium.converters.BinaryDataConverter',
+    'value.converter.delegate.converter.type': JSON_CONVERTER,
+    'value.converter.delegate.converter.type.schemas.enable': 'false'
+  },
+  cloud: {
+    ...tables('Customer', 'whole'),
+    ...streamed,
+    'provide.transaction.metadata': 'true',
+    'topic.naming.strategy': 'io.debezium.schema.DefaultTopicNamingStrategy',
+    'value.converter': CLOUD_EVENTS
+  },
+  cloudbox: {
+    ...tables('outbox'),
+    ...streamed,
+    ...transforms({
+      meta: {
+        type: 'org.apache.kafka.connect.transforms.HeaderFrom$Value',
+        fields: 'source,op,transaction',
+        headers: 'source,op,transaction',
+        operation: 'copy'
+      },
+      out: {
+        type: 'outbox.EventRouter',
+        'route.topic.replacement': `cloudbox.\${routedByValue}`,
+        'table.expand.json.payload': 'true',
+        'table.fields.additional.placement': 'type:header'
+      }
+    }),
+    'tombstones.on.delete': 'false',
+    'message.prefix.exclude.list': '.*',
+    'header.converter': JSON_CONVERTER,
+    'value.converter': CLOUD_EVENTS,
+    'value.converter.metadata.source': 'header',
+    'value.converter.json.schemas.enable': 'false',
+    'value.converter.extension.attributes.enable': 'false'
+  },
+  scripted: {
+    ...tables('Customer', 'whole', 'common', 'times'),
+    ...transforms({
+      keep: {
+        type: 'Filter',
+        ...groovy,
+        'null.handling.mode': 'drop',
+        'topic.regex': '.*(Customer|whole)',
+        condition: `value.op in ['c', "u"] && !value.source.table.startsWith('x') || value.before?.get(topic.endsWith('whole') ? 'n' : 'Id') >= 2`
+      },
+      route: {
+        type: 'ContentBasedRouter',
+        ...groovy,
+        'topic.expression': `value.source.table == 'common'
+          ? 'scripted.' + (value.after?.c6 == -12345678901234567.8910 && value.after.c4 != 0.1 && value.after.c3 < 0) + (value.after?.c9 ? 1 : 0)
+          : value.source.table.equalsIgnoreCase('customer') ? 'scripted.' + (value.after?.note ?: 'gone').toUpperCase() + key.Id : null`.replaceAll(
+          '\n',
+          ''
+        )
+      },
+      zone: {
+        type: 'TimezoneConverter',
+        'converted.timezone': 'Europe/Prague',
+        'exclude.list': 'source:times:kept,times:clock'
+      },
+      clock: { type: 'TimezoneConverter', 'converted.timezone': '+05:30', 'include.list': 'source:times:after.clock' }
+    })
+  },
+  spread: {
+    ...tables('common', 'whole'),
+    'topic.creation.default.partitions': '7',
+    'topic.creation.default.replication.factor': '1',
+    ...transforms({
+      spread: {
+        type: 'partitions.PartitionRouting',
+        'partition.payload.fields': `source.table,${['id', 'region', 'c0', 'c1', 'c3', 'c4', 'c5', 'c6', 'c9'].map((name) => `change.${name}`)}`,
+        'partition.topic.num': '7'
+      }
+    })
+  },
+  strings: {
+    ...tables('Customer', 'typed_key', 'common', 'composite'),
+    ...transforms({ row: { type: 'ExtractNewRecordState', 'delete.tombstone.handling.mode': 'rewrite' } }),
+    // The texts of bytes and of a decimal without a scale have addresses of Java's objects.
+    'column.exclude.list': 'public.common.c(8|12)',
+    'time.precision.mode': 'connect',
+    'provide.transaction.metadata': 'true',
+    'message.prefix.exclude.list': '.*',
+    'key.converter': STRING_CONVERTER,
+    'value.converter': STRING_CONVERTER
+  },
+  signalled: {
+    ...tables('times', 'Customer'),
+    ...streamed,
+    'signal.data.collection': 'control.signals',
+    'signal.enabled.channels': 'source,kafka',
+    'signal.poll.interval.ms': '100',
+    'incremental.snapshot.chunk.size': '4'
   }
 }
 
@@ -399,3 +529,23 @@ export const SINKS: Readonly<Record<string, Settings>> = {
 
 export const sinkSetup = (schema: string): string =>
   `CREATE SCHEMA ${schema}; CREATE TABLE ${schema}.existing_plain_public_rare (LIKE rare INCLUDING ALL)`
+
+/**
+ * Requests for snapshots, with the number of rows that each gives. Debezium follows the topic in a thread of its own, so that request comes
+ * first, while no snapshot is ending.
+ */
+export const SIGNALS = {
+  kafka: {
+    topic: 'signalled.public.Customer',
+    data: { 'data-collections': ['public.Cust.*'], type: 'INCREMENTAL' },
+    rows: 2
+  },
+  table: {
+    topic: 'signalled.public.times',
+    data: {
+      'data-collections': ['public.times'],
+      'additional-conditions': [{ 'data-collection': 'public.times', filter: 'id > 2' }]
+    },
+    rows: 9
+  }
+}

@@ -5,6 +5,18 @@ import type { LogLevel } from '@odradek/world'
 /** The watchdog of a task's process writes here why it ends the process. */
 export const REASON_FD = 4
 
+export interface TaskConfigsRequest {
+  /** The file of the package. */
+  readonly entry: string
+  readonly name: string
+  readonly settings: Settings
+  readonly maxTasks: number
+  readonly workerPid: number
+  readonly memoryBytesMax: number
+}
+
+export type TaskConfigsResponse = { readonly tasks: readonly Settings[] } | { readonly trace: string }
+
 export interface Assignment {
   readonly id: TaskId
   readonly connector: string

@@ -16,7 +16,7 @@ import {
   taskPluginNames,
   workerNumber
 } from '@odradek/connect'
-import type { Timers } from '@odradek/world'
+import type { Timers, World } from '@odradek/world'
 import {
   type Assignment,
   Channel,
@@ -24,11 +24,15 @@ import {
   type OffsetTexts,
   REASON_FD,
   type TaskCalls,
+  type TaskConfigsRequest,
+  type TaskConfigsResponse,
   type WorkerCalls
 } from './channel.ts'
 
 const LOGGER = 'org.apache.kafka.connect.runtime.Worker'
 const PING_MS = 1000
+/** A standalone worker handles no other change while it waits for task configs. */
+const TASK_CONFIGS_MS_MAX = 30_000
 const STALL_WARNING_MS = 10_000
 /** The rest is for buffers, code and the young generation. */
 const HEAP_SHARE = 0.75
@@ -59,9 +63,9 @@ function memoryBytesMax(worker: Settings): number {
   return Math.min(workerNumber(worker, MEMORY), worker[MEMORY] === undefined ? machineBytes / 2 : Infinity)
 }
 
-function startProcess(heapBytesMax: number): ChildProcess {
+function startProcess(program: string, heapBytesMax: number): ChildProcess {
   const cache = getCompileCacheDir()
-  return fork(join(import.meta.dirname, `program${extname(import.meta.filename)}`), {
+  return fork(join(import.meta.dirname, `${program}${extname(import.meta.filename)}`), {
     execArgv: [
       // A second debugger would find its port taken.
       ...process.execArgv.filter((flag) => !flag.startsWith('--inspect')),
@@ -72,6 +76,33 @@ function startProcess(heapBytesMax: number): ChildProcess {
     serialization: 'advanced',
     stdio: ['inherit', 'inherit', 'inherit', 'ipc', 'pipe']
   })
+}
+
+export async function requestTaskConfigs(
+  { timers }: World,
+  worker: Settings,
+  call: Omit<TaskConfigsRequest, 'workerPid' | 'memoryBytesMax'>
+): Promise<readonly Settings[]> {
+  const request: TaskConfigsRequest = { ...call, workerPid: process.pid, memoryBytesMax: memoryBytesMax(worker) }
+  const child = startProcess('configs-program', request.memoryBytesMax * HEAP_SHARE)
+  const timeoutMs = Math.min(workerNumber(worker, STALL), TASK_CONFIGS_MS_MAX)
+  let timer: ReturnType<Timers['schedule']> | undefined
+  try {
+    return await new Promise((resolve, reject) => {
+      const fail = (why: string): void => reject(new Error(`${call.name} has generated no task configs: ${why}`))
+      child.on('error', ({ message }) => fail(message))
+      child.once('close', (code, signal) => fail(`its process has ended (${signal ?? `exit code ${code}`})`))
+      child.once('message', (response: TaskConfigsResponse) =>
+        'tasks' in response ? resolve(response.tasks) : reject(errorWithTrace(response.trace))
+      )
+      timer = timers.schedule(timeoutMs, () => fail(`it took longer than ${timeoutMs} ms`))
+      child.send?.(request)
+    })
+  } finally {
+    timer?.cancel()
+    child.kill('SIGKILL')
+    child.stdio?.[REASON_FD]?.destroy()
+  }
 }
 
 class TaskProcess implements RunningTask {
@@ -91,7 +122,7 @@ class TaskProcess implements RunningTask {
     this.#host = host
     this.#spec = spec
     this.#memoryBytesMax = memoryBytesMax(host.worker)
-    this.#child = startProcess(this.#memoryBytesMax * HEAP_SHARE)
+    this.#child = startProcess('program', this.#memoryBytesMax * HEAP_SHARE)
     this.#channel = new Channel(this.#child, this.#calls(code))
     this.ended = this.#awaitExit()
   }

@@ -1,6 +1,6 @@
 // The time of day in the zone that a setting names.
 
-import { ConfigError, type Settings } from '@odradek/connect'
+import { ConfigError, type Settings } from '../settings.ts'
 
 const MINUTE_MS = 60_000
 

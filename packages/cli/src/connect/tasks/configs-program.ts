@@ -1,0 +1,18 @@
+// The process in which a connector of a package generates its task configs (see launcher.ts).
+import { once } from 'node:events'
+import type { Connector } from '@odradek/connect'
+import { connectorsIn } from '../import-plugins.ts'
+import type { TaskConfigsRequest, TaskConfigsResponse } from './channel.ts'
+import { startWatchdog } from './watchdog.ts'
+
+const respond = (response: TaskConfigsResponse): unknown => process.send?.(response)
+
+process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'))
+const [{ entry, name, settings, maxTasks, ...limits }] = (await once(process, 'message')) as [TaskConfigsRequest]
+startWatchdog(limits)
+try {
+  const connector = (await connectorsIn(entry)).find((plugin) => plugin.name === name) as Connector
+  respond({ tasks: (await connector.tasks?.(settings, maxTasks)) ?? [settings] })
+} catch (error) {
+  respond({ trace: String((error as Error | undefined)?.stack ?? error) })
+}

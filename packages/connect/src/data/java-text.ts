@@ -1,0 +1,23 @@
+// The text that Java's toString gives a value, such as `Struct{id=1}`. Bytes are base64, because Java writes their address.
+
+import { javaStringHash } from '@odradek/base'
+import { inHashOrder } from '@odradek/java'
+import type { Schema } from './schema.ts'
+import { formatValue } from './text.ts'
+import { type ConnectValue, isObject } from './value.ts'
+
+export function javaText(schema: Schema | null, value: ConnectValue): string {
+  if (value instanceof Date) {
+    const [weekday, day, month, year, time] = value.toUTCString().split(/,? /)
+    return `${weekday} ${month} ${day} ${time} UTC ${Number(year)}`
+  }
+  const itemText = (item: ConnectValue): string => javaText(schema?.values ?? null, item)
+  if (Array.isArray(value)) return `[${value.map(itemText).join(', ')}]`
+  if (!isObject(value)) return formatValue(schema, value)
+  if (schema?.type !== 'STRUCT') {
+    const names = inHashOrder(Object.keys(value), javaStringHash)
+    return `{${names.map((name) => `${name}=${itemText(value[name])}`).join(', ')}}`
+  }
+  const fields = (schema.fields ?? []).filter(({ name }) => Object.hasOwn(value, name) && value[name] !== null)
+  return `Struct{${fields.map((field) => `${field.name}=${javaText(field.schema, value[field.name])}`).join()}}`
+}

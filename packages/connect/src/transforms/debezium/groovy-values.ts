@@ -1,0 +1,107 @@
+// The values of Groovy's expressions, with its rules for truth, order and fields. Whatever is not listed here is an error, not a guess.
+
+import { Decimal } from '../../data/decimal.ts'
+import { DataError, findField, type Schema } from '../../data/schema.ts'
+import { type ConnectValue, describeKind, isObject } from '../../data/value.ts'
+import { type Content, ownField, valueOrDefault } from '../transform.ts'
+
+export const plain = (value: ConnectValue): Content => ({ schema: null, value })
+
+function fail(operation: string, ...operands: Content[]): never {
+  throw new DataError(
+    `The expression cannot ${operation} ${operands.map(({ value }) => describeKind(value)).join(' and ')}`
+  )
+}
+
+const isNumeric = (value: ConnectValue): value is number | bigint | Decimal =>
+  typeof value === 'number' || typeof value === 'bigint' || value instanceof Decimal
+
+function isFloat({ schema, value }: Content): boolean {
+  return schema?.type.startsWith('FLOAT') || (typeof value === 'number' && !Number.isInteger(value))
+}
+
+function toDouble({ schema, value }: Content): number {
+  const double = value instanceof Decimal ? value.toNumber() : Number(value)
+  return schema?.type === 'FLOAT32' ? Math.fround(double) : double
+}
+
+const order = <T>(left: T, right: T): number => (left < right ? -1 : left > right ? 1 : 0)
+
+/** Null is less than every value. */
+export function compare(left: Content, right: Content): number {
+  const [a, b] = [left.value, right.value]
+  if (a === null || b === null) return order(a !== null, b !== null)
+  if (typeof a === typeof b && (typeof a === 'string' || typeof a === 'boolean')) return order(a, b)
+  if (!isNumeric(a) || !isNumeric(b)) return fail('compare', left, right)
+  if (isFloat(left) || isFloat(right)) return order(toDouble(left), toDouble(right))
+  const [x, y] = [a, b].map((number) => (number instanceof Decimal ? number : Decimal.of(number)))
+  const scale = Math.max(x.scale, y.scale)
+  return order(x.unscaled * 10n ** BigInt(scale - x.scale), y.unscaled * 10n ** BigInt(scale - y.scale))
+}
+
+export function isEqual(left: Content, right: Content): boolean {
+  const [a, b] = [left.value, right.value]
+  if (isNumeric(a) && isNumeric(b)) return compare(left, right) === 0
+  if (a !== null && b !== null && typeof a === 'object' && typeof b === 'object') return fail('compare', left, right)
+  return a === b
+}
+
+export function isTrue(content: Content): boolean {
+  const { schema, value } = content
+  if (isNumeric(value)) return toDouble(content) !== 0
+  if (Array.isArray(value) || value instanceof Uint8Array) return value.length > 0
+  if (isObject(value)) return schema?.type === 'STRUCT' || Object.keys(value).length > 0
+  return Boolean(value)
+}
+
+export function contains(list: Content, item: Content): boolean {
+  if (!Array.isArray(list.value)) return fail('search in', list)
+  return list.value.some((value: ConnectValue) => isEqual({ schema: list.schema?.values ?? null, value }, item))
+}
+
+function toText(content: Content): string {
+  const { value } = content
+  if (isFloat(content) || (typeof value === 'object' && value !== null && !(value instanceof Decimal)))
+    return fail('make a text of', content)
+  return String(value)
+}
+
+export function concatenate(left: Content, right: Content): Content {
+  return typeof left.value === 'string' ? plain(left.value + toText(right)) : fail('add', left, right)
+}
+
+/** A struct has only the fields of its schema, and a map has null for every other key. */
+export function readField(content: Content, name: string): Content {
+  const { schema, value } = content
+  if (!isObject(value)) return fail(`read ${name} of`, content)
+  if (schema?.type !== 'STRUCT') return { schema: schema?.values ?? null, value: ownField(value, name) }
+  const field: Schema | undefined = findField(schema, name)?.schema
+  if (field === undefined) throw new DataError(`${name} is not a valid field name`)
+  return { schema: field, value: valueOrDefault(field, ownField(value, name), true) }
+}
+
+function text(content: Content): string {
+  return typeof content.value === 'string' ? content.value : fail('use as a text', content)
+}
+
+type Method = (target: Content, ...args: Content[]) => Content
+const getter: Method = (target, name) => readField(target, text(name))
+
+/** The number of arguments of a method is that of its function, less one. */
+export const METHODS: ReadonlyMap<string, Method> = new Map<string, Method>([
+  ...['', 'String', 'Struct', 'Boolean', 'Int32', 'Int64'].map((type): [string, Method] => [`get${type}`, getter]),
+  ['startsWith', (target, start) => plain(text(target).startsWith(text(start)))],
+  ['endsWith', (target, end) => plain(text(target).endsWith(text(end)))],
+  [
+    'contains',
+    (target, item) => plain(Array.isArray(target.value) ? contains(target, item) : text(target).includes(text(item)))
+  ],
+  ['equals', (target, other) => plain(target.value === null ? other.value === null : text(target) === other.value)],
+  [
+    'equalsIgnoreCase',
+    (target, other) => plain(text(target).toLowerCase() === (other.value === null ? null : text(other).toLowerCase()))
+  ],
+  ['toLowerCase', (target) => plain(text(target).toLowerCase())],
+  ['toUpperCase', (target) => plain(text(target).toUpperCase())],
+  ['toString', (target: Content) => plain(toText(target))]
+])

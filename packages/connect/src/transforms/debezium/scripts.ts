@@ -1,0 +1,39 @@
+// Filter and ContentBasedRouter: an expression drops a record, or chooses its topic.
+
+import { DataError } from '../../data/schema.ts'
+import { type ConnectValue, describeKind } from '../../data/value.ts'
+import type { ConnectRecord } from '../../record.ts'
+import { caseless, oneOf, required, type Settings, wholePattern } from '../../settings.ts'
+import type { Transform } from '../transform.ts'
+import { compileGroovy } from './groovy.ts'
+
+export function scriptFilter(settings: Settings): Transform {
+  return scripted(settings, 'condition', (record, result) => {
+    if (typeof result !== 'boolean') throw new DataError(`The condition gives ${describeKind(result)}, not a boolean`)
+    return result ? record : null
+  })
+}
+
+export function contentBasedRouter(settings: Settings): Transform {
+  return scripted(settings, 'topic.expression', (record, topic) => {
+    if (topic === null) return record
+    if (typeof topic !== 'string') throw new DataError(`The topic expression gives ${describeKind(topic)}, not a text`)
+    return { ...record, topic }
+  })
+}
+
+function scripted(
+  settings: Settings,
+  setting: string,
+  apply: (record: ConnectRecord, result: ConnectValue) => ConnectRecord | null
+): Transform {
+  oneOf(settings, 'language', ['jsr223.groovy'])
+  const evaluate = compileGroovy(required(settings, setting), setting)
+  const topics = settings['topic.regex']?.trim() ? wholePattern(settings, 'topic.regex') : undefined
+  const onNull = caseless(settings, 'null.handling.mode', ['keep', 'drop', 'evaluate'], 'keep')
+  return (record) => {
+    if (topics?.test(record.topic) === false) return record
+    if (record.value === null && onNull !== 'evaluate') return onNull === 'keep' ? record : null
+    return apply(record, evaluate(record).value)
+  }
+}

@@ -1,0 +1,87 @@
+// Version 2 of Apicurio's own interface, for Avro. Its global ids are not known to the interface that it shares with Confluent.
+
+import { DataError, ServiceError } from '@odradek/connect'
+import type { SchemaRegistry } from '@odradek/schema-registry'
+import type { World } from '@odradek/world'
+import { exchange, type Request } from '../http-client.ts'
+
+export interface ApicurioAccess {
+  /** Ends with /apis/registry/v2. */
+  readonly url: string
+  readonly headers: Readonly<Record<string, string>>
+}
+
+interface Text {
+  readonly schema: string
+}
+
+export type Registered = Parameters<SchemaRegistry['resolve']>[0] & { readonly id: number }
+
+/** The calls of the converters. */
+export interface Registry {
+  register(subject: string, schema: Omit<Registered, 'id'>, options: { normalize: boolean }): Promise<number>
+  lookup(
+    subject: string,
+    schema: Omit<Registered, 'id'>,
+    options: { normalize?: boolean; deleted?: boolean }
+  ): Promise<{ readonly id: number; readonly version?: number }>
+  getLatest(subject: string): Promise<Registered>
+  getById(id: number): Promise<Omit<Registered, 'id'>>
+}
+
+const NOT_FOUND = 404
+const ARTIFACTS = 'groups/default/artifacts'
+
+export class ApicurioRegistry implements Registry {
+  readonly #world: World
+  readonly #access: ApicurioAccess
+
+  constructor(world: World, access: ApicurioAccess) {
+    this.#world = world
+    this.#access = access
+  }
+
+  register(subject: string, { schema }: Text): Promise<number> {
+    const headers = { 'x-registry-artifactid': subject, 'x-registry-artifacttype': 'AVRO' }
+    return this.#requestId(`${ARTIFACTS}?ifExists=RETURN_OR_UPDATE&canonical=false`, { body: schema, headers })
+  }
+
+  async lookup(subject: string, { schema }: Text): Promise<{ id: number }> {
+    return {
+      id: await this.#requestId(`${ARTIFACTS}/${encodeURIComponent(subject)}/meta?canonical=true`, { body: schema })
+    }
+  }
+
+  async getLatest(subject: string): Promise<Registered> {
+    const id = await this.#requestId(`${ARTIFACTS}/${encodeURIComponent(subject)}/meta`, {})
+    return { id, ...(await this.getById(id)) }
+  }
+
+  /** Apicurio's serializer registers each nested record as an artifact of its own. */
+  async getById(id: number): Promise<Omit<Registered, 'id'>> {
+    const schema = await this.#request(`ids/globalIds/${id}?dereference=true`, {})
+    if (schema === undefined) throw new DataError(`The registry has no schema with the id ${id}`)
+    return { schemaType: 'AVRO', schema, references: [] }
+  }
+
+  async #requestId(path: string, request: Partial<Request>): Promise<number> {
+    const id: unknown = JSON.parse((await this.#request(path, request)) ?? '{}').globalId
+    if (typeof id !== 'number') throw new ServiceError(`The registry has no such schema in ${path}`)
+    return id
+  }
+
+  /** Undefined when there is no such thing. */
+  async #request(path: string, { body, headers }: Partial<Request>): Promise<string | undefined> {
+    const response = await exchange(this.#world, {
+      method: body === undefined ? 'GET' : 'POST',
+      url: `${this.#access.url}/${path}`,
+      headers: { 'content-type': 'application/json', ...this.#access.headers, ...headers },
+      body
+    })
+    const text = response.body.toString()
+    if (response.status < 300) return text
+    // A server without this interface answers with 404 too, and that is not the fault of a record.
+    if (response.status === NOT_FOUND && /"(?:Artifact|Content|Version)NotFoundException"/.test(text)) return undefined
+    throw new ServiceError(`The registry refuses ${path} (HTTP ${response.status}): ${text.slice(0, 300)}`)
+  }
+}
