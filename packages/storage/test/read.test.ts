@@ -159,6 +159,27 @@ test('the first record at or after a timestamp is found in any segment, or none'
   await manager.shutdown({ clean: false })
 })
 
+test('a search by time goes on after the deleted records of a segment that is still there', async () => {
+  const manager = await openManager(memoryWorld())
+  const log = await createLog(manager)
+  for (const times of [
+    [10, 20],
+    [90, 30],
+    [40, 95]
+  ]) {
+    for (const time of times) append(log, batchOf(['v'], { timestamp: NOW + time }))
+    log.roll(NOW)
+  }
+  await settle(log)
+  log.advanceLogStartOffset(3)
+  const found = await Promise.all([0, 35, 50, 99].map((time) => log.offsetForTimestamp(NOW + time)))
+  assert.deepEqual(
+    found.map((each) => each?.offset),
+    [3, 4, 5, undefined]
+  )
+  await manager.shutdown({ clean: false })
+})
+
 test('damaged lengths in a segment end an earlier read before them, and a read from there is an error', async () => {
   for (const length of [-12, 0, 5, -2147483648]) {
     const world = memoryWorld()

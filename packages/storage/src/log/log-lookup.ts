@@ -60,7 +60,9 @@ async function searchForTimestamp(log: PartitionLog, timestamp: number): Promise
     if (segment.size === 0) continue
     await ensureMaxTimestamp(log, segment)
     if (segment.largestTimestamp < timestamp) continue
-    return findInSegment(log, segment, timestamp)
+    // The segment's records with that time may be below the log start offset.
+    const found = await findInSegment(log, segment, timestamp)
+    if (found !== undefined) return found
   }
   return undefined
 }
