@@ -10,6 +10,20 @@ function mutant(name: string, breaks: string, file: string, edits: Mutant['edits
 
 const append: Mutant[] = [
   mutant(
+    'producers are rebuilt in the state that consumers read',
+    'R1',
+    'producers/producer-rebuild.ts',
+    [['const producers = new ProducerState()', 'const { producers } = log']],
+    ['stable-offset.sim.ts']
+  ),
+  mutant(
+    'a search by time ends in a segment whose records are deleted',
+    'R2',
+    'log/log-lookup.ts',
+    [['if (found !== undefined) return found', 'return found']],
+    ['read.test.ts']
+  ),
+  mutant(
     'acknowledge before the sync',
     'D2',
     'log/partition-log.ts',

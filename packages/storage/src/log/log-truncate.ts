@@ -4,6 +4,7 @@
 
 import { INDEX_SUFFIX, offsetName, SNAPSHOT_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX } from '../directory/layout.ts'
 import { loadProducers } from '../producers/producer-rebuild.ts'
+import { parseProducerSnapshot } from '../producers/producer-snapshot.ts'
 import type { Segment } from '../segment/segment.ts'
 import {
   locate,
@@ -48,7 +49,10 @@ export async function truncateFully(log: PartitionLog, offset: number, history?:
   await log.writer.stop(new Error(`the log restarts at ${offset}`))
   log.tail.clear()
   const first = log.newSegment(offset, log.node.world.clock.now())
-  await removeEnd(log, log.state.startAnew(offset, first, history?.logStartOffset))
+  const removed = log.state.startAnew(offset, first, history?.logStartOffset)
+  // Consumers can read the remote records from now on, up to the first open transaction.
+  if (history !== undefined) log.state.producers.load(parseProducerSnapshot(history.producerSnapshot) ?? [], offset)
+  await removeEnd(log, removed)
   await dropSnapshots(log, () => true)
   if (history !== undefined) await adoptHistory(log, history)
   await saveEpochs(log, true)

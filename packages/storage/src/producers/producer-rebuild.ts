@@ -6,7 +6,7 @@ import type { SegmentHome } from '../segment/segment-files.ts'
 import { locate, unlinkIfThere } from '../segment/segment-files.ts'
 import { scanSegment } from '../segment/segment-scan.ts'
 import { type ProducerStateEntry, parseProducerSnapshot } from './producer-snapshot.ts'
-import type { ProducerState } from './producer-state.ts'
+import { ProducerState } from './producer-state.ts'
 
 /** The log whose producers are loaded. */
 export interface ProducerSource {
@@ -19,7 +19,9 @@ export interface ProducerSource {
 
 /** The producer state below `offset`. Unreadable snapshots are removed. */
 export async function loadProducers(home: SegmentHome, log: ProducerSource, offset: number): Promise<void> {
-  const { producers, logStartOffset } = log
+  const { logStartOffset } = log
+  // Consumers go on reading, and a half-built state would show them open transactions.
+  const producers = new ProducerState()
   producers.clear(logStartOffset)
   for (const at of log.snapshots.filter((snapshot) => snapshot <= offset && snapshot > logStartOffset).reverse()) {
     const entries = await readSnapshot(home, log, at)
@@ -28,9 +30,9 @@ export async function loadProducers(home: SegmentHome, log: ProducerSource, offs
     producers.expire(home.node.world.clock.now(), home.node.producerIdExpirationMs)
     break
   }
-  await replayProducers(home, log, producers.mapEndOffset, offset)
+  await replayProducers(home, { producers, segments: log.segments }, producers.mapEndOffset, offset)
   producers.mapEndOffset = offset
-  producers.markLoaded()
+  log.producers.replace(producers)
 }
 
 async function readSnapshot(
@@ -53,7 +55,7 @@ async function readSnapshot(
 
 async function replayProducers(
   home: SegmentHome,
-  { producers, segments }: ProducerSource,
+  { producers, segments }: Pick<ProducerSource, 'producers' | 'segments'>,
   from: number,
   to: number
 ): Promise<void> {

@@ -35,7 +35,7 @@ export interface VerificationState {
 }
 
 export class ProducerState {
-  readonly #producers = new Map<number, ProducerStateEntry>()
+  #producers = new Map<number, ProducerStateEntry>()
   /** Open transactions by first offset. */
   #ongoing: OngoingTxn[] = []
   /** Completed transactions whose marker is not below the high watermark yet: they still limit the last stable offset. */
@@ -206,6 +206,17 @@ export class ProducerState {
       if (entry.currentTxnFirstOffset < 0 && now - entry.lastTimestamp >= expirationMs)
         this.#producers.delete(entry.producerId)
     }
+  }
+
+  /** Takes over a state that was loaded from the files, and that nobody uses afterwards. */
+  replace(loaded: ProducerState): void {
+    this.#producers = loaded.#producers
+    this.#ongoing = loaded.#ongoing
+    this.#unreplicated = loaded.#unreplicated
+    this.#ends = []
+    this.mapEndOffset = loaded.mapEndOffset
+    this.snapshotOffset = loaded.snapshotOffset
+    this.markLoaded()
   }
 
   markLoaded(): void {
