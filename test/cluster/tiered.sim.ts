@@ -125,7 +125,7 @@ class Run {
     this.#store = store
     this.#menu = menu
     this.#random = cluster.sim.prng.fork('load')
-    this.#oracle = new TieredOracle(cluster, store, this.#history, menu.retention)
+    this.#oracle = new TieredOracle(cluster, store, this.#history, { ...menu.retention, isUnclean: menu.isUnclean })
     cluster.sim.addInvariant('tiered records stay for their retention', () => this.#oracle.check())
   }
 
@@ -273,9 +273,13 @@ class Run {
       const wanted = { topic: TOPIC, fetchOffset: startOffset, maxBytes: 4_000 }
       try {
         const read = await fetchAll(client, this.#history, wanted, log.logEndOffset)
-        assert.deepEqual([...read.keys()].map(describe), expected.map(describe), `S1: the batches of broker ${id}`)
+        // A DeleteRecords that emptied the log ends the history. If a fault undid it, the earlier records are back.
+        const historyStart = Math.min(expected[0]?.baseOffset ?? 0, this.#oracle.releasedOffset)
+        const known = [...read.keys()].filter((batch) => batch.nextOffset > historyStart)
+        assert.deepEqual(known.map(describe), expected.map(describe), `S1: the batches of broker ${id}`)
         for (const [batch, isAborted] of [...read, ...this.#seenAsAborted])
-          if (read.has(batch)) assert.equal(isAborted, aborted.has(batch), `R1: ${describe(batch)} on broker ${id}`)
+          if (known.includes(batch))
+            assert.equal(isAborted, aborted.has(batch), `R1: ${describe(batch)} on broker ${id}`)
         if (id === leader) await this.#verifyTimestamps(client, expected, startOffset)
       } catch (error) {
         if (log.logStartOffset === startOffset) throw error

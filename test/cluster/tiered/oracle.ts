@@ -10,6 +10,8 @@ import type { History, WrittenBatch } from './history.ts'
 export interface Retention {
   readonly ms: number
   readonly bytes: number
+  /** A replica that is out of sync may lead. */
+  readonly isUnclean: boolean
 }
 
 /** Sizes of parts of segments are estimated from their offsets. */
@@ -51,13 +53,14 @@ export class TieredOracle {
   }
 
   /** S1: the start offset passes only records that are beyond their retention. */
-  #checkStart(id: number, { logStartOffset, node }: PartitionLog): void {
+  #checkStart(id: number, log: PartitionLog): void {
+    const { logStartOffset } = log
     const { all } = this.#history
-    const { ms, bytes } = this.#retention
+    const { bytes } = this.#retention
     for (let offset = this.releasedOffset; offset < logStartOffset; offset++) {
       const here = all.filter(({ baseOffset, nextOffset }) => baseOffset <= offset && offset < nextOffset)
       const laterBytes = all.reduce((sum, batch) => sum + (batch.baseOffset > offset ? batch.sizeInBytes : 0), 0)
-      const isOld = ms >= 0 && here.some(({ timestamp }) => node.world.clock.now() - timestamp > ms)
+      const isOld = here.some(({ timestamp }) => this.#isExpired(timestamp, log))
       const isExcess = bytes >= 0 && laterBytes >= bytes - ESTIMATE_BYTES
       assert.ok(
         isOld || isExcess,
@@ -71,17 +74,23 @@ export class TieredOracle {
   #checkRemoteRecords(id: number, log: PartitionLog, batches: readonly WrittenBatch[]): void {
     const whole = [...this.#store.segments.values()].filter(({ segment }) => this.#store.isWhole(segment.segmentId))
     let coveredEnd = this.releasedOffset
-    for (const { leaderEpoch, nextOffset } of batches) {
+    for (const { leaderEpoch, nextOffset, timestamp } of batches) {
       if (nextOffset > log.localLogStartOffset) return
       if (nextOffset <= coveredEnd) continue
       const offset = nextOffset - 1
       const range = whole
         .map(({ segment }) => epochRange(segment, leaderEpoch))
         .find((each) => each !== undefined && each.startOffset <= offset && offset <= each.endOffset)
+      // Records that an unclean election has replaced expire in the store, while a replica that was away still counts on them.
+      if (range === undefined && this.#retention.isUnclean && this.#isExpired(timestamp, log)) continue
       assert.ok(range, `S1: offset ${offset} of epoch ${leaderEpoch} is neither on broker ${id} nor in the store`)
       assert.equal(log.state.epochs.epochForOffset(offset), leaderEpoch, `S2: the epoch of ${offset} on broker ${id}`)
       coveredEnd = Math.min(range.endOffset + 1, log.state.epochs.nextStartAfter(offset))
     }
+  }
+
+  #isExpired(timestamp: number, { node }: PartitionLog): boolean {
+    return this.#retention.ms >= 0 && node.world.clock.now() - timestamp > this.#retention.ms
   }
 
   /** S2: a replica knows the producers of its remote records. */
