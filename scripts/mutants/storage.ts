@@ -288,7 +288,7 @@ const recovery: Mutant[] = [
     'producers are not replayed',
     'P1',
     'producers/producer-rebuild.ts',
-    [['  await replayProducers(home, log, producers.mapEndOffset, offset)\n', '']],
+    [['  await replayProducers(home, { producers, segments: log.segments }, producers.mapEndOffset, offset)\n', '']],
     ['append.test.ts', 'truncate.test.ts', 'crash.sim.ts']
   ),
   mutant(
