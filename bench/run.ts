@@ -11,6 +11,7 @@ import { codecScenario } from './scenarios/codecs.ts'
 import { coldReadScenario } from './scenarios/cold-reads.ts'
 import { connectionScenarios } from './scenarios/connections.ts'
 import { groupScenarios } from './scenarios/group.ts'
+import { idleLeaderScenario } from './scenarios/idle-leader.ts'
 import { loadScenarios } from './scenarios/load.ts'
 import { newGroupScenarios } from './scenarios/new-groups.ts'
 import { emptyNodeSeconds, nodeScenarios } from './scenarios/node.ts'
@@ -33,7 +34,8 @@ const allScenarios = [
   ...newGroupScenarios,
   ...transactionScenarios,
   ...securityScenarios,
-  ...clusterScenarios
+  ...clusterScenarios,
+  idleLeaderScenario
 ]
 
 function plan() {
