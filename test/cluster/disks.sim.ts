@@ -353,3 +353,21 @@ incident('a withdrawal that is applied after its disk has recovered is taken bac
   await steps.until(() => replicaDirectory(steps.state(), 1) !== DIRECTORY_LOST)
   await steps.assertInSync([1, 2, 3], 1)
 })
+
+incident('an active controller whose disk hangs resigns', { ...oneDisk, isCombined: true }, async (steps) => {
+  const active = () => steps.cluster.brokers.filter(({ server }) => server?.metadata.isLeader)
+  const [{ id }] = active()
+  await steps.create([[id, ...[1, 2, 3].filter((other) => other !== id)]], { 'min.insync.replicas': '2' })
+  await steps.commit(['before'])
+  // A slow disk that makes progress causes no election.
+  for (const _ of [1, 2, 3, 4, 5, 6, 7, 8]) {
+    steps.storage(id).stall(1_400)
+    await steps.cluster.sim.advance(1_500)
+  }
+  assert.deepEqual([active()[0].id, steps.state().leader], [id, id])
+  steps.storage(id).stall(20_000)
+  await steps.until(() => ![id, -1].includes(steps.state().leader), 15_000)
+  await steps.commit(['during'])
+  assert.equal(steps.logged(/resigns as leader of the metadata quorum/).length, 1)
+  await steps.assertInSync([1, 2, 3], 2)
+})

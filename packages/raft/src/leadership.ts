@@ -8,6 +8,8 @@ import { isVoter, majority, type NodeKey, type Voter } from './voter-set.ts'
 const OBSERVER_TIMEOUT_MS = 300_000
 /** The quorum check allows this multiple of the fetch timeout, to leave time for the network. */
 const QUORUM_CHECK_FACTOR = 1.5
+/** A leader waits this multiple of the fetch timeout for its own disk. */
+const SYNC_CHECK_FACTOR = 3
 
 /** Times are monotonic; -1 means never. */
 export interface ReplicaProgress {
@@ -37,19 +39,36 @@ export class Leadership {
   /** The voters that have fetched since the quorum check last succeeded. */
   readonly #fetchedVoters = new Set<number>()
   #quorumUntilMs: number
+  readonly #syncCheckMs: number
+  #syncedOffset = -1
+  /** Infinity while the whole log is on disk. */
+  #syncUntilMs = Infinity
   /** The time at which each voter is informed of the epoch again, unless it fetches. */
   readonly #noticeAtMs = new Map<number, number>()
 
   constructor(node: NodeKey, epochStartOffset: number, timeouts: QuorumTimeouts, now: number) {
     this.#node = node
     this.epochStartOffset = epochStartOffset
+    this.#syncCheckMs = timeouts.fetchTimeoutMs * SYNC_CHECK_FACTOR
     this.#quorumCheckMs = timeouts.fetchTimeoutMs * QUORUM_CHECK_FACTOR
     this.#quorumUntilMs = now + this.#quorumCheckMs
   }
 
-  /** Without fetches from a majority until this time, the leader has lost its quorum. */
+  /** Without fetches from a majority, or without a sync of its own log, the leader cannot commit and resigns at this time. */
   quorumUntilMs(voters: readonly Voter[]): number {
-    return this.#missing(voters) <= 0 ? Infinity : this.#quorumUntilMs
+    return this.#missing(voters) <= 0 ? Infinity : Math.min(this.#quorumUntilMs, this.#syncUntilMs)
+  }
+
+  /** Followers get only synced records. They go on fetching from a leader whose disk hangs, and would never elect another. */
+  onLog(log: { readonly syncedOffset: number; readonly endOffset: number }, now: number): void {
+    if (log.syncedOffset >= log.endOffset) this.#syncUntilMs = Infinity
+    else if (log.syncedOffset !== this.#syncedOffset || this.#syncUntilMs === Infinity)
+      this.#syncUntilMs = now + this.#syncCheckMs
+    this.#syncedOffset = log.syncedOffset
+  }
+
+  isSyncOverdue(now: number): boolean {
+    return now >= this.#syncUntilMs
   }
 
   /** The majority consists of other voters now, so each gets the full time for its next fetch. */

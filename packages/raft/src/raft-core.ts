@@ -306,6 +306,7 @@ export class RaftCore {
 
   #lead({ leadership }: Leader, mayStepDown: boolean): boolean {
     const voters = this.#voters
+    leadership.onLog({ syncedOffset: this.#syncedOffset, endOffset: this.#logEndOffset }, this.#now)
     const isRemoved = !this.isVoter && this.#highWatermark > this.#membership.offset
     if (isRemoved || this.#isDue(leadership.quorumUntilMs(voters))) {
       if (mayStepDown) return this.#stepDown(leadership)

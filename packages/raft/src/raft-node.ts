@@ -40,6 +40,7 @@ import {
 
 const QUORUM_STATE_FILE = 'quorum-state'
 const LOGGER = 'org.apache.kafka.raft.KafkaRaftClient'
+const DISK_HANGS = 'This node resigns as leader of the metadata quorum, because the disk of its log completes no sync'
 /** A leaving node waits this long for the others to receive its resignation. */
 const FAREWELL_MS = 300
 
@@ -341,7 +342,10 @@ export class RaftNode {
   #step(event: RaftEvent): void {
     if (this.#failure !== undefined || this.#isLeaving) return
     try {
-      this.#effects.push(...this.#core.step(event, this.#world.clock.monotonicMs()))
+      const now = this.#world.clock.monotonicMs()
+      const { leadership } = this.#core
+      this.#effects.push(...this.#core.step(event, now))
+      if (leadership?.isSyncOverdue(now) && !this.isLeader) this.#world.logger.log('ERROR', LOGGER, DISK_HANGS)
       if (this.#isPerforming) return
       this.#isPerforming = true
       try {
