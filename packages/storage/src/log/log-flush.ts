@@ -41,11 +41,13 @@ export async function flushLog(log: PartitionLog, wanted: number): Promise<void>
     if (segment.isSealed) await segment.saveIndexes(disk, log.path, { sync: true })
     await syncSegment(log, segment)
   }
-  if (state.epochs.version !== files.syncedEpochsVersion) await saveEpochs(log, true)
   const isFolderNew = !files.isFolderSynced
   if (isFolderNew && log.topicId !== undefined) await syncPartitionMetadata(log)
+  const hasNewEpochs = state.epochs.version !== files.syncedEpochsVersion
+  if (hasNewEpochs) await saveEpochs(log, true)
   if (isFolderNew || segments.some((segment) => !segment.isNameSynced)) {
-    await synced(log, disk.syncDir(log.path))
+    // The replacement of the epochs has synced the folder.
+    if (!hasNewEpochs) await synced(log, disk.syncDir(log.path))
     for (const segment of segments) segment.isNameSynced = true
   }
   if (isFolderNew) {

@@ -2,7 +2,9 @@
 // last index entry is read. Otherwise every segment at or above the recovery point is scanned, its indexes are rebuilt, and the log ends
 // before the first bad batch; later segments are removed. Data below the recovery point is trusted, but checked when it is used.
 
+import type { FileStat } from '@odradek/world'
 import { parseEpochCheckpoint, parsePartitionMetadata } from '../directory/checkpoints.ts'
+import { atMost } from '../directory/concurrency.ts'
 import type { TopicPartition } from '../directory/layout.ts'
 import {
   CLEANED_SUFFIX,
@@ -32,6 +34,9 @@ import { Segment } from '../segment/segment.ts'
 import { loadIndexes, rebuildIndexes, removeFiles, resumeSegment, unlinkIfThere } from '../segment/segment-files.ts'
 import { recoverSegments } from '../segment/segment-recovery.ts'
 import { loadAbortedTxns } from '../segment/txn-index-files.ts'
+
+/** Segments of one log that are examined at a time: on a network disk each waits for a round trip. */
+const STATS_MAX = 16
 
 export interface OpenLogOptions {
   directory: LogDirectory
@@ -254,9 +259,11 @@ class Loader {
     const withTxns = new Set(
       files.filter(({ file }) => file?.suffix === TXN_INDEX_SUFFIX).map(({ file }) => file!.baseOffset)
     )
-    for (const baseOffset of [...bases].sort((a, b) => a - b)) {
-      const path = `${this.path}/${offsetName(baseOffset)}${LOG_SUFFIX}`
-      const { size, mtimeMs, isDirectory } = await disk.stat(path)
+    const logPath = (baseOffset: number): string => `${this.path}/${offsetName(baseOffset)}${LOG_SUFFIX}`
+    const stats: [baseOffset: number, stat: FileStat][] = []
+    await atMost(STATS_MAX, [...bases], async (base) => stats.push([base, await disk.stat(logPath(base))]))
+    for (const [baseOffset, { size, mtimeMs, isDirectory }] of stats.sort(([a], [b]) => a - b)) {
+      const path = logPath(baseOffset)
       if (isDirectory) {
         logger.log('WARN', 'kafka.log.UnifiedLog', `${path} has the name of a segment but is a folder: it is ignored`)
         continue
