@@ -16,6 +16,7 @@ import { recoveryMutants } from './recovery.ts'
 import { registryMutants } from './registry.ts'
 import { remoteStoreMutants } from './remote-stores.ts'
 import { replicationMutants } from './replication.ts'
+import { scaleMutants } from './scale.ts'
 import { securityMutants } from './security.ts'
 import { storageMutants } from './storage.ts'
 import { streamsMutants } from './streams.ts'
@@ -38,6 +39,7 @@ export const allMutants: readonly Mutant[] = [
   ...tieredMutants,
   ...remoteStoreMutants,
   ...zeroCopyMutants,
+  ...scaleMutants,
   ...networkThreadMutants,
   ...otherMutants,
   ...clientMutants,

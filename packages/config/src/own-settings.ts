@@ -175,7 +175,7 @@ export const ownDocs: Readonly<Record<string, string>> = {
   'odradek.decompression.ratio.max':
     'A batch may decompress to at most this many times max.message.bytes (1 MiB where that is less); more is refused as too large.',
   'odradek.disk.isolation.enable':
-    'Keeps file operations out of the event loop with a single log directory too, so that a node whose disk hangs still responds and logs. A small write takes about 70 µs longer.',
+    'Keeps file operations out of the event loop on a busy node with a single log directory too, so that it still responds while its disk hangs. A small write takes about 70 µs longer.',
   'odradek.zero.copy.enable':
     'Sends cached records to consumers and followers with sendfile. It needs Linux and a listener without TLS; otherwise records are copied.',
   'odradek.network.threads.enable':

@@ -57,8 +57,9 @@ export async function runServer(options: RunServerOptions): Promise<number> {
     levels: logged.levels,
     copy: options.writeLog
   })
-  const world = createServerWorld({ logger, disk: options.disk, usesMachineFiles: true })
   const { config, warnings } = loadConfig(options)
+  const watchesDisk = config.get('odradek.disk.stall.ms') > 0
+  const world = createServerWorld({ logger, disk: options.disk, usesMachineFiles: true, watchesDisk })
   for (const warning of [...logged.warnings, ...warnings]) logger.log('WARN', LOGGER, warning)
   const variables = variablesInForce(process.env, options.overrides)
   if (variables.length > 0) logger.log('INFO', LOGGER, `The environment has settings: ${variables.join(', ')}`)

@@ -119,7 +119,8 @@ export function hostileSuite(overrides: Record<string, string> = {}) {
       NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} --import ${import.meta.resolve('./report-live-memory.ts')}`
     }
     // The start of a thread would count as the growth of whichever test it falls into.
-    const broker = await startBroker({ overrides: { 'odradek.network.threads.enable': 'false', ...overrides }, env })
+    const noThreads = { 'odradek.network.threads.enable': 'false', 'odradek.disk.stall.ms': '0' }
+    const broker = await startBroker({ overrides: { ...noThreads, ...overrides }, env })
     victim = new Victim(broker, await RawClient.connect(broker.port))
     await createTopic(victim.client, HEALTHY_TOPIC)
     for (let round = 0; round < WARM_UP_ROUNDS; round++) await victim.serves(victim.client)

@@ -21,8 +21,8 @@ export interface DiskWatchdogOptions {
 }
 
 /**
- * Undefined when small writes may run in the event loop, where they cost least. A broker whose only log directory hangs has nothing left
- * to serve, and its missing heartbeats move the leaders sooner than the watchdog would.
+ * Undefined when small writes of a busy node may run in the event loop, where they cost least. A broker whose only log directory hangs has
+ * nothing left to serve, and its missing heartbeats move the leaders sooner than the watchdog would.
  */
 export function directoriesToIsolate(config: BrokerConfig): string[] | undefined {
   const hasOthers = config.logDirs.length > 1 && config.get('odradek.disk.stall.ms') > 0

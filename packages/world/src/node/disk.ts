@@ -9,6 +9,7 @@ import { NodeFile, type NodeFileOptions, SMALL_BYTES_MAX, toFileStat } from './f
 import { isolateDirectories } from './isolated-disk.ts'
 import { type LinuxCalls, loadLinuxCalls } from './linux-calls.ts'
 import { LoopShare } from './loop-share.ts'
+import type { LoopWatch } from './loop-watch.ts'
 
 const { O_CREAT, O_EXCL, O_RDONLY, O_RDWR } = fs.constants
 const FLAGS: Record<OpenMode, number> = {
@@ -40,7 +41,13 @@ function linuxCallsOnDemand(logger: Logger | undefined): () => LinuxCalls | unde
   }
 }
 
-export function createNodeDisk(logger?: Logger, { zeroCopy = false } = {}): Disk {
+interface NodeDiskOptions {
+  readonly zeroCopy?: boolean
+  /** Without it small operations always run in the event loop. */
+  readonly watch?: LoopWatch
+}
+
+export function createNodeDisk(logger?: Logger, { zeroCopy = false, watch }: NodeDiskOptions = {}): Disk {
   const linuxCalls = zeroCopy ? linuxCallsOnDemand(logger) : undefined
   const onBlocked = (path: string, durationMs: number): void => {
     if (durationMs <= BLOCKED_MS_MAX) return
@@ -50,9 +57,13 @@ export function createNodeDisk(logger?: Logger, { zeroCopy = false } = {}): Disk
   const replacements = new SerialByPath()
   return {
     ...stateless,
-    open: (path, mode) => openFile(path, mode, { onBlocked, linuxCalls }),
+    open: (path, mode) => openFile(path, mode, { watch, onBlocked, linuxCalls }),
+    mkdir: (path) =>
+      watch?.isBusy === false
+        ? makeFolderOnThreads(path).finally(() => watch.onCompleted())
+        : runInLoop(watch, () => makeFolder(path)),
     writeFileAtomic: (path, data, options) =>
-      replacements.run(path, () => writeFileAtomic(path, data, { ...options, onBlocked })),
+      replacements.run(path, () => writeFileAtomic(path, data, { ...options, watch, onBlocked })),
     isolate: (directories) =>
       isolateDirectories(
         {
@@ -68,10 +79,12 @@ export function createNodeDisk(logger?: Logger, { zeroCopy = false } = {}): Disk
   }
 }
 
-const stateless: Omit<Disk, 'open' | 'writeFileAtomic'> = {
-  readFile: (path) => fsp.readFile(path),
+function runInLoop<T>(watch: LoopWatch | undefined, operation: () => T): Promise<T> {
+  return inLoop.run(watch === undefined ? operation : () => watch.run(operation))
+}
 
-  mkdir: (path) => inLoop.run(() => makeFolder(path)),
+const stateless: Omit<Disk, 'open' | 'mkdir' | 'writeFileAtomic'> = {
+  readFile: (path) => fsp.readFile(path),
 
   async readdir(path) {
     return (await fsp.readdir(path)).sort()
@@ -194,8 +207,8 @@ async function writeFileAtomic(
     await fsp.rm(temporary, { force: true })
     await promisify(fs.writeFile)(temporary, '', { mode: 0o600 })
   }
-  if (!sync && data.length <= SMALL_BYTES_MAX) {
-    await inLoop.run(() => {
+  if (!sync && data.length <= SMALL_BYTES_MAX && options.watch?.isBusy !== false) {
+    await runInLoop(options.watch, () => {
       const beganMs = performance.now()
       fs.writeFileSync(temporary, data, { mode: 0o644 })
       fs.renameSync(temporary, path)
@@ -204,6 +217,7 @@ async function writeFileAtomic(
     return
   }
   await replaceOnThreads(path, data, sync)
+  options.watch?.onCompleted()
 }
 
 async function replaceOnThreads(path: string, data: Buffer, sync: boolean): Promise<void> {

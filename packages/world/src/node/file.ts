@@ -6,6 +6,7 @@ import * as fs from 'node:fs'
 import { createDiskError } from '../disk-error.ts'
 import type { DiskError, DiskFile, FileStat, PageCache } from '../ports.ts'
 import type { LinuxCalls } from './linux-calls.ts'
+import type { LoopWatch } from './loop-watch.ts'
 import { NodePageCache } from './page-cache.ts'
 
 type Callback<T> = (error: NodeJS.ErrnoException | null, value?: T) => void
@@ -22,6 +23,8 @@ const LENGTH_MAX = 1 << 30
 export interface NodeFileOptions {
   /** False keeps small writes out of the event loop. */
   readonly mayBlock?: boolean
+  /** Keeps small writes out of the event loop while the node is quiet. */
+  readonly watch?: LoopWatch
   /** Gets the duration of each write in the event loop. */
   readonly onBlocked?: (path: string, durationMs: number) => void
   /** Without it, or when it returns nothing, the file has no `pageCache`. */
@@ -32,6 +35,7 @@ export class NodeFile implements DiskFile {
   readonly path: string
   readonly #fd: number
   readonly #mayBlock: boolean
+  readonly #watch: LoopWatch | undefined
   readonly #onBlocked: NodeFileOptions['onBlocked']
   readonly #linuxCalls: NodeFileOptions['linuxCalls']
   #pageCache: NodePageCache | undefined
@@ -39,9 +43,10 @@ export class NodeFile implements DiskFile {
   #closing: Promise<void> | undefined
   #onIdle: (() => void) | undefined
 
-  constructor(path: string, fd: number, { mayBlock = true, onBlocked, linuxCalls }: NodeFileOptions = {}) {
+  constructor(path: string, fd: number, { mayBlock = true, watch, onBlocked, linuxCalls }: NodeFileOptions = {}) {
     this.#linuxCalls = linuxCalls
     this.#mayBlock = mayBlock
+    this.#watch = watch
     this.#onBlocked = onBlocked
     this.path = path
     this.#fd = fd
@@ -58,13 +63,14 @@ export class NodeFile implements DiskFile {
   write(position: number, buffers: readonly Buffer[]): Promise<void> {
     let left = buffers
     let done = 0
-    if (this.#mayBlock && isSmall(buffers) && this.#closing === undefined) {
+    if (this.#mayBlock && this.#watch?.isBusy !== false && isSmall(buffers) && this.#closing === undefined) {
       const beganMs = performance.now()
       try {
-        done =
+        const write = (): number =>
           buffers.length === 1
             ? fs.writeSync(this.#fd, buffers[0], 0, buffers[0].length, position)
             : fs.writevSync(this.#fd, buffers, position)
+        done = this.#watch === undefined ? write() : this.#watch.run(write)
       } catch (error) {
         return Promise.reject(withPath(error as NodeJS.ErrnoException, this.path))
       }
@@ -119,6 +125,7 @@ export class NodeFile implements DiskFile {
       this.#inFlight++
       start((error, value) => {
         this.#inFlight--
+        this.#watch?.onCompleted()
         if (error) reject(withPath(error, this.path))
         else resolve(value as T)
         if (this.#inFlight === 0) this.#onIdle?.()

@@ -7,6 +7,7 @@ import { nodeClock, nodeRandom, nodeTimers } from './clock.ts'
 import { NodeCodecThreads } from './codec-threads.ts'
 import { createNodeDisk } from './disk.ts'
 import { createNodeLogger } from './logger.ts'
+import { LoopWatch } from './loop-watch.ts'
 import { createNodeNetwork } from './network.ts'
 import type { NetworkThreadsOptions } from './threads/network-threads.ts'
 
@@ -35,6 +36,8 @@ export interface NodeWorldOptions {
   usesMachineFiles?: boolean
   /** Lets the default disk lend regions of files. It uses node:ffi, whose warning a program that embeds a broker would print. */
   zeroCopy?: boolean
+  /** The default disk uses the event loop only while it is busy, and a thread then reports a hang on standard output. */
+  watchesDisk?: boolean
   /** Lets listeners use threads, which need node:ffi too. */
   networkThreads?: NetworkThreadsOptions
   /** Default: the machine's time. */
@@ -46,11 +49,12 @@ export interface NodeWorldOptions {
 export function createNodeWorld(options: NodeWorldOptions = {}): World {
   const logger = options.logger ?? createNodeLogger({ level: options.logLevel })
   const onHalt = options.onHalt ?? (() => process.exit(1))
+  const watch = options.watchesDisk === true ? new LoopWatch({ logger }) : undefined
   return {
     clock: options.clock ?? nodeClock,
     timers: options.clock ?? nodeTimers,
     random: nodeRandom,
-    disk: options.disk ?? createNodeDisk(logger, { zeroCopy: options.zeroCopy }),
+    disk: options.disk ?? createNodeDisk(logger, { zeroCopy: options.zeroCopy, watch }),
     machineDisk: options.usesMachineFiles === true ? createNodeDisk() : undefined,
     network: createNodeNetwork(logger, options.networkThreads),
     codecThreads,

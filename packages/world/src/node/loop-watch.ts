@@ -1,0 +1,118 @@
+// Decides whether small file operations run in the event loop. There they save two thread switches, and a hanging disk stops the whole
+// process. So the disk of a quiet node is used only from libuv's threads, where the saving is too small to matter. A busy node uses the
+// event loop, and has a thread that logs when such an operation does not return.
+import type { Worker } from 'node:worker_threads'
+import type { Logger } from '../ports.ts'
+
+/** A node is busy from this many file operations within a second. */
+export const BUSY_OPERATIONS = 256
+/** A busy node is quiet again after a period with fewer operations. */
+export const QUIET = { periodMs: 10_000, operations: 4 * BUSY_OPERATIONS }
+const LOGGER = 'kafka.log.LogManager'
+const MESSAGE =
+  'A write to the disk has not returned for 5 s. This node responds to nothing until it does, and other in-sync replicas take over its partitions; check the disk'
+
+/**
+ * The thread needs no module, so it starts even when the program is on the hanging disk. It counts its pauses instead of reading a clock,
+ * because a stopped process is no hanging disk.
+ */
+const THREAD = `
+const { sequence, pauseMs, descriptor, text } = process.getBuiltinModule('node:worker_threads').workerData
+for (let last = 0, pauses = 0; ; ) {
+  Atomics.wait(sequence, 1, 0, pauseMs)
+  const current = Atomics.load(sequence, 0)
+  pauses = current === last && (current & 1) === 1 ? pauses + 1 : 0
+  last = current
+  if (pauses !== 5) continue
+  const now = new Date()
+  const time = new Date(now - now.getTimezoneOffset() * 60000).toISOString().slice(0, -1).replace('T', ' ').replace('.', ',')
+  try {
+    process.getBuiltinModule('node:fs').writeSync(descriptor, '[' + time + '] ' + text)
+  } catch {}
+}`
+
+export interface LoopWatchOptions {
+  readonly logger: Logger
+  /** The thread writes its line here, because the logger needs the event loop. Default: standard output. */
+  readonly descriptor?: number
+  /** A fifth of the time until that line. */
+  readonly pauseMs?: number
+}
+
+export class LoopWatch {
+  readonly #options: LoopWatchOptions
+  /** The first number is odd while an operation runs in the event loop. */
+  readonly #sequence = new Int32Array(new SharedArrayBuffer(8))
+  #isBusy = false
+  #operations = 0
+  #secondBeganMs = -Infinity
+  #thread: Worker | undefined
+  #hasThreadFailed = false
+
+  constructor(options: LoopWatchOptions) {
+    this.#options = options
+  }
+
+  /** True while small operations may run in the event loop. */
+  get isBusy(): boolean {
+    return this.#isBusy
+  }
+
+  /** Only completed operations count, so that a hanging disk does not make a node busy. */
+  onCompleted(): void {
+    this.#operations++
+    if (this.#isBusy) return
+    const nowMs = performance.now()
+    if (nowMs - this.#secondBeganMs > 1000) {
+      this.#secondBeganMs = nowMs
+      this.#operations = 1
+    } else if (this.#operations >= BUSY_OPERATIONS) this.#stayBusy()
+  }
+
+  /** Runs a synchronous file operation of a busy node. */
+  run<T>(operation: () => T): T {
+    if (this.#thread === undefined && this.#isBusy && !this.#hasThreadFailed) this.#startThread()
+    Atomics.add(this.#sequence, 0, 1)
+    try {
+      return operation()
+    } finally {
+      Atomics.add(this.#sequence, 0, 1)
+      this.onCompleted()
+    }
+  }
+
+  #stayBusy(): void {
+    this.#isBusy = true
+    this.#operations = 0
+    const review = (): void => {
+      if (this.#operations >= QUIET.operations) this.#stayBusy()
+      else this.#becomeQuiet()
+    }
+    setTimeout(review, QUIET.periodMs).unref()
+  }
+
+  #becomeQuiet(): void {
+    this.#isBusy = false
+    this.#operations = 0
+    void this.#thread?.terminate()
+    this.#thread = undefined
+  }
+
+  #startThread(): void {
+    const { logger, descriptor = 1, pauseMs = 1000 } = this.#options
+    if (!logger.isEnabled('ERROR', LOGGER)) return
+    const onError = (error: unknown): void => {
+      this.#hasThreadFailed = true
+      logger.log('WARN', LOGGER, 'A hanging disk will not be logged, because its thread did not start', error)
+    }
+    const workerData = { sequence: this.#sequence, pauseMs, descriptor, text: `ERROR ${MESSAGE} (${LOGGER})\n` }
+    try {
+      const { Worker } = process.getBuiltinModule('node:worker_threads')
+      // Without the flags and variables of the process it preloads no modules.
+      this.#thread = new Worker(THREAD, { eval: true, name: 'disk watch', workerData, execArgv: [], env: {} })
+      this.#thread.on('error', onError).unref()
+    } catch (error) {
+      onError(error)
+    }
+  }
+}

@@ -1,0 +1,61 @@
+import assert from 'node:assert/strict'
+import * as fs from 'node:fs'
+import { tmpdir } from 'node:os'
+import { type TestContext, test } from 'node:test'
+import { createNodeDisk } from '../../src/node/disk.ts'
+import { createNodeLogger } from '../../src/node/logger.ts'
+import { BUSY_OPERATIONS, LoopWatch, QUIET } from '../../src/node/loop-watch.ts'
+
+function setUp(t: TestContext, level: 'OFF' | 'INFO') {
+  const folder = fs.mkdtempSync(`${tmpdir()}/odradek-watch-`)
+  t.after(() => fs.rmSync(folder, { recursive: true }))
+  const time = { nowMs: 0 }
+  t.mock.method(performance, 'now', () => time.nowMs)
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  const descriptor = fs.openSync(`${folder}/output`, 'a')
+  t.after(() => fs.closeSync(descriptor))
+  const watch = new LoopWatch({ logger: createNodeLogger({ level }), descriptor, pauseMs: 2 })
+  const complete = (count: number): void => {
+    for (let done = 0; done < count; done++) watch.onCompleted()
+  }
+  return { folder, time, watch, complete }
+}
+
+test('only a busy node has small file operations in its event loop, and all of them are watched', async (t) => {
+  const { folder, time, watch, complete } = setUp(t, 'OFF')
+  const disk = createNodeDisk(undefined, { watch })
+  const file = await disk.open(`${folder}/log`, 'create')
+  const run = t.mock.method(watch, 'run')
+  let round = 0
+  const countInLoop = async (): Promise<number> => {
+    run.mock.resetCalls()
+    await file.write(round++, [Buffer.from('x')])
+    assert.equal(await disk.mkdir(`${folder}/${round}`), true)
+    await disk.writeFileAtomic(`${folder}/${round}/small`, Buffer.from('y'), { sync: false })
+    assert.deepEqual([(await file.stat()).size, String(await disk.readFile(`${folder}/${round}/small`))], [round, 'y'])
+    return run.mock.callCount()
+  }
+  for (; time.nowMs < 5000; time.nowMs += 1001) complete(BUSY_OPERATIONS - 1)
+  assert.equal(await countInLoop(), 0)
+  for (let count = 0; count < BUSY_OPERATIONS; count++) await file.write(0, [Buffer.from('x')])
+  assert.equal(await countInLoop(), 3)
+  complete(QUIET.operations)
+  t.mock.timers.tick(QUIET.periodMs)
+  assert.equal(await countInLoop(), 3)
+  t.mock.timers.tick(QUIET.periodMs)
+  assert.equal(await countInLoop(), 0)
+  await file.close()
+})
+
+test('an operation that holds up the event loop is logged while it lasts', (t) => {
+  const { folder, watch, complete } = setUp(t, 'INFO')
+  complete(BUSY_OPERATIONS)
+  assert.throws(() => watch.run(() => assert.fail()))
+  const output = (): string => fs.readFileSync(`${folder}/output`, 'utf8')
+  const pause = new Int32Array(new SharedArrayBuffer(4))
+  watch.run(() => {
+    for (let tries = 0; tries < 6000 && !output().endsWith('\n'); tries++) Atomics.wait(pause, 0, 0, 10)
+  })
+  t.mock.timers.tick(QUIET.periodMs)
+  assert.match(output(), /^(\[\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3}\] ERROR A write to the disk has not returned.*\n)+$/)
+})

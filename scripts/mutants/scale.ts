@@ -1,0 +1,76 @@
+// Planted bugs in work that is batched, concurrent or moved to threads.
+import type { Mutant } from './mutant.ts'
+
+type Row = readonly [name: string, breaks: string, file: string, find: string, replace: string, test: string]
+
+const WATCH = 'packages/world/test/node/loop-watch.test.ts'
+const COSTS = 'packages/storage/test/start-and-stop-costs.test.ts'
+const BATCHES = 'packages/broker/test/transaction-batches.test.ts'
+
+const rows: readonly Row[] = [
+  [
+    'a controller whose disk hangs stays active',
+    'X2',
+    'raft/src/leadership.ts',
+    'Math.min(this.#quorumUntilMs, this.#syncUntilMs)',
+    'this.#quorumUntilMs',
+    'test/cluster/disks.sim.ts'
+  ],
+  [
+    'a controller whose disk is slow resigns',
+    'X2',
+    'raft/src/leadership.ts',
+    'log.syncedOffset !== this.#syncedOffset || ',
+    '',
+    'packages/raft/test/leadership.test.ts'
+  ],
+  [
+    'a quiet node writes in its event loop',
+    'X2',
+    'world/src/node/file.ts',
+    'this.#watch?.isBusy !== false && ',
+    '',
+    WATCH
+  ],
+  ['a node stays busy', 'X2', 'world/src/node/loop-watch.ts', 'else this.#becomeQuiet()', '', WATCH],
+  [
+    'segments are in the order in which they were examined',
+    'L1',
+    'storage/src/manager/log-loader.ts',
+    'stats.sort(([a], [b]) => a - b)',
+    'stats',
+    COSTS
+  ],
+  [
+    'a flush never syncs the folder by itself',
+    'D2',
+    'storage/src/log/log-flush.ts',
+    'if (!hasNewEpochs) await',
+    'if (hasNewEpochs) await',
+    COSTS
+  ],
+  [
+    'a marker counts as written because that of another producer is',
+    'the end of a transaction',
+    'broker/src/transactions/marker-sender.ts',
+    'result.producerId === producerId',
+    'result.producerId >= 0',
+    BATCHES
+  ],
+  [
+    'a transaction gets the verdict of another one',
+    'the end of a transaction',
+    'broker/src/transactions/verification.ts',
+    'result.transactionalId === transactionalId',
+    "result.transactionalId !== ''",
+    BATCHES
+  ]
+]
+
+export const scaleMutants: readonly Mutant[] = rows.map(([name, breaks, file, find, replace, test]) => ({
+  name: `scale: ${name}`,
+  breaks,
+  file: `packages/${file}`,
+  edits: [[find, replace]],
+  tests: [test]
+}))
