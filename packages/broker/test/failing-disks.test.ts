@@ -2,7 +2,13 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { test } from 'node:test'
-import { CreateTopicsRequest, CreateTopicsResponse, encodeBatch } from '@odradek/protocol'
+import {
+  CreateTopicsRequest,
+  CreateTopicsResponse,
+  encodeBatch,
+  MetadataRequest,
+  MetadataResponse
+} from '@odradek/protocol'
 import type { PartitionLog } from '@odradek/storage'
 import type { Disk } from '@odradek/world'
 import { createMemoryDisk } from '@odradek/world/node'
@@ -110,8 +116,14 @@ test('another broker leads while the disk of the leader stalls, and both have th
   assert.equal(append(2), 0)
   await until(() => partitionOf(3)?.isLeader === true)
   assert.equal(append(3), 0)
+  const askMetadata = async () => (await cluster.connect(2)).call(MetadataRequest, MetadataResponse, 12, { topics: [] })
+  const isStalled = () => cluster.nodes.get(2)?.server.logs.liveDirectories[0].isStalled === true
+  await until(isStalled)
+  await assert.rejects(askMetadata(), 'the directory has the metadata log too, so the metadata may be stale')
   gate.resolve()
   await until(() => partitionOf(3)?.isr.length === 2)
+  await until(() => !isStalled())
+  await askMetadata()
   assert.deepEqual(
     [partitionOf(2)?.log.logEndOffset, partitionOf(3)?.highWatermark],
     [1, 1],

@@ -7,6 +7,7 @@ import { type Asked, CLUSTER, CREATE, DESCRIBE, forEachItem, onlyShown, TOPIC, t
 import { authorizedClusterOperations, authorizedOperations, type Gate, OPERATIONS_NOT_ASKED } from '../access/gate.ts'
 import { advertisedEndpoint, aliveBrokers, offlineReplicas } from '../cluster/endpoints.ts'
 import { isInternalTopic } from '../cluster/internal-topics.ts'
+import { unlessMetadataHangs } from '../lifecycle/stale-metadata.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 
@@ -26,7 +27,7 @@ const AUTO_CREATION_VERSION = 4
 export const metadataHandler = defineHandler<BrokerContext, MetadataRequest, MetadataResponse>(
   MetadataRequest,
   MetadataResponse,
-  handleMetadata,
+  unlessMetadataHangs<MetadataRequest, MetadataResponse>(handleMetadata),
   {
     access: accessMetadata,
     failure: (request, errorCode, context) => ({

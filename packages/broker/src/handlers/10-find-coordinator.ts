@@ -14,6 +14,7 @@ import { CLUSTER, CLUSTER_ACTION, DESCRIBE, forEachItem, GROUP, TRANSACTIONAL_ID
 import type { Gate } from '../access/gate.ts'
 import { advertisedEndpoint } from '../cluster/endpoints.ts'
 import { GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC } from '../cluster/internal-topics.ts'
+import { unlessMetadataHangs } from '../lifecycle/stale-metadata.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 
@@ -27,7 +28,7 @@ const SHARE_VERSION = 6
 export const findCoordinatorHandler = defineHandler<BrokerContext, FindCoordinatorRequest, FindCoordinatorResponse>(
   FindCoordinatorRequest,
   FindCoordinatorResponse,
-  handleFindCoordinator,
+  unlessMetadataHangs<FindCoordinatorRequest, FindCoordinatorResponse>(handleFindCoordinator),
   {
     access: (request, asked) =>
       asked.context.apiVersion >= BATCHED_VERSION

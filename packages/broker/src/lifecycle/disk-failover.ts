@@ -70,6 +70,7 @@ export class DiskFailover {
   /** The last request for each partition, until the partition changes. */
   #requests = new Map<string, AssignmentRequest>()
   #timer: TimerHandle | undefined
+  #checkTimer: TimerHandle | undefined
   #isClosed = false
 
   constructor(options: DiskFailoverOptions) {
@@ -85,7 +86,7 @@ export class DiskFailover {
   /** Checks the disks. Called for each heartbeat. */
   report(): DiskReport {
     const { config, logs, replicas, image } = this.#options
-    this.#watchdog.check()
+    this.#checkDisks()
     const hasOthers = image()
       .brokers.values()
       .some((broker) => broker.id !== config.nodeId && isActive(broker))
@@ -110,6 +111,16 @@ export class DiskFailover {
   close(): void {
     this.#isClosed = true
     this.#timer?.cancel()
+    this.#checkTimer?.cancel()
+  }
+
+  /** Heartbeats wait for their timeout when the disk of the controller hangs too. */
+  #checkDisks(): void {
+    const { world, config } = this.#options
+    this.#watchdog.check()
+    this.#checkTimer?.cancel()
+    if (this.#isClosed) return
+    this.#checkTimer = world.timers.schedule(1.5 * config.get('broker.heartbeat.interval.ms'), () => this.#checkDisks())
   }
 
   /** The whole broker steps aside when it cannot follow the metadata, or when the metadata has no directories. */

@@ -1,5 +1,5 @@
 // Detects log directories whose disk neither completes nor fails its writes. Producers wait meanwhile, and no other broker can lead while
-// this one reports that it is healthy. Checked with each heartbeat, without a timer.
+// this one reports that it is healthy. Checked with each heartbeat, and while one is late.
 import type { BrokerConfig } from '@odradek/config'
 import { storageDirectories } from '@odradek/metadata'
 import type { LogDirectory } from '@odradek/storage'
