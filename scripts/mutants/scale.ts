@@ -5,6 +5,7 @@ type Row = readonly [name: string, breaks: string, file: string, find: string, r
 
 const WATCH = 'packages/world/test/node/loop-watch.test.ts'
 const COSTS = 'packages/storage/test/start-and-stop-costs.test.ts'
+const RESTORE = 'packages/streams/test/background-commit.test.ts'
 const BATCHES = 'packages/broker/test/transaction-batches.test.ts'
 
 const rows: readonly Row[] = [
@@ -33,6 +34,38 @@ const rows: readonly Row[] = [
     WATCH
   ],
   ['a node stays busy', 'X2', 'world/src/node/loop-watch.ts', 'else this.#becomeQuiet()', '', WATCH],
+  [
+    'a broker whose metadata log hangs names itself as leader',
+    'X2',
+    'broker/src/lifecycle/stale-metadata.ts',
+    'directory?.isStalled === true',
+    'directory === undefined',
+    'packages/broker/test/failing-disks.test.ts'
+  ],
+  [
+    'a batch of a restoration reads reused values',
+    'the state of a store',
+    'streams/src/state/change-list.ts',
+    'scratch.key, plainViews',
+    'scratch.key, scratch.value',
+    RESTORE
+  ],
+  [
+    'a change during a batch of a restoration is forgotten',
+    'the state of a store',
+    'streams/src/state/disk/disk-bytes.ts',
+    '!this.#isRead && this.#ownBytes === bytes',
+    'bytes > 0',
+    RESTORE
+  ],
+  [
+    'a batch leaves out changes that were read',
+    'the state of a store',
+    'streams/src/state/disk/disk-bytes.ts',
+    'return !this.#isRead && (this.outer',
+    'return (this.outer',
+    RESTORE
+  ],
   [
     'segments are in the order in which they were examined',
     'L1',

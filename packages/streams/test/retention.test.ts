@@ -102,7 +102,7 @@ for (const reverse of [false, true])
     const disk = new CountedBytes()
     const queue = new DiskBytes({
       get: (key) => disk.get(key),
-      put: (key, value) => disk.set(toLatin1(key), value),
+      put: (key, value) => disk.set(toLatin1(key), Buffer.from(value)),
       remove: (key) => disk.delete(key),
       read: (range, limit) => Iterator.from(disk.entries(range)).take(limit).toArray(),
       count: () => disk.size,

@@ -34,6 +34,12 @@ export interface Restoration extends TopicPartition {
   advance(position: number, records: number): void
 }
 
+interface RestoreOptions {
+  readonly signal: AbortSignal
+  /** Called after each poll: writes the restored entries when they need too much memory. */
+  makeRoom(): Promise<void> | void
+}
+
 /** The retention may delete records of a changelog while it is read; the restoration then begins again. */
 const TRIES = 5
 
@@ -110,14 +116,14 @@ export async function applyRecords(
 export async function restoreStores(
   host: ChangelogHost,
   changelogs: readonly Restoration[],
-  signal: AbortSignal
+  options: RestoreOptions
 ): Promise<void> {
   for (let tries = 1; ; tries++) {
     try {
-      return await restoreOnce(host, changelogs, signal)
+      return await restoreOnce(host, changelogs, options)
     } catch (error) {
       const isPassing = error instanceof KafkaError && (error.retriable || error.code === 'OFFSET_OUT_OF_RANGE')
-      if (signal.aborted || !isPassing || tries === TRIES) throw error
+      if (options.signal.aborted || !isPassing || tries === TRIES) throw error
     }
   }
 }
@@ -125,7 +131,7 @@ export async function restoreStores(
 async function restoreOnce(
   host: ChangelogHost,
   changelogs: readonly Restoration[],
-  signal: AbortSignal
+  { signal, makeRoom }: RestoreOptions
 ): Promise<void> {
   const listener = host.options.stateRestoreListener
   const plain = ({ topic, partition }: Restoration): TopicPartition => ({ topic, partition })
@@ -142,6 +148,7 @@ async function restoreOnce(
     }
     while (totals.size > 0) {
       const counts = await applyRecords(consumer, changelogs, signal)
+      await makeRoom()
       for (const [changelog, before] of totals) {
         const count = counts.get(changelog) ?? 0
         totals.set(changelog, before + count)

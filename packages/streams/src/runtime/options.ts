@@ -179,7 +179,8 @@ export function readOptions(options: StreamsOptions): ReadOptions {
     merge(
       {
         autoOffsetReset: settings['auto.offset.reset'],
-        maxPollRecords: 1000,
+        // A restored record takes a microsecond, so the cost of a poll itself counts.
+        maxPollRecords: kind === 'restore' ? 4000 : 1000,
         allowAutoCreateTopics: false,
         prefetchBytes: PREFETCH_BYTES
       },

@@ -37,7 +37,17 @@ class Scratch {
 const scratch = { key: new Scratch(), value: new Scratch() }
 const views = { take: (source: Buffer, start: number, length: number) => source.subarray(start, start + length) }
 
-type Visit = (key: Buffer, value: Buffer | null) => void
+/** Making a Buffer takes twice as long as making a plain view. */
+const plainViews = {
+  take: (source: Buffer, start: number, length: number) =>
+    new Uint8Array(source.buffer, source.byteOffset + start, length)
+}
+
+interface Source<T> {
+  take(source: Buffer, start: number, length: number): T
+}
+
+type Visit<V = Buffer> = (key: Buffer, value: V | null) => void
 
 export class ChangeList {
   #chunks: Chunk[] = []
@@ -77,7 +87,12 @@ export class ChangeList {
     this.#replay(visit, scratch.key, scratch.value)
   }
 
-  #replay(visit: Visit, keys: typeof views, values: typeof views): void {
+  /** The key is valid only during its call, the value until `rewind`. */
+  replayWithLastingValues(visit: Visit<Uint8Array>): void {
+    this.#replay(visit, scratch.key, plainViews)
+  }
+
+  #replay<V>(visit: Visit<V>, keys: Source<Buffer>, values: Source<V>): void {
     for (const { buffer, end } of this.#chunks)
       for (let at = 0; at < end; ) {
         const keyLength = buffer.readInt32LE(at)

@@ -101,6 +101,11 @@ export class OwnStorage implements TaskStorage {
     }
   }
 
+  async commitInBackground(checkpoints: Checkpoints): Promise<void> {
+    if (this.#opened.size === 0 && this.#builtIn.commitInBackground) await this.#builtIn.commitInBackground(checkpoints)
+    else this.commit(checkpoints)
+  }
+
   clear(name: string): void {
     const opened = this.#opened.get(name)
     if (opened === undefined) this.#builtIn.clear(name)

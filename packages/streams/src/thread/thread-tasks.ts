@@ -246,7 +246,7 @@ export class ThreadTasks {
     this.#toRestore.push(async () => {
       try {
         if (signal.aborted) return
-        await restoreStores(this.#host, restorations, signal)
+        await restoreStores(this.#host, restorations, { signal, makeRoom: () => makeRoom(slot) })
         begin()
       } catch (error) {
         if (!signal.aborted) this.#events.onFailure(error)
@@ -373,12 +373,18 @@ export class ThreadTasks {
         advance(position, records) {
           positions.set(name, position)
           metrics[slot.state === 'standby' ? 'update' : 'restore'].record(0, records)
-          if (storage.unwrittenBytes > RESTORED_BYTES_MAX) storage.commit(positions)
+          if (slot.state === 'standby' && storage.unwrittenBytes > RESTORED_BYTES_MAX) storage.commit(positions)
         }
       })
     }
     return found
   }
+}
+
+/** The thread restores other tasks while the entries are written. */
+function makeRoom({ storage, positions }: Slot): Promise<void> | void {
+  if (storage.unwrittenBytes <= RESTORED_BYTES_MAX) return
+  return storage.commitInBackground ? storage.commitInBackground(positions) : storage.commit(positions)
 }
 
 async function untilAborted(promise: Promise<unknown> | undefined, signal: AbortSignal): Promise<void> {

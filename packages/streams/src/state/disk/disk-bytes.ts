@@ -6,8 +6,8 @@ import { type Entry, inOrder, MemoryBytes, type Range, type SortedBytes } from '
 /** The interface of the embedded store. */
 export interface DiskMap {
   get(key: string): Buffer | undefined
-  /** The bytes are valid only during the call. */
-  put(key: Buffer, value: Buffer): void
+  /** The bytes are valid only during the call; in a batch the value is valid until the batch is written. */
+  put(key: Buffer, value: Uint8Array): void
   remove(key: string): void
   /** The first entries of the range. */
   read(range: Range, limit: number): Entry[]
@@ -144,14 +144,30 @@ export class DiskBytes implements SortedBytes {
 
   /** Call it in a transaction of the embedded store. */
   commit(): void {
-    this.#unread.replayInPlace((key, value) =>
-      value === null ? this.#disk.remove(toLatin1(key)) : this.#disk.put(key, value)
-    )
+    this.#unread.replayInPlace(this.#write)
     for (const key of this.#deleted) this.#disk.remove(key)
     for (const [key, value] of this.#written.entries()) this.#disk.put(fromLatin1(key), value)
     this.outer?.release((key, value) => this.#disk.put(fromLatin1(key), value))
     this.#forget()
   }
+
+  /** True while all changes are in the list of a restoration. */
+  get canCommitInBatch(): boolean {
+    return !this.#isRead && (this.outer?.unwrittenBytes ?? 0) === 0
+  }
+
+  /** Call it in a batch of the embedded store, and its result when the batch is on disk. Until then reads find the changes here. */
+  commitInBatch(): () => void {
+    const bytes = this.#ownBytes
+    this.#unread.replayWithLastingValues(this.#write)
+    return () => {
+      // After a read or a further change the next commit writes all of them again.
+      if (!this.#isRead && this.#ownBytes === bytes) this.#forget()
+    }
+  }
+
+  readonly #write = (key: Buffer, value: Uint8Array | null): void =>
+    value === null ? this.#disk.remove(toLatin1(key)) : this.#disk.put(key, value)
 
   clear(): void {
     this.outer?.onCleared()

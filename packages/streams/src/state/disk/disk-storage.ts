@@ -1,5 +1,5 @@
 // Stores on disk, in a folder for each task: an environment of LMDB with a database for each map. The package `lmdb` is optional.
-import { errorText } from '@odradek/base'
+import { assert, errorText } from '@odradek/base'
 import { KafkaError } from '@odradek/client'
 import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
@@ -15,6 +15,7 @@ export type Lock = Awaited<ReturnType<World['disk']['lock']>>
 interface RootDatabase extends Database {
   openDB(settings: object): Database
   transactionSync(action: () => void): unknown
+  batch(action: () => void): Promise<unknown>
   close(): Promise<void>
 }
 
@@ -50,6 +51,7 @@ export class DiskStorage implements TaskStorage {
   readonly #maps = new Map<string, DiskBytes[]>()
   readonly #memory = new MemoryStorage()
   readonly #release: () => Promise<void>
+  #batch: Promise<unknown> | undefined
 
   private constructor(folder: string, root: RootDatabase, release: () => Promise<void>) {
     this.#folder = folder
@@ -132,29 +134,62 @@ export class DiskStorage implements TaskStorage {
   }
 
   commit(checkpoints: Checkpoints): void {
-    const isChanged = [...this.#maps.values()].some((maps) => maps.some((map) => map.isChanged))
-    const moved = [...checkpoints].filter(
-      ([store, next]) => this.#maps.has(store) && (this.readCheckpoint(store) ?? '0') !== String(next)
-    )
-    if (!isChanged && moved.length === 0) return
+    assert(this.#batch === undefined, 'a commit could overtake the batch that is being written')
+    const maps = [...this.#maps.values()].flat()
+    const moved = this.#movedCheckpoints(checkpoints)
+    if (!maps.some((map) => map.isChanged) && moved.length === 0) return
     try {
       this.#root.transactionSync(() => {
-        for (const maps of this.#maps.values()) for (const map of maps) map.commit()
-        for (const [store, position] of moved)
-          this.#positions.putSync(Buffer.from(store), Buffer.from(String(position)))
-        for (const [store, format] of this.#newFormats) this.#formats.putSync(keyOfFormat(store), Buffer.from(format))
+        for (const map of maps) map.commit()
+        this.#putCheckpointsAndFormats(moved)
       })
       this.#newFormats.clear()
     } catch (cause) {
-      const reason = errorText(cause)
-      const message = `The stores in ${this.#folder} cannot be written (${reason}): make room there, then start the application again. The changelogs restore the missing entries`
-      throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, {
-        code: STATE_STORE_FAILED,
-        message,
-        cause,
-        retriable: false
-      })
+      throw this.#writeFailure(cause)
     }
+  }
+
+  /** A batch is one transaction on LMDB's writer thread. There is one at a time, so that none can follow a failed one. */
+  async commitInBackground(checkpoints: Checkpoints): Promise<void> {
+    const maps = [...this.#maps.values()].flat()
+    if (this.#batch !== undefined || !maps.every((map) => map.canCommitInBatch)) return this.commit(checkpoints)
+    const moved = this.#movedCheckpoints(checkpoints)
+    let completions: (() => void)[] = []
+    try {
+      this.#batch = this.#root.batch(() => {
+        completions = maps.map((map) => map.commitInBatch())
+        this.#putCheckpointsAndFormats(moved)
+      })
+      await this.#batch
+    } catch (error) {
+      const { commitError } = error as { commitError?: Promise<never> }
+      throw this.#writeFailure((await commitError?.catch((cause: unknown) => cause)) ?? error)
+    } finally {
+      this.#batch = undefined
+    }
+    this.#newFormats.clear()
+    for (const complete of completions) complete()
+  }
+
+  #movedCheckpoints(checkpoints: Checkpoints): [store: string, next: number | string][] {
+    return [...checkpoints].filter(
+      ([store, next]) => this.#maps.has(store) && (this.readCheckpoint(store) ?? '0') !== String(next)
+    )
+  }
+
+  #putCheckpointsAndFormats(checkpoints: readonly [store: string, next: number | string][]): void {
+    for (const [store, format] of this.#newFormats) this.#formats.put(keyOfFormat(store), Buffer.from(format))
+    for (const [store, next] of checkpoints) this.#positions.put(Buffer.from(store), Buffer.from(String(next)))
+  }
+
+  #writeFailure(cause: unknown): KafkaError {
+    const message = `The stores in ${this.#folder} cannot be written (${errorText(cause)}): make room there, then start the application again. The changelogs restore the missing entries`
+    return new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, {
+      code: STATE_STORE_FAILED,
+      message,
+      cause,
+      retriable: false
+    })
   }
 
   clear(store: string): void {
@@ -162,11 +197,12 @@ export class DiskStorage implements TaskStorage {
     // A crash must not leave an empty store with its old position.
     this.#root.transactionSync(() => {
       for (const map of this.#maps.get(store) ?? []) map.clear()
-      this.#positions.removeSync(Buffer.from(store))
+      this.#positions.remove(Buffer.from(store))
     })
   }
 
   async close(): Promise<void> {
+    await this.#batch?.catch(() => undefined)
     await this.#root.close()
     await this.#release()
   }
@@ -212,6 +248,9 @@ async function openEnvironment(folder: string): Promise<RootDatabase> {
       path: `${folder}/${STORES_FILE}`,
       noSubdir: true,
       maxDbs: MAPS_MAX,
+      // A batch is synced before it resolves, and has no second promise, whose rejection nobody could handle.
+      overlappingSync: false,
+      eventTurnBatching: false,
       keyEncoding: 'binary',
       encoding: 'binary'
     })

@@ -9,8 +9,9 @@ import type { DiskMap } from './disk-bytes.ts'
 /** The used part of `lmdb`. Its types are declared here because the package is optional. */
 export interface Database {
   getBinary(key: Buffer): Buffer | undefined
-  putSync(key: Buffer, value: Buffer): unknown
-  removeSync(key: Buffer): unknown
+  /** Writes at once in a synchronous transaction. In a batch the writer thread reads the value later. */
+  put(key: Buffer, value: Uint8Array): unknown
+  remove(key: Buffer): unknown
   getRange(range: { readonly start?: Buffer; readonly reverse?: boolean }): Iterable<{ key: Buffer; value: Buffer }>
   getStats(): object
   clearSync(): void
@@ -36,19 +37,19 @@ export class LmdbMap implements DiskMap {
     return key.length < KEY_BYTES_MAX ? found : found?.subarray(4 + key.length - HEAD_BYTES)
   }
 
-  put(key: Buffer, value: Buffer): void {
-    if (key.length === 0) this.#emptyKeys.putSync(this.#name, value)
-    else if (key.length < KEY_BYTES_MAX) this.#db.putSync(key, value)
+  put(key: Buffer, value: Uint8Array): void {
+    if (key.length === 0) this.#emptyKeys.put(this.#name, value)
+    else if (key.length < KEY_BYTES_MAX) this.#db.put(key, value)
     else
-      this.#db.putSync(
+      this.#db.put(
         storedKey(toLatin1(key)),
         Buffer.concat([intBytes(key.length - HEAD_BYTES), key.subarray(HEAD_BYTES), value])
       )
   }
 
   remove(key: string): void {
-    if (key === '') this.#emptyKeys.removeSync(this.#name)
-    else this.#db.removeSync(storedKey(key))
+    if (key === '') this.#emptyKeys.remove(this.#name)
+    else this.#db.remove(storedKey(key))
   }
 
   read({ from = '', to, reverse = false }: Range, limit: number): Entry[] {
