@@ -74,7 +74,7 @@ export const streamsMutants: readonly Mutant[] = [
     name: 'Streams: an emptied store on disk keeps its offset',
     breaks: 'Streams',
     file: 'packages/streams/src/state/disk/disk-storage.ts',
-    edits: [['      this.#positions.removeSync(Buffer.from(store))\n', '']],
+    edits: [['      this.#positions.remove(Buffer.from(store))\n', '']],
     tests: ['test/streams/kept-state.test.ts']
   },
   {

@@ -27,7 +27,7 @@ const AUTO_CREATION_VERSION = 4
 export const metadataHandler = defineHandler<BrokerContext, MetadataRequest, MetadataResponse>(
   MetadataRequest,
   MetadataResponse,
-  unlessMetadataHangs<MetadataRequest, MetadataResponse>(handleMetadata),
+  unlessMetadataHangs<BrokerContext, MetadataRequest, MetadataResponse>(handleMetadata),
   {
     access: accessMetadata,
     failure: (request, errorCode, context) => ({

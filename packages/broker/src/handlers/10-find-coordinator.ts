@@ -28,7 +28,7 @@ const SHARE_VERSION = 6
 export const findCoordinatorHandler = defineHandler<BrokerContext, FindCoordinatorRequest, FindCoordinatorResponse>(
   FindCoordinatorRequest,
   FindCoordinatorResponse,
-  unlessMetadataHangs<FindCoordinatorRequest, FindCoordinatorResponse>(handleFindCoordinator),
+  unlessMetadataHangs<BrokerContext, FindCoordinatorRequest, FindCoordinatorResponse>(handleFindCoordinator),
   {
     access: (request, asked) =>
       asked.context.apiVersion >= BATCHED_VERSION
