@@ -10,7 +10,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { runCommand } from '../../packages/cli/test/support/transcripts.ts'
 import { freePort, startBroker, temporaryDir } from './support/brokers.ts'
 import { javaTool } from './support/java-tools.ts'
-import { compiledJava, quickJava, streamsClassPath, toolchain } from './support/toolchains.ts'
+import { compiledJava, quickJava, streamsClassPath, toolchain, useKafka44 } from './support/toolchains.ts'
+
+useKafka44()
 
 /** A short interval instead of Kafka's default for large clusters. */
 const overrides = {

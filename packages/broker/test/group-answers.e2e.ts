@@ -1,4 +1,4 @@
-// Groups of all types get the responses that Apache Kafka 4.3.1 gave, also after a compaction and a restart with other settings.
+// Groups of all types get the responses that Apache Kafka gave, also after a compaction and a restart with other settings.
 // `node test/interop/record-group-answers.ts` records them again.
 
 import assert from 'node:assert/strict'
@@ -12,7 +12,7 @@ test('groups get the same answers as from Apache Kafka', { timeout: 300_000 }, a
   const expected: Record<string, string[]> = JSON.parse(readFileSync(RECORDED, 'utf8'))
   const disk = createMemoryDisk()
   const actual = await playAll((overrides) => startBroker({ overrides, disk }))
-  assert.deepEqual(Object.keys(actual), Object.keys(expected))
+  assert.deepEqual(Object.keys(actual).sort(), Object.keys(expected).sort())
   for (const name of Object.keys(expected)) await t.test(name, () => assert.deepEqual(actual[name], expected[name]))
 })
 

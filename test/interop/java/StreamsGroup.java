@@ -6,10 +6,11 @@ import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.*;
 import org.apache.kafka.streams.*;
+import org.apache.kafka.streams.CloseOptions;
 import org.apache.kafka.streams.errors.StreamsUncaughtExceptionHandler.StreamThreadExceptionResponse;
 import org.apache.kafka.streams.kstream.*;
 
-/** Two instances of an application with group.protocol=streams count words. The test that runs it restarts the broker at each "ready". */
+/** Two instances of an application with group.protocol=streams count words; the second one is a static member. The test that runs it restarts the broker at each "ready". */
 public final class StreamsGroup {
   static final int KEYS = 11;
   static final int PARTITIONS = 3;
@@ -23,7 +24,7 @@ public final class StreamsGroup {
     }
   }
 
-  static KafkaStreams start(String stateDir) {
+  static KafkaStreams start(String stateDir, String instanceId) {
     StreamsBuilder builder = new StreamsBuilder();
     builder.stream("words", Consumed.with(Serdes.String(), Serdes.String()))
         .groupBy((key, word) -> word, Grouped.with(Serdes.String(), Serdes.String()))
@@ -33,6 +34,7 @@ public final class StreamsGroup {
     settings.putAll(Map.of("application.id", "word-count", "bootstrap.servers", bootstrap, "group.protocol", "streams",
         "processing.guarantee", "exactly_once_v2", "commit.interval.ms", "100", "state.dir", stateDir));
     settings.put(StreamsConfig.consumerPrefix("auto.offset.reset"), "earliest");
+    if (instanceId != null) settings.put("group.instance.id", instanceId);
     KafkaStreams streams = new KafkaStreams(builder.build(), settings);
     streams.setUncaughtExceptionHandler(error -> {
       error.printStackTrace();
@@ -88,8 +90,8 @@ public final class StreamsGroup {
     try (Admin admin = Admin.create(Map.of("bootstrap.servers", bootstrap))) {
       admin.createTopics(List.of(new NewTopic("words", PARTITIONS, (short) 1), new NewTopic("counted", 1, (short) 1))).all().get();
       write(0, 2_000);
-      KafkaStreams first = start(args[1] + "/first");
-      KafkaStreams second = start(args[1] + "/second");
+      KafkaStreams first = start(args[1] + "/first", null);
+      KafkaStreams second = start(args[1] + "/second", "second");
       awaitTasks(Map.of(first, PARTITIONS, second, PARTITIONS));
       awaitCounts(2_000);
       Set<String> topics = admin.listTopics().names().get();
@@ -98,6 +100,9 @@ public final class StreamsGroup {
       write(2_000, 4_000);
       awaitCounts(4_000);
       second.close(Duration.ofSeconds(20));
+      second = start(args[1] + "/second", "second");
+      awaitTasks(Map.of(first, PARTITIONS, second, PARTITIONS));
+      second.close(CloseOptions.groupMembershipOperation(CloseOptions.GroupMembershipOperation.LEAVE_GROUP).withTimeout(Duration.ofSeconds(20)));
       awaitTasks(Map.of(first, 2 * PARTITIONS));
       write(4_000, 5_000);
       awaitCounts(5_000);

@@ -8,7 +8,7 @@ import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { freePort } from '@odradek/testkit/ports'
-import { kafkaClassPath, quickJava, quickJava44, repositoryRoot } from './toolchains.ts'
+import { kafkaClassPath, quickJava43, quickJava44, repositoryRoot } from './toolchains.ts'
 
 export type BrokerKind = 'odradek' | 'apache'
 
@@ -140,7 +140,7 @@ function launches(
     }
   }
   const onClassPath = ['-cp', classPath ?? kafkaClassPath()]
-  const quick = ['-Xmx1g', ...(classPath?.includes('kafka-4.4.') ? quickJava44() : quickJava())]
+  const quick = ['-Xmx1g', ...(onClassPath[1].includes('kafka-4.4.') ? quickJava44() : quickJava43())]
   return {
     format: {
       program: 'java',

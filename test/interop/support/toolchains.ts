@@ -83,9 +83,16 @@ export const kafkaLibs = once((): string => {
   return dir
 })
 
-export function kafkaClassPath(): string {
-  return join(kafkaLibs(), '*')
+let isKafka44 = false
+
+/** Apache Kafka's brokers, clients, tools and Streams in this process are those of 4.4. Call it before the first one starts. */
+export function useKafka44(): void {
+  isKafka44 = true
 }
+
+export const kafka43ClassPath = (): string => join(kafkaLibs(), '*')
+
+export const kafkaClassPath = (): string => (isKafka44 ? kafka44ClassPath() : kafka43ClassPath())
 
 const lightJava: readonly string[] = ['-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1']
 
@@ -93,7 +100,9 @@ const lightJava: readonly string[] = ['-XX:+UseSerialGC', '-XX:TieredStopAtLevel
  * Flags of Java for processes that live for seconds: little is compiled, and Kafka's classes come from an archive, which saves two thirds of the
  * work of a broker's start. The archive serves class paths that begin with kafkaClassPath(); with others Java silently ignores it.
  */
-export const quickJava = once(() => withClassArchive(kafkaLibs))
+export const quickJava = (): readonly string[] => (isKafka44 ? quickJava44() : quickJava43())
+
+export const quickJava43 = once(() => withClassArchive(kafkaLibs))
 
 /** The same for class paths that begin with kafka44ClassPath(). */
 export const quickJava44 = once(() => withClassArchive(() => dirname(kafka44ClassPath())))
@@ -157,6 +166,7 @@ export function oldClientsClassPath(version: string): string {
 
 /** The class path of Kafka Streams. */
 export function streamsClassPath(): string {
+  if (isKafka44) return kafka44ClassPath()
   const pom = join(repositoryRoot, 'test/interop/java/streams.xml')
   const dir = cached(`kafka-streams-${hashOf(readFileSync(pom))}`, (target) => {
     run('mvn', ['-q', '-B', '-f', pom, 'dependency:copy-dependencies', `-DoutputDirectory=${target}`])
@@ -203,7 +213,7 @@ export const mskClassPath = (): string => mavenClassPath('msk')
 export const tieredClassPath = (): string => kafka44ClassPath() + delimiter + mavenClassPath('tiered')
 
 /** Aiven's plug-in with its back end for folders. It needs a class that Kafka 4.4 has moved, so Kafka is 4.3. */
-export const aivenClassPath = (): string => kafkaClassPath() + delimiter + mavenClassPath('tiered')
+export const aivenClassPath = (): string => kafka43ClassPath() + delimiter + mavenClassPath('tiered')
 
 /** SeaweedFS, which serves S3. */
 export function seaweedProgram(): string {

@@ -43,10 +43,7 @@ function handleStreamsGroupHeartbeat(
   }
   const errorMessage = topicProblem(request)
   if (errorMessage !== undefined) return { errorCode: ErrorCode.STREAMS_INVALID_TOPOLOGY, errorMessage }
-  // Clients of Kafka 4.4 always report the offsets of their tasks. Only warm-up tasks need them, and the assignor gives none.
-  const heartbeat =
-    context.apiVersion >= TASK_OFFSETS_VERSION ? { ...request, taskOffsets: null, taskEndOffsets: null } : request
-  const response = broker.groups.streamsGroupHeartbeat(groupContext(context), heartbeat)
+  const response = broker.groups.streamsGroupHeartbeat(groupContext(context), request)
   const respond = (result: StreamsHeartbeat): Response => ({
     ...withTopics(broker, result, context),
     ...(context.apiVersion >= TASK_OFFSETS_VERSION ? taskOffsetSettings(broker, request.groupId) : {})

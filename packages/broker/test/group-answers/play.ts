@@ -21,12 +21,13 @@ type Start = (overrides: Record<string, string>) => Promise<AsyncDisposable & { 
 const connect = (port: number) => RawClient.connect(port, { answerTimeoutMs: 60_000 })
 
 /** The transcripts by the names of their scripts. */
-export async function playAll(start: Start): Promise<Record<string, string[]>> {
+export async function playAll(start: Start, isWanted = (_name: string) => true): Promise<Record<string, string[]>> {
   const groups = new Map<string, GroupSession>()
   const firstParts = Object.entries(restartScripts).map(([name, [before]]) => [name, before] as const)
   {
     await using broker = await start(overrides)
     for (const [name, script] of [...Object.entries(scripts), ...firstParts]) {
+      if (!isWanted(name)) continue
       const group = await openGroup(broker.port, `g${groups.size}`)
       groups.set(name, group)
       await script(group)

@@ -8,9 +8,13 @@ const ALL = { a: [0, 1, 2, 3] }
 const LEAVE = { memberEpoch: -1 }
 /** The range assignor puts static members first; the order of the others depends on their random ids. */
 const STATIC = { instanceId: 'i' }
+const AWAY = { memberEpoch: -2, ...STATIC }
 const NO_WAIT = { maxWaitMs: 50 }
 /** No test lasts that long. */
 const LONG_MS = 600_000
+
+const taskOffsets = (offsets: Record<number, number>) =>
+  Object.entries(offsets).map(([partition, offset]) => ({ subtopologyId: '0', partition: Number(partition), offset }))
 
 export const overrides: Record<string, string> = {
   'group.initial.rebalance.delay.ms': '0',
@@ -200,6 +204,67 @@ export const scripts: Record<string, Script> = {
     await group.configure({ 'streams.initial.rebalance.delay.ms': 0 })
     await group.streams('m1')
   },
+  'a static streams member that is replaced': async (group) => {
+    const process = { ...STATIC, processId: 'p' }
+    await group.streams('m1', { instanceId: ' ' })
+    await group.streams('m1', { ...process, userEndpoint: { host: 'h', port: 1 } })
+    await group.streams('m2', process)
+    await group.streams('m2', { ...STATIC, memberEpoch: 2 })
+    await group.streams('m2', AWAY)
+    await group.streams('m1', { instanceId: 'other' })
+    await group.streams('m1', { memberEpoch: -2 })
+    await group.streams('m1', { ...AWAY, memberEpoch: -3 })
+    await group.streams('m1', { ...STATIC, rebalanceTimeoutMs: 200_000 })
+    await group.describeStreams()
+    await group.streams('m1', AWAY)
+    await group.streams('m1', AWAY)
+    await group.streams('m1', { ...STATIC, memberEpoch: 2 })
+    await group.commit('m1', { a: [0] }, { epoch: 2 })
+    await group.describeStreams()
+    await group.delete()
+    await group.streams('m2', process)
+    await group.describeStreams()
+    await group.commit('m2', { a: [0] }, { epoch: 1 })
+    await group.streams('m1', { ...STATIC, memberEpoch: 2 })
+    await group.streams('m2', AWAY)
+    await group.streams('m3', STATIC)
+    await group.streams('m3', { ...STATIC, rackId: 'r' })
+    await group.streams('m3', { ...STATIC, ...LEAVE })
+    await group.describeStreams()
+    await group.streams('m4', process)
+  },
+  'a static streams member that leaves a full group while it revokes': async (group) => {
+    const process = { ...STATIC, processId: 'p' }
+    await group.topic('changelog', 4)
+    await group.streams('m1', process)
+    await group.streams('m1', { ...STATIC, rackId: 'r' })
+    await group.streams('m2', { taskOffsets: taskOffsets({ 2: 1 }) })
+    await group.streams('m3', { taskOffsets: taskOffsets({ 3: 1 }) })
+    await group.streams('m1', { ...STATIC, owned: { active: ALL.a } })
+    await group.streams('m1', AWAY)
+    await group.streams('m1', { ...STATIC, memberEpoch: 3, owned: {} })
+    await group.streams('m4', { instanceId: 'other' })
+    await group.streams('m4', process)
+    await group.describeStreams()
+  },
+  'streams members get the tasks whose state they have': async (group) => {
+    await group.topic('changelog', 4)
+    await group.streams('m1')
+    await group.streams('m1', { taskOffsets: taskOffsets({ 1: 5 }), taskEndOffsets: taskOffsets({ 1: 9 }) })
+    await group.configure({ 'streams.assignment.interval.ms': LONG_MS })
+    await group.streams('m2', { taskOffsets: taskOffsets({ 0: 7, 2: 1, 3: 7 }) })
+    await group.streams('m3', { taskOffsets: taskOffsets({ 1: 7, 2: 8 }) })
+    await group.streams('m1', { taskOffsets: taskOffsets({ 1: 6 }) })
+    await group.streams('m1', { taskEndOffsets: [...taskOffsets({ 1: 6 }), ...taskOffsets({ 1: 7 })] })
+    await group.streams('m1', { owned: {}, warmupTasks: [{ subtopologyId: '0', partitions: [1] }] })
+    await group.streams('m1', { owned: {}, warmupTasks: [{ subtopologyId: '0', partitions: [4] }] })
+    await group.describeStreams()
+    await group.streams('m1', LEAVE)
+    await group.configure({ 'streams.assignment.interval.ms': 0 })
+    await group.streams('m2')
+    await group.streams('m3')
+    await group.describeStreams()
+  },
   'standbys that are set while a streams group runs': async (group) => {
     await group.topic('changelog', 4)
     await group.streams('m1')
@@ -376,6 +441,19 @@ export const restartScripts: Record<string, [Script, Script]> = {
     async (group) => {
       await group.describeStreams()
       await group.streams('m1')
+    }
+  ],
+  'a static streams member that is away': [
+    async (group) => {
+      await group.streams('m1', { ...STATIC, processId: 'p' })
+      await group.streams('m1', AWAY)
+      await group.streams('m2', { ...STATIC, processId: 'p' })
+      await group.streams('m2', AWAY)
+    },
+    async (group) => {
+      await group.streams('m3', { ...STATIC, processId: 'p' })
+      await group.streams('m4', STATIC)
+      await group.describeStreams()
     }
   ],
   'a share member whose subscription is newer than its partitions': [

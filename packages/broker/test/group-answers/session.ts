@@ -25,6 +25,14 @@ const tasksText = (tasks: Tasks | null): string =>
     ? '-'
     : `[${tasks.map(({ subtopologyId, partitions }) => `${subtopologyId}_${sorted(partitions)}`).sort()}]`
 
+function streamsDetails(member: kafka.StreamsGroupDescribeResponse['groups'][number]['members'][number]): string {
+  const offsets = [member.taskOffsets, member.taskEndOffsets].map((list) =>
+    list.map(({ subtopologyId, partition, offset }) => `${subtopologyId}_${partition}@${offset}`)
+  )
+  const endpoint = member.userEndpoint === null ? '' : ` on port ${member.userEndpoint.port}`
+  return `${member.instanceId === null ? '' : ` as ${member.instanceId}`}${endpoint}${offsets.flat().length === 0 ? '' : ` offsets ${offsets.join(' of ')}`}`
+}
+
 export class GroupSession {
   readonly transcript: string[] = []
   readonly groupId: string
@@ -566,7 +574,8 @@ export class GroupSession {
       await this.client.call(kafka.StreamsGroupDescribeRequest, kafka.StreamsGroupDescribeResponse, 0, body)
     ).groups
     const members = group.members.map(
-      (each) => `${each.memberId} at ${each.memberEpoch} ${tasksText(each.assignment.activeTasks)}`
+      (each) =>
+        `${each.memberId} at ${each.memberEpoch} ${tasksText(each.assignment.activeTasks)}${streamsDetails(each)}`
     )
     return this.#described('streams', group, members)
   }

@@ -8,6 +8,7 @@ import {
 import type { HeldPartitions, Partitions } from '../consumer/member.ts'
 import type { GroupState } from '../group/group-state.ts'
 import type { StreamsMember } from './member.ts'
+import type { TaskOffsetReport } from './task-offsets.ts'
 import { listTasks } from './tasks.ts'
 import { type ConfiguredTopology, configureTopology } from './topology.ts'
 
@@ -27,7 +28,11 @@ export function describeStreamsGroup(
   }
   const topology = group.topologyAt(committedOffset)
   const members = Array.from(group.members.values(committedOffset), (member) =>
-    describeMember(member, group.targetAssignment(member.memberId, committedOffset))
+    describeMember(
+      member,
+      group.targetAssignment(member.memberId, committedOffset),
+      state.streams.taskOffsets.get(groupId, member.memberId)
+    )
   )
   return {
     ...streamsGroupError(groupId, ErrorCode.NONE, null),
@@ -69,7 +74,8 @@ function describeTopology(
 
 function describeMember(
   { memberId, epoch, profile, assigned }: StreamsMember,
-  target: Partitions
+  target: Partitions,
+  { taskOffsets, taskEndOffsets }: TaskOffsetReport
 ): DescribedStreamsGroup['members'][number] {
   return {
     memberId,
@@ -82,8 +88,8 @@ function describeMember(
     processId: profile.processId,
     userEndpoint: profile.userEndpoint,
     clientTags: profile.clientTags,
-    taskOffsets: [],
-    taskEndOffsets: [],
+    taskOffsets: [...taskOffsets],
+    taskEndOffsets: [...taskEndOffsets],
     assignment: describeTasks(assigned),
     targetAssignment: describeTasks(target),
     isClassic: false

@@ -6,13 +6,17 @@ import { listTasks, type TaskKind } from './tasks.ts'
 import type { ConfiguredTopology } from './topology.ts'
 import type { ServedPartitions, StreamsWork } from './work.ts'
 
-/** The partitions of members with an endpoint; `member` replaces its stored state. */
+/** The partitions of members with an endpoint; `member` replaces the one that is stored as `storedId`. */
 export function servedPartitions(
   group: StreamsGroup,
   member: StreamsMember,
-  { work, topology }: { readonly work: StreamsWork; readonly topology: ConfiguredTopology }
+  {
+    work,
+    topology,
+    storedId
+  }: { readonly work: StreamsWork; readonly topology: ConfiguredTopology; readonly storedId: string }
 ): ServedPartitions[] {
-  const members = [...group.members.values()].filter(({ memberId }) => memberId !== member.memberId)
+  const members = group.membersExcept(member.memberId, storedId)
   return [...members, member].flatMap((each) => {
     const { userEndpoint } = each.profile
     if (userEndpoint === null) return []

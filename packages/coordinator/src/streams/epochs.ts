@@ -14,7 +14,7 @@ import type { GroupRecord } from '../group/records.ts'
 import { DONE, type GroupStep } from '../group/result.ts'
 import { isRevoking, type StreamsMember } from './member.ts'
 import { type StreamsGroupRecord, streamsRecord } from './records.ts'
-import { assignTasks } from './sticky-assignor.ts'
+import { type AssignedStreamsMember, assignTasks } from './sticky-assignor.ts'
 import { type AssignmentConfigs, memberTombstones, type StreamsGroup } from './streams-group.ts'
 import { listTasks, NO_TASKS } from './tasks.ts'
 import { type ConfiguredTopology, subtopologyTopics } from './topology.ts'
@@ -69,6 +69,8 @@ function isSameConfigs(a: AssignmentConfigs, b: AssignmentConfigs): boolean {
 interface Wanted {
   /** The member after the change. */
   readonly member: StreamsMember
+  /** The id under which the group has the member; another one while a static member is replaced. */
+  readonly storedId: string
   readonly configured: ConfiguredTopology
   readonly epoch: number
   /** The assignment adds its records here. */
@@ -86,7 +88,7 @@ interface Assigned {
 export function assign(
   state: GroupState,
   group: StreamsGroup,
-  { member, configured, epoch, records }: Wanted
+  { member, storedId, configured, epoch, records }: Wanted
 ): Assigned {
   const { groupId, targetEpoch } = group
   const { timers } = state.environment
@@ -95,11 +97,12 @@ export function assign(
     timers.schedule(delayTimer(groupId), initialDelayMs, () => assignDelayed(state, groupId))
   if (timers.has(delayTimer(groupId)))
     return { targetEpoch, target: NO_TASKS, delay: 'More members are expected to join.' }
-  if (epoch === targetEpoch) return { targetEpoch, target: group.targetAssignment(member.memberId) }
+  if (epoch === targetEpoch) return { targetEpoch, target: group.targetAssignment(storedId) }
   if (state.now - group.targetTimestampMs < assignmentIntervalMs)
-    return { targetEpoch, target: group.targetAssignment(member.memberId), delay: 'Tasks were assigned a moment ago.' }
-  const members = [...group.members.values()].filter(({ memberId }) => memberId !== member.memberId)
-  const assignment = newAssignment(state, group, [...members, member], configured)
+    return { targetEpoch, target: group.targetAssignment(storedId), delay: 'Tasks were assigned a moment ago.' }
+  const others = group.membersExcept(member.memberId, storedId).map((other) => assignable(state, group, other))
+  const own = { ...assignable(state, group, member), current: group.targetAssignment(storedId) }
+  const assignment = newAssignment(state, group, [...others, own], configured)
   records.push(...assignmentRecords(state, group, epoch, assignment))
   return { targetEpoch: epoch, target: assignment.get(member.memberId) ?? NO_TASKS }
 }
@@ -110,24 +113,30 @@ function assignDelayed(state: GroupState, groupId: string): GroupStep {
   if (group?.type !== 'streams' || group.isEmpty() || group.topology === undefined || group.epoch <= group.targetEpoch)
     return DONE
   const configured = state.streams.of(group).configure(group.topology, state.image())
-  const assignment = newAssignment(state, group, [...group.members.values()], configured)
+  const members = Array.from(group.members.values(), (member) => assignable(state, group, member))
+  const assignment = newAssignment(state, group, members, configured)
   return { records: assignmentRecords(state, group, group.epoch, assignment), response: undefined }
+}
+
+function assignable(
+  state: GroupState,
+  group: StreamsGroup,
+  { memberId, profile }: StreamsMember
+): AssignedStreamsMember {
+  const { taskOffsets } = state.streams.taskOffsets.get(group.groupId, memberId)
+  return { memberId, processId: profile.processId, current: group.targetAssignment(memberId), taskOffsets }
 }
 
 function newAssignment(
   state: GroupState,
   group: StreamsGroup,
-  members: readonly StreamsMember[],
+  members: readonly AssignedStreamsMember[],
   { subtopologies, problem }: ConfiguredTopology
 ): ReadonlyMap<string, Partitions> {
   if (subtopologies === undefined || problem !== undefined)
     return new Map(members.map(({ memberId }) => [memberId, NO_TASKS]))
   return assignTasks({
-    members: members.map(({ memberId, profile }) => ({
-      memberId,
-      processId: profile.processId,
-      current: group.targetAssignment(memberId)
-    })),
+    members,
     subtopologies,
     standbyReplicas: state.streamsSettings(group.groupId).standbyReplicas
   })
@@ -143,16 +152,19 @@ function assignmentRecords(
   const records: StreamsGroupRecord[] = []
   for (const [memberId, tasks] of assignment) {
     if (group.targets.has(memberId) && areSame(tasks, group.targetAssignment(memberId))) continue
-    const value = StreamsGroupTargetAssignmentMemberValue.create({
-      activeTasks: listTasks(tasks, 'active'),
-      standbyTasks: listTasks(tasks, 'standby'),
-      warmupTasks: listTasks(tasks, 'warmup')
-    })
-    records.push(streamsRecord('target', groupId, memberId, value))
+    records.push(streamsRecord('target', groupId, memberId, targetValue(tasks)))
   }
   const value = StreamsGroupTargetAssignmentMetadataValue.create({ assignmentEpoch, assignmentTimestamp: state.now })
   records.push(streamsRecord('targetEpoch', groupId, '', value))
   return records
+}
+
+export function targetValue(tasks: Partitions): StreamsGroupTargetAssignmentMemberValue {
+  return StreamsGroupTargetAssignmentMemberValue.create({
+    activeTasks: listTasks(tasks, 'active'),
+    standbyTasks: listTasks(tasks, 'standby'),
+    warmupTasks: listTasks(tasks, 'warmup')
+  })
 }
 
 /** The member's session continues until its removal is written, because the log may refuse it. */
@@ -164,13 +176,17 @@ export function removeMember(state: GroupState, group: StreamsGroup, memberId: s
     validatedTopologyEpoch: basis.validatedTopologyEpoch,
     lastAssignmentConfigs: basis.assignmentConfigs
   })
+  const records = [...memberTombstones(groupId, memberId), streamsRecord('group', groupId, '', value)]
+  // An empty group has nothing to assign, and its next member does not wait for the assignment interval.
+  const assigned = StreamsGroupTargetAssignmentMetadataValue.create({ assignmentEpoch: value.epoch })
+  if (group.members.size === 1) records.push(streamsRecord('targetEpoch', groupId, '', assigned))
   return {
-    records: [...memberTombstones(groupId, memberId), streamsRecord('group', groupId, '', value)],
+    records,
     response: undefined,
     onAppended: (errorCode) => {
       if (errorCode !== ErrorCode.NONE) scheduleSession(state, groupId, memberId)
       else {
-        cancelTimers(state, groupId, memberId)
+        forgetMember(state, groupId, memberId)
         if (group.isEmpty()) state.streams.of(group).shutdownRequester = undefined
       }
     }
@@ -217,7 +233,9 @@ export function resumeStreamsMembers(state: GroupState, group: StreamsGroup): vo
   }
 }
 
-export function cancelTimers(state: GroupState, groupId: string, memberId: string): void {
+/** Drops what is only in memory. */
+export function forgetMember(state: GroupState, groupId: string, memberId: string): void {
+  state.streams.taskOffsets.delete(groupId, memberId)
   state.environment.timers.cancel(revocationTimer(groupId, memberId))
   state.environment.timers.cancel(sessionTimer(groupId, memberId))
 }
@@ -231,6 +249,8 @@ function putOut(
 ): GroupStep {
   const group = state.groups.get(groupId)
   const member = group?.type === 'streams' ? group.members.get(memberId) : undefined
+  // The log may have refused the member's first records.
+  if (member === undefined) state.streams.taskOffsets.delete(groupId, memberId)
   if (group?.type !== 'streams' || member === undefined || !isStill(member)) return DONE
   state.log('INFO', groupId, `member ${JSON.stringify(memberId)} is removed: ${reason}`)
   return removeMember(state, group, memberId)

@@ -9,16 +9,26 @@ import {
   StreamsGroupHeartbeatResponse,
   StreamsGroupTopologyValue
 } from '@odradek/protocol'
+import { LEAVE_EPOCH, STATIC_LEAVE_EPOCH } from '../consumer/member.ts'
 import { holdsSame, reconcile } from '../consumer/reconcile.ts'
 import type { GroupRequestContext } from '../group/context.ts'
 import type { GroupState } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
 import { type GroupResult, respondWith } from '../group/result.ts'
 import { servedPartitions } from './endpoints.ts'
-import { assign, beginEpoch, removeMember, scheduleRevocation, scheduleSession } from './epochs.ts'
-import { describeItself, newStreamsMember, progressValue, type StreamsMember } from './member.ts'
+import { assign, beginEpoch, forgetMember, removeMember, scheduleRevocation, scheduleSession } from './epochs.ts'
+import {
+  describeItself,
+  hasSameEndpoint,
+  isAssignedAlike,
+  newStreamsMember,
+  progressValue,
+  type StreamsMember
+} from './member.ts'
 import { streamsRecord } from './records.ts'
+import { findReplaced, instanceProblem, replaceMember, temporaryLeaveRecord } from './static-members.ts'
 import { StreamsGroup } from './streams-group.ts'
+import { findRepeatedTask } from './task-offsets.ts'
 import { listTasks, type TaskIds, type TaskLists, tasksFrom } from './tasks.ts'
 import { type ConfiguredTopology, type NewTopic, type Status, StreamsStatus, topologyProblem } from './topology.ts'
 
@@ -32,7 +42,6 @@ export interface StreamsHeartbeat {
   readonly newTopics: readonly NewTopic[]
 }
 
-const LEAVE_EPOCH = -1
 const NO_TOPICS: readonly NewTopic[] = []
 
 export function streamsGroupHeartbeat(
@@ -45,12 +54,21 @@ export function streamsGroupHeartbeat(
   const opened = openGroup(state, request)
   if ('errorCode' in opened) return respondWith(refusedStreams(opened))
   const { group, records } = opened
-  const member = group.members.get(request.memberId)
-  const refusal = memberProblem(state, group, member, request)
+  const replaced = findReplaced(group, request)
+  const member = replaced ?? group.members.get(request.memberId)
+  const refusal = instanceProblem(group, request) ?? memberProblem(state, group, member, request)
   if (refusal !== undefined) return respondWith(refusedStreams(refusal))
-  if (request.memberEpoch !== LEAVE_EPOCH)
+  if (member !== undefined && request.memberEpoch < 0) return leave(state, group, member, request)
+  if (replaced === undefined)
     return beat(state, group, member ?? newStreamsMember(request.memberId), { context, request, records: [...records] })
-  return leave(state, group, request)
+  const next = replaceMember(group, replaced, request.memberId)
+  const result = beat(state, group, next.member, { context, request, records: next.records, replaced })
+  if (replaced.memberId === request.memberId) return result
+  const onAppended = (errorCode: number): void => {
+    const isReplaced = errorCode === ErrorCode.NONE && !group.members.has(replaced.memberId)
+    if (isReplaced) forgetMember(state, group.groupId, replaced.memberId)
+  }
+  return { ...result, onAppended }
 }
 
 export function refusedStreams({ errorCode, errorMessage }: Refusal): StreamsHeartbeat {
@@ -66,17 +84,18 @@ function invalid(errorMessage: string): Refusal {
 function requestProblem(request: Request): Refusal | undefined {
   const { groupId, memberId, memberEpoch, instanceId, rackId, topology, activeTasks, standbyTasks, warmupTasks } =
     request
-  // Apache Kafka 4.3 knows these fields and refuses them too.
-  if (instanceId !== null) return invalid('A streams group has no static members yet.')
-  if (request.taskOffsets !== null || request.taskEndOffsets !== null)
-    return invalid('Offsets of tasks are not supported yet.')
-  if (warmupTasks !== null && warmupTasks.length > 0) return invalid('Warm-up tasks are not supported yet.')
   if (topology?.subtopologies.some(({ sourceTopicRegex }) => sourceTopicRegex.length > 0))
     return invalid('Expressions for source topics are not supported yet.')
   if (memberId.trim() === '') return invalid('The member id is empty.')
   if (groupId.trim() === '') return invalid('The group id is empty.')
   if (rackId?.trim() === '') return invalid('The rack id is empty.')
-  if (memberEpoch < LEAVE_EPOCH) return invalid(`${memberEpoch} is not a member epoch.`)
+  if (instanceId?.trim() === '') return invalid('The instance id is empty; a dynamic member sends none.')
+  if (memberEpoch < STATIC_LEAVE_EPOCH) return invalid(`${memberEpoch} is not a member epoch.`)
+  if (memberEpoch === STATIC_LEAVE_EPOCH && instanceId === null)
+    return invalid('Only a static member can leave temporarily, and it must send its instance id.')
+  const repeated = findRepeatedTask(request)
+  if (repeated !== undefined)
+    return invalid(`The task ${repeated.subtopologyId}_${repeated.partition} has two offsets.`)
   const lists = [activeTasks, standbyTasks, warmupTasks]
   if (lists.some((list) => list !== null) && lists.includes(null))
     return invalid('A member must send its tasks of all kinds or of none.')
@@ -126,7 +145,7 @@ function memberProblem(
   }
   if (memberEpoch <= 0 || memberEpoch === member.epoch) return undefined
   // The response with the new epoch was lost: the member has no tasks beyond its assignment.
-  if (memberEpoch === member.previousEpoch && holdsAll(member, request)) return undefined
+  if (memberEpoch === member.previousEpoch && memberEpoch < member.epoch && holdsAll(member, request)) return undefined
   const errorMessage = `The member ${memberId} sent epoch ${memberEpoch}, but has epoch ${member.epoch}: it must give up its tasks and rejoin.`
   return { errorCode: ErrorCode.FENCED_MEMBER_EPOCH, errorMessage }
 }
@@ -149,7 +168,9 @@ function ownedTasks({ activeTasks, standbyTasks, warmupTasks }: Request): Return
 function strangeTask(request: Request, { subtopologies }: ConfiguredTopology): Refusal | undefined {
   if (subtopologies === undefined) return undefined
   const counts = new Map(subtopologies.map(({ subtopologyId, taskCount }) => [subtopologyId, taskCount]))
-  const lists: readonly TaskIds[] = [...(request.activeTasks ?? []), ...(request.standbyTasks ?? [])]
+  const lists: readonly TaskIds[] = [request.activeTasks, request.standbyTasks, request.warmupTasks].flatMap(
+    (list) => list ?? []
+  )
   for (const { subtopologyId, partitions } of lists) {
     const count = counts.get(subtopologyId) ?? 0
     const strange = partitions.find((partition) => partition < 0 || partition >= count)
@@ -165,13 +186,15 @@ interface Beat {
   readonly request: Request
   /** The heartbeat adds its records here. */
   readonly records: GroupRecord[]
+  /** The static member whose tasks this one takes over. The group still has it. */
+  readonly replaced?: StreamsMember
 }
 
 function beat(
   state: GroupState,
   group: StreamsGroup,
   before: StreamsMember,
-  { context, request, records }: Beat
+  { context, request, records, replaced }: Beat
 ): GroupResult<StreamsHeartbeat> {
   const { groupId } = group
   const { memberId } = before
@@ -179,7 +202,7 @@ function beat(
   const described = describeItself(before, context, request)
   const shortage = described === before ? undefined : state.shortage(request.groupId)
   if (shortage !== undefined) return respondWith(refusedStreams(shortage))
-  const isNew = !group.members.has(memberId)
+  const isNew = replaced === undefined && !group.members.has(memberId)
   if (isNew || described !== before) records.push(streamsRecord('member', groupId, memberId, described.profile))
   const topology = resolveTopology(group, request)
   if (topology === undefined)
@@ -188,8 +211,17 @@ function beat(
   const configured = work.configure(topology, state.image())
   const strange = strangeTask(request, configured)
   if (strange !== undefined) return respondWith(refusedStreams(strange))
-  const epoch = beginEpoch(state, group, { topology, configured, isChanged: isNew || described !== before, records })
-  const { targetEpoch, target, delay } = assign(state, group, { member: described, configured, epoch, records })
+  state.streams.taskOffsets.update(groupId, memberId, request)
+  const isChanged = isNew || (request.instanceId === null ? described !== before : !isAssignedAlike(before, described))
+  const epoch = beginEpoch(state, group, { topology, configured, isChanged, records })
+  const storedId = replaced?.memberId ?? memberId
+  const { targetEpoch, target, delay } = assign(state, group, {
+    member: described,
+    storedId,
+    configured,
+    epoch,
+    records
+  })
   const isHeldByOther = (key: string, partition: number): boolean =>
     group.isTaken(key, partition, described.profile.processId)
   const member = reconcile(described, { targetEpoch, target, isHeldByOther, owned: ownedTasks(request) })
@@ -200,7 +232,8 @@ function beat(
   scheduleSession(state, groupId, memberId)
   if (request.shutdownApplication) work.shutdownRequester ??= memberId
   const hasNews = request.memberEpoch === 0 || !holdsSame(before.assigned, member.assigned)
-  if (hasNews && member.profile.userEndpoint !== null) work.endpointEpoch++
+  if ((hasNews && member.profile.userEndpoint !== null) || !hasSameEndpoint(before.profile, member.profile))
+    work.endpointEpoch++
   const isStale = described.profile.topologyEpoch < topology.epoch
   const response = StreamsGroupHeartbeatResponse.create({
     memberId,
@@ -212,7 +245,7 @@ function beat(
     partitionsByUserEndpoint:
       work.endpointEpoch === request.endpointInformationEpoch
         ? null
-        : servedPartitions(group, member, { work, topology: configured }),
+        : servedPartitions(group, member, { work, topology: configured, storedId }),
     status: [
       ...(isStale ? [staleStatus(described.profile.topologyEpoch, topology.epoch)] : []),
       ...(delay === undefined ? [] : [{ statusCode: StreamsStatus.ASSIGNMENT_DELAYED, statusDetail: delay }]),
@@ -266,10 +299,17 @@ function shutdownStatus(memberId: string): Status {
 function leave(
   state: GroupState,
   group: StreamsGroup,
+  member: StreamsMember,
   { memberId, memberEpoch, shutdownApplication }: Request
 ): GroupResult<StreamsHeartbeat> {
   if (shutdownApplication) state.streams.of(group).shutdownRequester ??= memberId
-  state.log('INFO', group.groupId, `member ${JSON.stringify(memberId)} left`)
-  const response = StreamsGroupHeartbeatResponse.create({ memberId, memberEpoch })
-  return { ...removeMember(state, group, memberId), response: { response, newTopics: NO_TOPICS } }
+  const isForGood = memberEpoch === LEAVE_EPOCH
+  state.log('INFO', group.groupId, `member ${JSON.stringify(memberId)} left${isForGood ? '' : ' for a while'}`)
+  const response = {
+    response: StreamsGroupHeartbeatResponse.create({ memberId, memberEpoch, status: [] }),
+    newTopics: NO_TOPICS
+  }
+  return isForGood
+    ? { ...removeMember(state, group, memberId), response }
+    : { records: [temporaryLeaveRecord(group, member)], response }
 }

@@ -21,7 +21,7 @@ const STATE_OFFSET = 1
 export function newStreamsMember(memberId: string): StreamsMember {
   return {
     memberId,
-    profile: StreamsGroupMemberMetadataValue.create({ topologyEpoch: -1 }),
+    profile: StreamsGroupMemberMetadataValue.create({ instanceId: null, rackId: null, topologyEpoch: -1 }),
     ...NEW_PROGRESS,
     previousEpoch: 0
   }
@@ -38,14 +38,16 @@ export function describeItself(
     ...profile,
     clientId,
     clientHost,
+    instanceId: request.instanceId ?? profile.instanceId,
     rackId: request.rackId ?? profile.rackId,
     rebalanceTimeoutMs: request.rebalanceTimeoutMs === -1 ? profile.rebalanceTimeoutMs : request.rebalanceTimeoutMs,
     topologyEpoch: request.topology?.epoch ?? profile.topologyEpoch,
     processId: request.processId ?? profile.processId,
-    userEndpoint: request.userEndpoint ?? profile.userEndpoint,
+    userEndpoint: request.userEndpoint ?? (request.memberEpoch === 0 ? null : profile.userEndpoint),
     clientTags: request.clientTags === null ? profile.clientTags : sortedByKey(request.clientTags)
   }
-  return isSameProfile(next, profile) ? member : { ...member, profile: next }
+  const described = { ...member, profile: next }
+  return isSameProfile(next, profile) && isAssignedAlike(described, member) ? member : described
 }
 
 function sortedByKey<T extends { readonly key: string }>(tags: readonly T[]): T[] {
@@ -54,14 +56,24 @@ function sortedByKey<T extends { readonly key: string }>(tags: readonly T[]): T[
 
 function isSameProfile(a: StreamsGroupMemberMetadataValue, b: StreamsGroupMemberMetadataValue): boolean {
   return (
+    a.instanceId === b.instanceId &&
     a.clientId === b.clientId &&
     a.clientHost === b.clientHost &&
-    a.rackId === b.rackId &&
     a.rebalanceTimeoutMs === b.rebalanceTimeoutMs &&
+    hasSameEndpoint(a, b)
+  )
+}
+
+export function hasSameEndpoint(a: StreamsGroupMemberMetadataValue, b: StreamsGroupMemberMetadataValue): boolean {
+  return a.userEndpoint?.host === b.userEndpoint?.host && a.userEndpoint?.port === b.userEndpoint?.port
+}
+
+/** Compares what an assignor may depend on. Other changes of a static member start no rebalance. */
+export function isAssignedAlike({ profile: a }: StreamsMember, { profile: b }: StreamsMember): boolean {
+  return (
+    a.rackId === b.rackId &&
     a.topologyEpoch === b.topologyEpoch &&
     a.processId === b.processId &&
-    a.userEndpoint?.host === b.userEndpoint?.host &&
-    a.userEndpoint?.port === b.userEndpoint?.port &&
     a.clientTags.length === b.clientTags.length &&
     a.clientTags.every(
       ({ key, value }, index) => key === b.clientTags[index].key && value === b.clientTags[index].value

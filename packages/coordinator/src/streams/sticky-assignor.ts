@@ -2,6 +2,7 @@
 // process with the lowest load for its number of members. Standbys are on other processes than the active task. No member gets more than
 // its share while another has less.
 import type { Partitions } from '../consumer/member.ts'
+import type { TaskOffset } from './task-offsets.ts'
 import { keyOfTasks, kindOfTasks, subtopologyOfTasks, type TaskKind } from './tasks.ts'
 
 export interface AssignedStreamsMember {
@@ -9,6 +10,8 @@ export interface AssignedStreamsMember {
   readonly processId: string
   /** The member's tasks in the last assignment. */
   readonly current: Partitions
+  /** The state on the member's disk, which it may have without the task. */
+  readonly taskOffsets?: readonly TaskOffset[]
 }
 
 export interface AssignableSubtopology {
@@ -37,12 +40,6 @@ export function assignTasks(options: {
   work.assignActive(tasks)
   work.assignStandbys(standbys, standbyReplicas)
   return new Map(work.workers.map(({ memberId, tasks: given }) => [memberId, given]))
-}
-
-interface Task {
-  readonly id: string
-  readonly subtopologyId: string
-  readonly partition: number
 }
 
 function subtopologyTasks({ subtopologyId, taskCount }: AssignableSubtopology): Task[] {
@@ -99,6 +96,7 @@ class Assignment {
   readonly #shareOfAll: Share
   /** The previous owners by task. */
   readonly #owners = new Map<string, Worker>()
+  /** The members with a copy of a task's state: its standbys, and then the others from the highest offset on. */
   readonly #standbys = new Map<string, Worker[]>()
 
   constructor(members: readonly AssignedStreamsMember[], tasks: { readonly active: number; readonly all: number }) {
@@ -118,6 +116,22 @@ class Assignment {
       return worker
     })
     for (const process of byProcess.values()) this.#processes.push(process)
+    this.#rankCopies(members)
+  }
+
+  #rankCopies(members: readonly AssignedStreamsMember[]): void {
+    const reports = members.flatMap(({ taskOffsets = [] }, index) =>
+      taskOffsets.map(({ subtopologyId, partition, offset }) => ({
+        id: taskId(subtopologyId, partition),
+        offset,
+        worker: this.workers[index]
+      }))
+    )
+    for (const [id, copies] of Map.groupBy(reports, (report) => report.id)) {
+      const ranked = copies.sort((a, b) => b.offset - a.offset).map(({ worker }) => worker)
+      const standbys = new Set(this.#standbys.get(id))
+      this.#standbys.set(id, [...new Set([...ranked.filter((worker) => standbys.has(worker)), ...standbys, ...ranked])])
+    }
   }
 
   #remember(worker: Worker, current: Partitions): void {

@@ -33,12 +33,15 @@ export class StreamsGroup extends AssignedGroup<StreamsMember, Partitions> {
   readonly #basis: TimelineCell<Basis>
   /** Member ids by task. Standbys and warm-ups have several. */
   readonly #holders: TimelineMap<string, readonly string[]>
+  /** Member ids by instance id. */
+  readonly #staticMembers: TimelineMap<string, string>
 
   constructor(registry: SnapshotRegistry, groupId: string) {
     super(registry, groupId)
     this.#topology = new TimelineCell(registry, undefined)
     this.#basis = new TimelineCell(registry, NO_BASIS)
     this.#holders = new TimelineMap(registry)
+    this.#staticMembers = new TimelineMap(registry)
   }
 
   /** Undefined only while the group's first records are replayed. */
@@ -61,6 +64,15 @@ export class StreamsGroup extends AssignedGroup<StreamsMember, Partitions> {
     if (this.epochAt(offset) > targetEpoch) return 'Assigning'
     for (const member of this.members.values(offset)) if (!isReconciled(member, targetEpoch)) return 'Reconciling'
     return 'Stable'
+  }
+
+  staticMember(instanceId: string): StreamsMember | undefined {
+    const memberId = this.#staticMembers.get(instanceId)
+    return memberId === undefined ? undefined : this.members.get(memberId)
+  }
+
+  membersExcept(...memberIds: string[]): StreamsMember[] {
+    return [...this.members.values()].filter(({ memberId }) => !memberIds.includes(memberId))
   }
 
   targetAssignment(memberId: string, offset?: number): Partitions {
@@ -96,7 +108,10 @@ export class StreamsGroup extends AssignedGroup<StreamsMember, Partitions> {
         break
       case 'member': {
         const member = this.members.get(of)
-        if (record.value !== null) this.members.set(of, { ...(member ?? newStreamsMember(of)), profile: record.value })
+        // Earlier releases stored an empty instance id for dynamic members.
+        const profile = record.value?.instanceId === '' ? { ...record.value, instanceId: null } : record.value
+        this.#replayInstance(of, { before: member?.profile.instanceId ?? null, after: profile?.instanceId ?? null })
+        if (profile !== null) this.members.set(of, { ...(member ?? newStreamsMember(of)), profile })
         else if (member !== undefined) {
           this.#release(member)
           this.members.delete(of)
@@ -125,6 +140,11 @@ export class StreamsGroup extends AssignedGroup<StreamsMember, Partitions> {
       streamsRecord('topology', groupId, '', null),
       streamsRecord('group', groupId, '', null)
     ]
+  }
+
+  #replayInstance(memberId: string, { before, after }: Record<'before' | 'after', string | null>): void {
+    if (before !== null && this.#staticMembers.get(before) === memberId) this.#staticMembers.delete(before)
+    if (after !== null) this.#staticMembers.set(after, memberId)
   }
 
   #replayHeld(memberId: string, progress: MemberProgress): void {

@@ -4,7 +4,7 @@ import { type Committer, type Group, isBareTransaction } from '../group/group.ts
 import type { GroupState } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
 import type { CommittedOffset } from '../offsets/offset-store.ts'
-import { cancelTimers, delayTimer } from './epochs.ts'
+import { delayTimer, forgetMember } from './epochs.ts'
 import type { StreamsGroup } from './streams-group.ts'
 import { keyOfTasks } from './tasks.ts'
 import { sourceTopics } from './topology.ts'
@@ -83,7 +83,7 @@ export class StreamsView implements Group {
   }
 
   remove(): readonly GroupRecord[] {
-    for (const memberId of this.#group.members.keys()) cancelTimers(this.#state, this.#group.groupId, memberId)
+    for (const memberId of this.#group.members.keys()) forgetMember(this.#state, this.#group.groupId, memberId)
     this.#state.environment.timers.cancel(delayTimer(this.#group.groupId))
     return this.#group.tombstones()
   }

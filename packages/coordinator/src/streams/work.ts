@@ -4,6 +4,7 @@ import type { MetadataImage } from '@odradek/metadata'
 import type { messages, StreamsGroupTopologyValue } from '@odradek/protocol'
 import type { StreamsMember } from './member.ts'
 import type { StreamsGroup } from './streams-group.ts'
+import { TaskOffsets } from './task-offsets.ts'
 import { type ConfiguredTopology, configureTopology } from './topology.ts'
 
 export type ServedPartitions = messages.StreamsGroupHeartbeatResponseEndpointToPartitions
@@ -35,6 +36,7 @@ export class StreamsWork {
 }
 
 export class StreamsWorks {
+  readonly taskOffsets = new TaskOffsets()
   readonly #works = new WeakMap<StreamsGroup, StreamsWork>()
 
   of(group: StreamsGroup): StreamsWork {

@@ -265,3 +265,33 @@ test('offsets are committed by members with their epoch, listings show the type 
   await bench.failOver()
   assert.equal(groupOf(bench).errorCode, ErrorCode.GROUP_ID_NOT_FOUND)
 })
+
+test('a static member that returns with its own member id keeps its tasks, and its session ends while it is away', async () => {
+  const bench = await start()
+  const fields = { instanceId: 'i' }
+  const a = new StreamsClient(bench, 'a', fields)
+  await settle(a)
+  const { epoch, target } = a
+  await a.beat({ ...fields, memberEpoch: -2 })
+  const again = new StreamsClient(bench, 'a', fields)
+  await again.beat()
+  assert.deepEqual([again.epoch, again.target.size, again.target], [epoch, 8, target])
+  await again.beat({ ...fields, memberEpoch: -2 })
+  await bench.advance(defaultConfig.streams.sessionTimeoutMs + 1)
+  assert.equal(groupOf(bench).groupState, 'Empty')
+})
+
+test('the offsets of tasks have a limit, and leave with their member', async () => {
+  const bench = await start()
+  const taskOffsets = Array.from({ length: 12_000 }, (_, partition) => ({ subtopologyId: '1', partition, offset: 1 }))
+  const [a, b] = [new StreamsClient(bench, 'a'), new StreamsClient(bench, 'b')]
+  const counts = () =>
+    groupOf(bench)
+      .members.map((member) => `${member.memberId} ${member.taskOffsets.length}`)
+      .sort()
+  for (const member of [a, b]) await member.beat({ taskOffsets })
+  assert.deepEqual(counts(), ['a 12000', 'b 0'])
+  await a.beat({ memberEpoch: -1 })
+  await b.beat({ taskOffsets })
+  assert.deepEqual(counts(), ['b 12000'])
+})
