@@ -13,6 +13,14 @@ type Row = readonly [name: string, breaks: string, file: string, find: string, r
 
 const rows: readonly Row[] = [
   [
+    'tiered: the snapshot of another metadata log is loaded',
+    'S1',
+    remote('remote-log-metadata'),
+    'batch?.baseOffset !== baseOffset || batch.crc !== crc',
+    'false',
+    INCIDENTS
+  ],
+  [
     'tiered: an empty log leads at once, and reuses the offsets of remote segments',
     'S1',
     remote('remote-log-manager'),
@@ -31,7 +39,7 @@ const rows: readonly Row[] = [
   [
     'tiered: an empty log continues after records that an unclean election has replaced',
     'S3',
-    remote('remote-log-metadata'),
+    remote('remote-segments'),
     'lastLeaderEpoch(segment) - lastLeaderEpoch(other) || ',
     '',
     INCIDENTS

@@ -1,6 +1,6 @@
 // Tiered storage in single situations, with exact expectations: offsets, retention, limits, damage, and Odradek's own features.
 import assert from 'node:assert/strict'
-import { REMOTE_LOG_METADATA_TOPIC } from '@odradek/base'
+import { createPrng, REMOTE_LOG_METADATA_TOPIC, randomUuid } from '@odradek/base'
 import { Kafka } from '@odradek/client'
 import { CONFIG_RESOURCE_TOPIC } from '@odradek/metadata'
 import {
@@ -19,7 +19,7 @@ import {
   PatternType,
   ResourceType
 } from '@odradek/protocol'
-import { encodeRemoteLogMetadata, type RemoteSegment } from '@odradek/remote'
+import { encodeRemoteLogMetadata, type RemoteSegment, segmentStates } from '@odradek/remote'
 import { ORDERS } from './incident.ts'
 import { hostOf, PORT, TOPIC } from './sim-cluster.ts'
 import { fetchBatches, listOffset } from './tiered/requests.ts'
@@ -558,6 +558,68 @@ tieredIncident('records whose metadata is lost are not given up silently', { set
   await deleteRecords(steps, ORDERS, 20)
   await steps.assertServes(1, 20)
 })
+
+const SNAPSHOT = '/data/odradek-remote-metadata-0.snapshot'
+
+/** Records of segments that were copied and deleted, after one that each replay warns of. */
+function appendPastSegments(steps: TieredIncident, seed: number): void {
+  const random = createPrng(seed)
+  const { segment } = firstStored(steps)
+  appendMetadata(steps, Buffer.from('typed into a console'))
+  for (let batch = 0; batch < 4; batch++) {
+    const past = Array.from({ length: 650 }, () => ({
+      ...segment,
+      segmentId: randomUuid((size) => random.bytes(size))
+    }))
+    const records = past.flatMap((each) => [
+      each,
+      ...segmentStates.slice(1).map((state) => ({ ...each, type: 'update' as const, state }))
+    ])
+    appendMetadata(steps, ...records.map(encodeRemoteLogMetadata))
+  }
+}
+
+tieredIncident(
+  'a start reads the metadata from its snapshot on, if that is whole and of this log',
+  { settings: UNSAFE },
+  async (steps) => {
+    const restart = async (startOffset: number): Promise<number> => {
+      const before = steps.logged(/no broker has written it/).length
+      await steps.stop(1)
+      await steps.start(1)
+      await steps.leader()
+      await steps.assertServes(1, startOffset)
+      return steps.logged(/no broker has written it/).length - before
+    }
+    await steps.createTiered([1])
+    await steps.write(35)
+    await steps.offloaded(1)
+    await deleteRecords(steps, ORDERS, 10)
+    appendPastSegments(steps, 1)
+    await steps.until(() => steps.storage(1).list().includes(SNAPSHOT))
+    await steps.write(10)
+    await steps.offloaded(1)
+    assert.equal(await restart(10), 0)
+    steps.storage(1).truncate(SNAPSHOT, steps.storage(1).peek(SNAPSHOT).length - 1)
+    assert.equal(await restart(10), 1)
+    assert.equal(steps.logged(/snapshot is passed over/).length, 1)
+
+    // Another topic grows beyond the end of the snapshot.
+    await steps.advance(1_000)
+    const old = steps.storage(1).peek(SNAPSHOT)
+    await steps.call(
+      'deleteTopics',
+      DeleteTopicsRequest.create({ topics: [{ name: REMOTE_LOG_METADATA_TOPIC }], timeoutMs: 5_000 })
+    )
+    await steps.write(10)
+    await steps.offloaded(1)
+    await deleteRecords(steps, ORDERS, 40)
+    for (const seed of [2, 3]) appendPastSegments(steps, seed)
+    await steps.advance(3_000)
+    await steps.cluster.sim.complete(steps.log(1).node.world.disk.writeFileAtomic(SNAPSHOT, old))
+    assert.ok((await restart(40)) > 0)
+  }
+)
 
 tieredIncident('the metadata topic is guarded', {}, async (steps) => {
   await steps.createTiered([1])

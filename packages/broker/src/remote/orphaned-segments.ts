@@ -4,7 +4,7 @@ import type { MetadataImage } from '@odradek/metadata'
 import { hasRemoteStorageEnabled } from '@odradek/metadata'
 import type { TopicIdPartition } from '@odradek/remote'
 import { deleteSegments } from './delete-segments.ts'
-import type { RemoteSegments } from './remote-log-metadata.ts'
+import type { RemoteSegments } from './remote-segments.ts'
 import type { RemoteServices } from './remote-services.ts'
 
 export interface ClusterMetadata {

@@ -52,7 +52,7 @@ export class RemoteLogManager {
       config,
       storage,
       closing,
-      metadata: new RemoteLogMetadataManager(world, this.#topic, closing),
+      metadata: new RemoteLogMetadataManager(world, this.#topic, { folder: config.logDirs[0], closing }),
       abandoned: this.#abandoned,
       traffic: new RemoteTraffic(),
       log: new RateLimitedLog(world, 'kafka.log.remote.RemoteLogManager', { linesMax: 5 }),

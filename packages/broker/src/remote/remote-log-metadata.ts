@@ -6,44 +6,21 @@ import {
   decodeRemoteLogMetadata,
   encodeRemoteLogMetadata,
   type RemoteLogMetadata,
-  RemoteLogMetadataCache,
-  type RemoteSegment,
   remoteLogMetadataPartition,
   type TopicIdPartition
 } from '@odradek/remote'
 import { backoffMs, RateLimitedLog } from '@odradek/transport'
 import { sleep, type World } from '@odradek/world'
 import { Slices } from '../request/slices.ts'
-import { lastLeaderEpoch } from './lineage.ts'
+import { MetadataSnapshots, type ReplayedMetadata } from './metadata-snapshots.ts'
 import type { MetadataTopic } from './metadata-topic.ts'
-
-/** The segments of one topic partition. */
-export class RemoteSegments extends RemoteLogMetadataCache {
-  /** The end of the highest finished segment whose deletion has begun. */
-  deletedEndOffset = 0
-  /** The finished copy with the last records of the latest leader epoch, also after its deletion. */
-  newest: RemoteSegment | undefined
-
-  override replay(record: RemoteLogMetadata): string | undefined {
-    const before = record.type === 'update' ? this.segment(record.segmentId) : undefined
-    if (before?.state === 'COPY_SEGMENT_FINISHED' && record.state === 'DELETE_SEGMENT_STARTED')
-      this.deletedEndOffset = Math.max(this.deletedEndOffset, before.endOffset + 1)
-    const isFinishing = before?.state === 'COPY_SEGMENT_STARTED' && record.state === 'COPY_SEGMENT_FINISHED'
-    if (isFinishing && (this.newest === undefined || isNewer(before, this.newest))) this.newest = before
-    return super.replay(record)
-  }
-}
-
-/** An unclean election replaces records with those of a later epoch, at lower offsets. */
-function isNewer(segment: RemoteSegment, other: RemoteSegment): boolean {
-  return (lastLeaderEpoch(segment) - lastLeaderEpoch(other) || segment.endOffset - other.endOffset) >= 0
-}
+import { partitionKey, RemoteSegments } from './remote-segments.ts'
 
 /** One partition of the topic. */
-interface Consumed {
+interface Consumed extends ReplayedMetadata {
   readonly index: number
-  readonly byPartition: Map<string, RemoteSegments>
-  nextOffset: number
+  /** The end of the last snapshot; undefined until the stored one has been tried. */
+  snapshotOffset: number | undefined
   /** The start of the last read that reached the end. */
   caughtUpMs: number
   running: Promise<void>
@@ -54,25 +31,27 @@ interface Consumed {
 const BACKOFF = { initialMs: 100, maxMs: 2_000 }
 /** Longer than the election after the failure of a broker. */
 const RETRIES_MS = 30_000
+/** So many records are replayed in less than a tenth of a second. */
+const SNAPSHOT_RECORDS_MIN = 10_000
 /** The first byte of every record, of any release. */
 const FRAME_VERSION = 1
-
-const partitionKey = ({ topicId, partition }: TopicIdPartition): string => `${topicId}-${partition}`
 
 export class RemoteLogMetadataManager {
   readonly #world: World
   readonly #topic: MetadataTopic
   readonly #closing: AbortSignal
   readonly #log: RateLimitedLog
+  readonly #snapshots: MetadataSnapshots
   readonly #consumed = new Map<number, Consumed>()
   #topicId: Uuid | undefined
   /** Fixed for a topic id, because more partitions would hide the records. */
   #partitionCount = 0
 
-  constructor(world: World, topic: MetadataTopic, closing: AbortSignal) {
+  constructor(world: World, topic: MetadataTopic, { folder, closing }: { folder: string; closing: AbortSignal }) {
     this.#world = world
     this.#topic = topic
     this.#closing = closing
+    this.#snapshots = new MetadataSnapshots(world, { folder, closing })
     this.#log = new RateLimitedLog(world, 'kafka.server.TopicBasedRemoteLogMetadataManager')
   }
 
@@ -145,6 +124,8 @@ export class RemoteLogMetadataManager {
       index,
       byPartition: new Map(),
       nextOffset: 0,
+      lastBatch: undefined,
+      snapshotOffset: undefined,
       caughtUpMs: Number.NEGATIVE_INFINITY,
       running: Promise.resolve(),
       queued: undefined
@@ -168,6 +149,7 @@ export class RemoteLogMetadataManager {
     const startMs = this.#world.clock.monotonicMs()
     const slices = new Slices(this.#world)
     const endOffset = await this.#topic.endOffset(index)
+    consumed.snapshotOffset ??= await this.#loadSnapshot(consumed, endOffset)
     if (endOffset < consumed.nextOffset) {
       this.#consumed.delete(index)
       throw new Error(`${name} has lost its records from offset ${endOffset} on, and is read again`)
@@ -184,6 +166,7 @@ export class RemoteLogMetadataManager {
           consumed.nextOffset = Math.max(consumed.nextOffset, offset + 1)
         }
         consumed.nextOffset = Math.max(consumed.nextOffset, batch.nextOffset)
+        consumed.lastBatch = { baseOffset: batch.baseOffset, crc: batch.crc }
         const pause = slices.pause()
         if (pause !== undefined) await pause
       }
@@ -191,6 +174,28 @@ export class RemoteLogMetadataManager {
     }
     if (this.#consumed.get(index) !== consumed) throw new Error(`${name} is read again`)
     consumed.caughtUpMs = startMs
+    await this.#saveSnapshot(consumed)
+  }
+
+  /** Returns the offset at which the replay begins. The topic may have been lost or replaced, so it must have the snapshot's last batch. */
+  async #loadSnapshot(consumed: Consumed, endOffset: number): Promise<number> {
+    const snapshot = endOffset < SNAPSHOT_RECORDS_MIN ? undefined : await this.#snapshots.load(consumed.index)
+    if (snapshot?.lastBatch === undefined || snapshot.nextOffset > endOffset) return 0
+    const { baseOffset, crc } = snapshot.lastBatch
+    const [batch] = iterateBatches((await this.#topic.read(consumed.index, baseOffset)) ?? Buffer.alloc(0))
+    if (batch?.baseOffset !== baseOffset || batch.crc !== crc) return 0
+    Object.assign(consumed, snapshot)
+    return snapshot.nextOffset
+  }
+
+  /** A snapshot is due when the records after the last one outnumber its own, so that writing it costs a constant for each record. */
+  async #saveSnapshot(consumed: Consumed): Promise<void> {
+    const newCount = consumed.nextOffset - (consumed.snapshotOffset ?? 0)
+    if (newCount < SNAPSHOT_RECORDS_MIN) return
+    const segmentCount = consumed.byPartition.values().reduce((sum, segments) => sum + segments.segmentCount, 0)
+    if (newCount < SNAPSHOT_RECORDS_MIN + 2 * segmentCount) return
+    consumed.snapshotOffset = consumed.nextOffset
+    await this.#snapshots.save(consumed.index, consumed)
   }
 
   /** A record of a newer release stops the reading, because the segments after it would be misjudged. */

@@ -18,7 +18,7 @@ import {
 import { sleep } from '@odradek/world'
 import type { Partition } from '../replica/partition.ts'
 import { copiedEndOffset, type RemoteSpan, spanAt, spansFrom } from './lineage.ts'
-import type { RemoteSegments } from './remote-log-metadata.ts'
+import type { RemoteSegments } from './remote-segments.ts'
 import type { RemoteServices } from './remote-services.ts'
 import { type Chunk, type ChunkLayout, ENTRY_BYTES, type SegmentChunks } from './segment-chunks.ts'
 

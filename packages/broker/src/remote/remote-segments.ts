@@ -1,0 +1,31 @@
+import {
+  type RemoteLogMetadata,
+  RemoteLogMetadataCache,
+  type RemoteSegment,
+  type TopicIdPartition
+} from '@odradek/remote'
+import { lastLeaderEpoch } from './lineage.ts'
+
+/** The segments of one topic partition. */
+export class RemoteSegments extends RemoteLogMetadataCache {
+  /** The end of the highest finished segment whose deletion has begun. */
+  deletedEndOffset = 0
+  /** The finished copy with the last records of the latest leader epoch, also after its deletion. */
+  newest: RemoteSegment | undefined
+
+  override replay(record: RemoteLogMetadata): string | undefined {
+    const before = record.type === 'update' ? this.segment(record.segmentId) : undefined
+    if (before?.state === 'COPY_SEGMENT_FINISHED' && record.state === 'DELETE_SEGMENT_STARTED')
+      this.deletedEndOffset = Math.max(this.deletedEndOffset, before.endOffset + 1)
+    const isFinishing = before?.state === 'COPY_SEGMENT_STARTED' && record.state === 'COPY_SEGMENT_FINISHED'
+    if (isFinishing && (this.newest === undefined || isNewer(before, this.newest))) this.newest = before
+    return super.replay(record)
+  }
+}
+
+/** An unclean election replaces records with those of a later epoch, at lower offsets. */
+function isNewer(segment: RemoteSegment, other: RemoteSegment): boolean {
+  return (lastLeaderEpoch(segment) - lastLeaderEpoch(other) || segment.endOffset - other.endOffset) >= 0
+}
+
+export const partitionKey = ({ topicId, partition }: TopicIdPartition): string => `${topicId}-${partition}`
