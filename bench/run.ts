@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { join } from 'node:path'
 import type { BrokerKind } from '../test/interop/support/brokers.ts'
+import { useKafka44 } from '../test/interop/support/toolchains.ts'
 import { parseOptions, USAGE } from './options.ts'
 import { type Row, rowsOf, tablesOf } from './report.ts'
 import { clusterScenarios } from './scenarios/cluster.ts'
@@ -20,6 +21,8 @@ import { saturationScenario } from './scenarios/saturation.ts'
 import { securityScenarios } from './scenarios/security.ts'
 import { transactionScenarios } from './scenarios/transactions.ts'
 import type { Figures, Scenario } from './support.ts'
+
+useKafka44()
 
 const RESULTS = join(import.meta.dirname, 'results')
 const allScenarios = [
@@ -76,7 +79,7 @@ const date = new Date().toISOString().slice(0, 10)
 const name =
   options.name ?? `${only?.replaceAll(/\W+/g, '-').replaceAll(/^-|-$/g, '') || 'brokers'}${quick ? '-quick' : ''}`
 const heading =
-  `# Benchmark of ${date}\n\n${cpus().length} cores (${cpus()[0].model.trim()}), Node ${process.versions.node}, Apache Kafka 4.3.1 with a ` +
+  `# Benchmark of ${date}\n\n${cpus().length} cores (${cpus()[0].model.trim()}), Node ${process.versions.node}, Apache Kafka 4.4.0 with a ` +
   `1 GB heap; rounds in turn: ${rounds}${quick ? ', with small loads' : ''}. An empty Node process takes ${(await emptyNodeSeconds()).toFixed(3)} s.\n\n`
 
 async function samplesOf(scenario: Scenario): Promise<Partial<Record<BrokerKind, Figures[]>>> {

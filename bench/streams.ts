@@ -1,6 +1,6 @@
 // npm run bench -- --part streams [--quick] [--rounds N] [--only REGEXP] [--broker apache] [--built]
 //
-// Kafka Streams, ours and Java's 4.3.1, in turn against one broker: the same topology, one thread, stores on disk. Results go to
+// Kafka Streams, ours and Java's 4.4.0, in turn against one broker: the same topology, one thread, stores on disk. Results go to
 // bench/results/streams.{md,json}.
 
 import { execFileSync, spawn } from 'node:child_process'
@@ -12,8 +12,10 @@ import { parseArgs } from 'node:util'
 import { Kafka, number, string, topic } from '@odradek/client'
 import { StreamsBuilder, TopologyTestDriver } from '@odradek/streams'
 import { type BrokerKind, serverJavaFlags, startBroker } from '../test/interop/support/brokers.ts'
-import { compiledJava, streamsClassPath } from '../test/interop/support/toolchains.ts'
+import { compiledJava, streamsClassPath, useKafka44 } from '../test/interop/support/toolchains.ts'
 import { type Figures, median } from './support.ts'
+
+useKafka44()
 
 const { values } = parseArgs({
   options: {

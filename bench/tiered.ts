@@ -1,4 +1,4 @@
-// npm run bench -- --part tiered [--megabytes N] [--segments N] [--only odradek|apache] [--built | --sources]
+// npm run bench -- --part tiered [--megabytes N] [--segments N] [--only odradek|apache] [--measure transfers|starts|unused] [--built | --sources]
 //
 // Tiered storage of Odradek and of Apache Kafka 4.4 in turn, both with LocalTieredStorage in a folder of this machine. Ours runs as it is
 // installed; `--built` takes the last `npm run build`.
@@ -24,12 +24,13 @@ import {
 } from '../test/interop/support/brokers.ts'
 import { localTieredSettings, quickTiering } from '../test/interop/support/tiered.ts'
 import { repositoryRoot, tieredClassPath } from '../test/interop/support/toolchains.ts'
-import { createReadyTopic, type Figures, librdkafka, rawFetch, residentMegabytes } from './support.ts'
+import { createReadyTopic, type Figures, librdkafka, measured, median, rawFetch, residentMegabytes } from './support.ts'
 
 const { values } = parseArgs({
   options: {
     megabytes: { type: 'string', default: '800' },
     segments: { type: 'string', default: '100000' },
+    measure: { type: 'string' },
     only: { type: 'string' },
     built: { type: 'boolean' },
     sources: { type: 'boolean' }
@@ -40,6 +41,8 @@ const segments = Number(values.segments)
 const WAIT_MS = 120_000
 const RECORD_BYTES = 1000
 const SEGMENTS_OF_ARCHIVE = 16
+const WARM_UP_READS = 2
+const ROUNDS = 3
 const tiered = { 'remote.storage.enable': 'true', 'retention.ms': '-1', 'local.retention.ms': '1' }
 
 function start(kind: BrokerKind, folder: string, nodeId = 1, more: Record<string, string> = {}, port?: number) {
@@ -111,10 +114,12 @@ async function measureTransfers(kind: BrokerKind, folder: string): Promise<Figur
   await whenRemote('archive', records)
 
   const read = () => rawFetch(broker, { topic: 'archive', partitions: 1, megabytes })
-  await read()
-  const readSeconds = await read()
+  const reads = []
+  for (let round = 0; round < WARM_UP_READS + ROUNDS; round++) reads.push(await measured(broker, read))
+  reads.splice(0, WARM_UP_READS)
   return {
-    'reading remote records, MB/s': megabytes / readSeconds,
+    'reading remote records, MB/s': megabytes / median(reads.map(({ result }) => result)),
+    "reading remote records, the broker's CPU, ms for each GB": (1e6 * median(reads.map(({ cpu }) => cpu))) / megabytes,
     "a producer's p99, µs": quiet,
     "a producer's p99 while segments are copied, µs": copying,
     ...(await measureNewReplicas(kind, folder, broker, admin))
@@ -214,12 +219,44 @@ async function measureStarts(kind: BrokerKind, folder: string): Promise<Figures>
   }
 }
 
+/** Brokers of both settings start in turn, each with a topic that is not tiered. */
+async function measureUnused(kind: BrokerKind, folder: string): Promise<Figures> {
+  const settings = {
+    'without a store': {},
+    'with a store and no tiered topic': { ...localTieredSettings(join(folder, 'store')), ...quickTiering(1) }
+  }
+  const samples: Record<string, number[]> = {}
+  for (let round = 0; round < (kind === 'odradek' ? 2 * ROUNDS + 1 : 1); round++)
+    for (const [index, [name, overrides]] of Object.entries(settings).entries()) {
+      let beganMs = 0
+      const onSpawn = () => (beganMs = performance.now())
+      const java = { classPath: tieredClassPath(), javaFlags: serverJavaFlags }
+      await using broker = await startBroker({
+        kind,
+        dataDir: join(folder, `${index}-${round}`),
+        overrides,
+        onSpawn,
+        pollMs: 2,
+        ...java
+      })
+      const startMs = performance.now() - beganMs
+      await createReadyTopic(broker, 'plain', 1)
+      const figures = { [`a start ${name}, ms`]: startMs, [`memory ${name}, MB`]: residentMegabytes(broker.pid) }
+      for (const [figure, value] of Object.entries(figures)) samples[figure] = [...(samples[figure] ?? []), value]
+      await broker.kill()
+    }
+  return Object.fromEntries(Object.entries(samples).map(([name, values]) => [name, median(values)]))
+}
+
 if (!values.built && !values.sources) execFileSync(process.execPath, [join(repositoryRoot, 'scripts/build/build.mjs')])
 if (!values.sources) process.env.ODRADEK_PACKAGE = join(repositoryRoot, 'dist/odradek')
+const measures = { transfers: measureTransfers, starts: measureStarts, unused: measureUnused }
 const table: Record<string, Record<string, number>> = {}
 for (const kind of ['odradek', 'apache'] as const) {
   if (values.only !== undefined && values.only !== kind) continue
-  for (const measure of [measureTransfers, measureStarts]) {
+  for (const [subject, measure] of Object.entries(measures)) {
+    if (values.measure !== undefined && values.measure !== subject) continue
+    console.error(`${kind}: ${subject}`)
     const folder = temporaryDir('bench-tiered')
     try {
       mkdirSync(join(folder, 'store'))

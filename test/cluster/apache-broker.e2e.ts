@@ -3,12 +3,14 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Kafka, string, topic } from '../../packages/client/src/index.ts'
 import { ProcessCluster } from '../interop/support/cluster.ts'
-import { kafkaLibs, toolchain } from '../interop/support/toolchains.ts'
+import { kafkaClassPath, toolchain, useKafka44 } from '../interop/support/toolchains.ts'
+
+useKafka44()
 
 test('brokers of Apache Kafka and Odradek form one cluster under a controller of Odradek', {
   timeout: 180_000
 }, async (t) => {
-  if (toolchain(t, 'Java with Maven', kafkaLibs) === undefined) return
+  if (toolchain(t, 'Java with Maven', kafkaClassPath) === undefined) return
   await using cluster = await ProcessCluster.start(
     [{ roles: 'controller' }, { kind: 'apache', roles: 'broker' }, { roles: 'broker' }],
     {

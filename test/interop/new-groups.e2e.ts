@@ -2,7 +2,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { quickHeartbeats, startBroker } from './support/brokers.ts'
 import { runProcess } from './support/java-tools.ts'
-import { compiledJava, quickJava, toolchain } from './support/toolchains.ts'
+import { compiledJava, quickJava, toolchain, useKafka44 } from './support/toolchains.ts'
+
+useKafka44()
 
 test("a live group of Apache's Java consumers changes to the protocol of KIP-848 and back, and no record is missed or read twice", {
   timeout: 400_000

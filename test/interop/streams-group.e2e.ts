@@ -1,4 +1,4 @@
-// An application of Kafka Streams with group.protocol=streams (KIP-1071): the broker makes its internal topics and shares its tasks out over
+// An application of Kafka Streams 4.4 with group.protocol=streams (KIP-1071): the broker makes its internal topics and shares its tasks out over
 // two instances. Tasks, counts and the group itself outlive a kill of the broker.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
@@ -10,9 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { runCommand } from '../../packages/cli/test/support/transcripts.ts'
 import { freePort, startBroker, temporaryDir } from './support/brokers.ts'
 import { javaTool } from './support/java-tools.ts'
-import { compiledJava, quickJava, streamsClassPath, toolchain, useKafka44 } from './support/toolchains.ts'
-
-useKafka44()
+import { compiledJava, kafka44ClassPath, quickJava44, toolchain } from './support/toolchains.ts'
 
 /** A short interval instead of Kafka's default for large clusters. */
 const overrides = {
@@ -26,7 +24,7 @@ const overrides = {
 test('a Java application counts words in a streams group, shares its tasks, and survives a kill of the broker', {
   timeout: 300_000
 }, async (t) => {
-  const classPath = toolchain(t, 'Java with Maven', () => compiledJava('StreamsGroup', streamsClassPath()))
+  const classPath = toolchain(t, 'Java with Maven', () => compiledJava('StreamsGroup', kafka44ClassPath()))
   if (classPath === undefined) return
   const dataDir = temporaryDir('streams-group')
   const port = await freePort()
@@ -34,7 +32,7 @@ test('a Java application counts words in a streams group, shares its tasks, and 
   let broker = await start()
   const application = spawn('java', [
     '-Xmx256m',
-    ...quickJava(),
+    ...quickJava44(),
     '-cp',
     classPath,
     'StreamsGroup',

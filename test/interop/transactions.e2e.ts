@@ -17,8 +17,11 @@ import {
   quickJava,
   repositoryRoot,
   streamsClassPath,
-  toolchain
+  toolchain,
+  useKafka44
 } from './support/toolchains.ts'
+
+useKafka44()
 
 async function passes(program: string, args: readonly string[], broker: { output(): string }): Promise<void> {
   const result = await runProcess(program, [...args], { timeoutMs: 200_000 })
