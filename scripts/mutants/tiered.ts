@@ -6,6 +6,7 @@ const log = (name: string): string => `packages/storage/src/log/${name}.ts`
 
 const SWEEP = 'test/cluster/tiered.sim.ts'
 const INCIDENTS = 'test/cluster/tiered-incidents.sim.ts'
+const LOST_DISKS = 'test/cluster/tiered-lost-disks.sim.ts'
 const LOG = 'packages/storage/test/tiered-log.sim.ts'
 const RULES = 'test/cluster/remote-segments.test.ts'
 
@@ -34,7 +35,7 @@ const rows: readonly Row[] = [
     remote('resume-leader'),
     'if (isRecreated) await recoverMetadata(services, id, signal)',
     '',
-    INCIDENTS
+    LOST_DISKS
   ],
   [
     'tiered: an empty log continues after records that an unclean election has replaced',
@@ -42,7 +43,7 @@ const rows: readonly Row[] = [
     remote('remote-segments'),
     'lastLeaderEpoch(segment) - lastLeaderEpoch(other) || ',
     '',
-    INCIDENTS
+    LOST_DISKS
   ],
   [
     'tiered: a copy counts before its record is on disk',
@@ -296,7 +297,7 @@ const rows: readonly Row[] = [
   [
     'tiered: a new leader keeps a start offset whose segments are deleted',
     'X2',
-    remote('remote-log-metadata'),
+    remote('remote-segments'),
     'before.endOffset + 1)',
     '0)',
     INCIDENTS

@@ -1,5 +1,6 @@
 // The steps of an incident with a tiered topic. Each batch has one record and the same size, and ten batches fill a segment.
 import assert from 'node:assert/strict'
+import { DeleteRecordsRequest, DeleteRecordsResponse } from '@odradek/protocol'
 import { SimulatedStore } from '@odradek/remote/sim'
 import { sweepSeeds } from '@odradek/testkit'
 import { SimClient } from '../../../packages/testkit/test/support/sim-client.ts'
@@ -108,4 +109,12 @@ export class TieredIncident extends Incident {
   advance(ms: number): Promise<void> {
     return this.cluster.sim.advance(ms)
   }
+}
+
+export function deleteRecords(steps: TieredIncident, name: string, offset: number): Promise<number> {
+  const request = { topics: [{ name, partitions: [{ partitionIndex: 0, offset }] }], timeoutMs: 3_000 }
+  return steps.ask(1, async (client) => {
+    const { topics } = await client.request(DeleteRecordsRequest, DeleteRecordsResponse, 2, request)
+    return topics[0].partitions[0].errorCode
+  })
 }
