@@ -2,7 +2,7 @@
 // say which it is. The messages name the format command that is safe for this node: a node of a cluster is never told to found one.
 import { OdradekError } from '@odradek/base'
 import type { BrokerConfig, HostPort } from '@odradek/config'
-import { readMetaProperties } from '@odradek/storage'
+import { METADATA_TOPIC, parsePartitionDirectory, partitionName, readMetaProperties } from '@odradek/storage'
 import type { Disk } from '@odradek/world'
 import { metadataIsMissing, storageDirectories } from './format.ts'
 
@@ -40,6 +40,32 @@ export async function readClusterId(disk: Disk, config: BrokerConfig): Promise<s
     `No meta.properties in ${unformatted.join(', ')}, while ${metadataLogDir} belongs to a cluster. ` +
       'If a disk is not mounted, mount it and start again. ' +
       `If it is a new disk, format it with kafka-storage format --ignore-formatted${joinOption(config)} --cluster-id=${meta.clusterId} -c FILE`
+  )
+}
+
+/** Rejects when a single node has run before and its metadata is gone, because no controller can ever send it. Writes nothing. */
+export async function checkMetadataFolder(disk: Disk, config: BrokerConfig): Promise<void> {
+  if (!isSingleNode(config)) return
+  const name = partitionName(METADATA_TOPIC, 0)
+  const list = (path: string): Promise<string[]> => disk.readdir(path).catch(() => [])
+  const directories = storageDirectories(config)
+  // The error for a metadata log in the wrong directory comes when the logs are opened.
+  for (const directory of directories) {
+    if (!(await disk.exists(`${directory}/${name}`).catch(() => true))) continue
+    const files = await disk.readdir(`${directory}/${name}`).catch(() => undefined)
+    if (files === undefined || files.some((file) => /\.(log|checkpoint)$/.test(file))) return
+  }
+  // With static voters the first start creates the folder after the lock. Otherwise formatting has created it.
+  const showsEarlierStart = (file: string): boolean =>
+    (file === '.lock' && config.quorumVoters.length === 0) ||
+    file === 'recovery-point-offset-checkpoint' ||
+    (file !== name && parsePartitionDirectory(file) !== undefined)
+  if (!(await Promise.all(directories.map(list))).flat().some(showsEarlierStart)) return
+  throw new OdradekError(
+    'STORAGE_METADATA_MISSING',
+    `${config.metadataLogDir}/${name} is missing or empty, and no other node has the metadata: the topics, settings and ACLs. Nothing was changed. ` +
+      'Restore that folder from a backup, or correct metadata.log.dir. ' +
+      `If it is lost, move ${directories.join(', ')} away and format the node again to start an empty cluster; kafka-dump-log prints the records of the old logs`
   )
 }
 

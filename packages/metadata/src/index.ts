@@ -5,6 +5,7 @@ export {
   bootstrapMetadataVersion,
   readBootstrapRecords
 } from './bootstrap.ts'
+export { readRequiredRecords } from './committed-offset.ts'
 export type { ApiError } from './controller/api-error.ts'
 export { listableConfigResourceTypes, listConfigResources } from './controller/configs.ts'
 export type { ControllerApi, ControllerRequest, ControllerResponse } from './controller/controller-api.ts'
@@ -23,7 +24,7 @@ export {
   releaseMetadataVersion,
   storageDirectories
 } from './format.ts'
-export { isSingleNode, readClusterId } from './formatted-directories.ts'
+export { checkMetadataFolder, isSingleNode, readClusterId } from './formatted-directories.ts'
 export {
   type BrokerRegistration,
   type ControllerRegistration,

@@ -16,6 +16,7 @@ import {
 import type { PartitionLog } from '@odradek/storage'
 import type { FileStat, World } from '@odradek/world'
 import { readBootstrapRecords } from './bootstrap.ts'
+import { CommittedOffsetFile } from './committed-offset.ts'
 import { apiError } from './controller/api-error.ts'
 import {
   apisWithDeadline,
@@ -79,6 +80,8 @@ export class MetadataNode {
   readonly #world: World
   readonly #nodeId: number
   readonly #log: PartitionRaftLog
+  /** Undefined where the node has no controller role. */
+  readonly #committedOffset: CommittedOffsetFile | undefined
   readonly #snapshots: MetadataSnapshots
   readonly #images: MetadataImages
   readonly #quorum: QuorumMember
@@ -166,6 +169,7 @@ export class MetadataNode {
     if (store.latest !== undefined) this.stats.snapshotLoads++
     this.#nodeId = nodeId
     this.#log = log
+    if (config.isController) this.#committedOffset = new CommittedOffsetFile(options.log)
     this.#quorum = quorum
     const { published, newest } = loaded.chain
     const formatted = new MetadataDelta(newest)
@@ -389,6 +393,7 @@ export class MetadataNode {
     this.#quorum.resign()
     this.#stop()
     await this.#snapshots.whenIdle()
+    await this.#committedOffset?.close()
     await this.#log.close()
   }
 
@@ -402,6 +407,7 @@ export class MetadataNode {
 
   #onHighWatermark(offset: number): void {
     if (this.#isClosed) return
+    this.#committedOffset?.onHighWatermark(offset)
     const { publishTimes, publishedRecords } = this.stats
     const startMs = publishTimes && this.#world.clock.monotonicMs()
     const before = this.image.provenance.offset

@@ -50,13 +50,15 @@ export {
   scrubbable,
   segmentEndOffset
 } from './log/scrub.ts'
-export type { DirectoryInfo, FindOwner, LogManagerOptions } from './manager/log-manager.ts'
+export type { DirectoryInfo, LogManagerOptions } from './manager/log-manager.ts'
 export { LogManager } from './manager/log-manager.ts'
 export type { CleanerSettings, LogManagerSettings } from './manager/log-settings.ts'
 export { defaultLogManagerSettings } from './manager/log-settings.ts'
+export type { FindOwner, LostRecords } from './manager/lost-records.ts'
 export type { ProducerStateEntry } from './producers/producer-snapshot.ts'
 export { parseProducerSnapshot } from './producers/producer-snapshot.ts'
 export type { VerificationState } from './producers/producer-state.ts'
 export type { Segment } from './segment/segment.ts'
+export type { RequiredRecords } from './segment/segment-recovery.ts'
 export { TimeIndex } from './segment/time-index.ts'
 export { type AbortedTxn, collectAbortedTxns, parseAbortedTxns } from './segment/txn-index.ts'

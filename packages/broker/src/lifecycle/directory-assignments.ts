@@ -74,7 +74,14 @@ export class DirectoryAssignments {
     const request = AssignReplicasToDirsRequest.create({
       brokerId: nodeId,
       brokerEpoch: brokerEpoch(),
-      directories: byDirectory(sent.values())
+      directories: byDirectory(
+        sent
+          .values()
+          .map(({ log, ...replica }) => ({
+            ...replica,
+            directoryId: log === undefined ? DIRECTORY_LOST : log.directory.directoryId
+          }))
+      )
     })
     const { errorCode } = await metadata.call('assignReplicasToDirs', request)
     this.#isSending = false
@@ -88,10 +95,9 @@ export class DirectoryAssignments {
   }
 }
 
-function byDirectory(replicas: Iterable<ReplicaLog>) {
+export function byDirectory(replicas: Iterable<{ topicId: Uuid; partition: number; directoryId: Uuid | undefined }>) {
   const directories = new Map<Uuid, Map<Uuid, number[]>>()
-  for (const { log, topicId, partition } of replicas) {
-    const directoryId = log === undefined ? DIRECTORY_LOST : log.directory.directoryId
+  for (const { directoryId, topicId, partition } of replicas) {
     if (directoryId === undefined) continue
     const topics = directories.get(directoryId) ?? new Map<Uuid, number[]>()
     directories.set(directoryId, topics)

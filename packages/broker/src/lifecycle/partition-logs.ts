@@ -32,6 +32,7 @@ import {
   RECREATED_LOG_FILE
 } from '@odradek/storage'
 import type { World } from '@odradek/world'
+import { DIRECTORY_DAMAGED } from './lost-replicas.ts'
 
 export interface PartitionLogsOptions {
   readonly world: World
@@ -65,7 +66,9 @@ export function topicConfigFrom(config: BrokerConfig, image: MetadataImage, topi
 /** Undefined when the metadata does not know the directory of the replica. */
 function assignedDirectory(registration: PartitionRegistration, brokerId: number): Uuid | undefined {
   const assigned = replicaDirectory(registration, brokerId)
-  return assigned === DIRECTORY_UNASSIGNED || assigned === DIRECTORY_MIGRATING ? undefined : assigned
+  const isUnknown =
+    assigned === DIRECTORY_UNASSIGNED || assigned === DIRECTORY_MIGRATING || assigned === DIRECTORY_DAMAGED
+  return isUnknown ? undefined : assigned
 }
 
 /** The responses that `LogManager.load` needs: the settings of existing topics, and which log of a partition is in use. */
@@ -82,7 +85,9 @@ export function logOwnersFrom(
       const known = image.topic(topic)
       const registration = known?.partitions.get(partition)
       if (known === undefined || registration === undefined) return undefined
-      return { topicId: known.id, directoryId: assignedDirectory(registration, config.nodeId) }
+      const { replicas } = registration
+      const replicaCount = replicas.includes(config.nodeId) ? replicas.length : 0
+      return { topicId: known.id, directoryId: assignedDirectory(registration, config.nodeId), replicaCount }
     }
   ]
 }

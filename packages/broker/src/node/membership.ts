@@ -10,6 +10,7 @@ import { nodeClientId } from '../cluster/node-client-id.ts'
 import { BrokerLifecycle } from '../lifecycle/broker-lifecycle.ts'
 import { DirectoryAssignments } from '../lifecycle/directory-assignments.ts'
 import { DiskFailover } from '../lifecycle/disk-failover.ts'
+import { reportLostReplicas } from '../lifecycle/lost-replicas.ts'
 import { MetadataApplier } from '../lifecycle/metadata-applier.ts'
 import { logOwnersFrom, PartitionLogs } from '../lifecycle/partition-logs.ts'
 import type { RemoteLogManager } from '../remote/remote-log-manager.ts'
@@ -135,7 +136,9 @@ export class Membership {
     await metadata.whenPublished(lifecycle.epoch)
     startup.throwIfCancelled()
     await checkTieredTopics(world.disk, config, metadata.image)
-    await logs.load(...logOwnersFrom(config, metadata.image))
+    await logs.load(...logOwnersFrom(config, metadata.image), (lost) =>
+      reportLostReplicas({ world, metadata, nodeId: config.nodeId, brokerEpoch: lifecycle.epoch, startup }, lost)
+    )
     startup.throwIfCancelled()
     logs.start()
     this.#isApplying = true

@@ -4,11 +4,12 @@
 import { METADATA_TOPIC_ID } from '@odradek/base'
 import { type BrokerConfig, resolveTopicConfig } from '@odradek/config'
 import {
+  checkMetadataFolder,
   checkStoredData,
-  isSingleNode,
   MetadataNode,
   metadataLogConfig,
   readClusterId,
+  readRequiredRecords,
   supportedFeatures
 } from '@odradek/metadata'
 import { LogManager, logConfigFrom, logManagerSettingsFrom, readMetaProperties } from '@odradek/storage'
@@ -124,6 +125,7 @@ async function openLogs(
   startup: Startup,
   owner: LogsOwner
 ): Promise<LogManager> {
+  await checkMetadataFolder(world.disk, config)
   await checkStoredData(world.disk, config)
   const logs = await LogManager.open({
     world,
@@ -152,15 +154,14 @@ async function openMetadata(
   const { world, config, clusterId, logs, listeners, metrics } = parts
   const { metadataLogDir, nodeId } = config
   const meta = await readMetaProperties(world.disk, metadataLogDir)
+  const required = await readRequiredRecords(logs.node.world.disk, config)
   const security = controllerSecurity(world, config)
   const metadata = await MetadataNode.start({
     world,
     config,
     clusterId,
     directoryId: meta?.directoryId ?? '',
-    log: await logs.openMetadataLog(metadataLogDir, metadataLogConfig(config), METADATA_TOPIC_ID, {
-      isOnlyCopy: isSingleNode(config)
-    }),
+    log: await logs.openMetadataLog(metadataLogDir, metadataLogConfig(config), METADATA_TOPIC_ID, required),
     controllerEndpoints: listeners.registered('controller'),
     onForeignCluster: (error) => (startup.hasStarted ? world.halt(error.message, error) : startup.refuse(error)),
     connect: ({ host, port }, purpose) =>

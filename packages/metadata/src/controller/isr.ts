@@ -165,19 +165,20 @@ export function assignReplicasToDirs(
   return { records: records.concat(moves), response: { throttleTimeMs: 0, errorCode: ErrorCode.NONE, directories } }
 }
 
-/** A broker that lacks the directory of a replica has created an empty log in another one, and that log must not lead. */
+/** A broker that lacks the directory of a replica has an empty or damaged log in another one, and that log must not lead. */
 function changeOfEmptiedReplica(
   state: ControllerState,
   at: PartitionAt,
   broker: BrokerRegistration,
   assigned: Uuid
 ): Partial<PartitionChange> {
-  const { leader, replicas, isr } = at.partition
+  const { leader, replicas, isr, elr } = at.partition
   const before = replicaDirectory(at.partition, broker.id) ?? DIRECTORY_LOST
   const isReplaced =
     before !== DIRECTORY_LOST && !hasOnlineDirectory(broker, before) && hasOnlineDirectory(broker, assigned)
-  if (!isReplaced || leader !== NO_LEADER || replicas.length === 1) return {}
-  state.recovery.onReturned(at, broker.id, { isEmptied: true })
+  if (!isReplaced || replicas.length === 1) return {}
+  if (leader === NO_LEADER) state.recovery.onReturned(at, broker.id, { isEmptied: true })
+  else if (!elr.includes(broker.id)) return {}
   const targetIsr = isr.filter((replica) => replica !== broker.id)
   return { targetIsr, uncleanShutdownReplica: broker.id, isDirectoryLost: true }
 }

@@ -18,6 +18,7 @@ import {
   FUTURE_SUFFIX,
   HIGH_WATERMARK_CHECKPOINT,
   LOG_START_OFFSET_CHECKPOINT,
+  LOG_START_OFFSET_COPY,
   META_PROPERTIES,
   METADATA_TOPIC,
   partitionName,
@@ -63,7 +64,7 @@ export interface DirectoryCheckpoints {
   cleanerOffsets: Map<string, number>
 }
 
-/** By partition name. A damaged checkpoint counts as empty: recovery then scans more, and nothing is lost. */
+/** By partition name. A damaged checkpoint counts as empty: recovery then scans more, and start offsets come from their copy. */
 export async function readCheckpoints(directory: LogDirectory): Promise<DirectoryCheckpoints> {
   return {
     recoveryPoints: await readCheckpoint(directory, RECOVERY_POINT_CHECKPOINT),
@@ -177,6 +178,7 @@ export async function writeLogStartOffsets(directory: LogDirectory): Promise<voi
   const entries = moved.map((log) => ({ ...log.topicPartition, offset: log.logStartOffset }))
   const ofCopies = directory.startOffsetsOfCopies.values()
   await writeCheckpoint(directory, LOG_START_OFFSET_CHECKPOINT, [...entries, ...ofCopies], true)
+  if (entries.length > 0) await writeCheckpoint(directory, LOG_START_OFFSET_COPY, entries, false)
 }
 
 export async function writeHighWatermarks(directory: LogDirectory): Promise<void> {

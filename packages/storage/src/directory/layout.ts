@@ -10,6 +10,8 @@ export const TXN_INDEX_SUFFIX = '.txnindex'
 export const SNAPSHOT_SUFFIX = '.snapshot'
 export const DELETED_SUFFIX = '.deleted'
 export const CLEANED_SUFFIX = '.cleaned'
+/** Bytes that recovery has removed from a log. Only an operator deletes them. */
+export const DAMAGED_SUFFIX = '.damaged'
 export const SWAP_SUFFIX = '.swap'
 /** The suffix of a new file until it replaces the old one in a single step. */
 export const TEMPORARY_SUFFIX = '.tmp'
@@ -23,6 +25,7 @@ export const CLEAN_SHUTDOWN_FILE = '.kafka_cleanshutdown'
 export const LOCK_FILE = '.lock'
 export const RECOVERY_POINT_CHECKPOINT = 'recovery-point-offset-checkpoint'
 export const LOG_START_OFFSET_CHECKPOINT = 'log-start-offset-checkpoint'
+export const LOG_START_OFFSET_COPY = 'log-start-offset-checkpoint.copy'
 export const HIGH_WATERMARK_CHECKPOINT = 'replication-offset-checkpoint'
 export const CLEANER_CHECKPOINT = 'cleaner-offset-checkpoint'
 export const CHECKPOINTS = [

@@ -31,8 +31,9 @@ import { loadProducers } from '../producers/producer-rebuild.ts'
 import { ProducerState } from '../producers/producer-state.ts'
 import { LogFile } from '../segment/file-pool.ts'
 import { Segment } from '../segment/segment.ts'
+import { readEndOffset } from '../segment/segment-damage.ts'
 import { loadIndexes, rebuildIndexes, removeFiles, resumeSegment, unlinkIfThere } from '../segment/segment-files.ts'
-import { recoverSegments } from '../segment/segment-recovery.ts'
+import { isShort, metadataIsDamaged, type RequiredRecords, recoverSegments } from '../segment/segment-recovery.ts'
 import { loadAbortedTxns } from '../segment/txn-index-files.ts'
 
 /** Segments of one log that are examined at a time: on a network disk each waits for a round trip. */
@@ -50,11 +51,14 @@ export interface OpenLogOptions {
   wasCleanlyShutDown: boolean
   /** All data of the log is known to be on disk. Default: the value of `wasCleanlyShutDown`. */
   isOnDisk?: boolean
-  /** The log is the metadata of a single node. */
-  isOnlyCopy?: boolean
+  /** For the metadata log of a controller. */
+  required?: RequiredRecords
+  hasOtherReplicas?: boolean
   /** The offset in the directory's checkpoint; 0 when there is none. */
   recoveryPoint: number
   logStartOffset: number
+  /** The start offset in the copy of a damaged or missing checkpoint. */
+  copiedStartOffset?: number
   highWatermark: number
   /** The log was or may have been cleaned, so a gap between segments does not mean a loss. */
   mayHaveGaps?: boolean
@@ -74,11 +78,16 @@ class Loader {
   readonly mayHaveGaps: boolean
   readonly mustRewrite: boolean
   readonly refusesDamage: boolean
+  readonly required: RequiredRecords | undefined
+  readonly isOnlyReplica: boolean
   readonly recoveryPoint: number
+  readonly highWatermark: number
   segments: Segment[] = []
   snapshots: number[] = []
   logStartOffset: number
   #topicId: string | undefined
+  /** Index files without a segment. They show a missing one, so they stay until it is handled. */
+  readonly #orphans: string[] = []
 
   constructor(options: OpenLogOptions) {
     this.options = options
@@ -88,7 +97,10 @@ class Loader {
     this.logStartOffset = options.logStartOffset
     this.recoveryPoint = options.recoveryPoint
     this.mayHaveGaps = options.config.isCompact || options.mayHaveGaps === true
-    this.refusesDamage = options.isOnlyCopy === true && options.isOnDisk === true
+    this.highWatermark = options.highWatermark
+    this.required = options.required
+    this.isOnlyReplica = options.hasOtherReplicas !== true
+    this.refusesDamage = options.required?.isOnlyCopy === true && options.isOnDisk === true
     this.mustRewrite = options.config.durability === 'sync' && !(options.isOnDisk ?? options.wasCleanlyShutDown)
   }
 
@@ -100,9 +112,15 @@ class Loader {
       names = await this.#finishInterrupted(names)
     }
     await this.#readSmallFiles(names)
+    // The copy may be that of an earlier log, so it counts only as far as the leader epochs of this one confirm it.
+    const confirmedStart = Math.min(this.options.copiedStartOffset ?? 0, this.epochs.entries[0]?.startOffset ?? 0)
+    this.logStartOffset = Math.max(this.logStartOffset, confirmedStart)
     await this.#findSegments(names)
     const recovered = await this.#loadSegments()
     let { logEndOffset } = recovered
+    if (this.required !== undefined && logEndOffset < this.required.endOffset)
+      throw metadataIsDamaged(this.required, `${this.path} ends at offset ${logEndOffset}`)
+    for (const name of this.#orphans) await unlinkIfThere(node, `${this.path}/${name}`)
     if (this.segments.length > 0 && logEndOffset < this.logStartOffset) await this.#dropAll(logEndOffset)
     if (this.segments.length === 0) {
       logEndOffset = Math.max(logEndOffset, this.logStartOffset)
@@ -161,11 +179,15 @@ class Loader {
 
   /** Reports that another program has removed files of the log. Nothing can be restored, but an operator has to know. */
   #logLoss(logEndOffset: number): void {
-    const { recoveryPoint } = this.options
+    const { recoveryPoint, highWatermark } = this.options
     const warn = (message: string) => this.node.world.logger.log('WARN', 'kafka.log.UnifiedLog', message)
     if (logEndOffset < recoveryPoint)
       warn(
         `${this.path} ends at offset ${logEndOffset}, but was on disk up to ${recoveryPoint} before: the records in between are lost`
+      )
+    else if (logEndOffset < highWatermark && this.isOnlyReplica)
+      warn(
+        `${this.path} ends at offset ${logEndOffset}, but was committed up to ${highWatermark}: the records in between are lost`
       )
     if (this.mayHaveGaps) return
     for (const { size, file } of this.segments.slice(0, -1))
@@ -254,7 +276,7 @@ class Loader {
       if (file.suffix === SNAPSHOT_SUFFIX) this.snapshots.push(file.baseOffset)
       const isIndex =
         file.suffix === INDEX_SUFFIX || file.suffix === TIME_INDEX_SUFFIX || file.suffix === TXN_INDEX_SUFFIX
-      if (isIndex && !bases.has(file.baseOffset)) await disk.unlink(`${this.path}/${name}`)
+      if (isIndex && !bases.has(file.baseOffset)) this.#orphans.push(name)
     }
     const withTxns = new Set(
       files.filter(({ file }) => file?.suffix === TXN_INDEX_SUFFIX).map(({ file }) => file!.baseOffset)
@@ -285,11 +307,17 @@ class Loader {
       return { logEndOffset: this.logStartOffset, isClean: this.options.wasCleanlyShutDown, epochsChanged: false }
     // A follower that does not know the epoch of its last record would never notice that its log has diverged.
     const withLostEpochs = this.epochs.entries.length === 0 ? segments.findLastIndex(({ size }) => size > 0) : -1
-    if (options.wasCleanlyShutDown && withLostEpochs < 0) {
+    const first = options.wasCleanlyShutDown
+      ? segments.length - 1
+      : Math.max(this.#segmentIndexFor(options.recoveryPoint), 0)
+    const beforeHole = await this.#findHole(first)
+    if (options.wasCleanlyShutDown && withLostEpochs < 0 && beforeHole === undefined) {
       const active = segments[segments.length - 1]
       const logEndOffset = await this.#resumeActive(active)
       for (const segment of segments) segment.isNameSynced = true
-      if (logEndOffset !== undefined) return { logEndOffset, isClean: true, epochsChanged: false }
+      // A clean stop leaves the recovery point at the end, so a later end comes from a damaged base offset.
+      const isTooFar = options.recoveryPoint > active.baseOffset && (logEndOffset ?? 0) > options.recoveryPoint
+      if (logEndOffset !== undefined && !isTooFar) return { logEndOffset, isClean: true, epochsChanged: false }
       this.node.world.logger.log(
         'WARN',
         'kafka.log.UnifiedLog',
@@ -297,11 +325,45 @@ class Loader {
       )
     }
     const { version } = this.epochs
-    const first = options.wasCleanlyShutDown
-      ? segments.length - 1
-      : Math.max(this.#segmentIndexFor(options.recoveryPoint), 0)
-    const logEndOffset = await recoverSegments(this, withLostEpochs < 0 ? first : Math.min(first, withLostEpochs))
+    const from = Math.min(beforeHole ?? first, withLostEpochs < 0 ? first : withLostEpochs)
+    const logEndOffset = await recoverSegments(this, from)
     return { logEndOffset, isClean: false, epochsChanged: this.epochs.version !== version }
+  }
+
+  /**
+   * Looks for missing segments among the first `count`, which recovery trusts. Returns the index of the segment before a hole if the log
+   * has to end there, so that it is copied from another replica. Reading the end of every segment would slow the start, so only suspects
+   * are read: those before a leftover file, and after a crash the one with the most offsets for its size.
+   */
+  async #findHole(count: number): Promise<number | undefined> {
+    if (this.mayHaveGaps || count === 0) return undefined
+    const { segments } = this
+    const leftovers = new Set([...this.#orphans.map((name) => parseSegmentFile(name)!.baseOffset), ...this.snapshots])
+    const suspects = new Set<number>()
+    for (const offset of leftovers) {
+      const index = this.#segmentIndexFor(offset)
+      if (index >= 0 && index < count && segments[index].baseOffset < offset) suspects.add(index)
+    }
+    if (!this.options.wasCleanlyShutDown) {
+      const density = (index: number) =>
+        (segments[index + 1].baseOffset - segments[index].baseOffset) / segments[index].size
+      let densest = 0
+      for (let index = 1; index < count; index++) if (density(index) > density(densest)) densest = index
+      suspects.add(densest)
+    }
+    for (const index of [...suspects].sort((a, b) => a - b)) {
+      const [segment, next] = [segments[index], segments[index + 1]]
+      const endOffset = next.baseOffset > this.logStartOffset ? await readEndOffset(this, segment) : undefined
+      if (endOffset === undefined || !isShort(segment, endOffset, next)) continue
+      // Without a file of the missing segment the gap may be one of a topic that was compacted in the past.
+      if (!this.isOnlyReplica && leftovers.has(endOffset)) return index
+      const remedy = this.isOnlyReplica
+        ? 'If you have that file, stop the node and put it back'
+        : `Unless the topic was once compacted, stop the broker and delete ${this.path}, which is then copied from another replica`
+      const message = `${this.path} lacks the records at offsets ${endOffset} to ${next.baseOffset - 1}, and consumers skip them: ${offsetName(endOffset)}${LOG_SUFFIX} is missing. ${remedy}`
+      this.node.world.logger.log('ERROR', 'kafka.log.UnifiedLog', message)
+    }
+    return undefined
   }
 
   #segmentIndexFor(offset: number): number {

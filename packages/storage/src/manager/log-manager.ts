@@ -12,6 +12,7 @@ import {
   forgetDeparted,
   lowerCheckpoints,
   namesIn,
+  readCheckpoint,
   readCheckpoints,
   takeCleanShutdown,
   writeCleanShutdown,
@@ -21,18 +22,26 @@ import {
 } from '../directory/directory-files.ts'
 import { checkIdentities, lockDirectory, readIdentity } from '../directory/identity.ts'
 import type { TopicPartition } from '../directory/layout.ts'
-import { METADATA_TOPIC, parsePartitionDirectory, partitionName, renamedDirectory } from '../directory/layout.ts'
+import {
+  LOG_START_OFFSET_COPY,
+  METADATA_TOPIC,
+  parsePartitionDirectory,
+  partitionName,
+  renamedDirectory
+} from '../directory/layout.ts'
 import type { StorageLimits } from '../directory/log-directory.ts'
 import { LogDirectory, StorageNode } from '../directory/log-directory.ts'
 import type { LogConfig } from '../log/log-config.ts'
 import { savePartitionMetadata } from '../log/log-flush.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { ProducerMemory } from '../producers/producer-memory.ts'
+import type { RequiredRecords } from '../segment/segment-recovery.ts'
 import { openLog } from './log-loader.ts'
 import { LogMoves } from './log-moves.ts'
 import { LogScheduler } from './log-scheduler.ts'
 import type { LogManagerSettings } from './log-settings.ts'
 import { defaultLogManagerSettings } from './log-settings.ts'
+import { type FindOwner, findLostRecords, type LostRecords } from './lost-records.ts'
 
 const LOGGER = 'kafka.log.LogManager'
 
@@ -72,11 +81,6 @@ export interface DirectoryInfo {
   /** True while the disk completes no writes. */
   readonly isStalled: boolean
 }
-
-/** The topic and the directory that the metadata names for a partition; undefined where the cluster has no such partition here. */
-export type FindOwner = (
-  topicPartition: TopicPartition
-) => { readonly topicId: Uuid; readonly directoryId: Uuid | undefined } | undefined
 
 interface OpenDirectory {
   directory: LogDirectory
@@ -147,11 +151,16 @@ export class LogManager {
   /**
    * Opens all logs after a start with `deferLoading`. `configFor` now knows all topics of the cluster and returns undefined for others,
    * which recovery needs. `ownerOf` decides between two logs of one partition; without it such a pair makes the start fail.
+   * `onLost` ends before any checkpoint is written.
    */
-  async load(configFor: (topic: string) => LogConfig | undefined, ownerOf?: FindOwner): Promise<void> {
+  async load(
+    configFor: (topic: string) => LogConfig | undefined,
+    ownerOf?: FindOwner,
+    onLost?: (lost: readonly LostRecords[]) => Promise<void>
+  ): Promise<void> {
     this.#knownConfigFor = configFor
     this.#findOwner = ownerOf
-    await this.#loadAll()
+    await this.#loadAll(onLost)
   }
 
   #configFor(topic: string): LogConfig {
@@ -164,34 +173,23 @@ export class LogManager {
     this.node.producerIdExpirationMs = this.settings.producerIdExpirationMs
   }
 
-  async #loadAll(): Promise<void> {
+  async #loadAll(onLost?: (lost: readonly LostRecords[]) => Promise<void>): Promise<void> {
     this.#loading = 'begun'
     const checkpoints = await Promise.all(this.#opened.map((opened) => this.#loadDirectory(opened)))
     this.#requireDirectory()
     if (this.#isLoadingStopped) return
     await this.#loadFutures()
-    for (const [index, found] of checkpoints.entries()) {
-      if (found === undefined) continue
-      const { directory, wasClean } = this.#opened[index]
-      // After a crash a checkpoint may still name a log that the node has deleted.
-      if (wasClean) this.#warnOfMissingLogs(directory, found)
-      await lowerCheckpoints(directory, found)
-    }
+    const loaded = this.#opened.flatMap((opened, index) => {
+      const found = checkpoints[index]
+      return found === undefined ? [] : [{ ...opened, checkpoints: found }]
+    })
+    const lost = loaded.flatMap((one) =>
+      findLostRecords({ ...one, logs: this.#logsByName, findOwner: this.#findOwner })
+    )
+    if (lost.length > 0) await onLost?.(lost)
+    for (const { directory, checkpoints } of loaded) await lowerCheckpoints(directory, checkpoints)
     this.#requireDirectory()
     this.#loading = 'done'
-  }
-
-  #warnOfMissingLogs(directory: LogDirectory, { recoveryPoints }: DirectoryCheckpoints): void {
-    const missing = [...recoveryPoints].filter(([name, offset]) => offset > 0 && !this.#logsByName.has(name))
-    if (missing.length === 0) return
-    const named = missing.slice(0, 10).map(([name, offset]) => `${name} (up to offset ${offset})`)
-    const more = missing.length > named.length ? ` and ${missing.length - named.length} more` : ''
-    this.node.world.logger.log(
-      'WARN',
-      LOGGER,
-      `Logs were removed from ${directory.path} while the node was stopped: ${named.join(', ')}${more}. ` +
-        'A partition without another replica has lost its records, and starts again at offset 0'
-    )
   }
 
   /** Called when the node has to stop: `load` resolves after the current logs, and the next start loads all again. */
@@ -280,6 +278,8 @@ export class LogManager {
     try {
       const checkpoints = await readCheckpoints(directory)
       const names = await disk.readdir(directory.path)
+      const needsCopy = checkpoints.logStartOffsets.size === 0 && names.includes(LOG_START_OFFSET_COPY)
+      const copiedStarts = needsCopy ? await readCheckpoint(directory, LOG_START_OFFSET_COPY) : undefined
       if (!wasClean && names.some((name) => parsePartitionDirectory(name)?.kind === 'live')) {
         logger.log(
           'INFO',
@@ -308,7 +308,9 @@ export class LogManager {
           wasCleanlyShutDown: wasClean,
           recoveryPoint: checkpoints.recoveryPoints.get(name) ?? 0,
           logStartOffset: checkpoints.logStartOffsets.get(name) ?? 0,
+          copiedStartOffset: copiedStarts?.get(name),
           highWatermark: checkpoints.highWatermarks.get(name) ?? 0,
+          hasOtherReplicas: (this.#findOwner?.(topicPartition)?.replicaCount ?? 0) > 1,
           mayHaveGaps: this.#knownConfigFor(folder.topic) === undefined || checkpoints.cleanerOffsets.has(name)
         })
         restoreCleanedOffset(log, checkpoints)
@@ -545,7 +547,7 @@ export class LogManager {
     directoryPath: string,
     config: LogConfig,
     topicId: Uuid,
-    { isOnlyCopy = false } = {}
+    required?: RequiredRecords
   ): Promise<PartitionLog> {
     const { world } = this.node
     const opened = this.#opened.find(({ directory }) => directory.path === directoryPath)
@@ -566,7 +568,8 @@ export class LogManager {
       topicId,
       wasCleanlyShutDown: false,
       isOnDisk: opened?.wasClean,
-      isOnlyCopy,
+      required,
+      hasOtherReplicas: required?.isOnlyCopy !== true,
       recoveryPoint: 0,
       logStartOffset: 0,
       highWatermark: 0

@@ -1,9 +1,9 @@
 // Recovery after an unclean stop: scans segments batch by batch with CRC, rebuilds their indexes, the epoch cache and the
-// producer state, and ends the log before the first bad batch.
+// producer state, and ends the log before the first bad batch. Removed bytes that may be the last copy of committed records are kept.
 
 import { type BufferPool, OdradekError } from '@odradek/base'
 import {
-  CLEAN_SHUTDOWN_FILE,
+  DAMAGED_SUFFIX,
   INDEX_SUFFIX,
   offsetName,
   SNAPSHOT_SUFFIX,
@@ -15,12 +15,21 @@ import type { ProducerSource } from '../producers/producer-rebuild.ts'
 import { loadProducers } from '../producers/producer-rebuild.ts'
 import type { LogFile } from './file-pool.ts'
 import type { Segment } from './segment.ts'
+import { damagedPath, keepDamagedBytes, keepDamagedSegment, repairBaseOffsets } from './segment-damage.ts'
 import type { SegmentHome } from './segment-files.ts'
 import { removeFiles, unlinkIfThere } from './segment-files.ts'
 import { scanSegment } from './segment-scan.ts'
 
 const INT32_MAX = 2147483647
 const CHUNK_BYTES = 1024 * 1024
+
+/** The part of the metadata log that is known to be committed and synced. The start fails without it, and changes no batch. */
+export interface RequiredRecords {
+  readonly endOffset: number
+  /** The log is the metadata of a single node. */
+  readonly isOnlyCopy: boolean
+  readonly remedy: string
+}
 
 export interface RecoveryHome extends SegmentHome, ProducerSource {
   readonly segments: Segment[]
@@ -34,6 +43,10 @@ export interface RecoveryHome extends SegmentHome, ProducerSource {
   readonly recoveryPoint: number
   /** All batches were on disk, and no other node has them: damage stops the start, so that the later batches stay. */
   readonly refusesDamage: boolean
+  readonly required: RequiredRecords | undefined
+  readonly isOnlyReplica: boolean
+  /** The offset in the directory's checkpoint. */
+  readonly highWatermark: number
 }
 
 /** Recovers the segments from index `first` on. Returns the end of the log. */
@@ -46,28 +59,26 @@ export async function recoverSegments(home: RecoveryHome, first: number): Promis
     const segment = home.segments[i]
     if (i > first) await snapshotAt(home, segment.baseOffset)
     const fileBytes = segment.size
-    const { endOffset, problem } = await rebuildFromBatches(home, segment, Math.max(nextOffset, segment.baseOffset))
-    nextOffset = endOffset
     const next = home.segments[i + 1]
-    // a gap that is too large for one segment comes from compaction, here or on another node
-    const canFill = next !== undefined && next.baseOffset - segment.baseOffset <= INT32_MAX
-    const isShort = next !== undefined && next.baseOffset > endOffset && canFill && !home.mayHaveGaps
-    if (problem !== undefined || isShort) {
+    const epochs = [...home.epochs.entries]
+    const { endOffset, problem, isOutOfOrder } = await rebuildFromBatches(
+      home,
+      segment,
+      Math.max(nextOffset, segment.baseOffset)
+    )
+    // The recovery point of a compacted log may lie in a gap.
+    const knownEnd =
+      next?.baseOffset ??
+      (home.mayHaveGaps ? undefined : Math.max(home.recoveryPoint, home.highWatermark, home.required?.endOffset ?? 0))
+    if (isOutOfOrder && (await repairBaseOffsets(home, segment, { fileBytes, endOffset: knownEnd }))) {
+      home.epochs.reset(epochs)
+      segment.resumeAt(fileBytes, 0)
+      return recoverSegments(home, first)
+    }
+    nextOffset = endOffset
+    if (problem !== undefined || (!home.mayHaveGaps && isShort(segment, endOffset, next))) {
       const why = problem ?? `the next segment begins at ${next.baseOffset}; the records before it were not on disk`
-      // Other bytes at the very end may be the remains of a write that failed.
-      if (home.refusesDamage && (next !== undefined || why.startsWith('CRC')))
-        throw new OdradekError(
-          'STORAGE_METADATA_DAMAGED',
-          `${segment.file.path} is damaged at offset ${endOffset} (${why}), and no other node has the metadata. Restore the file from a backup. ` +
-            `To start without the topics, settings and ACLs from that offset on, delete ${CLEAN_SHUTDOWN_FILE} in the log directory`
-        )
-      home.node.world.logger.log(
-        'WARN',
-        'kafka.log.UnifiedLog',
-        `${segment.file.path} ends at offset ${endOffset} after recovery: ${why}`
-      )
-      // The damage stays in the file until the later segments are gone: only it tells the next recovery that they follow a hole.
-      await dropSegments(home, i + 1)
+      await endLogAt(home, i, { endOffset, why, fileBytes })
     }
     await finishFiles(home, segment, {
       fileBytes,
@@ -79,12 +90,52 @@ export async function recoverSegments(home: RecoveryHome, first: number): Promis
   return Math.max(nextOffset, last.baseOffset)
 }
 
+/** True when offsets are missing before the next segment. A gap that is too large for one segment comes from compaction on some node. */
+export function isShort(segment: Segment, endOffset: number, next: Segment | undefined): boolean {
+  return next !== undefined && next.baseOffset > endOffset && next.baseOffset - segment.baseOffset <= INT32_MAX
+}
+
+export function metadataIsDamaged({ endOffset, remedy }: RequiredRecords, damage: string): OdradekError {
+  const committed = endOffset > 0 ? `, and the metadata was committed up to offset ${endOffset}` : ''
+  return new OdradekError('STORAGE_METADATA_DAMAGED', `${damage}${committed}. ${remedy}`)
+}
+
+/** Removes the segments after the one at `index`, whose valid batches end at `endOffset`. */
+async function endLogAt(
+  home: RecoveryHome,
+  index: number,
+  { endOffset, why, fileBytes }: { endOffset: number; why: string; fileBytes: number }
+): Promise<void> {
+  const { required, segments } = home
+  const segment = segments[index]
+  const later = segments.slice(index + 1)
+  // Other bytes at the very end may be the remains of a write that failed.
+  const isDamage = later.length > 0 || why.startsWith('CRC')
+  if (required !== undefined && (endOffset < required.endOffset || (home.refusesDamage && isDamage)))
+    throw metadataIsDamaged(required, `${segment.file.path} is damaged at offset ${endOffset} (${why})`)
+  const mayBeCommitted = isDamage || endOffset < home.highWatermark
+  const isKept = endOffset < home.recoveryPoint || (home.isOnlyReplica && mayBeCommitted)
+  const kept = isKept
+    ? `. The removed bytes are kept in the ${DAMAGED_SUFFIX} files of that folder until you delete them`
+    : ''
+  const message = `${segment.file.path} ends at offset ${endOffset} after recovery: ${why}${kept}`
+  home.node.world.logger.log('WARN', 'kafka.log.UnifiedLog', message)
+  // The damage stays in the file until the later segments are gone: only it tells the next recovery that they follow a hole.
+  await dropSegments(home, index + 1, isKept)
+  if (!isKept || segment.writtenSize === fileBytes) return
+  await keepDamagedBytes(home, segment, {
+    from: segment.writtenSize,
+    to: fileBytes,
+    path: damagedPath(home, endOffset)
+  })
+}
+
 /** Reads the segment up to its first bad batch, where its size ends afterwards. The `.log` stays unchanged. */
 async function rebuildFromBatches(
   home: RecoveryHome,
   segment: Segment,
   minOffset: number
-): Promise<{ endOffset: number; problem: string | undefined }> {
+): Promise<{ endOffset: number; problem: string | undefined; isOutOfOrder: boolean }> {
   const { node, indexIntervalBytes, epochs, producers } = home
   const { size } = segment
   await removeFiles(home, segment, [INDEX_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX])
@@ -94,14 +145,17 @@ async function rebuildFromBatches(
   segment.abortedTxnsSaved = 0
   segment.abortedTxnsSynced = 0
   let nextOffset = minOffset
+  let isOutOfOrder = false
   const { validBytes, problem } = await scanSegment(
     segment.file,
     node.buffers,
     { from: 0, to: size, checkCrc: true },
     (batch) => {
       const { baseOffset, lastOffset, partitionLeaderEpoch } = batch
-      if (baseOffset < nextOffset || lastOffset < baseOffset || lastOffset - segment.baseOffset > INT32_MAX)
-        return false
+      const isMisplaced =
+        baseOffset < nextOffset || lastOffset < baseOffset || lastOffset - segment.baseOffset > INT32_MAX
+      if (isMisplaced || (baseOffset > nextOffset && !home.mayHaveGaps)) isOutOfOrder = true
+      if (isMisplaced) return false
       segment.addBatch(lastOffset, batch.maxTimestamp, batch.sizeInBytes, indexIntervalBytes)
       if (partitionLeaderEpoch > epochs.latestEpoch) epochs.assign(partitionLeaderEpoch, baseOffset)
       if (batch.producerId >= 0) {
@@ -113,7 +167,7 @@ async function rebuildFromBatches(
     }
   )
   segment.writtenSize = validBytes
-  return { endOffset: nextOffset, problem }
+  return { endOffset: nextOffset, problem, isOutOfOrder }
 }
 
 /** Cuts the `.log` after its valid batches and writes the indexes, with a sync if no later recovery would build them again. */
@@ -169,10 +223,11 @@ async function dropSnapshotsAfter(home: RecoveryHome, offset: number): Promise<v
 }
 
 /** The newest segment goes first, because a compacted log could not tell the hole of an interrupted removal from its own gaps. */
-async function dropSegments(home: RecoveryHome, from: number): Promise<void> {
+async function dropSegments(home: RecoveryHome, from: number, isKept: boolean): Promise<void> {
   if (from >= home.segments.length) return
   for (const segment of home.segments.splice(from).reverse()) {
     await segment.file.close()
+    if (isKept && segment.size > 0) await keepDamagedSegment(home, segment)
     await removeFiles(home, segment)
   }
   await home.node.world.disk.syncDir(home.path)

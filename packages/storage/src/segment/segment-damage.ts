@@ -1,0 +1,102 @@
+// What recovery does about damage that a crash cannot have caused: it corrects a base offset that its neighbours prove, finds the end of
+// a sealed segment, and keeps the bytes that it removes from a log. Apache Kafka ignores the files with those bytes.
+
+import { DAMAGED_SUFFIX, offsetName } from '../directory/layout.ts'
+import { isDiskFull } from '../directory/log-directory.ts'
+import { writeInt64 } from './batch-walk.ts'
+import { Segment } from './segment.ts'
+import { loadIndexes, resumeSegment, type SegmentHome, unlinkIfThere } from './segment-files.ts'
+import { scanSegment } from './segment-scan.ts'
+
+const CHUNK_BYTES = 1024 * 1024
+
+/**
+ * The CRC does not cover the base offset. A batch that fits exactly between its neighbours can have only one, which is written again.
+ * `endOffset` follows the last batch, if it is known. Returns whether the file has changed.
+ */
+export async function repairBaseOffsets(
+  home: SegmentHome,
+  segment: Segment,
+  { fileBytes, endOffset }: { fileBytes: number; endOffset: number | undefined }
+): Promise<boolean> {
+  const repairs: { position: number; baseOffset: number }[] = []
+  let expected = segment.baseOffset
+  let suspect: { position: number; baseOffset: number; fittingEnd: number } | undefined
+  const range = { from: 0, to: fileBytes, checkCrc: true }
+  const { problem } = await scanSegment(segment.file, home.node.buffers, range, (batch, position) => {
+    if (batch.magic < 2) return false
+    if (suspect?.fittingEnd === batch.baseOffset) {
+      repairs.push(suspect)
+      expected = batch.baseOffset
+    }
+    const fittingEnd = expected + batch.lastOffsetDelta + 1
+    suspect = batch.baseOffset === expected ? undefined : { position, baseOffset: expected, fittingEnd }
+    expected = batch.nextOffset
+  })
+  if (suspect !== undefined && problem === undefined && suspect.fittingEnd === endOffset) repairs.push(suspect)
+  for (const { position, baseOffset } of repairs) {
+    const bytes = Buffer.alloc(8)
+    writeInt64(bytes, 0, baseOffset)
+    await segment.file.write(position, [bytes])
+    await segment.file.sync()
+    const message = `${segment.file.path} had a damaged base offset at byte ${position}. It is ${baseOffset} again, and no record is lost. Check the disk`
+    home.node.world.logger.log('WARN', 'kafka.log.UnifiedLog', message)
+  }
+  return repairs.length > 0
+}
+
+/** The offset after the last batch, from the data after the last index entry. Undefined when that data is damaged. */
+export async function readEndOffset(
+  home: SegmentHome,
+  { baseOffset, file, size }: Segment
+): Promise<number | undefined> {
+  if (size === 0) return baseOffset
+  // The segment itself gets its indexes through the cache.
+  const copy = new Segment(baseOffset, file, 0)
+  copy.resumeAt(size, 0)
+  await loadIndexes(home, copy)
+  return resumeSegment(home, copy, size)
+}
+
+/** The time in the name keeps the files of an earlier recovery. */
+export function damagedPath(home: SegmentHome, offset: number): string {
+  return `${home.path}/${offsetName(offset)}.${Math.floor(home.node.world.clock.now())}${DAMAGED_SUFFIX}`
+}
+
+/** Copies a range of the segment's file to `path`. A disk without room for it must not stop the start. */
+export async function keepDamagedBytes(
+  { node }: SegmentHome,
+  segment: Segment,
+  { from, to, path }: { from: number; to: number; path: string }
+): Promise<void> {
+  const { disk, logger } = node.world
+  const buffer = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, to - from))
+  try {
+    const copy = await disk.open(path, 'create')
+    try {
+      for (let position = from; position < to; position += buffer.length) {
+        const read = await segment.file.read(position, buffer, 0, Math.min(buffer.length, to - position))
+        await copy.write(position - from, [buffer.subarray(0, read)])
+      }
+      await copy.sync()
+    } finally {
+      await copy.close()
+    }
+  } catch (error) {
+    if (!isDiskFull(error)) throw error
+    await unlinkIfThere(node, path)
+    logger.log('ERROR', 'kafka.log.UnifiedLog', `The disk has no room for ${path}, so those bytes are not kept`)
+  }
+}
+
+export async function keepDamagedSegment(home: SegmentHome, segment: Segment): Promise<void> {
+  const { disk, logger } = home.node.world
+  await disk.rename(segment.file.path, damagedPath(home, segment.baseOffset)).catch((error: unknown) => {
+    if (!isDiskFull(error)) throw error
+    logger.log(
+      'ERROR',
+      'kafka.log.UnifiedLog',
+      `The disk has no room to rename ${segment.file.path}, so it is not kept`
+    )
+  })
+}
