@@ -140,7 +140,13 @@ describe('a file is damaged while the node is down', () => {
       })
       await disk.writeFileAtomic(path, bytes)
     }
-    await using broker = await startBroker({ disk, overrides, isNew: false })
+    const start = () => startBroker({ disk, overrides, isNew: false })
+    await using broker = await start().catch(async (error: OdradekError) => {
+      // The metadata log is needed if a record was committed after the snapshot.
+      if (error.code !== 'STORAGE_METADATA_DAMAGED' || !/__cluster_metadata-0\/\d+\.log$/.test(path)) throw error
+      await disk.writeFileAtomic(path, bytes)
+      return start()
+    })
     const found = await contentsOf(broker)
     assert.deepEqual(broker.halted, [])
     if (!holdsRecords(path) || isNeeded(path, how)) return assert.deepEqual(found, contents)

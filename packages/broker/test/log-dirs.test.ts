@@ -165,10 +165,27 @@ describe('several log directories', () => {
           { code: 'STORAGE_METADATA_DAMAGED' }
         )
       assert.deepEqual(Buffer.from(await disk.readFile(path)), bytes)
+      await disk.unlink('/data/a/__cluster_metadata-0/committed-offset')
       await disk.unlink('/data/a/.kafka_cleanshutdown')
       await using broker = await start(disk, '/data/a,/data/b')
       assert.deepEqual(await valuesOfM(broker), ['paid'])
       assert.equal(broker.server.image.topic('later'), undefined)
+    })
+
+    test('stay as they are when the metadata folder of a single node is gone, until it is restored', async () => {
+      const disk = await topicInB()
+      await disk.rename('/data/a/__cluster_metadata-0', '/backup')
+      const list = () => Promise.all(['/data/a', '/data/b'].map((path) => disk.readdir(path)))
+      const before = await list()
+      const overrides = { ...both, 'initial.broker.registration.timeout.ms': '100' }
+      await assert.rejects(startBroker({ disk, isNew: false, overrides }), {
+        code: 'STORAGE_METADATA_MISSING',
+        message: /__cluster_metadata-0 is missing or empty.*Restore that folder/
+      })
+      assert.deepEqual(await list(), before)
+      await disk.rename('/backup', '/data/a/__cluster_metadata-0')
+      await using broker = await start(disk, '/data/a,/data/b')
+      assert.deepEqual(await valuesOfM(broker), ['paid'])
     })
 
     test('return with the directory id of the message after meta.properties was lost and written again', async () => {
