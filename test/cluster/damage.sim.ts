@@ -160,7 +160,7 @@ incident('a replica forgets a transaction that diverged below the log start', { 
   await steps.stop(2)
   const leader = await steps.leader()
   const producer = { producerId: 7, producerEpoch: 0, baseSequence: 0, isTransactional: true }
-  const open = encodeBatch({ records: [{ value: 'open' }], timestamp: steps.server(1).world.clock.now(), ...producer })
+  const open = encodeBatch({ records: [{ value: 'open' }], timestamp: 1, ...producer })
   assert.equal(leader.append(open, { origin: 'coordinator', now: 1 }).errorCode, 0)
   await steps.commit(['b'])
   await steps.stop(1)
