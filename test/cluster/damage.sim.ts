@@ -22,7 +22,12 @@ async function assertNoLeader(steps: Incident): Promise<void> {
 async function refusedStart(steps: Incident, id: number, code: string): Promise<string> {
   const { node, properties } = steps.cluster.brokers[id - 1]
   const start = BrokerServer.start({ world: node.restart(), config: loadBrokerConfig({ properties }).config })
-  const error = await steps.cluster.sim.complete(start.then(() => assert.fail('the node has started'), (error) => error))
+  const error = await steps.cluster.sim.complete(
+    start.then(
+      () => assert.fail('the node has started'),
+      (error) => error
+    )
+  )
   assert.equal(error.code, code, error.message)
   node.kill()
   return error.message

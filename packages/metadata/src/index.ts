@@ -12,6 +12,7 @@ export type { ControllerApi, ControllerRequest, ControllerResponse } from './con
 export { isExpired, type Requester, type Signed, tokenOwner, tokenSecret } from './controller/delegation-tokens.ts'
 export { encodeLogEnds, LOG_END_PENDING, type LogEnd } from './controller/log-ends.ts'
 export { type PlacementRequest, placeReplicas, type UsableBroker } from './controller/placement.ts'
+export { encodeUsedDirectories } from './controller/used-directories.ts'
 export type { ForwardedClient } from './controller-port.ts'
 export { isNotController } from './controller-port.ts'
 export { ClusterHistory, type DatedEvent } from './events/cluster-history.ts'

@@ -3,7 +3,13 @@
 // calls wait for it, and retries back off.
 import { OdradekError, randomUuid, type Uuid } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
-import { encodeLogEnds, type LogEnd, type MetadataImage, type MetadataNode } from '@odradek/metadata'
+import {
+  encodeLogEnds,
+  encodeUsedDirectories,
+  type LogEnd,
+  type MetadataImage,
+  type MetadataNode
+} from '@odradek/metadata'
 import { type BrokerHeartbeatResponse, type BrokerRegistrationRequest, ErrorCode, errorByCode } from '@odradek/protocol'
 import { backoffMs } from '@odradek/transport'
 import type { TimerHandle, World } from '@odradek/world'
@@ -18,6 +24,8 @@ export interface BrokerLifecycleOptions {
   readonly features: ReadonlyMap<string, { minVersion: number; maxVersion: number }>
   readonly directories: () => readonly { directoryId: Uuid | undefined; isOffline: boolean; path: string }[]
   readonly previousBrokerEpoch: number
+  /** The directories in which an earlier process has kept logs. */
+  readonly usedDirectories?: readonly Uuid[]
   /** The offset of the last applied metadata record. */
   readonly appliedOffset: () => number
   /** The logs of replicated partitions without a leader. */
@@ -197,7 +205,8 @@ export class BrokerLifecycle {
       logDirs: directories().flatMap(({ directoryId, isOffline }) =>
         directoryId === undefined || isOffline ? [] : [directoryId]
       ),
-      previousBrokerEpoch
+      previousBrokerEpoch,
+      unknownTaggedFields: encodeUsedDirectories(this.#options.usedDirectories ?? [])
     }
   }
 

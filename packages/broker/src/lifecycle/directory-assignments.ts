@@ -75,12 +75,10 @@ export class DirectoryAssignments {
       brokerId: nodeId,
       brokerEpoch: brokerEpoch(),
       directories: byDirectory(
-        sent
-          .values()
-          .map(({ log, ...replica }) => ({
-            ...replica,
-            directoryId: log === undefined ? DIRECTORY_LOST : log.directory.directoryId
-          }))
+        sent.values().map(({ log, ...replica }) => ({
+          ...replica,
+          directoryId: log === undefined ? DIRECTORY_LOST : log.directory.directoryId
+        }))
       )
     })
     const { errorCode } = await metadata.call('assignReplicasToDirs', request)

@@ -88,6 +88,8 @@ export class Membership {
       metadata,
       features: supportedFeatures,
       previousBrokerEpoch: logs.previousBrokerEpoch,
+      // A single directory replaces all earlier ones.
+      usedDirectories: config.logDirs.length > 1 ? logs.usedDirectories : [],
       listeners: () => listeners.registered('broker'),
       directories: () => logs.directories(),
       reportDisks: () => this.#failover.report(),

@@ -71,6 +71,8 @@ interface Copied {
   isBusy: boolean
   /** The log here has refused the last records of the leader. */
   isRefused?: boolean
+  /** The time of the next request for the leader's log start, while the disk is full. */
+  logStartAtMs?: number
   /** The failures since the last success. They are logged once. */
   failing?: { readonly sinceMs: number; isLogged: boolean }
 }
@@ -83,6 +85,7 @@ const LOGGER = 'kafka.server.ReplicaFetcherThread'
 const RETRY_MS_MIN = 50
 /** The longest time until the leader learns of a log start that retention has moved. */
 const REVIEW_MS = 3000
+const LOG_START_MS = 10_000
 const LATEST = -1
 /** Not the earliest local offset: a log that started there would, as a leader, have the records in a remote store deleted. */
 const EARLIEST = -2
@@ -198,7 +201,10 @@ export class ReplicaFetcher {
       const { log, topic, topicId, leaderEpoch } = partition
       if (partition.isWaitingForQuota) continue
       // Records would be fetched in vain, and the leader might take this replica back into the ISR.
-      if (copied.isRefused && !log.directory.isWritable) continue
+      if (copied.isRefused && !log.directory.isWritable) {
+        if (nowMs >= (copied.logStartAtMs ?? 0)) void this.#followLogStart(copied)
+        continue
+      }
       if (isBusy || retryAtMs > nowMs || log.ackOffset < log.logEndOffset) continue
       // A quota can run out at any time.
       if (!partition.isThrottledAsFollower) this.#unsettled.delete(key)
@@ -315,6 +321,8 @@ export class ReplicaFetcher {
     else if (errorCode !== ErrorCode.NONE) this.#delay(copied, leaderFailure(errorCode))
     else if (divergingEpoch.epoch >= 0 || divergingEpoch.endOffset >= 0)
       this.#occupy(copied, () => partition.truncateToMatch(divergingEpoch))
+    else if (mayHaveDivergedBelow(partition, fetched.logStartOffset, this.#options.config.nodeId))
+      this.#occupy(copied, () => partition.startAnewAt(fetched.logStartOffset))
     else if (records === null || records.length < BatchLayout.length) this.#append(copied, fetched, times)
     else {
       const baseOffset = Number(records.readBigInt64BE(BatchLayout.baseOffset))
@@ -440,6 +448,20 @@ export class ReplicaFetcher {
     }
   }
 
+  /** A full replica fetches nothing, and the deletion of records may be what gives it room again. */
+  async #followLogStart(copied: Copied): Promise<void> {
+    const { partition } = copied
+    const { log, leaderEpoch } = partition
+    copied.logStartAtMs = Infinity
+    const earliest = await this.#askOffset(partition, EARLIEST).catch(() => 0)
+    copied.logStartAtMs = this.#options.world.clock.monotonicMs() + LOG_START_MS
+    const offset = Math.min(earliest, log.highWatermark)
+    if (partition.leaderEpoch !== leaderEpoch || log.status !== 'open' || offset <= log.logStartOffset) return
+    log.advanceLogStartOffset(offset)
+    partition.wakeFetches()
+    await log.directory.keepLogStarts()
+  }
+
   async #askOffset({ topic, partition, leaderEpoch }: Partition, timestamp: number): Promise<number> {
     const { line, config } = this.#options
     const wanted = { partitionIndex: partition, currentLeaderEpoch: leaderEpoch, timestamp }
@@ -498,6 +520,14 @@ export class ReplicaFetcher {
 
 function topicIdPartitionKey({ topicId, partition }: Partition): string {
   return `${topicId}-${partition}`
+}
+
+/**
+ * The leader has no epochs below its log start, so it cannot tell whether a log that ends there has diverged. Such records are deleted, but
+ * their producers and open transactions would stay. The fetches of an in-sync replica were checked before the log start moved.
+ */
+function mayHaveDivergedBelow({ log, isr }: Partition, leaderStartOffset: number, nodeId: number): boolean {
+  return log.logEndOffset === leaderStartOffset && log.logStartOffset < leaderStartOffset && !isr.includes(nodeId)
 }
 
 /** Retention and settings change a partition without a notice to its fetcher. */

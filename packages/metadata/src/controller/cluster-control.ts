@@ -21,6 +21,7 @@ import { type ApiError, apiError } from './api-error.ts'
 import type { ControllerOutcome, ControllerState } from './controller-state.ts'
 import { isElrEnabled, leaderAndIsrRecords, type PartitionAt, partitionsWhere } from './leadership.ts'
 import { decodeLogEnds } from './log-ends.ts'
+import { decodeUsedDirectories } from './used-directories.ts'
 
 export function registerBroker(
   state: ControllerState,
@@ -142,10 +143,11 @@ function featureProblem(state: ControllerState, request: BrokerRegistrationReque
  */
 function shutdownRecords(
   state: ControllerState,
-  { brokerId, logDirs }: BrokerRegistrationRequest,
+  request: BrokerRegistrationRequest,
   isCleanShutdown: boolean
 ): MetadataRecord[] {
   const { image, recovery } = state
+  const { brokerId, logDirs } = request
   const before = image.brokers.get(brokerId)?.directories ?? []
   const hosted = [...partitionsWhere(image, ({ replicas }) => replicas.includes(brokerId))]
   // A directory with assigned replicas has returned, and replaces no other.
@@ -154,6 +156,8 @@ function shutdownRecords(
     before.length === 0 && image.brokers.has(brokerId) ? [] : logDirs.filter((directory) => !known.has(directory))
   // This also covers replicas whose directory the broker had not reported yet.
   const areAllNew = before.length > 0 && added.length > 0 && added.length === logDirs.length
+  const used = decodeUsedDirectories(request)
+  const hasNewDisk = added.some((directory) => !used.includes(directory))
   const intact: PartitionAt[] = []
   const unsynced: PartitionAt[] = []
   const emptied: PartitionAt[] = []
@@ -162,7 +166,7 @@ function shutdownRecords(
     const directory = replicaDirectory(at.partition, brokerId) ?? DIRECTORY_LOST
     const hasDirectory = !areAllNew && hasOnlineDirectory({ directories: logDirs }, directory)
     // A directory that is missing without a replacement may return with its records.
-    const isReplaced = areAllNew || (!hasDirectory && added.length > 0 && directory !== DIRECTORY_LOST)
+    const isReplaced = areAllNew || (!hasDirectory && hasNewDisk && directory !== DIRECTORY_LOST)
     const isEligible = isr.includes(brokerId) || elr.includes(brokerId)
     if (replicas.length > 1 && (leader === NO_LEADER || leader === brokerId))
       recovery.onReturned(at, brokerId, { isEmptied: isReplaced })

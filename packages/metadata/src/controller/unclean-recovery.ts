@@ -1,7 +1,7 @@
 // Elects leaders for partitions whose in-sync and eligible replicas have all stopped uncleanly or lost their directories (KIP-966). The
 // replica with the most complete log leads. The controller waits for the logs of all replicas; after the timeout it goes on without absent
-// ones, but only if the last leader is back with its directory. It never guesses: a partition that stays without a leader has a cause,
-// which the caller logs.
+// ones, but only if the last leader is back with its directory, and min.insync.replicas replicas are known to have been eligible. It never
+// guesses: a partition that stays without a leader has a cause, which the caller logs.
 //
 // The reports of brokers and the times are only in memory. A new controller gets the reports with the next heartbeats.
 import type { Uuid } from '@odradek/base'
@@ -56,6 +56,8 @@ interface Survey {
   readonly lastLeader: number | undefined
   readonly canLead: (replica: number) => boolean
   readonly wasEligible: (replica: number) => boolean
+  /** False when any replica may have been eligible, for example because an earlier controller has seen it return. */
+  readonly knowsEligible: boolean
 }
 
 interface Report {
@@ -168,13 +170,16 @@ export class UncleanRecovery {
     const { replicas, leaderEpoch, lastKnownElr } = at.partition
     const { knownAtOffset = Number.POSITIVE_INFINITY, formerlyEligible, emptied } = this.#outage(at)
     const lastLeader = lastKnownElr.find((replica) => replicas.includes(replica) && state.image.brokers.has(replica))
+    const { isAcceptableLeader, minIsr } = partitionChange(state, at)
+    const wasEligible = (replica: number): boolean => replica === lastLeader || formerlyEligible.has(replica)
     const survey: Survey = {
       logs: new Map(),
       silent: [],
       absent: [],
       lastLeader,
-      canLead: partitionChange(state, at).isAcceptableLeader,
-      wasEligible: (replica) => replica === lastLeader || formerlyEligible.has(replica)
+      canLead: isAcceptableLeader,
+      wasEligible,
+      knowsEligible: lastLeader !== undefined && replicas.filter(wasEligible).length >= minIsr
     }
     for (const replica of replicas) {
       const broker = state.image.brokers.get(replica)
@@ -203,6 +208,7 @@ function chooseLeader(survey: Survey, isOverdue: boolean): number | LeaderlessCa
   if (required.length > 0) return { kind: 'required', brokers: required }
   // This is the choice of Apache Kafka, and the logs of others cannot be compared with an unknown one.
   if (lastLeader !== undefined && silent.includes(lastLeader)) return lastLeader
+  if (absent.length > 0 && !survey.knowsEligible) return { kind: 'required', brokers: absent }
   if (absent.length > 0 && !isOverdue) return { kind: 'awaited', brokers: absent }
   const best = mostComplete(survey)
   if (silent.length > 0 && lastLeader === undefined) {

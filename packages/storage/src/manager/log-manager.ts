@@ -27,6 +27,7 @@ import {
   METADATA_TOPIC,
   parsePartitionDirectory,
   partitionName,
+  RECOVERY_POINT_CHECKPOINT,
   renamedDirectory
 } from '../directory/layout.ts'
 import type { StorageLimits } from '../directory/log-directory.ts'
@@ -100,6 +101,8 @@ interface FoundFuture {
 export class LogManager {
   readonly node: StorageNode
   readonly settings: LogManagerSettings
+  /** The ids of the directories that had checkpoints at the start. */
+  readonly usedDirectories: Uuid[] = []
   readonly #options: LogManagerOptions
   readonly #opened: OpenDirectory[] = []
   readonly #logsByName = new Map<string, PartitionLog>()
@@ -233,6 +236,9 @@ export class LogManager {
       const { wasClean, brokerEpoch } = await takeCleanShutdown(world.disk, opened.directory.path)
       opened.wasClean = wasClean
       opened.brokerEpoch = brokerEpoch
+      const { path, directoryId } = opened.directory
+      if (directoryId !== undefined && (await world.disk.exists(`${path}/${RECOVERY_POINT_CHECKPOINT}`)))
+        this.usedDirectories.push(directoryId)
     })
     this.#requireDirectory()
   }
