@@ -264,7 +264,8 @@ test('recovery ends the log before a batch with impossible offsets, which no CRC
     const bytes = Buffer.alloc(8)
     bytes.writeBigInt64BE(BigInt(baseOffset))
     const file = await world.disk.open('/data/topic-0/00000000000000000000.log', 'write')
-    await file.write(2 * batchOf(['value-0']).length, [bytes])
+    // Two in a row cannot be repaired.
+    for (const index of [2, 3]) await file.write(index * batchOf(['value-0']).length, [bytes])
     await file.close()
     const again = await openManager(world)
     assert.deepEqual(await values(again.get({ topic: 'topic', partition: 0 })!), ['value-0', 'value-1'])
