@@ -16,3 +16,12 @@ export function isInternalTopic(name: string): boolean {
 export function holdsBrokerState(name: string): boolean {
   return isInternalTopic(name) || name === REMOTE_LOG_METADATA_TOPIC
 }
+
+export const SCHEMAS_TOPIC = '_schemas'
+/** The retention.ms with which the built-in registry marks the topic that it creates. Any Kafka accepts it, and compaction ignores it. */
+export const REGISTRY_RETENTION_MS = '9007199254740991'
+
+/** False for the topic of another registry, which is an ordinary topic, as in Apache Kafka. */
+export function isOwnedByRegistry(name: string, configs: ReadonlyMap<string, string>): boolean {
+  return name === SCHEMAS_TOPIC && configs.get('retention.ms') === REGISTRY_RETENTION_MS
+}

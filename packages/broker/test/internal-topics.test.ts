@@ -1,7 +1,13 @@
 // Changes of the internal topics that would lose their state.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC } from '@odradek/base'
+import {
+  GROUP_METADATA_TOPIC,
+  REGISTRY_RETENTION_MS,
+  SCHEMAS_TOPIC,
+  SHARE_STATE_TOPIC,
+  TRANSACTION_STATE_TOPIC
+} from '@odradek/base'
 import { CONFIG_RESOURCE_TOPIC } from '@odradek/metadata'
 import {
   CreatePartitionsRequest,
@@ -48,6 +54,22 @@ test('the controller refuses more partitions, deletion and a lossy policy for ea
     assert.equal(await configure(broker, name, 'segment.ms', '60000'), ErrorCode.NONE)
   }
   assert.equal(await configure(broker, SHARE_STATE_TOPIC, 'retention.bytes', '1000'), ErrorCode.INVALID_CONFIG)
+})
+
+test('the topic of the schema registry is protected only while it has the mark of the built-in one', async () => {
+  await using broker = await startBroker()
+  const configs = { 'cleanup.policy': 'compact', 'retention.ms': REGISTRY_RETENTION_MS }
+  await createTopic(await broker.connect(), SCHEMAS_TOPIC, { configs })
+  const changes = async () => [
+    await grow(broker, SCHEMAS_TOPIC),
+    await configure(broker, SCHEMAS_TOPIC, 'cleanup.policy', 'delete'),
+    await remove(broker, SCHEMAS_TOPIC)
+  ]
+  assert.deepEqual(await changes(), [ErrorCode.INVALID_PARTITIONS, ErrorCode.INVALID_CONFIG, ErrorCode.INVALID_REQUEST])
+  const deletion = { name: 'retention.ms', value: null, configOperation: 1 }
+  const resources = [{ resourceType: CONFIG_RESOURCE_TOPIC, resourceName: SCHEMAS_TOPIC, configs: [deletion] }]
+  await broker.server.callController('incrementalAlterConfigs', IncrementalAlterConfigsRequest.create({ resources }))
+  assert.deepEqual(await changes(), [ErrorCode.NONE, ErrorCode.NONE, ErrorCode.NONE])
 })
 
 test('a running broker keeps the partitions of its coordinators when an internal topic grows, and says so', async () => {

@@ -4,6 +4,7 @@
 // record was decided on all records before it. Confluent's registry also reads aborted records, and therefore each transaction first
 // restores the keys of the aborted records before it. A write is confirmed after its replay, so a reader that has reached the last
 // stable offset has all confirmed writes.
+import { REGISTRY_RETENTION_MS, SCHEMAS_TOPIC } from '@odradek/base'
 import type { Admin, Consumer, Kafka, Producer, TopicDescription } from '@odradek/client'
 import type { World } from '@odradek/world'
 import { canonicalKey, type Key, type Level, type RegistryRecord } from './records.ts'
@@ -59,7 +60,7 @@ export class Store {
 
   constructor(options: StoreOptions) {
     this.#options = options
-    this.#partition = { topic: options.topic ?? '_schemas', partition: 0 }
+    this.#partition = { topic: options.topic ?? SCHEMAS_TOPIC, partition: 0 }
     this.#admin = options.kafka.admin()
     this.#state = new State(options.defaultLevel)
   }
@@ -177,11 +178,14 @@ export class Store {
 
   async #newTopic() {
     const { nodes } = await this.#admin.describeCluster(CALL)
+    // Odradek's controller protects a topic with this mark.
+    const mark: Record<string, string> =
+      this.#partition.topic === SCHEMAS_TOPIC ? { 'retention.ms': REGISTRY_RETENTION_MS } : {}
     return {
       name: this.#partition.topic,
       numPartitions: 1,
       replicationFactor: Math.min(this.#options.replicationFactor ?? 3, nodes.length),
-      configs: { 'cleanup.policy': 'compact' }
+      configs: { 'cleanup.policy': 'compact', ...mark }
     } as const
   }
 

@@ -251,6 +251,11 @@ test('the ids of a deleted topic are given again only if somebody creates it by 
     assert.match((await call(old, line, one)).message, /gone was deleted and created again/, line)
 })
 
+test('the default topic cannot be deleted once the registry has created it', async () => {
+  await expect(open('_schemas'), [['POST /subjects/s/versions', { id: 1 }, one]])
+  await assert.rejects(kafka.admin().deleteTopics(['_schemas']), /would lose the schemas/)
+})
+
 test('a huge schema and circular references are refused', async () => {
   const registry = open('hostile')
   const using = (subject: string) => ({ ...one, references: [{ name: 'R', subject, version: 1 }] })

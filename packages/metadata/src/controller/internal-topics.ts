@@ -2,7 +2,9 @@
 import {
   GROUP_METADATA_TOPIC,
   holdsBrokerState,
+  isOwnedByRegistry,
   REMOTE_LOG_METADATA_TOPIC,
+  SCHEMAS_TOPIC,
   TRANSACTION_STATE_TOPIC
 } from '@odradek/base'
 import { type BrokerConfig, unsafeTopicConfigs } from '@odradek/config'
@@ -12,25 +14,35 @@ type Texts = ReadonlyMap<string, string>
 
 const OVERRIDE = 'To do it anyway, set odradek.internal.topics.unsafe.enable=true on all nodes.'
 
+function override(topic: string): string {
+  return topic === SCHEMAS_TOPIC ? `To do it anyway, first delete the setting retention.ms of ${topic}.` : OVERRIDE
+}
+
 function stateIn(topic: string): string {
+  if (topic === SCHEMAS_TOPIC) return 'the schemas of the registry'
   if (topic === GROUP_METADATA_TOPIC) return 'the committed offsets of groups'
   if (topic === REMOTE_LOG_METADATA_TOPIC) return 'the records in tiered storage'
   return topic === TRANSACTION_STATE_TOPIC ? 'the state of transactions' : 'the state of share groups'
 }
 
-function isProtected(config: BrokerConfig, topic: string): boolean {
-  return holdsBrokerState(topic) && !config.get('odradek.internal.topics.unsafe.enable')
+function isProtected(config: BrokerConfig, topic: string, configs: Texts): boolean {
+  const holdsState = holdsBrokerState(topic) || isOwnedByRegistry(topic, configs)
+  return holdsState && !config.get('odradek.internal.topics.unsafe.enable')
 }
 
-export function internalPartitionsProblem(config: BrokerConfig, topic: string): ApiError | undefined {
-  if (!isProtected(config, topic)) return undefined
-  const cause = `More partitions for ${topic} would lose ${stateIn(topic)}, which ${topic === REMOTE_LOG_METADATA_TOPIC ? 'brokers' : 'coordinators'} find by the number of partitions.`
-  return apiError('INVALID_PARTITIONS', `${cause} ${OVERRIDE}`)
+export function internalPartitionsProblem(config: BrokerConfig, topic: string, configs: Texts): ApiError | undefined {
+  if (!isProtected(config, topic, configs)) return undefined
+  const finders = topic === REMOTE_LOG_METADATA_TOPIC ? 'brokers' : 'coordinators'
+  const why = topic === SCHEMAS_TOPIC ? 'reads one partition' : `${finders} find by the number of partitions`
+  return apiError(
+    'INVALID_PARTITIONS',
+    `More partitions for ${topic} would lose ${stateIn(topic)}, which ${why}. ${override(topic)}`
+  )
 }
 
-export function internalDeletionProblem(config: BrokerConfig, topic: string): ApiError | undefined {
-  if (!isProtected(config, topic)) return undefined
-  return apiError('INVALID_REQUEST', `Deleting ${topic} would lose ${stateIn(topic)}. ${OVERRIDE}`)
+export function internalDeletionProblem(config: BrokerConfig, topic: string, configs: Texts): ApiError | undefined {
+  if (!isProtected(config, topic, configs)) return undefined
+  return apiError('INVALID_REQUEST', `Deleting ${topic} would lose ${stateIn(topic)}. ${override(topic)}`)
 }
 
 /** A setting that the topic already has does not block other changes. */
@@ -39,6 +51,11 @@ export function internalConfigProblem(
   topic: string,
   { texts, existing }: { texts: Texts; existing: Texts }
 ): ApiError | undefined {
+  if (topic === SCHEMAS_TOPIC && isProtected(config, topic, texts) && texts.get('cleanup.policy')?.trim() !== 'compact')
+    return apiError(
+      'INVALID_CONFIG',
+      `Another cleanup.policy than compact would lose ${stateIn(topic)}. ${override(topic)}`
+    )
   const known = unsafeTopicConfigs(config, topic, existing)
   const added = unsafeTopicConfigs(config, topic, texts).find((setting) => !known.includes(setting))
   if (added === undefined) return undefined

@@ -306,7 +306,11 @@ function addPartitions(state: ControllerState, request: MorePartitions, records:
     const message = `The topic ${topic.name} currently has ${existing} partition(s); ${request.count} would not be an increase.`
     return apiError('INVALID_PARTITIONS', message)
   }
-  const refusal = internalPartitionsProblem(state.options.configRules.staticConfig, topic.name)
+  const refusal = internalPartitionsProblem(
+    state.options.configRules.staticConfig,
+    topic.name,
+    state.image.configs(CONFIG_RESOURCE_TOPIC, topic.name)
+  )
   if (refusal !== undefined) return refusal
   if (request.assignments !== null && request.assignments.length !== additional) {
     const message = `Attempted to add ${additional} additional partition(s), but only ${request.assignments.length} assignment(s) were specified.`
@@ -387,7 +391,11 @@ export function deleteTopics(
     } else deletions.set(topic.id, topic)
   }
   for (const { id, name } of deletions.values()) {
-    const refusal = internalDeletionProblem(state.options.configRules.staticConfig, name)
+    const refusal = internalDeletionProblem(
+      state.options.configRules.staticConfig,
+      name,
+      state.image.configs(CONFIG_RESOURCE_TOPIC, name)
+    )
     if (refusal !== undefined && deletions.delete(id)) respond(name, id, refusal)
   }
   const records = Array.from(deletions.keys(), (topicId) => metadataRecord('RemoveTopicRecord', 0, { topicId }))
