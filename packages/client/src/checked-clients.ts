@@ -11,7 +11,7 @@ const call = { signal: true, timeoutMs: true } as const
 const validated = { ...call, validateOnly: true } as const
 const described = { ...call, includeAuthorizedOperations: true } as const
 const quotaRetried = { ...call, retryOnQuotaViolation: true } as const
-const grouped = { ...call, states: true, types: true, protocolTypes: true } as const
+const grouped = { ...call, states: true, types: true, protocolTypes: true, brokerIds: true } as const
 const partitions = ['topic', 'partition'] as const
 
 const adminCalls: Calls<Admin> = {
@@ -69,7 +69,10 @@ const adminCalls: Calls<Admin> = {
   renewDelegationToken: [2, { ...call, renewPeriodMs: true }],
   expireDelegationToken: [2, { ...call, expiryPeriodMs: true }],
   describeDelegationToken: [1, { ...call, owners: true }],
-  listTransactions: [1, { ...call, states: true, producerIds: true, durationMs: true, transactionalIdPattern: true }],
+  listTransactions: [
+    1,
+    { ...call, states: true, producerIds: true, durationMs: true, transactionalIdPattern: true, brokerIds: true }
+  ],
   describeTransactions: [2, call, { 0: [] }],
   describeProducers: [2, { ...call, brokerId: true }, { 0: partitions }],
   fenceProducers: [2, call, { 0: [] }],

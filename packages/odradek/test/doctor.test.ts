@@ -206,7 +206,37 @@ test('a broker that refuses connections is reported while the metadata still lis
   )
   assert.deepEqual(
     unknown.map(({ part }) => part),
-    ['transactions', 'groups']
+    ['groups and transactions of broker 1']
+  )
+})
+
+test('the groups of the other brokers are checked while one refuses connections', async () => {
+  await using kafka = await startKafka({ brokers: 2, config: { 'offsets.topic.num.partitions': 2 } })
+  await using client = new Kafka({ brokers: kafka.bootstrapServers })
+  const admin = client.admin()
+  await admin.createTopics([{ name: 'orders', replicasAssignments: { 0: [1], 1: [2] } }])
+  await using producer = client.producer()
+  const offsets = [0, 1].map((partition) => ({ topic: 'orders', partition, offset: 0 }))
+  for (const { partition } of offsets) await producer.send('orders', { partition, value: 'x' })
+  // These ids belong to different partitions of the offsets topic.
+  for (const groupId of ['a', 'b']) {
+    await using consumer = client.consumer({ groupId, autoOffsetReset: 'earliest', enableAutoCommit: false })
+    consumer.subscribe(['orders'])
+    while ((await consumer.poll({ timeoutMs: 100 })).isEmpty);
+    await consumer.commitSync(offsets)
+  }
+  const groups = [...(await admin.describeConsumerGroups(['a', 'b'])).values()]
+  const own = clientsOf(client, {})
+  const down = groups[1].coordinator ?? assert.fail()
+  const connect: typeof own.world.network.connect = (address) =>
+    address.port === down.port ? Promise.reject(new Error('ECONNREFUSED')) : own.world.network.connect(address)
+  const { findings } = await examineCluster({
+    ...own,
+    world: { ...own.world, network: { ...own.world.network, connect } }
+  })
+  assert.deepEqual(
+    findings.find(({ check }) => check === 'groups-without-members')?.examples,
+    groups.filter(({ coordinator }) => coordinator?.id !== down.id).map(({ groupId }) => `${groupId} (1 record)`)
   )
 })
 

@@ -38,6 +38,8 @@ export interface ListGroupsOptions extends CallOptions {
   readonly states?: readonly string[]
   readonly types?: readonly string[]
   readonly protocolTypes?: readonly string[]
+  /** Asks only these brokers, so that the call succeeds while others are down. Default: all. */
+  readonly brokerIds?: readonly number[]
 }
 
 export interface MemberDescription {
@@ -89,7 +91,7 @@ export function listGroups(cluster: Cluster, options: ListGroupsOptions = {}): P
   return cluster.retry('listGroups', options, async (signal) => {
     const { nodes } = await cluster.metadata([], { signal })
     const responses = await Promise.all(
-      [...nodes.keys()].map((node) => listGroupsOnNode(cluster, node, options, signal))
+      (options.brokerIds ?? [...nodes.keys()]).map((node) => listGroupsOnNode(cluster, node, options, signal))
     )
     const groups = new Map(responses.flat().map((group) => [group.groupId, group]))
     const protocols = options.protocolTypes

@@ -34,6 +34,8 @@ export interface ListTransactionsOptions extends CallOptions {
   readonly durationMs?: number
   /** RE2 on the whole transactional id; matched by the broker. */
   readonly transactionalIdPattern?: string
+  /** Asks only these brokers, so that the call succeeds while others are down. Default: all. */
+  readonly brokerIds?: readonly number[]
 }
 
 export interface TransactionDescription {
@@ -86,7 +88,7 @@ export function listTransactions(
         coordinatorId: node
       }))
     }
-    const responses = await Promise.all([...nodes.keys()].sort((a, b) => a - b).map(ask))
+    const responses = await Promise.all([...(options.brokerIds ?? nodes.keys())].sort((a, b) => a - b).map(ask))
     return responses.flat()
   })
 }

@@ -1,6 +1,6 @@
 // Checks for missing brokers, and for log directories that are offline, hang, or are full or nearly so.
 import type { ClusterDescription, LogDirDescription, Node } from '@odradek/client'
-import type { Clients } from '../cluster/clients.ts'
+import type { Clients, Partition } from '../cluster/clients.ts'
 import { counted, createFinding, type Finding } from './finding.ts'
 
 const GIB = 1024 ** 3
@@ -26,6 +26,14 @@ export const silentFindings = (brokers: readonly (number | string)[]): Finding[]
     what: `${counted(brokers.length, 'broker does', 'brokers do')} not answer`,
     advice: 'Look at their processes and logs, and whether their advertised.listeners can be reached from here.'
   }))
+
+/** The part of a cluster that can be asked. */
+export interface Survey {
+  /** Undefined when all brokers respond. */
+  readonly brokerIds?: readonly number[]
+  /** Partitions without a leader that responds. */
+  readonly unserved: readonly Partition[]
+}
 
 export async function brokerFindings(
   { admin }: Clients,

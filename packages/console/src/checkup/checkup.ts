@@ -1,4 +1,5 @@
 // Checks a cluster, of Odradek or of Apache Kafka, and returns all problems with advice. A healthy cluster has no findings.
+import type { PartitionInfo } from '@odradek/client'
 import type { Clients } from '../cluster/clients.ts'
 import { describeGroup, firstCause } from '../cluster/groups.ts'
 import { brokerFindings, silentFindings, unreachableBrokers } from './brokers.ts'
@@ -23,18 +24,23 @@ export async function examineCluster(clients: Clients): Promise<Checkup> {
     clients,
     nodes.filter(({ isFenced }) => !isFenced)
   )
-  const withAllBrokers = (check: () => Promise<Finding[]>): Promise<Finding[]> =>
-    unreachable.length === 0 ? check() : Promise.reject(new Error('this check needs an answer from every broker'))
   const partitions = [...(await clients.metadata.listTopics()).values()].flat()
   const reachable = nodes.filter(({ id, isFenced }) => !isFenced && !unreachable.includes(id)).map(({ id }) => id)
+  // Requests to a broker that is down, or for its partitions, would be retried until they time out.
+  const scope = unreachable.length === 0 ? undefined : reachable
+  const isServed = ({ leader }: PartitionInfo): boolean => leader !== undefined && !unreachable.includes(leader.id)
+  const unserved = partitions.filter((one) => !isServed(one))
+  const survey = { brokerIds: scope, unserved }
   const parts = {
     connections: [...silentFindings(unreachable), ...silentLeaderFindings(partitions, unreachable)],
     brokers: brokerFindings(clients, nodes, unreachable),
     'the metadata quorum': quorumFindings(clients),
     partitions: partitionFindings(clients, partitions),
     'tiered storage': tierFindings(clients, reachable),
-    transactions: withAllBrokers(() => transactionFindings(clients, partitions)),
-    groups: withAllBrokers(() => groupFindings(clients))
+    transactions: transactionFindings(clients, partitions.filter(isServed), survey),
+    groups: groupFindings(clients, undefined, survey),
+    [`groups and transactions of broker ${unreachable.join(', ')}`]:
+      scope === undefined ? [] : Promise.reject(new Error('no connection'))
   }
   const found = await Promise.allSettled(Object.values(parts))
   const names = Object.keys(parts)

@@ -6,6 +6,7 @@ import { topicPartitionKey } from '@odradek/base'
 import type { CallOptions, GroupListing } from '@odradek/client'
 import type { Clients, Partition } from '../cluster/clients.ts'
 import { describeGroup, type Group, type GroupPartition, groupPartitions } from '../cluster/groups.ts'
+import type { Survey } from './brokers.ts'
 import { counted, createFinding, type Finding } from './finding.ts'
 
 const GROUPS_MAX = 1000
@@ -33,11 +34,16 @@ interface Standing {
 }
 
 /** Checks all groups, or only the one with the given id. */
-export async function groupFindings(clients: Clients, only?: string): Promise<Finding[]> {
-  const listings = (await clients.admin.listGroups())
+export async function groupFindings(
+  clients: Clients,
+  only?: string,
+  { brokerIds, unserved }: Survey = { unserved: [] }
+): Promise<Finding[]> {
+  const skipped = new Set(unserved.map((one) => topicPartitionKey(one)))
+  const listings = (await clients.admin.listGroups({ brokerIds }))
     .filter((one) => (only === undefined ? isChecked(one) : one.groupId === only))
     .slice(0, GROUPS_MAX)
-  const groups = (await inBatches(listings, (listing) => describeStanding(clients, listing))).filter(
+  const groups = (await inBatches(listings, (listing) => describeStanding(clients, listing, skipped))).filter(
     (one) => one !== undefined
   )
   const behind = await withRecords(clients, groups)
@@ -136,10 +142,17 @@ async function inBatches<T, R>(items: readonly T[], run: (item: T) => Promise<R>
 }
 
 /** Undefined for a group that has read everything, or that no longer exists. */
-async function describeStanding({ admin }: Clients, listing: GroupListing): Promise<Standing | undefined> {
+async function describeStanding(
+  { admin }: Clients,
+  listing: GroupListing,
+  skipped: ReadonlySet<string>
+): Promise<Standing | undefined> {
   const group = await describeGroup(admin, listing.groupId).catch(() => undefined)
   if (group === undefined) return undefined
-  const behind = (await groupPartitions(admin, group)).filter(({ lag = 0, offset }) => lag > 0 && offset !== undefined)
+  const isServed = (one: Partition): boolean => !skipped.has(topicPartitionKey(one))
+  const members = group.members.map((member) => ({ ...member, partitions: member.partitions.filter(isServed) }))
+  const served = { ...group, members, offsets: group.offsets.filter(isServed) }
+  const behind = (await groupPartitions(admin, served)).filter(({ lag = 0, offset }) => lag > 0 && offset !== undefined)
   if (behind.length === 0) return undefined
   const at = (spec: 'earliest' | 'latest') =>
     admin

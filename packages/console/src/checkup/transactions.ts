@@ -1,7 +1,8 @@
 // Transactions that block read_committed consumers: those beyond their timeout, and those in a partition that no coordinator knows.
-import { topicPartitionKey } from '@odradek/base'
+import { TRANSACTION_STATE_TOPIC, topicPartitionKey } from '@odradek/base'
 import type { PartitionInfo, ProducerState } from '@odradek/client'
 import type { Clients } from '../cluster/clients.ts'
+import type { Survey } from './brokers.ts'
 import { counted, createFinding, type Finding } from './finding.ts'
 
 const MINUTE_MS = 60_000
@@ -13,10 +14,14 @@ interface OpenTransaction {
   readonly producer: ProducerState
 }
 
-export async function transactionFindings(clients: Clients, partitions: readonly PartitionInfo[]): Promise<Finding[]> {
+export async function transactionFindings(
+  clients: Clients,
+  partitions: readonly PartitionInfo[],
+  { brokerIds, unserved }: Survey
+): Promise<Finding[]> {
   const { admin, world } = clients
   const now = world.clock.now()
-  const listed = await admin.listTransactions({ states: ['Ongoing', 'PrepareCommit', 'PrepareAbort'] })
+  const listed = await admin.listTransactions({ states: ['Ongoing', 'PrepareCommit', 'PrepareAbort'], brokerIds })
   const { values } = await admin.describeTransactions(listed.map(({ transactionalId }) => transactionalId)).outcomes()
   const known = new Set(
     [...values.values()].flatMap((one) => one.topicPartitions.map((at) => `${one.producerId} ${topicPartitionKey(at)}`))
@@ -27,7 +32,9 @@ export async function transactionFindings(clients: Clients, partitions: readonly
         now - transactionStartTimeMs > transactionTimeoutMs + MINUTE_MS
     )
     .map(({ transactionalId }) => transactionalId)
-  const hanging = (await openTransactions(clients, partitions)).filter(
+  // A coordinator that is down may know the transaction.
+  const lacksCoordinator = unserved.some(({ topic }) => topic === TRANSACTION_STATE_TOPIC)
+  const hanging = (await openTransactions(clients, lacksCoordinator ? [] : partitions)).filter(
     ({ key, producer }) => now - producer.lastTimestamp > LONGEST_MS && !known.has(`${producer.producerId} ${key}`)
   )
   return [
@@ -49,8 +56,7 @@ export async function transactionFindings(clients: Clients, partitions: readonly
 }
 
 /** Only partitions whose last stable offset is below the end have an open transaction. */
-async function openTransactions({ admin }: Clients, partitions: readonly PartitionInfo[]): Promise<OpenTransaction[]> {
-  const wanted = partitions.filter(({ leader }) => leader !== undefined)
+async function openTransactions({ admin }: Clients, wanted: readonly PartitionInfo[]): Promise<OpenTransaction[]> {
   const ends = (isolationLevel: 'read_committed' | 'read_uncommitted') =>
     admin
       .listOffsets(
