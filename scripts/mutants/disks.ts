@@ -8,6 +8,9 @@ const FORMAT = 'packages/server/src/format.ts'
 const TOPICS = 'packages/metadata/src/controller/topics.ts'
 
 const DISKS = 'test/cluster/disks.sim.ts'
+const DAMAGE = 'test/cluster/damage.sim.ts'
+const DAMAGED_LOGS = 'packages/storage/test/damaged-logs.test.ts'
+const REPORTS = 'test/cluster/disk-reports.sim.ts'
 const FORMAT_TEST = 'packages/server/test/format.test.ts'
 const UNSUPPORTED = 'packages/broker/test/unsupported-data.test.ts'
 const INTERNAL = 'packages/broker/test/internal-topics.test.ts'
@@ -16,6 +19,151 @@ const MOVE = 'packages/storage/test/log-move.test.ts'
 type Row = readonly [name: string, breaks: string, file: string, find: string, replace: string, test: string]
 
 const rows: readonly Row[] = [
+  ['a log without a topic id never gets one', 'L1', LOGS, 'await assignTopicId(log, topic.id)', '', REPORTS],
+  [
+    'unsynced records without a topic id join a recreated topic',
+    'L1',
+    LOGS,
+    'await log.truncateFullyAndStartAt(0)',
+    '',
+    REPORTS
+  ],
+  [
+    'a controller starts without committed metadata',
+    'K1',
+    'packages/metadata/src/committed-offset.ts',
+    'isInSnapshot ? 0 : committed',
+    '0',
+    DAMAGE
+  ],
+  [
+    'a voter of several truncates committed metadata',
+    'K1',
+    'packages/metadata/src/committed-offset.ts',
+    'if (!config.isController ||',
+    'if (!isSingleNode(config) ||',
+    DAMAGE
+  ],
+  [
+    'a single node waits for controllers when its metadata is gone',
+    'X2',
+    'packages/broker/src/node/open-node.ts',
+    'await checkMetadataFolder(world.disk, config)',
+    '',
+    'packages/broker/test/log-dirs.test.ts'
+  ],
+  [
+    'the controller does not learn of a replica that lost records',
+    'L7',
+    'packages/storage/src/manager/log-manager.ts',
+    'if (lost.length > 0) await onLost?.(lost)',
+    '',
+    DAMAGE
+  ],
+  [
+    'a replica without its folder stays eligible beside a leader',
+    'L2',
+    'packages/metadata/src/controller/isr.ts',
+    'else if (!elr.includes(broker.id)) return {}',
+    'else return {}',
+    DAMAGE
+  ],
+  [
+    'a replica keeps a hole of a missing segment',
+    'L2',
+    'packages/storage/src/manager/log-loader.ts',
+    'if (!this.isOnlyReplica && leftovers.has(endOffset)) return index',
+    '',
+    DAMAGE
+  ],
+  [
+    'a damaged checkpoint restores deleted records',
+    'D3',
+    'packages/storage/src/manager/log-manager.ts',
+    'copiedStarts?.get(name)',
+    'undefined',
+    DAMAGED_LOGS
+  ],
+  [
+    'an outdated copy of the start offsets hides records',
+    'D1',
+    'packages/storage/src/manager/log-loader.ts',
+    'this.epochs.entries[0]?.startOffset ?? 0',
+    'Infinity',
+    DAMAGED_LOGS
+  ],
+  [
+    'a changed base offset is not repaired',
+    'O1',
+    'packages/storage/src/segment/segment-recovery.ts',
+    'isOutOfOrder = true',
+    'isOutOfOrder = false',
+    DAMAGED_LOGS
+  ],
+  [
+    'recovery destroys the last copy of committed records',
+    'D1',
+    'packages/storage/src/segment/segment-recovery.ts',
+    ' || (home.isOnlyReplica && mayBeCommitted)',
+    '',
+    DAMAGED_LOGS
+  ],
+  [
+    'producers that diverged below the log start stay',
+    'T4',
+    'packages/broker/src/replica/replica-fetcher.ts',
+    'log.logEndOffset === leaderStartOffset &&',
+    'false &&',
+    DAMAGE
+  ],
+  [
+    'a full follower keeps deleted records',
+    'X2',
+    'packages/broker/src/replica/replica-fetcher.ts',
+    'void this.#followLogStart(copied)',
+    'void 0',
+    DAMAGE
+  ],
+  [
+    'a new controller forgets the replicas that were eligible',
+    'D1',
+    'packages/metadata/src/controller/unclean-recovery.ts',
+    'absent.length > 0 && !survey.knowsEligible',
+    'false',
+    DAMAGE
+  ],
+  [
+    'a returning directory replaces a missing one',
+    'L7',
+    'packages/metadata/src/controller/cluster-control.ts',
+    '!used.includes(directory)',
+    'true',
+    DAMAGE
+  ],
+  [
+    'the topic of the built-in registry can be deleted',
+    'D1',
+    'packages/metadata/src/controller/internal-topics.ts',
+    ' || isOwnedByRegistry(topic, configs)',
+    '',
+    INTERNAL
+  ],
+  [
+    'the topic of any registry is protected',
+    'X2',
+    'packages/base/src/internal-topics.ts',
+    " && configs.get('retention.ms') === REGISTRY_RETENTION_MS",
+    '',
+    INTERNAL
+  ],
+  [
+    'doctor asks a broker that is down for its groups',
+    'X2',
+    'packages/console/src/checkup/checkup.ts',
+    'const scope = unreachable.length === 0 ? undefined : reachable',
+    'const scope = undefined',
+    'packages/odradek/test/doctor.test.ts'
+  ],
   [
     'a late withdrawal is never taken back',
     'X2',

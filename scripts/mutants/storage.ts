@@ -208,14 +208,14 @@ const recovery: Mutant[] = [
     'lost epochs are not read from the batches after a clean stop',
     'L1',
     'manager/log-loader.ts',
-    [['if (options.wasCleanlyShutDown && withLostEpochs < 0)', 'if (options.wasCleanlyShutDown)']],
+    [['options.wasCleanlyShutDown && withLostEpochs < 0 &&', 'options.wasCleanlyShutDown &&']],
     ['saved-epochs.test.ts']
   ),
   mutant(
     'recovery checks no offsets',
     'O2',
     'segment/segment-recovery.ts',
-    [['if (baseOffset < nextOffset || lastOffset < baseOffset ||', 'if (']],
+    [['baseOffset < nextOffset || lastOffset < baseOffset ||', '']],
     ['crash.sim.ts', 'log-manager.test.ts', 'log-dirs.golden.test.ts']
   ),
   mutant(
@@ -229,14 +229,14 @@ const recovery: Mutant[] = [
     'a gap between segments is not noticed',
     'O2',
     'segment/segment-recovery.ts',
-    [['if (problem !== undefined || isShort) {', 'if (problem !== undefined) {']],
+    [[' || (!home.mayHaveGaps && isShort(segment, endOffset, next))', '']],
     ['crash.sim.ts']
   ),
   mutant(
     'segments after a damaged one stay',
     'O2',
     'segment/segment-recovery.ts',
-    [['    await dropSegments(home, i + 1)\n', '']],
+    [['  await dropSegments(home, index + 1, isKept)\n', '']],
     ['crash.sim.ts']
   ),
   mutant(
@@ -245,8 +245,8 @@ const recovery: Mutant[] = [
     'segment/segment-recovery.ts',
     [
       [
-        '      await dropSegments(home, i + 1)\n',
-        '      await segment.file.truncate(segment.size)\n      await dropSegments(home, i + 1)\n'
+        '  await dropSegments(home, index + 1, isKept)\n',
+        '  await segment.file.truncate(segment.size)\n  await dropSegments(home, index + 1, isKept)\n'
       ]
     ],
     ['interrupted.sim.ts']

@@ -26,6 +26,7 @@ export { EpochCache } from './log/epoch-cache.ts'
 export type { LogConfig, TierConfig } from './log/log-config.ts'
 export { decompressedBytesMax, defaultLogConfig, localRetention } from './log/log-config.ts'
 export { logConfigFrom, logManagerSettingsFrom } from './log/log-config-from.ts'
+export { assignTopicId } from './log/log-flush.ts'
 export { ensureMaxTimestamp, firstRecordFrom, type TimestampAndOffset } from './log/log-lookup.ts'
 export type { ReadOptions, ReadResult } from './log/log-reader.ts'
 export {

@@ -24,6 +24,7 @@ import {
   type TopicImage
 } from '@odradek/metadata'
 import {
+  assignTopicId,
   type FindOwner,
   type LogConfig,
   type LogManager,
@@ -135,6 +136,7 @@ export class PartitionLogs {
     const existing = logs.get(topicPartition)
     if (existing !== undefined && (existing.topicId === undefined || existing.topicId === topic.id)) {
       existing.updateConfig(logConfig)
+      if (existing.topicId === undefined) await this.#adopt(existing, change)
       return existing
     }
     // the log belongs to a deleted topic of the same name, whose deletion this broker missed
@@ -161,6 +163,21 @@ export class PartitionLogs {
         if (logs.liveDirectories.length === live.length) throw error
       }
     }
+  }
+
+  /**
+   * A power loss before the first flush can leave records without partition.metadata. They may be those of a deleted topic of this name,
+   * with the same leader epochs, so a replica on which no election relies copies the log again.
+   */
+  async #adopt(log: PartitionLog, { topic, registration }: ReplicaChange): Promise<void> {
+    const { nodeId, world } = this.#options
+    const { leader, isr, elr } = registration
+    const isSpare = leader !== NO_LEADER && ![...isr, ...elr].includes(nodeId)
+    if (isSpare && log.state.recoveryPoint === 0 && log.logEndOffset > 0) {
+      world.logger.log('INFO', LOGGER, `The log ${log.path} has no topic id, and is copied again from broker ${leader}`)
+      await log.truncateFullyAndStartAt(0)
+    }
+    await assignTopicId(log, topic.id)
   }
 
   /** Throws when an empty log could be mistaken for the partition. */

@@ -156,6 +156,12 @@ export async function savePartitionMetadata(log: PartitionLog): Promise<void> {
   log.files.topicId = log.topicId
 }
 
+/** Names the topic of a log that has lost its partition.metadata. After a failed write the next flush tries again. */
+export async function assignTopicId(log: PartitionLog, topicId: Uuid): Promise<void> {
+  log.topicId = topicId
+  await log.runTask(() => syncPartitionMetadata(log)).catch(() => undefined)
+}
+
 async function syncPartitionMetadata(log: PartitionLog): Promise<void> {
   if (log.files.topicId !== log.topicId) await savePartitionMetadata(log)
   const file = await log.node.world.disk.open(`${log.path}/${PARTITION_METADATA}`, 'write')
