@@ -70,6 +70,23 @@ for (const settings of [{}, { 'metadata.log.dir': '/data', 'log.dirs': '/logs' }
     }
   )
 
+incident(
+  'a copy of an idle node starts although its log was copied first',
+  { brokers: 1, isCombined: true },
+  async (steps) => {
+    await steps.create([[1]])
+    await steps.commit(['a'])
+    const path = segment(0, METADATA)
+    const { length } = steps.storage(1).peek(path)
+    await steps.cluster.sim.advance(2_000)
+    steps.cluster.brokers[0].node.kill()
+    const { image } = steps.storage(1)
+    assert.ok(steps.storage(1).peek(path).length > length)
+    image.truncate(image.file(path), length)
+    await steps.start(1)
+  }
+)
+
 incident('a voter that has lost committed metadata does not vote', { brokers: 3, isCombined: true }, async (steps) => {
   const { sim, brokers } = steps.cluster
   await steps.stop(3)

@@ -176,10 +176,7 @@ interface OperationalCodes {
   STORAGE_LOCKED: true
   /** A log was closed or deleted, or its directory failed. Remedy: Check the disk of that directory. */
   STORAGE_LOG_UNUSABLE: true
-  /**
-   * The metadata log of a single node was damaged after a clean stop. Remedy: Restore the file, or delete `.kafka_cleanshutdown` to truncate
-   * the log at the damage.
-   */
+  /** A controller lacks committed metadata. Remedy: Restore it, or delete the files that the message names. */
   STORAGE_METADATA_DAMAGED: true
   /**
    * A directory of `log.dirs` has a metadata log but is not the metadata directory. Remedy: Name that directory first in `log.dirs`, or in
@@ -187,7 +184,7 @@ interface OperationalCodes {
    */
   STORAGE_METADATA_ELSEWHERE: true
   /**
-   * `log.dirs` have logs of topics, but the metadata never had a topic. Remedy: Restore the directory with `__cluster_metadata-0`; to
+   * The metadata of the logs in `log.dirs` is gone. Remedy: Restore the directory with `__cluster_metadata-0`; to
    * start an empty cluster move the logs away.
    */
   STORAGE_METADATA_MISSING: true

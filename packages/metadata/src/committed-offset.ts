@@ -6,6 +6,7 @@ import { parseSnapshotFileName } from '@odradek/raft'
 import { METADATA_TOPIC, offsetName, type PartitionLog, partitionName, type RequiredRecords } from '@odradek/storage'
 import type { Disk, DiskFile } from '@odradek/world'
 import { isSingleNode } from './formatted-directories.ts'
+import { MetadataImage } from './image/metadata-image.ts'
 
 const FILE = 'committed-offset'
 
@@ -13,14 +14,22 @@ export class CommittedOffsetFile {
   readonly #log: PartitionLog
   #file: DiskFile | undefined
   #offset = 0
+  #image = MetadataImage.EMPTY
+  /** The end of the records that have made `#image`. */
+  #changedOffset = 0
   #writing: Promise<void> | undefined
 
   constructor(log: PartitionLog) {
     this.#log = log
   }
 
-  onHighWatermark(highWatermark: number): void {
-    const offset = Math.min(highWatermark, this.#log.state.syncedOffset)
+  /** NoOp records do not count, so that a copy of the folder of a running node does not name more than its log has. */
+  onCommitted(image: MetadataImage): void {
+    const parts = Object.keys(image) as (keyof MetadataImage)[]
+    if (parts.some((part) => part !== 'provenance' && image[part] !== this.#image[part]))
+      this.#changedOffset = image.provenance.offset + 1
+    this.#image = image
+    const offset = Math.min(this.#changedOffset, this.#log.state.syncedOffset)
     if (offset <= this.#offset) return
     this.#offset = offset
     this.#writing ??= this.#write()

@@ -407,7 +407,6 @@ export class MetadataNode {
 
   #onHighWatermark(offset: number): void {
     if (this.#isClosed) return
-    this.#committedOffset?.onHighWatermark(offset)
     const { publishTimes, publishedRecords } = this.stats
     const startMs = publishTimes && this.#world.clock.monotonicMs()
     const before = this.image.provenance.offset
@@ -417,6 +416,7 @@ export class MetadataNode {
       publishTimes?.record(nowMs - startMs, nowMs)
       publishedRecords?.record(this.image.provenance.offset - before, nowMs)
     }
+    this.#committedOffset?.onCommitted(this.image)
     this.#controller?.onCommitted(offset)
     this.#snapshots.onPublished(this.image, publishedBytes)
     this.#registrar?.onImage(this.image)
