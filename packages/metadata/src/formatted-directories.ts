@@ -4,6 +4,7 @@ import { OdradekError } from '@odradek/base'
 import type { BrokerConfig, HostPort } from '@odradek/config'
 import { METADATA_TOPIC, parsePartitionDirectory, partitionName, readMetaProperties } from '@odradek/storage'
 import type { Disk } from '@odradek/world'
+import { readBootstrapRecords } from './bootstrap.ts'
 import { metadataIsMissing, storageDirectories } from './format.ts'
 
 const LOOPBACK = /^(localhost|127\.\d+\.\d+\.\d+|\[?::1\]?)$/i
@@ -56,11 +57,13 @@ export async function checkMetadataFolder(disk: Disk, config: BrokerConfig): Pro
     if (files === undefined || files.some((file) => /\.(log|checkpoint)$/.test(file))) return
   }
   // With static voters the first start creates the folder after the lock. Otherwise formatting has created it.
+  const isStatic = config.quorumVoters.length > 0
   const showsEarlierStart = (file: string): boolean =>
-    (file === '.lock' && config.quorumVoters.length === 0) ||
-    file === 'recovery-point-offset-checkpoint' ||
-    (file !== name && parsePartitionDirectory(file) !== undefined)
+    (file === '.lock' && !isStatic) || (file !== name && parsePartitionDirectory(file) !== undefined)
   if (!(await Promise.all(directories.map(list))).flat().some(showsEarlierStart)) return
+  // A migration from ZooKeeper leaves logs before the first start, and their topics among the first records.
+  const first = isStatic ? await readBootstrapRecords(disk, config.metadataLogDir) : []
+  if (first.some(({ type }) => type === 'TopicRecord')) return
   throw new OdradekError(
     'STORAGE_METADATA_MISSING',
     `${config.metadataLogDir}/${name} is missing or empty, and no other node has the metadata: the topics, settings and ACLs. Nothing was changed. ` +
