@@ -62,7 +62,7 @@ test('the stores on disk of a release open whole', async (t) => {
   writeFileSync(join(folder, STORES_FILE), bytes(released.storesFile))
   const storage = await DiskStorage.open(createNodeWorld(), folder)
   const restoredCount = await continueWith(storage).finally(() => storage.close())
-  // Only the buffer of `suppress` is in memory.
+  // The release kept the buffer of `suppress` in memory.
   const [, ofBuffer] = Object.entries(released.changelogs).find(([name]) => name.includes('SUPPRESS')) ?? []
   assert.equal(restoredCount, ofBuffer?.length)
 })

@@ -172,9 +172,11 @@ export class KTable<K, V> {
     const builder = new StoreBuilder({
       name: store,
       logging,
-      storeType: 'memory',
+      format: 'suppress',
+      // Without a changelog, a task that returns would forward the outdated changes that it has left on disk.
+      storeType: logging === false ? 'memory' : undefined,
       build: () => new SuppressBuffer<K, V>(store, own)
-    })
+    }).ofDslBuiltIn()
     const failsWhenFull = (options.whenFull ?? (untilWindowCloses ? 'shutDown' : 'emit')) === 'shutDown'
     const operator = new TableSuppress(own.operator, builder, {
       waitMs,

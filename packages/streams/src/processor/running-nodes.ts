@@ -252,6 +252,11 @@ export class RunningProcessor implements RunningNode, TaskContext {
     this.runLoop(Array.isArray(items) ? new ArrayLoop(items, action) : iterableLoop(items, action), key)
   }
 
+  afterForwarded(action: () => void): void {
+    if (this.#agenda.isRunning) this.#agenda.enter(this.gate, action)
+    else this.#resume(() => this.#agenda.enter(this.gate, action))
+  }
+
   asRecord(record: RecordContext, bytes: RecordBytes, action: () => void): void {
     const { origin } = this
     const { record: before, raw } = origin

@@ -19,16 +19,18 @@ export function keepForJoin(store: StoreBuilder<WindowStore<unknown, unknown>>):
   return {
     stores: () => [store],
     get() {
-      let context: ProcessorContext
+      let context: TaskContext
       let kept: WindowStore<unknown, unknown>
       return {
         init(given) {
-          context = given
+          context = taskContext(given)
           kept = given.getStateStore(store.name)
         },
         process(record) {
           context.forward(record)
-          if (record.key !== null) kept.put(record.key, record.value, record.timestamp, record.headers)
+          // A paused join of a stream with itself is still reading this store.
+          if (record.key !== null)
+            context.afterForwarded(() => kept.put(record.key, record.value, record.timestamp, record.headers))
         }
       }
     }
@@ -132,8 +134,8 @@ class JoinProcessor implements TimedProcessor {
     if (isOuter && key === null && value !== null)
       return this.#context.forward(record.withValue(this.#join(value, null, key)))
     if (key === null || value === null) return this.#context.dropped('it has no key or no value')
-    if (timestamp === time.streamTime && this.#isEmitDue()) this.#context.runLoop(this.#emitUnmatched(record))
-    else this.#joinPartners(record)
+    const isEmitDue = timestamp === time.streamTime && this.#isEmitDue()
+    this.#context.runLoop(isEmitDue ? this.#emitUnmatched(record) : this.#joinPartners(record), key)
   }
 
   advanceTime(streamTime: number): void {
@@ -143,13 +145,15 @@ class JoinProcessor implements TimedProcessor {
     if (this.#isEmitDue()) this.#context.runLoop(this.#emitUnmatched(undefined))
   }
 
-  #joinPartners(record: StreamRecord): void {
+  /** Yields between two partners, so that a single one costs no look at the clock. */
+  *#joinPartners(record: StreamRecord): Generator<void> {
     const { key, value, timestamp } = record
     const time = this.#time
     const isOuter = this.#options.outer[this.#side]
     const to = Math.max(0, timestamp + this.#afterMs)
     let hasPartner = false
     for (const [otherTime, other] of this.#others.fetch(key, Math.max(0, timestamp - this.#beforeMs), to)) {
+      if (hasPartner) yield
       hasPartner = true
       this.#unmatched?.delete(key, otherTime, this.#otherSide)
       this.#context.forward(
@@ -221,7 +225,7 @@ class JoinProcessor implements TimedProcessor {
       previous = unmatched
     }
     if (previous !== undefined) store.delete(previous.key, previous.timestamp, previous.side)
-    if (record !== undefined) this.#joinPartners(record)
+    if (record !== undefined) yield* this.#joinPartners(record)
   }
 }
 
@@ -239,6 +243,25 @@ export function selfJoin({ windows, joiner, stores }: StreamJoinOptions): {
       let store: WindowStore<unknown, unknown>
       let streamTime = -1
       const { beforeMs, afterMs, sizeMs, graceMs } = windows
+      function* joinPartners(record: StreamRecord): Generator<void> {
+        const { key, value, timestamp } = record
+        const emit = (joined: unknown, at: number) =>
+          context.forward(record.withValue(requireSettled(joined)).withTimestamp(at))
+        const partners = (earlierMs: number, laterMs: number) =>
+          store.fetch(key, Math.max(0, timestamp - earlierMs), Math.max(0, timestamp + laterMs))
+        let isOwnDue = timestamp > streamTime - (sizeMs + graceMs) + 1
+        const emitOwn = (): void => {
+          if (isOwnDue) emit(joiner(value, value, key), timestamp)
+          isOwnDue = false
+        }
+        for (const [time, other] of partners(beforeMs, afterMs))
+          yield emit(joiner(value, other, key), Math.max(timestamp, time))
+        for (const [time, other] of partners(afterMs, beforeMs)) {
+          if (time > timestamp) emitOwn()
+          yield emit(joiner(other, value, key), Math.max(timestamp, time))
+        }
+        emitOwn()
+      }
       return {
         init(given) {
           context = taskContext(given)
@@ -248,28 +271,7 @@ export function selfJoin({ windows, joiner, stores }: StreamJoinOptions): {
           const { key, value, timestamp } = record
           if (key === null || value === null) return context.dropped('it has no key or no value')
           streamTime = Math.max(streamTime, timestamp)
-          const emit = (joined: unknown, at: number) =>
-            context.forward(record.withValue(requireSettled(joined)).withTimestamp(at))
-          let isOwnDue = timestamp > streamTime - (sizeMs + graceMs) + 1
-          const emitOwn = (): void => {
-            if (isOwnDue) emit(joiner(value, value, key), timestamp)
-            isOwnDue = false
-          }
-          for (const [time, other] of store.fetch(
-            key,
-            Math.max(0, timestamp - beforeMs),
-            Math.max(0, timestamp + afterMs)
-          ))
-            emit(joiner(value, other, key), Math.max(timestamp, time))
-          for (const [time, other] of store.fetch(
-            key,
-            Math.max(0, timestamp - afterMs),
-            Math.max(0, timestamp + beforeMs)
-          )) {
-            if (time > timestamp) emitOwn()
-            emit(joiner(other, value, key), Math.max(timestamp, time))
-          }
-          emitOwn()
+          context.runLoop(joinPartners(record), key)
         }
       }
     }

@@ -4,6 +4,7 @@ import type { WrittenSerdes } from '../serdes/written-serdes.ts'
 import { type CacheBudget, ChangeCache } from '../state/change-cache.ts'
 import type { SortedBytes } from '../state/sorted-bytes.ts'
 import type { StateStore, StoreBuilder } from '../state/state-store.ts'
+import { SuppressBuffer } from '../state/suppress-buffer.ts'
 import type { TopologyBuilder } from '../topology/topology-builder.ts'
 import { noHeaders, type Origin } from './record.ts'
 import type { OutgoingRecord } from './running-nodes.ts'
@@ -97,24 +98,31 @@ export class TaskStores {
     return false
   }
 
+  /** A flush may take long. */
+  get hasHeldChanges(): boolean {
+    for (const store of this.#stores.values()) if (store instanceof SuppressBuffer && store.hasUnloggedChanges) return true
+    return this.hasCachedChanges
+  }
+
   /** The caches of the thread are full, and this task has a part in that. */
   get isCacheFull(): boolean {
     return this.#budget !== undefined && this.#budget.usedBytes > this.#budget.maxBytes && this.hasCachedChanges
   }
 
-  /** Yields after each change of a cache. */
+  /** Yields after each change of a cache or a buffer. */
   *flush(): Generator<void> {
     // Flushed changes of one store may change others.
     do
       for (const [name, store] of this.#stores) {
         const cache = this.#caches.get(name)
         if (cache?.isEmpty === false) for (const held of cache.inOrder()) yield cache.release(held)
+        if (store instanceof SuppressBuffer) yield* store.logChanges()
         requireSettled(store.flush?.(), STORE_METHODS)
       }
     while (this.hasCachedChanges)
   }
 
-  /** The whole flush when all caches are empty. */
+  /** The whole flush when no changes are held. */
   flushUncached(): void {
     for (const store of this.#stores.values()) requireSettled(store.flush?.(), STORE_METHODS)
   }

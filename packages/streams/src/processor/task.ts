@@ -375,7 +375,7 @@ export class StreamTask {
 
   #flush(): void {
     const { agenda, gates } = this
-    if (agenda.isEmpty && !this.#stores.hasCachedChanges) this.#stores.flushUncached()
+    if (agenda.isEmpty && !this.#stores.hasHeldChanges) this.#stores.flushUncached()
     else {
       this.#isFlushPending = true
       agenda.enter(gates.flush, () => agenda.runLoop(gates.flush, NO_KEY, this.#flushPieces()))

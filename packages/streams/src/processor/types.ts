@@ -171,7 +171,9 @@ export interface TaskContext<KOut = unknown, VOut = unknown> extends ProcessorCo
    * Runs a loop that may be long, and that yields after each forwarded record. The task may pause it there, and gives the node
    * nothing else meanwhile. It must be the last action of the caller.
    */
-  runLoop(pieces: Iterator<unknown>): void
+  runLoop(pieces: Iterator<unknown>, key?: unknown): void
+  /** Runs `action` when the records that the node has forwarded can no longer read its stores. */
+  afterForwarded(action: () => void): void
   /** Like `runLoop`, with one piece for each item. */
   forEach<T>(items: Iterable<T>, action: (item: T) => void, key?: unknown): void
   /** Runs `action` in the context of a delayed record. `bytes` are for its dead letter. */

@@ -26,7 +26,7 @@ export interface SortedBytes {
 /** The size of a chunk, and the number of keys that an iteration copies at once. */
 const CHUNK_KEYS = 512
 const STEP_KEYS = 64
-/** A map that has been iterated sorts its new keys before they are so many that one iteration would take long. */
+/** An ordered map sorts its new keys before they are so many that one iteration would take long. */
 const UNSORTED_KEYS_MAX = 16_384
 /** The size of the slabs from which small buffers are taken. */
 const SHARED_BYTES_MAX = 65_536
@@ -41,6 +41,12 @@ export class MemoryBytes implements SortedBytes {
   readonly #unsorted = new Set<string>()
   /** Most stores are never iterated, and need no order. */
   #isOrdered = false
+  readonly #isUnbounded: boolean
+
+  /** `isUnbounded`: the map may grow too large to be sorted in one step, so it keeps its order before anything asks for it. */
+  constructor({ isUnbounded = false } = {}) {
+    this.#isUnbounded = isUnbounded
+  }
 
   get size(): number {
     return this.#values.size
@@ -58,7 +64,8 @@ export class MemoryBytes implements SortedBytes {
   set(key: string, value: Buffer): void {
     if (this.#isOrdered && !this.#values.has(key)) this.#unsorted.add(key)
     this.#values.set(key, value.length < TEXT_BYTES_MAX ? toLatin1(value) : ownBytes(value))
-    if (this.#unsorted.size >= UNSORTED_KEYS_MAX) this.#sort()
+    const unsortedCount = this.#isUnbounded && !this.#isOrdered ? this.#values.size : this.#unsorted.size
+    if (unsortedCount >= UNSORTED_KEYS_MAX) this.#sort()
   }
 
   delete(key: string): void {

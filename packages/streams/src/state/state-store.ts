@@ -114,6 +114,7 @@ export class StoreBuilder<S extends StateStore = StateStore> {
   readonly storeSupplier: OpenBytesStore | undefined
   readonly #isTypeGiven: boolean
   #isOfDsl = false
+  #isBuiltIn = false
   #withHeaders: StoreBuilder | undefined
 
   constructor({
@@ -146,11 +147,17 @@ export class StoreBuilder<S extends StateStore = StateStore> {
     return this
   }
 
+  /** Like `ofDsl`, for a store that the application's `storeSupplier` does not open. */
+  ofDslBuiltIn(): this {
+    this.#isBuiltIn = true
+    return this.ofDsl()
+  }
+
   /** The builder for an application with these settings. A topology is built before they are known. */
   under(settings: DslStores | undefined): StoreBuilder {
     // A store of the user keeps its format, because it may have entries from an earlier start.
     if (!this.#isOfDsl || settings === undefined || this.storeSupplier !== undefined) return this
-    const storeSupplier = this.#isTypeGiven ? undefined : settings.storeSupplier
+    const storeSupplier = this.#isTypeGiven || this.#isBuiltIn ? undefined : settings.storeSupplier
     const { name, format, build } = (settings.hasHeaders && storeSupplier === undefined && this.#withHeaders) || this
     const isInMemory = this.#isTypeGiven ? !this.isPersistent : settings.isInMemory
     return new StoreBuilder({

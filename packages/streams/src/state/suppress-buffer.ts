@@ -1,14 +1,17 @@
-// Delayed changes of a table, which wait for later ones of their key or for the end of their window. The buffer is in memory. Changes
-// since the last commit are written to the changelog with the next one, so that a key that changes often is written once.
+// Delayed changes of a table, which wait for later ones of their key or for the end of their window. Changes since the last commit are
+// written to the changelog with the next one, so that a key that changes often is written once.
+//
+// One record may release the whole buffer, and deletions on disk stay in memory until their commit. A release therefore only moves a mark
+// through the queue. The entries behind the mark are removed later, a few at a time, when the changelog has their tombstones.
 import { DecodeError } from '@odradek/base'
 import type { Serde } from '@odradek/client'
 import { hashTableSize, inHashOrder } from '@odradek/java'
 import type { Change, RecordBytes, RecordContext } from '../processor/record.ts'
 import { fromNullableBytes, resolveSerde, type SerdeSource, toBytes, toNullableBytes } from '../serdes/serde-source.ts'
-import { fromLatin1, longBytes, longText, toLatin1 } from './bytes.ts'
+import { fromLatin1, intText, longBytes, longText, readLong, toLatin1 } from './bytes.ts'
 import type { ValueAndTimestamp } from './key-value-store.ts'
 import { encodeContext, FieldReader, intBytes, sized, sizeOfContext } from './record-context.ts'
-import { MemoryBytes } from './sorted-bytes.ts'
+import type { SortedBytes } from './sorted-bytes.ts'
 import type { ChangelogRecord, StateStore, StoreContext } from './state-store.ts'
 
 interface Waiting {
@@ -23,20 +26,48 @@ interface Waiting {
 const FORMAT = 3
 const SAME_AS_PRIOR = -2
 const headers = [{ key: 'v', value: Buffer.from([FORMAT]) }]
-const noBytes = Buffer.alloc(0)
+
+// The first characters of the keys in the storage.
+/** The number of changes, their size, and the mark. */
+const TOTALS = '\0'
+/** The queue of changes that have arrived behind the mark, by time and key. They are deleted when they are released. */
+const LATE = '\x01'
+/** The queue of all other changes, by time and key. */
+const QUEUE = '\x02'
+/** For each key the queue and the time of its change, and its size. */
+const INDEX = '\x03'
+/** The length of queue and time before the key. */
+const HEAD = 9
+
+/** Released keys are remembered for the changelog up to this number. Further ones are found behind the mark. */
+const DIRTY_KEYS_MAX = 4096
+/** The number of released entries that one step removes. */
+const REMOVALS_MAX = 32
+
+interface Indexed {
+  /** The key of the change in its queue. */
+  readonly entry: string
+  readonly bytes: number
+}
 
 export class SuppressBuffer<K, V> implements StateStore {
   readonly name: string
   readonly #sources: { readonly key: SerdeSource<K>; readonly value: SerdeSource<V> }
-  readonly #waiting = new Map<string, Waiting>()
-  /** Keys by time. */
-  readonly #order = new MemoryBytes()
   readonly #dirty = new Set<string>()
   /** The size of the hash set in which the Java library keeps changed keys, which determines the order of the changelog. */
   #tableSize = 16
+  /** The entries of QUEUE below it have been released. */
+  #mark = QUEUE
+  /** The first released entry whose key is not among the dirty ones. */
+  #firstUnlogged: string | undefined
+  #hasRemovable = true
+  /** No change has an earlier time. */
+  #earliestTime = Number.NEGATIVE_INFINITY
   #context!: StoreContext
+  #map!: SortedBytes
   #key!: Serde<K>
   #value!: Serde<V>
+  size = 0
   bytes = 0
 
   constructor(name: string, serdes: { readonly key: SerdeSource<K>; readonly value: SerdeSource<V> }) {
@@ -46,93 +77,174 @@ export class SuppressBuffer<K, V> implements StateStore {
 
   init(context: StoreContext): void {
     this.#context = context
+    this.#map = context.open()
     this.#key = resolveSerde(this.#sources.key, context.serdes, 'key')
     this.#value = resolveSerde(this.#sources.value, context.serdes, 'value')
+    this.#readTotals()
   }
 
-  get size(): number {
-    return this.#waiting.size
-  }
-
-  /** Replaces the delayed change of the key and its time. */
+  /** Replaces the delayed change of the key, which keeps its time. */
   put(time: number, key: K, change: Change<V>, context: RecordContext): void {
     const topic = this.#context.changelogTopic
     const text = toLatin1(toBytes(this.#key, key, topic))
     const old = toNullableBytes(this.#value, change.oldValue, topic)
-    const known = this.#waiting.get(text)
     const fresh = toNullableBytes(this.#value, change.newValue, topic)
-    this.#set(text, { time: known?.time ?? time, prior: known === undefined ? old : known.prior, old, fresh, context })
+    this.removeExpired()
+    const indexed = this.#find(text)
+    const known = indexed && this.#read(indexed)
+    const waiting = { time: known?.time ?? time, prior: known === undefined ? old : known.prior, old, fresh, context }
+    this.#set(text, waiting, indexed)
     this.#dirty.add(text)
   }
 
-  /** Removes delayed changes, the oldest first, as long as `isDue` returns true for their time. Yields after each `take`. */
+  /** Releases delayed changes, the oldest first, as long as `isDue` returns true for their time. Yields after each `take`. */
   *takeWhile(
     isDue: (time: number) => boolean,
     take: (key: K, change: Change<V>, context: RecordContext, bytes: RecordBytes) => void
   ): Generator<void> {
+    if (!isDue(this.#earliestTime)) return
     const topic = this.#context.changelogTopic
-    for (const [entry] of this.#order.entries()) {
-      const text = entry.slice(8)
-      const { time, fresh, old, context } = this.#waiting.get(text) as Waiting
-      if (!isDue(time)) return
-      const change = {
-        newValue: fromNullableBytes(this.#value, fresh, topic),
-        oldValue: fromNullableBytes(this.#value, old, topic),
-        isLatest: true
+    for (const range of [
+      { from: LATE, to: QUEUE },
+      { from: this.#mark, to: INDEX }
+    ])
+      for (const [entry, stored] of this.#map.entries(range)) {
+        const waiting = decode(stored)
+        const { time, fresh, old, context } = waiting
+        this.#earliestTime = time
+        if (!isDue(time)) return
+        const change = {
+          newValue: fromNullableBytes(this.#value, fresh, topic),
+          oldValue: fromNullableBytes(this.#value, old, topic),
+          isLatest: true
+        }
+        const text = entry.slice(HEAD)
+        const key = fromLatin1(text)
+        yield take(this.#key.deserialize(key, topic), change, context, { key, value: fresh })
+        this.#release(text, { entry, bytes: estimateBytes(text, waiting) })
       }
-      const key = fromLatin1(text)
-      yield take(this.#key.deserialize(key, topic), change, context, { key, value: fresh })
-      this.#remove(text)
-      this.#dirty.add(text)
-    }
   }
 
   /** The value that readers of the table see while a change of the key is delayed; undefined when none is. */
   prior(key: K): { readonly found: ValueAndTimestamp<V> | undefined } | undefined {
-    const waiting = this.#waiting.get(toLatin1(toBytes(this.#key, key, this.#context.changelogTopic)))
-    if (waiting === undefined) return undefined
-    const value = fromNullableBytes(this.#value, waiting.prior, this.#context.changelogTopic)
+    const indexed = this.#find(toLatin1(toBytes(this.#key, key, this.#context.changelogTopic)))
+    if (indexed === undefined) return undefined
+    const value = fromNullableBytes(this.#value, this.#read(indexed).prior, this.#context.changelogTopic)
     return { found: value === null ? undefined : { value, timestamp: -1 } }
   }
 
-  flush(): void {
+  get hasUnloggedChanges(): boolean {
+    return this.#dirty.size > 0 || this.#firstUnlogged !== undefined
+  }
+
+  /** Yields after each record of the changelog. */
+  *logChanges(): Generator<void> {
+    if (this.#firstUnlogged !== undefined)
+      for (const [entry] of this.#map.entries({ from: this.#firstUnlogged, to: this.#mark })) {
+        const text = entry.slice(HEAD)
+        yield this.#dirty.has(text) ? undefined : this.#context.log(fromLatin1(text), null, null)
+      }
+    this.#firstUnlogged = undefined
+    this.#hasRemovable = true
     this.#tableSize = Math.max(this.#tableSize, hashTableSize(this.#dirty.size))
-    for (const text of inHashOrder([...this.#dirty], javaHashCode, this.#tableSize)) {
-      const waiting = this.#waiting.get(text)
-      if (waiting === undefined) this.#context.log(fromLatin1(text), null, null)
-      else this.#context.log(fromLatin1(text), encode(waiting), null, headers)
+    const hashed = Array.from(this.#dirty, (text) => ({ text, hash: javaHashCode(text) }))
+    for (const { text } of inHashOrder(hashed, ({ hash }) => hash, this.#tableSize)) {
+      const indexed = this.#find(text)
+      if (indexed === undefined) yield this.#context.log(fromLatin1(text), null, null)
+      else yield this.#context.log(fromLatin1(text), this.#map.get(indexed.entry) as Buffer, null, headers)
     }
     this.#dirty.clear()
   }
 
+  removeExpired(): boolean {
+    if (!this.#hasRemovable || this.#mark === QUEUE) return false
+    let left = REMOVALS_MAX
+    for (const [entry] of this.#map.entries({ from: QUEUE, to: this.#firstUnlogged ?? this.#mark })) {
+      const text = entry.slice(HEAD)
+      this.#map.delete(entry)
+      // The key may have a newer change.
+      if (this.#indexed(text)?.entry === entry) this.#map.delete(INDEX + text)
+      if (--left === 0) return true
+    }
+    this.#hasRemovable = false
+    // After one record from the far future all later changes would be late ones.
+    if (this.#firstUnlogged === undefined && this.size === 0) {
+      this.#mark = QUEUE
+      this.#addToTotals(0, 0)
+    }
+    return false
+  }
+
   restore({ key, value, headers: given }: ChangelogRecord): void {
     const text = toLatin1(key)
-    if (value === null) this.#remove(text)
-    else {
+    const known = this.#find(text)
+    if (value !== null) {
       const format = given.findLast((header) => header.key === 'v')?.value?.[0]
       if (format !== FORMAT)
         throw new DecodeError(`the changelog of ${this.name} has the old format ${format ?? 0}: only ${FORMAT} is read`)
-      this.#set(text, decode(value))
-    }
+      this.#set(text, decode(value), known)
+    } else if (known !== undefined) this.#delete(text, known)
   }
 
   onCleared(): void {
-    for (const text of this.#waiting.keys()) this.#remove(text)
+    this.#readTotals()
   }
 
-  #set(text: string, waiting: Waiting): void {
-    this.#remove(text)
-    this.#waiting.set(text, waiting)
-    this.#order.set(longText(waiting.time) + text, noBytes)
-    this.bytes += estimateBytes(text, waiting)
+  /** Also finds a change that has been released. */
+  #indexed(text: string): Indexed | undefined {
+    const found = this.#map.get(INDEX + text)
+    return found && { entry: toLatin1(found.subarray(0, HEAD)) + text, bytes: found.readInt32BE(HEAD) }
   }
 
-  #remove(text: string): void {
-    const known = this.#waiting.get(text)
-    if (known === undefined) return
-    this.#waiting.delete(text)
-    this.#order.delete(longText(known.time) + text)
-    this.bytes -= estimateBytes(text, known)
+  #find(text: string): Indexed | undefined {
+    const indexed = this.#indexed(text)
+    return indexed !== undefined && (indexed.entry < QUEUE || indexed.entry >= this.#mark) ? indexed : undefined
+  }
+
+  #read({ entry }: Indexed): Waiting {
+    return decode(this.#map.get(entry) as Buffer)
+  }
+
+  #set(text: string, waiting: Waiting, known: Indexed | undefined): void {
+    const time = longText(waiting.time)
+    const head = (QUEUE + time + text < this.#mark ? LATE : QUEUE) + time
+    const bytes = estimateBytes(text, waiting)
+    if (known !== undefined && known.entry !== head + text) this.#map.delete(known.entry)
+    this.#map.set(head + text, encode(waiting))
+    this.#map.set(INDEX + text, fromLatin1(head + intText(bytes)))
+    this.#earliestTime = Math.min(this.#earliestTime, waiting.time)
+    this.#addToTotals(known === undefined ? 1 : 0, bytes - (known?.bytes ?? 0))
+  }
+
+  #release(text: string, indexed: Indexed): void {
+    const isLate = indexed.entry < QUEUE
+    if (isLate || this.#dirty.size < DIRTY_KEYS_MAX) this.#dirty.add(text)
+    else this.#firstUnlogged ??= indexed.entry
+    if (isLate) this.#delete(text, indexed)
+    else {
+      this.#mark = `${indexed.entry}\0`
+      this.#hasRemovable = true
+      this.#addToTotals(-1, -indexed.bytes)
+    }
+  }
+
+  #delete(text: string, { entry, bytes }: Indexed): void {
+    this.#map.delete(entry)
+    this.#map.delete(INDEX + text)
+    this.#addToTotals(-1, -bytes)
+  }
+
+  #addToTotals(count: number, bytes: number): void {
+    this.size += count
+    this.bytes += bytes
+    this.#map.set(TOTALS, fromLatin1(longText(this.size) + longText(this.bytes) + this.#mark))
+  }
+
+  #readTotals(): void {
+    const totals = this.#map.get(TOTALS)
+    this.size = totals === undefined ? 0 : readLong(totals, 0)
+    this.bytes = totals === undefined ? 0 : readLong(totals, 8)
+    this.#mark = totals === undefined ? QUEUE : toLatin1(totals.subarray(16))
   }
 }
 

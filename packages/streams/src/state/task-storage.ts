@@ -32,7 +32,7 @@ export class MemoryStorage implements TaskStorage {
   readonly #maps = new Map<string, MemoryBytes[]>()
 
   open({ name }: StoreBuilder): SortedBytes {
-    const map = new MemoryBytes()
+    const map = new MemoryBytes({ isUnbounded: true })
     this.#maps.set(name, [...(this.#maps.get(name) ?? []), map])
     return map
   }

@@ -25,11 +25,16 @@ export interface OuterChanges {
 const PAGE_ENTRIES_MAX = 1024
 /** The approximate memory of a change beside its key and value. */
 const ENTRY_BYTES = 150
+/** After this many deletions, those at the front of the map are replaced by a bound. */
+const DELETIONS_MAX = 4096
 
 export class DiskBytes implements SortedBytes {
   readonly #disk: DiskMap
   readonly #written = new MemoryBytes()
   readonly #deleted = new Set<string>()
+  /** All `count` keys on disk below `to` are deleted. One record may empty a queue whose keys do not fit into memory. */
+  #front = { to: '', count: 0 }
+  #deletionCount = 0
   /**
    * For a deleted key on disk, a later one up to which all keys on disk are deleted; for each direction. A store that
    * is used as a queue would otherwise read all its deleted keys in front of each entry.
@@ -48,7 +53,7 @@ export class DiskBytes implements SortedBytes {
   /** Rewritten keys on disk count twice until the commit. */
   get size(): number {
     this.#prepareRead()
-    return Math.max(0, this.#disk.count() - this.#deleted.size) + this.#written.size
+    return Math.max(0, this.#disk.count() - this.#deleted.size - this.#front.count) + this.#written.size
   }
 
   /** The approximate memory of the changes. */
@@ -62,7 +67,7 @@ export class DiskBytes implements SortedBytes {
 
   get(key: string): Buffer | undefined {
     this.#prepareRead()
-    return this.#written.get(key) ?? (this.#deleted.has(key) ? undefined : this.#disk.get(key))
+    return this.#written.get(key) ?? (this.#isDeleted(key) ? undefined : this.#disk.get(key))
   }
 
   set(key: string, value: Buffer): void {
@@ -82,8 +87,37 @@ export class DiskBytes implements SortedBytes {
   delete(key: string): void {
     if (this.#append(key, null)) return
     this.#written.delete(key)
-    if (!this.#deleted.has(key)) this.#ownBytes += ENTRY_BYTES + key.length
+    if (this.#isDeleted(key)) return
+    this.#ownBytes += ENTRY_BYTES + key.length
     this.#deleted.add(key)
+    if (++this.#deletionCount % DELETIONS_MAX === 0) this.#extendFront()
+  }
+
+  #isDeleted(key: string): boolean {
+    return this.#deleted.has(key) || key < this.#front.to
+  }
+
+  #extendFront(): void {
+    const front = this.#front
+    for (let limit = 1; ; limit = Math.min(limit * 4, PAGE_ENTRIES_MAX)) {
+      const page = this.#disk.read({ from: front.to }, limit)
+      for (const [key] of page) {
+        if (!this.#deleted.delete(key)) return
+        this.#skips.forward.delete(key)
+        front.to = `${key}\0`
+        front.count++
+      }
+      if (page.length < limit) return
+    }
+  }
+
+  #removeFront(): void {
+    const { to } = this.#front
+    for (let from = ''; from < to; ) {
+      const page = this.#disk.read({ from, to }, PAGE_ENTRIES_MAX)
+      for (const [key] of page) this.#disk.remove(key)
+      from = page.length === 0 ? to : `${page[page.length - 1][0]}\0`
+    }
   }
 
   /** Reads in pages, so that an unfinished iteration holds no cursor of the embedded store, and can continue after a commit. */
@@ -100,7 +134,8 @@ export class DiskBytes implements SortedBytes {
       const page = inOrder([...found], reverse).slice(0, limit)
       for (const [key, value] of page) {
         this.#prepareRead()
-        if (!this.#deleted.has(key)) yield [key, this.#written.get(key) ?? value]
+        const current = this.#written.get(key) ?? (this.#isDeleted(key) ? undefined : value)
+        if (current !== undefined) yield [key, current]
       }
       if (page.length < limit) return
       const [last] = page[limit - 1]
@@ -111,6 +146,7 @@ export class DiskBytes implements SortedBytes {
 
   /** A key that is set again after its deletion may be skipped too: `#written` has it. */
   #readUndeleted({ from, to, reverse }: Range, limit: number): Entry[] {
+    if ((from ?? '') < this.#front.to) from = this.#front.to
     if (this.#deleted.size === 0) return this.#disk.read({ from, to, reverse }, limit)
     const skips = reverse ? this.#skips.backward : this.#skips.forward
     const found: Entry[] = []
@@ -145,6 +181,7 @@ export class DiskBytes implements SortedBytes {
   /** Call it in a transaction of the embedded store. */
   commit(): void {
     this.#unread.replayInPlace(this.#write)
+    this.#removeFront()
     for (const key of this.#deleted) this.#disk.remove(key)
     for (const [key, value] of this.#written.entries()) this.#disk.put(fromLatin1(key), value)
     this.outer?.release((key, value) => this.#disk.put(fromLatin1(key), value))
@@ -202,6 +239,8 @@ export class DiskBytes implements SortedBytes {
     this.#unread.rewind()
     this.#ownBytes = 0
     this.#deleted.clear()
+    this.#front = { to: '', count: 0 }
+    this.#deletionCount = 0
     this.#skips.forward.clear()
     this.#skips.backward.clear()
     this.#written.close()
