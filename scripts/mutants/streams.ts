@@ -120,8 +120,8 @@ export const streamsMutants: readonly Mutant[] = [
     'const needsFence = false'
   ]),
   bug('Streams: slow functions run inside an open transaction', 'thread/record-collector.ts', 'thread', [
-    'isHolding && this.#isTransactional',
-    'false'
+    'return this.#isTransactional && !this.#isOpen &&',
+    'return false &&'
   ]),
   bug('Streams: a commit does not poll while it waits for calls', 'thread/stream-thread.ts', 'thread', [
     'if (!canPoll || !hasProgress ||',

@@ -79,11 +79,11 @@ export type {
   StreamsSensor
 } from './processor/own-metrics.ts'
 export { type FixedKeyRecord, type RecordContext, StreamRecord } from './processor/record.ts'
+export { currentSignal } from './processor/stream-functions.ts'
 export type { Joiner } from './processor/stream-join.ts'
 export type { ValueTransformerWithKey } from './processor/table-functions.ts'
 export {
   type AppConfigs,
-  type CallContext,
   type Cancellable,
   type FixedKeyProcessor,
   type FixedKeyProcessorContext,

@@ -7,6 +7,7 @@ import { string, topic } from '@odradek/client'
 import { StreamsBuilder } from '../src/dsl/streams-builder.ts'
 import { JoinWindows, SessionWindows, TimeWindows } from '../src/dsl/windows.ts'
 import type { ProcessorWrapper } from '../src/processor/types.ts'
+import { currentSignal } from '../src/processor/stream-functions.ts'
 import { TopologyTestDriver } from '../src/testing/topology-test-driver.ts'
 
 const text = { key: string(), value: string() }
@@ -173,16 +174,25 @@ test('an async init is awaited, also inside a wrapper that drops the promises', 
   }
 })
 
-test('only a function that declares a third parameter gets one', () => {
+test('a function finds its signal when it is bound or wrapped, and gets no third argument', async () => {
   const builder = new StreamsBuilder()
   const seen: unknown[] = []
+  const own = (_key: string, _value: string, signal?: AbortSignal) => seen.push(signal, currentSignal().aborted)
+  const later = async (): Promise<void> => {
+    await null
+    assert.throws(currentSignal, /before its first await/)
+  }
   builder
     .stream('in', text)
     .peek((...args) => seen.push(args.length))
-    .foreach((_key, _value, { signal }) => seen.push(signal.aborted))
+    .peek(own)
+    .peek(own.bind(null))
+    .peek((...args) => own(...args))
+    .foreach(later)
   using driver = new TopologyTestDriver(builder.build())
   driver.createInputTopic('in').pipeInput('k', 'v')
-  assert.deepEqual(seen, [2, false])
+  await driver.settle()
+  assert.deepEqual(seen, [2, undefined, false, undefined, false, undefined, false])
 })
 
 test('async functions are refused where their results are needed at once', () => {

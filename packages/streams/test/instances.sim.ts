@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { sweepSeeds } from '@odradek/testkit'
 import type { Simulation } from '@odradek/world/sim'
 import { StreamRecord } from '../src/processor/record.ts'
+import { currentSignal } from '../src/processor/stream-functions.ts'
 import type { Processor, ProcessorContext } from '../src/processor/types.ts'
 import type { KafkaStreams } from '../src/runtime/kafka-streams.ts'
 import type { StreamsOptions } from '../src/runtime/options.ts'
@@ -47,7 +48,8 @@ class Instance {
     // Each task has its own signal.
     const callCounts = new WeakMap<AbortSignal, number>()
     const program: Program = (builder, sleep) => {
-      const lookUp = async (_: string, value: string, { signal }: { signal: AbortSignal }): Promise<string> => {
+      const lookUp = async (_: string, value: string): Promise<string> => {
+        const signal = currentSignal()
         const count = (callCounts.get(signal) ?? 0) + 1
         if (this.isClosed || signal.aborted) sim.fail(new Error(`${name} calls a function of a closed task`))
         if (count > CALLS_MAX) sim.fail(new Error(`a task of ${name} has ${count} calls under way`))

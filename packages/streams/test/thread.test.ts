@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { simulate } from '@odradek/testkit'
 import { TimeWindows } from '../src/dsl/windows.ts'
 import { StreamRecord } from '../src/processor/record.ts'
+import { currentSignal } from '../src/processor/stream-functions.ts'
 import type { ProcessorContext } from '../src/processor/types.ts'
 import { exactlyOnce, type Program, SESSION_MS, SimulatedCluster, text } from './simulated.ts'
 
@@ -130,14 +131,41 @@ scenario(
   }
 )
 
+scenario('a function that blocks beyond the transaction after many quick calls is not repeated', async (cluster) => {
+  const { sim } = cluster
+  const node = sim.node('a')
+  const { clock } = node.world
+  const calls: string[] = []
+  let endMs = 0
+  const monotonicMs = (): number => Math.max(endMs, clock.monotonicMs())
+  const block = (key: string): void => {
+    if (calls.push(key) !== 100) return
+    endMs = clock.monotonicMs() + 20_000
+    node.suspend()
+    sim.at(20_000, 'the call ends', () => node.resume())
+  }
+  const results = cluster.follow('out')
+  const world = { ...node.world, clock: { now: () => clock.now(), monotonicMs } }
+  const limits = { producer: { transactionTimeoutMs: 1000, lingerMs: 0 }, consumer: { sessionTimeoutMs: 60_000 } }
+  const program: Program = (builder) => builder.stream('in', text).peek(block).to('out', text)
+  await cluster.instance('a', program, { ...exactlyOnce, ...limits, commitIntervalMs: 500, world }).start()
+  await cluster.send('in', numbered(1))
+  await cluster.until(() => results.length === 1)
+  await cluster.send('in', numbered(98))
+  await cluster.sleep(100)
+  await cluster.send('in', numbered(1))
+  await cluster.until(() => results.length === 100)
+  assert.equal(calls.length, 100)
+})
+
 scenario('a failure aborts the calls under way, and no other call begins', async (cluster) => {
   const begun: string[] = []
   let signal: AbortSignal | undefined
   await cluster.send('in', [...numbered(5, 'failing'), ['other', 'slow']])
   const program: Program = (builder, sleep) =>
-    builder.stream('in', text).foreach(async (_, value, call) => {
+    builder.stream('in', text).foreach(async (_, value) => {
       begun.push(value)
-      if (value === 'slow') signal = call.signal
+      if (value === 'slow') signal = currentSignal()
       await sleep(value === 'slow' ? 1000 : 20)
       assert.notEqual(value, '0')
     })
@@ -152,7 +180,7 @@ scenario('close with a timeout aborts a call, and begins none of those that wait
   const signals: AbortSignal[] = []
   await cluster.send('in', numbered(3, 'k'))
   const streams = cluster.instance('a', (builder, sleep) =>
-    builder.stream('in', text).foreach((_key, _value, { signal }) => signals.push(signal) && sleep(1000))
+    builder.stream('in', text).foreach(() => signals.push(currentSignal()) && sleep(1000))
   )
   await streams.start()
   await cluster.until(() => signals.length > 0)

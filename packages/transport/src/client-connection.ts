@@ -204,6 +204,11 @@ export class ClientConnection {
     return this.#isClosedByUs
   }
 
+  /** The time until the connection authenticates again; Infinity when it never has to. */
+  get authenticatedForMs(): number {
+    return this.#reauthenticateAtMs - this.#now()
+  }
+
   /** The number of requests without a response, including those that wait to be sent. */
   get inFlight(): number {
     return this.#inFlight.length + this.#waiting.length

@@ -370,6 +370,49 @@ export interface CodecThreads {
   run<T>(inputBytes: number, job: (thread: CodecThread) => Promise<T>): Promise<T> | undefined
 }
 
+export interface StandInHeartbeat {
+  /** A whole request, with its size. */
+  readonly frame: Buffer
+  /** The position of the member's epoch in the frame, which follows the epochs of the responses. */
+  readonly epochAt: number | undefined
+  readonly intervalMs: number
+  readonly timeoutMs: number
+}
+
+export interface StandInListener {
+  /** A response without its size; undefined when the connection has ended before it. */
+  onResponse(frame: Buffer | undefined): void
+  onDisconnected(): void
+  /** The thread has ended. */
+  onFailure(): void
+}
+
+/** A connection of the heartbeat thread, which the event loop uses until it has logged in. */
+export interface LoginSocket extends Socket {
+  /** Leaves the connection to the thread, in place of its former one. */
+  keep(): void
+}
+
+/** Sends one member's heartbeats, only while the event loop is blocked. */
+export interface StandIn {
+  /** A heartbeat has no response yet. */
+  readonly isSending: boolean
+  /** Lets the thread connect by itself when it needs to. */
+  setRoute(options: ConnectOptions): Promise<void>
+  connect(options: ConnectOptions): Promise<LoginSocket>
+  setHeartbeat(heartbeat: StandInHeartbeat | undefined): void
+  /** No heartbeat is sent later than this time from now. */
+  allowFor(durationMs: number): void
+  /** Calls the listener at once for all that the thread has reported. */
+  receive(): void
+  close(): void
+}
+
+export interface HeartbeatThread {
+  /** Throws when the process may not start threads. */
+  open(listener: StandInListener): StandIn
+}
+
 export interface World {
   readonly clock: Clock
   readonly timers: Timers
@@ -380,6 +423,8 @@ export interface World {
   readonly network: Network
   /** Without them, all codecs run in the event loop. */
   readonly codecThreads?: CodecThreads
+  /** Without it, a blocked event loop sends no heartbeats. */
+  readonly heartbeatThread?: HeartbeatThread
   readonly logger: Logger
   /**
    * Stops the node after an internal error or a failure that makes it unsafe to continue. The caller returns immediately and does nothing

@@ -1,8 +1,9 @@
 // The common part of consumer and streams groups, whose coordinator computes the assignment: heartbeats run in the background, and
 // partitions are revoked and assigned with their listeners inside poll.
 import { randomUuid } from '@odradek/base'
-import { ErrorCode } from '@odradek/protocol'
+import { ErrorCode, type MessageCodec } from '@odradek/protocol'
 import { KafkaError, toKafkaError } from '../errors.ts'
+import { HeartbeatStandIn } from '../group/heartbeat-stand-in.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { backoffMs } from '../network/retry.ts'
 import { type CallOptions, partitionKey, type TopicPartition } from '../types.ts'
@@ -24,15 +25,19 @@ interface AssignedMember<Target, TResponse> {
   target: Target | undefined
   hasLostPartitions: boolean
   readonly isMember: boolean
+  readonly memberEpoch: number
   readonly committerEpoch: number
   readonly hasNews: boolean
   onResponse(response: TResponse): HeartbeatVerdict
+  /** Takes the epoch and the assignment from a successful heartbeat of the thread. */
+  onStandInResponse(response: TResponse): void
   onResponseLost(): void
   fence(): void
 }
 
 interface HeartbeatResponse {
   readonly errorCode: number
+  readonly memberEpoch: number
   readonly heartbeatIntervalMs: number
 }
 
@@ -52,8 +57,17 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
   readonly #groupInstanceId: string | null
   #intervalMs = FIRST_INTERVAL_MS
   #failures = 0
+  readonly #standIn: HeartbeatStandIn<TResponse>
+  /** The thread's responses wait here while the member's own heartbeat is in flight, which may be older. undefined is a lost one. */
+  readonly #standInResponses: (TResponse | undefined)[] = []
+  #isBeating = false
 
-  constructor(options: AssignedMembershipOptions, groupInstanceId: string | null) {
+  constructor(options: AssignedMembershipOptions, groupInstanceId: string | null, response: MessageCodec<TResponse>) {
+    const onResponse = (given: TResponse | undefined): void => {
+      if (given === undefined || given.errorCode === ErrorCode.NONE) this.#standInResponses.push(given)
+      if (!this.#isBeating) this.#applyStandInResponses()
+    }
+    this.#standIn = new HeartbeatStandIn({ ...options, response, onResponse })
     this.#options = options
     this.#groupInstanceId = groupInstanceId
     this.memberId = randomUuid((size) => options.cluster.world.random.bytes(size))
@@ -63,6 +77,8 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
 
   abstract subscribe(subscription: Subscription): void
   protected abstract send(signal: AbortSignal): Promise<TResponse>
+  /** Gives the thread a heartbeat with all that the member owns: only then does the coordinator accept the previous epoch too. */
+  protected abstract updateStandIn(standIn: HeartbeatStandIn<TResponse>, intervalMs: number): void
   protected abstract sendLeave(options: CallOptions, leaves?: boolean): Promise<void>
   /** Undefined while the metadata lacks some of the topics. */
   protected abstract resolvePartitions(target: Target): Promise<TopicPartition[] | undefined>
@@ -97,18 +113,21 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
   onFenced(error: KafkaError): void {
     if (error.errorCode === ErrorCode.STALE_MEMBER_EPOCH || error.errorCode === ErrorCode.REBALANCE_IN_PROGRESS) return
     this.member.fence()
+    this.#standIn.withdraw()
     this.#options.host.wake()
     this.beats.soon()
   }
 
   poll(): Promise<void> | undefined {
     this.beats.start()
+    this.#standIn.onPoll()
     if (!this.member.hasLostPartitions && this.member.target === undefined) return undefined
     return this.#reconcile()
   }
 
   onPollTimeout(): void {
     this.beats.stop()
+    this.#standIn.withdraw()
     if (this.member.isMember) this.sendLeave({ timeoutMs: 5000 }).catch(() => {})
     this.member.fence()
   }
@@ -116,6 +135,7 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
   async leave({ leaves, signal }: LeaveOptions): Promise<void> {
     const { isMember } = this.member
     this.beats.stop()
+    this.#standIn.close()
     if (isMember && leaves !== false)
       await this.sendLeave({ signal }, leaves).catch((error) => {
         if (!signal.aborted) this.#log('The coordinator could not be notified that this member left', error)
@@ -132,6 +152,7 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
       member.hasLostPartitions = false
       await host.lose(host.assigned())
     }
+    if (this.#standIn.ready !== undefined) await this.#standIn.ready
     const target = member.target
     if (target === undefined) return
     member.target = undefined
@@ -151,6 +172,7 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
     // The membership may have ended while the listeners ran.
     if (!member.isMember || member.hasLostPartitions) return
     this.own(target)
+    this.#updateStandIn()
     this.beats.soon()
   }
 
@@ -158,11 +180,13 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
   async #beat(signal: AbortSignal): Promise<number> {
     const { cluster, host } = this.#options
     const member = this.member
+    this.#standIn.receive()
+    this.#isBeating = true
     try {
       const response = await this.send(signal)
       if (signal.aborted) return 0
       if (response.heartbeatIntervalMs > 0) this.#intervalMs = response.heartbeatIntervalMs
-      const verdict = member.onResponse(response)
+      const verdict = this.#onResponse(response)
       if (response.errorCode !== ErrorCode.NONE)
         cluster.noticeError(this.coordinator, new KafkaError(response.errorCode))
       if (member.target !== undefined || member.hasLostPartitions) host.wake()
@@ -179,11 +203,51 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
       if (failure.fatal) this.fail(failure)
       member.onResponseLost()
       return backoffMs(cluster.backoff, this.#failures++, cluster.world)
+    } finally {
+      this.#isBeating = false
+      this.#applyStandInResponses()
+      this.#updateStandIn()
     }
+  }
+
+  /** The coordinator sends each change only once, so the responses of the member and of the thread count in the order of their epochs. */
+  #onResponse(response: TResponse): HeartbeatVerdict {
+    const member = this.member
+    const others = this.#standInResponses
+    this.#standIn.receive()
+    const isOvertaken =
+      this.#standIn.isSending || others.some((other) => other === undefined || other.memberEpoch > member.memberEpoch)
+    if (response.errorCode === ErrorCode.FENCED_MEMBER_EPOCH && isOvertaken) return { kind: 'retry' }
+    const laterAt = others.findIndex((other) => other === undefined || other.memberEpoch >= response.memberEpoch)
+    this.#applyStandInResponses(laterAt < 0 ? others.length : laterAt)
+    const before = member.target
+    const verdict = member.onResponse(response)
+    const own = member.target
+    this.#applyStandInResponses()
+    // Two assignments of one epoch have no order, so the coordinator has to repeat the last one.
+    if (own !== before && member.target !== own && member.memberEpoch === response.memberEpoch) member.onResponseLost()
+    return verdict
+  }
+
+  #applyStandInResponses(count = this.#standInResponses.length): void {
+    const member = this.member
+    if (count === 0) return
+    for (const response of this.#standInResponses.splice(0, count)) {
+      if (!member.isMember) continue
+      if (response === undefined) member.onResponseLost()
+      else member.onStandInResponse(response)
+    }
+    if (member.target !== undefined) this.#options.host.wake()
+  }
+
+  #updateStandIn(): void {
+    if (this.member.isMember && this.beats.isActive) this.updateStandIn(this.#standIn, this.#intervalMs)
+    else this.#standIn.withdraw()
   }
 
   protected fail(error: KafkaError): void {
     this.beats.stop()
+    this.#standIn.withdraw()
     const isOld = error.errorCode === ErrorCode.UNSUPPORTED_VERSION
     const message = `${error.message}. The cluster has no ${this.groupsName}: set group.protocol=classic`
     this.#options.host.fail(isOld ? new KafkaError(ErrorCode.UNSUPPORTED_VERSION, { message, cause: error }) : error)

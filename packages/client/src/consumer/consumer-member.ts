@@ -90,7 +90,7 @@ export class ConsumerMember {
         ? []
         : this.#isOwnedSent && !isFull
           ? null
-          : this.#owned.map(({ topicId, partitions }) => ({ topicId, partitions: [...partitions] })),
+          : this.owned,
       isFull
     }
   }
@@ -119,6 +119,21 @@ export class ConsumerMember {
         return passes ? { kind: 'retry' } : { kind: 'fatal', error }
       }
     }
+  }
+
+  /** The owned partitions in the form of a heartbeat. */
+  get owned(): NonNullable<HeartbeatBody['topicPartitions']> {
+    return this.#owned.map(({ topicId, partitions }) => ({ topicId, partitions: [...partitions] }))
+  }
+
+  onStandInResponse({ memberEpoch, assignment }: Pick<ConsumerGroupHeartbeatResponse, 'memberEpoch' | 'assignment'>): void {
+    if (memberEpoch < this.memberEpoch) {
+      this.#isResponseLost ||= assignment !== null
+      return
+    }
+    if (this.#sentEpoch === this.memberEpoch) this.#sentEpoch = memberEpoch
+    this.memberEpoch = memberEpoch
+    if (assignment !== null) this.target = assignment.topicPartitions
   }
 
   /** The coordinator has removed this member. */

@@ -2,6 +2,7 @@
 
 import { ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, ErrorCode } from '@odradek/protocol'
 import { toKafkaError } from '../errors.ts'
+import type { HeartbeatStandIn } from '../group/heartbeat-stand-in.ts'
 import type { CallOptions, TopicPartition } from '../types.ts'
 import { AssignedMembership, type AssignedMembershipOptions } from './assigned-membership.ts'
 import { ConsumerMember, type TopicIdPartitions } from './consumer-member.ts'
@@ -24,7 +25,7 @@ export class ConsumerMembership extends AssignedMembership<
   readonly #options: ConsumerMembershipOptions
 
   constructor(options: ConsumerMembershipOptions) {
-    super(options, options.groupInstanceId)
+    super(options, options.groupInstanceId, ConsumerGroupHeartbeatResponse)
     this.#options = options
   }
 
@@ -87,6 +88,13 @@ export class ConsumerMembership extends AssignedMembership<
       (version) => (version === 0 ? { ...body, subscribedTopicRegex: undefined, memberId: this.memberId } : body),
       { signal }
     )
+  }
+
+  protected updateStandIn(standIn: HeartbeatStandIn<ConsumerGroupHeartbeatResponse>, intervalMs: number): void {
+    const { groupId, groupInstanceId: instanceId } = this.#options
+    const { memberEpoch, owned: topicPartitions } = this.member
+    const body = { groupId, memberId: this.memberId, memberEpoch, instanceId, topicPartitions }
+    standIn.update(ConsumerGroupHeartbeatRequest, body, intervalMs)
   }
 
   protected async sendLeave(options: CallOptions, leaves?: boolean): Promise<void> {

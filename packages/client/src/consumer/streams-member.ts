@@ -97,6 +97,15 @@ export class StreamsMember {
     }
   }
 
+  get owned(): StreamsTasks {
+    return this.#owned
+  }
+
+  onStandInResponse(response: StreamsResponse): void {
+    if (response.memberEpoch >= this.memberEpoch) this.#takeAssignment(response)
+    else this.#isResponseLost ||= response.activeTasks !== null
+  }
+
   /** The coordinator has removed this member. */
   fence(): void {
     if (this.memberEpoch > 0) {
@@ -112,12 +121,16 @@ export class StreamsMember {
     this.#isResponseLost = false
   }
 
-  #accept({ memberEpoch, activeTasks, standbyTasks, warmupTasks, status }: StreamsResponse): void {
+  #accept(response: StreamsResponse): void {
     const wasLost = this.#isResponseLost
     this.#isResponseLost = false
-    this.memberEpoch = memberEpoch
     // A joining member sends no tasks.
     if (this.#sentOwned === this.#owned) this.#isOwnedSent = !wasLost
+    this.#takeAssignment(response)
+  }
+
+  #takeAssignment({ memberEpoch, activeTasks, standbyTasks, warmupTasks, status }: StreamsResponse): void {
+    this.memberEpoch = memberEpoch
     const isReady = !(status ?? []).some(({ statusCode }: StreamsStatus) => notReady.has(statusCode))
     if (activeTasks === null && isReady === this.#lastSent.isReady) return
     const tasks = { active: activeTasks, standby: standbyTasks, warmup: warmupTasks }

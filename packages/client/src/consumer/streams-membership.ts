@@ -3,6 +3,7 @@
 
 import { type Input, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse } from '@odradek/protocol'
 import type { KafkaError } from '../errors.ts'
+import type { HeartbeatStandIn } from '../group/heartbeat-stand-in.ts'
 import type { CallOptions, TopicPartition } from '../types.ts'
 import { AssignedMembership, type AssignedMembershipOptions } from './assigned-membership.ts'
 
@@ -25,7 +26,7 @@ export class StreamsMembership extends AssignedMembership<StreamsTasks, StreamsG
   #endpointEpoch = -1
 
   constructor(options: StreamsMembershipOptions) {
-    super(options, null)
+    super(options, null, StreamsGroupHeartbeatResponse)
     this.#options = options
   }
 
@@ -122,6 +123,17 @@ export class StreamsMembership extends AssignedMembership<StreamsTasks, StreamsG
     return cluster.attempt(this.coordinator, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, body, {
       signal
     })
+  }
+
+  protected updateStandIn(standIn: HeartbeatStandIn<StreamsGroupHeartbeatResponse>, intervalMs: number): void {
+    const body = {
+      groupId: this.#options.groupId,
+      memberId: this.memberId,
+      memberEpoch: this.member.memberEpoch,
+      endpointInformationEpoch: this.#endpointEpoch,
+      ...namedTasks(this.member.owned)
+    }
+    standIn.update(StreamsGroupHeartbeatRequest, body, intervalMs)
   }
 
   protected async sendLeave(options: CallOptions): Promise<void> {

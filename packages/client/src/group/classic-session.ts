@@ -18,6 +18,7 @@ import type { Cluster } from '../network/cluster.ts'
 import { backoffMs, sleep } from '../network/retry.ts'
 import type { CallOptions } from '../types.ts'
 import { ClassicMember, type Verdict } from './classic-member.ts'
+import { HeartbeatStandIn } from './heartbeat-stand-in.ts'
 
 export interface ClassicSessionOptions {
   readonly cluster: Cluster
@@ -27,6 +28,8 @@ export interface ClassicSessionOptions {
   readonly sessionTimeoutMs: number
   readonly rebalanceTimeoutMs: number
   readonly heartbeatIntervalMs: number
+  /** A thread sends the heartbeats of a blocked event loop, for this time after a poll. */
+  readonly maxPollIntervalMs?: number
   /** A longer session than `sessionTimeoutMs` for the next join. */
   wantedSessionMs?(): number
   /** The signal that ends heartbeats in flight. */
@@ -58,6 +61,7 @@ const REASON_LENGTH_MAX = 255
 export class ClassicSession {
   readonly member = new ClassicMember()
   readonly target: { readonly coordinator: string; readonly type: 'group' }
+  readonly standIn: HeartbeatStandIn<HeartbeatResponse> | undefined
   readonly #options: ClassicSessionOptions
   #heartbeatTimer: TimerHandle | undefined
   #isHeartbeating = false
@@ -73,9 +77,18 @@ export class ClassicSession {
     this.#sessionMs = options.sessionTimeoutMs
     this.#sessionMsMax = options.rebalanceTimeoutMs
     this.target = { coordinator: options.groupId, type: 'group' }
+    const { cluster, groupId, maxPollIntervalMs } = options
+    if (maxPollIntervalMs === undefined) return
+    // The member's next own heartbeat gets the same error again.
+    const onResponse = (response: HeartbeatResponse | undefined): void => {
+      if (response?.errorCode === ErrorCode.NONE || response?.errorCode === ErrorCode.REBALANCE_IN_PROGRESS)
+        this.#onResponse()
+    }
+    this.standIn = new HeartbeatStandIn({ cluster, groupId, maxPollIntervalMs, response: HeartbeatResponse, onResponse })
   }
 
   get isSilent(): boolean {
+    this.standIn?.receive()
     return this.#now() - this.#lastResponseMs > this.#sessionMs
   }
 
@@ -142,6 +155,7 @@ export class ClassicSession {
     // Heartbeats start with the join, because an assignment may take long.
     this.#onResponse()
     this.#armHeartbeat(this.#options.heartbeatIntervalMs)
+    this.#updateStandIn()
     const { generationId, memberId, protocolName } = joined
     const assignments = await steps.assign(joined)
     const sync = { groupId, generationId, memberId, groupInstanceId, protocolType, protocolName, assignments }
@@ -183,8 +197,17 @@ export class ClassicSession {
     } finally {
       this.#isHeartbeating = false
     }
+    this.#updateStandIn()
     if (member.phase !== 'stable') this.#options.wake()
     if (member.isMember && this.#heartbeatTimer !== undefined) this.#armHeartbeat(delayMs)
+  }
+
+  #updateStandIn(): void {
+    const { groupId, groupInstanceId, heartbeatIntervalMs } = this.#options
+    const { memberId, generationId, isMember } = this.member
+    const intervalMs = Math.min(heartbeatIntervalMs, this.#sessionMs / 3)
+    if (!isMember) this.standIn?.withdraw()
+    else this.standIn?.update(HeartbeatRequest, { groupId, memberId, generationId, groupInstanceId }, intervalMs)
   }
 
   #noticed(errorCode: number, verdict: Verdict): Verdict {

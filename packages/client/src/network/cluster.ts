@@ -14,7 +14,7 @@ import { NetworkMetrics } from '../metrics/network-metrics.ts'
 import type { SensorOptions } from '../metrics/sensor.ts'
 import type { CallOptions } from '../types.ts'
 import { type Endpoint, parseBrokers } from './bootstrap.ts'
-import { ConnectionPool, type Purpose } from './connection-pool.ts'
+import { ConnectionPool, type PoolOptions, type Purpose } from './connection-pool.ts'
 import { CoordinatorCache, type CoordinatorKind } from './coordinators.ts'
 import {
   type ClusterMetadata,
@@ -125,6 +125,7 @@ export class Cluster {
   readonly #metadataMaxAgeMs: number
   readonly #topicIdleMs: number
   readonly #bootstrap: readonly Endpoint[]
+  readonly #connectionOptions: PoolOptions['connection']
   readonly #pool: ConnectionPool
   readonly #loader: MetadataLoader
   readonly #coordinators = new CoordinatorCache()
@@ -164,9 +165,10 @@ export class Cluster {
     })
     this.networkMetrics = new NetworkMetrics(this.metrics, options.kafka)
     const checksCluster = (options.checksCluster ?? true) && (options.rebootstraps ?? true) && !this.usesControllers
+    this.#connectionOptions = { clientId, security, requestTimeoutMs, idleMs, inFlightMax }
     this.#pool = new ConnectionPool({
       world,
-      connection: { clientId, security, requestTimeoutMs, idleMs, inFlightMax },
+      connection: this.#connectionOptions,
       reconnectBackoff: { initialMs: options.reconnectBackoffMs ?? 50, maxMs: options.reconnectBackoffMaxMs ?? 1_000 },
       connectTimeout: { initialMs: options.connectTimeoutMs ?? 10_000, maxMs: options.connectTimeoutMaxMs ?? 30_000 },
       metrics: this.networkMetrics,
@@ -205,6 +207,15 @@ export class Cluster {
 
   get isClosed(): boolean {
     return this.#closing.signal.aborted
+  }
+
+  get closing(): AbortSignal {
+    return this.#closing.signal
+  }
+
+  /** For a connection outside of the pool. */
+  connectionOptions(): PoolOptions['connection'] {
+    return this.#connectionOptions
   }
 
   // ---- metadata
@@ -324,6 +335,12 @@ export class Cluster {
     const connection = await this.#connect({ anyNode: true }, signal)
     for (const [key, result] of await this.#coordinators.find(connection, type, missing, signal)) found.set(key, result)
     return found
+  }
+
+  /** The open connection to the coordinator, if there is one. */
+  peekCoordinator(type: CoordinatorKind, key: string): ClientConnection | undefined {
+    const node = this.#coordinators.get(type, key)
+    return node === undefined ? undefined : this.#pool.peek(node, 'coordinator')
   }
 
   forgetCoordinator(type: CoordinatorKind, key: string): void {

@@ -57,7 +57,6 @@ export class Agenda {
   processorDepth = 0
   /** The number of the current input record or punctuation. */
   sequence = 0
-  hasCalled = false
   readonly #options: AgendaOptions
   /** The end of the list, whose `next` is the first step. */
   readonly #end = {} as Step
@@ -135,7 +134,6 @@ export class Agenda {
     // The promise of a wrapper around a function or an operator is no call of its own.
     const weight = gate.role === (isExclusive ? 'processor' : 'function') ? 1 : 0
     this.#callCount += weight
-    this.hasCalled = true
     const settle = (run: () => void, isRejected: boolean): void => {
       if (step.state === 'removed') return
       this.#callCount -= weight

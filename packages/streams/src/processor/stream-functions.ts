@@ -7,17 +7,26 @@ import type { NodeSupplier, ProcessorContext, StreamFunction, TaskContext } from
 
 type Forwarder<K, V, T> = (context: TaskContext, record: StreamRecord<K, V>, result: T) => void
 
+/** The node whose function is on the stack. A third argument would reach optional parameters of the function's own, and `console.log`. */
+let calling: TaskContext | undefined
+
+/**
+ * The signal of the running function of a stream, before its first `await`. It is aborted when the result is no longer wanted: the task has
+ * failed, was lost, or was closed without waiting.
+ */
+export function currentSignal(): AbortSignal {
+  if (calling !== undefined) return calling.signal
+  throw new TypeError('currentSignal() works in a function of a stream, before its first await. Processors have context.signal')
+}
+
 /** `call` runs for each record, and `forward` gets its result. */
 function eachRecord<K, V, T>(
   call: StreamFunction<K, V, T>,
   isPerKey: boolean,
   forward: Forwarder<K, V, T>
 ): NodeSupplier {
-  // A third parameter may also be an optional one of the function's own, as in `put(key, value, ttl)`, and must then stay undefined.
-  const takesSignal = call.length > 2 && /\bsignal\b/.test(String(call))
-  const plain = call as (key: K, value: V) => ReturnType<typeof call>
   return {
-    traits: { role: 'function', isPerKey, isAsync: Object.prototype.toString.call(call) === '[object AsyncFunction]' },
+    traits: { role: 'function', isPerKey },
     get() {
       let context: TaskContext
       return {
@@ -26,8 +35,14 @@ function eachRecord<K, V, T>(
         },
         process(given) {
           const record = given as StreamRecord<K, V>
-          const { key, value } = record
-          const result = takesSignal ? call(key, value, { signal: context.signal }) : plain(key, value)
+          const outer = calling
+          let result: T | PromiseLike<T>
+          calling = context
+          try {
+            result = call(record.key, record.value)
+          } finally {
+            calling = outer
+          }
           if (!isThenable(result)) forward(context, record, result)
           else forwardSettled(context, record, result as PromiseLike<T>, forward)
         }

@@ -117,7 +117,7 @@ export class TaskStores {
         const cache = this.#caches.get(name)
         if (cache?.isEmpty === false) for (const held of cache.inOrder()) yield cache.release(held)
         if (store instanceof SuppressBuffer) yield* store.logChanges()
-        requireSettled(store.flush?.(), STORE_METHODS)
+        else requireSettled(store.flush?.(), STORE_METHODS)
       }
     while (this.hasCachedChanges)
   }

@@ -7,22 +7,8 @@ import type { FixedKeyRecord, RecordBytes, RecordContext, StreamRecord } from '.
 /** Subtopology and partition: `0_1`. */
 export type TaskId = `${number}_${number}`
 
-/** The third argument of a function of a stream, when the function declares it and names `signal`. */
-export interface CallContext {
-  /** Aborted when the result is no longer wanted: the task has failed, was lost, or was closed without waiting. */
-  readonly signal: AbortSignal
-}
-
 /** A function of a stream, which may return anything that `await` accepts. */
-export type StreamFunction<K, V, T> =
-  | ((key: K, value: V, call: CallContext) => T | PromiseLike<T>)
-  | PlainFunction<K, V, T | PromiseLike<T>>
-
-/** Accepts functions with optional parameters of their own. The generic twin keeps the compiler from typing the parameters of a lambda by it. */
-interface PlainFunction<K, V, R> {
-  (key: K, value: V): R
-  <_>(key: K, value: V): R
-}
+export type StreamFunction<K, V, T> = (key: K, value: V) => T | PromiseLike<T>
 
 /**
  * The result of a function that cannot be async. `Then` is inferred from the result's member `then`. A condition on `T` itself would stay
@@ -189,8 +175,6 @@ export interface SupplierTraits {
   readonly role: NodeRole
   /** It has no state and keeps the key. */
   readonly isPerKey?: boolean
-  /** Its function is declared `async`. */
-  readonly isAsync?: boolean
 }
 
 /** A supplier that tells the task how its processors behave. */

@@ -1,5 +1,5 @@
 // The output of a thread's tasks and its commits: records in order, then the offsets that they are based on. With exactly-once both are in
-// one transaction. A transaction begins with its first record and has a timeout, so a thread with slow functions holds its records
+// one transaction. A transaction begins with its first record and has a timeout, and any function may turn slow, so records are held
 // back until the commit: readers of committed records cannot see them earlier anyway.
 import { assert, OdradekError, type Uuid } from '@odradek/base'
 import {
@@ -58,7 +58,6 @@ export class RecordCollector {
   #producer: Producer
   #isOpen = false
   #hasRecords = false
-  #isHolding = false
   #heldBytes = 0
   #isDraining = false
   #isGivenUp = false
@@ -103,12 +102,7 @@ export class RecordCollector {
   readonly send = (record: OutgoingRecord): void => {
     this.#waiting.push(record)
     this.#hasRecords = true
-    if (this.#isHolding) this.#heldBytes += RECORD_BYTES + (record.key?.length ?? 0) + (record.value?.length ?? 0)
-  }
-
-  /** Whether the next transactions begin only with their commit. */
-  holdRecords(isHolding: boolean): void {
-    this.#isHolding = isHolding && this.#isTransactional
+    if (this.#isTransactional) this.#heldBytes += RECORD_BYTES + (record.key?.length ?? 0) + (record.value?.length ?? 0)
   }
 
   /** Held records need so much memory that they should be committed. */
@@ -117,7 +111,7 @@ export class RecordCollector {
   }
 
   get #keepsWaiting(): boolean {
-    return this.#isHolding && !this.#isOpen && this.#heldBytes < HELD_BYTES_MAX
+    return this.#isTransactional && !this.#isOpen && this.#heldBytes < HELD_BYTES_MAX
   }
 
   /** The offset after the last record that this thread has written to the partition; 0 without one. */

@@ -9,7 +9,6 @@ import type { TopicsPlan } from '../assignment/topics-plan.ts'
 import { ThreadMetrics } from '../metrics/thread-metrics.ts'
 import type { RawRecord } from '../processor/record.ts'
 import { type StreamTask, sourceFor } from '../processor/task.ts'
-import { supplierTraits } from '../processor/types.ts'
 import { DeletedTopicsWatch } from './deleted-topics.ts'
 import { decodeOffsetMetadata, encodeOffsetMetadata } from './offset-metadata.ts'
 import { isRecoverable, memberLost, type OffsetToCommit, RecordCollector } from './record-collector.ts'
@@ -65,8 +64,8 @@ export class StreamThread {
   #state: ThreadState = 'JOINING'
   /** True when all instances of the application have to stop with this thread. */
   endsApplication = false
-  /** Functions are async or have delayed a commit, or work was lost. Transactions then begin only with their commit. */
-  #isSlow: boolean
+  /** The heartbeat thread has not saved a session, or the world has none. The session then grows with the longest call. */
+  #hasLostSession = false
   /** The time of the first loss of work since the last commit. */
   #failingSinceMs: number | undefined
   #loop: Promise<void> | undefined
@@ -84,10 +83,6 @@ export class StreamThread {
       options,
       this.#isExactlyOnce ? `${applicationId}-${processId}-${index}` : undefined
     )
-    this.#isSlow = [...host.topology.nodes.values()].some(
-      (node) => node.kind === 'processor' && supplierTraits(node.supplier).isAsync
-    )
-    this.#collector.holdRecords(true)
     this.#slices = new TimeSlices(world)
     const events: TasksEvents = {
       slices: this.#slices,
@@ -100,7 +95,7 @@ export class StreamThread {
     this.#tasks = new ThreadTasks(host, events, this.metrics)
     this.#member = groupMember(host, {
       taskOffsetSums: () => this.#tasks.offsetSums(),
-      wantedSessionMs: () => SESSION_PER_BLOCK * host.longestBlockMs(),
+      wantedSessionMs: () => (this.#hasLostSession ? SESSION_PER_BLOCK * host.longestBlockMs() : 0),
       onNews: (news) => {
         this.#news = news
       }
@@ -283,10 +278,7 @@ export class StreamThread {
     const running = await this.#finishRecords(canPoll)
     if (!canCommit(this.#state)) return
     const { options } = this.#host
-    const marginMs = Number(options.producer.transactionTimeoutMs) - options.settings['commit.interval.ms']
-    const isLate = this.#now() - this.#nextCommitMs > marginMs / 4
     const offsets = await this.#offsetsToCommit(running)
-    this.#isSlow ||= (isLate && offsets.length > 0) || running.some(({ task }) => task.agenda.hasCalled)
     if (!canCommit(this.#state)) return
     const isCommitted = await this.#commitOffsets(offsets)
     if (isCommitted) this.#tasks.committed(running, this.#collector.writtenOffset, isRoutine)
@@ -298,7 +290,6 @@ export class StreamThread {
     const isIdle = !this.#tasks.isRestoring && this.#consumer.lag().every(({ lag }) => lag === 0)
     if (offsets.length > 0 || isIdle) this.#failingSinceMs = undefined
     if (offsets.length === 0) return
-    this.#collector.holdRecords(this.#isSlow)
     this.metrics.commit.record(this.#now() - begin)
   }
 
@@ -388,10 +379,8 @@ export class StreamThread {
       this.#fail(new KafkaError(cause.errorCode, { message, cause, retriable: false }))
     } else {
       const blockMs = Math.round(this.longestBlockMs)
-      const hint = blockMs < 1000 ? '' : `. Synchronous calls have held up heartbeats for up to ${blockMs} ms`
+      const hint = blockMs < 1000 ? '' : `. Synchronous calls have blocked the event loop for up to ${blockMs} ms`
       this.#log(`Uncommitted records are processed again${hint}`, error)
-      this.#isSlow = true
-      this.#collector.holdRecords(true)
       this.#on('workLost', error)
     }
   }
@@ -478,6 +467,7 @@ export class StreamThread {
   }
 
   async #lost(partitions: readonly TopicPartition[]): Promise<void> {
+    this.#hasLostSession = true
     // Records of lost tasks must not be committed with those of the tasks that remain.
     if (partitions.length > 0) this.#recover(memberLost('The group has assigned the tasks to other members'))
     await this.#drop(partitions)

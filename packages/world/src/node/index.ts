@@ -6,6 +6,7 @@ import type { Clock, Disk, Logger, LogLevel, Timers, World } from '../ports.ts'
 import { nodeClock, nodeRandom, nodeTimers } from './clock.ts'
 import { NodeCodecThreads } from './codec-threads.ts'
 import { createNodeDisk } from './disk.ts'
+import { NodeHeartbeatThread } from './heartbeat-thread.ts'
 import { createNodeLogger } from './logger.ts'
 import { LoopWatch } from './loop-watch.ts'
 import { createNodeNetwork } from './network.ts'
@@ -24,6 +25,7 @@ export { TestClock } from './test-clock.ts'
 export const nodeDisk: Disk = createNodeDisk()
 
 const codecThreads = new NodeCodecThreads()
+const heartbeatThread = new NodeHeartbeatThread()
 
 export interface NodeWorldOptions {
   /** Default: Kafka's layout on standard output. */
@@ -58,6 +60,8 @@ export function createNodeWorld(options: NodeWorldOptions = {}): World {
     machineDisk: options.usesMachineFiles === true ? createNodeDisk() : undefined,
     network: createNodeNetwork(logger, options.networkThreads),
     codecThreads,
+    // The thread knows only the machine's time.
+    heartbeatThread: options.clock === undefined ? heartbeatThread : undefined,
     logger,
     halt(reason, error) {
       const message = systemMessage(error)

@@ -1,0 +1,186 @@
+// The heartbeats of a member while synchronous code blocks the event loop. The member leaves its next heartbeat with the world's thread,
+// which sends it on a connection of its own, until max.poll.interval.ms after the last poll. A frozen process sends none.
+// Without SASL the thread connects when it is needed. Logins may call functions of the application, so with SASL the event loop logs in
+// beforehand, through a connection of the thread. A failure here only leaves the member with its own heartbeats.
+import { decodeResponseHeader, encodeRequestFrame, type Input, type MessageCodec } from '@odradek/protocol'
+import { ClientConnection } from '@odradek/transport'
+import type { ConnectOptions, LoginSocket, StandIn } from '@odradek/world'
+import type { Endpoint } from '../network/bootstrap.ts'
+import type { Cluster } from '../network/cluster.ts'
+import { endsWithin } from '../network/retry.ts'
+
+export interface StandInOptions<R> {
+  readonly cluster: Cluster
+  readonly groupId: string
+  readonly maxPollIntervalMs: number
+  readonly response: MessageCodec<R>
+  /** Gets undefined for a heartbeat that the coordinator may have applied, but whose response is lost. */
+  readonly onResponse: (response: R | undefined) => void
+}
+
+/** Brokers close a connection that is idle for ten minutes, and files of certificates change. */
+const RENEWAL_MS = 240_000
+const RETRY_MS = 30_000
+/** The first records wait this long for the first login. */
+const FIRST_LOGIN_MS = 3000
+
+export class HeartbeatStandIn<R> {
+  readonly #options: StandInOptions<R>
+  #thread: StandIn | undefined
+  #closing = new AbortController()
+  #coordinator: (Endpoint & { readonly version: number }) | undefined
+  /** The address for which the thread is prepared. */
+  #address = ''
+  #renewAtMs = 0
+  #retryAtMs = 0
+  #isPreparing = false
+  #firstPreparation: Promise<unknown> | undefined
+
+  constructor(options: StandInOptions<R>) {
+    this.#options = options
+  }
+
+  /** A heartbeat of the thread has no response yet. */
+  get isSending(): boolean {
+    return this.#thread?.isSending === true
+  }
+
+  /** Undefined unless the first records have to wait for the thread's connection. */
+  get ready(): Promise<unknown> | undefined {
+    return this.#firstPreparation
+  }
+
+  /** With `memberEpoch` in the body, the thread follows the epochs of its responses. */
+  update<Q>(request: MessageCodec<Q>, body: Input<Q> & object, intervalMs: number): void {
+    const { cluster, groupId } = this.#options
+    const thread = this.#thread ?? this.#open()
+    if (thread === undefined) return
+    const connection = cluster.peekCoordinator('group', groupId)
+    if (connection !== undefined)
+      this.#coordinator = { host: connection.host, port: connection.port, version: connection.versionFor(request) }
+    if (this.#coordinator === undefined) return
+    const { clientId = null } = cluster.connectionOptions()
+    const header = { apiVersion: this.#coordinator.version, correlationId: 0, clientId }
+    const encode = (input: Input<Q>): Buffer => Buffer.concat(encodeRequestFrame(request, header, input))
+    const frame = encode(body)
+    // The first byte of the epoch is the first one that differs from a negative epoch.
+    const other = 'memberEpoch' in body ? encode({ ...body, memberEpoch: -1 }) : undefined
+    const epochAt = other && frame.findIndex((byte, at) => byte !== other[at])
+    this.#prepareWhenDue(thread, this.#coordinator)
+    thread.setHeartbeat({ frame, epochAt, intervalMs, timeoutMs: cluster.requestTimeoutMs })
+  }
+
+  /** The member is not in the group just now. */
+  withdraw(): void {
+    this.#thread?.setHeartbeat(undefined)
+  }
+
+  onPoll(): void {
+    this.#thread?.allowFor(this.#options.maxPollIntervalMs)
+  }
+
+  /** Passes on the responses that have arrived, which would otherwise wait for their turn of the event loop. */
+  receive(): void {
+    this.#thread?.receive()
+  }
+
+  readonly close = (): void => {
+    this.#options.cluster.closing.removeEventListener('abort', this.close)
+    this.#closing.abort()
+    this.#thread?.close()
+    this.#thread = undefined
+    this.#address = ''
+    this.#isPreparing = false
+  }
+
+  #open(): StandIn | undefined {
+    const { cluster, onResponse } = this.#options
+    const { heartbeatThread } = cluster.world
+    if (heartbeatThread === undefined || cluster.isClosed || this.#now() < this.#retryAtMs) return undefined
+    try {
+      this.#thread = heartbeatThread.open({
+        onResponse: (frame) => onResponse(frame && this.#decode(frame)),
+        onDisconnected: () => {
+          if (cluster.connectionOptions().security?.sasl !== undefined) this.#renewAtMs = 0
+        },
+        onFailure: () => {
+          this.close()
+          this.#onFailure(new Error('the thread has ended'), RETRY_MS)
+        }
+      })
+    } catch (error) {
+      this.#onFailure(error, Number.POSITIVE_INFINITY)
+      return undefined
+    }
+    this.#closing = new AbortController()
+    cluster.closing.addEventListener('abort', this.close)
+    this.onPoll()
+    return this.#thread
+  }
+
+  #decode(frame: Buffer): R | undefined {
+    const { response } = this.#options
+    const apiVersion = this.#coordinator?.version ?? 0
+    try {
+      const { bodyOffset } = decodeResponseHeader(frame, { apiKey: response.apiKey ?? -1, apiVersion })
+      return response.decodeAt(frame, bodyOffset, apiVersion).value
+    } catch {
+      return undefined
+    }
+  }
+
+  #prepareWhenDue(thread: StandIn, { host, port }: Endpoint): void {
+    const { cluster } = this.#options
+    const address = `${host}:${port}`
+    const now = this.#now()
+    if (this.#isPreparing || (address === this.#address && now < Math.max(this.#renewAtMs, this.#retryAtMs))) return
+    const isFirst = this.#address === ''
+    const { signal } = this.#closing
+    this.#address = address
+    this.#isPreparing = true
+    const preparing = this.#prepare(thread, { host, port }, signal)
+      .catch((error) => signal.aborted || this.#onFailure(error, RETRY_MS))
+      .then(() => {
+        if (!signal.aborted) this.#isPreparing = false
+      })
+    const { tls, sasl } = cluster.connectionOptions().security ?? {}
+    if (!isFirst || (tls === undefined && sasl === undefined)) return
+    const aborted = new Promise((resolve) => signal.addEventListener('abort', resolve))
+    this.#firstPreparation = endsWithin(cluster.world, Promise.race([preparing, aborted]), FIRST_LOGIN_MS).then(() => {
+      this.#firstPreparation = undefined
+    })
+  }
+
+  async #prepare(thread: StandIn, endpoint: Endpoint, signal: AbortSignal): Promise<void> {
+    const { cluster } = this.#options
+    const options = cluster.connectionOptions()
+    const { tls, sasl } = options.security ?? {}
+    if (sasl === undefined) {
+      await thread.setRoute({ ...endpoint, tls: tls && (await tls()) })
+      this.#renewAtMs = this.#now() + RENEWAL_MS
+      return
+    }
+    let socket: LoginSocket | undefined
+    const connect = async (given: ConnectOptions): Promise<LoginSocket> => {
+      socket = await thread.connect(given)
+      return socket
+    }
+    const world = { ...cluster.world, network: { ...cluster.world.network, connect } }
+    const connection = await ClientConnection.connect({ ...options, ...endpoint, world, signal })
+    socket?.keep()
+    connection.close()
+    // The rest of the login's lifetime is left for a blocked event loop.
+    this.#renewAtMs = this.#now() + Math.min(RENEWAL_MS, connection.authenticatedForMs / 4)
+  }
+
+  #onFailure(error: unknown, retryMs: number): void {
+    const level = this.#retryAtMs === 0 ? 'WARN' : 'DEBUG'
+    this.#retryAtMs = this.#now() + retryMs
+    const message = 'No thread sends heartbeats, so synchronous code that outlasts the session loses the partitions'
+    this.#options.cluster.world.logger.log(level, 'odradek.client.Consumer', message, error)
+  }
+
+  #now(): number {
+    return this.#options.cluster.world.clock.monotonicMs()
+  }
+}
