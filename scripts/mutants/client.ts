@@ -4,6 +4,7 @@ import type { Mutant } from './mutant.ts'
 const consumer = 'packages/client/src/consumer'
 const producer = 'packages/client/src/producer'
 const lessons = 'test/client/lessons.sim.ts'
+const blockedLoop = 'test/client/blocked-loop.e2e.ts'
 const consumerFaults = 'test/client/consumer-faults.sim.ts'
 const producerFaults = 'test/client/producer-faults.sim.ts'
 
@@ -194,6 +195,41 @@ export const clientMutants: readonly Mutant[] = [
     file: 'packages/client/src/security/security.ts',
     edits: [['if (tls !== false && !isTls)', 'if (false)']],
     tests: ['packages/client/test/security/security.test.ts']
+  },
+  {
+    name: 'the heartbeat thread ignores max.poll.interval.ms',
+    breaks: 'G1',
+    file: 'packages/world/src/node/heartbeat-thread-source.ts',
+    edits: [[' && process.hrtime.bigint() < Atomics.load(this.deadline, 0)', '']],
+    tests: [blockedLoop]
+  },
+  {
+    name: 'the heartbeat thread does not follow the epoch',
+    breaks: 'G1',
+    file: 'packages/world/src/node/heartbeat-thread-source.ts',
+    edits: [['Math.max(this.epoch, readEpoch(response))', '0']],
+    tests: [blockedLoop]
+  },
+  {
+    name: 'a member drops the responses of the heartbeat thread',
+    breaks: 'G1',
+    file: `${consumer}/assigned-membership.ts`,
+    edits: [['else member.onStandInResponse(response)', '']],
+    tests: [blockedLoop]
+  },
+  {
+    name: 'the socket buffers of a client keep their size',
+    breaks: '–',
+    file: 'packages/client/src/network/cluster-options.ts',
+    edits: [['    socketBuffers: socketBuffers(settings, identity.given),', '']],
+    tests: ['packages/client/test/network/socket-buffers.test.ts']
+  },
+  {
+    name: 'an overdue close of a consumer waits for its sockets',
+    breaks: '–',
+    file: `${consumer}/consumer.ts`,
+    edits: [['isOverdue: ending.signal.aborted', 'isOverdue: false']],
+    tests: ['packages/client/test/consumer/stopping.test.ts']
   },
   {
     name: 'the client commits unfinished records',

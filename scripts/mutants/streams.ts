@@ -84,6 +84,48 @@ export const streamsMutants: readonly Mutant[] = [
     edits: [['if (unlogged.length > 0) {', 'if (false) {']],
     tests: ['test/streams/kept-state.test.ts']
   },
+  bug('Streams: a join meets all partners in one step', 'processor/stream-join.ts', 'large-steps', [
+    'if (hasPartner) yield',
+    ''
+  ]),
+  bug('Streams: a paused self-join meets its own record twice more', 'processor/running-nodes.ts', 'large-steps', [
+    'if (this.#agenda.isRunning) this.#agenda.enter(this.gate, action)',
+    'if (this.#agenda.isRunning) action()'
+  ]),
+  bug('Streams: a large store in memory is sorted by its first iteration', 'state/task-storage.ts', 'large-steps', [
+    'isUnbounded: true',
+    'isUnbounded: false'
+  ]),
+  bug(
+    'Streams: an emptied queue on disk keeps every deleted key in memory',
+    'state/disk/disk-bytes.ts',
+    'large-steps',
+    ['=== 0) this.#extendFront()', '< 0) this.#extendFront()']
+  ),
+  bug(
+    'Streams: suppress removes released entries before their tombstones are written',
+    'state/suppress-buffer.ts',
+    'large-steps',
+    ['to: this.#firstUnlogged ?? this.#mark', 'to: this.#mark']
+  ),
+  bug('Streams: suppress loses a change that arrives behind its mark', 'state/suppress-buffer.ts', 'large-steps', [
+    '< this.#mark ? LATE : QUEUE',
+    "< '' ? LATE : QUEUE"
+  ]),
+  bug(
+    'Streams: a store with an unreadable checkpoint keeps its entries',
+    'state/disk/disk-storage.ts',
+    'damaged-files',
+    ['this.#damaged.has(store.name)', 'false']
+  ),
+  bug('Streams: a signal is found outside of its call', 'processor/stream-functions.ts', 'async', [
+    'calling = outer',
+    ''
+  ]),
+  bug('Streams: slow calls run inside the transaction of another thread', 'thread/stream-thread.ts', 'thread', [
+    '&& host.isInTransaction() &&',
+    '&& false &&'
+  ]),
   bug(
     'Streams: a stream-stream join result has the time of the arriving record',
     'processor/stream-join.ts',

@@ -23,7 +23,8 @@ const overrides = {
   'ssl.keystore.key': oneLine(certificates.server.key),
   'ssl.keystore.certificate.chain': oneLine(certificates.server.cert),
   'listener.name.sasl_ssl.sasl.enabled.mechanisms': 'SCRAM-SHA-256',
-  'listener.name.sasl_ssl.scram-sha-256.sasl.jaas.config': 'org.apache.kafka.common.security.scram.ScramLoginModule required;'
+  'listener.name.sasl_ssl.scram-sha-256.sasl.jaas.config':
+    'org.apache.kafka.common.security.scram.ScramLoginModule required;'
 } as Record<string, string>
 for (const type of ['consumer', 'streams'])
   for (const bound of ['', 'min.']) {
@@ -73,7 +74,10 @@ function join(t: TestContext, options: KafkaOptions, own: ConsumerOptions & { gr
   const member = { consumer, name: own.groupId, events: [] as string[] }
   const note = (event: string) => (partitions: readonly unknown[]) =>
     void (partitions.length > 0 && member.events.push(event))
-  consumer.subscribe([own.groupId === 'growing' ? 'growing' : 'in'], { onLost: note('lost'), onRevoked: note('revoked') })
+  consumer.subscribe([own.groupId === 'growing' ? 'growing' : 'in'], {
+    onLost: note('lost'),
+    onRevoked: note('revoked')
+  })
   let isEnded = false
   const polling = (async () => {
     while (!isEnded) for (const _ of await consumer.poll({ timeoutMs: 100 })) member.events.push('record')

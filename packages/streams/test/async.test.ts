@@ -6,8 +6,8 @@ import { runInNewContext } from 'node:vm'
 import { string, topic } from '@odradek/client'
 import { StreamsBuilder } from '../src/dsl/streams-builder.ts'
 import { JoinWindows, SessionWindows, TimeWindows } from '../src/dsl/windows.ts'
-import type { ProcessorWrapper } from '../src/processor/types.ts'
 import { currentSignal } from '../src/processor/stream-functions.ts'
+import type { ProcessorWrapper } from '../src/processor/types.ts'
 import { TopologyTestDriver } from '../src/testing/topology-test-driver.ts'
 
 const text = { key: string(), value: string() }

@@ -61,7 +61,11 @@ async function fillAndExpire(folder: string): Promise<void> {
 const longKey = (at: number): string => String(100_000 + at).padEnd(1000, 'k')
 const releases = {
   suppress: (builder: StreamsBuilder) =>
-    builder.stream('in', text).toTable({ ...text, store: 't', caching: false }).suppress({ untilTimeLimitMs: 1000 }).toStream(),
+    builder
+      .stream('in', text)
+      .toTable({ ...text, store: 't', caching: false })
+      .suppress({ untilTimeLimitMs: 1000 })
+      .toStream(),
   unmatched: (builder: StreamsBuilder) =>
     builder.stream('in', text).leftJoin(builder.stream('other', text), String, new JoinWindows(1000)),
   partners: (builder: StreamsBuilder) =>

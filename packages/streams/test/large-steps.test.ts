@@ -125,7 +125,10 @@ test('the buffer of suppress is on disk when stores are, and has a changelog', (
     const built = store?.under({ hasHeaders: false, isInMemory, storeSupplier: () => assert.fail() })
     return built?.isPersistent === true && built.storeSupplier === undefined
   }
-  assert.deepEqual([isPersistent(true, false), isPersistent(false, false), isPersistent(true, true)], [true, false, false])
+  assert.deepEqual(
+    [isPersistent(true, false), isPersistent(false, false), isPersistent(true, true)],
+    [true, false, false]
+  )
 })
 
 /** A buffer on disk beside a plain list of its changes. */

@@ -70,7 +70,9 @@ const stateful: readonly Operator[] = [
   (stream, parts) => changes(stream.toTable(storeOptions(parts))),
   (stream, parts) => changes(stream.toTable(storeOptions(parts)).suppress({ untilTimeLimitMs: 20_000 })),
   (stream, parts) =>
-    changes(stream.toTable(storeOptions(parts)).suppress({ untilTimeLimitMs: 60_000, maxRecords: 2, whenFull: 'emit' })),
+    changes(
+      stream.toTable(storeOptions(parts)).suppress({ untilTimeLimitMs: 60_000, maxRecords: 2, whenFull: 'emit' })
+    ),
   (stream) => stream.join(stream, mix, new JoinWindows(20_000), { ...text, otherValue: text.value }),
   (stream, parts) => changes(stream.toTable(storeOptions(parts)).outerJoin(parts.table, mix, text)),
   (stream, parts) =>
@@ -166,5 +168,8 @@ export function randomTopology(seed: number, call: Caller): { topology: Topology
   }
   for (const [at, stream] of streams.entries())
     if (at === streams.length - 1 || random.below(3) === 0) stream.to(`out-${at % 2}`, text)
-  return { topology: builder.build({ topologyOptimization: seed % 2 === 0 ? 'single.store.self.join' : 'none' }), isPerKey }
+  return {
+    topology: builder.build({ topologyOptimization: seed % 2 === 0 ? 'single.store.self.join' : 'none' }),
+    isPerKey
+  }
 }

@@ -158,6 +158,48 @@ scenario('a function that blocks beyond the transaction after many quick calls i
   assert.equal(calls.length, 100)
 })
 
+test('the slow calls of one thread wait for the transaction of another', async () => {
+  await simulate({ seed: 1 }, async (sim) => {
+    const cluster = await SimulatedCluster.start(sim, { in: 1, other: 1, out: 1 }, 1, {
+      'transaction.abort.timed.out.transaction.cleanup.interval.ms': '500'
+    })
+    const node = sim.node('a')
+    const { clock } = node.world
+    let [quickCalls, slowCalls, endMs] = [0, 0, 0]
+    const block = (): void => {
+      slowCalls++
+      endMs = clock.monotonicMs() + 4000
+      node.suspend()
+      sim.at(4000, 'the call ends', () => node.resume())
+    }
+    const world = {
+      ...node.world,
+      clock: { now: () => clock.now(), monotonicMs: () => Math.max(endMs, clock.monotonicMs()) }
+    }
+    const program: Program = (builder) => {
+      builder
+        .stream('in', text)
+        .peek(() => quickCalls++)
+        .to('out', text)
+      builder.stream('other', text).foreach(block)
+    }
+    const limits = { producer: { transactionTimeoutMs: 2000 }, consumer: { sessionTimeoutMs: 60_000 } }
+    const run = async (): Promise<void> => {
+      const results = cluster.follow('out')
+      await cluster.instance('a', program, { ...exactlyOnce, ...limits, numStreamThreads: 2, world }).start()
+      await cluster.sleep(5000)
+      await cluster.send('other', numbered(12))
+      await cluster.until(() => slowCalls > 1)
+      for (let count = 1; count <= 3; count++) {
+        await cluster.send('in', numbered(1))
+        await cluster.until(() => results.length === count, 120_000)
+      }
+      assert.equal(quickCalls, 3)
+    }
+    await sim.complete(run())
+  })
+})
+
 scenario('a failure aborts the calls under way, and no other call begins', async (cluster) => {
   const begun: string[] = []
   let signal: AbortSignal | undefined

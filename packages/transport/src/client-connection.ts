@@ -17,7 +17,7 @@ import {
   type Input,
   type MessageCodec
 } from '@odradek/protocol'
-import { isTlsError, type Socket, type TimerHandle, type World } from '@odradek/world'
+import { isTlsError, type Socket, type SocketBuffers, type TimerHandle, type World } from '@odradek/world'
 import { BrokerApiVersions, checkingApiVersionsVersion, newestApiVersionsVersion } from './api-versions.ts'
 import {
   connectionBusy,
@@ -38,6 +38,7 @@ export interface ClientConnectionOptions {
   readonly clientId?: string | null
   /** Default: plain text. */
   readonly security?: ClientSecurity
+  readonly socketBuffers?: SocketBuffers | undefined
   /** socket.connection.setup.timeout.ms. Default 10 s. */
   readonly connectTimeoutMs?: number
   /** request.timeout.ms, for requests without their own. Default 30 s. */
@@ -151,7 +152,7 @@ export class ClientConnection {
     signal?.throwIfAborted()
     const tls = await security.tls?.()
     const connecting = world.network
-      .connect({ host, port, timeoutMs: options.connectTimeoutMs ?? 10_000, tls })
+      .connect({ host, port, timeoutMs: options.connectTimeoutMs ?? 10_000, tls, socketBuffers: options.socketBuffers })
       .catch((error) => {
         throw connectionFailed(`${host}:${port}`, error, tls !== undefined)
       })
@@ -270,6 +271,12 @@ export class ClientConnection {
     this.#end(connectionClosed(this.address, 'closed by this client'))
     this.#socket.end()
     this.#linger = this.#world.timers.schedule(LINGER_MS, () => this.#socket.destroy())
+  }
+
+  /** Like `close`, without waiting for the peer. */
+  destroy(): void {
+    this.close()
+    this.#socket.destroy()
   }
 
   async #handshake(options: ClientConnectionOptions): Promise<void> {

@@ -244,7 +244,14 @@ export interface ListenOptions {
   readonly onTlsRefused?: (address: string) => void
 }
 
+/** The sizes of a socket's buffers in the kernel, which otherwise adapts them. They are hints. */
+export interface SocketBuffers {
+  readonly sendBytes?: number | undefined
+  readonly receiveBytes?: number | undefined
+}
+
 export interface ConnectOptions {
+  readonly socketBuffers?: SocketBuffers | undefined
   readonly host: string
   readonly port: number
   /** The time limit for connecting, including the TLS handshake. */

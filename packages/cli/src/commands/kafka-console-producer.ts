@@ -86,7 +86,6 @@ const flags = {
   'request.timeout.ms': 'request-timeout-ms',
   retries: 'message-send-max-retries',
   'retry.backoff.ms': 'retry-backoff-ms',
-  'send.buffer.bytes': 'socket-buffer-size',
   'buffer.memory': 'max-memory-bytes',
   'batch.size': 'batch-size',
   'metadata.max.age.ms': 'metadata-expiry-ms',
@@ -107,6 +106,8 @@ async function producerSettings(
   }
   settings['client.id'] ??= 'console-producer'
   for (const [setting, flag] of Object.entries(flags)) options.mergeInto(settings, setting, flag)
+  // The default of the flag would end the kernel's tuning.
+  if (options.has('socket-buffer-size')) options.mergeInto(settings, 'send.buffer.bytes', 'socket-buffer-size')
   options.mergeInto(settings, 'batch.size', 'max-partition-memory-bytes')
   return settings
 }

@@ -88,7 +88,7 @@ async function consumerSettings(options: Options, io: ToolIo): Promise<Settings>
     ...keyValues(options.values('command-property')),
     'bootstrap.servers': options.value('bootstrap-server') as string,
     'group.id': options.value('group') as string,
-    'receive.buffer.bytes': options.value('socket-buffer-size') as string,
+    ...(options.has('socket-buffer-size') && { 'receive.buffer.bytes': options.value('socket-buffer-size') as string }),
     'max.partition.fetch.bytes': options.value('fetch-size') as string,
     'auto.offset.reset': options.has('from-latest') ? 'latest' : 'earliest',
     'check.crcs': 'false'

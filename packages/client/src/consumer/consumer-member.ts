@@ -86,11 +86,7 @@ export class ConsumerMember {
       subscribedTopicNames: isFull || !this.#isSubscriptionSent ? [...this.#topics] : null,
       // An empty pattern removes the previous one.
       subscribedTopicRegex: isFull || !this.#isSubscriptionSent ? (this.#regex ?? (isJoining ? null : '')) : null,
-      topicPartitions: isJoining
-        ? []
-        : this.#isOwnedSent && !isFull
-          ? null
-          : this.owned,
+      topicPartitions: isJoining ? [] : this.#isOwnedSent && !isFull ? null : this.owned,
       isFull
     }
   }
@@ -126,7 +122,10 @@ export class ConsumerMember {
     return this.#owned.map(({ topicId, partitions }) => ({ topicId, partitions: [...partitions] }))
   }
 
-  onStandInResponse({ memberEpoch, assignment }: Pick<ConsumerGroupHeartbeatResponse, 'memberEpoch' | 'assignment'>): void {
+  onStandInResponse({
+    memberEpoch,
+    assignment
+  }: Pick<ConsumerGroupHeartbeatResponse, 'memberEpoch' | 'assignment'>): void {
     if (memberEpoch < this.memberEpoch) {
       this.#isResponseLost ||= assignment !== null
       return

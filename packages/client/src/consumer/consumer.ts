@@ -667,7 +667,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     ending.done(LEFT_ALONE)
     this.#assignment.replace([])
     this.#interceptors.close()
-    this.#cluster.close()
+    this.#cluster.close({ isOverdue: ending.signal.aborted })
   }
 
   async #end(ending: Ending, leaves: boolean | undefined): Promise<void> {

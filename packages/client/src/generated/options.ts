@@ -240,9 +240,9 @@ export interface ClientSettings {
   readonly partitionerRackAware?: boolean | 'true' | 'false'
   /** Whether records without a key go to partitions whose leader is in client.rack, when there are some. Default false. */
   readonly 'partitioner.rack.aware'?: boolean | 'true' | 'false'
-  /** Without effect: the system sizes the buffers of sockets. */
+  /** Receive buffer of sockets, on Linux. Default, and with -1: the system adapts it. */
   readonly receiveBufferBytes?: number | `${number}`
-  /** Without effect: the system sizes the buffers of sockets. */
+  /** Receive buffer of sockets, on Linux. Default, and with -1: the system adapts it. */
   readonly 'receive.buffer.bytes'?: number | `${number}`
   /** Longest pause before reconnecting to a broker, ms. Default 1000. */
   readonly reconnectBackoffMaxMs?: number | `${number}`
@@ -462,9 +462,9 @@ export interface ClientSettings {
   readonly securityProviders?: string | null
   /** Without effect: it names Java classes. */
   readonly 'security.providers'?: string | null
-  /** Without effect: the system sizes the buffers of sockets. */
+  /** Send buffer of sockets, on Linux. Default, and with -1: the system adapts it. */
   readonly sendBufferBytes?: number | `${number}`
-  /** Without effect: the system sizes the buffers of sockets. */
+  /** Send buffer of sockets, on Linux. Default, and with -1: the system adapts it. */
   readonly 'send.buffer.bytes'?: number | `${number}`
   /** Time without a heartbeat after which a member of a classic group is removed, ms. Default 45000. */
   readonly sessionTimeoutMs?: number | `${number}`

@@ -84,7 +84,13 @@ export class ClassicSession {
       if (response?.errorCode === ErrorCode.NONE || response?.errorCode === ErrorCode.REBALANCE_IN_PROGRESS)
         this.#onResponse()
     }
-    this.standIn = new HeartbeatStandIn({ cluster, groupId, maxPollIntervalMs, response: HeartbeatResponse, onResponse })
+    this.standIn = new HeartbeatStandIn({
+      cluster,
+      groupId,
+      maxPollIntervalMs,
+      response: HeartbeatResponse,
+      onResponse
+    })
   }
 
   get isSilent(): boolean {

@@ -14,6 +14,8 @@ export type NetworkSettings = Pick<
   | 'metadata.cluster.check.enable'
   | 'client.dns.lookup'
   | 'client.id'
+  | 'send.buffer.bytes'
+  | 'receive.buffer.bytes'
   | 'request.timeout.ms'
   | 'retry.backoff.ms'
   | 'retry.backoff.max.ms'
@@ -42,6 +44,14 @@ export interface ClusterIdentity extends TypedSecurity {
   readonly given: ReadonlySet<string>
 }
 
+/** Java's defaults are left out: a fixed size ends the kernel's tuning, which is better. */
+function socketBuffers(settings: NetworkSettings, given: ReadonlySet<string>): ClusterOptions['socketBuffers'] {
+  const [sendBytes, receiveBytes] = (['send.buffer.bytes', 'receive.buffer.bytes'] as const).map((name) =>
+    given.has(name) && settings[name] > 0 ? settings[name] : undefined
+  )
+  return sendBytes === undefined && receiveBytes === undefined ? undefined : { sendBytes, receiveBytes }
+}
+
 /** Throws INVALID_CONFIG for settings that contradict each other, before anything is opened. */
 export function clusterOptions(world: World, settings: NetworkSettings, identity: ClusterIdentity): ClusterOptions {
   const controllers = settings['bootstrap.controllers'] ?? []
@@ -59,6 +69,7 @@ export function clusterOptions(world: World, settings: NetworkSettings, identity
     usesControllers: controllers.length > 0,
     clientId: settings['client.id'] || identity.clientId,
     security: clientSecurity(world, settings, identity.given, identity),
+    socketBuffers: socketBuffers(settings, identity.given),
     requestTimeoutMs: settings['request.timeout.ms'],
     apiTimeoutMs: settings['default.api.timeout.ms'],
     retryBackoffMs: settings['retry.backoff.ms'],

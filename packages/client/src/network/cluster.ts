@@ -6,7 +6,7 @@
 import type { Uuid } from '@odradek/base'
 import { ErrorCode, type Input, type MessageCodec } from '@odradek/protocol'
 import type { ClientConnection, ClientSecurity, SendOptions } from '@odradek/transport'
-import type { TimerHandle, World } from '@odradek/world'
+import type { SocketBuffers, TimerHandle, World } from '@odradek/world'
 import { publish } from '../diagnostics.ts'
 import { closedError, KafkaError } from '../errors.ts'
 import { ClientMetrics } from '../metrics/client-metrics.ts'
@@ -39,6 +39,7 @@ export interface ClusterOptions {
   readonly kafka?: object
   readonly clientId?: string | null
   readonly security?: ClientSecurity
+  readonly socketBuffers?: SocketBuffers | undefined
   readonly requestTimeoutMs?: number
   /** default.api.timeout.ms */
   readonly apiTimeoutMs?: number
@@ -146,7 +147,7 @@ export class Cluster {
   #refreshTimer: TimerHandle | undefined
 
   constructor(options: ClusterOptions) {
-    const { world, clientId, security, requestTimeoutMs, idleMs, inFlightMax } = options
+    const { world, clientId, security, requestTimeoutMs, idleMs, inFlightMax, socketBuffers } = options
     this.world = world
     this.backoff = { initialMs: options.retryBackoffMs ?? 100, maxMs: options.retryBackoffMaxMs ?? 1_000 }
     this.requestTimeoutMs = requestTimeoutMs ?? 30_000
@@ -165,7 +166,7 @@ export class Cluster {
     })
     this.networkMetrics = new NetworkMetrics(this.metrics, options.kafka)
     const checksCluster = (options.checksCluster ?? true) && (options.rebootstraps ?? true) && !this.usesControllers
-    this.#connectionOptions = { clientId, security, requestTimeoutMs, idleMs, inFlightMax }
+    this.#connectionOptions = { clientId, security, requestTimeoutMs, idleMs, inFlightMax, socketBuffers }
     this.#pool = new ConnectionPool({
       world,
       connection: this.#connectionOptions,
@@ -439,14 +440,14 @@ export class Cluster {
     return () => this.#silenceListeners.delete(listener)
   }
 
-  /** Rejects waiting calls. Can be called twice. */
-  close(): void {
+  /** Rejects waiting calls. Can be called twice. `isOverdue`: the brokers get no time to close their side. */
+  close({ isOverdue = false } = {}): void {
     if (this.isClosed) return
     this.onClosing?.(this.#pool.anyOpen())
     this.#closing.abort(closedError())
     this.#refreshTimer?.cancel()
     this.#listeners.clear()
-    this.#pool.close()
+    this.#pool.close(isOverdue)
   }
 
   #retry<T>(

@@ -104,9 +104,11 @@ export class ConnectionPool {
     }
   }
 
-  close(): void {
+  close(isOverdue: boolean): void {
     this.#closing.abort(closedError())
-    for (const slot of this.#slots.values()) slot.connection?.close()
+    for (const { connection } of this.#slots.values())
+      if (isOverdue) connection?.destroy()
+      else connection?.close()
     this.#slots.clear()
   }
 

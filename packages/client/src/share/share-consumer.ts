@@ -498,7 +498,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     }
     ending.done(LEFT_ALONE)
     this.#subscriber.close()
-    this.#cluster.close()
+    this.#cluster.close({ isOverdue: ending.signal.aborted })
   }
 
   async #end(ending: Ending): Promise<void> {

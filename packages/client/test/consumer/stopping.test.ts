@@ -1,6 +1,7 @@
 // Consumers close cleanly within their timeout, and immediately without a broker. The tests run in virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { ClientConnection } from '@odradek/transport'
 import type { ConsumerRecord } from '../../src/consumer/record.ts'
 import type { RunOptions } from '../../src/consumer/run-options.ts'
 import { settled } from '../support/fake-cluster.ts'
@@ -155,4 +156,15 @@ test('a close that its caller aborts logs one line, without a stack trace', asyn
     logged.map(([message, error]) => [message.split(',')[0], error]),
     [['The coordinator could not be notified that this member left', undefined]]
   )
+})
+
+test('a close that has timed out does not wait for a hung broker to end its connections', async (t) => {
+  const read = await member()
+  const { sim } = read.fake
+  read.consumer.subscribe(['a'])
+  while ((await sim.complete(read.consumer.poll())).isEmpty);
+  lose(read, 'hung')
+  const destroy = t.mock.method(ClientConnection.prototype, 'destroy')
+  await read.took(read.consumer.close({ timeoutMs: 2000 }))
+  assert.ok(destroy.mock.callCount() > 0)
 })

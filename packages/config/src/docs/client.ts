@@ -69,7 +69,7 @@ export const clientDocs: Readonly<Record<string, string>> = {
   'partitioner.rack.aware':
     'Whether records without a key go to partitions whose leader is in client.rack, when there are some.',
   'partitioner.ignore.keys': 'Whether keys are ignored when the partition is chosen.',
-  'receive.buffer.bytes': 'Without effect: the system sizes the buffers of sockets.',
+  'receive.buffer.bytes': 'Receive buffer of sockets, on Linux. Default, and with -1: the system adapts it.',
   'reconnect.backoff.max.ms': 'Longest pause before reconnecting to a broker, ms.',
   'reconnect.backoff.ms': 'Pause before reconnecting to a broker, ms; doubled with each failure.',
   'request.timeout.ms': 'How long a broker may take to answer one request, ms.',
@@ -126,7 +126,7 @@ export const clientDocs: Readonly<Record<string, string>> = {
   'security.protocol':
     'Whether connections are encrypted (SSL) and authenticated (SASL); `tls` and `sasl` set the same.',
   'security.providers': 'Without effect: it names Java classes.',
-  'send.buffer.bytes': 'Without effect: the system sizes the buffers of sockets.',
+  'send.buffer.bytes': 'Send buffer of sockets, on Linux. Default, and with -1: the system adapts it.',
   'session.timeout.ms': 'Time without a heartbeat after which a member of a classic group is removed, ms.',
   'share.acknowledgement.mode':
     'Whether the next poll accepts the records of the last one (implicit), or each record is acknowledged (explicit).',

@@ -16,7 +16,9 @@ let calling: TaskContext | undefined
  */
 export function currentSignal(): AbortSignal {
   if (calling !== undefined) return calling.signal
-  throw new TypeError('currentSignal() works in a function of a stream, before its first await. Processors have context.signal')
+  throw new TypeError(
+    'currentSignal() works in a function of a stream, before its first await. Processors have context.signal'
+  )
 }
 
 /** `call` runs for each record, and `forward` gets its result. */

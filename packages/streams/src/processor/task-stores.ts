@@ -100,7 +100,8 @@ export class TaskStores {
 
   /** A flush may take long. */
   get hasHeldChanges(): boolean {
-    for (const store of this.#stores.values()) if (store instanceof SuppressBuffer && store.hasUnloggedChanges) return true
+    for (const store of this.#stores.values())
+      if (store instanceof SuppressBuffer && store.hasUnloggedChanges) return true
     return this.hasCachedChanges
   }
 

@@ -465,6 +465,7 @@ export class KafkaStreams implements AsyncDisposable {
       global: this.#global.task,
       started: this.#started,
       prepare: (counts) => this.#prepare(counts),
+      isInTransaction: () => [...this.#threads].some((thread) => thread.isInTransaction),
       longestBlockMs: () => Math.max(0, ...Array.from(this.#threads, (thread) => thread.longestBlockMs)),
       onChange: () => this.#onChange(),
       onAssignment: (info) => this.#metadata.update(info),

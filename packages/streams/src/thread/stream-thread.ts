@@ -16,7 +16,7 @@ import { seekToStart } from './start-offsets.ts'
 import { TaskExecutor } from './task-executor.ts'
 import { canCommit, isEnding, nextState, type ThreadEvent, type ThreadState } from './thread-state.ts'
 import { type Slot, type TasksEvents, type TasksHost, ThreadTasks } from './thread-tasks.ts'
-import { TimeSlices } from './time-slices.ts'
+import { SLICE_MS, TimeSlices } from './time-slices.ts'
 
 export interface ThreadHost extends TasksHost {
   readonly processId: Uuid
@@ -24,6 +24,8 @@ export interface ThreadHost extends TasksHost {
   prepare(counts: ReadonlyMap<string, number>): Promise<TopicsPlan>
   /** The longest time for which a thread of the instance has kept the event loop, which they share. */
   longestBlockMs(): number
+  /** A thread of the instance is committing a transaction. */
+  isInTransaction(): boolean
   /** Tasks were assigned, revoked or restored. */
   onChange(): void
   /** Called when the group has distributed the partitions over the instances. */
@@ -40,6 +42,8 @@ const UNWRITTEN_BYTES_MAX = 32_000_000
 const RETRY_MS = 100
 /** A heartbeat needs several turns of the event loop, and a slow call may run in each of them. */
 const SESSION_PER_BLOCK = 5
+/** The turns of the event loop that a transaction needs, with a reserve. */
+const TRANSACTION_TURNS = 50
 
 export class StreamThread {
   readonly name: string
@@ -126,6 +130,10 @@ export class StreamThread {
 
   get longestBlockMs(): number {
     return this.#slices.longestBlockMs
+  }
+
+  get isInTransaction(): boolean {
+    return this.#isExactlyOnce && this.#committing !== undefined
   }
 
   /** The group has assigned tasks, and all of them run. */
@@ -216,6 +224,7 @@ export class StreamThread {
     const { world, options } = this.#host
     await this.#poll(this.#executor.hasWork ? 0 : this.#waitMs(options.settings['poll.ms']))
     if (!canCommit(this.#state)) return
+    if (this.#mustLetOthersCommit()) await this.#letOthersCommit()
     await this.#executor.process({ takesRecords: true })
     await this.#executor.punctuate()
     this.#executor.removeExpired()
@@ -231,6 +240,18 @@ export class StreamThread {
       this.#consumer.enforceRebalance('a rebalance was scheduled')
     }
     await this.#slices.yield()
+  }
+
+  /** Threads share the event loop, so a slow call in each turn of another thread's transaction would let it time out. */
+  #mustLetOthersCommit(): boolean {
+    const host = this.#host
+    const timeoutMs = Number(host.options.producer.transactionTimeoutMs)
+    return canCommit(this.#state) && host.isInTransaction() && host.longestBlockMs() * TRANSACTION_TURNS > timeoutMs
+  }
+
+  async #letOthersCommit(): Promise<void> {
+    const endMs = this.#now() + Number(this.#host.options.producer.transactionTimeoutMs)
+    while (this.#mustLetOthersCommit() && this.#now() < endMs) await this.#slices.sleep(SLICE_MS)
   }
 
   #waitMs(pollMs: number): number {
@@ -309,6 +330,7 @@ export class StreamThread {
       }
       if (running.every(({ task }) => flushed.has(task) && !task.isBusy)) return running
       await this.#slices.yield()
+      if (this.#mustLetOthersCommit()) await this.#letOthersCommit()
       const hasProgress = await this.#executor.process({ takesRecords: false })
       if (!canPoll || !hasProgress || this.#now() < pollMs) continue
       pollMs = this.#now() + COMMIT_POLL_MS
@@ -351,6 +373,7 @@ export class StreamThread {
       if (watch.deleted.length === 0 || this.#state === 'DEAD') throw error
     } finally {
       watch.close()
+      this.#committing = undefined
     }
     const { deleted } = watch
     const named = this.#namedTopics().find((topic) => deleted.includes(topic))

@@ -9,6 +9,7 @@ export interface LinuxCalls {
   readAtOnce(file: number, position: number, target: Buffer): number
   /** A second descriptor for the same socket, which child processes do not inherit; -1 when there is none. */
   duplicate(descriptor: number): number
+  setBufferBytes(socket: number, buffer: 'send' | 'receive', bytes: number): void
   readonly descriptorsMax: number
   /** Valid as long as `bytes` are referred to. */
   addressOf(bytes: Buffer): bigint
@@ -24,6 +25,7 @@ interface Libc {
   mincore(address: bigint, length: bigint, pages: Buffer): number
   munmap(address: bigint, length: bigint): number
   sendfile(socket: number, file: number, position: Buffer, length: bigint): bigint
+  setsockopt(socket: number, level: number, name: number, value: Buffer, length: number): number
   syscall(number: bigint, file: bigint, vector: Buffer, count: bigint, low: bigint, high: bigint, flags: bigint): bigint
 }
 
@@ -35,9 +37,13 @@ const SIGNATURES = {
   mincore: { arguments: ['u64', 'u64', 'pointer'], return: 'i32' },
   munmap: { arguments: ['u64', 'u64'], return: 'i32' },
   sendfile: { arguments: ['i32', 'i32', 'pointer', 'u64'], return: 'i64' },
+  setsockopt: { arguments: ['i32', 'i32', 'i32', 'pointer', 'i32'], return: 'i32' },
   syscall: { arguments: ['i64', 'i64', 'pointer', 'i64', 'i64', 'i64', 'i64'], return: 'i64' }
 }
 const F_DUPFD_CLOEXEC = 1030
+const SOL_SOCKET = 1
+/** SO_SNDBUF and SO_RCVBUF. */
+const BUFFER_OPTIONS = { send: 7, receive: 8 }
 /** libuv never closes the descriptors of the standard streams. */
 const DESCRIPTOR_MIN = 3
 /** Older releases of musl have no function for it. */
@@ -125,6 +131,8 @@ function wrap(ffi: Ffi): LinuxCalls {
       return Number(libc.syscall(SYS_PREADV2, BigInt(file), vector, 1n, BigInt(position), 0n, RWF_NOWAIT))
     },
     duplicate: (descriptor) => libc.fcntl(descriptor, F_DUPFD_CLOEXEC, DESCRIPTOR_MIN),
+    setBufferBytes: (socket, buffer, bytes) =>
+      void libc.setsockopt(socket, SOL_SOCKET, BUFFER_OPTIONS[buffer], Buffer.from(Int32Array.of(bytes).buffer), 4),
     descriptorsMax: libc.getdtablesize(),
     addressOf: (bytes) => ffi.getRawPointer(bytes),
     bytesAt: (address, length) => ffi.toBuffer(address, length, false),

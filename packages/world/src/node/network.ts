@@ -90,14 +90,20 @@ async function listen(
   })
 }
 
-type Secure = typeof import('./tls.ts').secure
-
-async function connect(options: ConnectOptions, scratch: Buffer): Promise<Socket> {
-  return await open(options, scratch, options.tls === undefined ? undefined : (await import('./tls.ts')).secure)
+/** The functions that only some connections need. */
+interface Loaded {
+  readonly secure: typeof import('./tls.ts').secure | undefined
+  readonly setBuffers: typeof import('./socket-buffers.ts').setSocketBuffers | undefined
 }
 
-function open(options: ConnectOptions, scratch: Buffer, secure: Secure | undefined): Promise<Socket> {
-  const { host, port, timeoutMs, tls } = options
+async function connect(options: ConnectOptions, scratch: Buffer): Promise<Socket> {
+  const secure = options.tls === undefined ? undefined : (await import('./tls.ts')).secure
+  const setBuffers = options.socketBuffers && (await import('./socket-buffers.ts')).setSocketBuffers
+  return await open(options, scratch, { secure, setBuffers })
+}
+
+function open(options: ConnectOptions, scratch: Buffer, { secure, setBuffers }: Loaded): Promise<Socket> {
+  const { host, port, timeoutMs, tls, socketBuffers } = options
   return new Promise((resolve, reject) => {
     const reads = new ReadBuffers(scratch)
     // With TLS this socket carries encrypted bytes, so it gets no read hook.
@@ -116,6 +122,7 @@ function open(options: ConnectOptions, scratch: Buffer, secure: Secure | undefin
     }
     socket.once('error', onError)
     socket.once('connect', () => {
+      if (socketBuffers !== undefined) setBuffers?.(socket, socketBuffers)
       if (tls !== undefined && secure !== undefined) {
         secure(socket, host, tls).then((secured) => {
           timer?.cancel()

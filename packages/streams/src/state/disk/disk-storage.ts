@@ -39,6 +39,8 @@ const MAPS_MAX = 256
 /** The former owner of a task may still be closing its folder. */
 const LOCK_TRIES = 100
 const LOCK_PAUSE_MS = 100
+/** An offset, or the topic of a global store with its offsets. */
+const CHECKPOINT = /^(\d+|\S+( \d+)+)$/
 
 export class DiskStorage implements TaskStorage {
   readonly #root: RootDatabase
@@ -49,6 +51,8 @@ export class DiskStorage implements TaskStorage {
   readonly #formats: Database
   readonly #newFormats = new Map<string, string>()
   readonly #maps = new Map<string, DiskBytes[]>()
+  /** The stores whose checkpoint was unreadable. Each of their maps is emptied when it opens. */
+  readonly #damaged = new Set<string>()
   readonly #memory = new MemoryStorage()
   readonly #release: () => Promise<void>
   #batch: Promise<unknown> | undefined
@@ -85,7 +89,7 @@ export class DiskStorage implements TaskStorage {
 
   /** The sum of the changelog offsets on disk. */
   get offsetSum(): number {
-    return [...this.#positions.getRange({})].reduce((sum, { value }) => sum + Number(value), 0)
+    return [...this.#positions.getRange({})].reduce((sum, { value }) => sum + (Number(value) || 0), 0)
   }
 
   async #requireLayout(): Promise<void> {
@@ -105,6 +109,8 @@ export class DiskStorage implements TaskStorage {
     const map = new DiskBytes(new LmdbMap(name, { db: this.#database(name), emptyKeys: this.#emptyKeys }))
     this.#maps.set(store.name, [...(this.#maps.get(store.name) ?? []), map])
     this.#checkFormat(store, isRestorable)
+    if (isRestorable && !CHECKPOINT.test(this.readCheckpoint(store.name) ?? '0')) this.#damaged.add(store.name)
+    if (this.#damaged.has(store.name)) this.clear(store.name)
     return map
   }
 
