@@ -33,7 +33,11 @@ export function findReplaced(
   return owner?.epoch === STATIC_LEAVE_EPOCH ? owner : undefined
 }
 
-export function replaceMember(group: StreamsGroup, replaced: StreamsMember, memberId: string) {
+export function replaceMember(
+  group: StreamsGroup,
+  replaced: StreamsMember,
+  memberId: string
+): { member: StreamsMember; records: StreamsGroupRecord[] } {
   const { groupId } = group
   const member: StreamsMember = { ...replaced, memberId, epoch: 0, previousEpoch: 0 }
   const records = [
