@@ -14,6 +14,18 @@ const ZNODES = 'zookeeper/test/request-processor'
 
 export const limitMutants: readonly Mutant[] = [
   bug(
+    'long group ids break the description of all groups',
+    'broker/src/request/request-limits',
+    ['isAdministrator && SLICED_LISTS.has(handler.api.key)', 'false'],
+    'broker/test/request-limits'
+  ),
+  bug(
+    'one group may have any number of topics',
+    'broker/src/request/request-limits',
+    ['topics > missingMax &&', 'false &&'],
+    'broker/test/request-limits'
+  ),
+  bug(
     'a coordinator keeps answered requests',
     'coordinator/src/runtime/deferred-queue',
     ['this.#items[this.#head++] = COMPLETED', 'this.#head++'],

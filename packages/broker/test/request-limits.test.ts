@@ -30,11 +30,30 @@ test('a request may have a number of elements, numbers included, that grows with
   assert.deepEqual([await describe(10_008), await describe(10_009)], [true, false])
 })
 
+test('one member or group cannot have five times the usual topics', async () => {
+  const names = (length: number) => Array.from({ length }, (_, index) => `missing${index}`)
+  const beat = (length: number) =>
+    isAnswered(protocol.ShareGroupHeartbeatRequest, 1, { subscribedTopicNames: names(length) })
+  const fetch = (length: number) =>
+    isAnswered(protocol.OffsetFetchRequest, 9, {
+      groups: [{ groupId: 'g', topics: names(length).map((name) => ({ name })) }]
+    })
+  assert.deepEqual(
+    [await beat(2_000), await beat(3_000), await fetch(2_000), await fetch(3_000)],
+    [true, false, true, false]
+  )
+})
+
 test('a request may have 4 MiB of long names, and none that cannot be sent back', async () => {
   const list = (statesFilter: string[]) => isAnswered(protocol.ListGroupsRequest, 5, { statesFilter })
   const long = 'x'.repeat(32_000)
   assert.deepEqual([await list(Array(131).fill(long)), await list(Array(132).fill(long))], [true, false])
   assert.equal(await list(['~'.repeat(20_000)]), false)
+})
+
+test('an administrator can describe groups whose ids are longer than that together', async () => {
+  const groups = Array.from({ length: 140 }, (_, index) => `${index}`.padEnd(32_000, 'x'))
+  assert.equal(await isAnswered(protocol.DescribeGroupsRequest, 5, { groups }), true)
 })
 
 test('a request cannot multiply a long response by repeating a name', async () => {

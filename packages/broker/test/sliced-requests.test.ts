@@ -46,6 +46,24 @@ test('a description of many groups pauses between slices, keeps its order, and c
   )
 })
 
+test('the offsets of many groups are fetched, and many groups deleted, in slices', async () => {
+  const groupsNames = Array.from({ length: 2_500 }, (_, index) => `g${index}`)
+  const groups = groupsNames.map((groupId) => ({ groupId, topics: null }))
+  let slices = 0
+  const handle = () => ({ slices: ++slices })
+  await handleInSlices(ApiKey.OFFSET_FETCH, { groups }, { handle, pause })
+  await handleInSlices(ApiKey.DELETE_GROUPS, { groupsNames }, { handle, pause })
+  assert.equal(slices, 26)
+  const repeating = groups.map((group, index) => (index % 200 === 0 ? { groupId: 'large' } : group))
+  await assert.rejects(handleInSlices(ApiKey.OFFSET_FETCH, { groups: repeating }, { handle, pause }), /more than 4/)
+  await using broker = await startBroker()
+  const client = await broker.connect()
+  const fetched = await client.call(protocol.OffsetFetchRequest, protocol.OffsetFetchResponse, 9, { groups })
+  const deleted = await client.call(protocol.DeleteGroupsRequest, protocol.DeleteGroupsResponse, 2, { groupsNames })
+  for (const list of [fetched.groups, deleted.results])
+    assert.deepEqual(list.map(({ groupId }) => groupId).sort(), groupsNames.toSorted())
+})
+
 test('only the fetchers of brokers pass the queue of large requests', () => {
   const passes = (clientId: string, mayAct?: boolean, apiKey: number = ApiKey.FETCH) => {
     const authorizer = mayAct === undefined ? undefined : { permits: () => mayAct }

@@ -17,8 +17,9 @@ const UNICODE_CLASSES_MAX = 16
 /** The instructions times characters in one turn of the event loop: some thousand ordinary names, or 12 ms for the worst expressions. */
 export const SLICE_STEPS = 500_000
 
-/** An escape, a class of characters, a counted repetition, or one character. */
-const TOKEN = /\\Q.*?(?:\\E|$)|\\[pPx]\{[^}]*\}|\\.|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]\\])*\]|\{(\d+)(?:,(\d*))?\}|./gs
+/** An escape, a class of characters, a counted repetition, or one character. An open class takes the rest, so that the time is linear. */
+const TOKEN =
+  /\\Q.*?(?:\\E|$)|\\[pPx]\{[^}]*\}|\\.|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]\\])*(?:\]|\\?$)|\{(\d+)(?:,(\d*))?\}|./gs
 
 /**
  * An alternative that matches nothing. With it the engine builds no tables for an expression that begins with `^`, which take the time

@@ -9,7 +9,7 @@ import { createGate, type Gate } from '../access/gate.ts'
 import { groupContext } from '../groups/group-context.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
-import { limitRepeatedPartitions, limitRepeats } from '../request/request-limits.ts'
+import { limitGroupTopics, limitRepeatedPartitions, limitRepeats } from '../request/request-limits.ts'
 
 type Response = Input<OffsetFetchResponse>
 type Topics = OffsetFetchResponseGroup['topics']
@@ -73,6 +73,7 @@ async function fetchGroup(
   const gate = createGate(broker, context)
   const refusal = gate?.codeFor(DESCRIBE, GROUP, group.groupId) ?? ErrorCode.NONE
   if (refusal !== ErrorCode.NONE) return { groupId: group.groupId, topics: [], errorCode: refusal }
+  limitGroupTopics(broker, group.topics?.length ?? 0)
   limitRepeatedPartitions(group.topics ?? [])
   const { known, refused } = resolve(broker, group, { usesTopicIds, gate })
   const response = await broker.groups.fetchOffsets(groupContext(context), known, requireStable)

@@ -7,6 +7,7 @@ import type { MetadataImage, TopicImage } from '@odradek/metadata'
 import { AclOperation, ApiKey, DecodeLimitError, type DecodeLimits, ResourceType } from '@odradek/protocol'
 import { CLUSTER_NAME, type Identity } from '@odradek/security'
 import type { Authorizer } from '../access/authorizer.ts'
+import { heapLimit } from '../quotas/heap-limit.ts'
 import type { Handler } from './handler.ts'
 
 interface LimitingNode {
@@ -21,6 +22,12 @@ export const SMALL_REQUEST: DecodeLimits = { elementsMax: 2_000, textBytesMax: 1
 const TEXT_BYTES_MAX = 4 * 1024 ** 2
 /** Clients that may describe the cluster name all its groups, transactions or ACLs at once. */
 const ADMINISTRATOR_FACTOR = 5
+/** These name the topics of one member, which have to fit into one record. */
+const HEARTBEATS: readonly number[] = [
+  ApiKey.CONSUMER_GROUP_HEARTBEAT,
+  ApiKey.SHARE_GROUP_HEARTBEAT,
+  ApiKey.STREAMS_GROUP_HEARTBEAT
+]
 /** Requests may list a partition, its topic and its replicas. */
 const ELEMENTS_PER_PARTITION = 4
 /** Brokers batch these requests of many clients. Without an authorizer they cannot be told from other senders. */
@@ -29,6 +36,20 @@ const FOLLOWER_APIS: readonly number[] = [ApiKey.FETCH, ApiKey.LIST_OFFSETS, Api
 /** The fetchers of Odradek and of Apache Kafka. */
 const FETCHER_CLIENT_ID = /^(node|broker)-\d+-fetcher/
 const REPEATS_MAX = 4
+/** The lists of requests whose items have nothing to do with each other. */
+export const SLICED_LISTS: ReadonlyMap<number, string> = new Map([
+  [ApiKey.FIND_COORDINATOR, 'coordinatorKeys'],
+  [ApiKey.OFFSET_FETCH, 'groups'],
+  [ApiKey.DELETE_GROUPS, 'groupsNames'],
+  [ApiKey.DESCRIBE_GROUPS, 'groups'],
+  [ApiKey.DESCRIBE_CONFIGS, 'resources'],
+  [ApiKey.DESCRIBE_TRANSACTIONS, 'transactionalIds'],
+  [ApiKey.CONSUMER_GROUP_DESCRIBE, 'groupIds'],
+  [ApiKey.SHARE_GROUP_DESCRIBE, 'groupIds'],
+  [ApiKey.STREAMS_GROUP_DESCRIBE, 'groupIds']
+])
+/** The coordinator counts an id eight times, so the ids of all groups fit into this part of their memory. */
+const GROUP_IDS_SHARE = 1 / 8
 
 export interface EncodedRequest {
   readonly frame: Buffer
@@ -66,12 +87,16 @@ export function decodeLargeRequest<B extends LimitingNode>(
     may(AclOperation.CLUSTER_ACTION, ResourceType.CLUSTER, CLUSTER_NAME) ??
     (isController || BATCHED_BY_BROKERS.includes(handler.api.key))
   if (isBroker) return decode()
-  const factor = may(AclOperation.DESCRIBE, ResourceType.CLUSTER, CLUSTER_NAME) === false ? 1 : ADMINISTRATOR_FACTOR
+  const isAdministrator = may(AclOperation.DESCRIBE, ResourceType.CLUSTER, CLUSTER_NAME) !== false
+  const factor = isAdministrator && !HEARTBEATS.includes(handler.api.key) ? ADMINISTRATOR_FACTOR : 1
   const elementsMax = config.get('odradek.request.elements.max') * factor
-  const request = decodeWithin(handler, encoded, { elementsMax, textBytesMax: TEXT_BYTES_MAX })
+  // Otherwise a client with long group ids could make an administrator's description of all groups fail.
+  const namesAll = isAdministrator && SLICED_LISTS.has(handler.api.key)
+  const textBytesMax = Math.max(TEXT_BYTES_MAX, namesAll ? Math.floor(heapLimit('groups')() * GROUP_IDS_SHARE) : 0)
+  const request = decodeWithin(handler, encoded, { elementsMax, textBytesMax })
   if (request !== undefined) return request
   const visible = countPartitions(image, ({ name }) => may(AclOperation.DESCRIBE, ResourceType.TOPIC, name) !== false)
-  return decode({ elementsMax: elementsMax + ELEMENTS_PER_PARTITION * visible, textBytesMax: TEXT_BYTES_MAX })
+  return decode({ elementsMax: elementsMax + ELEMENTS_PER_PARTITION * visible, textBytesMax })
 }
 
 /** Followers do not wait behind the large requests of clients, because producers wait for them. */
@@ -83,6 +108,13 @@ export function isFromFollower(
   if (!FOLLOWER_APIS.includes(apiKey) || !FETCHER_CLIENT_ID.test(clientId ?? '')) return false
   const need = { operation: AclOperation.CLUSTER_ACTION, type: ResourceType.CLUSTER, name: CLUSTER_NAME }
   return authorizer?.permits(identity, need) ?? true
+}
+
+/** An administrator's larger requests are for many groups, not for many missing topics of one group. */
+export function limitGroupTopics({ config, image }: Pick<LimitingNode, 'config' | 'image'>, topics: number): void {
+  const missingMax = config.get('odradek.request.elements.max')
+  if (topics > missingMax && topics > missingMax + countPartitions(image))
+    throw new DecodeError(`a request names ${topics} topics for one group`)
 }
 
 export function countPartitions(image: MetadataImage, isCounted: (topic: TopicImage) => boolean = () => true): number {

@@ -1,28 +1,19 @@
-// Handles and encodes a large request in slices, so that other connections are served in between. Only requests that describe independent
+// Handles and encodes a large request in slices, so that other connections are served in between. Only requests that name independent
 // resources are handled in slices; every response is encoded in slices of its longest list.
 import {
   ApiKey,
   ConfigResourceType,
   type DescribeConfigsRequest,
   encodeResponseFrame,
-  type MessageCodec
+  type MessageCodec,
+  type OffsetFetchRequest
 } from '@odradek/protocol'
-import { limitRepeats } from './request-limits.ts'
+import { limitRepeats, SLICED_LISTS } from './request-limits.ts'
 import type { Pause } from './slices.ts'
 
 type Message = Readonly<Record<string, unknown>>
 
 const SLICE_ITEMS = 200
-/** The lists of requests whose items have nothing to do with each other. */
-const SLICED_LISTS: ReadonlyMap<number, string> = new Map([
-  [ApiKey.FIND_COORDINATOR, 'coordinatorKeys'],
-  [ApiKey.DESCRIBE_GROUPS, 'groups'],
-  [ApiKey.DESCRIBE_CONFIGS, 'resources'],
-  [ApiKey.DESCRIBE_TRANSACTIONS, 'transactionalIds'],
-  [ApiKey.CONSUMER_GROUP_DESCRIBE, 'groupIds'],
-  [ApiKey.SHARE_GROUP_DESCRIBE, 'groupIds'],
-  [ApiKey.STREAMS_GROUP_DESCRIBE, 'groupIds']
-])
 
 /** `handle` gets the request or its slices, and the lists of its responses are joined. */
 export async function handleInSlices(
@@ -39,7 +30,9 @@ export async function handleInSlices(
     const resources = items as DescribeConfigsRequest['resources']
     if (resources.some(({ resourceType }) => resourceType !== ConfigResourceType.TOPIC)) return handle(request)
     limitRepeats(resources.map(({ resourceName }) => resourceName))
-  } else if (apiKey !== ApiKey.FIND_COORDINATOR) limitRepeats(items)
+  } else if (apiKey === ApiKey.OFFSET_FETCH)
+    limitRepeats((items as OffsetFetchRequest['groups']).map(({ groupId }) => groupId))
+  else if (apiKey !== ApiKey.FIND_COORDINATOR && apiKey !== ApiKey.DELETE_GROUPS) limitRepeats(items)
   const joined: Record<string, unknown> = {}
   for (let begin = 0; begin < items.length; begin += SLICE_ITEMS) {
     await pause()
