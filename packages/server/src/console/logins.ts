@@ -50,6 +50,8 @@ export class Logins<Clients extends object> implements AsyncDisposable {
   readonly #userShares = new Shares(CHECKS_MAX, CHECKS_PER_USER_MAX)
   /** The logins that wait for a share, in their order. Each function tries to take one. */
   readonly #waiting = new Set<() => void>()
+  /** After wrong passwords the broker delays these refusals too, which would delay right passwords of other mechanisms. */
+  readonly #unsupportedAtMs = new Map<string, number>()
   #isClosed = false
 
   constructor(options: LoginOptions<Clients>) {
@@ -126,8 +128,11 @@ export class Logins<Clients extends object> implements AsyncDisposable {
   async #open(key: string, credentials: Credentials): Promise<Visit<Clients> | undefined> {
     const { brokers, clientsOf } = this.#options
     for (const mechanism of MECHANISMS) {
+      if (Math.abs(Date.now() - (this.#unsupportedAtMs.get(mechanism) ?? 0)) < TRUST_MS) continue
       const kafka = new Kafka({ brokers, logger: silent, sasl: { mechanism, ...credentials } })
-      if (!(await this.#isAccepted(kafka))) continue
+      const refusal = await this.#refusal(kafka)
+      if (refusal === 'UNSUPPORTED_SASL_MECHANISM') this.#unsupportedAtMs.set(mechanism, Date.now())
+      if (refusal !== undefined) continue
       const visit = {
         kafka,
         clients: { ...clientsOf(kafka, credentials), user: credentials.username },
@@ -142,20 +147,20 @@ export class Logins<Clients extends object> implements AsyncDisposable {
   }
 
   async #renew(key: string, visit: Visit<Clients>): Promise<Visit<Clients> | undefined> {
-    if (await this.#isAccepted(visit.kafka)) visit.checkedAtMs = Date.now()
+    if ((await this.#refusal(visit.kafka)) === undefined) visit.checkedAtMs = Date.now()
     else await this.#end(key)
     return this.#visits.get(key)
   }
 
   /** Uses a new connection, because a broker keeps open ones after a password has changed. */
-  async #isAccepted(kafka: Kafka): Promise<boolean> {
+  async #refusal(kafka: Kafka): Promise<string | undefined> {
     await using admin = kafka.admin(this.#options.settings)
     try {
       await admin.describeCluster()
-      return true
+      return undefined
     } catch (error) {
-      if (['SASL_AUTHENTICATION_FAILED', 'UNSUPPORTED_SASL_MECHANISM'].includes((error as OdradekError).code))
-        return false
+      const { code } = error as OdradekError
+      if (['SASL_AUTHENTICATION_FAILED', 'UNSUPPORTED_SASL_MECHANISM'].includes(code)) return code
       throw error
     }
   }
