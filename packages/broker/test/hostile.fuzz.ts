@@ -1,12 +1,14 @@
 // The largest, deepest and most frequent requests of every API of broker and controller, from a user without rights and from one with few, against a node with a
 // heap of 256 MB. The node lives, logs no error, gives its memory back, and a bystander never waits long. Runs FUZZ_SECONDS (15) in the
 // order of FUZZ_SEED (1), or until all inputs are sent; FUZZ_ONLY is a regular expression for their names, and FUZZ_SKIP the number
-// of inputs that an earlier run has sent.
+// of inputs that an earlier run has sent. FUZZ_SNAPSHOT is a file for the node's heap at the end. Nodes with network threads and without
+// an authorizer get a quarter of the time each.
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { type TestContext, test } from 'node:test'
 import { createPrng } from '@odradek/base'
 import { brokerHandlers, controllerHandlers } from '../src/node/handler-tables.ts'
 import { hostileInputs } from './hostile/inputs.ts'
+import type { NodeKind } from './hostile/node.ts'
 import { type RawInput, rawInputs } from './hostile/raw-inputs.ts'
 import { type SpecialInput, specialInputs } from './hostile/special-inputs.ts'
 import { Target } from './hostile/target.ts'
@@ -17,6 +19,8 @@ const seed = process.env.FUZZ_SEED ?? '1'
 const only = new RegExp(process.env.FUZZ_ONLY ?? '')
 const skipped = Number(process.env.FUZZ_SKIP ?? 0)
 const WAIT_MS_MAX = 200
+/** An operator's requests may be five times as large, and most of them are handled in one piece. */
+const OPERATOR_WAIT_MS_MAX = 5 * WAIT_MS_MAX
 /** Longer turns are listed. A turn may hold several requests and a collection, so they are no failure. */
 const TURN_MS_AIM = 50
 /** The calibration time of the machine on which the waits were measured. */
@@ -24,8 +28,13 @@ const CALIBRATION_MS = 2.1
 /** The best attempt counts, because a full collection or the first compilation may fall into one. */
 const ATTEMPTS_MAX = 3
 /** Groups, transactional ids and metrics stay, within their limits. */
-const KEPT_BYTES_MAX = 200 * 1024 ** 2
+const KEPT_MIB_MAX = 200
 const LOGGED_BYTES_MAX = 2 * 1024 ** 2
+/** Threads read frames and TLS, check batches and write responses. */
+const FOR_THREADS = /^(Produce|Fetch|Metadata|ApiVersions|Sasl|TLS|logins|growth)| (too many|large), as few/
+/** Without an authorizer anybody may also change the cluster, and stop it. These are the requests of applications. */
+const FOR_OPEN_NODE =
+  /^(Produce|Fetch|Metadata|List|Describe|Offset|Find|Join|Sync|Heartbeat|Leave|Consumer|ShareGroup|Streams|TxnOffset).*as operator$|^(growth|pattern|subscription)/
 
 function allInputs(target: Target): (SpecialInput | RawInput)[] {
   const { topicId } = target
@@ -46,7 +55,7 @@ function allInputs(target: Target): (SpecialInput | RawInput)[] {
     return [maxVersion, byName ?? []].flat().flatMap((version) => {
       const body = requestBodies({ topicId })[api.name](version).good
       return hostileInputs({ codec, version, body, topicId }).flatMap((input) =>
-        ['nobody', 'few'].map((user) => ({
+        (input.isForOperator ? ['operator'] : ['nobody', 'few']).map((user) => ({
           ...input,
           user,
           isForController,
@@ -68,9 +77,10 @@ function allInputs(target: Target): (SpecialInput | RawInput)[] {
 
 async function attempt(target: Target, input: SpecialInput | RawInput) {
   const problems: string[] = []
+  const waitMsMax = 'isForOperator' in input ? OPERATOR_WAIT_MS_MAX : WAIT_MS_MAX
   let waitMs = Number.POSITIVE_INFINITY
   let turnMs = Number.POSITIVE_INFINITY
-  for (let attempts = 0; attempts < ATTEMPTS_MAX && (waitMs > WAIT_MS_MAX || turnMs > TURN_MS_AIM); attempts++) {
+  for (let attempts = 0; attempts < ATTEMPTS_MAX && (waitMs > waitMsMax || turnMs > TURN_MS_AIM); attempts++) {
     const report = await target.send(input).catch((cause) => {
       throw new Error(`${input.name}: ${cause.message}`, { cause })
     })
@@ -80,14 +90,14 @@ async function attempt(target: Target, input: SpecialInput | RawInput) {
     if (report.errors.length > 0) problems.push(`the node logged ${report.errors[0]}`)
     if (report.loggedBytes > LOGGED_BYTES_MAX) problems.push(`the node logged ${report.loggedBytes} bytes`)
   }
-  if (waitMs > WAIT_MS_MAX) problems.push(`the bystander waited ${Math.round(waitMs)} ms`)
+  if (waitMs > waitMsMax) problems.push(`the bystander waited ${Math.round(waitMs)} ms`)
   return { waitMs, turnMs, problems: [...new Set(problems)].map((problem) => `${input.name}: ${problem}`) }
 }
 
-test(`no client harms another, FUZZ_SEED=${seed}`, { timeout: (seconds + 600) * 1000 }, async (t) => {
-  using target = await Target.start()
+async function fuzz(t: TestContext, kind: NodeKind, seconds: number, selected: RegExp): Promise<void> {
+  using target = await Target.start(kind)
   const before = await target.report('collect')
-  const inputs = allInputs(target)
+  const inputs = allInputs(target).filter(({ name }) => selected.test(name))
   const endMs = performance.now() + seconds * 1000
   const waits: { name: string; waitMs: number; turnMs: number }[] = []
   const problems: string[] = []
@@ -103,9 +113,26 @@ test(`no client harms another, FUZZ_SEED=${seed}`, { timeout: (seconds + 600) * 
   const slow = waits.filter(({ turnMs }) => turnMs > TURN_MS_AIM).sort((a, b) => b.turnMs - a.turnMs)
   t.diagnostic(`${slow.length} inputs with a turn of the event loop above ${TURN_MS_AIM} ms:`)
   for (const { name, turnMs } of slow) t.diagnostic(`${Math.round(turnMs)} ms: ${name}`)
-  assert.ok(problems.length === 0, problems.join('\n'))
   await target.readAsAdministrator()
-  const keptBytes = (await target.report('collect')).usedBytes - before.usedBytes
-  t.diagnostic(`${Math.round(keptBytes / 1024 ** 2)} MiB stay`)
-  assert.ok(keptBytes < KEPT_BYTES_MAX, `${keptBytes} bytes stay`)
-})
+  const after = await target.report('collect')
+  const [heapMib, bufferMib] = [after.heapBytes - before.heapBytes, after.bufferBytes - before.bufferBytes].map(
+    (bytes) => Math.round(bytes / 1024 ** 2)
+  )
+  const kept = `${heapMib} MiB of the heap and ${bufferMib} MiB of buffers stay`
+  t.diagnostic(kept)
+  assert.ok(problems.length === 0, problems.join('\n'))
+  assert.ok(heapMib + bufferMib < KEPT_MIB_MAX, kept)
+  if (process.platform === 'linux') assert.equal(after.hasThreads, kind === 'threads')
+}
+
+const options = { timeout: (seconds + 600) * 1000 }
+
+test(`no client harms another, FUZZ_SEED=${seed}`, options, (t) => fuzz(t, 'usual', seconds, /./))
+
+test(`no client harms another with network threads, FUZZ_SEED=${seed}`, options, (t) =>
+  fuzz(t, 'threads', seconds / 4, FOR_THREADS)
+)
+
+test(`no client harms another without an authorizer, FUZZ_SEED=${seed}`, options, (t) =>
+  fuzz(t, 'open', seconds / 4, FOR_OPEN_NODE)
+)

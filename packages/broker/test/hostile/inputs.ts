@@ -7,6 +7,8 @@ export interface HostileInput {
   /** The number of connections that send it at once, and how often each does. */
   readonly connections: number
   readonly repeats: number
+  /** It is within the limits of a user who may describe the cluster, or of anybody without an authorizer. */
+  readonly isForOperator?: boolean
   /** A frame with its size. Names differ with `serial`. */
   frame(serial: number): Buffer
 }
@@ -22,6 +24,7 @@ type Path = readonly FieldPlan[]
 
 /** Sizes near the limits of docs/limits.md, and far beyond them. */
 const MANY = 24_000
+const OPERATORS_MANY = 120_000
 const SOME = 1_900
 const TOO_MANY = 300_000
 const LONG = 32_760
@@ -61,6 +64,8 @@ export function hostileInputs(template: Template): HostileInput[] {
       inputs.push(
         input(`${name} repeated`, () => filled(count(MANY), same)),
         input(`${name} distinct`, () => filled(count(MANY), distinct(0, 0))),
+        { ...input(`${name} most repeated`, () => filled(count(OPERATORS_MANY), same)), isForOperator: true },
+        { ...input(`${name} most distinct`, () => filled(count(OPERATORS_MANY), distinct(0, 0))), isForOperator: true },
         input(`${name} too many`, () => filled(count(TOO_MANY), same)),
         input(`${name} on many connections`, (serial) => filled(count(SOME), distinct(0, serial)), 40),
         input(`${name} large on many connections`, () => filled(count(MANY), distinct(0, 0)), 6)

@@ -2,11 +2,15 @@
 // waits are measured in the node's CPU time, whatever else the machine does. Each message of the parent is answered with a `Report`.
 import { generateKeyPairSync, randomBytes } from 'node:crypto'
 import { setTimeout } from 'node:timers/promises'
+import { writeHeapSnapshot } from 'node:v8'
 import { ErrorCode } from '@odradek/protocol'
 import { makeCertificate } from '@odradek/security'
 import { createMemoryDisk } from '@odradek/world/node'
 import { batchOf, createTopic, fetchOne, produce, startBroker } from '../support/test-broker.ts'
 import { logIn } from './log-in.ts'
+
+/** `open`: without an authorizer. */
+export type NodeKind = 'usual' | 'threads' | 'open'
 
 export interface Report {
   readonly port: number
@@ -19,14 +23,16 @@ export interface Report {
   readonly waitMs: number
   /** The CPU time of a constant amount of work, which shows how slow the machine is. */
   readonly calibrationMs: number
-  /** Heap and buffers after a full collection, without the content of the disk; 0 unless the message was `collect`. */
-  readonly usedBytes: number
+  /** After a full collection if the message was `collect`. Buffers do not include the content of the disk. */
+  readonly heapBytes: number
+  readonly bufferBytes: number
+  readonly hasThreads: boolean
   readonly loggedBytes: number
   readonly errors: readonly string[]
 }
 
 const MODULE = 'org.apache.kafka.common.security.plain.PlainLoginModule required'
-const USERS = ['admin', 'bystander', 'nobody', 'few'].map((name) => `user_${name}="secret"`).join(' ')
+const USERS = ['admin', 'bystander', 'nobody', 'few', 'operator'].map((name) => `user_${name}="secret"`).join(' ')
 const JAAS = `${MODULE} username="admin" password="secret" ${USERS};`
 
 const certificate = makeCertificate({
@@ -38,9 +44,11 @@ const certificate = makeCertificate({
   notAfterMs: Date.now() + 86_400_000
 })
 
+const kind = process.argv[2] as NodeKind
 const disk = createMemoryDisk()
 const broker = await startBroker({
   disk,
+  usesNetworkThreads: kind === 'threads',
   overrides: {
     listeners: 'PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0,SSL://127.0.0.1:0',
     'listener.security.protocol.map': 'PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT,SSL:SSL',
@@ -52,7 +60,10 @@ const broker = await startBroker({
     'sasl.mechanism.controller.protocol': 'PLAIN',
     'listener.name.plaintext.plain.sasl.jaas.config': JAAS,
     'listener.name.controller.plain.sasl.jaas.config': JAAS,
-    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'authorizer.class.name': kind === 'open' ? '' : 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    // Without an authorizer anybody may create topics, which have no limit.
+    'auto.create.topics.enable': `${kind !== 'open'}`,
+    'odradek.network.threads.start.bytes': '0',
     'super.users': 'User:admin;User:bystander',
     'delegation.token.secret.key': 'secret',
     'group.initial.rebalance.delay.ms': '0',
@@ -74,6 +85,7 @@ function calibrationMs(): number {
   return cpuMs() - before + (hash === 0.5 ? 1 : 0)
 }
 
+let hasThreads = false
 let waitMs = 0
 let sinceMs = Number.POSITIVE_INFINITY
 
@@ -106,7 +118,9 @@ async function bystand(): Promise<never> {
 function report(message?: unknown): Report {
   endTurn()
   const lines = broker.lines.splice(0)
+  hasThreads ||= lines.some((line) => line.includes('Busy connections use up to'))
   const found = {
+    hasThreads,
     port: broker.port,
     controllerPort: broker.controllerPort,
     tlsPort: broker.server.listeners.findLast(({ isController }) => !isController)?.port ?? 0,
@@ -122,10 +136,11 @@ function report(message?: unknown): Report {
   }
   lines.length = 0
   if (message === 'collect') for (let round = 0; round < 2; round++) globalThis.gc?.()
+  if (message === 'collect' && process.env.FUZZ_SNAPSHOT) writeHeapSnapshot(process.env.FUZZ_SNAPSHOT)
   const { heapUsed, arrayBuffers } = process.memoryUsage()
   waitMs = turnMs = 0
   sinceMs = turnStartMs = cpuMs()
-  return { ...found, usedBytes: message === 'collect' ? heapUsed + arrayBuffers - disk.usedBytes : 0 }
+  return { ...found, heapBytes: heapUsed, bufferBytes: arrayBuffers - disk.usedBytes }
 }
 
 void bystand()

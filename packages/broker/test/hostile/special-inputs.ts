@@ -16,6 +16,7 @@ const PATTERNS: Readonly<Record<string, string>> = {
   'folded Unicode classes': `(?i)[${'\\p{Ll}'.repeat(600)}]`,
   'few folded Unicode classes': `(?i)${'\\p{Ll}\\PL'.repeat(8)}`,
   'repeated Unicode classes': `^${'\\pL{1000}'.repeat(4)}$`,
+  'an anchored Unicode class': '^\\pL{1,450}$',
   alternatives: Array.from({ length: 800 }, (_, index) => `a${index}`).join('|'),
   nesting: `${'(a|'.repeat(900)}b${')'.repeat(900)}`,
   options: `^${'a?'.repeat(2_000)}$`,

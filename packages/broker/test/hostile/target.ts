@@ -9,11 +9,11 @@ import { AclOperation, AclPermissionType, ErrorCode, PatternType, ResourceType }
 import type { RawClient } from '../support/raw-client.ts'
 import { createTopic } from '../support/test-broker.ts'
 import { logIn } from './log-in.ts'
-import type { Report } from './node.ts'
+import type { NodeKind, Report } from './node.ts'
 import type { RawInput } from './raw-inputs.ts'
 import type { SpecialInput } from './special-inputs.ts'
 
-/** The user `few` may read, write and describe resources with these beginnings. */
+/** The users `few` and `operator` may read, write and describe resources with these beginnings. `operator` may also describe the cluster. */
 const PREFIXES = {
   [ResourceType.TOPIC]: ['topic'],
   [ResourceType.GROUP]: ['g', 'modern', 'sharing', 'streaming', 'transactional'],
@@ -31,9 +31,14 @@ export class Target implements Disposable {
   readonly #admin: RawClient
   #serial = 0
 
-  static async start(): Promise<Target> {
-    const execArgv = [...process.execArgv, '--max-old-space-size=256', '--expose-gc']
-    const child = fork(join(import.meta.dirname, 'node.ts'), { execArgv })
+  static async start(kind: NodeKind): Promise<Target> {
+    const execArgv = [
+      ...process.execArgv,
+      '--max-old-space-size=256',
+      '--expose-gc',
+      '--disable-warning=ExperimentalWarning'
+    ]
+    const child = fork(join(import.meta.dirname, 'node.ts'), [kind], { execArgv })
     const ports = await nextReport(child)
     const target = new Target(child, ports, await logIn(ports.port, 'admin'))
     await target.#prepare()
@@ -61,6 +66,16 @@ export class Target implements Disposable {
           permissionType: AclPermissionType.ALLOW
         }))
       )
+    )
+    const cluster = {
+      ...creations[0],
+      resourceType: ResourceType.CLUSTER,
+      resourceName: 'kafka-cluster',
+      resourcePatternType: PatternType.LITERAL,
+      operation: AclOperation.DESCRIBE
+    }
+    creations.push(
+      ...([...creations, cluster].map((acl) => ({ ...acl, principal: 'User:operator' })) as typeof creations)
     )
     await admin.call(protocol.CreateAclsRequest, protocol.CreateAclsResponse, 3, { creations })
     const ops = [{ key: 'producer_byte_rate', value: 1e12 }]
