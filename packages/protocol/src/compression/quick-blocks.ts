@@ -2,6 +2,7 @@
 // and report the error in damaged ones. All blocks are decoded into the same memory, so that a block has to be read before the next one of
 // any source is decoded.
 import { moduleText } from '../generated/quick-blocks.ts'
+import { openModule } from '../wasm-module.ts'
 
 type Decode = (start: number, end: number, out: number, outEnd: number) => number
 
@@ -10,7 +11,6 @@ const INPUT_BYTES_MAX = 1024 * 1024
 const OUTPUT_BYTES_MAX = 1024 * 1024
 /** Copies may read and write beyond the end of a block. */
 const SLACK_BYTES = 64
-const PAGE_BYTES = 64 * 1024
 /** The position of decoded blocks in the memory. */
 const OUT = INPUT_BYTES_MAX + SLACK_BYTES
 
@@ -20,26 +20,8 @@ interface Decoders {
   readonly decodeSnappy: Decode
 }
 
-/** The part of WebAssembly that this file uses. TypeScript has these types only for browsers. */
-interface Runtime {
-  readonly Memory: new (options: { initial: number }) => { readonly buffer: ArrayBuffer }
-  readonly Module: new (bytes: Buffer) => object
-  readonly Instance: new (module: object, imports: object) => { readonly exports: unknown }
-}
-
 /** Null when the runtime has no WebAssembly, or no SIMD. */
 let decoders: Decoders | null | undefined
-
-function open(): Decoders | null {
-  try {
-    const { Memory, Module, Instance } = (globalThis as unknown as { WebAssembly: Runtime }).WebAssembly
-    const memory = new Memory({ initial: Math.ceil((OUT + OUTPUT_BYTES_MAX + SLACK_BYTES) / PAGE_BYTES) })
-    const { exports } = new Instance(new Module(Buffer.from(moduleText, 'base64')), { env: { memory } })
-    return { ...(exports as Omit<Decoders, 'memory'>), memory: Buffer.from(memory.buffer) }
-  } catch {
-    return null
-  }
-}
 
 /** A decoded block: [start, end) of `bytes`, until the next one is decoded. */
 export interface QuickBlock {
@@ -75,7 +57,7 @@ function decode(
   end: number,
   room: number
 ): QuickBlock | undefined {
-  if (decoders === undefined) decoders = open()
+  if (decoders === undefined) decoders = openModule<Decoders>(moduleText, OUT + OUTPUT_BYTES_MAX + SLACK_BYTES)
   if (decoders === null || end - start > INPUT_BYTES_MAX) return undefined
   const { memory } = decoders
   input.copy(memory, 0, start, end)

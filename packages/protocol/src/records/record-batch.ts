@@ -1,9 +1,10 @@
 // The header of a record batch (magic 2) or a legacy message (magic 0, 1), read and changed in place. Nothing is copied: a RecordBatch is
 // a view of a buffer that its caller owns. Reading a header allocates one object and no records. Only lengths and magic are checked here;
 // `ensureValid` checks the CRC.
+
 import { crc32 } from 'node:zlib'
-import { crc32c } from '@odradek/base'
 import { ErrorCode } from '../errors.ts'
+import { foldedCrc32c } from './folded-crc.ts'
 import type { CompressionType, TimestampType } from './types.ts'
 import {
   COMPRESSION_TYPES,
@@ -158,7 +159,7 @@ export class RecordBatch {
 
   computeCrc(): number {
     const { buffer, position } = this
-    if (this.magic >= 2) return crc32c(buffer, position + BatchLayout.attributes, position + this.sizeInBytes)
+    if (this.magic >= 2) return foldedCrc32c(buffer, position + BatchLayout.attributes, position + this.sizeInBytes)
     return crc32(buffer.subarray(position + BatchLayout.magic, position + this.sizeInBytes))
   }
 
@@ -307,7 +308,7 @@ export function setCompression(batch: Buffer, compression: CompressionType): voi
 /** Recomputes the CRC of a v2 batch after a change of the bytes that it covers. */
 export function updateCrc(buffer: Buffer, position: number): void {
   const end = position + LOG_OVERHEAD + readInt32(buffer, position + BatchLayout.length)
-  writeInt32(buffer, position + BatchLayout.crc, crc32c(buffer, position + BatchLayout.attributes, end))
+  writeInt32(buffer, position + BatchLayout.crc, foldedCrc32c(buffer, position + BatchLayout.attributes, end))
 }
 
 export function batchAttributes(fields: {
