@@ -21,6 +21,7 @@ import { securityMutants } from './security.ts'
 import { storageMutants } from './storage.ts'
 import { streamsMutants } from './streams.ts'
 import { tieredMutants } from './tiered.ts'
+import { writePathMutants } from './write-path.ts'
 import { zeroCopyMutants } from './zero-copy.ts'
 import { zookeeperMutants } from './zookeeper.ts'
 
@@ -40,6 +41,7 @@ export const allMutants: readonly Mutant[] = [
   ...remoteStoreMutants,
   ...zeroCopyMutants,
   ...scaleMutants,
+  ...writePathMutants,
   ...networkThreadMutants,
   ...otherMutants,
   ...clientMutants,

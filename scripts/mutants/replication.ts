@@ -183,7 +183,7 @@ const followers: Mutant[] = [
     name: 'a follower takes records of a later epoch than it asked in',
     breaks: 'L1',
     file: PARTITION,
-    edits: [['sent === null ? NO_RECORDS : upToEpoch(sent, this.leaderEpoch)', 'sent ?? NO_RECORDS']],
+    edits: [['sent === null ? NO_RECORDS : upToEpoch(sent, leaderEpoch)', 'sent ?? NO_RECORDS']],
     tests: [UNIT]
   },
   {
@@ -326,7 +326,7 @@ const memory: Mutant[] = [
     name: "a follower's buffer is reused before its records are appended",
     breaks: 'D1',
     file: FETCHER,
-    edits: [['if (!taken.some(({ isBusy }) => isBusy)) giveBack?.()', 'giveBack?.()']],
+    edits: [['if (!taken.some(({ isBusy }) => isBusy)) loan.release()', 'giveBack?.()']],
     tests: ['packages/broker/test/replica-fetcher.test.ts']
   }
 ]

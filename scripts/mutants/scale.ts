@@ -29,7 +29,7 @@ const rows: readonly Row[] = [
     'a quiet node writes in its event loop',
     'X2',
     'world/src/node/file.ts',
-    'this.#watch?.isBusy !== false && ',
+    'if (this.#watch?.isBusy === false) return false',
     '',
     WATCH
   ],

@@ -36,8 +36,8 @@ const append: Mutant[] = [
     'log/partition-log.ts',
     [
       [
-        '    this.writer.enqueue(segment, position, bytes, state.logEndOffset)\n',
-        '    this.writer.enqueue(segment, position, bytes, state.logEndOffset)\n    if (!this.acksAfterSync) this.#announce(this.logEndOffset)\n'
+        '    this.writer.enqueue(segment, position, bytes, state.logEndOffset, isLent ? loan : undefined)\n',
+        '    this.writer.enqueue(segment, position, bytes, state.logEndOffset, isLent ? loan : undefined)\n    if (!this.acksAfterSync) this.#announce(this.logEndOffset)\n'
       ]
     ],
     ['append.test.ts', 'crash.sim.ts', 'disk-faults.sim.ts']

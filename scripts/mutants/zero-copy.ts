@@ -10,6 +10,20 @@ const bug = (name: string, file: string, from: string, to: string): Mutant => ({
 })
 
 export const zeroCopyMutants: readonly Mutant[] = [
+  bug('the sent part of a head is sent again', 'world/src/node/region-sender.ts', 'buffer.subarray(sent)', 'buffer'),
+  bug('a head overtakes queued bytes', 'world/src/node/region-sender.ts', 'this.#socket.writableLength > 0 ? 0 : ', ''),
+  bug(
+    'a reader continues one batch late',
+    'storage/src/log/log-reader.ts',
+    'position: end.position,',
+    'position: end.position + end.size,'
+  ),
+  bug(
+    'pages beyond the checked ones count as cached',
+    'world/src/node/page-cache.ts',
+    ' && position + length <= cached.end',
+    ''
+  ),
   bug('lent bytes are truncated in place', 'storage/src/segment/file-pool.ts', 'size < this.#lentBytes', 'size < 0'),
   bug(
     'records above the high watermark are lent',

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { BrokerConfig } from '@odradek/config'
 import { ErrorCode, encodeBatch, type FetchRequest, FetchResponse } from '@odradek/protocol'
+import type { RecordsLoan } from '@odradek/storage'
 import type { SendOptions } from '@odradek/transport'
 import type { World } from '@odradek/world'
 import { createSimulation } from '@odradek/world/sim'
@@ -266,4 +267,32 @@ test('a follower stops with one error when its leader has moved the records to t
   await sim.advance(5_000)
   assert.deepEqual(failures, [ErrorCode.KAFKA_STORAGE_ERROR])
   assert.match(logged.join('\n'), /^.*events-0 cannot be replicated.*tiered storage.*no remote store.*$/)
+})
+
+test('a follower gives the memory of a response back only when its log has written from it', async () => {
+  const sim = createSimulation({ seed: 1 })
+  const log = { logStartOffset: 0, logEndOffset: 0, ackOffset: 0, latestEpoch: 0 }
+  const loans: RecordsLoan[] = []
+  const appendFetched = (_fetched: unknown, _times: unknown, loan: RecordsLoan): void => {
+    loan.hold()
+    loans.push(loan)
+  }
+  let [requests, givenBack] = [0, 0]
+  const line = {
+    async request(_request: unknown, _response: unknown, _body: unknown, { onBorrowed }: SendOptions) {
+      if (++requests > 1) return new Promise(() => undefined)
+      onBorrowed?.(() => givenBack++)
+      const partitions = [{ partitionIndex: 0, records: encodeBatch({ records: [{ value: 'a' }] }) }]
+      return FetchResponse.create({ sessionId: 7, responses: [{ topicId: TOPIC_ID, partitions }] })
+    },
+    close() {}
+  }
+  const fetcher = fetcherOf(sim.node('follower').world, line)
+  const own = { topic: 'events', topicId: TOPIC_ID, partition: 0, leaderEpoch: 1, log, appendFetched }
+  fetcher.add({ ...own, mayHaveMissedRemovals: () => false } as unknown as Partition)
+  await sim.advance(1_000)
+  fetcher.close()
+  assert.deepEqual([loans.length, givenBack], [1, 0])
+  loans[0].release()
+  assert.equal(givenBack, 1)
 })

@@ -42,6 +42,7 @@ export {
 } from './log/log-tier.ts'
 export type { AppendOptions, AppendResult, LogListener } from './log/log-types.ts'
 export { PartitionLog } from './log/partition-log.ts'
+export { RecordsLoan } from './log/records-loan.ts'
 export { deleteOldSegments } from './log/retention.ts'
 export {
   type Damage,

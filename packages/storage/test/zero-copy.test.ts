@@ -91,6 +91,39 @@ describe('zero copy', { skip }, () => {
     assert.ok((await received).equals(Buffer.concat(expected)))
   })
 
+  test('a sequential reader gets all batches once, with one question to the page cache for each region', async (t) => {
+    const { log } = await filledLog(
+      t,
+      Array.from({ length: 60 }, (_, index) => 20 * KB + 700 * index)
+    )
+    const all = Buffer.concat((await log.read(0, { maxBytes: 1 << 30 })).buffers)
+    const { write, socket, receive } = await connection(t)
+    const received = receive()
+    const { calls } = log.state.activeSegment.file.pageCache as unknown as { calls: { isCached(): boolean } }
+    const isCached = t.mock.method(calls, 'isCached')
+    t.mock.method(performance, 'now', () => 1)
+    let regions = 0
+    for (let offset = 0; offset < log.logEndOffset; ) {
+      const { region, buffers, nextOffset } = await log.read(offset, { maxBytes: 300 * KB, takesRegion: true })
+      write(...(region === undefined ? buffers : [region]))
+      if (region !== undefined) assert.equal(isCached.mock.callCount(), ++regions)
+      offset = nextOffset
+    }
+    socket.end()
+    assert.ok(regions >= 8 && (await received).equals(all))
+  })
+
+  test('a head that the socket takes in part arrives whole, and after earlier bytes', async (t) => {
+    const { log } = await filledLog(t, Array(5).fill(60 * KB))
+    const regions = [await regionOf(log, 1 << 30), await regionOf(log, 1 << 30)]
+    const heads = [Buffer.alloc(8192 * KB, 'a large head'), Buffer.from('a small head')]
+    const { write, socket, receive } = await connection(t)
+    write(heads[0], regions[0].region, Buffer.from('between'), heads[1], regions[1].region)
+    socket.end()
+    const expected = [heads[0], regions[0].bytes, Buffer.from('between'), heads[1], regions[1].bytes]
+    assert.ok((await receive()).equals(Buffer.concat(expected)))
+  })
+
   test('records above the high watermark are copied', async (t) => {
     const { log } = await filledLog(t, [200 * KB, 200 * KB])
     append(log, batchOf(['x'.repeat(200 * KB)]))

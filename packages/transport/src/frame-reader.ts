@@ -42,12 +42,16 @@ export class FrameReader {
     return this.#bufferedBytes > 0 || this.#frameBytes >= 0
   }
 
-  /** The buffer that receives the next bytes without a copy; undefined while no large frame is being read. */
-  target(): Buffer | undefined {
+  /**
+   * The buffer that receives the next bytes without a copy; undefined while no large frame is being read. A buffer for a single read reaches
+   * beyond the frame, so that the read also brings enough of a similar frame to allocate all its room.
+   */
+  target(isForOneRead = false): Buffer | undefined {
     const frame = this.#frame
     if (frame === undefined) return undefined
-    const end = Math.min(frame.length, this.#frameBytes)
-    return end - this.#filled < TARGET_BYTES_MIN ? undefined : frame.subarray(this.#filled, end)
+    if (Math.min(frame.length, this.#frameBytes) - this.#filled < TARGET_BYTES_MIN) return undefined
+    const beyondBytes = isForOneRead ? Math.ceil(this.#frameBytes / (ROOM_FACTOR - 2)) : 0
+    return frame.subarray(this.#filled, this.#frameBytes + beyondBytes)
   }
 
   /** Reads the whole `chunk`, which the caller may reuse afterwards. */

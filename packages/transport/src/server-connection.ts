@@ -37,8 +37,9 @@ export interface TimeRecorder {
 /**
  * Tells that nothing refers to the bytes of a frame any more. They count as memory for requests until the response, because a copy may wait
  * for the disk. `stored` ends that earlier, for a request that waits for requests of other connections, which need memory to be read.
+ * `lent` lets the next frame start although the bytes are still in use; a call without a state follows.
  */
-export type ReleaseFrame = (state?: 'stored') => void
+export type ReleaseFrame = (state?: 'stored' | 'lent') => void
 
 export interface FrameHandler {
   /**
@@ -104,6 +105,7 @@ interface Slot {
   respondedAtMs: number
   /** Undefined after its release, so that a request that waits does not keep its buffer. */
   frame: Buffer | undefined
+  isReleased: boolean
   /** False once the frame no longer counts as memory for requests. */
   isCounted: boolean
   /** The response; undefined while the handler runs. */
@@ -171,7 +173,7 @@ export class ServerConnection implements BudgetHolder {
       onData: (chunk) => this.#onData(chunk),
       onFrame: (frame) => this.#onData(frame, true),
       frameRestBytes: () => this.#reader.restBytes,
-      target: () => this.#reader.target(),
+      target: (isForOneRead) => this.#reader.target(isForOneRead),
       onDrain: () => this.#onDrain(),
       onEnd: () => {
         this.#onEnd()
@@ -341,9 +343,7 @@ export class ServerConnection implements BudgetHolder {
   /** True while the peer is throttled, or the handler still works on the bytes of a request that may overlap. */
   get #isHeldUp(): boolean {
     const last = this.#slots.at(-1)
-    return (
-      this.#mute !== undefined || (last?.overlaps === true && last.frame !== undefined && last.result === undefined)
-    )
+    return this.#mute !== undefined || (last?.overlaps === true && !last.isReleased && last.result === undefined)
   }
 
   #end(): void {
@@ -425,7 +425,7 @@ export class ServerConnection implements BudgetHolder {
     const inFlight = this.#slots.length
     if (inFlight === 0) return true
     const last = this.#slots[inFlight - 1]
-    const isPassable = last.overlaps && (last.frame === undefined || last.result !== undefined)
+    const isPassable = last.overlaps && (last.isReleased || last.result !== undefined)
     const hasRoom = inFlight < OVERLAPPING_MAX && this.#storedBytes < STORED_BYTES_MAX
     return isPassable && hasRoom && this.#options.handler.mayOverlap(frame)
   }
@@ -452,12 +452,13 @@ export class ServerConnection implements BudgetHolder {
       sendTimes: queueTimes && handler.responseSendTimes?.(frame),
       respondedAtMs: 0,
       frame,
+      isReleased: false,
       isCounted: true,
       result: undefined
     }
     if (slot.overlaps) this.#isProducer = true
     const result = handler.onFrame(frame, this, (state) =>
-      state === 'stored' ? this.#onStored(slot) : this.#onReleased(slot)
+      state === 'stored' ? this.#onStored(slot) : this.#onReleased(slot, state === 'lent')
     )
     if (result instanceof Promise) {
       this.#slots.push(slot)
@@ -476,11 +477,12 @@ export class ServerConnection implements BudgetHolder {
   }
 
   /** A second call must not release the buffer again, because it may already contain another frame. */
-  #onReleased(slot: Slot): void {
-    if (slot.frame === undefined) return
-    if (this.socket.recycle?.(slot.frame) !== true) this.#reader.recycle(slot.frame)
-    slot.frame = undefined
-    if (this.isClosed || this.#pumping) return
+  #onReleased(slot: Slot, isLent: boolean): void {
+    const { frame, isReleased } = slot
+    if (frame !== undefined && !isLent && this.socket.recycle?.(frame) !== true) this.#reader.recycle(frame)
+    if (!isLent) slot.frame = undefined
+    slot.isReleased = true
+    if (isReleased || this.isClosed || this.#pumping) return
     this.#pump()
     this.#resumeIfRoom()
   }
@@ -550,7 +552,10 @@ export class ServerConnection implements BudgetHolder {
     }
     if ('isLast' in result && result.isLast === true) this.closeAfterResponses()
     if (this.isClosed) return
-    if (this.#flushScheduled) return
+    // No other response can share the write, and the end of a busy turn is milliseconds away.
+    const isAlone = (this.#slots.at(-1) ?? slot) === slot && this.#next === undefined && !this.#reader.isMidFrame
+    if (isAlone && this.#takesRequests) this.#flush()
+    if (this.#flushScheduled || this.#outgoing.length === 0) return
     this.#flushScheduled = true
     this.#options.world.timers.defer(() => {
       this.#flushScheduled = false

@@ -37,7 +37,7 @@ export interface SocketServerOptions {
 }
 
 /** Unused buffers for large frames kept for the next ones. */
-const FRAME_POOL_BYTES = 16 * 1024 * 1024
+const FRAME_POOL_BYTES = 32 * 1024 * 1024
 const FRAME_DEADLINE_MS = 30_000
 /** The time without any byte sent while the memory for responses is full and others wait for it. It is shorter than a client's timeout. */
 const STALL_MS = 5_000

@@ -30,6 +30,25 @@ describe('the frame reader', () => {
     assert.equal(frames.isMidFrame, false)
   })
 
+  test('needs one read for each frame of a stream of large ones', () => {
+    const frames = new FrameReader(() => 1 << 20, new BufferPool(1 << 20))
+    const bodies = Array.from({ length: 20 }, (_, index) => Buffer.alloc(100_000 + 100 * index, `${index},`))
+    const stream = Buffer.concat(bodies.flatMap((body) => [sizePrefix(body.length), body]))
+    let [reads, taken] = [0, 0]
+    for (let position = 0; position < stream.length; reads++) {
+      const target = frames.target(true) ?? Buffer.alloc(64 * 1024)
+      const bytes = stream.copy(target, 0, position)
+      position += bytes
+      frames.push(target.subarray(0, bytes))
+      for (let whole = frames.next(); whole !== undefined; whole = frames.next()) {
+        assert.ok(whole.equals(bodies[taken++]))
+        Buffer.from(whole.buffer).fill(0)
+        frames.recycle(whole)
+      }
+    }
+    assert.deepEqual([taken, reads], [20, 21])
+  })
+
   test('returns frames that are not views of the chunk', () => {
     const frames = reader()
     const chunk = Buffer.concat([frame('one'), frame('two'), frame('three').subarray(0, 6)])

@@ -91,7 +91,6 @@ describe('a connection', () => {
   test('writes the responses of one turn in one write', async () => {
     const { fake, socket } = setUp()
     socket.receive(Buffer.concat([frame('echo1'), frame('echo2'), frame('echo3')]))
-    assert.equal(socket.writes, 0)
     await fake.turn()
     assert.equal(socket.writes, 1)
     assert.deepEqual(socket.answers, ['echo1', 'echo2', 'echo3'])
@@ -229,6 +228,25 @@ describe('a connection', () => {
       assert.ok(handler.held.get(sent)?.bytes.toString() === sent, 'a frame released twice holds two requests')
   })
 
+  test('starts the next request after one that has lent its bytes, and reuses those only after their release', () => {
+    const { handler, socket } = setUp()
+    const [lent, next, last] = ['1', '2', '3'].map((fill) => 'over late'.padEnd(16 * 1024, fill))
+    socket.receive(frame(lent))
+    const { bytes, release } = handler.held.get(lent) as { bytes: Buffer; release: ReleaseFrame }
+    release('lent')
+    socket.receive(frame(next))
+    assert.deepEqual([handler.started.length, bytes.toString() === lent], [2, true])
+    release()
+    socket.receive(frame(last))
+    assert.ok(bytes.toString() === last, 'the buffer was not reused')
+  })
+
+  test('writes a response at once when no other one can follow in this turn', () => {
+    const { socket } = setUp()
+    socket.receive(frame('echo'))
+    assert.deepEqual(socket.answers, ['echo'])
+  })
+
   test('returns borrowed buffers when the kernel has them, not before', async () => {
     const { fake, handler, socket } = setUp()
     socket.peerReads = false
@@ -238,7 +256,6 @@ describe('a connection', () => {
     socket.drain()
     assert.deepEqual(handler.returned, ['lend1', 'lend2'])
     socket.receive(frame('lend3'))
-    assert.deepEqual(handler.returned, ['lend1', 'lend2'])
     await fake.turn()
     assert.deepEqual(handler.returned, ['lend1', 'lend2', 'lend3'], 'a client that sends nothing more would keep them')
   })

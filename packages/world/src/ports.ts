@@ -133,9 +133,9 @@ export interface SocketHandlers {
   onData(chunk: Buffer): void
   /**
    * The preferred buffer for the next data, or undefined. It is only a hint: a world may ignore it, and may ask for it before another
-   * chunk of earlier data arrives.
+   * chunk of earlier data arrives. With `isForOneRead` the socket never writes to the buffer again after its next `onData`.
    */
-  target?(): Buffer | undefined
+  target?(isForOneRead?: boolean): Buffer | undefined
   /**
    * May be called instead of `onData` with data that is one frame: an int32 size and that many bytes. The handler may keep it until it
    * calls `recycle` of the socket, or for good.

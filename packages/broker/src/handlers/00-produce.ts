@@ -1,11 +1,11 @@
 // Produce: appends records to the partitions that this broker leads, and responds when they have the requested acknowledgement.
 //
-// The log copies the batches that it keeps: the request's memory is released after the appends. acks=0 has no response; an error under acks=0
-// closes the connection, which is how the client learns of it.
+// A log copies a batch, or borrows the request's memory until its write. acks=0 has no response; an error under acks=0 closes the
+// connection, which is how the client learns of it.
 
 import { type Uuid, ZERO_UUID } from '@odradek/base'
 import { ErrorCode, type Input, ProduceRequest, ProduceResponse } from '@odradek/protocol'
-import type { AppendResult } from '@odradek/storage'
+import { type AppendResult, RecordsLoan } from '@odradek/storage'
 import { forEachItem, inOrder, needs, resolveTopicName, TOPIC, TRANSACTIONAL_ID, WRITE } from '../access/access.ts'
 import { currentLeader, isLeaderError, leaderEndpoints } from '../cluster/current-leader.ts'
 import { isInternalTopic } from '../cluster/internal-topics.ts'
@@ -124,17 +124,18 @@ function append(
   // Other requests may have appended while this one waited, and the log append time must not go back.
   const now = validated === undefined && verified === undefined ? context.now : clock.now()
   const waits: AckWait[] = []
+  const loan = new RecordsLoan(context.releaseRequest)
   const responses = request.topicData.map((topicData) => {
     const topic = findTopic(broker, topicData, context)
     const partitionResponses = topicData.partitionData.map((data) =>
-      appendPartition(broker, { request, topicData, topic, data, context, now, waits, validated, verified })
+      appendPartition(broker, { request, topicData, topic, data, context, now, waits, loan, validated, verified })
     )
     const name = topic?.name ?? (topicData.name || broker.image.topicById(topicData.topicId)?.name || '')
     return { name, topicId: topicData.topicId, partitionResponses }
   })
   verified?.end()
   if (context.laterWorkMs !== undefined) context.addLaterWork(clock.monotonicMs() - startMs)
-  context.releaseRequest()
+  if (!loan.release()) context.releaseRequest('lent')
   if (acks === 0) return withoutResponse(broker, waits, responses)
   if (waits.length === 0) return withLeaders(broker, responses, context)
   if (acks === -1 && waits.some(({ partition }) => partition.replicas.length > 1))
@@ -219,6 +220,7 @@ interface PartitionAppend {
   readonly context: RequestContext
   readonly now: number
   readonly waits: AckWait[]
+  readonly loan: RecordsLoan
   readonly validated: ValidatedBatches | undefined
   /** Undefined when no batch had to be verified. */
   readonly verified: VerifiedBatches | undefined
@@ -244,6 +246,7 @@ function appendPartition(broker: BrokerContext, append: PartitionAppend): Partit
     origin: 'client',
     owner: context.identity.owner,
     now,
+    loan: append.loan,
     verification: verified?.verificationState(data),
     validated: checked?.validated
   })

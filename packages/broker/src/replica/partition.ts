@@ -15,7 +15,8 @@ import {
   isDiskFull,
   type LogConfig,
   type LogHistory,
-  type PartitionLog
+  type PartitionLog,
+  type RecordsLoan
 } from '@odradek/storage'
 import type { DelayedFetch, ReadableEnd } from '../fetch/delayed-fetch.ts'
 import type { FetchPartition, RestingSource, SessionPartitions } from '../fetch/session-partitions.ts'
@@ -430,16 +431,14 @@ export class Partition implements RestingSource {
   }
 
   /** Appends the leader's records, byte for byte. Returns the error when the log refuses them. */
-  appendFetched(
-    { records: sent, highWatermark, logStartOffset }: FetchedRecords,
-    times: FetchTimes
-  ): string | undefined {
+  appendFetched(fetched: FetchedRecords, times: FetchTimes, loan?: RecordsLoan): string | undefined {
+    const { records: sent, highWatermark, logStartOffset } = fetched
     assert(!this.isLeader, 'a leader appends the records of another broker')
-    const { log } = this
+    const { log, leaderEpoch } = this
     const now = times.nowMs
-    const records = sent === null ? NO_RECORDS : upToEpoch(sent, this.leaderEpoch)
+    const records = sent === null ? NO_RECORDS : upToEpoch(sent, leaderEpoch)
     if (records.length > 0) {
-      const { errorCode, message } = log.append(records, { origin: 'replication', now, leaderEpoch: this.leaderEpoch })
+      const { errorCode, message } = log.append(records, { origin: 'replication', now, leaderEpoch, loan })
       if (errorCode !== ErrorCode.NONE) return message ?? errorByCode(errorCode).name
       this.#appended.add(log.logEndOffset, records.length)
       if (log.logEndOffset >= highWatermark) this.#missedRemovals.onCaughtUp(times.requestedMs)

@@ -21,6 +21,7 @@ import {
   OffsetForLeaderEpochRequest,
   OffsetForLeaderEpochResponse
 } from '@odradek/protocol'
+import { RecordsLoan } from '@odradek/storage'
 import { FetchSession, type SendOptions, type SessionPartition, type SessionRequest } from '@odradek/transport'
 import type { TimerHandle, World } from '@odradek/world'
 import type { Traffic } from '../metrics/traffic.ts'
@@ -257,9 +258,10 @@ export class ReplicaFetcher {
       await this.#pause(RETRY_MS_MIN)
       return
     }
-    const taken = this.#take(response, { requestedMs, nowMs: world.clock.now() })
-    // The logs have copied their records, except those that must first start anew.
-    if (!taken.some(({ isBusy }) => isBusy)) giveBack?.()
+    const loan = new RecordsLoan(() => giveBack?.())
+    const taken = this.#take(response, { requestedMs, nowMs: world.clock.now() }, loan)
+    // The logs have copied or borrowed their records, except those that must first start anew.
+    if (!taken.some(({ isBusy }) => isBusy)) loan.release()
     await this.#whenWritten(taken)
   }
 
@@ -289,7 +291,7 @@ export class ReplicaFetcher {
   }
 
   /** Returns the partitions with new data. */
-  #take({ responses }: FetchResponse, times: FetchTimes): Copied[] {
+  #take({ responses }: FetchResponse, times: FetchTimes, loan: RecordsLoan): Copied[] {
     const taken: Copied[] = []
     for (const { topicId, partitions } of responses) {
       for (const fetched of partitions) {
@@ -303,7 +305,7 @@ export class ReplicaFetcher {
           this.#session.onFailure()
           continue
         }
-        this.#takePartition(copied, fetched, times)
+        this.#takePartition(copied, fetched, times, loan)
         this.#unsettled.add(key)
         taken.push(copied)
         // A leader without a free session reads in the order of the request, so partitions that got records move to its end.
@@ -313,7 +315,7 @@ export class ReplicaFetcher {
     return taken
   }
 
-  #takePartition(copied: Copied, fetched: FetchedPartition, times: FetchTimes): void {
+  #takePartition(copied: Copied, fetched: FetchedPartition, times: FetchTimes, loan?: RecordsLoan): void {
     const { partition } = copied
     const { errorCode, divergingEpoch, records } = fetched
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) this.#occupy(copied, () => this.#findRange(partition))
@@ -330,7 +332,7 @@ export class ReplicaFetcher {
         this.#occupy(copied, () => this.#continueAtBatch(copied, fetched, { baseOffset, times }))
       else if (partition.mayHaveMissedRemovals(records, times))
         this.#occupy(copied, () => this.#rebuild(partition, fetched.logStartOffset))
-      else this.#append(copied, fetched, times)
+      else this.#append(copied, fetched, times, loan)
     }
   }
 
@@ -380,9 +382,9 @@ export class ReplicaFetcher {
     return partition.startAnewAt(leaderStartOffset)
   }
 
-  #append(copied: Copied, fetched: FetchedPartition, times: FetchTimes): void {
+  #append(copied: Copied, fetched: FetchedPartition, times: FetchTimes, loan?: RecordsLoan): void {
     const { log } = copied.partition
-    const refusal = copied.partition.appendFetched(fetched, times)
+    const refusal = copied.partition.appendFetched(fetched, times, loan)
     copied.isRefused = refusal !== undefined
     if (refusal !== undefined) {
       this.#delay(copied, appendFailure(refusal, log))

@@ -89,14 +89,15 @@ export class LogReader {
     if (offset < log.localLogStartOffset || offset > log.logEndOffset) return this.#notLocal(offset)
     const endOffset = Math.min(options.endOffset ?? log.state.writtenOffset, log.state.writtenOffset)
     if (offset >= endOffset) return emptyRead(offset)
-    if (offset >= log.tail.firstOffset) {
-      return {
-        errorCode: ErrorCode.NONE,
-        ...log.tail.collect(offset, options.maxBytes, endOffset, options.minOneBatch ?? false)
-      }
+    const isInTail = offset >= log.tail.firstOffset
+    const lent = !isInTail && options.takesRegion === true ? this.#lend(offset, endOffset, options) : undefined
+    if (lent !== undefined) return lent
+    log.tail.onRead(log.node.world.clock.monotonicMs())
+    if (!isInTail) return this.#readFile(offset, endOffset, options)
+    return {
+      errorCode: ErrorCode.NONE,
+      ...log.tail.collect(offset, options.maxBytes, endOffset, options.minOneBatch ?? false)
     }
-    const lent = options.takesRegion === true ? this.#lend(offset, endOffset, options) : undefined
-    return lent ?? this.#readFile(offset, endOffset, options)
   }
 
   #notLocal(offset: number): ReadResult {
@@ -107,12 +108,15 @@ export class LogReader {
   #lend(offset: number, endOffset: number, { maxBytes, minOneBatch = false }: ReadOptions): ReadResult | undefined {
     const { state, highWatermark } = this.#log
     if (maxBytes < REGION_BYTES_MIN) return undefined
-    if (this.#positions.some((remembered) => remembered.offset === offset && remembered.ahead !== undefined))
-      return undefined
     const segment = state.segments[Math.max(state.segmentIndexFor(offset), 0)]
-    const lent = lendRegion(segment, { offset, endOffset: Math.min(endOffset, highWatermark), maxBytes, minOneBatch })
+    const known = this.#positions.find((remembered) => remembered.offset === offset && remembered.segment === segment)
+    if (known?.ahead !== undefined) return undefined
+    const wanted = { offset, endOffset: Math.min(endOffset, highWatermark), maxBytes, minOneBatch }
+    const lent = lendRegion(segment, wanted, known?.position)
     if (lent === undefined) return undefined
-    const { region, nextOffset } = lent
+    const { region, nextOffset, end } = lent
+    if (known !== undefined) this.#positions.splice(this.#positions.indexOf(known), 1)
+    this.#remember({ offset: nextOffset, segment, position: end.position, batchBytes: end.size, ahead: undefined })
     return {
       errorCode: ErrorCode.NONE,
       buffers: EMPTY,

@@ -35,15 +35,19 @@ export function mayLend(segment: Segment): boolean {
   return segment.isIndexLoaded && !segment.offsets.needsLoad
 }
 
+/** `knownPosition` is where the last read of a sequential reader has ended. */
 export function lendRegion(
   segment: Segment,
-  { offset, endOffset, maxBytes, minOneBatch }: RegionWanted
-): { region: FileRegion; nextOffset: number } | undefined {
+  { offset, endOffset, maxBytes, minOneBatch }: RegionWanted,
+  knownPosition?: number
+): { region: FileRegion; nextOffset: number; end: Boundary } | undefined {
   const { file, offsets } = segment
   if (offset >= endOffset || !mayLend(segment)) return undefined
-  const from = offsets.lookup(offset)
+  const from = knownPosition ?? offsets.lookup(offset)
   const cache = segment.writtenSize - from < REGION_BYTES_MIN ? undefined : file.pageCache
   if (cache === undefined) return undefined
+  // One question to the page cache answers those that follow.
+  cache.has(from, Math.min(maxBytes + WINDOW_BYTES, segment.writtenSize - from))
   const first = walk(cache, segment, from, (_position, _size, nextOffset) => nextOffset > offset)
   if (first === undefined || first.baseOffset < 0) return undefined
   const limit = first.position + (minOneBatch ? Math.max(maxBytes, first.size) : maxBytes)
@@ -59,7 +63,7 @@ export function lendRegion(
   const nextOffset = end.passedOffset ?? end.baseOffset
   if (nextOffset < first.nextOffset || nextOffset > endOffset) return undefined
   const region = file.lend(first.position, end.position - first.position)
-  return region && { region, nextOffset }
+  return region && { region, nextOffset, end }
 }
 
 /** Follows the headers from `position` to the first batch for which `stops` is true, or to the end of the file. */

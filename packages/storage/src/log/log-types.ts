@@ -9,6 +9,7 @@ import type { BatchMetadata } from '../producers/producer-snapshot.ts'
 import type { VerificationState } from '../producers/producer-state.ts'
 import type { LogConfig } from './log-config.ts'
 import type { LoadedState } from './log-state.ts'
+import type { RecordsLoan } from './records-loan.ts'
 
 export interface LogListener {
   /** Everything below `offset` may be acknowledged: it is written or, with `odradek.durability=sync`, on disk. */
@@ -39,6 +40,8 @@ export interface AppendOptions {
   verification?: VerificationState
   /** The principal that a new producer of a client counts for. */
   owner?: string
+  /** Lets the log use the memory of the records until they are written. Without it, the log copies them. */
+  loan?: RecordsLoan
   /** The result of `validateAhead` for these records of a client. */
   validated?: ValidatedRecords
   /**

@@ -4,12 +4,14 @@
 
 import type { Timers } from '@odradek/world'
 import type { Segment } from '../segment/segment.ts'
+import type { RecordsLoan } from './records-loan.ts'
 import { addBuffer } from './tail-cache.ts'
 
 interface Chunk {
   segment: Segment
   position: number
   buffers: Buffer[]
+  loans: RecordsLoan[]
   bytes: number
   endOffset: number
 }
@@ -45,14 +47,22 @@ export class LogWriter {
     return this.#queue.length === 0 && this.#inFlight === undefined
   }
 
-  enqueue(segment: Segment, position: number, buffer: Buffer, endOffset: number): void {
+  get isPaused(): boolean {
+    return this.#isPaused
+  }
+
+  /** `loan` is held until `buffer` is written. */
+  enqueue(segment: Segment, position: number, buffer: Buffer, endOffset: number, loan?: RecordsLoan): void {
+    loan?.hold()
     const last = this.#queue.length === 0 ? undefined : this.#queue[this.#queue.length - 1]
     if (last !== undefined && last.segment === segment) {
       addBuffer(last.buffers, buffer)
       last.bytes += buffer.length
       last.endOffset = endOffset
+      if (loan !== undefined) last.loans.push(loan)
     } else {
-      this.#queue.push({ segment, position, buffers: [buffer], bytes: buffer.length, endOffset })
+      const loans = loan === undefined ? [] : [loan]
+      this.#queue.push({ segment, position, buffers: [buffer], loans, bytes: buffer.length, endOffset })
     }
     if (this.#inFlight === undefined && !this.#isScheduled) {
       this.#isScheduled = true
@@ -109,6 +119,7 @@ export class LogWriter {
         this.#inFlight = undefined
         segment.writtenSize = chunk.position + chunk.bytes
         this.#writtenOffset = chunk.endOffset
+        for (const loan of chunk.loans) loan.release()
         if (this.#queue.length > 0 && !this.#isStopped) this.#run()
         this.owner.onChunkWritten(chunk.endOffset)
         this.#wake()

@@ -35,6 +35,7 @@ import type { AppendOptions, AppendResult, LogListener, PartitionLogState } from
 import { refusedAppend, repeatedAppend } from './log-types.ts'
 import type { WriterOwner } from './log-writer.ts'
 import { LogWriter } from './log-writer.ts'
+import type { RecordsLoan } from './records-loan.ts'
 import { drawRollJitter, isOffsetTooFar, shouldRoll } from './roll-policy.ts'
 import { LogTail } from './tail-cache.ts'
 import { TaskLine } from './task-line.ts'
@@ -229,7 +230,7 @@ export class PartitionLog {
       logStartOffset: this.logStartOffset,
       duplicate: false
     }
-    this.#take(validated, options.now)
+    this.#take(validated, options.now, validated.records.buffer === records.buffer ? options.loan : undefined)
     if (options.origin !== 'raft') this.directory.spend(bytes)
     return result
   }
@@ -290,7 +291,7 @@ export class PartitionLog {
   }
 
   /** Updates the state for the batches and queues their bytes. It must not fail. */
-  #take(validated: ValidatedRecords, now: number): void {
+  #take(validated: ValidatedRecords, now: number, loan: RecordsLoan | undefined): void {
     const { state } = this
     const { batches } = validated
     const segment = state.activeSegment
@@ -301,8 +302,12 @@ export class PartitionLog {
     if (state.producers.size > producerCount)
       this.node.producerMemory?.onAdded(state.producers.size - producerCount, now)
     if (state.epochs.version !== epochsVersion) this.#saveEpochsSoon()
-    const bytes = this.tail.push(validated.records, batches[0].baseOffset, state.logEndOffset)
-    this.writer.enqueue(segment, position, bytes, state.logEndOffset)
+    // A move to another directory pauses the writer, and takes the last records from the tail.
+    const isLent = loan !== undefined && !this.writer.isPaused && this.tail.skips(this.node.world.clock.monotonicMs())
+    const bytes = isLent
+      ? validated.records
+      : this.tail.push(validated.records, batches[0].baseOffset, state.logEndOffset)
+    this.writer.enqueue(segment, position, bytes, state.logEndOffset, isLent ? loan : undefined)
     if (segment.wantsSpill) void this.completeActiveFiles()
   }
 

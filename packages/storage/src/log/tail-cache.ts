@@ -4,7 +4,7 @@
 //
 // The copy costs a tenth of the allocation of new memory, because network buffers and slabs can both be reused. A slab is reused when none
 // of its data is in the tail of a log, all of it is written, and no reader has borrowed from it. A slab that is never given back is
-// collected as garbage. When a load has ended, only the newest slab stays.
+// collected as garbage. When a load has ended, only the newest slab stays. A log that nobody reads, or only by zero copy, bypasses the cache.
 
 import { UNUSED_MEMORY_MS } from '@odradek/base'
 import { batchNextOffset, batchSize } from '../segment/batch-walk.ts'
@@ -14,6 +14,9 @@ const SLAB_BYTES = 2 * 1024 * 1024
 const MERGED_BYTES_MAX = 8192
 /** A slab with this many entries counts as full, because each takes about 200 bytes of the heap, however small its batch is. */
 const SLAB_ENTRIES_MAX = 4096
+/** A log may bypass the cache when this part of the budget was appended and this time has passed since its last reader. */
+const UNREAD_SHARE = 1 / 64
+const UNREAD_MS = 5_000
 
 interface Slab {
   /** Empty once the slab is given up, because the lists of logs still refer to it through evicted entries. */
@@ -125,6 +128,8 @@ export class LogTail {
   readonly #isWritten: (offset: number) => boolean
   #entries: Entry[] = []
   #head = 0
+  #unreadBytes = 0
+  #readAtMs = Number.NEGATIVE_INFINITY
 
   /** `isWritten` tells whether the file has everything below an offset. */
   constructor(cache: TailCache, isWritten: (offset: number) => boolean) {
@@ -137,8 +142,22 @@ export class LogTail {
     return this.#head < this.#entries.length ? this.#entries[this.#head].firstOffset : Number.POSITIVE_INFINITY
   }
 
+  /** A reader has needed records in memory, from the cache or from the file. */
+  onRead(nowMs: number): void {
+    this.#unreadBytes = 0
+    this.#readAtMs = nowMs
+  }
+
+  /** Returns true when the next records are not worth a copy. The tail is then empty, because it must not have a gap. */
+  skips(nowMs: number): boolean {
+    if (this.#unreadBytes < this.#cache.budgetBytes * UNREAD_SHARE || nowMs - this.#readAtMs < UNREAD_MS) return false
+    if (this.#entries.length > 0) this.clear()
+    return true
+  }
+
   /** Copies `records` and returns the copy, which is then written to the file. */
   push(records: Buffer, firstOffset: number, nextOffset: number): Buffer {
+    this.#unreadBytes += records.length
     const { slab, buffer } = this.#cache.adopt(records)
     const entries = this.#entries // read after `adopt`, which may evict and move entries
     const last = this.#head < entries.length ? entries[entries.length - 1] : undefined

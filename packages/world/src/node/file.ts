@@ -7,13 +7,14 @@ import { createDiskError } from '../disk-error.ts'
 import type { DiskError, DiskFile, FileStat, PageCache } from '../ports.ts'
 import type { LinuxCalls } from './linux-calls.ts'
 import type { LoopWatch } from './loop-watch.ts'
+import { type LoopWrites, loopWrites as sharedLoopWrites } from './loop-writes.ts'
 import { NodePageCache } from './page-cache.ts'
 
 type Callback<T> = (error: NodeJS.ErrnoException | null, value?: T) => void
 
 /** The largest number of buffers in one system call (IOV_MAX). */
 const BUFFERS_MAX = 1024
-/** Writes up to this size are synchronous. */
+/** Writes up to this size are synchronous, larger ones when {@link LoopWrites} allows it. */
 export const SMALL_BYTES_MAX = 64 * 1024
 const BEYOND_ANY_END = 2 ** 40
 const WRITTEN = Promise.resolve()
@@ -27,6 +28,7 @@ export interface NodeFileOptions {
   readonly watch?: LoopWatch
   /** Gets the duration of each write in the event loop. */
   readonly onBlocked?: (path: string, durationMs: number) => void
+  readonly loopWrites?: LoopWrites
   /** Without it, or when it returns nothing, the file has no `pageCache`. */
   readonly linuxCalls?: () => LinuxCalls | undefined
 }
@@ -38,12 +40,18 @@ export class NodeFile implements DiskFile {
   readonly #watch: LoopWatch | undefined
   readonly #onBlocked: NodeFileOptions['onBlocked']
   readonly #linuxCalls: NodeFileOptions['linuxCalls']
+  readonly #loopWrites: LoopWrites
   #pageCache: NodePageCache | undefined
   #inFlight = 0
   #closing: Promise<void> | undefined
   #onIdle: (() => void) | undefined
 
-  constructor(path: string, fd: number, { mayBlock = true, watch, onBlocked, linuxCalls }: NodeFileOptions = {}) {
+  constructor(
+    path: string,
+    fd: number,
+    { mayBlock = true, watch, onBlocked, linuxCalls, loopWrites }: NodeFileOptions = {}
+  ) {
+    this.#loopWrites = loopWrites ?? sharedLoopWrites
     this.#linuxCalls = linuxCalls
     this.#mayBlock = mayBlock
     this.#watch = watch
@@ -57,14 +65,14 @@ export class NodeFile implements DiskFile {
   }
 
   /**
-   * A small write is a copy into the page cache. In the event loop it takes microseconds and avoids two thread switches. Bytes that the
+   * A write is a copy into the page cache. In the event loop it takes microseconds and avoids two thread switches. Bytes that the
    * kernel does not accept at once are written on libuv's threads.
    */
   write(position: number, buffers: readonly Buffer[]): Promise<void> {
     let left = buffers
     let done = 0
-    if (this.#mayBlock && this.#watch?.isBusy !== false && isSmall(buffers) && this.#closing === undefined) {
-      const beganMs = performance.now()
+    const beganMs = performance.now()
+    if (this.#writesInLoop(buffers, beganMs)) {
       try {
         const write = (): number =>
           buffers.length === 1
@@ -74,11 +82,27 @@ export class NodeFile implements DiskFile {
       } catch (error) {
         return Promise.reject(withPath(error as NodeJS.ErrnoException, this.path))
       }
-      this.#onBlocked?.(this.path, performance.now() - beganMs)
+      const nowMs = performance.now()
+      this.#loopWrites.onWritten('loop', nowMs - beganMs, nowMs)
+      this.#onBlocked?.(this.path, nowMs - beganMs)
       left = dropBytes(buffers, done)
       if (left.length === 0) return WRITTEN
     }
-    return this.#run((whenDone) => writeFully(this.#fd, left, position + done, whenDone))
+    return this.#run((whenDone) =>
+      writeFully(this.#fd, left, position + done, (error) => {
+        const nowMs = performance.now()
+        this.#loopWrites.onWritten('thread', nowMs - beganMs, nowMs)
+        whenDone(error)
+      })
+    )
+  }
+
+  #writesInLoop(buffers: readonly Buffer[], nowMs: number): boolean {
+    if (!this.#mayBlock || this.#closing !== undefined || buffers.length > BUFFERS_MAX) return false
+    if (this.#watch?.isBusy === false) return false
+    let bytes = 0
+    for (const buffer of buffers) bytes += buffer.length
+    return bytes <= SMALL_BYTES_MAX || this.#loopWrites.allows(bytes, nowMs)
   }
 
   sync(): Promise<void> {
@@ -183,13 +207,6 @@ function writeFully(fd: number, buffers: readonly Buffer[], position: number, do
   if (rest.length === 0) done(null)
   else if (rest.length === 1) fs.write(fd, rest[0], 0, Math.min(rest[0].length, LENGTH_MAX), position, onWritten)
   else fs.writev(fd, rest as Buffer[], position, onWritten)
-}
-
-function isSmall(buffers: readonly Buffer[]): boolean {
-  if (buffers.length > BUFFERS_MAX) return false
-  let bytes = 0
-  for (const buffer of buffers) bytes += buffer.length
-  return bytes <= SMALL_BYTES_MAX
 }
 
 /** The rest of `buffers` after the first `bytes` bytes, without empty buffers at the front. */

@@ -5,11 +5,15 @@ export interface LinuxCalls {
   isCached(file: number, position: number, length: number): boolean
   /** Returns the number of bytes that the socket has taken: 0 when it is full or has failed, and at the end of the file. */
   sendfile(socket: number, file: number, position: number, length: number): number
+  /** Like `sendfile` for bytes in memory. The kernel keeps them back for what follows, which saves the peer a wake-up. */
+  sendMore(socket: number, bytes: Buffer): number
   /** Reads without waiting for a lock of the file. Returns -1 when it would have to, and when the file system cannot do that. */
   readAtOnce(file: number, position: number, target: Buffer): number
   /** A second descriptor for the same socket, which child processes do not inherit; -1 when there is none. */
   duplicate(descriptor: number): number
   setBufferBytes(socket: number, buffer: 'send' | 'receive', bytes: number): void
+  /** Changes the congestion control of a socket. Returns false when the system refuses. */
+  useReno(socket: number): boolean
   readonly descriptorsMax: number
   /** Valid as long as `bytes` are referred to. */
   addressOf(bytes: Buffer): bigint
@@ -24,6 +28,7 @@ interface Libc {
   mmap(address: bigint, length: bigint, protection: number, flags: number, file: number, position: bigint): bigint
   mincore(address: bigint, length: bigint, pages: Buffer): number
   munmap(address: bigint, length: bigint): number
+  send(socket: number, bytes: Buffer, length: bigint, flags: number): bigint
   sendfile(socket: number, file: number, position: Buffer, length: bigint): bigint
   setsockopt(socket: number, level: number, name: number, value: Buffer, length: number): number
   syscall(number: bigint, file: bigint, vector: Buffer, count: bigint, low: bigint, high: bigint, flags: bigint): bigint
@@ -36,6 +41,7 @@ const SIGNATURES = {
   mmap: { arguments: ['u64', 'u64', 'i32', 'i32', 'i32', 'i64'], return: 'i64' },
   mincore: { arguments: ['u64', 'u64', 'pointer'], return: 'i32' },
   munmap: { arguments: ['u64', 'u64'], return: 'i32' },
+  send: { arguments: ['i32', 'pointer', 'u64', 'i32'], return: 'i64' },
   sendfile: { arguments: ['i32', 'i32', 'pointer', 'u64'], return: 'i64' },
   setsockopt: { arguments: ['i32', 'i32', 'i32', 'pointer', 'i32'], return: 'i32' },
   syscall: { arguments: ['i64', 'i64', 'pointer', 'i64', 'i64', 'i64', 'i64'], return: 'i64' }
@@ -49,6 +55,10 @@ const DESCRIPTOR_MIN = 3
 /** Older releases of musl have no function for it. */
 const SYS_PREADV2 = process.arch === 'x64' ? 327n : 286n
 const RWF_NOWAIT = 8n
+const MSG_NOSIGNAL = 0x4000
+const MSG_MORE = 0x8000
+const IPPROTO_TCP = 6
+const TCP_CONGESTION = 13
 const PROT_READ = 1
 const MAP_SHARED = 1
 const MAP_FAILED = -1n
@@ -133,6 +143,7 @@ function wrap(ffi: Ffi): LinuxCalls {
     duplicate: (descriptor) => libc.fcntl(descriptor, F_DUPFD_CLOEXEC, DESCRIPTOR_MIN),
     setBufferBytes: (socket, buffer, bytes) =>
       void libc.setsockopt(socket, SOL_SOCKET, BUFFER_OPTIONS[buffer], Buffer.from(Int32Array.of(bytes).buffer), 4),
+    useReno: (socket) => libc.setsockopt(socket, IPPROTO_TCP, TCP_CONGESTION, Buffer.from('reno'), 4) === 0,
     descriptorsMax: libc.getdtablesize(),
     addressOf: (bytes) => ffi.getRawPointer(bytes),
     bytesAt: (address, length) => ffi.toBuffer(address, length, false),
@@ -142,6 +153,8 @@ function wrap(ffi: Ffi): LinuxCalls {
         if (!arePagesCached(file, page, Math.min(end - page, PAGES_PER_CALL))) return false
       return true
     },
+    sendMore: (socket, bytes) =>
+      Math.max(0, Number(libc.send(socket, bytes, BigInt(bytes.length), MSG_MORE | MSG_NOSIGNAL))),
     sendfile(socket, file, position, length) {
       positionArgument.writeBigInt64LE(BigInt(position))
       return Math.max(0, Number(libc.sendfile(socket, file, positionArgument, BigInt(length))))

@@ -4,6 +4,7 @@ import type { ConnectOptions, Listener, ListenOptions, Logger, Network, Socket }
 import { nodeTimers } from './clock.ts'
 import { addresses, canonicalNames } from './dns.ts'
 import { listenLazily } from './lazy-listener.ts'
+import { endLocalPacing } from './local-pacing.ts'
 import { adopt, EndTurns, NodeSocket, ReadBuffers, SCRATCH_BYTES, SOCKET_OPTIONS, securedSocket } from './socket.ts'
 import { MovableSocket } from './threads/movable-socket.ts'
 import { NetworkThreads, type NetworkThreadsOptions } from './threads/network-threads.ts'
@@ -46,7 +47,9 @@ async function listen(
   if (threadLimits !== undefined) threads?.setLimits(threadLimits)
   const ends = new EndTurns()
   const onSocket = (socket: NodeSocket): void =>
-    onConnection(threads === undefined ? socket : new MovableSocket(socket, threads))
+    onConnection(
+      threads === undefined ? socket : new MovableSocket(socket, threads, () => endLocalPacing(socket, server))
+    )
   const onSecure = (secured: TLSSocket): void => onSocket(securedSocket(secured, scratch, ends))
   const elsewhere = threads && ((handshake: Handshake) => shakeHandsOnThread(threads, handshake, onConnection))
   // The module needs megabytes, so it is loaded only for listeners with TLS.
@@ -54,18 +57,18 @@ async function listen(
     tls === undefined
       ? undefined
       : (await import('./tls-server.ts')).tlsAcceptor(tls, { logger, onSecure, elsewhere, whenOpen, onTlsRefused })
-  return new Promise((resolve, reject) => {
-    const server = net.createServer(
-      { ...SOCKET_OPTIONS, pauseOnConnect: true, allowHalfOpen: acceptor !== undefined },
-      (accepted) => {
-        if (acceptor !== undefined) {
-          acceptor.accept(accepted)
-          return
-        }
-        const reads = new ReadBuffers(scratch)
-        onSocket(new NodeSocket(adopt(accepted, { ...SOCKET_OPTIONS, allowHalfOpen: true }, reads), reads, ends))
+  const server = net.createServer(
+    { ...SOCKET_OPTIONS, pauseOnConnect: true, allowHalfOpen: acceptor !== undefined },
+    (accepted) => {
+      if (acceptor !== undefined) {
+        acceptor.accept(accepted)
+        return
       }
-    )
+      const reads = new ReadBuffers(scratch)
+      onSocket(new NodeSocket(adopt(accepted, { ...SOCKET_OPTIONS, allowHalfOpen: true }, reads), reads, ends))
+    }
+  )
+  return new Promise((resolve, reject) => {
     server.once('error', reject)
     server.listen(
       { host: options.host === '' ? undefined : options.host, port: options.port, backlog: options.backlog },

@@ -7,6 +7,8 @@ import type { LinuxCalls } from './linux-calls.ts'
 
 /** How long regions keep a closed file open. Clients give up a request after this time, and a deleted file must free its space. */
 export const REGION_GRACE_MS = 30_000
+/** Pages that were cached this recently count as cached, so that one fetch asks the kernel once. */
+const CACHED_MS = 5
 
 export class NodePageCache implements PageCache {
   readonly calls: LinuxCalls
@@ -18,6 +20,7 @@ export class NodePageCache implements PageCache {
   #grace: NodeJS.Timeout | undefined
   /** The reads and pins, during which another thread uses the descriptor. */
   #reads = 0
+  readonly #cached = { start: 0, end: 0, untilMs: 0 }
   readonly #pins = new Set<() => void>()
 
   constructor(calls: LinuxCalls, fd: number, mayBlock = true) {
@@ -32,7 +35,15 @@ export class NodePageCache implements PageCache {
   }
 
   has(position: number, length: number): boolean {
-    return !this.#isClosed && this.calls.isCached(this.fd, position, length)
+    if (this.#isClosed) return false
+    const cached = this.#cached
+    const nowMs = performance.now()
+    if (nowMs < cached.untilMs && position >= cached.start && position + length <= cached.end) return true
+    if (!this.calls.isCached(this.fd, position, length)) return false
+    cached.start = position
+    cached.end = position + length
+    cached.untilMs = nowMs + CACHED_MS
+    return true
   }
 
   peek(position: number, target: Buffer): boolean {

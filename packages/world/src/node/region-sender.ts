@@ -74,17 +74,30 @@ export class RegionSender {
 
   #writeBuffers(): void {
     this.#socket.cork()
-    for (; this.#next < this.#chunks.length && !isRegion(this.#chunks[this.#next]); this.#next++) {
-      const buffer = this.#chunks[this.#next] as Buffer
+    while (this.#next < this.#chunks.length && !isRegion(this.#chunks[this.#next])) {
+      const buffer = this.#chunks[this.#next++] as Buffer
       this.queuedBytes -= buffer.length
-      this.#socket.write(buffer, this.#continue)
+      const sent = this.#sendAsHead(buffer)
+      if (sent === 0 || sent < buffer.length) this.#socket.write(buffer.subarray(sent), this.#continue)
     }
     this.#socket.uncork()
   }
 
+  /** Lets the bytes before a region share its first packet. Returns the number that the kernel has taken. */
+  #sendAsHead(buffer: Buffer): number {
+    const following = this.#chunks.at(this.#next)
+    if (following === undefined || !isRegion(following) || following.length === 0) return 0
+    return this.#socket.writableLength > 0 ? 0 : following.file.calls.sendMore(this.#descriptor, buffer)
+  }
+
+  /** -1 after the close. */
+  get #descriptor(): number {
+    return (this.#socket as unknown as { _handle: { fd: number } | null })._handle?.fd ?? -1
+  }
+
   #sendPart(region: NodeFileRegion): void {
     const { file } = region
-    const descriptor = (this.#socket as unknown as { _handle: { fd: number } | null })._handle?.fd ?? -1
+    const descriptor = this.#descriptor
     if (!region.isReadable || descriptor < 0) {
       this.#fail()
       return

@@ -34,7 +34,7 @@ export class ReadBuffers implements ReadHook {
     this.#scratch = scratch
   }
 
-  readonly buffer = (): Buffer => this.handlers?.target?.() ?? this.#scratch
+  readonly buffer = (): Buffer => this.handlers?.target?.(true) ?? this.#scratch
 
   readonly callback = (bytes: number, buffer: Buffer): boolean => {
     const chunk = buffer.subarray(0, bytes)
@@ -65,7 +65,7 @@ export function securedSocket(secured: TLSSocket, scratch: Buffer, ends?: EndTur
 }
 
 /** -1 after the close. */
-export function socketDescriptor(socket: net.Socket): number {
+export function socketDescriptor(socket: net.Socket | net.Server): number {
   return (socket as unknown as { _handle: { fd: number } | null })._handle?.fd ?? -1
 }
 
@@ -145,6 +145,11 @@ export class NodeSocket implements Socket {
 
   get bufferedBytes(): number {
     return this.#socket.writableLength + (this.#sender?.queuedBytes ?? 0)
+  }
+
+  /** -1 after the close. */
+  get descriptor(): number {
+    return socketDescriptor(this.#socket)
   }
 
   /** The descriptor of an open socket without TLS that has nothing queued, which another thread could therefore take over. */

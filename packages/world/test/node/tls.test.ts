@@ -79,7 +79,9 @@ describe('TLS of the node network', () => {
     const options = { cert, key, clientAuth: 'none' } as const
     const listener = await network.listen({ host: '127.0.0.1', port: 0, tls: () => options }, (socket) =>
       socket.setHandlers({
-        target: () => (filled < sent.length ? received.subarray(filled, filled + 10_000) : undefined),
+        // TLS fills one buffer in several reads, so it must not ask for a buffer that is only valid for one.
+        target: (isForOneRead) =>
+          filled < sent.length && !isForOneRead ? received.subarray(filled, filled + 10_000) : undefined,
         onData(chunk) {
           if (chunk.buffer === received.buffer) inPlace += chunk.length
           filled += chunk.copy(received, filled)

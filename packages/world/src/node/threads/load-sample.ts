@@ -11,6 +11,8 @@ export interface LoadSample {
 }
 
 const UTILIZATION_MIN = 0.5
+/** With few cores, threads must not start before the event loop limits the throughput. */
+const UTILIZATION_MIN_WITH_FEW_CORES = 0.85
 /** With this many cores, a machine that is busy with threads would do less without them. */
 const AMPLE_CORES = 4
 const IDLE_TO_START = 0.75
@@ -18,8 +20,10 @@ const IDLE_TO_STAY = 0.25
 const TICK_MS = 10
 
 export function needsThreads({ coreCount, loop, threads, idle }: LoadSample): boolean {
-  if (loop + threads < UTILIZATION_MIN) return false
-  return coreCount >= AMPLE_CORES || idle >= (threads >= IDLE_TO_STAY ? IDLE_TO_STAY : IDLE_TO_START)
+  if (coreCount >= AMPLE_CORES) return loop + threads >= UTILIZATION_MIN
+  return (
+    loop + threads >= UTILIZATION_MIN_WITH_FEW_CORES && idle >= (threads >= IDLE_TO_STAY ? IDLE_TO_STAY : IDLE_TO_START)
+  )
 }
 
 /** Leaves out the time in which the event loop waits for a core. Node 22 has the call from 22.19 on. */

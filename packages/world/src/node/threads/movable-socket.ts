@@ -1,6 +1,7 @@
 // An accepted socket that measures its traffic and, without TLS, moves between the event loop and a network thread. Only one side reads
 // and writes at a time: it leaves the event loop inside a read, with nothing queued, and returns when the thread has handed over all.
 import type { FileRegion, Socket, SocketHandlers } from '../../ports.ts'
+import { PACED_BYTES_MIN } from '../local-pacing.ts'
 import { NodeSocket } from '../socket.ts'
 import type { NetworkThreads } from './network-threads.ts'
 import { ThreadSocket } from './thread-socket.ts'
@@ -23,10 +24,13 @@ export class MovableSocket implements Socket {
   #current: NodeSocket | ThreadSocket
   #handlers: SocketHandlers | undefined
   #isPaused = false
+  #onLargeWrite: (() => void) | undefined
   #wantsThread: boolean
   #sample = { startMs: performance.now(), bytes: 0, count: 0 }
 
-  constructor(home: NodeSocket | ThreadSocket, threads: NetworkThreads) {
+  /** `onLargeWrite` is called once, before the first write that the kernel may pace. */
+  constructor(home: NodeSocket | ThreadSocket, threads: NetworkThreads, onLargeWrite?: () => void) {
+    this.#onLargeWrite = onLargeWrite
     this.#home = home
     this.#current = home
     this.#threads = threads
@@ -53,6 +57,10 @@ export class MovableSocket implements Socket {
     let bytes = 0
     for (const chunk of chunks) bytes += chunk.length
     this.#count(bytes)
+    if (bytes >= PACED_BYTES_MIN) {
+      this.#onLargeWrite?.()
+      this.#onLargeWrite = undefined
+    }
     return this.#current.write(chunks)
   }
 
@@ -83,7 +91,7 @@ export class MovableSocket implements Socket {
     const { target, onFrame } = handlers
     return {
       // The event loop keeps the buffer for its next read. After a move that read comes much later, when the buffer has another use.
-      target: target && (() => (this.#current === socket ? target() : undefined)),
+      target: target && ((isForOneRead) => (this.#current === socket ? target(isForOneRead) : undefined)),
       onData: (chunk) => {
         if (this.#current !== socket) {
           this.destroy(new Error('two threads have read from one socket'))
@@ -114,7 +122,7 @@ export class MovableSocket implements Socket {
     const isHeavy = nowMs - sample.startMs <= SAMPLE_MS_MAX && sample.bytes >= sample.count * AVERAGE_BYTES_MIN
     if (isHeavy) this.#threads.countLoad(sample.bytes, nowMs)
     if (isHeavy && this.#current instanceof ThreadSocket) this.#current.heavyAtMs = nowMs
-    this.#wantsThread = isHeavy || this.#threads.takesAll
+    this.#wantsThread = (isHeavy && this.#threads.hasThreads) || this.#threads.takesAll
     sample.startMs = nowMs
     sample.bytes = 0
     sample.count = 0

@@ -3,6 +3,7 @@ import * as fs from 'node:fs'
 import type { EventLoopUtilization } from 'node:perf_hooks'
 import type { Worker } from 'node:worker_threads'
 import type { LinuxCalls } from '../linux-calls.ts'
+import { loopWrites } from '../loop-writes.ts'
 import type { Addresses } from '../socket.ts'
 import { type Command, Outbox, POOLED_BYTES_MIN, type ThreadData, type ThreadEvent } from './messages.ts'
 import type { NetworkThreads } from './network-threads.ts'
@@ -37,6 +38,7 @@ export class NetworkThread {
       resourceLimits,
       trackUnmanagedFds: false
     })
+    loopWrites.networkThreadCount++
     this.outbox = new Outbox(this.#worker)
     let failure: unknown
     this.#worker.on('message', (events: readonly ThreadEvent[]) => {
@@ -99,6 +101,7 @@ export class NetworkThread {
   }
 
   #onExit(failure: unknown): void {
+    loopWrites.networkThreadCount--
     const { state } = this
     this.state = 'ended'
     if (state !== 'ended') this.threads.onDied(this, failure)

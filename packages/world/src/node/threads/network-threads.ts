@@ -61,6 +61,10 @@ export class NetworkThreads {
     return id
   }
 
+  get hasThreads(): boolean {
+    return this.#threads.length > 0
+  }
+
   /** True when all connections use threads, whatever their traffic. */
   get takesAll(): boolean {
     return this.#limits().startBytesPerSecond === 0

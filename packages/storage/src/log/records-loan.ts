@@ -1,0 +1,26 @@
+import { assert } from '@odradek/base'
+
+/**
+ * The memory of a request or response, which its owner lends to the logs that it appends to. A log without readers of its tail writes from
+ * that memory instead of a copy. After a failed or dropped write the loan never ends, and the memory is collected as garbage.
+ */
+export class RecordsLoan {
+  readonly #onEnd: () => void
+  /** The owner is one of them. */
+  #holders = 1
+
+  constructor(onEnd: () => void) {
+    this.#onEnd = onEnd
+  }
+
+  hold(): void {
+    assert(this.#holders++ > 0, 'records are borrowed only before their loan ends')
+  }
+
+  /** Called by the owner after its appends, and once for each `hold`. Returns true when the loan has ended. */
+  release(): boolean {
+    if (--this.#holders > 0) return false
+    this.#onEnd()
+    return true
+  }
+}
