@@ -5,24 +5,34 @@ import { join } from 'node:path'
 
 const METHOD = /^ {2}(?:(?:static|override|async|get|set) )*\*?([a-zA-Z]\w*)(?:<.*>)?\(/
 const KEYWORDS = new Set(['constructor', 'if', 'for', 'while', 'switch', 'super'])
-/** These classes have the methods of Kafka Streams, for programs that are ported from Java. */
-const JAVA_INTERFACE =
-  /^packages\/streams\/src\/(testing\/|dsl\/(java-names|k-table|windows)|queries\/queries|state\/state-store|topology\/topology\.)/
+/** Users call the methods of these classes, so a test counts as their caller. Elsewhere a method that only tests call is dead. */
+const LIBRARIES = /^packages\/(client|streams|kafkajs|embedded|schema-registry|opentelemetry|testkit|world\/src\/sim)\//
+const TESTS = /(^|\/)test\/|^scripts\/mutants\//
 
 /** `texts` has the contents of all files by their paths. Returns `path: method` for the classes in the sources of packages. */
 export function findUnusedMethods(texts: ReadonlyMap<string, string>): string[] {
   const methods = [...texts]
-    .filter(
-      ([file]) => /^packages\/[^/]+\/src\//.test(file) && !file.includes('/generated/') && !JAVA_INTERFACE.test(file)
-    )
+    .filter(([file]) => /^packages\/[^/]+\/src\//.test(file) && !file.includes('/generated/'))
     .flatMap(([file, text]) => declaredMethods(text).map((name) => ({ file, name })))
-  const uses = new Map(methods.map(({ name }) => [name, 0]))
-  for (const { name } of methods) uses.set(name, (uses.get(name) as number) - 1)
-  for (const text of texts.values())
-    for (const word of text.match(/[a-zA-Z]\w*/g) ?? [])
-      if (uses.has(word)) uses.set(word, (uses.get(word) as number) + 1)
-  return [...new Set(methods.filter(({ name }) => uses.get(name) === 0).map(({ file, name }) => `${file}: ${name}`))]
+  const uses = new Map(methods.map(({ name }) => [name, { product: 0, tests: 0 }]))
+  const count = (name: string, where: 'product' | 'tests', by: number): void => {
+    const found = uses.get(name)
+    if (found !== undefined) found[where] += by
+  }
+  for (const { name } of methods) count(name, 'product', -1)
+  for (const [file, text] of texts) {
+    const where = TESTS.test(file) ? 'tests' : 'product'
+    for (const word of text.match(/[a-zA-Z]\w*/g) ?? []) count(word, where, 1)
+  }
+  const unused = methods.filter(({ file, name }) => {
+    const { product = 0, tests = 0 } = uses.get(name) ?? {}
+    return product === 0 && (tests === 0 || !(LIBRARIES.test(file) || isProbe(texts.get(file) ?? '', name)))
+  })
+  return [...new Set(unused.map(({ file, name }) => `${file}: ${name}`))]
 }
+
+/** A getter lets a test look at the state, and cannot be an action that the product has forgotten to take. */
+const isProbe = (text: string, name: string): boolean => text.includes(`  get ${name}(`)
 
 /** Relies on the formatter: a class begins and ends at the start of a line. */
 function declaredMethods(text: string): string[] {
@@ -32,7 +42,7 @@ function declaredMethods(text: string): string[] {
     .filter((name) => !KEYWORDS.has(name))
 }
 
-/** A test or a page counts as a user, because users call the methods of the libraries. */
+/** A page counts as a caller, because it offers the method to users. */
 export function readProject(root: string): Map<string, string> {
   const files = globSync(['{packages,test,bench,scripts,examples}/**/*.{ts,mjs}', 'docs/**/*.md'], {
     cwd: root,

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { findUnusedMethods, readProject } from '../../scripts/check/unused-methods.ts'
 
-test('every public method of a class is named by code, a test or a page', () => {
+test('every public method of a class is named by code or a page, or by a test of a library', () => {
   assert.deepEqual(findUnusedMethods(readProject(join(import.meta.dirname, '../..'))), [])
 })
 
@@ -11,4 +11,16 @@ test('a method without a caller is found', () => {
   const source = 'export class A {\n  called(): void {}\n  async forgotten<T>(): Promise<T> {}\n  #own() {}\n}\n'
   const texts = new Map(Object.entries({ 'packages/a/src/a.ts': source, 'packages/b/src/b.ts': 'a.called()' }))
   assert.deepEqual(findUnusedMethods(texts), ['packages/a/src/a.ts: forgotten'])
+})
+
+test('a test counts as the caller of a getter and of a method of a library, and of no other method', () => {
+  const source = 'export class A {\n  fence(): void {}\n  get size(): number {}\n}\n'
+  const unusedIn = (name: string) =>
+    findUnusedMethods(
+      new Map([
+        [`packages/${name}/src/a.ts`, source],
+        [`packages/${name}/test/a.test.ts`, 'a.fence(a.size)']
+      ])
+    )
+  assert.deepEqual([unusedIn('broker'), unusedIn('client')], [['packages/broker/src/a.ts: fence'], []])
 })

@@ -79,7 +79,6 @@ class SegmentList {
 export class RemoteLogMetadataCache {
   readonly topicIdPartition: TopicIdPartition
   readonly #byId = new Map<Uuid, Entry>()
-  readonly #highestOffsets = new Map<number, number>()
   #list = new SegmentList()
   #finishedBytes = 0
   #finishedCount = 0
@@ -108,7 +107,6 @@ export class RemoteLogMetadataCache {
     if (record.type === 'update') return this.#replayUpdate(record)
     if (record.state !== 'DELETE_PARTITION_FINISHED') return undefined
     this.#byId.clear()
-    this.#highestOffsets.clear()
     this.#list = new SegmentList()
     this.#finishedBytes = 0
     this.#finishedCount = 0
@@ -139,11 +137,6 @@ export class RemoteLogMetadataCache {
     return this.#list.find(offset, accepts)
   }
 
-  /** The highest offset of the epoch that was ever copied, also if its segment has been deleted since. */
-  highestOffsetForEpoch(leaderEpoch: number): number | undefined {
-    return this.#highestOffsets.get(leaderEpoch)
-  }
-
   #replaySegment(record: RemoteSegment): string | undefined {
     if (record.state !== 'COPY_SEGMENT_STARTED') return `segment ${record.segmentId} cannot begin in ${record.state}`
     const known = this.segment(record.segmentId)
@@ -172,18 +165,10 @@ export class RemoteLogMetadataCache {
     const change = Number(state === 'COPY_SEGMENT_FINISHED') - Number(before.state === 'COPY_SEGMENT_FINISHED')
     this.#finishedCount += change
     this.#finishedBytes += change * before.sizeInBytes
-    if (state === 'COPY_SEGMENT_FINISHED') this.#raiseHighestOffsets(before)
     if (state === 'DELETE_SEGMENT_FINISHED') {
       this.#byId.delete(segmentId)
       this.#list.onDeleted()
     }
     return undefined
-  }
-
-  #raiseHighestOffsets({ leaderEpochs, endOffset }: RemoteSegment): void {
-    leaderEpochs.forEach(({ leaderEpoch }, index) => {
-      const last = index + 1 < leaderEpochs.length ? leaderEpochs[index + 1].startOffset - 1 : endOffset
-      this.#highestOffsets.set(leaderEpoch, Math.max(last, this.#highestOffsets.get(leaderEpoch) ?? last))
-    })
   }
 }

@@ -94,7 +94,7 @@ function drawSegment(prng: Prng): RemoteSegment {
 const epochAt = ({ leaderEpochs, endOffset }: RemoteSegment, offset: number) =>
   offset > endOffset ? undefined : leaderEpochs.findLast((entry) => entry.startOffset <= offset)?.leaderEpoch
 
-function checkAgainstModel(cache: RemoteLogMetadataCache, all: RemoteSegment[], everFinished: RemoteSegment[]): void {
+function checkAgainstModel(cache: RemoteLogMetadataCache, all: RemoteSegment[]): void {
   const live = all.filter(({ state }) => state !== 'DELETE_SEGMENT_FINISHED')
   const sorted = live.toSorted((a, b) => a.startOffset - b.startOffset)
   const finished = sorted.filter(({ state }) => state === 'COPY_SEGMENT_FINISHED')
@@ -106,10 +106,6 @@ function checkAgainstModel(cache: RemoteLogMetadataCache, all: RemoteSegment[], 
   )
   for (let leaderEpoch = 0; leaderEpoch < EPOCHS; leaderEpoch++) {
     const has = (offset: number) => (candidate: RemoteSegment) => epochAt(candidate, offset) === leaderEpoch
-    assert.equal(
-      cache.highestOffsetForEpoch(leaderEpoch),
-      offsets.findLast((offset) => everFinished.some(has(offset)))
-    )
     assert.equal(cache.segments(leaderEpoch).length, live.filter((one) => offsets.some((at) => has(at)(one))).length)
     for (const offset of offsets)
       assert.equal(cache.segmentAt({ leaderEpoch, offset })?.segmentId, finished.find(has(offset))?.segmentId)
@@ -127,7 +123,6 @@ test('the cache equals a plain model after any records', () => {
     const prng = createPrng(seed)
     const cache = new RemoteLogMetadataCache(topicIdPartition)
     const all: RemoteSegment[] = []
-    const everFinished: RemoteSegment[] = []
     for (let step = 1; step <= 200; step++) {
       const index = prng.below(all.length + 1)
       const known = all.at(index)
@@ -142,14 +137,13 @@ test('the cache equals a plain model after any records', () => {
         const isAllowed = allowed.includes(`${segmentStates.indexOf(known.state)}>${to}`)
         assert.equal(cache.replay(update(known, segmentStates[to])) === undefined, isAllowed)
         if (isAllowed) all[index] = { ...known, customMetadata, state: segmentStates[to] }
-        if (isAllowed && to === 1) everFinished.push(known)
       }
-      if (step % 10 === 0) checkAgainstModel(cache, all, everFinished)
+      if (step % 10 === 0) checkAgainstModel(cache, all)
     }
     cache.replay({ ...event, type: 'partitionDelete', state: 'DELETE_PARTITION_STARTED' })
     assert.notEqual(cache.replay({ ...drawSegment(prng), state: 'COPY_SEGMENT_FINISHED' }), undefined)
-    checkAgainstModel(cache, all, everFinished)
+    checkAgainstModel(cache, all)
     cache.replay({ ...event, type: 'partitionDelete', state: 'DELETE_PARTITION_FINISHED' })
-    checkAgainstModel(cache, [], [])
+    checkAgainstModel(cache, [])
   }
 })

@@ -131,7 +131,7 @@ test('a log without an owner is set aside with its files', async () => {
   const log = await createLog(manager)
   append(log, batchOf(['kept']))
   await settle(log)
-  await manager.setAsideStray({ topic: 'topic', partition: 0 })
+  await manager.retire(log, 'stray')
   const [stray] = (await world.disk.readdir('/data')).filter((name) => name.endsWith('-stray'))
   assert.ok((await world.disk.readdir(`/data/${stray}`)).includes('00000000000000000000.log'))
   await manager.shutdown({ clean: true })

@@ -54,7 +54,7 @@ sweepSeeds(
   }
 )
 
-for (const departure of ['delete', 'setAsideStray', 'a crash after the deletion'] as const) {
+for (const departure of ['delete', 'stray', 'a crash after the deletion'] as const) {
   test(`checkpoints of a removed log do not affect the next one of its name (${departure})`, async () => {
     await simulate({ seed: departure }, async (sim) => {
       const node = sim.node('a')
@@ -67,7 +67,7 @@ for (const departure of ['delete', 'setAsideStray', 'a crash after the deletion'
       log.advanceLogStartOffset(90)
       manager.start()
       await sim.advance(6000)
-      if (departure === 'setAsideStray') await sim.complete(manager.setAsideStray(TP))
+      if (departure === 'stray') await sim.complete(manager.retire(log, 'stray'))
       else await sim.complete(manager.delete(TP))
       if (departure === 'a crash after the deletion') {
         node.crash('kill')
@@ -108,7 +108,7 @@ test('recovery truncates on the disk, not only in the page cache', async () => {
     append(log, batchOf(['kept']))
     append(log, batchOf(['damaged']))
     await sim.complete(log.flush())
-    const path = log.state.activeSegment.logPath(log.path)
+    const path = log.state.activeSegment.path(log.path, '.log')
     node.storage.flipBit(path, log.state.activeSegment.size - 3)
     node.crash('kill')
     const world = node.restart()
@@ -128,7 +128,7 @@ test('a truncation reaches the disk, not only the page cache', async () => {
     for (let i = 0; i < 4; i++) append(log, batchOf([`value-${i}`]))
     await sim.complete(log.flush())
     await sim.complete(log.truncateTo(2))
-    assert.deepEqual(node.storage.image.file(log.state.activeSegment.logPath(log.path)).unsynced, [])
+    assert.deepEqual(node.storage.image.file(log.state.activeSegment.path(log.path, '.log')).unsynced, [])
     await sim.complete(manager.shutdown({ clean: true }))
   })
 })
@@ -153,7 +153,7 @@ sweepSeeds(
     const later = random.pick(log.state.segments.filter(({ size }) => size > 0))
     await sim.run({ until: () => log.state.writtenOffset > later.baseOffset })
     const { image } = node.storage
-    const inode = image.file(later.logPath(log.path))
+    const inode = image.file(later.path(log.path, '.log'))
     image.sync(inode, inode.operations)
     image.syncFolder(log.path, image.nameMark())
     node.crash('power-loss')

@@ -189,7 +189,7 @@ test('damaged lengths in a segment end an earlier read before them, and a read f
     await settle(log)
     const bytes = Buffer.alloc(4)
     bytes.writeInt32BE(length)
-    const file = await world.disk.open(log.state.activeSegment.logPath(log.path), 'write')
+    const file = await world.disk.open(log.state.activeSegment.path(log.path, '.log'), 'write')
     await file.write(3 * batchOf(['value-0']).length + 8, [bytes])
     await file.close()
     log.tail.clear()

@@ -245,11 +245,6 @@ export class BrokerServer implements BrokerContext {
     return this.#node.listeners.responseMemory
   }
 
-  /** Reads replaced certificates for new connections at once; otherwise it takes up to a minute. */
-  async reloadCertificates(): Promise<void> {
-    await this.authentication.listeners.reload()
-  }
-
   controllerId(): number {
     return this.nodeId
   }

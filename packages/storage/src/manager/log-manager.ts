@@ -477,12 +477,6 @@ export class LogManager {
     if (log !== undefined) await this.retire(log, 'delete')
   }
 
-  /** Removes a log that no topic of the cluster owns, and keeps its files (`-stray`). */
-  async setAsideStray(topicPartition: TopicPartition): Promise<void> {
-    const log = this.get(topicPartition)
-    if (log !== undefined) await this.retire(log, 'stray')
-  }
-
   /**
    * Removes the log immediately. Returns the path of its renamed folder, which is deleted after file.delete.delay.ms, or kept for a stray
    * log.

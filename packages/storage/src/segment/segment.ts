@@ -3,7 +3,7 @@
 // ones change only by deletion, cleaning or truncation.
 
 import type { Disk } from '@odradek/world'
-import { INDEX_SUFFIX, LOG_SUFFIX, offsetName, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX } from '../directory/layout.ts'
+import { INDEX_SUFFIX, offsetName, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX } from '../directory/layout.ts'
 import type { LogFile } from './file-pool.ts'
 import { OFFSET_ENTRY_BYTES, OffsetIndex } from './offset-index.ts'
 import { TIME_ENTRY_BYTES, TimeIndex } from './time-index.ts'
@@ -210,10 +210,6 @@ export class Segment {
     this.abortedTxns = txns
     this.abortedTxnsSaved = txns.length
     this.abortedTxnsSynced = txns.length
-  }
-
-  logPath(directory: string): string {
-    return this.path(directory, LOG_SUFFIX)
   }
 }
 
