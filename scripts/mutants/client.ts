@@ -10,6 +10,13 @@ const producerFaults = 'test/client/producer-faults.sim.ts'
 
 export const clientMutants: readonly Mutant[] = [
   {
+    name: 'client: a commit continues after the program has begun to abort',
+    breaks: '–',
+    file: 'packages/client/src/producer/transactions.ts',
+    edits: [["if (this.#state !== 'committing')\n      throw", 'if (false)\n      throw']],
+    tests: ['packages/client/test/producer/transactions.test.ts']
+  },
+  {
     name: 'kafkajs: a message is resolved before its handler has run',
     breaks: '–',
     file: 'packages/kafkajs/src/consumer-runner.ts',

@@ -4,6 +4,7 @@
 // or abort. An error within a transaction makes it abortable: every method except abort throws that error. An error that shows another
 // producer with the same id, or that this one may not continue, is fatal: every method throws it from then on, and only a new producer
 // helps.
+import { assert } from '@odradek/base'
 import {
   AddOffsetsToTxnRequest,
   AddOffsetsToTxnResponse,
@@ -184,6 +185,9 @@ export class TransactionManager implements SenderTransactions {
       throw error
     }
     this.#throwIfFailed()
+    // A record was lost during the flush, and the program has already begun to abort.
+    if (this.#state !== 'committing')
+      throw this.#error === undefined ? stateError('The transaction was aborted') : this.#abortableError()
     await this.#end(true, options)
   }
 
@@ -362,6 +366,7 @@ export class TransactionManager implements SenderTransactions {
   }
 
   async #end(isCommit: boolean, options: CallOptions): Promise<void> {
+    assert(!isCommit || this.#error === undefined, 'a transaction that lacks a record or an offset is not committed')
     const needsEpoch =
       this.#needsEpoch || this.#identity.needsNewEpoch || (this.#error !== undefined && this.#canRaiseEpoch)
     try {

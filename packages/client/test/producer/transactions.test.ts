@@ -45,6 +45,18 @@ test('a transaction with a failed batch can only be aborted', async () => {
   await assert.rejects(manager.commit({}), /can only be aborted/)
 })
 
+test('a commit that waits for its records fails when one is lost and the program has begun to abort', async () => {
+  const { manager, requests } = await begin()
+  await manager.sendOffsets(OFFSETS, { groupId: 'g' }, {})
+  manager.beginCommit()
+  manager.batchFailed(new KafkaError(ErrorCode.MESSAGE_TOO_LARGE))
+  manager.beginAbort()
+  await assert.rejects(manager.commit({}), { code: 'MESSAGE_TOO_LARGE' })
+  assert.equal(requests.includes(EndTxnRequest), false)
+  await manager.abort({})
+  manager.begin()
+})
+
 test('a commit waits for offsets that the program has not awaited, and fails with them', async () => {
   const response = Promise.withResolvers<void>()
   const { manager, requests } = await begin((request) => request === TxnOffsetCommitRequest && response.promise)
