@@ -12,7 +12,7 @@ import {
   unframe,
   withSchemaIdHeader
 } from '@odradek/schema-registry'
-import { errorText } from './refusal.ts'
+import { Code, errorText } from './refusal.ts'
 import { splitSubject } from './subjects.ts'
 
 export interface BatchChecksOptions {
@@ -156,7 +156,7 @@ export class BatchChecks {
     const { registry, runLimited } = this.#options
     const key = `${id} ${subject === undefined ? '.' : splitSubject(subject).context}`
     const found = await registry.getById(id, { subject }).catch((error) => {
-      const isMissing = error instanceof RegistryError && error.errorCode === 40403
+      const isMissing = error instanceof RegistryError && error.errorCode === Code.SCHEMA_NOT_FOUND
       throw isMissing ? new InvalidRecord(`has the schema id ${id}, which is not registered`) : error
     })
     const known = this.#schemas.get(key)

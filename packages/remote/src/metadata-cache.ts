@@ -3,7 +3,9 @@
 // States change as in Apache Kafka, and a record that Kafka drops is dropped. Kafka's look-up sees one segment for each start offset; this
 // one sees every finished copy, so that a short copy of a former leader hides nothing of a longer one. Records of one leader epoch and
 // offset are the same in all copies.
+
 import type { Uuid } from '@odradek/base'
+import { assert } from '@odradek/base'
 import {
   epochRange,
   type RemoteLogMetadata,
@@ -165,6 +167,7 @@ export class RemoteLogMetadataCache {
     const change = Number(state === 'COPY_SEGMENT_FINISHED') - Number(before.state === 'COPY_SEGMENT_FINISHED')
     this.#finishedCount += change
     this.#finishedBytes += change * before.sizeInBytes
+    assert(this.#finishedCount >= 0 && this.#finishedCount <= this.#byId.size, 'each finished segment is counted once')
     if (state === 'DELETE_SEGMENT_FINISHED') {
       this.#byId.delete(segmentId)
       this.#list.onDeleted()

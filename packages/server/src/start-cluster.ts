@@ -113,12 +113,10 @@ class NodeProcess {
   #startedMs: number | undefined
   #isStopping = false
   #isRestarted = false
-  #fail!: (isUp: false) => void
+  readonly #failure = Promise.withResolvers<false>()
   hasFailed = false
   /** Resolves when the broker ends during its start. */
-  readonly whenFailed = new Promise<false>((resolve) => {
-    this.#fail = resolve
-  })
+  readonly whenFailed = this.#failure.promise
 
   constructor(nodeId: number, task: NodeTask) {
     this.#nodeId = nodeId
@@ -182,7 +180,7 @@ class NodeProcess {
       this.#log(
         `has ended (${how}) during its ${this.#isRestarted ? 'restart and stays down: the others continue without it' : 'start'}`
       )
-      this.#fail(false)
+      this.#failure.resolve(false)
     } else if (this.#task.isEphemeral)
       this.#log(`has ended (${how}), and its data was in its memory: the others continue without it`)
     else if (performance.now() - this.#startedMs < LIFE_MIN_MS)

@@ -6,7 +6,7 @@
 // WAITING_MAX wait behind them. Nothing is sent while the kernel's buffer is full or the broker throttles the client (KIP-219). Requests
 // of one turn of the event loop are sent as one vectored write. Each connection has one timer. Buffers of a request body are written
 // without a copy: the connection owns them until the promise of the request settles.
-import { type BufferPool, errorText, OdradekError } from '@odradek/base'
+import { assert, type BufferPool, errorText, OdradekError } from '@odradek/base'
 import {
   ApiKey,
   ApiVersionsRequest,
@@ -250,11 +250,20 @@ export class ClientConnection {
       return Promise.reject(error)
     }
     const decodeResponse: Decode = (frame, offset) => {
-      options.onBorrowed?.(() => this.#reader.recycle(frame))
+      options.onBorrowed?.(this.#lend(frame))
       return response.decodeAt(frame, offset, version).value
     }
     const decode = options.expectsResponse === false ? undefined : decodeResponse
     return this.#enqueue(request, body, version, decode, options) as Promise<R | undefined>
+  }
+
+  #lend(frame: Buffer): () => void {
+    let isLent = true
+    return () => {
+      assert(isLent, 'a buffer is given back once, because it may already contain another response')
+      isLent = false
+      this.#reader.recycle(frame)
+    }
   }
 
   /** Called once when the connection closes, in the same turn; immediately when it is already closed. */

@@ -132,7 +132,7 @@ export class MemoryBudget {
     this.#wake()
   }
 
-  /** While bytes are pinned, room will become free without an exemption, which would only increase the total. */
+  /** No holder may exceed the budget while bytes are pinned: their release makes room by itself. */
   get #mayExempt(): boolean {
     return this.#exempt === undefined && this.#pinnedBytes === 0
   }

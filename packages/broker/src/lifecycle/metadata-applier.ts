@@ -78,10 +78,7 @@ export class MetadataApplier {
   }
 
   onImage(delta: MetadataDelta, image: MetadataImage): void {
-    let resolveInForce!: () => void
-    const inForce = new Promise<void>((resolve) => {
-      resolveInForce = resolve
-    })
+    const { promise: inForce, resolve: resolveInForce } = Promise.withResolvers<void>()
     let partitions = 0
     for (const { changedPartitions } of delta.changedTopics.values()) partitions += changedPartitions.size
     const done = (this.#last?.done ?? Promise.resolve())

@@ -5,6 +5,7 @@
 // outstanding batches are numbered from 0 again. An idempotent producer increases its epoch itself; a transactional one gets it from the
 // coordinator (transactions.ts).
 
+import { assert } from '@odradek/base'
 import { partitionKey } from '../types.ts'
 import type { PartitionQueue } from './partition-queue.ts'
 import { addSequence, type ProducerBatch, type ProducerIdentity } from './producer-batch.ts'
@@ -48,7 +49,8 @@ export class IdentityKeeper {
   /** Gives the batch its sequence before it is sent for the first time. */
   assign(queue: PartitionQueue, batch: ProducerBatch): void {
     if (batch.hasSequence) return
-    const current = this.current as ProducerIdentity
+    const { current } = this
+    assert(current !== undefined, 'a batch gets its sequence only when it may be sent')
     if (queue.identity === undefined) this.#recall(queue)
     if (queue.identity !== current) this.#restart(queue)
     batch.setSequence(current, queue.nextSequence)
