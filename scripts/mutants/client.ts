@@ -282,7 +282,7 @@ export const clientMutants: readonly Mutant[] = [
     name: 'the client sends copies of a batch without their sequence',
     breaks: 'P1',
     file: `${producer}/identity.ts`,
-    edits: [['    if (batch.hasSequence) return\n    const current', '    const current']],
+    edits: [['    if (batch.hasSequence) return\n    const { current }', '    const { current }']],
     tests: [producerFaults, 'packages/client/test/producer/producer.sim.ts']
   },
   {

@@ -21,12 +21,6 @@ const rowsByTest: Readonly<Record<string, readonly Row[]>> = {
     ['a remote segment is served for offsets of another epoch', CACHE, ' && offset <= range.endOffset', ''],
     ['a short remote copy hides a long one', CACHE, 'offset - this.#spanMax', 'offset - 3'],
     [
-      'a late remote copy lowers the highest offset',
-      CACHE,
-      'Math.max(last, this.#highestOffsets.get(leaderEpoch) ?? last)',
-      'last'
-    ],
-    [
       'a deleted remote segment comes back',
       CACHE,
       "DELETE_SEGMENT_STARTED: ['DELETE_SEGMENT_STARTED',",

@@ -12,6 +12,14 @@ function bug(name: string, file: string, test: string, edit: readonly [find: str
 }
 
 export const streamsMutants: readonly Mutant[] = [
+  bug('Streams: a result that suppress has emitted stays in its changelog', 'state/suppress-buffer.ts', 'cache', [
+    'if (indexed === undefined) yield this.#context.log(fromLatin1(text), null, null)',
+    'if (indexed === undefined) yield'
+  ]),
+  bug('Streams: suppress restores a result that it has emitted', 'state/suppress-buffer.ts', 'cache', [
+    ' else if (known !== undefined) this.#delete(text, known)',
+    ''
+  ]),
   {
     name: 'Streams: a global store continues in a topic that was created again',
     breaks: 'Streams',

@@ -1,5 +1,6 @@
 // Stores that hold their changes back until the commit. cached-changes.json has the output of Java's TopologyTestDriver 4.3.1 with its default cache for the
 // same topologies and records: time of the input, topic, key, value, timestamp and headers of each record that came out.
+
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,6 +10,9 @@ import { StreamsBuilder } from '../src/dsl/streams-builder.ts'
 import { SessionWindows, SlidingWindows, TimeWindows, type Windowed } from '../src/dsl/windows.ts'
 import { Origin } from '../src/processor/record.ts'
 import { ChangeCache, type HeldChange } from '../src/state/change-cache.ts'
+import { MemoryBytes } from '../src/state/sorted-bytes.ts'
+import type { ChangelogRecord } from '../src/state/state-store.ts'
+import { SuppressBuffer } from '../src/state/suppress-buffer.ts'
 import { TopologyTestDriver } from '../src/testing/topology-test-driver.ts'
 
 const text = { key: string(), value: string() }
@@ -210,4 +214,32 @@ test('cached changes are forwarded early when one record fills the cache twice',
     gone.map(([key]) => key),
     ['a', 'b', 'c']
   )
+})
+
+test('the changelog of suppress restores only the results that were not emitted', () => {
+  const changelog: ChangelogRecord[] = []
+  const log = (key: Buffer, value: Buffer | null, _: unknown, headers = []) =>
+    changelog.push({ key, value, timestamp: 0, headers })
+  const [first, restored] = [0, 1].map(() => {
+    const buffer = new SuppressBuffer<string, string>('s', text)
+    buffer.init({ serdes: {}, changelogTopic: 's', log, open: () => new MemoryBytes() } as never)
+    return buffer
+  })
+  const release = (buffer: typeof first, untilTime: number): string[] => {
+    const keys: string[] = []
+    Array.from(
+      buffer.takeWhile(
+        (time) => time <= untilTime,
+        (key) => void keys.push(key)
+      )
+    )
+    Array.from(buffer.logChanges())
+    return keys
+  }
+  const context = { topic: 'in', partition: 0, offset: 0, timestamp: 0, headers: [] }
+  for (const [time, key] of ['emitted', 'waiting'].entries())
+    first.put(time, key, { newValue: 'v', oldValue: null, isLatest: true }, context)
+  assert.deepEqual([release(first, -1), release(first, 0)], [[], ['emitted']])
+  for (const record of changelog) restored.restore(record)
+  assert.deepEqual(release(restored, 1), ['waiting'])
 })
