@@ -113,12 +113,13 @@ test('another broker leads while the disk of the leader stalls, and both have th
       now: Date.now()
     }).errorCode
   await until(() => partitionOf(2)?.isLeader === true && partitionOf(3) !== undefined)
+  const oldClient = await cluster.connect(2)
   assert.equal(append(2), 0)
   await until(() => partitionOf(3)?.isLeader === true)
   assert.equal(append(3), 0)
   const askMetadata = async () => (await cluster.connect(2)).call(MetadataRequest, MetadataResponse, 12, { topics: [] })
   const isStalled = () => cluster.nodes.get(2)?.server.logs.liveDirectories[0].isStalled === true
-  await until(isStalled)
+  await until(() => isStalled() && oldClient.isClosed)
   await assert.rejects(askMetadata(), 'the directory has the metadata log too, so the metadata may be stale')
   gate.resolve()
   await until(() => partitionOf(3)?.isr.length === 2)

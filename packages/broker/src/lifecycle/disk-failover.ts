@@ -35,6 +35,7 @@ export interface DiskFailoverOptions {
   readonly replicas: ReplicaManager
   readonly assignments: DirectoryAssignments
   readonly image: () => MetadataImage
+  readonly onChecked: () => void
   /** Undefined until the broker replicates. */
   readonly fetchers: Pick<ReplicaFetchers, 'all'>
 }
@@ -118,6 +119,7 @@ export class DiskFailover {
   #checkDisks(): void {
     const { world, config } = this.#options
     this.#watchdog.check()
+    this.#options.onChecked()
     this.#checkTimer?.cancel()
     if (this.#isClosed) return
     this.#checkTimer = world.timers.schedule(1.5 * config.get('broker.heartbeat.interval.ms'), () => this.#checkDisks())

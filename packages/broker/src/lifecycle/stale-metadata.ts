@@ -1,5 +1,5 @@
 // A broker whose metadata log hangs is fenced and cannot learn that. It would go on naming itself as leader and coordinator, and clients
-// would go on asking it. A closed connection makes them ask another broker.
+// would go on asking it. It closes their connections at each check of the disks, and when they ask, so that they turn to another broker.
 import { isActive } from '@odradek/metadata'
 import type { LogManager } from '@odradek/storage'
 import type { ClusterView } from '../cluster/cluster-view.ts'
@@ -13,7 +13,7 @@ export function unlessMetadataHangs<B extends Broker, Q, R>(handle: Handle<B, Q,
   return (broker, request, context) => (isMetadataStale(broker) ? CLOSE_CONNECTION : handle(broker, request, context))
 }
 
-function isMetadataStale({ logs, config, image, nodeId }: Broker): boolean {
+export function isMetadataStale({ logs, config, image, nodeId }: Broker): boolean {
   const directory = logs.metadataDirectory ?? logs.liveDirectories.find(({ path }) => path === config.metadataLogDir)
   return directory?.isStalled === true && image.brokers.values().some((other) => other.id !== nodeId && isActive(other))
 }

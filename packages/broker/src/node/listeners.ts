@@ -234,6 +234,13 @@ export class Listeners {
     await Promise.all(Array.from(this.#servers.values(), (server) => server.close(CLOSE_GRACE_MS)))
   }
 
+  /** Closes all connections of the broker's listeners, which go on accepting new ones. */
+  disconnectClients(): void {
+    for (const [name, { connections }] of this.#servers)
+      if (!this.#config.controllerListenerNames.includes(name))
+        for (const connection of [...connections]) connection.destroy()
+  }
+
   async closeBrokers(): Promise<void> {
     this.#isClosed = true
     await this.#changes

@@ -13,6 +13,7 @@ import { DiskFailover } from '../lifecycle/disk-failover.ts'
 import { reportLostReplicas } from '../lifecycle/lost-replicas.ts'
 import { MetadataApplier } from '../lifecycle/metadata-applier.ts'
 import { logOwnersFrom, PartitionLogs } from '../lifecycle/partition-logs.ts'
+import { isMetadataStale } from '../lifecycle/stale-metadata.ts'
 import type { RemoteLogManager } from '../remote/remote-log-manager.ts'
 import { Replication } from '../replica/replication.ts'
 import { Scrubber } from '../replica/scrubber.ts'
@@ -66,6 +67,8 @@ export class Membership {
       replicas,
       assignments: this.assignments,
       image: () => metadata.image,
+      onChecked: () =>
+        isMetadataStale({ logs, config, nodeId, image: metadata.image }) && listeners.disconnectClients(),
       fetchers: this.replication.fetchers
     })
     const onMisplaced = () => this.#failover.reviewSoon()
