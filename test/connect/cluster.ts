@@ -68,6 +68,12 @@ export class TestCluster implements AsyncDisposable {
     return new TestCluster(broker.bootstrapServers, folder, options, () => broker.stop())
   }
 
+  /** On brokers that the caller stops. */
+  static async on(bootstrapServers: string, worker: Record<string, string>): Promise<TestCluster> {
+    const folder = await mkdtemp(join(tmpdir(), 'odradek-connect-'))
+    return new TestCluster(bootstrapServers, folder, { worker }, async () => undefined)
+  }
+
   private constructor(
     bootstrapServers: string,
     folder: string,

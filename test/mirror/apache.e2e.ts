@@ -11,6 +11,7 @@ import { eventually } from '../connect/worker.ts'
 import { startBroker } from '../interop/support/brokers.ts'
 import { connectClassPath, toolchain } from '../interop/support/toolchains.ts'
 import { quiet, read } from './clusters.ts'
+import { firstContact } from './first-contact.ts'
 
 const OWN_TOPICS = ['checkpoints.topic', 'offset-syncs.topic', 'offset.storage', 'status.storage', 'config.storage']
 /** Records below this offset are deleted before they are copied, so that the offsets of a topic and its copy differ. */
@@ -21,6 +22,9 @@ test("both kinds of MirrorMaker continue each other's copies and translations, b
   const classPath = toolchain(t, 'Java with Maven', connectClassPath)
   if (classPath === undefined) return
   await using apache = await startBroker({ kind: 'apache', overrides: { 'group.initial.rebalance.delay.ms': '0' } })
+  await t.test('Connect, MirrorMaker, Streams, the console and the commands start on an empty Apache Kafka', () =>
+    firstContact(apache.bootstrapServers)
+  )
   await using odradek = await startKafka()
   await using a = new Kafka({ brokers: apache.bootstrapServers })
   await using o = new Kafka({ brokers: odradek.bootstrapServers })
@@ -30,6 +34,7 @@ test("both kinds of MirrorMaker continue each other's copies and translations, b
   ]
   const common = {
     clusters: 'a,o',
+    topics: '.*orders',
     'a.bootstrap.servers': apache.bootstrapServers,
     'o.bootstrap.servers': odradek.bootstrapServers,
     'a.plugin.discovery': 'service_load',

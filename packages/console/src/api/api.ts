@@ -1,7 +1,7 @@
 // The HTTP interface: JSON in and out, and events for new records. `openApi` describes it from the same table.
 import type { OdradekError } from '@odradek/base'
 import { examineCluster, examineGroup } from '../checkup/checkup.ts'
-import { parseAcl, readAccess, removeUser, setPassword, setQuota } from '../cluster/access.ts'
+import { createAcl, deleteAcl, parseAcl, readAccess, removeUser, setPassword, setQuota } from '../cluster/access.ts'
 import { planReset, reset, sendCopy, sendRecord } from '../cluster/actions.ts'
 import { readBroker, readCluster } from '../cluster/cluster.ts'
 import { replay, replayAll, skipRecord } from '../cluster/dead-letters.ts'
@@ -458,7 +458,7 @@ export const apiRoutes: readonly ApiRoute[] = [
     required: ['principal'],
     run: async ({ clients, fields }) => {
       const acl = parseAcl(fieldReader(fields))
-      await clients.admin.createAcls([acl])
+      await createAcl(clients, acl)
       return { body: acl }
     }
   },
@@ -469,7 +469,7 @@ export const apiRoutes: readonly ApiRoute[] = [
     fields: aclFields,
     required: ['principal'],
     run: async ({ clients, fields }) => {
-      const [[, found]] = await clients.admin.deleteAcls([parseAcl(fieldReader(fields))])
+      const found = await deleteAcl(clients, parseAcl(fieldReader(fields)))
       if (found.deleted.length === 0) throw [...found.failed.values()][0] ?? new HttpError(404, 'There is no such ACL')
       return {}
     }

@@ -1,8 +1,10 @@
 // Access to the cluster: ACLs, users with passwords (SCRAM) and quotas.
+import { isDeepStrictEqual } from 'node:util'
 import type { AclBinding, ClientQuota, QuotaEntity, ScramCredentialInfo } from '@odradek/client'
 import { HttpError } from '../http.ts'
 import type { Clients } from './clients.ts'
 import { firstCause } from './groups.ts'
+import { untilPropagated } from './propagation.ts'
 
 export interface User {
   readonly name: string
@@ -86,17 +88,40 @@ export function parseAcl(field: (name: string) => string): Required<AclBinding> 
   }
 }
 
-export async function setPassword({ admin }: Clients, user: string, password: string): Promise<void> {
+export async function createAcl(clients: Clients, acl: Required<AclBinding>): Promise<void> {
+  await clients.admin.createAcls([acl])
+  await untilPropagated(clients, async () => (await clients.admin.describeAcls(acl)).length > 0)
+}
+
+export async function deleteAcl(clients: Clients, acl: Required<AclBinding>) {
+  const [[, found]] = await clients.admin.deleteAcls([acl])
+  if (found.deleted.length > 0)
+    await untilPropagated(clients, async () => (await clients.admin.describeAcls(acl)).length === 0)
+  return found
+}
+
+async function countCredentials({ admin }: Clients, user: string): Promise<number> {
+  const { values, errors } = await admin.describeUserScramCredentials([user]).outcomes()
+  const error = errors.get(user)
+  if (error !== undefined && firstCause(error).code !== 'RESOURCE_NOT_FOUND') throw error
+  return values.get(user)?.length ?? 0
+}
+
+export async function setPassword(clients: Clients, user: string, password: string): Promise<void> {
+  const { admin } = clients
   if (user === '') throw new HttpError(400, 'The user has no name')
   if (password === '') throw new HttpError(400, 'The password is empty')
   const mechanisms = ['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const
   for (const mechanism of mechanisms) await admin.alterUserScramCredentials([{ user, mechanism, upsert: { password } }])
+  await untilPropagated(clients, async () => (await countCredentials(clients, user)) >= mechanisms.length)
 }
 
-export async function removeUser({ admin }: Clients, user: string): Promise<void> {
+export async function removeUser(clients: Clients, user: string): Promise<void> {
+  const { admin } = clients
   const found = (await admin.describeUserScramCredentials([user])).get(user) ?? []
   for (const { mechanism } of found)
     if (mechanism !== 'UNKNOWN') await admin.alterUserScramCredentials([{ user, mechanism }])
+  await untilPropagated(clients, async () => (await countCredentials(clients, user)) === 0)
 }
 
 /** `user=alice, client-id=*`: `*` is the default for entities without a quota of their own. */
@@ -123,10 +148,15 @@ export const entityText = (entity: QuotaEntity): string =>
 
 /** Without a value the quota is removed. */
 export async function setQuota(
-  { admin }: Clients,
+  clients: Clients,
   { entity, name, value }: { entity: string; name: string; value: string }
 ): Promise<void> {
   const limit = value.trim() === '' ? null : Number(value)
   if (limit !== null && !(limit > 0)) throw new HttpError(400, `A quota is a number above 0, not ${value}`)
-  await admin.alterClientQuotas([{ entity: parseQuotaEntity(entity), ops: { [name]: limit } }])
+  const parsed = parseQuotaEntity(entity)
+  await clients.admin.alterClientQuotas([{ entity: parsed, ops: { [name]: limit } }])
+  await untilPropagated(clients, async () => {
+    const quotas = await clients.admin.describeClientQuotas({ components: {} })
+    return (quotas.find((quota) => isDeepStrictEqual({ ...quota.entity }, parsed))?.values[name] ?? null) === limit
+  })
 }

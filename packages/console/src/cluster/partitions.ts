@@ -3,9 +3,7 @@ import type { Admin, TopicPartitionInfo } from '@odradek/client'
 import { HttpError } from '../http.ts'
 import type { Clients, Partition } from './clients.ts'
 import { firstCause } from './groups.ts'
-
-const LOOKS_MAX = 40
-const PAUSE_MS = 50
+import { untilPropagated } from './propagation.ts'
 
 /** None for a missing topic. */
 async function describe(admin: Admin, topic: string): Promise<readonly TopicPartitionInfo[]> {
@@ -26,17 +24,8 @@ export async function readPartitions(admin: Admin, topic: string): Promise<(Topi
 export const noPartition = ({ topic, partition }: Partition, count: number): HttpError =>
   new HttpError(404, `${topic} has ${count} partition(s), and no partition ${partition}`)
 
-/** Waits until the next page will show a change of a topic, which the brokers learn a moment after the controller has confirmed it. */
-export async function untilShown(
-  { admin, catalog, world }: Clients,
-  topic: string,
-  isShown: (count: number) => boolean
-): Promise<void> {
-  for (let looks = 0; looks < LOOKS_MAX; looks++) {
-    // The change has been made, so a failure here is not that of the request.
-    const found = await describe(admin, topic).catch(() => undefined)
-    if (found === undefined || isShown(found.length)) break
-    await new Promise<void>((resolve) => world.timers.schedule(PAUSE_MS, resolve))
-  }
-  catalog.forget()
+/** Waits until the next page will show a change of a topic. */
+export async function untilShown(clients: Clients, topic: string, isShown: (count: number) => boolean): Promise<void> {
+  await untilPropagated(clients, async () => isShown((await describe(clients.admin, topic)).length))
+  clients.catalog.forget()
 }

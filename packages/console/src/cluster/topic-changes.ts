@@ -5,6 +5,7 @@ import { HttpError, wholeNumber } from '../http.ts'
 import { parseSettingValue } from '../units.ts'
 import { BRIEFLY, type Clients } from './clients.ts'
 import { readPartitions, untilShown } from './partitions.ts'
+import { untilPropagated } from './propagation.ts'
 import { readTopic, sumKnown, type TopicPartitionRow } from './topics.ts'
 
 /** What a guarded topic holds; undefined for other topics. */
@@ -56,10 +57,26 @@ const REMOTE_STORAGE = 'remote.storage.enable'
 const RETENTION = ['cleanup.policy', 'retention.ms', 'retention.bytes'] as const
 type Retention = Record<(typeof RETENTION)[number], string>
 
-export async function changeSetting({ admin }: Clients, { topic, name, value }: SettingChange): Promise<void> {
+export async function changeSetting(clients: Clients, { topic, name, value }: SettingChange): Promise<void> {
+  const { admin } = clients
   if (RETENTION.includes(name as keyof Retention)) refuseInternal(topic, `gets another ${name}`)
   const op = value === null ? { name, op: 'DELETE' as const } : { name, value: parseSettingValue(name, value) }
   await admin.incrementalAlterConfigs([{ type: 'TOPIC', name: topic, ops: [op] }])
+  await untilPropagated(clients, async () => {
+    const entry = (await admin.describeConfigs([{ type: 'TOPIC', name: topic }]))
+      .get(`TOPIC:${topic}`)
+      ?.entries.get(name)
+    const own = entry?.source === 'DYNAMIC_TOPIC_CONFIG' ? entry.value : undefined
+    return op.value === undefined
+      ? own === undefined
+      : own !== undefined && (own === null || isSameValue(own, op.value))
+  })
+}
+
+/** A broker shows a value in its own spelling. */
+function isSameValue(shown: string, given: string): boolean {
+  const plain = (text: string): string => text.replaceAll(' ', '').toLowerCase()
+  return plain(shown) === plain(given) || Number(shown) === Number(given)
 }
 
 export interface Loss {

@@ -2,6 +2,8 @@
 import type { AclBinding } from '@odradek/client'
 import {
   type Access,
+  createAcl,
+  deleteAcl,
   entityText,
   operations,
   parseAcl,
@@ -36,8 +38,8 @@ const change = (path: string, run: (clients: Clients, field: Form) => Promise<un
 
 export const accessRoutes: readonly Route<Page | Redirect>[] = [
   { method: 'GET', path: '/access', run: async ({ clients }) => accessPage(await readAccess(clients)) },
-  change('acls', async ({ admin }, field) => await admin.createAcls([parseAcl(field)])),
-  change('acls/remove', async ({ admin }, field) => await admin.deleteAcls([parseAcl(field)])),
+  change('acls', (clients, field) => createAcl(clients, parseAcl(field))),
+  change('acls/remove', (clients, field) => deleteAcl(clients, parseAcl(field))),
   change('users', (clients, field) => setPassword(clients, field('name'), field('password'))),
   change('users/remove', (clients, field) => removeUser(clients, field('name'))),
   change('quotas', (clients, field) =>
