@@ -111,6 +111,14 @@ export const connectMutants: readonly Mutant[] = [
     ],
     ['a misspelled setting of Debezium is accepted', 'connect/src/worker/chain', 'isStored && part.name', 'part.name']
   ]),
+  ...foundBy('connect/test/worker/source-records', 'CN1', [
+    [
+      "a key of Debezium's is JSON in the StringConverter",
+      'connect/src/worker/source-records',
+      'converter instanceof StringConverter &&',
+      'false &&'
+    ]
+  ]),
   ...foundBy('connect/test/routing-transforms', 'CN1', [
     [
       'null is greater than a number in a condition',

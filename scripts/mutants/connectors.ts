@@ -56,6 +56,12 @@ export const connectorMutants: readonly Mutant[] = [
     'const index = isBegun &&',
     'const index = false &&'
   ),
+  bug('postgres-sink', 'postgres/sink-dialect')(
+    'quotes become a part of the name of a table',
+    'own.some((part) => QUOTED.test(part))',
+    'false'
+  ),
+  bug('s3', 'sink-class')('an ignored endpoint is accepted', '!isStored && meant !== undefined', 'false'),
   bug('registry/converters', 'registry/framing')(
     'a global id is written without its header',
     'headers?.push(...added)',

@@ -28,3 +28,9 @@ test('an invalid value is refused with the valid ones', () => {
   assert.throws(() => settings.read({ enabled: 'yes' }), /true or false/)
   assert.throws(() => settings.read({ store: 'disk' }), /rocksDB or in_memory/)
 })
+
+test('the table describes its settings for forms', () => {
+  const { path, port, store } = settings.descriptions
+  assert.deepEqual([path, port], [{}, { type: 'INT', default: '80' }])
+  assert.deepEqual(store, { values: ['rocksDB', 'in_memory'], isCaseless: true, default: 'in_memory' })
+})

@@ -9,6 +9,7 @@
 //     }
 //   } satisfies SourceConnector
 
+import type { SettingDescription } from '@odradek/config/define'
 import type { Schema } from './data/schema.ts'
 import type { ConnectObject, ConnectValue } from './data/value.ts'
 import type { ConnectHeader, ConnectRecord } from './record.ts'
@@ -20,14 +21,8 @@ export interface SettingsOrigin {
 }
 
 /** A setting of a connector: it is checked before the connector starts, and shown in forms. */
-export interface SettingDefinition {
-  readonly type?: 'STRING' | 'INT' | 'LONG' | 'DOUBLE' | 'BOOLEAN' | 'LIST' | 'PASSWORD'
+export interface SettingDefinition extends SettingDescription {
   readonly required?: boolean
-  readonly default?: string
-  readonly values?: readonly string[]
-  /** Whether `values` are accepted in any case. */
-  readonly isCaseless?: boolean
-  readonly doc?: string
   readonly importance?: 'HIGH' | 'MEDIUM' | 'LOW'
 }
 

@@ -3,8 +3,9 @@
 import type { SettingDefinition } from './connector.ts'
 import type { Converter, RecordConverter } from './converters/converter.ts'
 import { converters } from './converters/index.ts'
-import { SCHEMAS_CACHE_SIZE } from './converters/json-converter.ts'
+import { jsonConverterSettings } from './converters/json-converter.ts'
 import type { Settings } from './settings.ts'
+import { confluentDescriptions } from './transforms/confluent.ts'
 import { debeziumSettingNames } from './transforms/debezium/index.ts'
 import { transforms } from './transforms/index.ts'
 import { type Predicate, predicates } from './transforms/predicates.ts'
@@ -72,13 +73,7 @@ const defaults: Definitions = {
 
 const byFamily: Readonly<Record<string, Definitions>> = {
   Cast: { spec: needed('The type for the whole, or items FIELD:TYPE.', 'LIST'), ...defaults },
-  Drop: { 'schema.behavior': text('nullify, retain, validate or force_optional.', 'nullify') },
-  ExtractTopic: {
-    field: text('The field or header with the topic; by default the whole.', ''),
-    'field.format': text('With JSON_PATH, field is a path such as $.a.b.', 'PLAIN'),
-    'skip.missing.or.null': { type: 'BOOLEAN', default: 'false', doc: 'Whether a record without it keeps its topic.' }
-  },
-  TombstoneHandler: { behavior: text('ignore and warn drop a record without a value, and fail refuses it.', 'warn') },
+  ...confluentDescriptions,
   DropHeaders: { headers: needed('The headers to remove.', 'LIST') },
   ExtractField: {
     field: needed('The field that replaces the whole.'),
@@ -148,26 +143,7 @@ const byFamily: Readonly<Record<string, Definitions>> = {
   HasHeaderKey: { name: needed('The name of the header.') },
   TopicNameMatches: { pattern: needed('A pattern for the whole name of the topic.') },
   StringConverter: { 'converter.encoding': text('The encoding of the text.', 'UTF-8') },
-  JsonConverter: {
-    'schemas.enable': {
-      type: 'BOOLEAN',
-      default: 'true',
-      doc: 'Whether each value is in an envelope with its schema.'
-    },
-    'schemas.cache.size': {
-      type: 'INT',
-      default: String(SCHEMAS_CACHE_SIZE),
-      doc: 'Maximum number of remembered schemas.'
-    },
-    'schema.content': text('The schema of all values, which then have no envelope.'),
-    'decimal.format': {
-      default: 'BASE64',
-      values: ['BASE64', 'NUMERIC'],
-      isCaseless: true,
-      doc: 'The form of written decimals.'
-    },
-    ...defaults
-  }
+  JsonConverter: jsonConverterSettings.descriptions
 }
 
 /** The settings of a class by its full name. */

@@ -1,6 +1,6 @@
 // Settings of plug-ins: texts by name, from properties files and the REST interface.
 
-import type { InvalidSetting } from '@odradek/config/define'
+import { type InvalidSetting, readSetting, setting } from '@odradek/config/define'
 import { Pattern } from '@odradek/java'
 
 export type Settings = Readonly<Record<string, string>>
@@ -24,13 +24,7 @@ export function required(settings: Settings, name: string): string {
 }
 
 export function flag(settings: Settings, name: string, byDefault: boolean): boolean {
-  const text = settings[name]?.trim().toLowerCase()
-  if (text === undefined) return byDefault
-  if (text !== 'true' && text !== 'false')
-    throw new ConfigError(
-      `Invalid value ${settings[name]} for configuration ${name}: Expected value to be either true or false`
-    )
-  return text === 'true'
+  return readSetting(settings, name, setting.boolean(byDefault), invalidValue)
 }
 
 export function wholeNumber(
@@ -38,13 +32,10 @@ export function wholeNumber(
   name: string,
   range: { byDefault: number; min: number; max?: number }
 ): number {
-  const { byDefault, min, max = Number.MAX_SAFE_INTEGER } = range
-  const value = Number(settings[name] ?? byDefault)
-  if (Number.isInteger(value) && value >= min && value <= max) return value
-  const limit = value > max ? `no more than ${max}` : `at least ${min}`
-  throw new ConfigError(
-    `Invalid value ${settings[name]} for configuration ${name}: Value must be a whole number of ${limit}`
-  )
+  const { byDefault, min, max = Number.POSITIVE_INFINITY } = range
+  // Stored connectors may have an empty value, which means 0.
+  const given = settings[name]?.trim() === '' ? { [name]: '0' } : settings
+  return readSetting(given, name, setting.wholeNumber(byDefault, { min, max }), invalidValue)
 }
 
 export function list(text: string | undefined): string[] {
@@ -71,8 +62,10 @@ export function oneOf<T extends string>(settings: Settings, name: string, values
 
 /** Like `oneOf`, for the settings whose values Java accepts in any case. */
 export function caseless<T extends string>(settings: Settings, name: string, values: readonly T[], byDefault: T): T {
-  const given = settings[name]?.trim().toLowerCase()
-  return values.find((value) => value.toLowerCase() === given) ?? oneOf(settings, name, values, byDefault)
+  return (
+    setting.oneOf(values, byDefault).parse(settings[name]?.trim() ?? byDefault) ??
+    oneOf(settings, name, values, byDefault)
+  )
 }
 
 /** The full name of a Java class that is given with or without its package, and a converter also without that word. */

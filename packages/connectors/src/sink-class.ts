@@ -25,6 +25,8 @@ export interface SinkClass {
    * run with such names, and with these unsupported settings; they go on with a warning.
    */
   readonly toleratedWhenStored?: readonly string[]
+  /** Names that the original ignores, each with the setting that its author means. They are refused when submitted without it. */
+  readonly mistaken?: Settings
   /** Served names that are not listed one by one. */
   readonly servedFamilies?: RegExp
 }
@@ -89,13 +91,15 @@ function isKnown({ served, withoutEffect, unsupported, servedFamilies }: SinkCla
 
 /** Returns the unsupported settings that are tolerated. */
 function refuseUnsupported(sinkClass: SinkClass, given: Settings, { isStored }: { isStored: boolean }): string[] {
-  const { served, unsupported, toleratedWhenStored } = sinkClass
+  const { served, unsupported, toleratedWhenStored, mistaken = {} } = sinkClass
   const unset = [...Object.keys(served), ...Object.keys(unsupported)].filter((name) => !(name in given))
   const tolerated: string[] = []
   for (const [name, text] of Object.entries(given)) {
     const value = text.trim().toLowerCase()
     if (value === '' && served[name]?.required) refuse(name, 'it is empty')
     if (value === '') continue
+    const meant = Object.hasOwn(mistaken, name) ? mistaken[name] : undefined
+    if (!isStored && meant !== undefined && !(meant in given)) refuse(name, `it has no effect; set ${meant}`)
     if (Object.hasOwn(unsupported, name) && value !== unsupported[name]) {
       if (!isStored || !toleratedWhenStored?.includes(name)) refuse(name, 'this setting is not supported; remove it')
       tolerated.push(name)

@@ -30,6 +30,7 @@ test('each class names tables as its original does', () => {
     ['PostgresSink', 'a.B', {}, '"a_B"'],
     [DEBEZIUM, 'a.B', {}, '"a_b"'],
     [DEBEZIUM, 'a.B', { 'quote.identifiers': 'true' }, '"a_B"'],
+    [DEBEZIUM, 'a.B', { 'table.name.format': 'S."Order"' }, '"s"."Order"'],
     [CONFLUENT, 'a.B', {}, '"a"."B"'],
     [CONFLUENT, 'shop.a.B', { 'quote.sql.identifiers': 'never' }, '"a"."b"'],
     [CONFLUENT, 'other.a.B', {}, '"other_a_B"'],

@@ -330,6 +330,14 @@ test("Aiven's class writes its names and formats at each commit", async () => {
     await assert.rejects(open({ [name]: value }), new RegExp(`configuration ${name}:`))
 })
 
+test('an endpoint under a name that has no effect is refused', async () => {
+  const { 'store.url': url, ...settings } = base
+  await assert.rejects(
+    openSink('S3Sink', { ...settings, 's3.endpoint': url }, missing),
+    /s3.endpoint: .* set store.url/
+  )
+})
+
 test('credentials come from the environment, and are read again when the store refuses them', async (t) => {
   const { env } = process
   t.after(() => Object.assign(process, { env }))

@@ -1,5 +1,6 @@
 // Connect's JsonConverter: with an envelope that has the schema (schemas.enable, the default) or plain JSON.
 
+import { defineSettings, setting } from '@odradek/config/define'
 import { Decimal } from '../data/decimal.ts'
 import { formatFloat, markAt, withoutMark } from '../data/floats.ts'
 import type { Schema, SchemaAndValue } from '../data/schema.ts'
@@ -7,13 +8,29 @@ import { DATE, DataError, DECIMAL, TIME, TIMESTAMP } from '../data/schema.ts'
 import type { ConnectObject, ConnectValue } from '../data/value.ts'
 import { describeKind, isLong, isObject, objectFromEntries, toInteger } from '../data/value.ts'
 import type { Settings } from '../settings.ts'
-import { caseless, flag, wholeNumber } from '../settings.ts'
+import { invalidValue } from '../settings.ts'
 import type { Converter } from './converter.ts'
 import { formatSchema, parseSchema } from './json-schema.ts'
 import type { Json } from './json-text.ts'
 import { isJsonObject, NumberText, parseJson, quote, untypedMark, untypedValue } from './json-text.ts'
 
-export const SCHEMAS_CACHE_SIZE = 1000
+export const jsonConverterSettings = defineSettings(
+  {
+    'schemas.enable': { ...setting.boolean(true), doc: 'Whether each value is in an envelope with its schema.' },
+    'schemas.cache.size': {
+      ...setting.wholeNumber(1000, { max: 2 ** 31 - 1 }),
+      doc: 'Maximum number of remembered schemas.'
+    },
+    'schema.content': { ...setting.string(), doc: 'The schema of all values, which then have no envelope.' },
+    'decimal.format': { ...setting.oneOf(['BASE64', 'NUMERIC'], 'BASE64'), doc: 'The form of written decimals.' },
+    'replace.null.with.default': {
+      ...setting.boolean(true),
+      doc: 'Whether a field that is null has the default of its schema.'
+    }
+  },
+  invalidValue
+)
+
 const DAY_MS = 86_400_000
 const BITS = { INT8: 8, INT16: 16, INT32: 32, INT64: 64 } as const
 const NO_ENVELOPE =
@@ -33,11 +50,12 @@ export class JsonConverter implements Converter {
   readonly #schemas = new Map<string, Schema | null>()
 
   constructor(settings: Settings = {}) {
-    this.#hasEnvelope = flag(settings, 'schemas.enable', true)
-    this.#isNumeric = caseless(settings, 'decimal.format', ['BASE64', 'NUMERIC'], 'BASE64') === 'NUMERIC'
-    this.#usesDefaults = flag(settings, 'replace.null.with.default', true)
-    this.#cacheSize = wholeNumber(settings, 'schemas.cache.size', { byDefault: SCHEMAS_CACHE_SIZE, min: 0 })
-    const content = settings['schema.content']
+    const values = jsonConverterSettings.read(settings)
+    this.#hasEnvelope = values['schemas.enable']
+    this.#isNumeric = values['decimal.format'] === 'NUMERIC'
+    this.#usesDefaults = values['replace.null.with.default']
+    this.#cacheSize = values['schemas.cache.size']
+    const content = values['schema.content']
     this.#hasDecimals = content?.includes(DECIMAL) === true
     this.#schema = content ? this.#parseSchema(parseJson(Buffer.from(content))) : null
   }

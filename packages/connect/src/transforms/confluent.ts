@@ -1,19 +1,55 @@
 // Confluent's transforms, as its documentation describes them.
 
+import { defineSettings, setting } from '@odradek/config/define'
 import { DataError } from '../data/schema.ts'
 import { type ConnectValue, describeKind, isObject } from '../data/value.ts'
 import type { ConnectRecord } from '../record.ts'
-import { ConfigError, caseless, flag, required, type Settings } from '../settings.ts'
+import { ConfigError, invalidValue, type Settings } from '../settings.ts'
 import { type CreateTransform, ownField, type Part, recordContent, type Transform, withContent } from './transform.ts'
 
 const PATH_STEP = /\.([\w-]+)|\[(?:'([^']*)'|"([^"]*)")\]/g
 
+const topicSettings = defineSettings(
+  {
+    field: { ...setting.string(''), doc: 'The field or header with the topic; by default the whole.' },
+    'field.format': {
+      ...setting.oneOf(['PLAIN', 'JSON_PATH', ''], 'PLAIN'),
+      doc: 'With JSON_PATH, field is a path such as $.a.b.'
+    },
+    'skip.missing.or.null': { ...setting.boolean(false), doc: 'Whether a record without it keeps its topic.' }
+  },
+  invalidValue
+)
+const dropSettings = defineSettings(
+  {
+    'schema.behavior': {
+      ...setting.oneOf(['nullify', 'retain', 'validate', 'force_optional'], 'nullify'),
+      doc: 'What becomes of the schema.'
+    }
+  },
+  invalidValue
+)
+const tombstoneSettings = defineSettings(
+  {
+    behavior: {
+      ...setting.oneOf(['ignore', 'warn', 'fail'], 'warn'),
+      doc: 'ignore and warn drop a record without a value, and fail refuses it.'
+    }
+  },
+  invalidValue
+)
+
+export const confluentDescriptions = {
+  Drop: dropSettings.descriptions,
+  ExtractTopic: topicSettings.descriptions,
+  TombstoneHandler: tombstoneSettings.descriptions
+}
+
 function extractTopic(settings: Settings, part: Part | 'header'): Transform {
-  const field = part === 'header' ? required(settings, 'field') : (settings.field?.trim() ?? '')
-  const formats = part === 'header' ? ['PLAIN'] : ['PLAIN', 'JSON_PATH']
-  const isPath = settings['field.format']?.trim() && caseless(settings, 'field.format', formats, 'PLAIN') !== 'PLAIN'
-  const steps = field === '' ? [] : isPath ? parseJsonPath(field) : [field]
-  const isSkipping = flag(settings, 'skip.missing.or.null', false)
+  const { field, 'field.format': format, 'skip.missing.or.null': isSkipping } = topicSettings.read(settings)
+  if (part === 'header' && (field === '' || format === 'JSON_PATH'))
+    throw new ConfigError(`Invalid value ${field} for configuration field: Expected the name of a header`)
+  const steps = field === '' ? [] : format === 'JSON_PATH' ? parseJsonPath(field) : [field]
   const read = (record: ConnectRecord): ConnectValue =>
     part === 'header'
       ? (record.headers.findLast(({ name }) => name === field)?.value ?? null)
@@ -40,7 +76,7 @@ function parseJsonPath(text: string): string[] {
 }
 
 function drop(settings: Settings, part: Part): Transform {
-  const behavior = caseless(settings, 'schema.behavior', ['nullify', 'retain', 'validate', 'force_optional'], 'nullify')
+  const behavior = dropSettings.get(settings, 'schema.behavior')
   return (record) => {
     const { schema } = recordContent(record, part)
     if (schema === null || behavior === 'nullify') return withContent(record, part, { schema: null, value: null })
@@ -52,7 +88,7 @@ function drop(settings: Settings, part: Part): Transform {
 }
 
 function tombstoneHandler(settings: Settings): Transform {
-  const isFailing = caseless(settings, 'behavior', ['ignore', 'warn', 'fail'], 'warn') === 'fail'
+  const isFailing = tombstoneSettings.get(settings, 'behavior') === 'fail'
   return (record) => {
     if (record.value !== null) return record
     if (isFailing) throw new DataError(`A record of ${record.topic} is a tombstone`)

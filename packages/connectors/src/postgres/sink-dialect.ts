@@ -5,6 +5,7 @@ import { quoteName } from './database.ts'
 import type { SinkSettings } from './sink-settings.ts'
 
 const NAME_BYTES_MAX = 63
+const QUOTED = /^"(.+)"$/
 
 export type Dialect = 'odradek' | 'confluent' | 'aiven' | 'debezium'
 
@@ -37,8 +38,15 @@ export function tableNames(topic: string, variable: (name: string) => string, se
   if (settings.isNormalizing) return only(quoted([fill(topic).join('.').replace(/\W/g, '_')]))
   const own = fill(topic.replaceAll('.', '_'))
   if (dialect === 'odradek') return only(quoted(own))
+  const isLowerCase = isFolding || settings.prefersLowerCase
+  // These sinks pass the quotes of table.name.format on to PostgreSQL.
+  if ((dialect === 'debezium' || isFolding) && own.some((part) => QUOTED.test(part))) {
+    const spelled = (part: string): string => quoted([part.replace(QUOTED, '$1')], !QUOTED.test(part) && isLowerCase)
+    const name = own.map(spelled).join('.')
+    return { existing: [quoted(own), name], created: [name] }
+  }
   if (dialect === 'debezium') {
-    const name = quoted(own, isFolding || settings.prefersLowerCase)
+    const name = quoted(own, isLowerCase)
     return { existing: [...new Set([name, quoted(own)])], created: [name] }
   }
   // The dots of a topic separate database, schema and table.

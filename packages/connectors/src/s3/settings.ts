@@ -167,6 +167,10 @@ const common = {
     's3.wan.mode': 'false'
   },
   toleratedWhenStored: ['storage.class', 's3.schema.partition.affix.type', 's3.wan.mode'],
+  // The records would go to Amazon instead of the named store.
+  mistaken: Object.fromEntries(
+    ['s3.endpoint', 's3.endpoint.url', 'aws.s3.endpoint'].map((name) => [name, 'store.url'])
+  ),
   families: /^(s3|store|format|rotate|behavior)\./
 }
 

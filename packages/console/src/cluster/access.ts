@@ -157,6 +157,6 @@ export async function setQuota(
   await clients.admin.alterClientQuotas([{ entity: parsed, ops: { [name]: limit } }])
   await untilPropagated(clients, async () => {
     const quotas = await clients.admin.describeClientQuotas({ components: {} })
-    return (quotas.find((quota) => isDeepStrictEqual({ ...quota.entity }, parsed))?.values[name] ?? null) === limit
+    return (quotas.find((quota) => isDeepStrictEqual({ ...quota.entity }, parsed))?.quotas[name] ?? null) === limit
   })
 }
