@@ -52,6 +52,8 @@ for (const settings of [{}, { 'metadata.log.dir': '/data', 'log.dirs': '/logs' }
     async (steps) => {
       await steps.create([[1]])
       await steps.commit(['a'])
+      // The committed offset is written in the background.
+      await steps.cluster.sim.advance(1_000)
       steps.cluster.brokers[0].node.kill()
       const { image } = steps.storage(1)
       const path = segment(0, METADATA)
