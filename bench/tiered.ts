@@ -99,6 +99,7 @@ async function measureTransfers(kind: BrokerKind, folder: string): Promise<Figur
     until(async () => (await listOffset(admin, topic, 'earliestLocal')) === records)
   await createReadyTopic(broker, 'live', 1)
   await whenRemote('small', await fill(broker, 'small', megabytes / SEGMENTS_OF_ARCHIVE, tiered))
+  await whenRemote('last', await fill(broker, 'last', megabytes / SEGMENTS_OF_ARCHIVE, tiered))
   const records = await fill(broker, 'archive', megabytes)
   execFileSync('sync')
   const quietMs = Math.min(3000, 10 * megabytes)
@@ -154,7 +155,9 @@ async function measureNewReplicas(
   const figures = {
     [`a new replica is in sync with ${Math.round(megabytes / SEGMENTS_OF_ARCHIVE)} MB remote, ms`]:
       await inSyncMs('small'),
-    [`a new replica is in sync with ${megabytes} MB remote, ms`]: await inSyncMs('archive')
+    [`a new replica is in sync with ${megabytes} MB remote, ms`]: await inSyncMs('archive'),
+    // Requests to the leader wait behind a fetch, so the time also depends on the order.
+    'a new replica is in sync with the smaller size again, ms': await inSyncMs('last')
   }
   await second.kill()
   return figures

@@ -14,6 +14,8 @@ export interface LogSegmentData {
 export interface ByteRange {
   readonly position: number
   readonly length: number
+  /** Memory that a store may read into. */
+  readonly allocate?: ((length: number) => Buffer) | undefined
 }
 
 /**
@@ -57,6 +59,6 @@ export function isRemoteNotFound(error: unknown): boolean {
 }
 
 /** The part of `range` that lies within the segment. */
-export function clampRange(segment: RemoteSegment, { position, length }: ByteRange): ByteRange {
-  return { position, length: Math.max(0, Math.min(length, segment.sizeInBytes - position)) }
+export function clampRange(segment: RemoteSegment, range: ByteRange): ByteRange {
+  return { ...range, length: Math.max(0, Math.min(range.length, segment.sizeInBytes - range.position)) }
 }

@@ -39,7 +39,7 @@ export class TieredOracle {
       const log = this.#cluster.replica(id)?.log
       if (log?.status !== 'open' || log.config.tier === undefined) continue
       if (log.logStartOffset > this.releasedOffset) this.#checkStart(id, log)
-      // DeleteRecords may leave an unclean leader in the middle of a batch, and its followers are truncated there.
+      // A leader has no epochs before its start. A diverged follower is truncated there, maybe within a batch, and deletes the rest later.
       if (log.logEndOffset <= this.releasedOffset) continue
       // Each of these only grows.
       const version =

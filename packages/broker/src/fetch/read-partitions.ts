@@ -342,10 +342,17 @@ function readRemote(
   const read = log.remote.poll(entry.fetchOffset, { ...options, needsAborted })
   if ('isDone' in read) return result(entry, partition, { ...nothing, remoteLoad: read })
   if (read.errorCode !== ErrorCode.NONE) return failedInLog(partition, entry, read.errorCode)
-  const { buffers, sizeInBytes, nextOffset, aborted } = read
+  const { buffers, sizeInBytes, nextOffset, aborted, release } = read
   // Compaction has left a gap up to the local records.
   if (sizeInBytes === 0 && nextOffset >= log.localLogStartOffset) return readLog(partition, entry, options, nextOffset)
-  return result(entry, partition, { buffers, sizeInBytes, endOffset, hasMore: nextOffset < endOffset, aborted })
+  return result(entry, partition, {
+    buffers,
+    sizeInBytes,
+    release,
+    endOffset,
+    hasMore: nextOffset < endOffset,
+    aborted
+  })
 }
 
 /**

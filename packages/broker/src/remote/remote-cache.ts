@@ -14,6 +14,7 @@ interface Entry {
 export class RemoteCache {
   readonly #clock: World['clock']
   readonly #budgetBytes: () => number
+  readonly #onEvicted: ((value: Sized) => void) | undefined
   /** Least recently used first. */
   readonly #entries = new Map<string, Entry>()
   readonly #loading = new Map<string, Promise<Sized>>()
@@ -22,7 +23,8 @@ export class RemoteCache {
   #bytes = 0
   #unreadBytes = 0
 
-  constructor(clock: World['clock'], budgetBytes: () => number) {
+  constructor(clock: World['clock'], budgetBytes: () => number, onEvicted?: (value: Sized) => void) {
+    this.#onEvicted = onEvicted
     this.#clock = clock
     this.#budgetBytes = budgetBytes
   }
@@ -92,6 +94,7 @@ export class RemoteCache {
   #evict(key: string, { value }: Entry): void {
     this.#entries.delete(key)
     this.#bytes -= value.sizeInBytes
+    this.#onEvicted?.(value)
     this.#markRead(key)
   }
 

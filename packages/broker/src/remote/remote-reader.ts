@@ -97,7 +97,8 @@ export class RemoteReader implements RemoteRecords {
     try {
       const delayMs = this.#retryAtMs - world.clock.monotonicMs()
       if (delayMs > 0) await sleep(world, delayMs, closing)
-      await this.#whenReadable(offset, options)
+      const { release } = await this.#whenReadable(offset, options)
+      release?.()
     } catch (error) {
       // The segment may have expired during the read.
       if (closing.aborted || offset < this.#log.logStartOffset) return
@@ -127,6 +128,7 @@ export class RemoteReader implements RemoteRecords {
     const first = this.#attempt(offset, options, false)
     if (first === undefined || first instanceof Promise) return undefined
     const buffers = [...first.buffers]
+    const releases = [first.release]
     const aborted = new Map(first.aborted?.map((txn) => [txn.lastOffset, txn]))
     let { sizeInBytes, nextOffset } = first
     while (sizeInBytes > 0 && nextOffset < this.#log.localLogStartOffset) {
@@ -134,6 +136,7 @@ export class RemoteReader implements RemoteRecords {
       const more = this.#attempt(nextOffset, rest, false)
       if (more === undefined || more instanceof Promise || more.sizeInBytes === 0) break
       buffers.push(...more.buffers)
+      releases.push(more.release)
       for (const txn of more.aborted ?? []) aborted.set(txn.lastOffset, txn)
       sizeInBytes += more.sizeInBytes
       nextOffset = more.nextOffset
@@ -142,7 +145,10 @@ export class RemoteReader implements RemoteRecords {
     if (this.#expectedOffsets.delete(offset)) this.#readAhead(nextOffset, options)
     remember(this.#expectedOffsets, nextOffset)
     const txns = options.needsAborted ? [...aborted.values()] : undefined
-    return { errorCode: ErrorCode.NONE, buffers, sizeInBytes, nextOffset, aborted: txns }
+    const release = (): void => {
+      for (const each of releases) each?.()
+    }
+    return { errorCode: ErrorCode.NONE, buffers, sizeInBytes, nextOffset, aborted: txns, release }
   }
 
   /** Reads from one chunk. Without `mayLoad` it returns undefined instead of asking the store. */
@@ -210,7 +216,8 @@ export class RemoteReader implements RemoteRecords {
       errorCode: ErrorCode.NONE,
       buffers: [bytes],
       sizeInBytes: bytes.length,
-      nextOffset: nextOffsets[last]
+      nextOffset: nextOffsets[last],
+      release: this.#chunks.memory.hold(bytes)
     }
     if (options.needsAborted !== true || !chunk.hasTransactions) return read
     const found = this.#abortedInChunk(located, nextOffsets[readableCount - 1], mayLoad)

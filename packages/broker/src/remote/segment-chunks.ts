@@ -3,10 +3,12 @@
 import { batchSizeAt, RecordDecodeError, readBatchHeader } from '@odradek/protocol'
 import { epochRange, type IndexType, isRemoteNotFound, type RemoteSegment, remoteCorrupt } from '@odradek/remote'
 import { type AbortedTxn, parseAbortedTxns, parseProducerSnapshot, TimeIndex } from '@odradek/storage'
+import { ChunkMemory } from './chunk-memory.ts'
 import { RemoteCache, type Sized } from './remote-cache.ts'
 import type { RemoteServices } from './remote-services.ts'
 
 export interface Chunk extends Sized {
+  /** Valid only in the turn of the look-up, unless `memory` holds them. */
   readonly bytes: Buffer
   /** For each batch: the offset after it, and the position after it. */
   readonly nextOffsets: readonly number[]
@@ -33,6 +35,7 @@ const CHUNK_IDLE_MS = 60_000
 export class SegmentChunks {
   readonly records: RemoteCache
   readonly indexes: RemoteCache
+  readonly memory = new ChunkMemory()
   /** Reads that wait for the store. */
   pendingCount = 0
   readonly #services: RemoteServices
@@ -43,7 +46,11 @@ export class SegmentChunks {
     const cacheBytes = config.get('odradek.remote.cache.bytes')
     this.#services = services
     this.#chunkBytes = Math.min(CHUNK_BYTES_MAX, cacheBytes / CHUNKS_IN_CACHE)
-    this.records = new RemoteCache(world.clock, () => cacheBytes)
+    this.records = new RemoteCache(
+      world.clock,
+      () => cacheBytes,
+      (chunk) => this.memory.release((chunk as Chunk).bytes)
+    )
     this.indexes = new RemoteCache(world.clock, () =>
       Math.min(INDEX_CACHE_BYTES_MAX, config.get('remote.log.index.file.cache.total.size.bytes'))
     )
@@ -60,6 +67,7 @@ export class SegmentChunks {
   trim(): void {
     const ttlMs = this.#services.config.get('remote.log.index.file.cache.ttl.ms')
     this.records.trim(CHUNK_IDLE_MS)
+    this.memory.clear()
     if (ttlMs >= 0) this.indexes.trim(ttlMs)
   }
 
@@ -133,7 +141,7 @@ export class SegmentChunks {
 
   async #load(segment: RemoteSegment, layout: ChunkLayout, index: number): Promise<Chunk> {
     const { storage, limits, traffic, closing } = this.#services
-    const range = chunkRange(segment, layout, index)
+    const range = { ...chunkRange(segment, layout, index), allocate: this.memory.allocate }
     const { topic } = segment.topicIdPartition
     const fetch = async (): Promise<Buffer> => {
       await limits.fetchQuota.take(range.length, closing)

@@ -82,7 +82,7 @@ export class ChunkedLayout implements RemoteStorage {
       const blockBytes = checksums?.blockBytes ?? 1
       const start = position - (position % blockBytes)
       const end = Math.ceil((position + length) / blockBytes) * blockBytes
-      const blocks = clampRange(segment, { position: start, length: end - start })
+      const blocks = clampRange(segment, { ...range, position: start, length: end - start })
       const bytes = await (manifest.chunkPositions === undefined
         ? this.#store.getRange(`${key}.log`, blocks, signal)
         : this.#fetchCompressed({ segment, key, manifest }, blocks, signal))

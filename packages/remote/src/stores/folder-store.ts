@@ -99,7 +99,7 @@ export class FolderStore implements ObjectStore {
     try {
       const { position, length } = range ?? { position: 0, length: (await this.#onDisk(key, file.stat())).size }
       if (range === undefined && length > WHOLE_BYTES_MAX) throw remoteCorrupt(`${objectName(key)} has ${length} bytes`)
-      const bytes = Buffer.allocUnsafe(length)
+      const bytes = range?.allocate?.(length) ?? Buffer.allocUnsafe(length)
       if ((await this.#onDisk(key, file.read(position, bytes, 0, length))) < length)
         throw remoteCorrupt(`${objectName(key)} in ${this.location} ends before byte ${position + length}`)
       return bytes
