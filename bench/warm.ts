@@ -4,16 +4,14 @@ import { mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { cpus, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import {
-  type BrokerOptions,
-  type BrokerProcess,
-  serverJavaFlags,
-  startBroker
-} from '../test/interop/support/brokers.ts'
+import { type BrokerOptions, serverJavaFlags } from '../test/interop/support/brokers.ts'
+import { issue } from '../test/interop/support/secured.ts'
 import { kafka44ClassPath } from '../test/interop/support/toolchains.ts'
 import { createReadyTopic } from './support.ts'
 import { Loads } from './warm/loads.ts'
 import { cpuPerGigabyte, type Floor, type Pass, show, tables } from './warm/report.ts'
+import { isSteady } from './warm/steady.ts'
+import { startCluster, startSingle, type Target } from './warm/target.ts'
 
 const USAGE = `Usage: npm run bench -- --part warm [options]
 
@@ -21,10 +19,12 @@ const USAGE = `Usage: npm run bench -- --part warm [options]
   --warm-seconds N   the longest warm-up of Apache Kafka (default 100)
   --old FOLDER       an earlier package of Odradek, for the share of the event loop
   --codecs           saturating producers with each codec, and with batches of 16 and 900 KB too: half an hour
+  --tls              only produce and consume over TLS
+  --cluster          only produce to three replicas; CPU is that of all three nodes
   --set NAME=VALUE   a setting of Odradek; may be repeated
   --without-threads  a further Odradek, whose network threads are off
   --share N          scales the loads (default 1)
-  --name NAME        writes bench/results/NAME.md (default: warm)`
+  --name NAME        writes bench/results/NAME.md (default: warm, warm-tls or warm-cluster)`
 
 const { values: options } = parseArgs({
   options: {
@@ -33,34 +33,33 @@ const { values: options } = parseArgs({
     'warm-seconds': { type: 'string', default: '100' },
     old: { type: 'string' },
     codecs: { type: 'boolean', default: false },
+    tls: { type: 'boolean', default: false },
+    cluster: { type: 'boolean', default: false },
     set: { type: 'string', multiple: true, default: [] },
     'without-threads': { type: 'boolean', default: false },
     share: { type: 'string', default: '1' },
-    name: { type: 'string', default: 'warm' }
+    name: { type: 'string' }
   }
 })
 const [roundCount, warmSeconds, share] = [options.rounds, options['warm-seconds'], options.share].map(Number)
-if (options.help || !(roundCount >= 1 && warmSeconds >= 0 && share > 0) || !/^[\w.-]+$/.test(options.name)) {
+const resultName = options.name ?? (options.tls ? 'warm-tls' : options.cluster ? 'warm-cluster' : 'warm')
+const isMixed = [options.tls, options.cluster, options.codecs].filter(Boolean).length > 1
+if (options.help || isMixed || !(roundCount >= 1 && warmSeconds >= 0 && share > 0) || !/^[\w.-]+$/.test(resultName)) {
   console.log(USAGE)
   process.exit(options.help ? 0 : 2)
 }
 
-/** A broker is warm when this many passes have not needed 3 % less than the best one before them. */
-const STEADY_PASSES = 3
 /** V8 compiles within seconds. */
 const ODRADEK_WARM_PASSES = 2
 
-async function warmUp(broker: BrokerProcess): Promise<string> {
+async function warmUp(target: Target): Promise<string> {
   const costs: number[] = []
   const deadline = performance.now() + warmSeconds * 1000
-  const isSteady = () =>
-    costs.length > STEADY_PASSES &&
-    Math.min(...costs.slice(-STEADY_PASSES)) > 0.97 * Math.min(...costs.slice(0, -STEADY_PASSES))
-  const isApache = broker.kind === 'apache'
-  await createReadyTopic(broker, 'bystander', 1)
-  do costs.push(cpuPerGigabyte(await loads.pass(broker)))
-  while (isApache ? !isSteady() && performance.now() < deadline : costs.length < ODRADEK_WARM_PASSES)
-  return `${costs.map(show).join(', ')}${!isApache ? '' : isSteady() ? ' (steady)' : ' (**not steady**: raise --warm-seconds)'}`
+  const isApache = target.nodes[0].kind === 'apache'
+  await createReadyTopic(target, 'bystander', 1)
+  do costs.push(cpuPerGigabyte(await loads.pass(target)))
+  while (isApache ? !isSteady(costs) && performance.now() < deadline : costs.length < ODRADEK_WARM_PASSES)
+  return `${costs.map(show).join(', ')}${!isApache ? '' : isSteady(costs) ? ' (steady)' : ' (**not steady**: raise --warm-seconds)'}`
 }
 
 const root = join(import.meta.dirname, '..')
@@ -94,11 +93,13 @@ const codecs = ['none', 'lz4', 'snappy', 'zstd', 'gzip'] as const
 const saturating = options.codecs
   ? [100, 16, 900].flatMap((count) => codecs.map((codec) => ({ codec, count })))
   : [{ codec: codecs[0], count: 100 }]
-using loads = new Loads(share, saturating)
+using loads = new Loads(share, saturating, folder.path)
 await using running = new AsyncDisposableStack()
-const brokers: [string, BrokerProcess][] = []
+const brokers: [string, Target][] = []
 const warmUps: string[] = []
-for (const [name, broker] of wanted) brokers.push([name, running.use(await startBroker(broker))])
+const keyStore = options.tls ? issue(folder.path, 'broker', { names: 'DNS:localhost' }).store : undefined
+for (const [name, broker] of wanted)
+  brokers.push([name, running.use(await (options.cluster ? startCluster(broker) : startSingle(broker, keyStore)))])
 for (const [name, broker] of brokers) {
   warmUps.push(`- ${name}, warm-up: ${await warmUp(broker)}`)
   console.error(warmUps.at(-1))
@@ -108,7 +109,9 @@ const rounds = new Map<string, Pass[]>(brokers.map(([name]) => [name, []]))
 const floor: Floor = { produce: [], consume: [] }
 for (let round = 0; round < roundCount; round++) {
   console.error(`round ${round + 1} of ${roundCount}`)
-  for (const [name, broker] of brokers) rounds.get(name)?.push(await loads.pass(broker))
+  // A broker inherits the state of the machine's memory from the one before it, so the order changes.
+  for (const [name, broker] of round % 2 === 0 ? brokers : brokers.toReversed())
+    rounds.get(name)?.push(await loads.pass(broker))
   const times = execFileSync(join(folder.path, 'floor'), [join(folder.path, 'file'), String(500 * share)], {
     encoding: 'utf8'
   })
@@ -128,5 +131,5 @@ const report = [
   ...[...rounds].map(([name, passes]) => `- ${name}, measured: ${passes.map(cpuPerGigabyte).map(show).join(', ')}`),
   `\n${tables(rounds, floor)}`
 ].join('\n')
-writeFileSync(join(import.meta.dirname, 'results', `${options.name}.md`), report)
+writeFileSync(join(import.meta.dirname, 'results', `${resultName}.md`), report)
 console.log(report)

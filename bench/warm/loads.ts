@@ -1,15 +1,22 @@
 // One pass over the loads of the comparison with a warm Apache Kafka. Each topic is read once, after others were written.
 import { spawn } from 'node:child_process'
-import { readdirSync, readFileSync } from 'node:fs'
+import { closeSync, openSync, readdirSync, readFileSync, rmSync, writeSync } from 'node:fs'
+import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout } from 'node:timers/promises'
 import { Kafka } from '../../packages/client/src/index.ts'
-import type { BrokerProcess } from '../../test/interop/support/brokers.ts'
 import { compiledJava, kafka44ClassPath } from '../../test/interop/support/toolchains.ts'
 import { type Load, produceAtOnce } from '../scenarios/saturation.ts'
 import { createReadyTopic, librdkafka, rawFetch } from '../support.ts'
+import type { Target } from './target.ts'
 
 const PARTITIONS = 6
+const REAL_LOADS = [
+  { client: 'Java', size: 1000, megabytes: 200, codec: 'none' },
+  { client: 'librdkafka', size: 1000, megabytes: 200, codec: 'none' },
+  { client: 'librdkafka', size: 100, megabytes: 80, codec: 'none' },
+  { client: 'Java', size: 1000, megabytes: 100, codec: 'lz4' }
+]
 
 export interface Sample {
   readonly megabytes: number
@@ -25,31 +32,37 @@ export interface Sample {
 
 type Outcome = Pick<Sample, 'megabytes' | 'seconds' | 'bystanderP99Ms'>
 
-function usage(pid: number): { threads: Map<string, number>; userTicks: number; kernelTicks: number } {
-  const threads = new Map<string, number>()
-  for (const id of readdirSync(`/proc/${pid}/task`)) {
-    try {
-      threads.set(id, Number.parseInt(readFileSync(`/proc/${pid}/task/${id}/schedstat`, 'utf8'), 10) / 1e9)
-    } catch {} // the thread has just ended
+function usage(pids: readonly number[]): { threads: Map<string, number>; userTicks: number; kernelTicks: number } {
+  const sum = { threads: new Map<string, number>(), userTicks: 0, kernelTicks: 0 }
+  for (const pid of pids) {
+    for (const id of readdirSync(`/proc/${pid}/task`)) {
+      try {
+        sum.threads.set(id, Number.parseInt(readFileSync(`/proc/${pid}/task/${id}/schedstat`, 'utf8'), 10) / 1e9)
+      } catch {} // the thread has just ended
+    }
+    const fields = readFileSync(`/proc/${pid}/stat`, 'utf8')
+      .replace(/^.*\) /s, '')
+      .split(' ')
+    sum.userTicks += Number(fields[11])
+    sum.kernelTicks += Number(fields[12])
   }
-  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8')
-    .replace(/^.*\) /s, '')
-    .split(' ')
-  return { threads, userTicks: Number(fields[11]), kernelTicks: Number(fields[12]) }
+  return sum
 }
 
-async function sample(pid: number, load: () => Promise<Outcome>): Promise<Sample> {
-  const before = usage(pid)
+async function sample({ nodes }: Target, load: () => Promise<Outcome>): Promise<Sample> {
+  const pids = nodes.map(({ pid }) => pid)
+  const before = usage(pids)
   const outcome = await load()
-  const after = usage(pid)
+  const after = usage(pids)
   const used = (id: string): number => (after.threads.get(id) ?? 0) - (before.threads.get(id) ?? 0)
   const [userTicks, kernelTicks] = [after.userTicks - before.userTicks, after.kernelTicks - before.kernelTicks]
   // The ticks are coarse, but include threads that have ended meanwhile.
   const cpuSeconds = Math.max(
     after.threads.keys().reduce((sum, id) => sum + used(id), 0),
-    (userTicks + kernelTicks - 2) / 100
+    (userTicks + kernelTicks - 2 * pids.length) / 100
   )
-  return { ...outcome, cpuSeconds, loopSeconds: used(String(pid)), userTicks, kernelTicks }
+  const loopSeconds = pids.reduce((sum, pid) => sum + used(String(pid)), 0)
+  return { ...outcome, cpuSeconds, loopSeconds, userTicks, kernelTicks }
 }
 
 export class Loads implements Disposable {
@@ -69,9 +82,11 @@ export class Loads implements Disposable {
   readonly #lines = createInterface(this.#java.stdout)[Symbol.asyncIterator]()
   readonly #share: number
   readonly #saturating: readonly Omit<Load, 'megabytes'>[]
+  readonly #folder: string
   #passes = 0
 
-  constructor(share: number, saturating: readonly Omit<Load, 'megabytes'>[]) {
+  constructor(share: number, saturating: readonly Omit<Load, 'megabytes'>[], folder: string) {
+    this.#folder = folder
     this.#share = share
     this.#saturating = saturating
   }
@@ -80,53 +95,71 @@ export class Loads implements Disposable {
     this.#java.kill()
   }
 
-  async pass(broker: BrokerProcess): Promise<Map<string, Sample>> {
+  async pass(target: Target): Promise<Map<string, Sample>> {
     const samples = new Map<string, Sample>()
     const prefix = `pass${this.#passes++}-`
-    await this.#realClients(broker, prefix, samples)
-    await deleteTopics(broker, prefix)
+    await this.#realClients(target, prefix, samples)
+    await deleteTopics(target, prefix)
+    if (target.tls !== undefined || target.nodes.length > 1) return samples
     for (const [index, load] of this.#saturating.entries())
-      await this.#saturate(broker, `${prefix}${index}-`, load, samples)
+      await this.#saturate(target, `${prefix}${index}-`, load, samples)
     return samples
   }
 
-  async #realClients(broker: BrokerProcess, prefix: string, samples: Map<string, Sample>): Promise<void> {
-    const loads = [
-      { client: 'Java', size: 1000, megabytes: 200, codec: 'none' },
-      { client: 'librdkafka', size: 1000, megabytes: 200, codec: 'none' },
-      { client: 'librdkafka', size: 100, megabytes: 80, codec: 'none' },
-      { client: 'Java', size: 1000, megabytes: 100, codec: 'lz4' }
-    ].map((load, index) => ({
+  async #realClients(target: Target, prefix: string, samples: Map<string, Sample>): Promise<void> {
+    const { tls, nodes } = target
+    const isCluster = nodes.length > 1
+    const suffix = isCluster ? ', three replicas' : tls === undefined ? '' : ', TLS'
+    const loads = REAL_LOADS.filter(
+      ({ client, size, codec }) =>
+        (tls === undefined || client !== 'Java') && (!isCluster || (size === 1000 && codec === 'none'))
+    ).map((load, index) => ({
       ...load,
       topic: `${prefix}real${index}`,
       records: Math.floor((load.megabytes * this.#share * 1e6) / load.size)
     }))
-    for (const { topic } of loads) await createReadyTopic(broker, topic, PARTITIONS)
+    for (const { topic } of loads) await createReadyTopic(target, topic, PARTITIONS)
     for (const mode of ['produce', 'consume'] as const)
       for (const { client, topic, records, size, codec } of loads) {
-        if (mode === 'consume' && codec !== 'none') continue
+        if (mode === 'consume' && (codec !== 'none' || isCluster)) continue
         const last = mode === 'consume' ? String(PARTITIONS) : client === 'Java' ? codec : 'all'
+        const megabytes = (records * size) / 1e6
+        if (mode === 'produce') this.#touchMemory(megabytes * nodes.length)
         const run = async (): Promise<Outcome> => ({
-          megabytes: (records * size) / 1e6,
+          megabytes,
           seconds:
             client === 'Java'
-              ? await this.#inJava([mode, broker.bootstrapServers, topic, records, size, last])
-              : (await librdkafka(mode, broker, { topic, records, size, last })).seconds
+              ? await this.#inJava([mode, target.bootstrapServers, topic, records, size, last])
+              : (await librdkafka(mode, tls ?? target, { topic, records, size, last, caFile: tls?.caFile })).seconds
         })
         samples.set(
-          `${mode} ${size === 1000 ? '1 KB' : '100 B'}, ${client}${codec === 'none' ? '' : `, ${codec}`}`,
-          await sample(broker.pid, run)
+          `${mode} ${size === 1000 ? '1 KB' : '100 B'}, ${client}${codec === 'none' ? '' : `, ${codec}`}${suffix}`,
+          await sample(target, run)
         )
       }
   }
 
+  /**
+   * A virtual machine returns free pages to its host, and getting them back can cost more than all the work of a broker. The page cache of
+   * a broker that has run for some time reuses its pages, as a load does after this file has been written and deleted.
+   */
+  #touchMemory(megabytes: number): void {
+    const path = join(this.#folder, 'pages')
+    const file = openSync(path, 'w')
+    const megabyte = Buffer.alloc(1 << 20)
+    for (let written = 0; written < 1.1 * megabytes; written++) writeSync(file, megabyte)
+    rmSync(path)
+    closeSync(file)
+  }
+
   /** The first load is not measured: a real one lasts longer than the start of threads. */
   async #saturate(
-    broker: BrokerProcess,
+    target: Target,
     prefix: string,
     given: Omit<Load, 'megabytes'>,
     samples: Map<string, Sample>
   ): Promise<void> {
+    const [broker] = target.nodes
     const load = { ...given, megabytes: Math.max(6, 500 * this.#share) }
     const name = `batches of ${load.count} KB, saturating${load.codec === 'none' ? '' : `, ${load.codec}`}`
     const [first, topic] = [`${prefix}first`, `${prefix}measured`]
@@ -140,9 +173,10 @@ export class Loads implements Disposable {
       megabytes,
       seconds: await rawFetch(broker, { topic: first, partitions: PARTITIONS, megabytes: storedMegabytes })
     })
-    samples.set(`produce ${name}`, await sample(broker.pid, write))
-    samples.set(`consume ${name}`, await sample(broker.pid, read))
-    await deleteTopics(broker, prefix)
+    this.#touchMemory(storedMegabytes)
+    samples.set(`produce ${name}`, await sample(target, write))
+    samples.set(`consume ${name}`, await sample(target, read))
+    await deleteTopics(target, prefix)
   }
 
   async #inJava(words: readonly unknown[]): Promise<number> {
@@ -154,10 +188,10 @@ export class Loads implements Disposable {
 }
 
 /** Waits until the files are gone, so that their removal is not part of the next load, and the disk does not have to write them. */
-async function deleteTopics(broker: BrokerProcess, prefix: string): Promise<void> {
-  const folders = () => readdirSync(broker.dataDir).filter((name) => name.startsWith(prefix))
-  await using kafka = new Kafka({ brokers: broker.bootstrapServers })
+async function deleteTopics({ nodes, bootstrapServers }: Target, prefix: string): Promise<void> {
+  const folders = () => nodes.flatMap(({ dataDir }) => readdirSync(dataDir)).filter((name) => name.startsWith(prefix))
+  await using kafka = new Kafka({ brokers: bootstrapServers })
   await kafka.admin().deleteTopics([...new Set(folders().map((name) => name.replace(/-\d+$/, '')))])
   for (const deadline = performance.now() + 60_000; folders().length > 0; await setTimeout(20))
-    if (performance.now() > deadline) throw new Error(`${broker.kind} has not removed ${folders()}`)
+    if (performance.now() > deadline) throw new Error(`${nodes[0].kind} has not removed ${folders()}`)
 }

@@ -41,7 +41,7 @@ export function tables(rounds: ReadonlyMap<string, readonly Pass[]>, floor: Floo
   const loads = [...(rounds.get('Odradek')?.[0].keys() ?? [])].toSorted((a, b) => b[0].localeCompare(a[0]))
   const ratios = loads.map((load) => {
     const [own, apache, old] = ['Odradek', 'Apache', 'old'].map((name) => summary(rounds.get(name), load))
-    const least = /lz4|snappy|zstd|gzip/.test(load)
+    const least = /lz4|snappy|zstd|gzip|TLS|replicas/.test(load)
       ? Number.NaN
       : median(floor[load.startsWith('produce') ? 'produce' : 'consume'])
     const pairs = [
