@@ -16,7 +16,7 @@ import { startCluster, startSingle, type Target } from './warm/target.ts'
 const USAGE = `Usage: npm run bench -- --part warm [options]
 
   --rounds N         the measured rounds (default 6)
-  --warm-seconds N   the longest warm-up of Apache Kafka (default 100)
+  --warm-seconds N   the longest warm-up of Apache Kafka (default 130)
   --old FOLDER       an earlier package of Odradek, for the share of the event loop
   --codecs           saturating producers with each codec, and with batches of 16 and 900 KB too: half an hour
   --tls              only produce and consume over TLS
@@ -30,7 +30,7 @@ const { values: options } = parseArgs({
   options: {
     help: { type: 'boolean', short: 'h', default: false },
     rounds: { type: 'string', default: '6' },
-    'warm-seconds': { type: 'string', default: '100' },
+    'warm-seconds': { type: 'string', default: '130' },
     old: { type: 'string' },
     codecs: { type: 'boolean', default: false },
     tls: { type: 'boolean', default: false },
