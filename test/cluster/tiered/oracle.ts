@@ -41,6 +41,8 @@ export class TieredOracle {
       if (log.logStartOffset > this.releasedOffset) this.#checkStart(id, log)
       // A leader has no epochs before its start. A diverged follower is truncated there, maybe within a batch, and deletes the rest later.
       if (log.logEndOffset <= this.releasedOffset) continue
+      // A power loss may take the file of the epochs. Without local batches they return from the store, before the last check.
+      if (log.leaderEpochs.length === 0 && log.localLogStartOffset === log.logEndOffset) continue
       // Each of these only grows.
       const version =
         log.state.generation + log.latestEpoch + 2 * calls.deleteSegment + calls.copySegment - segments.size
