@@ -413,14 +413,14 @@ function parseOffset(item: unknown): ConnectorOffset {
 }
 
 /**
- * A connector's settings can override those of its clients, and MirrorMaker's connectors have clients of their own.
+ * A connector's settings can override those of its clients, and some connectors have clients of their own.
  * Settings from the REST interface must not load code (CVE-2023-25194) and must
  * not send a file of the worker as a token (CVE-2025-27817). Files of the worker's owner may do both.
  */
 function checkOverrides(herder: Herder, settings: Settings): void {
   for (const [name, value] of Object.entries(herder.checks.resolved(settings))) {
     const override =
-      /^(?:(?:source|target|cluster|producer|consumer|admin|override)\.)+(sasl\.jaas\.config|sasl\..*\.url)$/.exec(
+      /^(?:(?:source|target|cluster|signal|reporter|producer|consumer|admin|override)\.)+(sasl\.jaas\.config|sasl\..*\.url)$/.exec(
         name
       )?.[1]
     if (override === undefined) continue

@@ -59,6 +59,12 @@ const hostile: Readonly<Record<string, Settings>> = {
   'CVE-2025-27817: nor for the clients of MirrorMaker': {
     'source.cluster.sasl.oauthbearer.token.endpoint.url': 'file:/secret.txt'
   },
+  'CVE-2025-27817: nor for a topic of signals': {
+    'signal.consumer.sasl.oauthbearer.token.endpoint.url': 'file:/secret.txt'
+  },
+  'CVE-2025-27817: nor for the topics of HTTP responses': {
+    'reporter.admin.sasl.oauthbearer.token.endpoint.url': 'file:/secret.txt'
+  },
   'CVE-2025-27817: nor where a reference hides it': {
     'consumer.override.sasl.oauthbearer.token.endpoint.url': `fi${NOTHING}le:/secret.txt`
   }
