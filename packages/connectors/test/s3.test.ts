@@ -209,7 +209,7 @@ test('wrong and unsupported settings are refused by their names', async () => {
     'format.class': 'Csv',
     timezone: 'Mars',
     'path.format': 'year=YYYY',
-    's3.object.tagging': 'true',
+    's3.object.tagging': 'maybe',
     's3.sse.customer.key': 'secret',
     'aws.session.token': 'secret\nx',
     'aws.access.key.id': ' '
@@ -382,4 +382,33 @@ test('files of keys and headers have the rows of their file of values, also afte
     [typed]
   )
   assert.deepEqual(avro.keys(), [`${name}.keys.snappy.parquet`, `${name}.headers.avro`, `${name}.json`])
+})
+
+test('files get tags, and are stored without them only when errors of tags are ignored', async () => {
+  const tagged = {
+    ...base,
+    'flush.size': '2',
+    's3.object.tagging': 'true',
+    's3.object.tagging.key.value.pairs': 'team:a b'
+  }
+  const records = [4, 7].map((offset) => ({ offset, value: offset }))
+  const open = (settings: Settings, status: number) =>
+    openSink('S3Sink', settings, ({ method, headers }) => ({
+      status: method === 'HEAD' ? 404 : 'x-amz-tagging' in headers ? status : 200
+    }))
+  const tags = 'startOffset=4&endOffset=7&recordCount=2&team=a%20b'
+  for (const [status, sent] of [
+    [200, [tags]],
+    [403, [tags, undefined]]
+  ] as const) {
+    const run = await open(tagged, status)
+    await run.write(records)
+    assert.deepEqual(
+      run.requests.slice(1).map(({ headers }) => headers['x-amz-tagging']),
+      sent
+    )
+    assert.equal(run.warnings.length, sent.length - 1)
+  }
+  const strict = await open({ ...tagged, 's3.object.behavior.on.tagging.error': 'fail' }, 403)
+  await assert.rejects(strict.write(records), /s3:PutObjectTagging/)
 })

@@ -2,11 +2,11 @@
 
 import { hash } from 'node:crypto'
 import { type S3Bucket, S3Client, s3ErrorCode } from '@odradek/aws'
-import { flag, RetriableError, type Settings } from '@odradek/connect'
+import { flag, RetriableError, type Settings, type SinkContext } from '@odradek/connect'
 import type { HttpResponse, World } from '@odradek/world'
 import { exchange } from '../http-client.ts'
 import { Credentials } from './credentials.ts'
-import { readBucketProxy } from './settings.ts'
+import { readBucketProxy, readTags } from './settings.ts'
 
 const TIMEOUT_MS = 30_000
 /** An upload that is slower than 250 KB/s is started again. */
@@ -14,6 +14,8 @@ const BYTES_PER_MS_MIN = 250
 const LAST_OFFSET = 'x-amz-meta-last-offset'
 const FIRST_TIMESTAMP = 'x-amz-meta-first-timestamp'
 const TOPIC = 'x-amz-meta-topic'
+/** An invalid tag, or no permission for tags. Only a request without them tells that from other causes. */
+const TAG_REFUSALS = [400, 403]
 const HEADER_SETTINGS = {
   's3.ssea.name': 'x-amz-server-side-encryption',
   's3.sse.kms.key.id': 'x-amz-server-side-encryption-aws-kms-key-id',
@@ -32,7 +34,7 @@ export interface Bucket {
   /** Undefined when the object does not exist; NaN for the metadata of an object that another program wrote. */
   findExtent(key: string): Promise<Extent | undefined>
   /** Never replaces an object: throws a RetriableError when another task has created it meanwhile. */
-  create(key: string, body: Buffer, extent: Extent): Promise<void>
+  create(key: string, body: Buffer, extent: Extent, tags?: Readonly<Record<string, number>>): Promise<void>
   replace(key: string, body: Buffer, extent: Extent): Promise<void>
 }
 
@@ -41,7 +43,10 @@ function readBucket(settings: Settings): S3Bucket {
   return { name, region, endpoint, usesPathStyle: flag(settings, 's3.path.style.access.enabled', true) }
 }
 
-export async function openBucket(world: World, settings: Settings, signal: AbortSignal): Promise<Bucket> {
+export async function openBucket(
+  world: World,
+  { settings, signal, log }: Pick<SinkContext, 'settings' | 'signal' | 'log'>
+): Promise<Bucket> {
   const client = new S3Client({
     bucket: readBucket(settings),
     credentials: new Credentials(world, settings),
@@ -53,6 +58,7 @@ export async function openBucket(world: World, settings: Settings, signal: Abort
   const configured = Object.entries(HEADER_SETTINGS).flatMap(([setting, header]) =>
     settings[setting] ? [[header, settings[setting]]] : []
   )
+  const commonTags = readTags(settings)
   const request = async (key: string, headers: Record<string, string> = {}, body?: Buffer): Promise<HttpResponse> => {
     signal.throwIfAborted()
     const timeoutMs = TIMEOUT_MS + Math.ceil((body?.length ?? 0) / BYTES_PER_MS_MIN)
@@ -60,7 +66,7 @@ export async function openBucket(world: World, settings: Settings, signal: Abort
   }
   const put =
     (isNew: boolean): Bucket['create'] =>
-    async (key, body, { lastOffset, firstTimestamp, topic }) => {
+    async (key, body, { lastOffset, firstTimestamp, topic }, tags) => {
       const headers = {
         ...Object.fromEntries(configured),
         'content-type': 'application/octet-stream',
@@ -71,7 +77,16 @@ export async function openBucket(world: World, settings: Settings, signal: Abort
         [LAST_OFFSET]: String(lastOffset),
         [FIRST_TIMESTAMP]: String(firstTimestamp)
       }
-      const response = await request(key, headers, body)
+      const tagging = tags && commonTags && { 'x-amz-tagging': formatTags({ ...tags, ...commonTags }) }
+      let response = await request(key, { ...headers, ...tagging }, body)
+      if (
+        tagging &&
+        TAG_REFUSALS.includes(response.status) &&
+        settings['s3.object.behavior.on.tagging.error'] !== 'fail'
+      ) {
+        response = await request(key, headers, body)
+        if (response.status === 200) log(`${key} is stored without its tags, which the bucket refuses`, 'WARN')
+      }
       if (response.status === 409 || response.status === 412)
         throw new RetriableError(`another task has just written ${key}`)
       if (response.status !== 200) throw refusal(settings, response)
@@ -92,6 +107,12 @@ export async function openBucket(world: World, settings: Settings, signal: Abort
   }
 }
 
+function formatTags(tags: Readonly<Record<string, string | number>>): string {
+  return Object.entries(tags)
+    .map((pair) => pair.map((part) => encodeURIComponent(part)).join('='))
+    .join('&')
+}
+
 function refusal(settings: Settings, response: HttpResponse): Error {
   const { status, headers } = response
   const code = s3ErrorCode(response)
@@ -100,7 +121,8 @@ function refusal(settings: Settings, response: HttpResponse): Error {
   const region = headers?.['x-amz-bucket-region']
   if (region !== undefined && region !== settings['s3.region']) return new Error(`${message}: set s3.region=${region}`)
   if (status === 404) return new Error(`${message}: create the bucket, or correct s3.bucket.name`)
+  const forTags = readTags(settings) === undefined ? '' : ' s3:PutObjectTagging,'
   return new Error(
-    `${message}: check s3.region, the credentials, and their permissions s3:PutObject, s3:GetObject and s3:ListBucket`
+    `${message}: check s3.region, the credentials, and their permissions s3:PutObject,${forTags} s3:GetObject and s3:ListBucket`
   )
 }

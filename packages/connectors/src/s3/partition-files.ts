@@ -125,7 +125,11 @@ async function store(
     // The file of values comes last, so a companion without it is the rest of a crash, and is replaced.
     for (const { objectKey, file } of encoder.companions ?? [])
       await bucket.replace(objectKey(key), await file(rows), extent)
-    await bucket.create(key, await encoder.file(rows), extent)
+    await bucket.create(key, await encoder.file(rows), extent, {
+      startOffset: first.offset,
+      endOffset: lastOffset,
+      recordCount: entries.length
+    })
     return lastOffset
   }
   const isSameRecord = found.firstTimestamp === first.timestamp && (found.topic ?? topic) === topic

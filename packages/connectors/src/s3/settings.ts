@@ -1,9 +1,9 @@
 // The settings of the S3 sink. All but `aws.session.token`, `s3.buffer.bytes` and `max.retries` have the names of Confluent's connector.
 
-import { oneOf, required, type Settings, wholeNumber } from '@odradek/connect'
+import { flag, oneOf, required, type Settings, wholeNumber } from '@odradek/connect'
 import { checkHeaderValue, checkHttpUrl, readProxy } from '../http-client.ts'
 import { retryDefinitions } from '../retries.ts'
-import { changeDefaults, type Definitions, refuse, type SinkClass } from '../sink-class.ts'
+import { changeDefaults, type Definitions, readPairs, refuse, type SinkClass } from '../sink-class.ts'
 
 const BUFFER_BYTES = 64 * 1024 * 1024
 
@@ -31,6 +31,17 @@ export const definitions: Definitions = {
   's3.ssea.name': { doc: 'The encryption in the store: AES256 or aws:kms.' },
   's3.sse.kms.key.id': { doc: 'The key for aws:kms.' },
   's3.acl.canned': { doc: 'The canned ACL of new objects.' },
+  's3.object.tagging': {
+    type: 'BOOLEAN',
+    default: 'false',
+    doc: 'Whether files get the tags startOffset, endOffset and recordCount.'
+  },
+  's3.object.tagging.key.value.pairs': { type: 'LIST', doc: 'Further tags, as NAME:VALUE.' },
+  's3.object.behavior.on.tagging.error': {
+    default: 'ignore',
+    values: ['ignore', 'fail'],
+    doc: 'With ignore, a file whose tags are refused is stored without them.'
+  },
   'format.class': {
     default: 'JsonFormat',
     importance: 'HIGH',
@@ -141,8 +152,6 @@ const common = {
     's3.send.digest',
     's3.elastic.buffer.enable',
     's3.elastic.buffer.init.capacity',
-    's3.object.behavior.on.tagging.error',
-    's3.object.tagging.key.value.pairs',
     'tombstone.encoded.partition',
     'max.write.duration.ms',
     'max.files.scan.limit',
@@ -161,7 +170,6 @@ const common = {
     'storage.class': 'io.confluent.connect.s3.storage.s3storage',
     'directory.delim': '/',
     'format.bytearray.separator': '',
-    's3.object.tagging': 'false',
     's3.schema.partition.affix.type': 'none',
     's3.sse.customer.key': '',
     's3.wan.mode': 'false'
@@ -218,6 +226,13 @@ export function checkStore(settings: Settings, names: Settings = {}): void {
   if (settings['store.url'] !== undefined) checkHttpUrl(settings['store.url'], { setting: named('store.url') })
   wholeNumber(settings, 's3.compression.level', { byDefault: -1, min: -1, max: 9 })
   readBucketProxy(settings)
+  readTags(settings)
+}
+
+/** The tags that all files have; undefined when files get none. */
+export function readTags(settings: Settings): Record<string, string> | undefined {
+  if (!flag(settings, 's3.object.tagging', false)) return undefined
+  return Object.fromEntries(readPairs(settings, 's3.object.tagging.key.value.pairs'))
 }
 
 export function readBucketProxy(settings: Settings): string | undefined {

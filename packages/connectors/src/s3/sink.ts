@@ -38,10 +38,10 @@ export function s3Sinks(world: World, version: string): SinkConnector[] {
         readCredentialsOptions(settings)
         return [createLayout(settings, world.clock, ''), new Retries(world.clock, settings)]
       },
-      open: async ({ settings: given, signal, reject }) => {
+      open: async ({ settings: given, signal, reject, log }) => {
         const { clock } = world
         const { settings, createLayout, createFormat } = readPlan(sinkClass, given)
-        const bucket = await openBucket(world, settings, signal)
+        const bucket = await openBucket(world, { settings, signal, log })
         const format = await createFormat()
         const layout = createLayout(settings, clock, format.extension)
         return new S3Sink({ sinkClass, settings, reject, bucket, clock, format, layout })
