@@ -30,6 +30,6 @@ test('lines go through a topic as Avro in their order, while the converters wait
     file: to,
     topics: 'lines'
   })
-  await eventually(async () => assert.equal(await readFile(to, 'utf8'), '{"line":"one"}\n{"line":"two"}\n'), 30_000)
+  await eventually(async () => assert.equal(await readFile(to, 'utf8'), 'Struct{line=one}\nStruct{line=two}\n'), 30_000)
   assert.deepEqual(await new SchemaRegistry({ url: broker.schemaRegistryUrl }).versions('lines-value'), [1])
 })

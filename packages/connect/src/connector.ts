@@ -126,6 +126,8 @@ export interface SinkContext {
   readonly signal: AbortSignal
   /** Sends a record that the sink cannot write to the dead letter queue. Throws when errors are not tolerated. */
   reject(record: SinkRecord, error: Error): Promise<void>
+  /** The full class name of the converter of values. Absent in `writeTo`. */
+  readonly valueConverter?: string
   /** The offset after the last record that the partition has now. Absent without a broker, as in `writeTo`. */
   endOffset?(partition: SinkPartition): Promise<number>
   log(message: string, level?: 'INFO' | 'WARN'): void

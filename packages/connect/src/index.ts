@@ -6,6 +6,7 @@ export { isChangeEvent } from './data/change-event.ts'
 export { dateFormat } from './data/date-format.ts'
 export { Decimal } from './data/decimal.ts'
 export { copyFloatMarks, floatMark, formatFloat, markAt, markedObject, setMark, withoutMark } from './data/floats.ts'
+export { javaText } from './data/java-text.ts'
 export { localTime } from './data/local-time.ts'
 export type { Field, Schema, SchemaAndValue, SchemaType } from './data/schema.ts'
 export {

@@ -2,6 +2,7 @@
 
 import { javaStringHash } from '@odradek/base'
 import { inHashOrder } from '@odradek/java'
+import { markAt } from './floats.ts'
 import type { Schema } from './schema.ts'
 import { formatValue } from './text.ts'
 import { type ConnectValue, isObject } from './value.ts'
@@ -11,12 +12,13 @@ export function javaText(schema: Schema | null, value: ConnectValue): string {
     const [weekday, day, month, year, time] = value.toUTCString().split(/,? /)
     return `${weekday} ${month} ${day} ${time} UTC ${Number(year)}`
   }
-  const itemText = (item: ConnectValue): string => javaText(schema?.values ?? null, item)
-  if (Array.isArray(value)) return `[${value.map(itemText).join(', ')}]`
+  if (Array.isArray(value))
+    return `[${value.map((item, at) => javaText(schema?.values ?? markAt(value, at, item), item)).join(', ')}]`
   if (!isObject(value)) return formatValue(schema, value)
   if (schema?.type !== 'STRUCT') {
     const names = inHashOrder(Object.keys(value), javaStringHash)
-    return `{${names.map((name) => `${name}=${itemText(value[name])}`).join(', ')}}`
+    const itemText = (name: string): string => javaText(schema?.values ?? markAt(value, name, value[name]), value[name])
+    return `{${names.map((name) => `${name}=${itemText(name)}`).join(', ')}}`
   }
   const fields = (schema.fields ?? []).filter(({ name }) => Object.hasOwn(value, name) && value[name] !== null)
   return `Struct{${fields.map((field) => `${field.name}=${javaText(field.schema, value[field.name])}`).join()}}`

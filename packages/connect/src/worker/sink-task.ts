@@ -116,6 +116,7 @@ export class SinkTask implements RunningTask {
         settings: this.#settings,
         signal: this.#abort.signal,
         reject: (record, error) => this.#failures.report(PUT, error, Origin.of(record)),
+        valueConverter: this.#converters.value.type,
         endOffset: async ({ topic, partition }) => {
           const ends = await this.#consumer.endOffsets([{ topic, partition }], { signal: this.#abort.signal })
           return ends.get(`${topic}-${partition}`) ?? Number.POSITIVE_INFINITY

@@ -1,9 +1,12 @@
 // Writes the values of topics to a file, a line each. Takes the settings of Java's FileStreamSinkConnector.
 
 import type { SinkConnector, SinkRecord } from '@odradek/connect'
-import { formatValue, RetriableError } from '@odradek/connect'
+import { formatValue, javaText, RetriableError } from '@odradek/connect'
 import type { DiskFile, World } from '@odradek/world'
 import type { StandardStreams } from './source.ts'
+
+/** Values of these converters get Java's text, `Struct{id=1}`. Those of the others stay JSON, on which readers of the files rely. */
+const REGISTRY_CONVERTER = /^io\.(?:confluent|apicurio)\./
 
 export function fileSink(world: World, version: string, streams?: StandardStreams): SinkConnector {
   /** Appends run one after the other, because two connectors may have the same file. */
@@ -16,9 +19,11 @@ export function fileSink(world: World, version: string, streams?: StandardStream
     settings: {
       file: { importance: 'HIGH', doc: 'The file that values are appended to; without it, standard output.' }
     },
-    open: async ({ settings, log }) => {
+    open: async ({ settings, log, valueConverter = '' }) => {
+      const format = REGISTRY_CONVERTER.test(valueConverter) ? javaText : formatValue
       const path = settings.file?.trim()
-      if (!path || path === '/dev/stdout') return { write: (records) => (streams?.write ?? log)(formatLines(records)) }
+      if (!path || path === '/dev/stdout')
+        return { write: (records) => (streams?.write ?? log)(formatLines(records, format)) }
       let file: DiskFile
       try {
         file = await world.disk.open(path, 'create')
@@ -27,7 +32,7 @@ export function fileSink(world: World, version: string, streams?: StandardStream
       }
       return {
         write: (records) => {
-          const bytes = Buffer.from(formatLines(records))
+          const bytes = Buffer.from(formatLines(records, format))
           const appended = appends.then(() => append(file, bytes))
           appends = appended.catch(() => undefined)
           return appended
@@ -51,9 +56,9 @@ async function append(file: DiskFile, bytes: Buffer): Promise<void> {
   }
 }
 
-function formatLines(records: readonly SinkRecord[]): string {
+function formatLines(records: readonly SinkRecord[], format: typeof javaText): string {
   let text = ''
   for (const { valueSchema, value } of records)
-    text += `${typeof value === 'string' ? value : formatValue(valueSchema, value)}\n`
+    text += `${typeof value === 'string' ? value : format(valueSchema, value)}\n`
   return text
 }
