@@ -129,6 +129,24 @@ export const connectorMutants: readonly Mutant[] = [
     '++this.#serverErrors >= SERVER_ERRORS_MAX',
     'false'
   ),
+  bug('http-confluent', 'http/sink')(
+    'records for different URLs share a request',
+    '!isDeepStrictEqual(item.target, batch[0].target)',
+    'false'
+  ),
+  bug('http-confluent', 'http/confluent')(
+    "a record's header replaces the login",
+    '{ ...recordHeaders(record), ...headers }',
+    '{ ...headers, ...recordHeaders(record) }'
+  ),
+  {
+    ...bug('file', 'file/sink')(
+      'values from Avro are written as JSON',
+      '? javaText : formatValue',
+      '? formatValue : formatValue'
+    ),
+    tests: ['test/connect/avro.test.ts']
+  },
   retries('Retry-After is ignored', 'error.retryAfterMs ?? 0', '0'),
   retries('max.retries ends no retry', 'retries >= this.#retriesMax || ', '')
 ]

@@ -6,6 +6,7 @@ import type { HttpRequest, HttpResponse, TlsOptions, World } from '@odradek/worl
 import { refuse } from './sink-class.ts'
 
 export const TIMEOUT_MS = 30_000
+export const INVALID_HEADER_VALUE = /[^\t -~\xa0-\xff]/
 const RESPONSE_BYTES_MAX = 64 * 1024 * 1024
 const TEMPORARY_STATUSES = [408, 425, 429]
 
@@ -14,14 +15,19 @@ export type Request = Pick<HttpRequest, 'url' | 'headers'> &
 
 /** The server has responded, and the same request may succeed later. */
 export class StatusError extends RetriableError {
-  readonly status: number
+  readonly response: HttpResponse
 
-  constructor(url: string, { status, headers }: HttpResponse, nowMs: number) {
+  constructor(url: string, response: HttpResponse, nowMs: number) {
+    const { status, headers } = response
     super(`${publicHost(url)} responds with HTTP ${status}`, {
       retryAfterMs: parseRetryAfter(headers?.['retry-after'], nowMs)
     })
-    this.status = status
+    this.response = response
   }
+}
+
+export function isTemporary(status: number): boolean {
+  return TEMPORARY_STATUSES.includes(status) || status >= 500
 }
 
 /** Sends a POST by default. Throws a RetriableError when the server is unavailable or busy. The caller handles other statuses. */
@@ -39,8 +45,7 @@ export async function exchange(world: World, request: Request): Promise<HttpResp
     const message = `${publicHost(request.url)} does not respond: ${(error as Error).message}`
     throw new RetriableError(message, { cause: error })
   }
-  if (TEMPORARY_STATUSES.includes(response.status) || response.status >= 500)
-    throw new StatusError(request.url, response, world.clock.now())
+  if (isTemporary(response.status)) throw new StatusError(request.url, response, world.clock.now())
   return response
 }
 
@@ -74,7 +79,7 @@ export function readProxy(
 
 /** Node would refuse such a header at each request, with an error that looks like one of the network. */
 export function checkHeaderValue(value: string, { setting }: { setting: string }): void {
-  if (/[^\t -~\xa0-\xff]/.test(value)) refuse(setting, 'a header cannot contain line breaks or special characters')
+  if (INVALID_HEADER_VALUE.test(value)) refuse(setting, 'a header cannot contain line breaks or special characters')
 }
 
 /** Only the host, because the address may contain secrets. */

@@ -30,10 +30,10 @@ export async function requestToken(
     // The status is dropped, because a 500 of this server is never the fault of a record.
     throw new RetriableError(`no token: ${error.message}`, { cause: error, retryAfterMs: error.retryAfterMs })
   })
-  if (status >= 300) throw new Error(`oauth2.access.token.url refuses the client (HTTP ${status})`)
+  if (status >= 300) throw new Error(`the server of tokens refuses the client (HTTP ${status})`)
   const field = settings['oauth2.response.token.property']
   const { [field]: token, token_type: type = 'Bearer' } = parseObject(body)
-  if (typeof token !== 'string') throw new Error(`the response of oauth2.access.token.url has no field ${field}`)
+  if (typeof token !== 'string') throw new Error(`the response of the server of tokens has no field ${field}`)
   return `${type} ${token}`
 }
 

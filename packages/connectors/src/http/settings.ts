@@ -5,6 +5,7 @@ import { checkHeaderValue, checkHttpUrl, readProxy } from '../http-client.ts'
 import { retryDefinitions } from '../retries.ts'
 import { changeDefaults, type Definitions, readPairs, refuse, type SinkClass } from '../sink-class.ts'
 
+export const HEADER_NAME = /^[\w!#$%&'*+.^`|~-]+$/
 const AUTHORIZATIONS = ['none', 'static', 'oauth2'] as const
 const FRAMING = ['batch.prefix', 'batch.separator', 'batch.suffix']
 
@@ -94,7 +95,8 @@ export function readOptions(settings: Settings) {
     headers: readHeaders(settings),
     proxy: readProxy(settings, { address: 'http.proxy.host', port: 'http.proxy.port' }),
     timeoutMs: 1000 * wholeNumber(settings, 'http.timeout', { byDefault: 1, min: 1, max: 2_000_000 }),
-    usesOauth: authorization === 'oauth2',
+    /** The settings for tokens. */
+    oauth: authorization === 'oauth2' ? settings : undefined,
     expiredStatuses: list(settings['oauth2.token.renew.on.status.codes']).map(Number),
     framing,
     batchSize: framing === undefined ? 1 : batchSize
@@ -110,7 +112,7 @@ function readFraming(settings: Settings): Framing {
 function readHeaders(settings: Settings): Record<string, string> {
   const headers: Record<string, string> = {}
   const add = (header: string, value: string, setting: string): void => {
-    if (!/^[\w!#$%&'*+.^`|~-]+$/.test(header)) refuse(setting, 'the name of a header has special characters')
+    if (!HEADER_NAME.test(header)) refuse(setting, 'the name of a header has special characters')
     checkHeaderValue(value, { setting })
     headers[header.toLowerCase()] = value
   }

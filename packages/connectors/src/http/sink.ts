@@ -1,17 +1,22 @@
 // Posts the values of topics to a server: one in each request, or batches of them. A record is rejected only when the status blames its
 // content, or when it alone keeps getting 500. Every other lasting error ends the task, with the record still in its topic.
 
-import type { Sink, SinkConnector, SinkContext, SinkRecord } from '@odradek/connect'
-import { DataError, flag, JsonConverter, RetriableError, withPrefix } from '@odradek/connect'
+import { isDeepStrictEqual } from 'node:util'
+import type { Settings, Sink, SinkConnector, SinkContext, SinkRecord } from '@odradek/connect'
+import { flag, RetriableError, withPrefix } from '@odradek/connect'
 import type { HttpResponse, TlsOptions, World } from '@odradek/world'
 import { exchange, loadHttpsOptions, StatusError } from '../http-client.ts'
 import { Retries } from '../retries.ts'
 import { defineSink } from '../sink-class.ts'
+import { confluentDialect } from './confluent.ts'
+import { confluentClass, readConfluentOptions } from './confluent-settings.ts'
+import { type Dialect, type Item, plainDialect, type Target } from './dialect.ts'
 import { requestToken } from './oauth.ts'
 import { aivenClass, JSON_LIST, type Options, ownClass, readOptions } from './settings.ts'
 
 /** Bad Request, Conflict, Content Too Large and Unprocessable Content. */
 const RECORD_STATUSES = [400, 409, 413, 422]
+const NOT_FOUND = 404
 const SERVER_ERROR = 500
 /** The retries after a 500 when errors are tolerated and no setting limits them. */
 const SERVER_ERROR_RETRIES = 5
@@ -19,38 +24,49 @@ const SERVER_ERROR_RETRIES = 5
 const SERVER_ERRORS_MAX = 10
 
 export function httpSinks(world: World, version: string): SinkConnector[] {
-  return [ownClass, aivenClass].map((sinkClass) =>
+  const plain = [ownClass, aivenClass].map((sinkClass) =>
     defineSink(sinkClass, version, {
       check: (settings) => [readOptions(settings), new Retries(world.clock, settings)],
       open: async (context) => {
         const { settings } = context
+        const options = readOptions(settings)
         const { 'ssl.trust.all.certs': _, ...http } = withPrefix(settings, 'http.')
-        const ssl = Object.fromEntries(Object.entries(http).filter(([name]) => name.startsWith('ssl.')))
-        const tls = await loadHttpsOptions(world, ssl, { trustsAll: flag(settings, 'http.ssl.trust.all.certs', false) })
-        return new HttpSink(world, context, { ...readOptions(settings), tls, isAiven: sinkClass === aivenClass })
+        const trustsAll = flag(settings, 'http.ssl.trust.all.certs', false)
+        const tls = await loadHttpsOptions(world, sslSettings(http), { trustsAll })
+        const target = { url: options.url, method: 'POST', headers: options.headers } as const
+        const dialect = plainDialect(context, target, { isAiven: sinkClass === aivenClass })
+        return new HttpSink(world, context, { ...options, tls, dialect })
       }
     })
   )
+  const confluent = defineSink(confluentClass, version, {
+    check: (settings) => [readConfluentOptions(settings), new Retries(world.clock, settings)],
+    open: async (context) => {
+      const options = readConfluentOptions(context.settings)
+      const tls = await loadHttpsOptions(world, sslSettings(withPrefix(context.settings, 'https.')), {
+        trustsAll: false
+      })
+      return new HttpSink(world, context, { ...options, tls, dialect: await confluentDialect(world, context, options) })
+    }
+  })
+  return [...plain, confluent]
+}
+
+function sslSettings(settings: Settings): Settings {
+  return Object.fromEntries(Object.entries(settings).filter(([name]) => name.startsWith('ssl.')))
 }
 
 interface SinkOptions extends Options {
   readonly tls: TlsOptions
-  /** Aiven's connector repeats a request after any error status, always after the same wait, and refuses tombstones. */
-  readonly isAiven: boolean
-}
-
-interface Item {
-  readonly record: SinkRecord
-  readonly body: string | Buffer
+  readonly dialect: Dialect
 }
 
 class HttpSink implements Sink {
   readonly #world: World
   readonly #context: SinkContext
   readonly #options: SinkOptions
-  readonly #json: JsonConverter
+  readonly #dialect: Dialect
   readonly #retries: Retries
-  readonly #isTolerant: boolean
   /** A retry of the worker brings all records again, also those that were delivered or rejected. */
   readonly #finished = new WeakSet<SinkRecord>()
   /** The records of a refused batch, which are sent one by one to find the invalid ones. */
@@ -61,25 +77,32 @@ class HttpSink implements Sink {
   #token: string | undefined
 
   constructor(world: World, context: SinkContext, options: SinkOptions) {
-    const { settings } = context
     this.#world = world
     this.#context = context
     this.#options = options
-    this.#json = new JsonConverter({ 'schemas.enable': 'false', 'decimal.format': settings['decimal.format'] })
-    this.#retries = new Retries(world.clock, settings, { isConstant: options.isAiven })
-    this.#isTolerant = settings['errors.tolerance']?.toLowerCase() === 'all'
+    this.#dialect = options.dialect
+    this.#retries = new Retries(world.clock, context.settings, { isConstant: options.dialect.hasConstantBackoff })
   }
 
   async write(records: readonly SinkRecord[]): Promise<void> {
     const batch: Item[] = []
     for (const record of records) {
-      const body = this.#finished.has(record) || this.#suspects.has(record) ? undefined : await this.#encode(record)
-      if (body === undefined) continue
-      batch.push({ record, body })
+      const item = this.#finished.has(record) || this.#suspects.has(record) ? undefined : await this.#encode(record)
+      if (item === undefined) continue
+      if (batch.length > 0 && !isDeepStrictEqual(item.target, batch[0].target)) await this.#deliver(batch.splice(0))
+      batch.push(item)
       if (batch.length >= this.#options.batchSize || this.#isolated.has(record)) await this.#deliver(batch.splice(0))
     }
     if (batch.length > 0) await this.#deliver(batch)
     await this.#rejectSuspects()
+  }
+
+  async flush(): Promise<void> {
+    await this.#dialect.flush?.()
+  }
+
+  async close(): Promise<void> {
+    await this.#dialect.close?.()
   }
 
   /** The next owner of a partition gets its suspects again. */
@@ -87,15 +110,10 @@ class HttpSink implements Sink {
     this.#suspects.clear()
   }
 
-  /** Undefined for a record that is not sent. Text and bytes are sent unchanged, because they may already be JSON. */
-  async #encode(record: SinkRecord): Promise<string | Buffer | undefined> {
-    const { valueSchema, value } = record
-    if (value === null && !this.#options.isAiven) return undefined
-    if (typeof value === 'string') return value
-    if (value instanceof Uint8Array) return Buffer.from(value)
+  /** Undefined for a record that is not sent. */
+  async #encode(record: SinkRecord): Promise<Item | undefined> {
     try {
-      if (value === null) throw new DataError('the record has no value: drop tombstones with the transform Filter')
-      return this.#json.fromConnect(valueSchema, value) ?? ''
+      return this.#dialect.encode(record)
     } catch (error) {
       await this.#reject(record, error as Error)
       return undefined
@@ -104,57 +122,71 @@ class HttpSink implements Sink {
 
   async #deliver(items: readonly Item[]): Promise<void> {
     this.#context.signal.throwIfAborted()
-    const status = await this.#attempt(items)
+    const response = await this.#attempt(items)
+    const { status } = response
     this.#retries.reset()
+    const isSplit = items.length > 1 && this.#mayBlameRecord(status)
+    if (!isSplit) for (const item of items) await this.#dialect.report?.(item, response)
     if (status < 300) {
       for (const { record } of items) this.#finished.add(record)
       this.#serverErrors = 0
       return await this.#rejectSuspects()
     }
-    if (status < 400) throw new Error(`the server redirects (HTTP ${status}): set http.url to the new address`)
-    if (status !== SERVER_ERROR && !RECORD_STATUSES.includes(status))
-      throw new Error(`the server refuses the request (HTTP ${status}): check http.url, the headers and the login`)
-    if (items.length > 1) {
+    const { urlSetting, isTolerant } = this.#dialect
+    if (status < 400) throw new Error(`the server redirects (HTTP ${status}): set ${urlSetting} to the new address`)
+    if (!this.#mayBlameRecord(status))
+      throw new Error(`the server refuses the request (HTTP ${status}): check ${urlSetting}, the headers and the login`)
+    if (isSplit) {
       for (const { record } of items) this.#isolated.add(record)
       for (const item of items) await this.#deliver([item])
       return
     }
     const error = new Error(`the server refuses the record (HTTP ${status})`)
-    if (status !== SERVER_ERROR || !this.#isTolerant) return await this.#reject(items[0].record, error)
+    if (status !== SERVER_ERROR || !isTolerant) return await this.#reject(items[0].record, error)
     if (++this.#serverErrors >= SERVER_ERRORS_MAX)
       throw new Error(`the server responds with HTTP 500 to ${SERVER_ERRORS_MAX} records in a row`)
     this.#suspects.set(items[0].record, error)
   }
 
-  /** Returns the status that stands, and throws a RetriableError while the request is worth repeating. */
-  async #attempt(items: readonly Item[]): Promise<number> {
+  #mayBlameRecord(status: number): boolean {
+    if (status === NOT_FOUND) return this.#dialect.hasRecordUrls === true
+    return status === SERVER_ERROR || RECORD_STATUSES.includes(status)
+  }
+
+  /** Returns the response that stands, and throws a RetriableError while the request is worth repeating. */
+  async #attempt(items: readonly Item[]): Promise<HttpResponse> {
+    const { target } = items[0]
     try {
-      const response = await this.#post(this.#frame(items))
-      if (this.#options.isAiven && response.status >= 400)
-        throw new StatusError(this.#options.url, response, this.#world.clock.now())
-      return response.status
+      const response = await this.#send(target, target.method === 'DELETE' ? undefined : this.#frame(items))
+      if (response.status >= 300) throw new StatusError(target.url, response, this.#world.clock.now())
+      return response
     } catch (error) {
       if (!(error instanceof RetriableError)) throw error
-      const status = error instanceof StatusError ? error.status : 0
+      if (!(error instanceof StatusError)) throw this.#retries.afterFailure(error)
+      const { response } = error
       const isTriedEnough =
-        this.#isTolerant && !this.#retries.isLimited && this.#retries.failures >= SERVER_ERROR_RETRIES
-      if (status === SERVER_ERROR && isTriedEnough) return status
+        this.#dialect.isTolerant && !this.#retries.isLimited && this.#retries.failures >= SERVER_ERROR_RETRIES
+      if (!this.#dialect.isRetried(response.status) || (response.status === SERVER_ERROR && isTriedEnough))
+        return response
       const next = this.#retries.afterFailure(error)
-      if (next instanceof RetriableError || !(status === SERVER_ERROR || RECORD_STATUSES.includes(status))) throw next
-      return status
+      if (next instanceof RetriableError) throw next
+      if (this.#mayBlameRecord(response.status)) return response
+      for (const item of items) await this.#dialect.report?.(item, response)
+      throw next
     }
   }
 
-  async #post(body: string | Buffer): Promise<HttpResponse> {
-    const { url, headers, timeoutMs, tls, proxy, usesOauth, expiredStatuses } = this.#options
-    const request = { url, headers, body, timeoutMs, tls, proxy }
-    if (!usesOauth) return await exchange(this.#world, request)
+  async #send(target: Target, body: string | Buffer | undefined): Promise<HttpResponse> {
+    const { timeoutMs, tls, proxy, oauth, expiredStatuses } = this.#options
+    const request = { ...target, body, timeoutMs, tls, proxy }
+    if (oauth === undefined) return await exchange(this.#world, request)
     const isFresh = this.#token === undefined
-    this.#token ??= await requestToken(this.#world, this.#context.settings, { timeoutMs, tls, proxy })
-    const response = await exchange(this.#world, { ...request, headers: { ...headers, authorization: this.#token } })
+    this.#token ??= await requestToken(this.#world, oauth, { timeoutMs, tls, proxy })
+    const headers = { ...target.headers, authorization: this.#token }
+    const response = await exchange(this.#world, { ...request, headers })
     if (!expiredStatuses.includes(response.status)) return response
     this.#token = undefined
-    return isFresh ? response : await this.#post(body)
+    return isFresh ? response : await this.#send(target, body)
   }
 
   #frame(items: readonly Item[]): string | Buffer {
@@ -175,7 +207,7 @@ class HttpSink implements Sink {
   }
 
   async #reject(record: SinkRecord, error: Error): Promise<void> {
-    await this.#context.reject(record, error)
+    await this.#dialect.reject(record, error)
     this.#finished.add(record)
   }
 }

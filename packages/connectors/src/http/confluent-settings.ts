@@ -1,0 +1,169 @@
+// The settings of the HTTP sink under the class of Confluent's connector.
+
+import { flag, list, oneOf, required, type Settings, wholeNumber } from '@odradek/connect'
+import { basicAuthorization, checkHeaderValue, checkHttpUrl, readProxy } from '../http-client.ts'
+import { retryDefinitions } from '../retries.ts'
+import { changeDefaults, type Definitions, refuse, type SinkClass } from '../sink-class.ts'
+import { readReportTopics, reportDefinitions } from './reports.ts'
+import { HEADER_NAME, type Options } from './settings.ts'
+
+const METHODS = ['POST', 'PUT', 'PATCH'] as const
+const ON_NULL = ['ignore', 'delete', 'log', 'fail'] as const
+const ON_ERROR = ['fail', 'log', 'ignore'] as const
+const AUTHORIZATIONS = ['NONE', 'BASIC', 'OAUTH2'] as const
+const FRAMING = ['batch.prefix', 'batch.separator', 'batch.suffix']
+
+const served: Definitions = {
+  'http.api.url': {
+    required: true,
+    importance: 'HIGH',
+    doc: `The URL. After its host it may contain \${topic}, \${key} and fields of the value, such as \${customer.id}.`
+  },
+  'request.method': { default: 'POST', values: METHODS, doc: 'The method of requests with values.' },
+  'request.body.format': {
+    default: 'string',
+    values: ['string', 'json'],
+    doc: "string is Java's text of a value, such as Struct{id=1}."
+  },
+  'json.decimal.format': { default: 'BASE64', values: ['BASE64', 'NUMERIC'], doc: 'The form of decimals in JSON.' },
+  'behavior.on.null.values': { default: 'ignore', values: ON_NULL, doc: 'The effect of a record without a value.' },
+  'behavior.on.error': { default: 'fail', values: ON_ERROR, doc: 'The effect of a record that the server refuses.' },
+  headers: { type: 'PASSWORD', doc: 'Headers as NAME:VALUE. Those of the record are sent too.' },
+  'header.separator': { default: '|', doc: 'The text between those headers.' },
+  'http.request.timeout.ms': { type: 'INT', default: '30000', doc: 'The time that a request may take.' },
+  'http.proxy.host': { doc: 'The host of an HTTP proxy.' },
+  'http.proxy.port': { type: 'INT', default: '0', doc: 'The port of that proxy.' },
+  'http.proxy.user': { doc: 'The user of that proxy.' },
+  'http.proxy.password': { type: 'PASSWORD', doc: 'The password of that user.' },
+  'auth.type': { default: 'NONE', values: AUTHORIZATIONS, doc: 'The kind of login.' },
+  'connection.user': { doc: 'The user, for BASIC.' },
+  'connection.password': { type: 'PASSWORD', doc: 'The password of that user.' },
+  'oauth2.token.url': { doc: 'The URL that issues tokens.' },
+  'oauth2.client.id': { doc: 'The id of the client.' },
+  'oauth2.client.secret': { type: 'PASSWORD', doc: 'The secret of the client.' },
+  'oauth2.client.scope': { default: 'any', doc: 'The scope to ask for.' },
+  'oauth2.client.auth.mode': {
+    default: 'header',
+    values: ['header', 'url'],
+    doc: 'Whether id and secret are sent in a header or in the form.'
+  },
+  'oauth2.token.property': { default: 'access_token', doc: 'The field of the token in the response.' },
+  'batch.max.size': { type: 'INT', default: '1', doc: 'Maximum number of values in a request.' },
+  'batch.json.as.array': { type: 'BOOLEAN', default: 'true', doc: 'Whether even a single JSON value is in a list.' },
+  'batch.prefix': { doc: 'The text before the first value of a batch.' },
+  'batch.separator': { default: ',', doc: 'The text between the values of a batch.' },
+  'batch.suffix': { doc: 'The text after the last value of a batch.' },
+  'retry.on.status.codes': { type: 'LIST', default: '400-', doc: 'The statuses to retry, such as 404,500-599.' },
+  ...retryDefinitions,
+  ...reportDefinitions
+}
+
+export const confluentClass: SinkClass = {
+  name: 'io.confluent.connect.http.HttpSinkConnector',
+  served: changeDefaults(served, { 'max.retries': '5', 'retry.backoff.ms': '3000' }),
+  verbatim: [
+    ...FRAMING,
+    'reporter.result.topic.name',
+    'reporter.error.topic.name',
+    'https.ssl.endpoint.identification.algorithm'
+  ],
+  // Deletes are always sent in order.
+  withoutEffect: ['http.connect.timeout.ms', 'deletes.send.in.order', 'regex.separator', 'ssl.enabled'],
+  unsupported: {
+    'regex.patterns': '',
+    'regex.replacements': '',
+    'batch.key.pattern': 'somekey',
+    'oauth2.jwt.enabled': 'false',
+    'csfle.enabled': 'false'
+  },
+  families: /^(https?|oauth2|batch|behavior|connection|header|regex|reporter|request|retry|auth)\./,
+  // The names that begin with `confluent.` serve Confluent's licence.
+  servedFamilies: /^(https\.ssl|reporter\.(admin|producer)|confluent\.(topic|license))\b/
+}
+
+export type ConfluentOptions = ReturnType<typeof readConfluentOptions>
+
+export function readConfluentOptions(settings: Settings) {
+  const url = required(settings, 'http.api.url')
+  checkHttpUrl(url, { setting: 'http.api.url' })
+  if (/^https?:\/\/[^/?]*\$\{/.test(url)) refuse('http.api.url', 'a record cannot choose the host')
+  const authorization = oneOf(settings, 'auth.type', AUTHORIZATIONS)
+  const isJson = settings['request.body.format'] === 'json'
+  const options: Options = {
+    url,
+    headers: {
+      ...(authorization === 'BASIC' &&
+        basicAuthorization(required(settings, 'connection.user'), settings['connection.password'])),
+      ...readHeaders(settings)
+    },
+    proxy: readProxy(settings, {
+      address: 'http.proxy.host',
+      port: 'http.proxy.port',
+      user: 'http.proxy.user',
+      password: 'http.proxy.password'
+    }),
+    timeoutMs: wholeNumber(settings, 'http.request.timeout.ms', { byDefault: 1, min: 1, max: 2_000_000_000 }),
+    oauth: authorization === 'OAUTH2' ? readOauth(settings) : undefined,
+    expiredStatuses: [401],
+    ...readBatches(settings, isJson)
+  }
+  return {
+    ...options,
+    isJson,
+    method: oneOf(settings, 'request.method', METHODS),
+    onNull: oneOf(settings, 'behavior.on.null.values', ON_NULL),
+    onError: oneOf(settings, 'behavior.on.error', ON_ERROR),
+    retriedStatuses: list(settings['retry.on.status.codes']).map(parseRange),
+    reportTopics: readReportTopics(settings)
+  }
+}
+
+function readHeaders(settings: Settings): Record<string, string> {
+  const items = (settings.headers ?? '').split(settings['header.separator']).filter((item) => item.trim() !== '')
+  return Object.fromEntries(
+    items.map((item) => {
+      const [name, ...rest] = item.split(':')
+      if (rest.length === 0 || !HEADER_NAME.test(name.trim())) refuse('headers', 'each item must be NAME:VALUE')
+      const value = rest.join(':').trim()
+      checkHeaderValue(value, { setting: 'headers' })
+      return [name.trim().toLowerCase(), value]
+    })
+  )
+}
+
+/** By the names that `requestToken` reads. */
+function readOauth(settings: Settings): Settings {
+  const url = required(settings, 'oauth2.token.url')
+  checkHttpUrl(url, { setting: 'oauth2.token.url' })
+  return {
+    'oauth2.access.token.url': url,
+    'oauth2.client.id': required(settings, 'oauth2.client.id'),
+    'oauth2.client.secret': required(settings, 'oauth2.client.secret'),
+    'oauth2.client.scope': settings['oauth2.client.scope'],
+    'oauth2.client.authorization.mode': settings['oauth2.client.auth.mode'].toUpperCase(),
+    'oauth2.grant.type': 'client_credentials',
+    'oauth2.request.grant.type.property': 'grant_type',
+    'oauth2.request.client.id.property': 'client_id',
+    'oauth2.request.client.secret.property': 'client_secret',
+    'oauth2.response.token.property': settings['oauth2.token.property']
+  }
+}
+
+function readBatches(settings: Settings, isJson: boolean): Pick<Options, 'batchSize' | 'framing'> {
+  const batchSize = wholeNumber(settings, 'batch.max.size', { byDefault: 1, min: 1 })
+  const [prefix = '', separator, suffix = ''] = FRAMING.map((name) => settings[name])
+  if (!isJson) return { batchSize, framing: { prefix, separator, suffix } }
+  if (prefix !== '' || separator !== ',' || suffix !== '')
+    refuse('request.body.format', `${FRAMING.join(', ')} need the format string`)
+  if (flag(settings, 'batch.json.as.array', true))
+    return { batchSize, framing: { prefix: '[', separator, suffix: ']' } }
+  if (batchSize > 1) refuse('batch.json.as.array', 'false needs batch.max.size=1')
+  return { batchSize, framing: undefined }
+}
+
+function parseRange(text: string): { from: number; to: number } {
+  const [, from, to = from] =
+    /^(\d{3})(?:-(\d{3}|))?$/.exec(text) ??
+    refuse('retry.on.status.codes', 'each item must be like 404, 500-504 or 500-')
+  return { from: Number(from), to: to === '' ? Number.POSITIVE_INFINITY : Number(to) }
+}

@@ -1,0 +1,139 @@
+// Writes the response to each record into a topic for results or one for errors, as Confluent's HTTP sink does.
+
+import { Kafka, type Producer } from '@odradek/client'
+import { required, type Settings, wholeNumber, withPrefix } from '@odradek/connect'
+import type { HttpResponse, World } from '@odradek/world'
+import { type Definitions, refuse } from '../sink-class.ts'
+import type { Item } from './dialect.ts'
+
+const SERVERS = 'reporter.bootstrap.servers'
+const SUFFIXES = { result: 'success', error: 'error' } as const
+const FORMATS = ['json', 'string']
+const REPLICAS = 3
+/** Up to three texts and their escapes must fit into one record of the default size. */
+const TEXT_BYTES_MAX = 100_000
+
+export const reportDefinitions: Definitions = {
+  [SERVERS]: { type: 'LIST', doc: 'The cluster for responses, with reporter.admin.* and reporter.producer.*.' },
+  'report.errors.as': {
+    default: 'error_string',
+    values: ['error_string', 'http_response'],
+    doc: 'Whether the value of an error is a description or the body of the response.'
+  },
+  ...Object.fromEntries(
+    Object.entries(SUFFIXES).flatMap(([kind, suffix]) => [
+      [`reporter.${kind}.topic.name`, { doc: `The topic; empty for none. Default: \${connector}-${suffix}.` }],
+      [`reporter.${kind}.topic.partitions`, { type: 'INT', default: '1', doc: 'The partitions of a new topic.' }],
+      [`reporter.${kind}.topic.replication.factor`, { type: 'INT', doc: 'Its replicas; by default up to 3.' }],
+      [`reporter.${kind}.topic.key.format`, { default: 'json', values: FORMATS, doc: 'Reports have no key.' }],
+      [`reporter.${kind}.topic.value.format`, { default: 'json', values: FORMATS, doc: 'json quotes the text.' }]
+    ])
+  )
+}
+
+export interface ReportTopic {
+  readonly isForErrors: boolean
+  readonly name: string
+  readonly numPartitions: number
+  /** 0 when it is not set. */
+  readonly replicas: number
+  readonly isJson: boolean
+}
+
+export function readReportTopics(settings: Settings): ReportTopic[] {
+  return Object.entries(SUFFIXES).flatMap(([kind, suffix]) => {
+    const prefix = `reporter.${kind}.topic.`
+    const template = settings[`${prefix}name`]?.trim() ?? (SERVERS in settings ? `\${connector}-${suffix}` : '')
+    if (template === '') return []
+    required(settings, SERVERS)
+    const name = template.replaceAll(`\${connector}`, settings.name ?? 'connector')
+    if (!/^[\w.-]{1,249}$/.test(name)) refuse(`${prefix}name`, 'not the name of a topic')
+    return {
+      isForErrors: kind === 'error',
+      name,
+      numPartitions: wholeNumber(settings, `${prefix}partitions`, { byDefault: 1, min: 1 }),
+      replicas: wholeNumber(settings, `${prefix}replication.factor`, { byDefault: 0, min: 1 }),
+      isJson: settings[`${prefix}value.format`] === 'json'
+    }
+  })
+}
+
+export class Reports {
+  readonly #kafka: Kafka
+  readonly #producer: Producer
+  readonly #topics: readonly ReportTopic[]
+  readonly #describesErrors: boolean
+  #failure: Error | undefined
+
+  static async open(world: World, settings: Settings, topics: readonly ReportTopic[]): Promise<Reports> {
+    const kafka = new Kafka({ brokers: settings[SERVERS], world })
+    try {
+      await createTopics(kafka, settings, topics)
+      return new Reports(kafka, settings, topics)
+    } catch (error) {
+      await kafka.close()
+      throw error
+    }
+  }
+
+  private constructor(kafka: Kafka, settings: Settings, topics: readonly ReportTopic[]) {
+    this.#kafka = kafka
+    this.#producer = kafka.producer(clientSettings(settings, 'producer'))
+    this.#topics = topics
+    this.#describesErrors = settings['report.errors.as'] === 'error_string'
+  }
+
+  /** Resolves when the producer has the report. */
+  async send({ record, target, body }: Item, response: HttpResponse): Promise<void> {
+    const isError = response.status >= 300
+    const topic = this.#topics.find(({ isForErrors }) => isForErrors === isError)
+    if (topic === undefined) return
+    const content = shorten(response.body)
+    const url = Object.assign(new URL(target.url), { username: '', password: '' }).href
+    const fields = {
+      input_record_offset: record.offset,
+      input_record_timestamp: record.timestamp,
+      input_record_partition: record.partition,
+      input_record_topic: record.originalTopic ?? record.topic,
+      ...(isError && { response_content: content, status_code: response.status, payload: shorten(body), url })
+    }
+    const headers = Object.entries(fields).map(([key, value]) => ({ key, value: Buffer.from(String(value)) }))
+    const text = isError && this.#describesErrors ? `${url} responds with HTTP ${response.status}: ${content}` : content
+    if (this.#producer.isFull) await this.#producer.ready()
+    this.#producer.send(topic.name, { value: topic.isJson ? JSON.stringify(text) : text, headers }, (cause) => {
+      if (cause !== null)
+        this.#failure ??= new Error(`a response was not written to ${topic.name}: ${cause.message}`, { cause })
+    })
+  }
+
+  /** Rejects, also at later calls, when a report is lost, so that its record is not committed. */
+  async flush(): Promise<void> {
+    await this.#producer.flush()
+    if (this.#failure !== undefined) throw this.#failure
+  }
+
+  close(): Promise<void> {
+    return this.#kafka.close()
+  }
+}
+
+async function createTopics(kafka: Kafka, settings: Settings, topics: readonly ReportTopic[]): Promise<void> {
+  await using admin = kafka.admin(clientSettings(settings, 'admin'))
+  const existing = await admin.listTopics()
+  for (const { name, numPartitions, replicas } of topics) {
+    if (existing.has(name)) continue
+    const replicationFactor = replicas || Math.min(REPLICAS, (await admin.describeCluster()).nodes.length)
+    const error = (await admin.createTopics([{ name, numPartitions, replicationFactor }]).outcomes()).errors.get(name)
+    if (error !== undefined && error.code !== 'TOPIC_ALREADY_EXISTS') throw error
+  }
+}
+
+/** The author of a connector must not read the worker's files through further providers. */
+function clientSettings(settings: Settings, client: 'admin' | 'producer'): Settings {
+  const own = Object.entries(withPrefix(settings, `reporter.${client}.`))
+  return Object.fromEntries(own.filter(([name]) => !name.startsWith('config.providers')))
+}
+
+function shorten(text: string | Buffer): string {
+  return Buffer.from(text).toString('utf8', 0, TEXT_BYTES_MAX)
+}

@@ -1,0 +1,95 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { JsonConverter, type Settings } from '@odradek/connect'
+import type { HttpRequest } from '@odradek/world'
+import { openSink, type Response } from './sinks.ts'
+
+const URL = 'http://127.0.0.1:1'
+const values = (...given: string[]) => given.map((value) => ({ value }))
+const open = (settings: Settings, respond: (request: HttpRequest) => Response = () => ({ status: 200 })) =>
+  openSink('io.confluent.connect.http.HttpSinkConnector', { 'http.api.url': URL, ...settings }, respond)
+
+test("bodies are Java's text or JSON, alone or in batches", async () => {
+  const { schema, value } = new JsonConverter({ 'schemas.enable': 'false' }).toConnect(Buffer.from('{"n":[10.0]}'))
+  const json = { 'request.body.format': 'JSON' }
+  for (const [settings, bodies] of [
+    [{}, ['{n=[10.0]}', 'a']],
+    [{ 'batch.max.size': '2', 'batch.prefix': '< ', 'batch.suffix': '>' }, ['< {n=[10.0]},a>']],
+    [json, ['[{"n":[10.0]}]', '["a"]']],
+    [{ ...json, 'batch.max.size': '9' }, ['[{"n":[10.0]},"a"]']],
+    [{ ...json, 'batch.json.as.array': 'false' }, ['{"n":[10.0]}', '"a"']]
+  ] as const) {
+    const run = await open(settings)
+    await run.write([{ valueSchema: schema, value }, { value: null }, { value: 'a' }])
+    assert.deepEqual(run.bodies(), bodies)
+  }
+})
+
+test('a record chooses its URL, and its delete stays in order', async () => {
+  const run = await open({
+    'http.api.url': `${URL}/\${topic}/\${key}`,
+    'request.method': 'put',
+    'batch.max.size': '9',
+    'behavior.on.null.values': 'delete',
+    'behavior.on.error': 'log'
+  })
+  const keys = ['a/?', 'a/?', 'a/?', '..', null, 'b']
+  await run.write(keys.map((key, at) => ({ key, value: at === 2 ? null : at })))
+  assert.deepEqual(
+    run.requests.map(({ method, url, body }) => `${method} ${url.slice(URL.length)} ${body}`),
+    ['PUT /t/a%2F%3F 0,1', 'DELETE /t/a%2F%3F undefined', 'PUT /t/b 5']
+  )
+  assert.match(run.warnings.join(), /^t-0@3 is skipped.*t-0@4 is skipped/)
+  const nested = await open({ 'http.api.url': `${URL}/?id=\${user.id}` })
+  await nested.write([{ value: { user: { id: 7 } } }])
+  assert.equal(nested.requests[0].url, `${URL}/?id=7`)
+})
+
+test("a record's headers are sent, but replace neither those of the settings nor those of the connection", async () => {
+  const login = { 'auth.type': 'basic', 'connection.user': 'u', 'connection.password': 'p' }
+  const run = await open({ ...login, headers: 'Content-Type: a/b|X-Time:1:2' })
+  const header = (name: string, value = 'x') => ({ name, schema: null, value })
+  const names = ['Trace', 'Host', 'Content-Length', 'Authorization', 'content-type']
+  await run.write([{ value: 'a', headers: names.map((name) => header(name)) }])
+  const expected = { trace: 'x', authorization: 'Basic dTpw', 'content-type': 'a/b', 'x-time': '1:2' }
+  assert.deepEqual(run.requests[0].headers, expected)
+  await assert.rejects(run.write([{ value: 'a', headers: [header('a', 'x\r\nHost: y')] }]), /DropHeaders/)
+})
+
+test('the listed statuses are retried, and behavior.on.error skips only a record that is at fault', async () => {
+  const respond = ({ body }: HttpRequest): Response => ({ status: Number(body) })
+  const strict = await open({ 'errors.tolerance': 'all' }, respond)
+  await assert.rejects(strict.write(values('400')), /HTTP 400/)
+  assert.equal(strict.requests.length, 6)
+  const run = await open(
+    { 'behavior.on.error': 'log', 'retry.on.status.codes': '409,502-', 'max.retries': '1' },
+    respond
+  )
+  await run.write(values('400', '409', '500', '200'))
+  assert.deepEqual(run.bodies(), ['400', '409', '409', '500', '200'])
+  assert.equal(run.warnings.length, 3)
+  for (const status of ['401', '404', '503']) await assert.rejects(run.write(values(status)), new RegExp(status))
+})
+
+test('a token is requested with the names of Confluent', async () => {
+  const client = { 'oauth2.client.id': 'i', 'oauth2.client.secret': 's', 'oauth2.client.auth.mode': 'URL' }
+  const settings = { ...client, 'auth.type': 'OAUTH2', 'oauth2.token.url': URL, 'oauth2.token.property': 'own' }
+  const run = await open(settings, () => ({ status: 200, body: { own: 'x' } }))
+  await run.write(values('a'))
+  assert.equal(run.bodies()[0], 'grant_type=client_credentials&scope=any&client_id=i&client_secret=s')
+  assert.equal(run.requests[1].headers.authorization, 'Bearer x')
+})
+
+test('settings that are invalid or not served are refused by name', async () => {
+  for (const [name, value] of Object.entries({
+    'http.api.url': `http://\${key}/`,
+    headers: 'secret',
+    'regex.patterns': 'a',
+    'batch.key.pattern': `\${key}`,
+    'oauth2.jwt.enabled': 'true',
+    'connection.disallow.local.ips': 'true',
+    'retry.on.status.codes': '4xx'
+  }))
+    await assert.rejects(open({ [name]: value }), ({ message }: Error) => message.includes(`configuration ${name}:`))
+  await assert.rejects(open({ 'reporter.error.topic.name': 'errors' }), /reporter.bootstrap.servers/)
+})
