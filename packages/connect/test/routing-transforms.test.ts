@@ -41,6 +41,18 @@ test('conditions have the precedence, truth and order of Groovy', () => {
   assert.throws(() => filter('value.other == null')(typed), /other is not a valid field name/)
 })
 
+test('a condition can ask a schema for its name and its fields', () => {
+  const typed = { ...record, valueSchema: { ...struct({ op: { type: 'STRING' } }), name: 'a.Envelope' } }
+  for (const condition of [
+    "value.schema().field('op') != null && value.schema().field('other') == null",
+    "valueSchema.field('op') && valueSchema.field('op').name() == 'op'",
+    "valueSchema.name().endsWith('.Envelope') && keySchema.name() == null"
+  ])
+    assert.equal(filter(condition)(typed), typed, condition)
+  for (const condition of ['value.op.schema() == null', 'value.name() == null', 'valueSchema.type == null'])
+    assert.throws(() => filter(condition)(typed), { name: 'DataException' }, condition)
+})
+
 test('a script that is more than an expression is refused', () => {
   const scripts = [
     'System.exit(0)',

@@ -84,12 +84,37 @@ function text(content: Content): string {
   return typeof content.value === 'string' ? content.value : fail('use as a text', content)
 }
 
+/** A schema or a field is a struct with only a name, so that reading anything else is an error. */
+const NAMED: Schema = { type: 'STRUCT', fields: [{ name: 'name', schema: { type: 'STRING', optional: true } }] }
+const schemas = new WeakMap<object, Schema>()
+
+export function schemaObject(schema: Schema | null): Content {
+  if (schema === null) return plain(null)
+  const value = { name: schema.name ?? null }
+  schemas.set(value, schema)
+  return { schema: NAMED, value }
+}
+
+function structSchema(target: Content): Content {
+  const isStruct = isObject(target.value) && target.schema?.type === 'STRUCT' && target.schema !== NAMED
+  return isStruct ? schemaObject(target.schema) : fail('read the schema of', target)
+}
+
+function schemaField(target: Content, name: Content): Content {
+  const schema = isObject(target.value) ? schemas.get(target.value) : undefined
+  if (schema?.type !== 'STRUCT') return fail('find a field in', target)
+  return findField(schema, text(name)) === undefined ? plain(null) : { schema: NAMED, value: { name: name.value } }
+}
+
 type Method = (target: Content, ...args: Content[]) => Content
 const getter: Method = (target, name) => readField(target, text(name))
 
 /** The number of arguments of a method is that of its function, less one. */
 export const METHODS: ReadonlyMap<string, Method> = new Map<string, Method>([
   ...['', 'String', 'Struct', 'Boolean', 'Int32', 'Int64'].map((type): [string, Method] => [`get${type}`, getter]),
+  ['schema', structSchema],
+  ['field', schemaField],
+  ['name', (target) => (target.schema === NAMED ? readField(target, 'name') : fail('read the name of', target))],
   ['startsWith', (target, start) => plain(text(target).startsWith(text(start)))],
   ['endsWith', (target, end) => plain(text(target).endsWith(text(end)))],
   [

@@ -6,7 +6,17 @@ import { integer, objectFromEntries } from '../../data/value.ts'
 import type { ConnectRecord } from '../../record.ts'
 import { ConfigError } from '../../settings.ts'
 import { type Content, recordContent } from '../transform.ts'
-import { compare, concatenate, contains, isEqual, isTrue, METHODS, plain, readField } from './groovy-values.ts'
+import {
+  compare,
+  concatenate,
+  contains,
+  isEqual,
+  isTrue,
+  METHODS,
+  plain,
+  readField,
+  schemaObject
+} from './groovy-values.ts'
 
 export type Expression = (record: ConnectRecord) => Content
 type Operator = (left: Expression, right: Expression) => Expression
@@ -44,6 +54,8 @@ const NAMES: Readonly<Record<string, Expression>> = {
   null: () => plain(null),
   key: (record) => recordContent(record, 'key'),
   value: (record) => recordContent(record, 'value'),
+  keySchema: ({ keySchema }) => schemaObject(keySchema),
+  valueSchema: ({ valueSchema }) => schemaObject(valueSchema),
   topic: ({ topic }) => plain(topic),
   header: ({ headers }) => plain(objectFromEntries(headers.map(({ name, value }) => [name, { value }])))
 }
