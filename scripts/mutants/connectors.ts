@@ -139,14 +139,11 @@ export const connectorMutants: readonly Mutant[] = [
     '{ ...recordHeaders(record), ...headers }',
     '{ ...headers, ...recordHeaders(record) }'
   ),
-  {
-    ...bug('file', 'file/sink')(
-      'values from Avro are written as JSON',
-      '? javaText : formatValue',
-      '? formatValue : formatValue'
-    ),
-    tests: ['test/connect/avro.test.ts']
-  },
+  bug('file', 'file/sink')(
+    'values from Avro are written as JSON',
+    '? javaText : formatValue',
+    '? formatValue : formatValue'
+  ),
   retries('Retry-After is ignored', 'error.retryAfterMs ?? 0', '0'),
   retries('max.retries ends no retry', 'retries >= this.#retriesMax || ', '')
 ]

@@ -43,3 +43,17 @@ test('the sink removes the part of a delivery that a full disk has taken, and sy
   await sink.flush?.()
   assert.equal(synced, 'old\nnew\n')
 })
+
+test("the sink writes a struct from a schema registry as Java's text, and others as JSON", async () => {
+  const valueSchema = { type: 'STRUCT', fields: [{ name: 'n', schema: { type: 'FLOAT64' } }] }
+  const lines: string[] = []
+  for (const valueConverter of [
+    'io.confluent.connect.avro.AvroConverter',
+    'org.apache.kafka.connect.json.JsonConverter'
+  ]) {
+    const context = { settings: {}, valueConverter, log: (line: string) => lines.push(line) }
+    const sink = await fileSink({} as never, '1').open(context as never)
+    await sink.write([{ valueSchema, value: { n: 1 } }] as never)
+  }
+  assert.deepEqual(lines, ['Struct{n=1.0}\n', '{"n":1.0}\n'])
+})
