@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { BrokerServer } from '@odradek/broker'
 import { loadBrokerConfig } from '@odradek/config'
+import { DIRECTORY_LOST } from '@odradek/metadata'
 import { encodeBatch } from '@odradek/protocol'
 import { type Incident, incident, ORDERS } from './incident.ts'
 
@@ -159,6 +160,69 @@ incident('a replica without its folder is not eligible while another leads', { b
   await steps.start(2)
   assert.deepEqual([steps.state().leader, steps.state().elr], [1, []])
 })
+
+incident(
+  'a folder that was deleted to make room holds up no election',
+  { brokers: 2, settings: QUICK },
+  async (steps) => {
+    await steps.create([[2, 1]], TWO_IN_SYNC)
+    await steps.commit(['a'])
+    await checkpoint(steps)
+    steps.storage(2).filledFolders.add('/data')
+    await steps.until(() => steps.state().leader === 1 && steps.state().directories[0] === DIRECTORY_LOST)
+    // The reserve of a full disk suffices for a clean stop.
+    steps.storage(2).filledFolders.clear()
+    await steps.stop(2)
+    assert.deepEqual([steps.state().elr, steps.state().directories[0]], [[2], DIRECTORY_LOST])
+    steps.storage(2).image.removeTree('/data/orders-0')
+    await steps.kill(1)
+    await steps.start(2)
+    await assertNoLeader(steps)
+    await steps.start(1)
+    await steps.assertInSync([1, 2], 1)
+  }
+)
+
+incident(
+  'two replicas that crash in turn lead again without a third that is gone',
+  { brokers: 3, settings: QUICK },
+  async (steps) => {
+    await steps.create([[1, 2, 3]], TWO_IN_SYNC)
+    await steps.kill(3)
+    await steps.commit(['a'])
+    await steps.kill(2)
+    steps.cluster.sim.network.partition(['broker1'], ['broker2'])
+    await steps.start(2)
+    await steps.kill(1)
+    await steps.start(1)
+    assert.equal((await steps.leader()).log.logEndOffset, 1)
+  }
+)
+
+incident(
+  'a replica that returned before the partition changed again counts for nothing',
+  { brokers: 3, settings: QUICK },
+  async (steps) => {
+    const { network } = steps.cluster.sim
+    await steps.create([[1, 2, 3]], TWO_IN_SYNC)
+    await steps.kill(3)
+    await steps.commit(['a'])
+    await steps.kill(2)
+    network.partition(['broker1'], ['broker2'])
+    await steps.start(2)
+    await steps.start(3)
+    await steps.until(() => steps.state().isr.includes(3))
+    await steps.commit(['b'])
+    await steps.kill(3)
+    network.partition(['broker1'], ['broker2', 'broker3'])
+    await steps.start(3)
+    for (const id of [2, 3, 1]) await steps.kill(id)
+    await steps.start(1)
+    await assertNoLeader(steps)
+    await steps.start(3)
+    assert.equal((await steps.leader()).log.logEndOffset, 2)
+  }
+)
 
 incident('a new controller waits for a replica that was eligible', { brokers: 2, settings: QUICK }, async (steps) => {
   const { controller = assert.fail() } = steps.cluster

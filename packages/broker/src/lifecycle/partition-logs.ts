@@ -88,7 +88,8 @@ export function logOwnersFrom(
       if (known === undefined || registration === undefined) return undefined
       const { replicas } = registration
       const replicaCount = replicas.includes(config.nodeId) ? replicas.length : 0
-      return { topicId: known.id, directoryId: assignedDirectory(registration, config.nodeId), replicaCount }
+      const directoryId = assignedDirectory(registration, config.nodeId)
+      return { topicId: known.id, directoryId, isWithdrawn: directoryId === DIRECTORY_LOST, replicaCount }
     }
   ]
 }

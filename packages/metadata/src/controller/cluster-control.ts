@@ -174,6 +174,7 @@ function shutdownRecords(
       if (isEligible || lastKnownElr.includes(brokerId)) emptied.push(at)
     } else if (isElrEnabled(image) && !(isCleanShutdown && hasDirectory)) {
       if (isEligible) unsynced.push(at)
+      if (leader !== NO_LEADER && elr.includes(brokerId)) recovery.onReturnedEarly(at, brokerId)
     } else if (isr.includes(brokerId)) intact.push(at)
   }
   return [

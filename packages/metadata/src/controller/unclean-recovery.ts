@@ -60,6 +60,14 @@ interface Survey {
   readonly knowsEligible: boolean
 }
 
+/** Replicas that have stopped being eligible beside a leader. Until the partition changes again, its high watermark cannot have moved. */
+interface EarlyReturns {
+  readonly topicId: Uuid
+  readonly partitionId: number
+  readonly partitionEpoch: number
+  readonly replicas: readonly number[]
+}
+
 interface Report {
   readonly brokerEpoch: number
   readonly metadataOffset: number
@@ -68,6 +76,7 @@ interface Report {
 
 export class UncleanRecovery {
   #outages = new Map<string, Outage>()
+  readonly #earlyReturns = new Map<string, EarlyReturns>()
   readonly #reports = new Map<number, Report>()
   /** The partitions without a leader in `topics`, so that a heartbeat in a healthy cluster looks at no partition. */
   #leaderless: { readonly topics: MetadataImage['topicsById']; readonly partitions: PartitionAt[] } | undefined
@@ -80,6 +89,7 @@ export class UncleanRecovery {
   /** Called when the controller becomes active, because its knowledge from an earlier term may be outdated. */
   reset(): void {
     this.#outages.clear()
+    this.#earlyReturns.clear()
     this.#reports.clear()
   }
 
@@ -98,12 +108,34 @@ export class UncleanRecovery {
     } else if (isr.includes(brokerId) || elr.includes(brokerId)) formerlyEligible.add(brokerId)
   }
 
+  /** Called before the record that takes an eligible replica out of the ELR of a partition with a leader, after an unclean stop. */
+  onReturnedEarly(at: PartitionAt, brokerId: number): void {
+    const { topic, partitionId, partition } = at
+    this.#earlyReturns.set(partitionKey(topic.id, partitionId), {
+      topicId: topic.id,
+      partitionId,
+      partitionEpoch: partition.partitionEpoch + 1,
+      replicas: [...this.#returnedEarly(at), brokerId]
+    })
+  }
+
+  #returnedEarly({ topic, partitionId, partition }: PartitionAt): readonly number[] {
+    const known = this.#earlyReturns.get(partitionKey(topic.id, partitionId))
+    // The loss of the leader is the only change that may have followed.
+    const partitionEpoch = partition.partitionEpoch - (partition.leader === NO_LEADER ? 1 : 0)
+    return known?.partitionEpoch === partitionEpoch ? known.replicas : []
+  }
+
   /** Decides about all partitions without a leader. */
   recover(state: ControllerState): RecoveryRound {
     const { image, now, options } = state
     if (this.#leaderless?.topics !== image.topicsById) {
       const partitions = Array.from(image.topics(), (topic) => this.#leaderlessIn(topic)).flat()
       this.#leaderless = { topics: image.topicsById, partitions }
+      for (const [key, { topicId, partitionId, partitionEpoch }] of this.#earlyReturns) {
+        const current = image.topicById(topicId)?.partitions.get(partitionId)?.partitionEpoch ?? Infinity
+        if (current > partitionEpoch + 1) this.#earlyReturns.delete(key)
+      }
     }
     const round: RecoveryRound = { records: [], elected: [], leaderless: [] }
     const outages = new Map<string, Outage>()
@@ -161,7 +193,7 @@ export class UncleanRecovery {
     const key = partitionKey(at.topic.id, at.partitionId)
     const known = this.#outages.get(key)
     if (known?.leaderEpoch === leaderEpoch) return known
-    const outage: Outage = { leaderEpoch, formerlyEligible: new Set(), emptied: new Set() }
+    const outage: Outage = { leaderEpoch, formerlyEligible: new Set(this.#returnedEarly(at)), emptied: new Set() }
     this.#outages.set(key, outage)
     return outage
   }

@@ -12,6 +12,8 @@ export type FindOwner = (topicPartition: TopicPartition) =>
   | {
       readonly topicId: Uuid
       readonly directoryId: Uuid | undefined
+      /** The broker has withdrawn the replica, for example from a full disk, so `directoryId` says nothing about its log. */
+      readonly isWithdrawn?: boolean
       /** 0 when this broker has no replica. */
       readonly replicaCount?: number
     }
@@ -51,7 +53,8 @@ export function findLostRecords({ directory, wasClean, checkpoints, logs, findOw
     const owner = folder && findOwner?.(folder)
     const { directoryId } = directory
     // After a crash a checkpoint may still name a log that the node has deleted or moved.
-    const isExpected = Boolean(owner?.replicaCount) && (owner?.directoryId ?? directoryId) === directoryId
+    const isAssigned = owner?.isWithdrawn === true || (owner?.directoryId ?? directoryId) === directoryId
+    const isExpected = Boolean(owner?.replicaCount) && isAssigned
     if (log === undefined && (wasClean || isExpected)) missing.push(`${name} (up to offset ${endOffset})`)
     if (folder === undefined || owner === undefined || (owner.replicaCount ?? 0) < 2) continue
     if (log === undefined ? isExpected : (log.topicId ?? owner.topicId) === owner.topicId)
