@@ -57,6 +57,27 @@ const firstStored = ({ store }: TieredIncident) => store.segments.values().next(
 
 // ---- reading
 
+tieredIncident('the largest timestamp is found beside a larger one that is deleted', {}, async (steps) => {
+  await steps.createTiered([1])
+  const times = new Map([
+    [12, 9_000],
+    [13, 7_000],
+    [16, 8_000],
+    [17, 8_000],
+    [25, 7_500]
+  ])
+  for (let offset = 0; offset < 35; offset++) await steps.write(1, { timestamp: times.get(offset) ?? 100 })
+  await steps.offloaded(1)
+  for (const [logStartOffset, expected] of [
+    [12, 12],
+    [13, 16],
+    [18, 25]
+  ]) {
+    assert.equal(await deleteRecords(steps, ORDERS, logStartOffset), ErrorCode.NONE)
+    assert.deepEqual(await offsetsAt(steps, [MAX_TIMESTAMP]), [expected])
+  }
+})
+
 tieredIncident('every kind of ListOffsets knows the remote records', {}, async (steps) => {
   const kinds = [EARLIEST, EARLIEST_LOCAL, LATEST_TIERED, EARLIEST_PENDING_UPLOAD]
   await steps.createTiered([1], { 'local.retention.bytes': String(SEGMENT_BYTES) })

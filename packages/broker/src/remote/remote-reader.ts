@@ -2,8 +2,7 @@
 // of the one thing that it lacks. A fetch never waits for that promise: it goes on with its other partitions, and is woken later.
 
 import { errorText } from '@odradek/base'
-import { ErrorCode, iterateBatches } from '@odradek/protocol'
-import type { RemoteSegment } from '@odradek/remote'
+import { ErrorCode, forEachRecord, iterateBatches, type RecordBatch } from '@odradek/protocol'
 import {
   type AbortedTxn,
   collectAbortedTxns,
@@ -311,21 +310,33 @@ export class RemoteReader implements RemoteRecords {
   }
 
   async #searchSpan(span: RemoteSpan, timestamp: number): Promise<TimestampAndOffset | undefined> {
+    const from = Math.max(span.startOffset, await this.#chunks.searchStart(span.segment, timestamp))
+    for await (const { batch, offset } of this.#batches(from, span.endOffset)) {
+      const found = batch.maxTimestamp < timestamp ? undefined : firstRecordFrom(batch, timestamp, offset)
+      if (found !== undefined) return found
+    }
+    return undefined
+  }
+
+  async #largestInSpan({ startOffset, endOffset }: RemoteSpan): Promise<TimestampAndOffset | undefined> {
+    let found: TimestampAndOffset | undefined
+    for await (const { batch, offset } of this.#batches(startOffset, endOffset))
+      found = largestRecordFrom(batch, offset, found)
+    return found
+  }
+
+  /** The records of a batch below its `offset` are deleted or were not asked for. */
+  async *#batches(from: number, endOffset: number): AsyncGenerator<{ batch: RecordBatch; offset: number }> {
     const log = this.#log
-    let offset = Math.max(span.startOffset, await this.#chunks.searchStart(span.segment, timestamp))
-    while (offset < span.endOffset) {
+    for (let offset = from; offset < endOffset; ) {
       offset = Math.max(offset, log.logStartOffset)
       const read = await this.read(offset, { maxBytes: SEARCH_BYTES, minOneBatch: true })
       if (offset < log.logStartOffset) continue
       if (read.errorCode !== ErrorCode.NONE) throw new Error(`${log.name} cannot be read at offset ${offset}`)
-      if (read.sizeInBytes === 0) return undefined
-      for (const batch of read.buffers.flatMap((buffer) => iterateBatches(buffer))) {
-        const found = batch.maxTimestamp < timestamp ? undefined : firstRecordFrom(batch, timestamp, offset)
-        if (found !== undefined) return found
-      }
+      if (read.sizeInBytes === 0) return
+      for (const batch of read.buffers.flatMap((buffer) => iterateBatches(buffer))) yield { batch, offset }
       offset = read.nextOffset
     }
-    return undefined
   }
 
   async #searchMaxTimestamp(): Promise<TimestampAndOffset | undefined> {
@@ -337,13 +348,11 @@ export class RemoteReader implements RemoteRecords {
       .filter(({ startOffset }) => startOffset < state.localLogStartOffset)
       .sort((a, b) => b.segment.maxTimestampMs - a.segment.maxTimestampMs)
     for (const span of candidates) {
-      const isBetter = ({ maxTimestampMs }: RemoteSegment): boolean =>
-        found === undefined ||
-        maxTimestampMs > found.timestamp ||
-        (maxTimestampMs === found.timestamp && span.startOffset < found.offset)
-      if (!isBetter(span.segment)) break
+      const { maxTimestampMs } = span.segment
+      if (!isLargerTimestamp({ timestamp: maxTimestampMs, offset: span.startOffset }, found)) break
       // The record with a segment's largest timestamp may be deleted, or belong to the span of another segment.
-      found = (await this.#searchSpan(span, span.segment.maxTimestampMs)) ?? found
+      const largest = (await this.#searchSpan(span, maxTimestampMs)) ?? (await this.#largestInSpan(span))
+      if (largest !== undefined && isLargerTimestamp(largest, found)) found = largest
     }
     return found
   }
@@ -356,6 +365,29 @@ export class RemoteReader implements RemoteRecords {
     // As in Apache Kafka, the offset stays when its segment has expired.
     return segments.deletedEndOffset > 0 ? Math.min(segments.deletedEndOffset, endOffset) - 1 : -1
   }
+}
+
+/** Returns the first record with the largest timestamp among `before` and those of the batch from `startOffset` on. */
+function largestRecordFrom(
+  batch: RecordBatch,
+  startOffset: number,
+  before: TimestampAndOffset | undefined
+): TimestampAndOffset | undefined {
+  let found = before
+  if (batch.lastOffset < startOffset || (found !== undefined && batch.maxTimestamp <= found.timestamp)) return found
+  forEachRecord(batch, ({ timestamp, offset }) => {
+    if (offset >= startOffset && (found === undefined || timestamp > found.timestamp))
+      found = { timestamp, offset, leaderEpoch: batch.partitionLeaderEpoch }
+  })
+  return found
+}
+
+/** Among equal timestamps the first record counts. */
+function isLargerTimestamp(
+  record: Omit<TimestampAndOffset, 'leaderEpoch'>,
+  other: TimestampAndOffset | undefined
+): boolean {
+  return other === undefined || (record.timestamp - other.timestamp || other.offset - record.offset) > 0
 }
 
 /** The number of ascending values that are at most `limit`. */

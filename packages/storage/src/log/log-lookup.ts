@@ -103,6 +103,7 @@ export function findOffsetOfMaxTimestamp(log: PartitionLog): Promise<TimestampAn
   return settled(log, () => searchMaxTimestamp(log))
 }
 
+/** As in Apache Kafka, a deleted record counts until its segment is gone. */
 async function searchMaxTimestamp(log: PartitionLog): Promise<TimestampAndOffset | undefined> {
   await log.writer.whenWritten(log.logEndOffset)
   let latest: Segment | undefined
