@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { sweepSeeds } from '@odradek/testkit'
 import type { Simulation } from '@odradek/world/sim'
 import { formatProducerSnapshot } from '../src/producers/producer-snapshot.ts'
-import { append, batchOf, createLog, logConfig, NOW, openManager, settle } from './support.ts'
+import { append, appendMarker, batchOf, createLog, logConfig, NOW, openManager, settle } from './support.ts'
 
 async function start(sim: Simulation, config = logConfig()) {
   const { world } = sim.node('a')
@@ -38,5 +38,24 @@ sweepSeeds(
     const history = { logStartOffset: 10, epochs: [{ epoch: 2, startOffset: 0 }], producerSnapshot }
     await sim.complete(log.truncateFullyAndStartAt(100, history))
     assert.deepEqual([log.highWatermark, log.lastStableOffset], [100, 60])
+  }
+)
+
+sweepSeeds(
+  'a truncation below the high watermark never shows a transaction whose marker it removes',
+  { seeds: 2 },
+  async (sim, seed) => {
+    const { log } = await start(sim)
+    const producer = { producerId: 5, producerEpoch: 0 }
+    append(log, batchOf(['plain']))
+    append(log, batchOf(['aborted'], { ...producer, baseSequence: 0, isTransactional: true }))
+    if (seed % 2 === 0) log.roll(NOW)
+    append(log, batchOf(['later']))
+    appendMarker(log, { ...producer, isAbort: true })
+    await sim.complete(settle(log))
+    assert.equal(log.lastStableOffset, 4)
+    sim.addInvariant('R1', () => assert.ok(log.lastStableOffset === 1 || log.logEndOffset === 4))
+    await sim.complete(log.truncateTo(2))
+    assert.deepEqual([log.highWatermark, log.lastStableOffset], [2, 1])
   }
 )

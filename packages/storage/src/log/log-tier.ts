@@ -93,13 +93,16 @@ export async function recoverLocalEpochs(log: PartitionLog): Promise<void> {
 
 /** The producer state below `offset`, which is in the local log. */
 export function producerSnapshotAt(log: PartitionLog, offset: number): Promise<Buffer> {
-  return settled(log, async () => {
-    const producers = new ProducerState()
-    const { segments, snapshots, logStartOffset } = log.state
-    const forgetSnapshots = (isForgotten: (at: number) => boolean): void => log.state.forgetSnapshots(isForgotten)
-    await loadProducers(log, { producers, segments, snapshots, logStartOffset, forgetSnapshots }, offset)
-    return producers.snapshot()
-  })
+  return settled(log, async () => (await producersAt(log, offset)).snapshot())
+}
+
+/** Reads the files, and leaves the log's own producers unchanged. */
+export async function producersAt(log: PartitionLog, offset: number): Promise<ProducerState> {
+  const producers = new ProducerState()
+  const { segments, snapshots, logStartOffset } = log.state
+  const forgetSnapshots = (isForgotten: (at: number) => boolean): void => log.state.forgetSnapshots(isForgotten)
+  await loadProducers(log, { producers, segments, snapshots, logStartOffset, forgetSnapshots }, offset)
+  return producers
 }
 
 /**

@@ -16,7 +16,7 @@ import {
 } from '../segment/segment-files.ts'
 import { loadAbortedTxns } from '../segment/txn-index-files.ts'
 import { saveEpochs, saveProducerSnapshot } from './log-flush.ts'
-import type { LogHistory } from './log-tier.ts'
+import { type LogHistory, producersAt } from './log-tier.ts'
 import type { PartitionLog } from './partition-log.ts'
 
 export async function truncateLog(log: PartitionLog, wanted: number): Promise<void> {
@@ -34,7 +34,12 @@ export async function truncateLog(log: PartitionLog, wanted: number): Promise<vo
   }
   await log.writer.stop(new Error(`the log is truncated to ${offset}`))
   log.tail.clear()
-  await removeEnd(log, state.truncateSegments(offset))
+  // A committed marker may be removed, and consumers must not see its transaction while the files are truncated.
+  const remaining = offset < state.highWatermark ? await producersAt(log, offset) : undefined
+  const removed = state.truncateSegments(offset)
+  if (remaining !== undefined) state.producers.replace(remaining)
+  state.producers.onHighWatermark(state.highWatermark)
+  await removeEnd(log, removed)
   await truncateSegment(log, state.activeSegment, offset)
   state.filesMoved()
   await dropSnapshots(log, (at) => at > offset)
