@@ -3,6 +3,7 @@ import { connectMutants } from './connect.ts'
 import { connectorMutants } from './connectors.ts'
 import { consoleMutants } from './console.ts'
 import { controllerMutants } from './controller.ts'
+import { damageMutants } from './damage.ts'
 import { diskMutants } from './disks.ts'
 import { limitMutants } from './limits.ts'
 import { mirrorMutants } from './mirror.ts'
@@ -37,6 +38,7 @@ export const allMutants: readonly Mutant[] = [
   ...clusterMutants,
   ...storageMutants,
   ...diskMutants,
+  ...damageMutants,
   ...tieredMutants,
   ...remoteStoreMutants,
   ...zeroCopyMutants,

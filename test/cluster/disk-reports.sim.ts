@@ -1,6 +1,6 @@
 // Bug reports of Apache Kafka about lost or wrong records on disks and in replication, replayed.
 import assert from 'node:assert/strict'
-import { DeleteTopicsRequest } from '@odradek/protocol'
+import { DeleteTopicsRequest, encodeBatch } from '@odradek/protocol'
 import { type Incident, incident, ORDERS } from './incident.ts'
 
 const UNCLEAN = { 'unclean.leader.election.enable': 'true' }
@@ -72,3 +72,33 @@ for (const isAdopted of [true, false])
       await recreate(steps)
     }
   )
+
+incident('the last in-sync replica keeps a log without partition.metadata', { brokers: 2 }, async (steps) => {
+  await steps.create([[1, 2]])
+  await steps.commit(['a'])
+  await steps.kill(2)
+  await steps.commit(['b'])
+  await steps.kill(1)
+  steps.storage(1).image.unlink('/data/orders-0/partition.metadata')
+  await steps.start(1)
+  await steps.start(2)
+  await steps.assertInSync([1, 2], 2)
+})
+
+incident('an in-sync follower keeps its producers when all records are deleted', { brokers: 2 }, async (steps) => {
+  await steps.create([[1, 2]])
+  const leader = await steps.leader()
+  const batch = encodeBatch({
+    records: [{ value: 'a' }],
+    timestamp: 1,
+    producerId: 7,
+    producerEpoch: 0,
+    baseSequence: 0
+  })
+  assert.equal(leader.append(batch, { origin: 'client', now: 1 }).errorCode, 0)
+  await steps.assertInSync([1, 2], 1)
+  leader.log.advanceLogStartOffset(1)
+  await steps.commit(['b'])
+  await steps.until(() => steps.replica(2)?.log.logStartOffset === 1)
+  assert.equal(steps.replica(2)?.log.activeProducers().length, 1)
+})

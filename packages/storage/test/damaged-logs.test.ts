@@ -4,7 +4,19 @@ import { test } from 'node:test'
 import type { World } from '@odradek/world'
 import { offsetName } from '../src/directory/layout.ts'
 import type { LogConfig } from '../src/log/log-config.ts'
-import { append, batchOf, createLog, logConfig, memoryWorld, openManager, readAll, settle, values } from './support.ts'
+import { LogManager } from '../src/manager/log-manager.ts'
+import {
+  append,
+  batchOf,
+  createLog,
+  logConfig,
+  memoryWorld,
+  openManager,
+  readAll,
+  settle,
+  TOPIC_ID,
+  values
+} from './support.ts'
 
 const VALUES = ['a', 'b', 'c', 'd', 'e', 'f']
 const BATCH_BYTES = batchOf(['a']).length
@@ -20,7 +32,7 @@ async function stoppedLog(changes: Partial<LogConfig> = {}, logStartOffset = 0) 
   const world = { ...plain, logger }
   const config = logConfig(changes)
   const manager = await openManager(world, { config })
-  const log = await createLog(manager, config)
+  const log = await createLog(manager, { ...config, isCompact: false })
   for (const value of VALUES) {
     append(log, batchOf([value]))
     await settle(log)
@@ -42,6 +54,27 @@ async function stoppedLog(changes: Partial<LogConfig> = {}, logStartOffset = 0) 
       const manager = await openManager(world, { config })
       const log = manager.get({ topic: 'topic', partition: 0 }) ?? assert.fail()
       return { log, [Symbol.asyncDispose]: () => manager.shutdown({ clean: true }) }
+    },
+    /** Loads the log as one of two replicas, and then crashes. `report` stands for the request to the controller. */
+    async loadReplica(report = async () => {}) {
+      const configFor = () => config
+      const identity = { logDirs: ['/data'], nodeId: 1, clusterId: 'Z29sZGVuLWNsdXN0ZXItMQ' }
+      const manager = await LogManager.open({ world, ...identity, configFor, deferLoading: true })
+      const lost: string[] = []
+      const owner = { topicId: TOPIC_ID, directoryId: undefined, replicaCount: 2 }
+      try {
+        await manager.load(
+          configFor,
+          () => owner,
+          (replicas) => {
+            lost.push(...replicas.map(({ name }) => name))
+            return report()
+          }
+        )
+        return { lost, logEndOffset: manager.get({ topic: 'topic', partition: 0 })?.logEndOffset }
+      } finally {
+        await manager.shutdown({ clean: false })
+      }
     }
   }
 }
@@ -132,6 +165,79 @@ test('deleted records stay deleted when the checkpoint of the start offsets is d
 test('the start offset of an earlier log in the copy of the checkpoint hides no record', async () => {
   const { disk, open } = await stoppedLog()
   await disk.writeFileAtomic('/data/log-start-offset-checkpoint.copy', Buffer.from('0\n1\ntopic 0 4\n'))
+  await disk.unlink('/data/log-start-offset-checkpoint')
   await using opened = await open()
   assert.deepEqual(await values(opened.log), VALUES)
+})
+
+test('an intact checkpoint without start offsets overrules the copy, also when the leader epochs begin later', async () => {
+  const { disk, open } = await stoppedLog()
+  await disk.writeFileAtomic('/data/log-start-offset-checkpoint.copy', Buffer.from('0\n1\ntopic 0 4\n'))
+  await disk.writeFileAtomic('/data/topic-0/leader-epoch-checkpoint', Buffer.from('0\n1\n1 6\n'))
+  await using opened = await open()
+  assert.deepEqual(await values(opened.log), VALUES)
+  assert.equal(await disk.exists('/data/log-start-offset-checkpoint.copy'), false)
+})
+
+const checkpointAt = (offset: number) => Buffer.from(`0\n1\ntopic 0 ${offset}\n`)
+
+test('a loss is found again until the controller has accepted its report', async () => {
+  const { disk, loadReplica } = await stoppedLog(TWO_BATCHES)
+  await disk.unlink(segmentPath(4))
+  await assert.rejects(
+    loadReplica(() => Promise.reject(new Error('no controller'))),
+    /no controller/
+  )
+  assert.deepEqual(await loadReplica(), { lost: ['topic-0'], logEndOffset: 4 })
+  assert.deepEqual(await loadReplica(), { lost: [], logEndOffset: 4 })
+})
+
+test('a missing folder is lost also when its log was never flushed', async () => {
+  const { disk, loadReplica } = await stoppedLog()
+  await disk.removeTree('/data/topic-0')
+  await disk.writeFileAtomic('/data/recovery-point-offset-checkpoint', checkpointAt(0))
+  assert.deepEqual((await loadReplica()).lost, ['topic-0'])
+})
+
+test('records that a crash or a truncation may have taken are not reported as lost', async () => {
+  for (const file of ['recovery-point-offset-checkpoint', 'replication-offset-checkpoint']) {
+    const { disk, crash, loadReplica } = await stoppedLog()
+    await crash()
+    await disk.writeFileAtomic(`/data/${file}`, checkpointAt(9))
+    assert.deepEqual(await loadReplica(), { lost: [], logEndOffset: 6 })
+  }
+})
+
+test('a replica keeps its later segments after a gap that may be harmless', async () => {
+  const gaps = [
+    { config: { isCompact: true }, logStartOffset: 0, suffixes: ['.log'] },
+    { config: {}, logStartOffset: 4, suffixes: ['.log'] },
+    { config: {}, logStartOffset: 0, suffixes: ['.log', '.index', '.timeindex', '.snapshot'] }
+  ]
+  for (const { config, logStartOffset, suffixes } of gaps) {
+    const { disk, crash, loadReplica } = await stoppedLog({ ...TWO_BATCHES, ...config }, logStartOffset)
+    for (const suffix of suffixes) await disk.unlink(segmentPath(2, suffix))
+    await crash()
+    assert.deepEqual(await loadReplica(), { lost: [], logEndOffset: 6 })
+  }
+})
+
+test('a replica keeps all synced bytes that recovery removes, also more than one chunk', async () => {
+  const { disk, crash, loadReplica } = await stoppedLog()
+  const intact = await disk.readFile(segmentPath(0))
+  const removed = Buffer.concat([Buffer.alloc(1024 * 1024, 1), intact.subarray(BATCH_BYTES)])
+  await disk.writeFileAtomic(segmentPath(0), Buffer.concat([intact.subarray(0, BATCH_BYTES), removed]))
+  await crash()
+  assert.deepEqual(await loadReplica(), { lost: ['topic-0'], logEndOffset: 1 })
+  const kept = (await disk.readdir('/data/topic-0')).find((name) => name.endsWith('.damaged')) ?? assert.fail()
+  assert.ok(removed.equals(await disk.readFile(`/data/topic-0/${kept}`)))
+})
+
+test('the last batch keeps its offset after a gap that no checkpoint contradicts', async () => {
+  const { disk, crash, change, open } = await stoppedLog()
+  await change(segmentPath(0), (bytes) => bytes.writeBigInt64BE(8n, 5 * BATCH_BYTES))
+  await disk.writeFileAtomic('/data/replication-offset-checkpoint', checkpointAt(9))
+  await crash()
+  await using opened = await open()
+  assert.equal(opened.log.logEndOffset, 9)
 })

@@ -82,7 +82,17 @@ export function namesIn(checkpoints: DirectoryCheckpoints): Set<string> {
   )
 }
 
-export async function readCheckpoint(directory: LogDirectory, name: string): Promise<Map<string, number>> {
+/** For a checkpoint that has given no start offsets. If it is intact, the copy is that of earlier logs, and is removed. */
+export async function readCopiedStarts(directory: LogDirectory): Promise<Map<string, number> | undefined> {
+  const { disk } = directory.node.world
+  const path = `${directory.path}/${LOG_START_OFFSET_CHECKPOINT}`
+  const isIntact = (await disk.exists(path)) && /^0\s+0\s*$/.test(String(await disk.readFile(path)))
+  if (!isIntact) return readCheckpoint(directory, LOG_START_OFFSET_COPY)
+  await disk.unlink(`${directory.path}/${LOG_START_OFFSET_COPY}`)
+  return undefined
+}
+
+async function readCheckpoint(directory: LogDirectory, name: string): Promise<Map<string, number>> {
   const { disk, logger } = directory.node.world
   const path = `${directory.path}/${name}`
   const offsets = new Map<string, number>()

@@ -12,8 +12,8 @@ import {
   forgetDeparted,
   lowerCheckpoints,
   namesIn,
-  readCheckpoint,
   readCheckpoints,
+  readCopiedStarts,
   takeCleanShutdown,
   writeCleanShutdown,
   writeHighWatermarks,
@@ -285,7 +285,7 @@ export class LogManager {
       const checkpoints = await readCheckpoints(directory)
       const names = await disk.readdir(directory.path)
       const needsCopy = checkpoints.logStartOffsets.size === 0 && names.includes(LOG_START_OFFSET_COPY)
-      const copiedStarts = needsCopy ? await readCheckpoint(directory, LOG_START_OFFSET_COPY) : undefined
+      const copiedStarts = needsCopy ? await readCopiedStarts(directory) : undefined
       if (!wasClean && names.some((name) => parsePartitionDirectory(name)?.kind === 'live')) {
         logger.log(
           'INFO',
