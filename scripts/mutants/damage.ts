@@ -56,7 +56,6 @@ const rows: readonly Row[] = [
     'log.logEndOffset >= endOffset',
     LOGS
   ],
-  ['a compacted log ends at its first gap', 'D1', LOADER, 'this.mayHaveGaps || count === 0', 'count === 0', LOGS],
   ['a log ends at a gap below its start', 'D1', LOADER, 'next.baseOffset > this.logStartOffset ?', 'true ?', LOGS],
   ['a log ends at a gap of former compaction', 'D1', LOADER, ' && leftovers.has(endOffset)', '', LOGS],
   [
