@@ -15,7 +15,7 @@ const ALLOWED: Record<string, RegExp> = {
   // settles promises between two events; taken before the guard replaces it
   'world/src/sim/simulation.ts': /^setImmediate$/,
   // converts a given time to a given zone, with a fixed locale
-  'connectors/src/local-time.ts': /^Intl$/,
+  'connect/src/data/local-time.ts': /^Intl$/,
   // handles uncaught errors
   'world/src/sim/guard.ts': /^process\.on$/
 }

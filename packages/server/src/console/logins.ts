@@ -128,7 +128,7 @@ export class Logins<Clients extends object> implements AsyncDisposable {
   async #open(key: string, credentials: Credentials): Promise<Visit<Clients> | undefined> {
     const { brokers, clientsOf } = this.#options
     for (const mechanism of MECHANISMS) {
-      if (Math.abs(Date.now() - (this.#unsupportedAtMs.get(mechanism) ?? 0)) < TRUST_MS) continue
+      if (Math.abs(Date.now() - (this.#unsupportedAtMs.get(mechanism) ?? -Infinity)) < TRUST_MS) continue
       const kafka = new Kafka({ brokers, logger: silent, sasl: { mechanism, ...credentials } })
       const refusal = await this.#refusal(kafka)
       if (refusal === 'UNSUPPORTED_SASL_MECHANISM') this.#unsupportedAtMs.set(mechanism, Date.now())
