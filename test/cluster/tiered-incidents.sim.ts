@@ -229,6 +229,19 @@ tieredIncident('the total retention counts local and remote bytes once', {}, asy
   assert.deepEqual(steps.stored(), [40, 50, 60, 70])
 })
 
+tieredIncident('a timestamp in the future keeps its records in the store, and not on the disk', {}, async (steps) => {
+  const retention = { 'local.retention.bytes': '-2', 'local.retention.ms': '2000', 'retention.ms': '4000' }
+  await steps.createTiered([1], retention)
+  const { clock } = (await steps.leader()).log.node.world
+  await steps.write(1, { timestamp: clock.now() + 1_800_000 })
+  await steps.write(24)
+  await steps.advance(1_500)
+  assert.equal(steps.log(1).localLogStartOffset, 0)
+  await steps.until(() => steps.log(1).localLogStartOffset === 25)
+  await steps.advance(5_000)
+  await steps.assertServes(1)
+})
+
 tieredIncident('an empty cleanup policy frees the disk and keeps all records', {}, async (steps) => {
   await steps.createTiered([1], { 'cleanup.policy': '', 'retention.ms': '100', 'local.retention.bytes': '-2' })
   await steps.write(15)

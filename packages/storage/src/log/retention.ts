@@ -25,7 +25,10 @@ async function deleteByTime(log: PartitionLog): Promise<number> {
   const retentionMs = localRetention(log.config).ms
   if (retentionMs < 0) return 0
   const now = log.node.world.clock.now()
-  const isOld = (segment: Segment): boolean => isTimeKnown(segment) && now - segment.largestTimestamp > retentionMs
+  // One timestamp in the future would keep all later segments on the disk, although the store has them.
+  const ageMs = ({ largestTimestamp, lastModifiedMs }: Segment): number =>
+    now - (largestTimestamp > now && log.config.tier?.isCopying ? lastModifiedMs : largestTimestamp)
+  const isOld = (segment: Segment): boolean => isTimeKnown(segment) && ageMs(segment) > retentionMs
   for (const segment of log.state.segments) {
     if (segment.isRemoved) return 0
     await ensureMaxTimestamp(log, segment)
