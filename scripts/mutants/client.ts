@@ -95,10 +95,17 @@ export const clientMutants: readonly Mutant[] = [
     tests: ['packages/kafkajs/test/applications.test.ts']
   },
   {
+    name: 'kafkajs: a late send of an aborted transaction joins the next one',
+    breaks: '–',
+    file: 'packages/kafkajs/src/producer.ts',
+    edits: [['if (transaction?.isEnded)', 'if (false)']],
+    tests: ['packages/kafkajs/test/applications.test.ts']
+  },
+  {
     name: 'kafkajs: abort commits',
     breaks: '–',
     file: 'packages/kafkajs/src/producer.ts',
-    edits: [['ending(() => native.abortTransaction())', 'ending(() => native.commitTransaction())']],
+    edits: [['return native.abortTransaction()', 'return native.commitTransaction()']],
     tests: ['packages/kafkajs/test/applications.test.ts']
   },
   {

@@ -227,7 +227,7 @@ export class ConsumerRunner {
       duration: Date.now() - startMs,
       nodeId: -1
     })
-    const positions = records.count === 0 ? [] : native.consumedOffsets()
+    const positions = native.consumedOffsets()
     const ends = new Map(positions.map(({ topic, partition, offset }) => [partitionKey(topic, partition), offset]))
     for (const { topic, partition } of records.partitions) {
       const work = this.#works.get(partitionKey(topic, partition))
@@ -238,8 +238,29 @@ export class ConsumerRunner {
       work.take(toBatch({ topic, partition, from: list[0].offset, to }, list, native.currentLag(work) ?? 0), to)
       this.#waiting.add(work)
     }
+    this.#noteStarts(positions)
     this.#pump()
     if (this.isRunning) await this.#skip(records.skipped)
+  }
+
+  /** Every message before these positions has been taken by its partition. */
+  #noteStarts(positions: readonly (TopicPartition & { readonly offset: number })[]): void {
+    for (const { topic, partition, offset } of positions) {
+      const work = this.#works.get(partitionKey(topic, partition))
+      if (work !== undefined) work.start ??= offset
+    }
+  }
+
+  /**
+   * Without a commit the next owner would begin at the end of the log, after the messages that have arrived meanwhile. As in kafkajs, a
+   * consumer that stops without having seen a message leaves no offset.
+   */
+  #resolveStarts(works: readonly PartitionWork[]): void {
+    const isContinued = this.isRunning || this.#failure !== undefined
+    for (const work of works) {
+      if (this.#init.topics.get(work.topic)?.fromBeginning || work.committed !== undefined) continue
+      if (isContinued || work.end !== undefined) work.next ??= work.start
+    }
   }
 
   /** Markers and aborted records are batches without a handler. Applications find the end of a partition by their events. */
@@ -363,6 +384,7 @@ export class ConsumerRunner {
   async #failed(work: PartitionWork, error: unknown): Promise<void> {
     const { retries, logger } = this.#init
     const failure = error instanceof Error ? error : new KafkaJSError(String(error))
+    if (this.#autoCommits) this.#resolveStarts([work])
     if (this.#autoCommits)
       await this.#commitUnlessRebalancing().catch((reason) => this.#warn('The commit after a failure failed', reason))
     if (work.isLeaving || rebalanceErrors.has(String((failure as { type?: string }).type))) return
@@ -483,9 +505,11 @@ export class ConsumerRunner {
     const works = partitions.flatMap(({ topic, partition }) => this.#works.get(partitionKey(topic, partition)) ?? [])
     for (const work of works) work.isLeaving = true
     if (this.isRunning) {
+      this.#noteStarts(this.#init.native.consumedOffsets())
       this.#init.events.emit(consumerEvents.REBALANCING, this.#member())
       await endsWithin(Promise.all(works.map(({ busy }) => busy)), this.#init.rebalanceTimeoutMs)
     }
+    this.#resolveStarts(works)
     if (this.#autoCommits)
       await this.#commitUnlessRebalancing().catch((error) => this.#warn('The commit before a rebalance failed', error))
     this.#forget(works)

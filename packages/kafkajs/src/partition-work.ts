@@ -14,6 +14,8 @@ export class PartitionWork {
   /** The offset after the last resolved message; undefined while none is resolved. */
   next: number | undefined
   committed: number | undefined
+  /** The offset where reading began; undefined until it is known. */
+  start: number | undefined
   /** The offset of the last delivered message. */
   #last: number | undefined
   /** The offset where reading continues after the last message: transaction markers and aborted records are in between. */
@@ -33,6 +35,10 @@ export class PartitionWork {
 
   /** Sets the messages to process; `end` is the offset where reading continues after them. */
   take(batch: Batch, end: number): void {
+    const first = Number(batch.firstOffset())
+    if (this.next === undefined) this.start = first
+    // After a reset of the position, a retry from the old one would be reset again, past this batch.
+    else if (this.next < first) this.next = first
     this.batch = batch
     this.#last = Number(batch.messages.at(-1)?.offset)
     this.end = end
@@ -57,7 +63,7 @@ export class PartitionWork {
     this.version += 1
     this.batch = undefined
     this.next = this.end = offset
-    this.committed = undefined
+    this.start = this.committed = undefined
     this.failures = 0
   }
 

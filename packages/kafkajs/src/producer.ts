@@ -47,6 +47,27 @@ interface KnownTopic {
   readonly untilMs: number
 }
 
+/** The sends of one transaction that wait for metadata, which the native producer does not know yet. */
+class TransactionSends {
+  isEnded = false
+  readonly #waiting = new Set<Promise<unknown>>()
+
+  add(waiting: Promise<unknown>): void {
+    const remove = (): void => void this.#waiting.delete(waiting)
+    this.#waiting.add(waiting)
+    waiting.then(remove, remove)
+  }
+
+  /** Rejects when one of them fails, or the transaction is aborted meanwhile. */
+  async endAfterSends(): Promise<void> {
+    while (this.#waiting.size > 0) {
+      await Promise.all(this.#waiting)
+      if (this.isEnded) throw new KafkaJSNonRetriableError('Cannot continue to use transaction once ended')
+    }
+    this.isEnded = true
+  }
+}
+
 export function createProducer(base: ClientBase, config: ProducerConfig): Producer {
   return new ShimProducer(base, config).face()
 }
@@ -67,7 +88,7 @@ class ShimProducer {
   readonly #waiting = new Set<Promise<unknown>>()
   #disconnecting: Promise<void> | undefined
   #initialized: Promise<void> | undefined
-  #transaction: object | undefined
+  #transaction: TransactionSends | undefined
 
   constructor(base: ClientBase, config: ProducerConfig) {
     this.#base = base
@@ -188,7 +209,7 @@ class ShimProducer {
     }
   }
 
-  #sendBatch(batch: ProducerBatch, transaction?: object): Promise<RecordMetadata[]> {
+  #sendBatch(batch: ProducerBatch, transaction?: TransactionSends): Promise<RecordMetadata[]> {
     return translated(async () => {
       const { compression, timeout, topicMessages = [] } = withoutNull(batch)
       const acks = Number(batch.acks ?? -1)
@@ -199,8 +220,9 @@ class ShimProducer {
       this.#requireConnected()
       const native =
         transaction === undefined ? this.#native(acks, compression ?? CompressionTypes.None) : this.#transactional()
-      const submitted = this.#submit(native, topicMessages)
+      const submitted = this.#submit(native, topicMessages, transaction)
       this.#waiting.add(submitted)
+      transaction?.add(submitted)
       const { settled } = await submitted.finally(() => this.#waiting.delete(submitted))
       const outcomes = await settled
       const failed = outcomes.find((outcome) => outcome.status === 'rejected')
@@ -222,19 +244,28 @@ class ShimProducer {
   /** Resolves when the native producer has all messages. */
   async #submit(
     native: NativeProducer,
-    topicMessages: readonly TopicMessages[]
+    topicMessages: readonly TopicMessages[],
+    transaction: TransactionSends | undefined
   ): Promise<{ settled: Promise<PromiseSettledResult<Sent>[]> }> {
     const unknown = topicMessages.filter(({ topic }) => !this.#isKnown(topic))
     if (unknown.length > 0) await Promise.all(unknown.map(({ topic }) => this.#learn(native, topic)))
     const sends = topicMessages.flatMap(({ topic, messages }) =>
-      messages.map((message) => this.#send(native, topic, message))
+      messages.map((message) => this.#send(native, topic, message, transaction))
     )
     return { settled: Promise.allSettled(sends) }
   }
 
-  async #send(native: NativeProducer, topic: string, message: Message): Promise<Sent> {
+  async #send(
+    native: NativeProducer,
+    topic: string,
+    message: Message,
+    transaction: TransactionSends | undefined
+  ): Promise<Sent> {
     const found = this.#choosePartition(native, topic, message)
+    if (typeof found !== 'number') transaction?.add(found)
     const partition = typeof found === 'number' ? found : await found
+    // The native producer would put the message into its next transaction.
+    if (transaction?.isEnded) throw new KafkaJSNonRetriableError('The transaction ended before this message was sent')
     const { key, value, headers } = message
     const timestamp = parseTimestamp(message.timestamp ?? Date.now())
     const metadata = await native.send(topic, {
@@ -295,7 +326,7 @@ class ShimProducer {
       throw new KafkaJSNonRetriableError(
         'There is already an ongoing transaction for this producer: end it before beginning another'
       )
-    const mark = {}
+    const mark = new TransactionSends()
     this.#transaction = mark
     try {
       const native = this.#transactional()
@@ -310,7 +341,7 @@ class ShimProducer {
     }
   }
 
-  #transactionFace(native: NativeProducer, mark: object): Transaction {
+  #transactionFace(native: NativeProducer, mark: TransactionSends): Transaction {
     const isActive = (): boolean => this.#transaction === mark
     const guarded = <T>(work: () => Promise<T>): Promise<T> =>
       isActive()
@@ -336,8 +367,14 @@ class ShimProducer {
           )
           return native.sendOffsetsToTransaction(offsets, consumerGroupId)
         }),
-      commit: ending(() => native.commitTransaction()),
-      abort: ending(() => native.abortTransaction()),
+      commit: ending(async () => {
+        await mark.endAfterSends()
+        await native.commitTransaction()
+      }),
+      abort: ending(() => {
+        mark.isEnded = true
+        return native.abortTransaction()
+      }),
       isActive
     }
   }

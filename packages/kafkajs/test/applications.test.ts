@@ -358,3 +358,17 @@ test('a producer with a transactionalId sends without duplicates where its acks 
   await sender.send({ topic: 'plain-sends', messages: [{ value: 'b' }] })
   assert.ok(names.includes('InitProducerId'))
 })
+
+test('a send that waits for metadata belongs to its own transaction, and not to the next', async () => {
+  const [first, second] = ['late-aborted', 'late-committed']
+  const { admin } = await newTopic(first)
+  await newTopic(second)
+  const sender = await producer({ transactionalId: first })
+  const aborted = await sender.transaction()
+  const refused = assert.rejects(aborted.send({ topic: first, messages: [{ value: 'aborted' }] }))
+  await aborted.abort()
+  const committed = await sender.transaction()
+  const sent = committed.send({ topic: second, messages: [{ value: 'committed' }] })
+  await Promise.all([refused, sent, committed.commit()])
+  assert.equal((await admin.fetchTopicOffsets(first))[0].high, '0')
+})

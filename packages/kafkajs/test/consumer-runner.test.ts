@@ -8,7 +8,7 @@ import { ConsumerRunner, type RunnerInit } from '../src/consumer-runner.ts'
 import { consumerEvents, Events } from '../src/events.ts'
 import { type ConsumerRunConfig, logLevel } from '../src/index.ts'
 import { createLogger } from '../src/logger.ts'
-import { PartitionWork } from '../src/partition-work.ts'
+import { PartitionWork, toBatch } from '../src/partition-work.ts'
 
 const PARTITION = { topic: 'a', partition: 0 }
 const OTHER = { topic: 'b', partition: 0 }
@@ -66,7 +66,7 @@ function run(t: TestContext, config: ConsumerRunConfig, more: Partial<RunnerInit
     ...more
   })
   t.after(() => runner.stop())
-  return { ...seen, runner, started: runner.start() }
+  return { ...seen, runner, started: runner.start(), revoke: native.close }
 }
 
 async function until(isTrue: () => boolean): Promise<void> {
@@ -116,4 +116,28 @@ test('a marker is resolved only after the messages before it', () => {
   assert.deepEqual([work.skip(marker), work.next], [false, 4])
   work.resolve('4', work.version)
   assert.deepEqual([work.skip(marker), work.next], [true, 6])
+})
+
+const FROM_END = { topics: new Map([['a', { fromBeginning: false }]]) }
+
+test('a group that began at the end does not skip its first message when the handler fails', async (t) => {
+  const { commits } = run(t, { eachMessage: () => Promise.reject(new Error('no database')) }, FROM_END)
+  await until(() => commits.length > 0)
+  assert.deepEqual(commits, [0])
+})
+
+test('a partition that began at the end hands its position over in a rebalance, and not at a stop', async (t) => {
+  const idle = { ...FROM_END, isPaused: () => true }
+  const [rebalanced, stopped] = [run(t, {}, idle), run(t, {}, idle)]
+  await Promise.all([rebalanced.started, stopped.started])
+  await rebalanced.revoke()
+  await stopped.runner.stop()
+  assert.deepEqual([rebalanced.commits, stopped.commits], [[0], []])
+})
+
+test('a batch after a reset of the position is read again from its own first offset', () => {
+  const work = new PartitionWork('a', 0)
+  work.resolve('3', work.version)
+  work.take(toBatch({ ...PARTITION, from: 100, to: 101 }, [], 0), 101)
+  assert.equal(work.next, 100)
 })
