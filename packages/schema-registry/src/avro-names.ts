@@ -1,6 +1,7 @@
 // Confluent's readers accept any text as the name of a field or as a symbol, and avsc only identifiers, because it generates code with
 // them. Such names are escaped in the schema, and values are translated between both spellings.
 import type { Type, types } from 'avsc'
+import { isFields } from './fields.ts'
 
 type Json = Record<string, unknown>
 
@@ -73,12 +74,12 @@ export function translateNames(type: Type, value: unknown, to: 'escaped' | 'orig
   const translate = (inner: unknown, innerValue: unknown) => translateNames(inner as Type, innerValue, to)
   if (typeName === 'enum' && typeof value === 'string') return to === 'escaped' ? escapeName(value) : restoreName(value)
   if (typeName === 'union:unwrapped') {
-    const kinds = Array.isArray(value) ? ['array'] : isPlain(value) ? ['record', 'error', 'map'] : ['enum']
+    const kinds = Array.isArray(value) ? ['array'] : isFields(value) ? ['record', 'error', 'map'] : ['enum']
     const branch = branches.find((each) => kinds.includes(each.typeName))
     return branch === undefined ? value : translate(branch, value)
   }
   if (typeName === 'array' && Array.isArray(value)) return value.map((item) => translate(itemsType, item))
-  if (!isPlain(value)) return value
+  if (!isFields(value)) return value
   if (typeName === 'record' || typeName === 'error') {
     const entries = fields.map(({ name, type: inner }) => {
       const [from, into] = to === 'escaped' ? [restoreName(name), name] : [name, restoreName(name)]
@@ -95,5 +96,3 @@ export function translateNames(type: Type, value: unknown, to: 'escaped' | 'orig
 }
 
 type Composite = types.RecordType & types.WrappedUnionType & types.ArrayType & types.MapType
-
-const isPlain = (value: unknown): value is Json => isObject(value) && !(value instanceof Uint8Array)

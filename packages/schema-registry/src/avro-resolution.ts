@@ -123,7 +123,8 @@ function promote(writer: Type, reader: Type): Convert {
   if (from === 'bytes' && to === 'string') return (value) => (value as Buffer).toString()
   if (!numbers.includes(from) || numbers.indexOf(from) > numbers.indexOf(to)) return refuse(writer, reader)
   // With `longs: 'bigint'`.
-  return reader.typeName === 'abstract:long' ? (value) => BigInt(value as number) : (value) => Number(value)
+  if (reader.typeName === 'abstract:long') return (value) => BigInt(value as number)
+  return (value) => (to === 'long' && !Number.isSafeInteger(Number(value)) ? value : Number(value))
 }
 
 // ---- unions: a plain value, or { branch: value } when the type of the value does not determine the branch

@@ -3,6 +3,7 @@ import { createCountsChecker } from './avro-counts.ts'
 import { NameEscaper, translateNames } from './avro-names.ts'
 import { repairSchema, type SchemaRole } from './avro-repair.ts'
 import { createConverter } from './avro-resolution.ts'
+import { createTypeHook } from './avro-values.ts'
 import { configInvalid, messageOf, schemaInvalid } from './errors.ts'
 import { createSerde, type SchemaFormat, type SchemaSerde, type SerdeOptions } from './schema-serde.ts'
 import type { ResolvedSchema } from './types.ts'
@@ -10,7 +11,7 @@ import type { ResolvedSchema } from './types.ts'
 export interface AvroOptions extends SerdeOptions {
   /**
    * Avro: the JavaScript type of a long, `number` or `bigint`. With `number` (default), a value beyond ±2^53 is an error. A logical type
-   * (timestamp-millis, decimal, …) is its underlying value.
+   * (timestamp-millis, decimal, …) is its underlying value; such a long is a `bigint` only beyond ±2^53.
    */
   readonly longs?: 'number' | 'bigint'
 }
@@ -71,7 +72,7 @@ export function parseAvro(
   names?: NameEscaper
 ): avsc.Type {
   const registry: Record<string, avsc.Type> = longs === 'bigint' ? { long: bigintLong } : {}
-  const options = { registry, omitRecordMethods: true, wrapUnions: 'auto' as const }
+  const options = { registry, omitRecordMethods: true, wrapUnions: 'auto' as const, typeHook: createTypeHook(longs) }
   const parse = (text: string) => {
     const repaired = repairSchema(JSON.parse(text), role)
     return avsc.Type.forSchema((names?.escape(repaired) ?? repaired) as avsc.Schema, options)

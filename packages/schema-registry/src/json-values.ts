@@ -67,7 +67,7 @@ function avroValue(type: avsc.Type, value: unknown, path: string): unknown {
     )
   if ((kind === 'record' || kind === 'error') && isObject(value))
     return avroRecord(type as avsc.types.RecordType, value, path)
-  const isLong = type.typeName === 'abstract:long'
+  const isLong = type.typeName.endsWith('long')
   const converted = isLong
     ? asLong(value)
     : kind === 'bytes' || kind === 'fixed'
@@ -116,7 +116,7 @@ function avroUnion(union: avsc.types.UnwrappedUnionType, value: unknown, path: s
 /** Only converts: the writer refuses what does not fit. A field may have its name in the file, or that in camelCase. */
 function protobufMessage(type: protobufjs.Type, value: unknown): unknown {
   if (!isObject(value)) return value
-  const message = Object.fromEntries(
+  return Object.fromEntries(
     Object.entries(value).map(([given, each]) => {
       const name = Object.hasOwn(type.fields, given) ? given : protobufjs.util.camelCase(given)
       if (!Object.hasOwn(type.fields, name)) return [type.oneofs?.[name] === undefined ? given : name, each]
@@ -126,10 +126,6 @@ function protobufMessage(type: protobufjs.Type, value: unknown): unknown {
       return [name, Array.isArray(each) ? each.map(convert) : convert(each)]
     })
   )
-  for (const { name, oneof } of type.oneofsArray)
-    if (oneof.filter((each) => (message[each] ?? null) !== null).length > 1)
-      throw new Error(`only one of ${oneof.join(', ')} may be set, because they are in the oneof ${name}`)
-  return message
 }
 
 function protobufField({ resolvedType, type }: protobufjs.Field, value: unknown): unknown {

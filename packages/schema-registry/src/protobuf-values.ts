@@ -1,6 +1,7 @@
 // Checks and converts a value for protobufjs, which is less strict: it would drop unknown names, wrap numbers that are too large, and
 // write 0 for texts that are not numbers.
 import protobuf from 'protobufjs'
+import { isFields } from './fields.ts'
 
 type Message = Record<string, unknown>
 
@@ -22,8 +23,7 @@ const longs: Readonly<Record<string, boolean>> = {
 
 /** Throws for an invalid value, with its path. */
 export function encodableMessage(type: protobuf.Type, value: unknown, path = ''): Message {
-  if (typeof value !== 'object' || value === null || Array.isArray(value))
-    throw new Error(`${path || type.name} must be an object`)
+  if (!isFields(value)) throw new Error(`${path || type.name} must be an object with the fields of ${type.name}`)
   const message: Message = {}
   for (const [name, given] of Object.entries(value)) {
     const at = path === '' ? name : `${path}.${name}`
@@ -36,20 +36,36 @@ export function encodableMessage(type: protobuf.Type, value: unknown, path = '')
   for (const field of type.fieldsArray)
     if (field.required && message[field.name] === undefined)
       throw new Error(`${field.name} of ${type.name} is required`)
+  for (const { name, oneof } of type.oneofsArray)
+    if (oneof.filter((each) => Object.hasOwn(message, each)).length > 1)
+      throw new Error(`only one of ${oneof.join(', ')} may be set, because they are in the oneof ${name}`)
   return message
 }
 
 function encodableField(field: protobuf.Field, given: unknown, path: string): unknown {
-  if (field.map) {
-    if (typeof given !== 'object' || Array.isArray(given))
-      throw new Error(`${path} must be an object with the entries of a map`)
+  if (field instanceof protobuf.MapField) {
+    if (!isFields(given)) throw new Error(`${path} must be an object with the entries of a map`)
+    const invalid = Object.keys(given).find((key) => !isMapKey(key, field.keyType))
+    if (invalid !== undefined) throw new Error(`the key ${invalid} of ${path} is not a valid ${field.keyType}`)
     return Object.fromEntries(
-      Object.entries(given as object).map(([key, each]) => [key, encodableOne(field, each, `${path}.${key}`)])
+      Object.entries(given).map(([key, each]) => [key, encodableOne(field, each, `${path}.${key}`)])
     )
   }
   if (!field.repeated) return encodableOne(field, given, path)
   if (!Array.isArray(given)) throw new Error(`${path} must be a list`)
   return given.map((each, index) => encodableOne(field, each, `${path}[${index}]`))
+}
+
+function isMapKey(key: string, type: string): boolean {
+  if (type === 'string') return true
+  if (type === 'bool') return /^(true|false|0|1)$/.test(key)
+  if (!/^-?\d+$/.test(key)) return false
+  const value = BigInt(key)
+  return type in longs ? fitsLong(value, longs[type]) : value >= ranges[type][0] && value <= ranges[type][1]
+}
+
+function fitsLong(value: bigint, isUnsigned: boolean): boolean {
+  return (isUnsigned ? BigInt.asUintN(64, value) : BigInt.asIntN(64, value)) === value
 }
 
 function encodableOne(field: protobuf.Field, given: unknown, path: string): unknown {
@@ -68,13 +84,13 @@ function encodableOne(field: protobuf.Field, given: unknown, path: string): unkn
 
 function enumNumber({ values, name }: protobuf.Enum, given: unknown, path: string): number {
   const found = typeof given === 'string' && Object.hasOwn(values, given) ? values[given] : given
-  if (typeof found !== 'number' || !Number.isInteger(found)) throw new Error(`${path} is not a value of ${name}`)
+  if (typeof found !== 'number' || found !== (found | 0)) throw new Error(`${path} is not a value of ${name}`)
   return found
 }
 
 function long(given: unknown, isUnsigned: boolean, path: string): string {
   const value = Number.isSafeInteger(given) ? BigInt(given as number) : given
-  if (typeof value !== 'bigint' || (isUnsigned ? BigInt.asUintN(64, value) : BigInt.asIntN(64, value)) !== value)
+  if (typeof value !== 'bigint' || !fitsLong(value, isUnsigned))
     throw new Error(`${path} must be a bigint or a safe integer that fits 64 bits`)
   return value.toString()
 }

@@ -233,3 +233,38 @@ test('arrays and maps of every kind of item pass the length check', async () => 
         assert.equal((error as { code?: unknown }).code, 'SERIALIZATION_FAILED')
       }
 })
+
+test('large negative longs keep their sign, and a long with attributes may use all 64 bits', async () => {
+  await using fake = await startFakeRegistry()
+  const registry = new SchemaRegistry({ url: fake.url })
+  const serde = (type: unknown, longs?: 'bigint') =>
+    avro<{ id: unknown }>({ registry, topic: 'orders', schema: record({ name: 'id', type }), longs })
+  const nanos = ['null', { type: 'long', logicalType: 'timestamp-nanos' }]
+  const [exact, plain, double] = [await serde('long', 'bigint'), await serde('long'), await serde('double')]
+  const [optional, annotated] = [await serde(['null', 'long'], 'bigint'), await serde(nanos, 'bigint')]
+  const written = (writer: typeof exact, id: unknown) => Buffer.from(writer.serialize({ id }, 'orders') as Uint8Array)
+  for (const id of [-(2 ** 52), -(2 ** 52) - 1, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER]) {
+    const bytes = written(exact, BigInt(id))
+    assert.equal(hex(written(plain, id)), hex(bytes))
+    for (const reader of [plain, double]) assert.deepEqual(reader.deserialize(bytes, 'orders'), { id })
+  }
+  for (const id of [1_700_000_000_000, 1_700_000_000_123_456_789n, -(2n ** 63n)]) {
+    const bytes = written(annotated, id)
+    assert.equal(hex(bytes.subarray(5)), hex(written(optional, BigInt(id)).subarray(5)))
+    assert.deepEqual(annotated.deserialize(bytes, 'orders'), { id })
+  }
+  assert.throws(() => written(annotated, 2n ** 63n), /too large for a long/)
+})
+
+test('a Map or a promise is refused, and not written as an empty map or a record of defaults', async () => {
+  await using fake = await startFakeRegistry()
+  const registry = new SchemaRegistry({ url: fake.url })
+  const schema = record({ name: 'tags', type: ['null', { type: 'map', values: 'int' }], default: null })
+  const serde = await avro<unknown>({ registry, topic: 'orders', schema })
+  for (const value of [{ tags: new Map([['a', 1]]) }, Promise.resolve({ tags: { a: 1 } }), '{"tags":{"a":1}}'])
+    assert.throws(() => serde.serialize(value, 'orders'), /must be an object with properties/)
+  class Order {
+    tags = { a: 1 }
+  }
+  assert.equal(hex(serde.serialize(new Order(), 'orders')), hex(serde.serialize({ tags: { a: 1 } }, 'orders')))
+})

@@ -199,3 +199,26 @@ test('malformed descriptors, and descriptors with missing imports, are errors', 
   await assert.rejects(made(cartDescriptor.slice(0, 200)), { code: 'SCHEMA_INVALID' })
   await assert.rejects(made('message'), { code: 'SCHEMA_INVALID' })
 })
+
+test('values that protobufjs would drop or change are refused', async () => {
+  await using fake = await startFakeRegistry()
+  const registry = new SchemaRegistry({ url: fake.url })
+  const schema = `syntax = "proto3"; import "google/protobuf/timestamp.proto";
+    message Order { google.protobuf.Timestamp at = 1; map<int32, bool> ints = 2; map<uint64, bool> longs = 3; map<bool, bool> flags = 4;
+      oneof payment { string card = 5; int32 cash = 6; } enum State { NEW = 0; } State state = 7; }`
+  const serde = await protobuf<object>({ registry, schema, topic: 'orders' })
+  const cases: [object, RegExp][] = [
+    [{ at: new Date(5_000) }, /at must be an object with the fields of Timestamp/],
+    [{ ints: new Map([[1, true]]) }, /ints must be an object/],
+    [{ ints: { 5000000000: true } }, /key 5000000000 of ints/],
+    [{ longs: { '-1': true } }, /key -1 of longs/],
+    [{ longs: { abc: true } }, /key abc of longs/],
+    [{ flags: { yes: true } }, /key yes of flags/],
+    [{ card: 'a', cash: 1 }, /only one of card, cash/],
+    [{ state: 2 ** 40 }, /not a value of State/]
+  ]
+  for (const [value, message] of cases) assert.throws(() => serde.serialize(value, 'orders'), message)
+  const valid = { ints: { '-1': true }, longs: { [String(2n ** 64n - 1n)]: true }, flags: { false: true }, cash: 0 }
+  const bytes = Buffer.from(serde.serialize(valid, 'orders') as Uint8Array)
+  assert.partialDeepStrictEqual(serde.deserialize(bytes, 'orders'), valid)
+})

@@ -1,0 +1,111 @@
+// Mends types of avsc that would change a value without an error. Its floating arithmetic turns a long below -2^52 into a positive one, and
+// it writes any object without own fields, such as a Map, as an empty map or as a record of defaults.
+import avsc from 'avsc'
+import { isFields } from './fields.ts'
+
+/** avsc's position in a buffer. */
+interface Tap {
+  readonly buf: Buffer
+  pos: number
+  readLong(): number
+}
+
+type Read = (tap: Tap) => unknown
+
+/** The private members of a type of avsc, whose version is pinned. */
+interface Internals {
+  _read: Read
+  _write(tap: Tap, value: unknown): void
+  _check(value: unknown, ...rest: unknown[]): boolean
+  _update(resolver: { _read?: Read }, written: avsc.Type): void
+  _bucketIndices: Record<string, number>
+}
+
+/** avsc is exact below this magnitude. */
+const EXACT_MAX = 2 ** 52
+const LONG_BYTES_MAX = 10
+
+/** avsc freezes its types, so the hook returns objects that inherit from them. */
+export function createTypeHook(longs: 'number' | 'bigint'): avsc.ForSchemaOptions['typeHook'] {
+  const mended = new Map<avsc.Type, avsc.Type>()
+  let isOwnCall = false
+  return (schema, options) => {
+    isOwnCall = !isOwnCall
+    if (!isOwnCall) return undefined
+    const type = avsc.Type.forSchema(schema, options)
+    if (!mended.has(type)) mended.set(type, mendType(type, longs === 'bigint'))
+    return mended.get(type)
+  }
+}
+
+function mendType(type: avsc.Type, allowsBigint: boolean): avsc.Type {
+  const internals = type as unknown as Internals
+  const { typeName } = type
+  const inherit = (methods: Partial<Internals>): avsc.Type => Object.setPrototypeOf(methods, type)
+  if (typeName === 'long') return inherit(longMethods(internals, allowsBigint))
+  if (typeName === 'float' || typeName === 'double') return inherit(promotionMethods(internals))
+  if (typeName === 'map' || typeName === 'record' || typeName === 'error')
+    return inherit(fieldsMethods(internals, type.name ?? typeName))
+  if (typeName === 'union:unwrapped' && allowsBigint) {
+    const index = (type as avsc.types.UnwrappedUnionType).types.findIndex((branch) => branch.typeName === 'long')
+    if (index >= 0) internals._bucketIndices.bigint = index
+  }
+  return type
+}
+
+/** With `longs: 'bigint'` these are the longs with attributes, such as a logical type. Programs expect numbers for their usual values. */
+function longMethods(type: Internals, allowsBigint: boolean): Partial<Internals> {
+  const isWide = (value: unknown): value is number | bigint =>
+    typeof value === 'bigint'
+      ? allowsBigint && BigInt.asIntN(64, value) === value
+      : Number.isSafeInteger(value) && Math.abs(value as number) >= EXACT_MAX
+  return {
+    _check: (value, ...rest) => isWide(value) || type._check(value, ...rest),
+    _write(tap, value) {
+      if (isWide(value)) writeLong(tap, BigInt(value))
+      else if (typeof value !== 'bigint') type._write(tap, value)
+      else throw new Error(allowsBigint ? `${value} is too large for a long` : "a bigint needs longs: 'bigint'")
+    },
+    _read(tap) {
+      const value = readLong(tap)
+      if (typeof value === 'number' || allowsBigint) return value
+      throw new Error(`potential precision loss: the long ${value} needs longs: 'bigint'`)
+    }
+  }
+}
+
+function promotionMethods(type: Internals): Partial<Internals> {
+  return {
+    _update(resolver, written) {
+      if (written.typeName.endsWith('long')) resolver._read = (tap) => Number(readLong(tap))
+      else type._update(resolver, written)
+    }
+  }
+}
+
+function fieldsMethods(type: Internals, name: string): Partial<Internals> {
+  return {
+    _write(tap, value) {
+      if (!isFields(value)) throw new Error(`invalid ${name}: it must be an object with properties`)
+      type._write(tap, value)
+    }
+  }
+}
+
+/** A number when that is exact. */
+function readLong(tap: Tap): number | bigint {
+  const start = tap.pos
+  const rounded = tap.readLong()
+  if (Math.abs(rounded) < EXACT_MAX) return rounded
+  if (tap.pos - start > LONG_BYTES_MAX) throw new Error(`a long has more than ${LONG_BYTES_MAX} bytes`)
+  const zigzag = tap.buf.subarray(start, tap.pos).reduceRight((sum, byte) => (sum << 7n) | BigInt(byte & 0x7f), 0n)
+  const value = BigInt.asIntN(64, (zigzag >> 1n) ^ -(zigzag & 1n))
+  return Number.isSafeInteger(Number(value)) ? Number(value) : value
+}
+
+/** As in avsc, a write beyond the buffer only moves the position. */
+function writeLong(tap: Tap, value: bigint): void {
+  let rest = (value << 1n) ^ (value >> 63n)
+  for (; rest > 0x7fn; rest >>= 7n) tap.buf[tap.pos++] = Number(rest & 0x7fn) | 0x80
+  tap.buf[tap.pos++] = Number(rest)
+}
