@@ -205,6 +205,10 @@ export const streamsMutants: readonly Mutant[] = [
     'if (idleTime >= 0) this.#advanceStreamTime(idleTime)',
     ''
   ]),
+  bug('Streams: a late record opens a closed window after a restart', 'processor/observed-time.ts', 'windows', [
+    'metadata.get(this.#key) ?? -1',
+    '-1'
+  ]),
   bug('Streams: only instances of Promise are awaited', 'errors.ts', 'async', [
     "typeof (value as Partial<PromiseLike<unknown>>).then === 'function'",
     'value instanceof Promise'

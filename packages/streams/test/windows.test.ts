@@ -6,6 +6,7 @@ import type { KStream } from '../src/dsl/k-stream.ts'
 import { StreamsBuilder } from '../src/dsl/streams-builder.ts'
 import { JoinWindows, SessionWindows, SlidingWindows, TimeWindows } from '../src/dsl/windows.ts'
 import { TopologyTestDriver } from '../src/testing/topology-test-driver.ts'
+import { TaskRun } from './task-run.ts'
 
 const text = { key: string(), value: string() }
 const add = (a: string | null, b: string | null): string => `${a}+${b}`
@@ -101,3 +102,35 @@ test('late records hold the clock back as long as they arrive', () => {
   }
   assert.equal(driver.createOutputTopic('out').queueSize, 0)
 })
+
+for (const windows of [new TimeWindows(1_000), new SlidingWindows(1_000), new SessionWindows(1_000)])
+  test(`a late record does not open closed ${windows.constructor.name} again after a restart`, async () => {
+    const builder = new StreamsBuilder()
+    builder
+      .stream('in', text)
+      .groupByKey()
+      .windowedBy(windows as TimeWindows)
+      .reduce(add)
+      .suppress({ untilWindowCloses: true })
+      .toStream(({ key }) => key)
+      .to('out', text)
+    const topology = builder.build()
+    const metadata = new Map<string, number>()
+    const results: string[] = []
+    for (const value of ['on time', 'late']) {
+      const run = new TaskRun(topology)
+      for (const [name, time] of metadata) run.task.metadata.set(name, time)
+      run.task.queues.open('in', 0, -1)
+      run.task.start()
+      run.add('in', 'ann', value, 2_000)
+      run.add('in', 'bob', 'later', 9_000)
+      await run.commit()
+      for (const [name, time] of run.task.metadata) metadata.set(name, time)
+      results.push(
+        ...run.sent
+          .filter(({ topic, key }) => topic === 'out' && String(key) === 'ann')
+          .map(({ value }) => String(value))
+      )
+    }
+    assert.deepEqual(results, ['on time'])
+  })

@@ -6,6 +6,7 @@ import { hasHeaders, plainSessions } from '../state/plain-values.ts'
 import type { SessionStore } from '../state/session-store.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
 import type { Aggregation } from './aggregate.ts'
+import { ObservedTime } from './observed-time.ts'
 import { type Change, noHeaders, StreamRecord } from './record.ts'
 import { type TableOperator, type TableView, taskContext } from './table.ts'
 import type { Processor, ProcessorContext, TaskContext, TimedProcessor } from './types.ts'
@@ -63,7 +64,7 @@ class SessionProcessor<K, V, VOut> implements TimedProcessor {
   #context!: TaskContext<Windowed<K>, Change<VOut>>
   #store!: SessionStore<K, VOut>
   #final!: FinalResults
-  #streamTime = -1
+  #streamTime!: ObservedTime
   #isHeldBack = false
 
   constructor(windows: SessionWindows, options: SessionAggregateOptions<K, V, VOut>, sendsOld: boolean) {
@@ -78,6 +79,7 @@ class SessionProcessor<K, V, VOut> implements TimedProcessor {
     const own = given.getStateStore(store.name)
     this.#context = context
     this.#store = plainSessions(own)
+    this.#streamTime = new ObservedTime(context, store.name)
     this.#final = new FinalResults(context, store.name)
     if (emitsFinal) return
     this.#isHeldBack = this.#store.listen((session, newValue, oldValue) =>
@@ -98,11 +100,11 @@ class SessionProcessor<K, V, VOut> implements TimedProcessor {
   }
 
   get #closeTime(): number {
-    return this.#streamTime - this.#windows.graceMs - this.#windows.inactivityGapMs
+    return this.#streamTime.value - this.#windows.graceMs - this.#windows.inactivityGapMs
   }
 
   #advance(time: number, headers: StreamRecord['headers'], update: (() => void) | undefined): void {
-    this.#streamTime = Math.max(this.#streamTime, time)
+    this.#streamTime.advance(time)
     const closeTime = this.#closeTime
     const from = Math.max(0, this.#final.emittedTo)
     if (!this.#options.emitsFinal || closeTime <= from) update?.()

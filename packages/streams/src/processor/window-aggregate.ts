@@ -5,6 +5,7 @@ import type { ValueAndTimestamp } from '../state/key-value-store.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
 import type { TimestampedWindowStore } from '../state/window-store.ts'
 import type { Aggregation } from './aggregate.ts'
+import { ObservedTime } from './observed-time.ts'
 import { type Change, noHeaders, StreamRecord } from './record.ts'
 import { forwardLater, type TableOperator, type TableView, taskContext } from './table.ts'
 import type { Processor, ProcessorContext, TaskContext, TimedProcessor } from './types.ts'
@@ -93,7 +94,7 @@ abstract class WindowProcessor<K, V, VOut> implements TimedProcessor {
   protected readonly options: WindowAggregateOptions<K, V, VOut>
   protected context!: TaskContext<Windowed<K>, Change<VOut>>
   protected store!: TimestampedWindowStore<K, VOut>
-  protected streamTime = -1
+  protected streamTime!: ObservedTime
   protected final!: FinalResults
   readonly #sendsOld: boolean
   #isHeldBack = false
@@ -112,6 +113,7 @@ abstract class WindowProcessor<K, V, VOut> implements TimedProcessor {
     this.context = taskContext(context) as TaskContext<Windowed<K>, Change<VOut>>
     this.store = context.getStateStore(this.options.store.name)
     if (this.options.isCogrouped) this.store.retainSegments()
+    this.streamTime = new ObservedTime(this.context, this.options.store.name)
     this.final = new FinalResults(this.context, this.options.store.name)
     if (!this.options.emitsFinal) this.#isHeldBack = this.store.listen(forwardLater(context, this.#sendsOld))
   }
@@ -145,7 +147,7 @@ abstract class WindowProcessor<K, V, VOut> implements TimedProcessor {
   }
 
   advanceTime(streamTime: number): void {
-    this.streamTime = Math.max(this.streamTime, streamTime)
+    this.streamTime.advance(streamTime)
     this.emitClosed(noHeaders, undefined)
   }
 
@@ -187,7 +189,7 @@ class FixedWindowProcessor<K, V, VOut> extends WindowProcessor<K, V, VOut> {
   process(given: StreamRecord) {
     const record = given as StreamRecord<K, V>
     if (record.key === null) return this.context.dropped('it has no key')
-    this.streamTime = Math.max(this.streamTime, record.timestamp)
+    this.streamTime.advance(record.timestamp)
     const { closeTime } = this
     this.emitClosed(record.headers, () => {
       for (const window of this.#windows.windowsFor(record.timestamp)) {
@@ -198,7 +200,7 @@ class FixedWindowProcessor<K, V, VOut> extends WindowProcessor<K, V, VOut> {
   }
 
   protected get closeTime(): number {
-    return this.streamTime - this.#windows.graceMs
+    return this.streamTime.value - this.#windows.graceMs
   }
 
   protected closedStarts(closeTime: number): Starts | undefined {
@@ -241,7 +243,7 @@ class SlidingWindowProcessor<K, V, VOut> extends WindowProcessor<K, V, VOut> {
     const record = given as StreamRecord<K, V>
     const { key, value, timestamp } = record
     if (key === null || value === null) return this.context.dropped('it has no key or no value')
-    this.streamTime = Math.max(this.streamTime, timestamp)
+    this.streamTime.advance(timestamp)
     const { timeDifferenceMs: difference } = this.#windows
     const { closeTime } = this
     if (timestamp + difference < closeTime) return this.context.dropped('all its windows are closed')
@@ -253,7 +255,7 @@ class SlidingWindowProcessor<K, V, VOut> extends WindowProcessor<K, V, VOut> {
   }
 
   protected get closeTime(): number {
-    return this.streamTime - this.#windows.graceMs
+    return this.streamTime.value - this.#windows.graceMs
   }
 
   protected closedStarts(closeTime: number): Starts | undefined {
