@@ -201,7 +201,7 @@ export const streamsMutants: readonly Mutant[] = [
     'await untilAborted(',
     'void untilAborted('
   ]),
-  bug('Streams: a window that the clock has closed opens after a restart', 'processor/task.ts', 'thread', [
+  bug('Streams: the stream time of the clock is lost in a restart', 'processor/task.ts', 'windows', [
     'if (idleTime >= 0) this.#advanceStreamTime(idleTime)',
     ''
   ]),

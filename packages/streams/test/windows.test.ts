@@ -134,3 +134,22 @@ for (const windows of [new TimeWindows(1_000), new SlidingWindows(1_000), new Se
     }
     assert.deepEqual(results, ['on time'])
   })
+
+test('the stream time that the clock has caused is kept over a restart', async () => {
+  const builder = new StreamsBuilder()
+  builder.stream('in', text).to('out', text)
+  const topology = builder.build()
+  let nowMs = 0
+  const [first, second] = [0, 1].map(() => new TaskRun(topology, { idleAdvanceMs: 1_000, now: () => nowMs }))
+  first.task.queues.open('in', 0, -1)
+  first.task.start()
+  first.add('in', 'ann', 'view', 2_000)
+  await first.work()
+  nowMs = 6_000
+  first.task.followWallClock(() => true)
+  await first.commit()
+  for (const [name, time] of first.task.metadata) second.task.metadata.set(name, time)
+  second.task.queues.open('in', 0, 2_000)
+  second.task.start()
+  assert.equal(second.task.streamTime, 7_000)
+})
