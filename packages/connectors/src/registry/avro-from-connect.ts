@@ -170,9 +170,9 @@ export class AvroSchemaBuilder {
     const text = JSON.stringify(shape ?? [], (_, value) => (typeof value === 'bigint' ? String(value) : value))
     if (given === undefined && !this.#defaultNames.has(text))
       this.#defaultNames.set(text, DEFAULT_NAME + (this.#defaultNames.size === 0 ? '' : this.#defaultNames.size + 1))
-    const parts = (given ?? this.#defaultNames.get(text) ?? '')
-      .split('.')
-      .map((part) => checkName(avroName(part, this.#options)))
+    const parts = (given ?? this.#defaultNames.get(text) ?? '').split('.').map((part) => avroName(part, this.#options))
+    // Avro for Java checks no namespace before version 1.12, and many of Debezium's begin with a topic prefix that has dashes.
+    for (const [at, part] of parts.entries()) if (at === parts.length - 1 || !/^[\w-]+$/.test(part)) checkName(part)
     const fullName = parts.join('.')
     if (this.#defined.get(fullName) === text) return fullName
     if (this.#defined.has(fullName)) throw unsupported(`A second, different type with the name ${fullName}`)

@@ -226,3 +226,11 @@ test("Apicurio 2's global id is in a header, or before the payload", async () =>
   const reader = converter('apicurio', { 'apicurio.registry.url': `${url}/apis/registry/v2` })
   await assert.rejects(async () => reader.toConnect(Buffer.alloc(10), 't'), DataError)
 })
+
+test('an Avro namespace may have the dashes of a topic prefix, but a name may not', async () => {
+  const avro = converter('confluent.connect.avro')
+  const schema = { type: 'STRUCT', name: 'my-shop.Value', fields: [{ name: 'n', schema: { type: 'INT32' } }] } as const
+  const read = await avro.toConnect(await avro.fromConnect(schema, { n: 1 }, 't'), 't')
+  assert.deepEqual([read.schema?.name, payload(read)], [schema.name, '{"n":1}'])
+  await assert.rejects(async () => avro.fromConnect({ ...schema, name: 'shop.my-value' }, { n: 1 }, 't'), ServiceError)
+})
