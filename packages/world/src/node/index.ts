@@ -25,7 +25,8 @@ export { TestClock } from './test-clock.ts'
 export const nodeDisk: Disk = createNodeDisk()
 
 const codecThreads = new NodeCodecThreads()
-const heartbeatThread = new NodeHeartbeatThread()
+// A process that has forbidden threads gets no warning about them.
+const heartbeatThread = process.permission?.has('worker') === false ? undefined : new NodeHeartbeatThread()
 
 export interface NodeWorldOptions {
   /** Default: Kafka's layout on standard output. */
