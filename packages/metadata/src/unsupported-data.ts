@@ -97,7 +97,7 @@ async function checkTieredLogs(
   throw unsupported(
     `${found.path} is a log with tiered storage (${REMOTE_STORAGE_ENABLE}=true, and ${found.evidence}). This node has no remote store, ` +
       'and the remote records would be deleted after a start without it',
-    'give it the remote.log.storage.* settings of its cluster, or first move the replicas of tiered topics to other brokers and remove their folders here'
+    'give it the remote.log.storage.* settings of its cluster (for odradek start: --tier), or first move the replicas of tiered topics to other brokers and remove their folders here'
   )
 }
 

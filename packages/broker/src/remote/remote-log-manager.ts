@@ -87,7 +87,7 @@ export class RemoteLogManager {
     const tiered = this.#tiered.get(partition)
     if (partition.errorCode === ErrorCode.NONE && partition.log.config.tier !== undefined) {
       if (tiered !== undefined) tiered.onRole()
-      else this.#tiered.set(partition, new TieredPartition(this.#services, this.#chunks, partition))
+      else this.#tiered.set(partition, new TieredPartition(this.#services, this.#chunks, this.#storeCheck, partition))
       return
     }
     if (tiered === undefined) return

@@ -15,6 +15,7 @@ import { fetchEpochs } from './restore-replica.ts'
 import { resumeLeader } from './resume-leader.ts'
 import type { SegmentChunks } from './segment-chunks.ts'
 import { SegmentCopier } from './segment-copier.ts'
+import type { StoreCheck } from './store-check.ts'
 
 /** The copy of a former leader is left alone for this many task intervals. */
 const COPY_GRACE_INTERVALS = 10
@@ -35,6 +36,7 @@ export class TieredPartition implements SegmentSource {
   resumedEpoch = -1
   readonly #services: RemoteServices
   readonly #chunks: SegmentChunks
+  readonly #storeCheck: StoreCheck
   readonly #partition: Partition
   #role: Role
   #hasCaughtUp = false
@@ -42,10 +44,11 @@ export class TieredPartition implements SegmentSource {
   #localEpochs: Promise<void> | undefined
   #obsolete: readonly RemoteSegment[] = []
 
-  constructor(services: RemoteServices, chunks: SegmentChunks, partition: Partition) {
+  constructor(services: RemoteServices, chunks: SegmentChunks, storeCheck: StoreCheck, partition: Partition) {
     this.id = { topic: partition.topic, topicId: partition.topicId, partition: partition.partition }
     this.#services = services
     this.#chunks = chunks
+    this.#storeCheck = storeCheck
     this.#partition = partition
     partition.log.remote = new RemoteReader(services, chunks, this, partition)
     this.#role = this.#beginRole()
@@ -186,6 +189,8 @@ export class TieredPartition implements SegmentSource {
       .segments()
       .filter((segment) => segment.segmentId !== copier.copyingId && isObsolete(segment, log, leadership))
     this.#obsolete = obsolete
+    const [oldest] = spansFrom(segments, log.state, log.logStartOffset)
+    if (oldest !== undefined) void this.#storeCheck.lookFor(oldest.segment)
     await deleteSegments(this.#services, obsolete, () => !ending.signal.aborted)
   }
 

@@ -120,6 +120,8 @@ const SHORTEST_WAIT_MS = 2
 /** A broker's timers are not exact enough to tell whether it has waited for less than this. */
 const NOTICEABLE_WAIT_MS = 10
 const IDLE_RESPONSES = 5
+/** A failed disk causes fewer, until another replica leads. */
+const READ_FAILURES_TO_WARN = 10
 /** The first Fetch version that names topics by id. */
 const TOPIC_ID_VERSION = 13
 
@@ -131,6 +133,7 @@ export class Fetcher {
   #isClosed = false
   readonly #closing = new AbortController()
   readonly #alarms: Alarms
+  readonly #readFailures = new WeakMap<PartitionState, { readonly offset: number; readonly count: number }>()
 
   constructor(options: FetcherOptions) {
     this.#options = options
@@ -466,6 +469,8 @@ export class Fetcher {
       } else if (state.bufferedBytes === 0 && !state.waitsForWork(now)) this.#options.onOutOfRange(state)
       return
     }
+    if (errorCode === ErrorCode.KAFKA_STORAGE_ERROR || errorCode === ErrorCode.UNKNOWN_SERVER_ERROR)
+      this.#onReadFailure(state, errorCode)
     if (staleLeader.has(errorCode)) {
       state.preferredReplica = -1
       if (errorCode !== ErrorCode.UNKNOWN_LEADER_EPOCH) this.#options.refresh(state.topic)
@@ -474,6 +479,17 @@ export class Fetcher {
     if (errorCode === ErrorCode.UNKNOWN_SERVER_ERROR) return
     const error = new KafkaError(errorCode, { message: `${state.key}: ${new KafkaError(errorCode).message}` })
     if (!error.retriable) this.#options.onError(error)
+  }
+
+  /** These errors are retried without a limit, so only the log shows why no records arrive. */
+  #onReadFailure(state: PartitionState, errorCode: number): void {
+    const offset = state.fetchOffset
+    const last = this.#readFailures.get(state)
+    const count = last?.offset === offset ? last.count + 1 : 1
+    this.#readFailures.set(state, { offset, count })
+    if (count !== READ_FAILURES_TO_WARN) return
+    const message = `The broker fails to read ${state.key} at offset ${offset} with ${new KafkaError(errorCode).code}; its log has the cause. The consumer keeps trying`
+    this.#options.cluster.world.logger.log('WARN', 'odradek.client.Consumer', message)
   }
 
   #failed(node: NodeFetch, nodeId: number, states: readonly PartitionState[], error: unknown): void {
