@@ -21,11 +21,23 @@ async function isAnswered<Q>(
   return !(await client.isEndedByBroker())
 }
 
+test('the log names the setting that a request has exceeded in bytes', async () => {
+  // A broker logs only one invalid request in a while.
+  await using own = await startBroker()
+  const client = await own.connect()
+  client.send(Buffer.from([0x10, 0, 0, 0]))
+  assert.equal(await client.isEndedByBroker(), true)
+  assert.match(own.lines.join(''), /size = 268435456 larger than \d+\).*socket.request.max.bytes/)
+})
+
 test('a request may have a number of elements, numbers included, that grows with the partitions of the cluster', async () => {
   const describe = (length: number) =>
     isAnswered(protocol.DescribeLogDirsRequest, 4, { topics: [{ topic: 't', partitions: Array(length - 1).fill(0) }] })
   assert.deepEqual([await describe(10_000), await describe(10_001)], [true, false])
-  assert.match(broker.lines.join(''), /DescribeLogDirsRequest version 4: more than 10000 elements/)
+  assert.match(
+    broker.lines.join(''),
+    /DescribeLogDirsRequest version 4: more than 10000 elements.*odradek.request.elements.max/
+  )
   await createTopic(await broker.connect(), 't', { partitions: 2 })
   assert.deepEqual([await describe(10_008), await describe(10_009)], [true, false])
 })

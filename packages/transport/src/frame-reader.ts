@@ -15,6 +15,7 @@ export class FrameReader {
   /** Whole frames beyond this are refused (socket.request.max.bytes). */
   readonly #frameBytesMax: () => number
   readonly #pool: BufferPool | undefined
+  readonly #advice: string
   /** Complete frames; those before `#readyHead` were already returned. */
   readonly #ready: Buffer[] = []
   #readyHead = 0
@@ -27,7 +28,9 @@ export class FrameReader {
   #filled = 0
   #error: DecodeError | undefined
 
-  constructor(frameBytesMax: () => number, pool?: BufferPool) {
+  /** `advice` ends the error for a frame that is too large. */
+  constructor(frameBytesMax: () => number, pool?: BufferPool, advice = '') {
+    this.#advice = advice
     this.#frameBytesMax = frameBytesMax
     this.#pool = pool
   }
@@ -120,7 +123,8 @@ export class FrameReader {
     const size = this.#size.readInt32BE(0)
     const max = this.#frameBytesMax()
     if (size <= 0) this.#error = new DecodeError(`invalid receive (size = ${size})`)
-    else if (size > max) this.#error = new DecodeError(`invalid receive (size = ${size} larger than ${max})`)
+    else if (size > max)
+      this.#error = new DecodeError(`invalid receive (size = ${size} larger than ${max})${this.#advice}`)
     else this.#frameBytes = size
     return taken
   }

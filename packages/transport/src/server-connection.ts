@@ -77,6 +77,7 @@ export interface ConnectionOptions {
   readonly onClose: (connection: ServerConnection) => void
 }
 
+const SIZE_ADVICE = '; the limit is socket.request.max.bytes, and sasl.server.max.receive.size before a login'
 /** The socket is paused when more than this number of received bytes is unhandled. */
 const PARKED_BYTES_MAX = 256 * 1024
 /** After this many bytes of responses in one turn, the connection writes them and yields to the event loop. */
@@ -167,7 +168,7 @@ export class ServerConnection implements BudgetHolder {
     this.identity = options.identity
     this.#share = options.requestMemory.join(this.#principal)
     this.#responseShare = options.responseMemory.join(this.identity?.owner ?? '')
-    this.#reader = new FrameReader(() => options.requestBytesMax(this), options.buffers)
+    this.#reader = new FrameReader(() => options.requestBytesMax(this), options.buffers, SIZE_ADVICE)
     this.#lastActiveMs = options.world.clock.monotonicMs()
     options.socket.setHandlers({
       onData: (chunk) => this.#onData(chunk),

@@ -96,7 +96,14 @@ export function decodeLargeRequest<B extends LimitingNode>(
   const request = decodeWithin(handler, encoded, { elementsMax, textBytesMax })
   if (request !== undefined) return request
   const visible = countPartitions(image, ({ name }) => may(AclOperation.DESCRIBE, ResourceType.TOPIC, name) !== false)
-  return decode({ elementsMax: elementsMax + ELEMENTS_PER_PARTITION * visible, textBytesMax })
+  try {
+    return decode({ elementsMax: elementsMax + ELEMENTS_PER_PARTITION * visible, textBytesMax })
+  } catch (error) {
+    if (!(error instanceof DecodeLimitError)) throw error
+    throw new DecodeLimitError(
+      `${error.message}; split the request, or for elements raise odradek.request.elements.max`
+    )
+  }
 }
 
 /** Followers do not wait behind the large requests of clients, because producers wait for them. */
