@@ -1,5 +1,6 @@
 // The connectors, transforms, predicates and converters of a worker: the built-in ones, and those of the packages in `plugin.path`.
 
+import { closest } from '@odradek/base'
 import { HttpError } from '@odradek/http'
 import type { Connector } from './connector.ts'
 import {
@@ -24,6 +25,10 @@ export class RestError extends HttpError {
   override readonly name = 'ConnectRestException'
 }
 
+/** The search for a similar name takes time for each character. */
+const CLASS_LENGTH_MAX = 255
+
+const simpleName = (name: string): string => name.slice(name.lastIndexOf('.') + 1)
 const namesOfPart = ({ name, aliases = [] }: Part<unknown>): string[] => [name, ...aliases]
 
 export class Plugins {
@@ -58,9 +63,14 @@ export class Plugins {
   part<Type extends keyof PartTypes>(type: Type, given: string, setting: string): Part<PartTypes[Type]> {
     const found = this.findPart(type, given)
     if (found !== undefined) return found
-    const known = this.parts[type].map(({ name }) => name).join(', ')
+    const known = this.parts[type].map(({ name }) => name)
+    const similar = given.length > CLASS_LENGTH_MAX ? undefined : closest(simpleName(given), known.map(simpleName))
+    const advice =
+      similar === undefined || similar === simpleName(given)
+        ? `. The worker's plugin.path loads npm packages. There are ${known.join(', ')}`
+        : `: did you mean ${similar}?`
     throw new ConfigError(
-      `Invalid value ${given} for configuration ${setting}: Class ${given} could not be found. There are ${known}`
+      `Invalid value ${given} for configuration ${setting}: Class ${given} could not be found${advice}`
     )
   }
 

@@ -22,6 +22,11 @@ const struct = (fields: Record<string, Schema>): Schema => ({
 })
 const filter = (condition: string) => create('io.debezium.transforms.Filter', { language: 'jsr223.groovy', condition })
 
+test('an unknown class gets a similar name, or else the way to load a package', () => {
+  assert.throws(() => create('RegexRoutr'), /could not be found: did you mean RegexRouter\?$/)
+  assert.throws(() => create('com.example.Encrypt'), /could not be found\. .*plugin\.path.* There are .*RegexRouter/)
+})
+
 test('conditions have the precedence, truth and order of Groovy', () => {
   const cases = {
     "value.op == 'd' && false || true": true,
