@@ -30,20 +30,28 @@ export class StoreCheck {
   /** Leaders offer their oldest segments. One at a time is looked for, until one is found. Never rejects. */
   async lookFor(segment: RemoteSegment): Promise<void> {
     if (this.#search !== 'idle' || segment.eventTimestampMs >= this.#startMs) return
-    const { storage, closing } = this.#services
     this.#search = 'running'
+    // The copies report a store that is away.
+    const isFound = await this.#find(segment).catch(() => false)
+    this.#search = isFound ? 'found' : 'idle'
+  }
+
+  async #find(segment: RemoteSegment): Promise<boolean> {
+    const { storage, metadata, closing } = this.#services
     try {
       await storage.fetchIndex(segment, 'leaderEpoch', closing)
-      this.#search = 'found'
       this.#missing = undefined
+      return true
     } catch (error) {
-      this.#search = 'idle'
-      // The segment may have expired during the call.
-      if (!isRemoteNotFound(error) || !this.#isLive(segment)) return
-      const advice = 'Mount its folder, or correct --tier or rsm.config.* and restart; until then new copies go there'
-      if (this.#missing === undefined) this.#log('ERROR', `${describeMissing(segment)}. ${advice}`)
-      this.#missing = segment
+      if (!isRemoteNotFound(error)) throw error
     }
+    // This leader or a former one may have deleted the segment meanwhile.
+    await metadata.catchUp(segment.topicIdPartition)
+    if (!this.#isLive(segment)) return false
+    const advice = 'Mount its folder, or correct --tier or rsm.config.* and restart; until then new copies go there'
+    if (this.#missing === undefined) this.#log('ERROR', `${describeMissing(segment)}. ${advice}`)
+    this.#missing = segment
+    return false
   }
 
   #isLive({ topicIdPartition, segmentId }: RemoteSegment): boolean {
