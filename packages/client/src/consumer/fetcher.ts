@@ -488,8 +488,8 @@ export class Fetcher {
     const count = last?.offset === offset ? last.count + 1 : 1
     this.#readFailures.set(state, { offset, count })
     if (count !== READ_FAILURES_TO_WARN) return
-    const message = `The broker fails to read ${state.key} at offset ${offset} with ${new KafkaError(errorCode).code}; its log has the cause. The consumer keeps trying`
-    this.#options.cluster.world.logger.log('WARN', 'odradek.client.Consumer', message)
+    const message = `The broker fails to read ${state.key} at offset ${offset} with ${new KafkaError(errorCode).code} (its log has the cause)`
+    this.#options.cluster.world.logger.log('WARN', 'odradek.client.Fetcher', message)
   }
 
   #failed(node: NodeFetch, nodeId: number, states: readonly PartitionState[], error: unknown): void {

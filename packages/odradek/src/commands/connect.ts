@@ -12,7 +12,8 @@ import { type Profile, readProfiles } from './profiles.ts'
 
 /** On a terminal the user sees why the client is waiting; a program only gets the final error. */
 export function createLogger(io: CommandIo): Logger {
-  const isReported: Logger['isEnabled'] = (_level, name) => io.isErrorTerminal && name === 'odradek.client.Connection'
+  const isReported: Logger['isEnabled'] = (_level, name) =>
+    name === 'odradek.client.Fetcher' || (io.isErrorTerminal && name === 'odradek.client.Connection')
   return {
     isEnabled: isReported,
     log: (level, name, message) => void (isReported(level, name) && io.err(`${message}; retrying`))
