@@ -8,5 +8,5 @@ test('a command reports an offset that the broker cannot read, also without a te
   const logger = createLogger(io as Parameters<typeof createLogger>[0])
   logger.log('WARN', 'odradek.client.Connection', 'No connection')
   logger.log('WARN', 'odradek.client.Fetcher', 'The broker fails to read')
-  assert.deepEqual(lines, ['The broker fails to read; retrying'])
+  assert.deepEqual(lines, ['The broker fails to read; retrying\n'])
 })

@@ -10,13 +10,13 @@ import type { CommandIo } from './io.ts'
 import { failureLines } from './missing-topic.ts'
 import { type Profile, readProfiles } from './profiles.ts'
 
-/** On a terminal the user sees why the client is waiting; a program only gets the final error. */
+/** On a terminal the user sees why the client is waiting; a program only gets the final error, and the warning of a read that has none. */
 export function createLogger(io: CommandIo): Logger {
   const isReported: Logger['isEnabled'] = (_level, name) =>
     name === 'odradek.client.Fetcher' || (io.isErrorTerminal && name === 'odradek.client.Connection')
   return {
     isEnabled: isReported,
-    log: (level, name, message) => void (isReported(level, name) && io.err(`${message}; retrying`))
+    log: (level, name, message) => void (isReported(level, name) && io.err(`${message}; retrying\n`))
   }
 }
 
