@@ -149,6 +149,23 @@ for (const [what, path] of Object.entries(losses))
       }
     )
 
+incident(
+  'the last leader waits for the other replica when its checkpoints were deleted with its folder',
+  { brokers: 2 },
+  async (steps) => {
+    await steps.create([[1, 2]])
+    await steps.commit(['a', 'b'])
+    await steps.stop(2, 1)
+    const storage = steps.storage(1)
+    for (const path of ['/data/orders-0', ...storage.list().filter((path) => path.includes('-offset-checkpoint'))])
+      storage.image.removeTree(path)
+    await steps.start(1)
+    await assertNoLeader(steps)
+    await steps.start(2)
+    await steps.assertInSync([1, 2], 2)
+  }
+)
+
 incident('a replica without its folder is not eligible while another leads', { brokers: 2 }, async (steps) => {
   await steps.create([[1, 2]], TWO_IN_SYNC)
   await steps.commit(['a'])

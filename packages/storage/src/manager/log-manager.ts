@@ -235,10 +235,11 @@ export class LogManager {
     await this.#forEachLive('reading the clean shutdown file', async (opened) => {
       const { wasClean, brokerEpoch } = await takeCleanShutdown(world.disk, opened.directory.path)
       opened.wasClean = wasClean
-      opened.brokerEpoch = brokerEpoch
       const { path, directoryId } = opened.directory
-      if (directoryId !== undefined && (await world.disk.exists(`${path}/${RECOVERY_POINT_CHECKPOINT}`)))
-        this.usedDirectories.push(directoryId)
+      // A clean stop writes this file. Whoever deleted it may have deleted logs too, so the stop does not count as clean in elections.
+      if (!(await world.disk.exists(`${path}/${RECOVERY_POINT_CHECKPOINT}`))) return
+      opened.brokerEpoch = brokerEpoch
+      if (directoryId !== undefined) this.usedDirectories.push(directoryId)
     })
     this.#requireDirectory()
   }
