@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { TestCluster } from '../../packages/broker/test/support/test-cluster.ts'
 import { type Admin, Kafka } from '../../packages/client/src/index.ts'
 import { CONFIG_RESOURCE_TOPIC } from '../../packages/metadata/src/index.ts'
-import type { CommandIo } from '../../packages/odradek/src/commands/io.ts'
+import type { CommandIo } from '../../packages/odradek/src/commands/support/io.ts'
 import { main } from '../../packages/odradek/src/main.ts'
 import { eventually } from '../client/eventually.ts'
 

@@ -12,7 +12,7 @@ import { createNodeWorld } from '@odradek/world/node'
 import { startKafka } from 'odradek'
 import { apiRoutes } from '../../packages/console/src/api/api.ts'
 import { pageRoutes } from '../../packages/console/src/pages/pages.ts'
-import { processIo } from '../../packages/odradek/src/commands/io.ts'
+import { processIo } from '../../packages/odradek/src/commands/support/io.ts'
 import { main } from '../../packages/odradek/src/main.ts'
 
 const packages = join(import.meta.dirname, '../../packages')

@@ -95,6 +95,15 @@ export type {
 export type { Consumer } from './consumer/consumer.ts'
 export type { ConsumerRecords } from './consumer/consumer-records.ts'
 export type { ConsumerInterceptor } from './consumer/interceptors.ts'
+export type {
+  ServedPartitions,
+  StreamsApplication,
+  StreamsEndpoint,
+  StreamsGroupTopology,
+  StreamsStatus,
+  StreamsTaskIds,
+  StreamsTasks
+} from './consumer/membership/streams-group.ts'
 export type { ConsumerOptions } from './consumer/options.ts'
 export type { ConsumerRecord } from './consumer/record.ts'
 export { retryTopics } from './consumer/retry-topics.ts'
@@ -107,15 +116,6 @@ export type {
   RunOptions
 } from './consumer/run-options.ts'
 export type { RecordStream, StreamOptions } from './consumer/stream.ts'
-export type {
-  ServedPartitions,
-  StreamsApplication,
-  StreamsEndpoint,
-  StreamsGroupTopology,
-  StreamsStatus,
-  StreamsTaskIds,
-  StreamsTasks
-} from './consumer/streams-group.ts'
 export type { SubscribeTo } from './consumer/subscriber.ts'
 export type { ConsumeTransaction, ConsumeTransactionOptions } from './consumer/transactional-work.ts'
 export type {

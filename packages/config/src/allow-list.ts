@@ -1,10 +1,11 @@
 // Settings that could run code or fetch data from other places have a list of allowed values (CVE-2023-25194, CVE-2024-31141,
 // CVE-2025-27817): class names, JAAS login modules and URLs. A class is added in the commit that implements it.
+
+import { storageManagers } from './broker/remote-settings.ts'
 import { configInvalid, invalidValue } from './config-error.ts'
 import { baseName, brokerConfigDefinitions } from './definitions.ts'
 import { ALLOWED_URLS_PROPERTY } from './java-options.ts'
 import { checkSupported } from './next-settings.ts'
-import { storageManagers } from './remote-settings.ts'
 
 const oauth = (...names: string[]): string[] =>
   names.map((name) => `org.apache.kafka.common.security.oauthbearer.${name}`)

@@ -1,5 +1,5 @@
 // The responses of DescribeConfigs for topics, brokers, groups and client metrics. They never contain values of sensitive settings.
-import type { BrokerConfig, ConfigTexts } from './broker-config.ts'
+import type { BrokerConfig, ConfigTexts } from './broker/broker-config.ts'
 import { validationMessage } from './config-error.ts'
 import type { ConfigDefinition, ConfigType } from './definition.ts'
 import {

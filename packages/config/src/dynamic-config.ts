@@ -1,8 +1,8 @@
 // Changes of settings in a running cluster: the effect of IncrementalAlterConfigs on a resource, and the checks of dynamic broker
 // settings. Errors are values with Kafka's error name and message.
 import { checkListedUrl } from './allow-list.ts'
-import { checkBrokerConfig } from './broker-checks.ts'
-import type { BrokerConfig, ConfigTexts, DynamicConfigs } from './broker-config.ts'
+import { checkBrokerConfig } from './broker/broker-checks.ts'
+import type { BrokerConfig, ConfigTexts, DynamicConfigs } from './broker/broker-config.ts'
 import { configInvalid, invalidValue, RequirementFailed, validationMessage } from './config-error.ts'
 import type { ConfigDefinition, DynamicMode } from './definition.ts'
 import { baseName, brokerConfigDefinitions } from './definitions.ts'

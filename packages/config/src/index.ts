@@ -1,6 +1,32 @@
 export { checkAllowed, isSafeUrl } from './allow-list.ts'
-export type { BrokerConfigName, ConfigListener, ConfigTexts, DynamicConfigs } from './broker-config.ts'
-export { BrokerConfig } from './broker-config.ts'
+export type { BrokerConfigName, ConfigListener, ConfigTexts, DynamicConfigs } from './broker/broker-config.ts'
+export { BrokerConfig } from './broker/broker-config.ts'
+export {
+  clusterNodeProperties,
+  controllersFor,
+  developmentProperties,
+  type LocalCluster,
+  portsFor
+} from './broker/development.ts'
+export type { Endpoint, HostPort, QuorumVoter, SecurityProtocol } from './broker/endpoints.ts'
+export { parseBootstrapServers } from './broker/endpoints.ts'
+export type { BrokerConfigSources } from './broker/load-broker-config.ts'
+export { loadBrokerConfig } from './broker/load-broker-config.ts'
+export {
+  hasRemoteStorage,
+  type RemoteLogMetadataSettings,
+  remoteLogMetadataSettings,
+  remoteStoreSettings,
+  tierOptionProperties,
+  tierProperties
+} from './broker/remote-settings.ts'
+export type {
+  ChunkedLayoutSettings,
+  FolderSettings,
+  RemoteStoreSettings,
+  S3Settings
+} from './broker/remote-store-settings.ts'
+export { mayAskForProtection } from './broker/security-checks.ts'
 export {
   adminConfigDefinitions,
   consumerConfigDefinitions,
@@ -29,18 +55,9 @@ export {
   describeGroupConfig,
   describeTopicConfig
 } from './describe-config.ts'
-export {
-  clusterNodeProperties,
-  controllersFor,
-  developmentProperties,
-  type LocalCluster,
-  portsFor
-} from './development.ts'
 export type { AlterOp, AlterOpType, AlterResult, ConfigRefusal } from './dynamic-config.ts'
 export { applyAlterOps, isDynamicBrokerConfig, validateDynamicBrokerConfigs } from './dynamic-config.ts'
 export { brokerEffects, groupEffects, topicEffects } from './effects.ts'
-export type { Endpoint, HostPort, QuorumVoter, SecurityProtocol } from './endpoints.ts'
-export { parseBootstrapServers } from './endpoints.ts'
 export { settingsFromEnvironment, variablesInForce, variablesOfSettings } from './environment.ts'
 export { formatValue } from './format-value.ts'
 export type {
@@ -53,22 +70,10 @@ export type {
 } from './generated/settings.ts'
 export { requiredTopicConfigs, unsafeTopicConfigs } from './internal-topic-config.ts'
 export { JAAS_PROPERTY, jaasFilePath, jaasSection, systemProperties } from './java-options.ts'
-export type { BrokerConfigSources } from './load-broker-config.ts'
-export { loadBrokerConfig } from './load-broker-config.ts'
 export { type LogLevels, logLevelsFrom } from './log-levels.ts'
 export { parseProperties, splitOnce } from './properties.ts'
-export {
-  hasRemoteStorage,
-  type RemoteLogMetadataSettings,
-  remoteLogMetadataSettings,
-  remoteStoreSettings,
-  tierOptionProperties,
-  tierProperties
-} from './remote-settings.ts'
-export type { ChunkedLayoutSettings, FolderSettings, RemoteStoreSettings, S3Settings } from './remote-store-settings.ts'
 export { resolveGroupConfig, validateClientMetricsConfigs, validateGroupConfigs } from './resource-configs.ts'
 export { type RecordPart, type SchemaRule, schemaRules } from './schema-validation.ts'
-export { mayAskForProtection } from './security-checks.ts'
 export type { TopicConfigName, TopicOverrides } from './topic-config.ts'
 export {
   resolveTopicConfig,

@@ -6,7 +6,7 @@ import {
   SHARE_STATE_TOPIC,
   TRANSACTION_STATE_TOPIC
 } from '@odradek/base'
-import type { BrokerConfig } from './broker-config.ts'
+import type { BrokerConfig } from './broker/broker-config.ts'
 
 type Texts = ReadonlyMap<string, string>
 

@@ -1,5 +1,5 @@
 // Checks of the settings of groups and client metrics resources. Outcomes are values with Kafka's error name and message.
-import type { BrokerConfig, ConfigTexts } from './broker-config.ts'
+import type { BrokerConfig, ConfigTexts } from './broker/broker-config.ts'
 import { validationMessage } from './config-error.ts'
 import type { ConfigDefinition, ConfigValue } from './definition.ts'
 import { brokerConfigDefinitions, clientMetricsConfigDefinitions, groupConfigDefinitions } from './definitions.ts'

@@ -3,14 +3,14 @@
 // A TopicConfig never changes: call resolveTopicConfig again when the topic's or the broker's settings change.
 
 import { checkAllowed } from './allow-list.ts'
-import type { BrokerConfig } from './broker-config.ts'
+import type { BrokerConfig } from './broker/broker-config.ts'
+import { hasRemoteStorage } from './broker/remote-settings.ts'
 import { configInvalid, invalidValue, validationMessage } from './config-error.ts'
 import type { ConfigValue } from './definition.ts'
 import { topicConfigDefinitions } from './definitions.ts'
 import { formatValue } from './format-value.ts'
 import type { TopicSettings } from './generated/settings.ts'
 import type { OwnTopicSettings } from './own-settings.ts'
-import { hasRemoteStorage } from './remote-settings.ts'
 import { checkSchemaValidation, isStrategySetting, parseStrategy } from './schema-validation.ts'
 import { parseValue } from './value.ts'
 

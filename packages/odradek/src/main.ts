@@ -1,6 +1,6 @@
 // The odradek command: starts a broker, and works with topics, records, groups and settings. Each part is loaded on first use.
 import { closest, OdradekError } from '@odradek/base'
-import { type CommandIo, processIo } from './commands/io.ts'
+import { type CommandIo, processIo } from './commands/support/io.ts'
 
 interface Part {
   readonly about: string
@@ -87,7 +87,7 @@ Without a command it starts a broker. odradek COMMAND --help prints its options.
 /** Options without a command belong to `start`. */
 async function withCommandFirst(argv: readonly string[]): Promise<readonly string[]> {
   if (argv.length > 0 && !argv[0].startsWith('-')) return argv
-  const words = (await import('./commands/arguments.ts')).withWordFirst(argv)
+  const words = (await import('./commands/support/arguments.ts')).withWordFirst(argv)
   return Object.hasOwn(parts, words[0] ?? '') ? words : ['start', ...argv]
 }
 

@@ -14,8 +14,8 @@ import { DEFAULT_CONSOLE_ADDRESS } from '@odradek/server/node-console'
 import { DEFAULT_REGISTRY_ADDRESS } from '@odradek/server/node-registry'
 import type { Started, StartOptions } from '@odradek/server/start-options'
 import type { LogLevel } from '@odradek/world'
-import type { OptionSpec } from './commands/arguments.ts'
-import { wholeNumber } from './commands/positions.ts'
+import type { OptionSpec } from './commands/support/arguments.ts'
+import { wholeNumber } from './commands/support/positions.ts'
 import { LOG_LEVELS, startOptions } from './start-options.ts'
 
 const usage = `usage: odradek start [options]

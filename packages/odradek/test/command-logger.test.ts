@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { createLogger } from '../src/commands/connect.ts'
+import { createLogger } from '../src/commands/support/connect.ts'
 
 test('a command reports an offset that the broker cannot read, also without a terminal', () => {
   const lines: string[] = []

@@ -4,7 +4,7 @@ import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import type { CommandIo } from '../src/commands/io.ts'
+import type { CommandIo } from '../src/commands/support/io.ts'
 import { startKafka } from '../src/index.ts'
 import { main } from '../src/main.ts'
 

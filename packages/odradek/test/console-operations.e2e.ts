@@ -9,7 +9,7 @@ import { Catalog } from '@odradek/console'
 import { clientsOf } from '@odradek/server/console'
 import { startConsole, withoutClusterMetrics } from '@odradek/testkit/console'
 import { WebSocket } from 'ws'
-import type { CommandIo } from '../src/commands/io.ts'
+import type { CommandIo } from '../src/commands/support/io.ts'
 import { type EmbeddedKafka, startKafka } from '../src/index.ts'
 import { main } from '../src/main.ts'
 

@@ -7,7 +7,7 @@ import { Kafka } from '@odradek/client'
 import { Console } from '@odradek/console'
 import { clientsOf } from '@odradek/server/console'
 import { serveConsole } from '@odradek/testkit/console'
-import type { CommandIo } from '../src/commands/io.ts'
+import type { CommandIo } from '../src/commands/support/io.ts'
 import { type EmbeddedKafka, startKafka } from '../src/index.ts'
 import { main } from '../src/main.ts'
 

@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
-import type { CommandIo } from '../src/commands/io.ts'
+import type { CommandIo } from '../src/commands/support/io.ts'
 import { type EmbeddedKafka, Kafka, startKafka } from '../src/index.ts'
 import { main } from '../src/main.ts'
 

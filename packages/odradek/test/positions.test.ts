@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { afterEach, beforeEach, describe, test } from 'node:test'
-import { checkIsNoTime, normalizePosition, parseTime, wholeNumber } from '../src/commands/positions.ts'
+import { checkIsNoTime, normalizePosition, parseTime, wholeNumber } from '../src/commands/support/positions.ts'
 
 const at = Date.UTC(2024, 2, 5, 10)
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { createJsonReader as createReader } from '@odradek/console/record-json'
-import { parseTime } from '../src/commands/positions.ts'
+import { parseTime } from '../src/commands/support/positions.ts'
 
 const createJsonReader = (tell: (message: string) => void) => createReader(tell, parseTime)
 

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { eventually } from '@odradek/testkit'
 import { startConsole } from '@odradek/testkit/console'
-import type { CommandIo } from '../src/commands/io.ts'
+import type { CommandIo } from '../src/commands/support/io.ts'
 import { Kafka, startKafka } from '../src/index.ts'
 import { main } from '../src/main.ts'
 

@@ -5,8 +5,8 @@ import type { ClientOptions } from '../options.ts'
 import type { Deserializer } from '../serdes/serde.ts'
 import type { ConsumerAssignor } from './assignors/types.ts'
 import type { ConsumerInterceptor } from './interceptors.ts'
+import type { StreamsApplication } from './membership/streams-group.ts'
 import type { DeadLetterSender } from './run-options.ts'
-import type { StreamsApplication } from './streams-group.ts'
 
 type Replaced =
   | 'key.deserializer'

@@ -6,7 +6,7 @@ import type { Cluster } from '../network/cluster.ts'
 import { backoffMs } from '../network/retry.ts'
 import { invalidConfig } from '../options.ts'
 import type { TopicPartition } from '../types.ts'
-import type { Subscription } from './membership.ts'
+import type { Subscription } from './membership/membership.ts'
 
 interface Named {
   readonly name: string

@@ -12,9 +12,9 @@ import {
   ShareFetchResponse
 } from '@odradek/protocol'
 import type { ClientConnection } from '@odradek/transport'
-import type { TopicIdPartitions } from '../consumer/consumer-member.ts'
 import type { Taken } from '../consumer/consumer-records.ts'
 import type { Deserializers } from '../consumer/fetched-records.ts'
+import type { TopicIdPartitions } from '../consumer/membership/consumer-member.ts'
 import { PartitionState } from '../consumer/partition-state.ts'
 import type { ConsumerRecord } from '../consumer/record.ts'
 import { KafkaError, toKafkaError } from '../errors.ts'

@@ -2,8 +2,8 @@
 // shared and nothing has to be revoked first.
 import { randomUuid } from '@odradek/base'
 import { ErrorCode, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse } from '@odradek/protocol'
-import { ConsumerMember, type TopicIdPartitions } from '../consumer/consumer-member.ts'
-import { HeartbeatLoop } from '../consumer/heartbeat-loop.ts'
+import { ConsumerMember, type TopicIdPartitions } from '../consumer/membership/consumer-member.ts'
+import { HeartbeatLoop } from '../consumer/membership/heartbeat-loop.ts'
 import { KafkaError, toKafkaError } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { backoffMs } from '../network/retry.ts'

@@ -9,7 +9,7 @@ import {
 import { openGoldens } from '@odradek/testkit'
 import { resolveAssignors } from '../../src/consumer/assignors/index.ts'
 import type { AssignorPartition, MemberSubscription } from '../../src/consumer/assignors/types.ts'
-import { encodeAssignment } from '../../src/consumer/classic-membership.ts'
+import { encodeAssignment } from '../../src/consumer/membership/classic-membership.ts'
 
 type Pair = [topic: string, partition: number]
 

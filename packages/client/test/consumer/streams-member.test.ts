@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode, StreamsGroupHeartbeatResponse } from '@odradek/protocol'
-import { StreamsMember } from '../../src/consumer/streams-member.ts'
+import { StreamsMember } from '../../src/consumer/membership/streams-member.ts'
 
 const respond = (memberEpoch: number, partitions?: number[], statusCode?: number) =>
   StreamsGroupHeartbeatResponse.create({

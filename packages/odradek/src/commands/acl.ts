@@ -10,9 +10,9 @@ import {
   parsePrincipal,
   StandardAuthorizer
 } from '@odradek/security'
-import { type Arguments, runVerb, usageError, type Verb } from './arguments.ts'
-import { adminSettings, readBytes, withKafka } from './connect.ts'
-import type { CommandIo } from './io.ts'
+import { type Arguments, runVerb, usageError, type Verb } from './support/arguments.ts'
+import { adminSettings, readBytes, withKafka } from './support/connect.ts'
+import type { CommandIo } from './support/io.ts'
 
 export const acl = (args: readonly string[], io: CommandIo): Promise<number> => runVerb('acl', verbs, args, io)
 

@@ -1,8 +1,8 @@
 // odradek certs: certificates for development, without openssl or keytool.
 import { isIP } from 'node:net'
 import { resolve } from 'node:path'
-import { type CommandSpec, readArguments, usageError } from './arguments.ts'
-import type { CommandIo } from './io.ts'
+import { type CommandSpec, readArguments, usageError } from './support/arguments.ts'
+import type { CommandIo } from './support/io.ts'
 
 const spec: CommandSpec = {
   usage: 'certs [options]',

@@ -4,11 +4,11 @@ import { setTimeout } from 'node:timers/promises'
 import { counted } from '@odradek/base'
 import type { Admin } from '@odradek/client'
 import { type Move, planMoves } from '@odradek/console/balance'
-import { outputOption, usageError, type Verb } from './arguments.ts'
-import { adminSettings, withKafka } from './connect.ts'
-import type { CommandIo } from './io.ts'
-import { outputForm, print } from './output.ts'
-import { wholeNumber } from './positions.ts'
+import { outputOption, usageError, type Verb } from './support/arguments.ts'
+import { adminSettings, withKafka } from './support/connect.ts'
+import type { CommandIo } from './support/io.ts'
+import { outputForm, print } from './support/output.ts'
+import { wholeNumber } from './support/positions.ts'
 
 /** The number of partitions that move at the same time: few, so that each completes soon. */
 const PORTION = 20

@@ -1,11 +1,11 @@
 // odradek cluster events: the history of a cluster in words, from its metadata log.
 import { resolve } from 'node:path'
 import type { DatedEvent } from '@odradek/metadata'
-import { type Arguments, outputOption, usageError, type Verb } from './arguments.ts'
-import { adminSettings, createLogger, withKafka } from './connect.ts'
-import type { CommandIo } from './io.ts'
-import { outputForm, print } from './output.ts'
-import { parseTime, warnTo } from './positions.ts'
+import { type Arguments, outputOption, usageError, type Verb } from './support/arguments.ts'
+import { adminSettings, createLogger, withKafka } from './support/connect.ts'
+import type { CommandIo } from './support/io.ts'
+import { outputForm, print } from './support/output.ts'
+import { parseTime, warnTo } from './support/positions.ts'
 
 export const events: Verb = {
   spec: {
@@ -26,7 +26,7 @@ export const events: Verb = {
   async run(args, io) {
     const directory = args.text('dir')
     if (directory !== undefined && args.has('controller')) throw usageError('Give --dir or --controller, not both')
-    const log = await import('./metadata-log.ts')
+    const log = await import('./support/metadata-log.ts')
     if (directory !== undefined) return await printEvents(log.eventsInDirectory(resolve(io.cwd, directory)), args, io)
     return await withKafka(args, io, async (kafka, given) => {
       const settings = await adminSettings(given)

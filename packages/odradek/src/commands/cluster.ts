@@ -1,10 +1,11 @@
 // odradek cluster: info, features, balance, events.
-import { outputOption, runVerb, type Verb } from './arguments.ts'
+
 import { balance } from './cluster-balance.ts'
 import { events } from './cluster-events.ts'
-import { adminSettings, withKafka } from './connect.ts'
-import type { CommandIo } from './io.ts'
-import { show } from './output.ts'
+import { outputOption, runVerb, type Verb } from './support/arguments.ts'
+import { adminSettings, withKafka } from './support/connect.ts'
+import type { CommandIo } from './support/io.ts'
+import { show } from './support/output.ts'
 
 export const cluster = (args: readonly string[], io: CommandIo): Promise<number> => runVerb('cluster', verbs, args, io)
 

@@ -3,9 +3,9 @@
 import { readdirSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { resolve } from 'node:path'
-import { Arguments, type CommandSpec, type OptionSpec, sharedOptions, usageError } from './arguments.ts'
-import { adminSettings, withKafka } from './connect.ts'
-import type { CommandIo } from './io.ts'
+import { Arguments, type CommandSpec, type OptionSpec, sharedOptions, usageError } from './support/arguments.ts'
+import { adminSettings, withKafka } from './support/connect.ts'
+import type { CommandIo } from './support/io.ts'
 
 // Bash also splits words at = and :. Its last word is then only the end of the real one, and the responses must be shortened in the same
 // way.
@@ -198,7 +198,7 @@ async function namesFor(command: string, line: Line, io: CommandIo): Promise<rea
 }
 
 const profiles = async (io: CommandIo): Promise<readonly string[]> =>
-  Object.keys((await import('./profiles.ts')).readProfiles(io).profiles)
+  Object.keys((await import('./support/profiles.ts')).readProfiles(io).profiles)
 
 /** Folders end with a slash, so that completion continues inside them. */
 function filesAt(typed: string, isFolder: boolean, io: CommandIo): readonly string[] {

@@ -1,10 +1,10 @@
 // odradek config: ls, set, unset: dynamic settings of topics, brokers and groups.
 import { closest } from '@odradek/base'
 import type { ConfigResource } from '@odradek/client'
-import { type Arguments, outputOption, runVerb, usageError, type Verb } from './arguments.ts'
-import { adminSettings, withKafka } from './connect.ts'
-import type { CommandIo } from './io.ts'
-import { show } from './output.ts'
+import { type Arguments, outputOption, runVerb, usageError, type Verb } from './support/arguments.ts'
+import { adminSettings, withKafka } from './support/connect.ts'
+import type { CommandIo } from './support/io.ts'
+import { show } from './support/output.ts'
 
 export const config = (args: readonly string[], io: CommandIo): Promise<number> => runVerb('config', verbs, args, io)
 

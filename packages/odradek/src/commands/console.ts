@@ -1,10 +1,10 @@
 // odradek console: pages for a cluster in the browser.
 import { once } from 'node:events'
 import { resolve } from 'node:path'
-import { type Arguments, type CommandSpec, readArguments, usageError } from './arguments.ts'
-import { connectionSettings, createLogger, lookedUp } from './connect.ts'
-import type { CommandIo } from './io.ts'
-import { inheritsLogin, registryOptions } from './registry.ts'
+import { type Arguments, type CommandSpec, readArguments, usageError } from './support/arguments.ts'
+import { connectionSettings, createLogger, lookedUp } from './support/connect.ts'
+import type { CommandIo } from './support/io.ts'
+import { inheritsLogin, registryOptions } from './support/registry.ts'
 
 export const spec: CommandSpec = {
   usage: 'console',

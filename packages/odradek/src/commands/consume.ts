@@ -2,13 +2,13 @@
 import { topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord, TopicPartition } from '@odradek/client'
 import { toJson } from '@odradek/console/record-json'
-import { type Arguments, type CommandSpec, readArguments, usageError } from './arguments.ts'
-import { withKafka } from './connect.ts'
-import type { CommandIo } from './io.ts'
-import { noSuchTopic } from './missing-topic.ts'
-import { checkIsNoTime, normalizePosition, parseTime, warnTo, wholeNumber } from './positions.ts'
-import { type Format, formatHelp, parseFormat } from './record-format.ts'
-import { decodeOptions, type RecordDecoder, recordDecoder } from './schema-codecs.ts'
+import { type Arguments, type CommandSpec, readArguments, usageError } from './support/arguments.ts'
+import { withKafka } from './support/connect.ts'
+import type { CommandIo } from './support/io.ts'
+import { noSuchTopic } from './support/missing-topic.ts'
+import { checkIsNoTime, normalizePosition, parseTime, warnTo, wholeNumber } from './support/positions.ts'
+import { type Format, formatHelp, parseFormat } from './support/record-format.ts'
+import { decodeOptions, type RecordDecoder, recordDecoder } from './support/schema-codecs.ts'
 
 export const spec: CommandSpec = {
   usage: 'consume TOPIC...',

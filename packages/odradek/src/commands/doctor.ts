@@ -1,10 +1,10 @@
 // odradek doctor: the problems of a cluster or a data directory, with advice.
 import { resolve } from 'node:path'
 import type { Checkup, Finding } from '@odradek/console/checkup'
-import { type Arguments, type CommandSpec, readArguments } from './arguments.ts'
-import { adminSettings, withKafka } from './connect.ts'
-import type { CommandIo } from './io.ts'
-import { type Form, print } from './output.ts'
+import { type Arguments, type CommandSpec, readArguments } from './support/arguments.ts'
+import { adminSettings, withKafka } from './support/connect.ts'
+import type { CommandIo } from './support/io.ts'
+import { type Form, print } from './support/output.ts'
 
 /** The other commands call their forms for people table and wide. */
 const FORMS = ['text', 'table', 'wide', 'json', 'yaml'] as const

@@ -2,7 +2,7 @@
 // partitions.
 import type { Admin } from '@odradek/client'
 import { describeGroup, groupPartitions } from '@odradek/console/groups'
-import type { Listing } from './output.ts'
+import type { Listing } from './support/output.ts'
 
 export async function groupListing(admin: Admin, groupId: string): Promise<Listing> {
   const group = await describeGroup(admin, groupId)

@@ -2,12 +2,12 @@
 import { topicPartitionKey } from '@odradek/base'
 import type { Admin, TopicPartition } from '@odradek/client'
 import { alterOffsets, describeGroup, firstCause, type ResetTarget, resetTargets } from '@odradek/console/groups'
-import { type Arguments, outputOption, parsePattern, runVerb, usageError, type Verb } from './arguments.ts'
-import { adminSettings, withKafka } from './connect.ts'
 import { groupListing } from './group-describe.ts'
-import type { CommandIo } from './io.ts'
-import { outputForm, print, show } from './output.ts'
-import { checkIsNoTime, normalizePosition, parseTime, warnTo, wholeNumber } from './positions.ts'
+import { type Arguments, outputOption, parsePattern, runVerb, usageError, type Verb } from './support/arguments.ts'
+import { adminSettings, withKafka } from './support/connect.ts'
+import type { CommandIo } from './support/io.ts'
+import { outputForm, print, show } from './support/output.ts'
+import { checkIsNoTime, normalizePosition, parseTime, warnTo, wholeNumber } from './support/positions.ts'
 
 export const group = (args: readonly string[], io: CommandIo): Promise<number> => runVerb('group', verbs, args, io)
 

@@ -3,8 +3,8 @@ import { resolve } from 'node:path'
 import { type BrokerConfig, loadBrokerConfig, settingsFromEnvironment } from '@odradek/config'
 import { readProperties } from '@odradek/server/properties-file'
 import { createNodeProviderSources, createNodeWorld } from '@odradek/world/node'
-import { type CommandSpec, readArguments, usageError } from './arguments.ts'
-import type { CommandIo } from './io.ts'
+import { type CommandSpec, readArguments, usageError } from './support/arguments.ts'
+import type { CommandIo } from './support/io.ts'
 
 export const spec: CommandSpec = {
   usage: 'migrate zookeeper --connect HOST:PORT[/PATH] (--config FILE | --log-dirs DIRS) [options]',

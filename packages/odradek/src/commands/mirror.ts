@@ -1,8 +1,8 @@
 // odradek mirror status: the lag and the problems of the flows of MirrorMaker.
 import { resolve } from 'node:path'
-import { outputOption, runVerb, type Verb } from './arguments.ts'
-import type { CommandIo } from './io.ts'
-import { show } from './output.ts'
+import { outputOption, runVerb, type Verb } from './support/arguments.ts'
+import type { CommandIo } from './support/io.ts'
+import { show } from './support/output.ts'
 
 export const mirror = (args: readonly string[], io: CommandIo): Promise<number> => runVerb('mirror', verbs, args, io)
 

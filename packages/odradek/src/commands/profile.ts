@@ -1,10 +1,10 @@
 // odradek profile: ls, create, use, delete.
 import { OdradekError } from '@odradek/base'
-import { outputOption, runVerb, usageError, type Verb } from './arguments.ts'
-import { connectionSettings } from './connect.ts'
-import type { CommandIo } from './io.ts'
-import { show } from './output.ts'
-import { readProfiles, writeProfiles } from './profiles.ts'
+import { outputOption, runVerb, usageError, type Verb } from './support/arguments.ts'
+import { connectionSettings } from './support/connect.ts'
+import type { CommandIo } from './support/io.ts'
+import { show } from './support/output.ts'
+import { readProfiles, writeProfiles } from './support/profiles.ts'
 
 export const profile = (args: readonly string[], io: CommandIo): Promise<number> => runVerb('profile', verbs, args, io)
 

@@ -1,11 +1,11 @@
 // odradek schema: the subjects of a schema registry, Odradek's or another.
 import { extname } from 'node:path'
 import type { SchemaToRegister, SchemaType } from '@odradek/schema-registry'
-import { type Arguments, outputOption, runVerb, usageError, type Verb } from './arguments.ts'
-import { readBytes } from './connect.ts'
-import type { CommandIo } from './io.ts'
-import { show } from './output.ts'
-import { openRegistry, registryOption } from './registry.ts'
+import { type Arguments, outputOption, runVerb, usageError, type Verb } from './support/arguments.ts'
+import { readBytes } from './support/connect.ts'
+import type { CommandIo } from './support/io.ts'
+import { show } from './support/output.ts'
+import { openRegistry, registryOption } from './support/registry.ts'
 
 export const schema = (args: readonly string[], io: CommandIo): Promise<number> => runVerb('schema', verbs, args, io)
 

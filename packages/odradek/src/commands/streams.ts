@@ -2,8 +2,8 @@
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { TopologyDescription } from '@odradek/streams'
-import { runVerb, usageError, type Verb } from './arguments.ts'
-import type { CommandIo } from './io.ts'
+import { runVerb, usageError, type Verb } from './support/arguments.ts'
+import type { CommandIo } from './support/io.ts'
 
 export const streams = (args: readonly string[], io: CommandIo): Promise<number> => runVerb('streams', verbs, args, io)
 

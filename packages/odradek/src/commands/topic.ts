@@ -2,12 +2,12 @@
 import { counted, topicPartitionKey } from '@odradek/base'
 import type { TopicPartitionInfo } from '@odradek/client'
 import { readTieredPartitions } from '@odradek/console/tiers'
-import { type Arguments, outputOption, parsePattern, runVerb, usageError, type Verb } from './arguments.ts'
-import { adminSettings, withKafka } from './connect.ts'
-import type { CommandIo } from './io.ts'
-import { failureLines } from './missing-topic.ts'
-import { show } from './output.ts'
-import { wholeNumber } from './positions.ts'
+import { type Arguments, outputOption, parsePattern, runVerb, usageError, type Verb } from './support/arguments.ts'
+import { adminSettings, withKafka } from './support/connect.ts'
+import type { CommandIo } from './support/io.ts'
+import { failureLines } from './support/missing-topic.ts'
+import { show } from './support/output.ts'
+import { wholeNumber } from './support/positions.ts'
 
 const dryRun = { 'dry-run': { help: 'check only, change nothing' } }
 

@@ -4,9 +4,12 @@
 // from log.dir, …). Values are parsed on first use and cached until `reconfigure` changes them, so that `get` is a map lookup. The node
 // owns this object; nodes of one process share no state.
 import { assert } from '@odradek/base'
-import type { ConfigDefinition, ConfigValue } from './definition.ts'
-import type { BrokerSettings } from './definitions.ts'
-import { baseName, brokerConfigDefinitions, topicConfigDefinitions } from './definitions.ts'
+import type { ConfigDefinition, ConfigValue } from '../definition.ts'
+import type { BrokerSettings } from '../definitions.ts'
+import { baseName, brokerConfigDefinitions, topicConfigDefinitions } from '../definitions.ts'
+import { jaasSection } from '../java-options.ts'
+import { usableDynamicConfigs } from '../usable-configs.ts'
+import { parseValue } from '../value.ts'
 import type { Endpoint, HostPort, QuorumVoter, SecurityProtocol } from './endpoints.ts'
 import {
   isSecurityProtocol,
@@ -17,9 +20,6 @@ import {
   parseQuorumVoters,
   parseSecurityProtocolMap
 } from './endpoints.ts'
-import { jaasSection } from './java-options.ts'
-import { usableDynamicConfigs } from './usable-configs.ts'
-import { parseValue } from './value.ts'
 
 export type BrokerConfigName = keyof BrokerSettings
 export type ConfigTexts = ReadonlyMap<string, string>

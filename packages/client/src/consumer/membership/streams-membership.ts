@@ -2,9 +2,9 @@
 // background; tasks change only inside poll.
 
 import { type Input, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse } from '@odradek/protocol'
-import type { KafkaError } from '../errors.ts'
-import type { HeartbeatStandIn } from '../group/heartbeat-stand-in.ts'
-import type { CallOptions, TopicPartition } from '../types.ts'
+import type { KafkaError } from '../../errors.ts'
+import type { HeartbeatStandIn } from '../../group/heartbeat-stand-in.ts'
+import type { CallOptions, TopicPartition } from '../../types.ts'
 import { AssignedMembership, type AssignedMembershipOptions } from './assigned-membership.ts'
 
 import type { StreamsApplication, StreamsTaskIds, StreamsTasks } from './streams-group.ts'

@@ -5,7 +5,7 @@
 // confirms that. A fenced member has lost all partitions and joins again with epoch 0.
 import type { Uuid } from '@odradek/base'
 import { type ConsumerGroupHeartbeatResponse, ErrorCode } from '@odradek/protocol'
-import { KafkaError } from '../errors.ts'
+import { KafkaError } from '../../errors.ts'
 
 export interface TopicIdPartitions {
   readonly topicId: Uuid

@@ -1,9 +1,9 @@
 // The interface between the consumer and its membership in a group. The membership talks to the coordinator; the consumer owns the
 // assignment, commits offsets and calls listeners.
 
-import type { KafkaError } from '../errors.ts'
-import type { TopicPartition } from '../types.ts'
-import type { ConsumerGroupMetadata } from './types.ts'
+import type { KafkaError } from '../../errors.ts'
+import type { TopicPartition } from '../../types.ts'
+import type { ConsumerGroupMetadata } from '../types.ts'
 
 export interface Subscription {
   /** The subscribed topics, or those that a client-side pattern currently matches. */

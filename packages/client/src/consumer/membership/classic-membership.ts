@@ -12,22 +12,22 @@ import {
   encodeConsumerSubscription,
   type JoinGroupResponse
 } from '@odradek/protocol'
-import { closedError, KafkaError } from '../errors.ts'
-import type { ClassicMember } from '../group/classic-member.ts'
-import { type Assignments, ClassicSession } from '../group/classic-session.ts'
-import type { Cluster } from '../network/cluster.ts'
-import { unlessAborted } from '../network/retry.ts'
-import { partitionKey, type TopicPartition } from '../types.ts'
-import { compareText } from './assignors/members.ts'
+import { closedError, KafkaError } from '../../errors.ts'
+import type { ClassicMember } from '../../group/classic-member.ts'
+import { type Assignments, ClassicSession } from '../../group/classic-session.ts'
+import type { Cluster } from '../../network/cluster.ts'
+import { unlessAborted } from '../../network/retry.ts'
+import { partitionKey, type TopicPartition } from '../../types.ts'
+import { compareText } from '../assignors/members.ts'
 import type {
   AssignorPartition,
   ConsumerAssignor,
   MemberAssignment,
   MemberSubscription,
   RebalanceProtocol
-} from './assignors/types.ts'
+} from '../assignors/types.ts'
+import type { ConsumerGroupMetadata } from '../types.ts'
 import type { LeaveOptions, Membership, MembershipHost, Subscription } from './membership.ts'
-import type { ConsumerGroupMetadata } from './types.ts'
 
 export interface ClassicOptions {
   readonly cluster: Cluster

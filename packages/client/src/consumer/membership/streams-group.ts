@@ -1,7 +1,7 @@
 // The interface between a consumer in a streams group (KIP-1071) and the application that it belongs to (`@odradek/streams`).
 import type { StreamsGroupHeartbeatRequest } from '@odradek/protocol'
-import type { KafkaError } from '../errors.ts'
-import type { TopicPartition } from '../types.ts'
+import type { KafkaError } from '../../errors.ts'
+import type { TopicPartition } from '../../types.ts'
 
 export type StreamsGroupTopology = NonNullable<StreamsGroupHeartbeatRequest['topology']>
 

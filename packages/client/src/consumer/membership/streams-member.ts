@@ -4,7 +4,7 @@
 // The coordinator sends new tasks only once. After a lost response the member joins again: it keeps its tasks, and the next response contains
 // the complete assignment.
 import { ErrorCode, type StreamsGroupHeartbeatResponse } from '@odradek/protocol'
-import { KafkaError } from '../errors.ts'
+import { KafkaError } from '../../errors.ts'
 import type { HeartbeatVerdict } from './consumer-member.ts'
 import type { StreamsStatus, StreamsTaskIds, StreamsTasks } from './streams-group.ts'
 

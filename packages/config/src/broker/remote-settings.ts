@@ -1,8 +1,9 @@
 // The settings of tiered storage that Kafka passes on to plug-ins: `rsm.config.*` for the store, `rlmm.config.*` for the metadata topic.
 // They are checked when a node loads its settings, so that an option that is not served stops it before anything is written.
+
+import { configInvalid, invalidValue } from '../config-error.ts'
+import { PrefixedSettings } from '../prefixed-settings.ts'
 import type { BrokerConfig } from './broker-config.ts'
-import { configInvalid, invalidValue } from './config-error.ts'
-import { PrefixedSettings } from './prefixed-settings.ts'
 import {
   type RemoteStoreSettings,
   readAivenPlugin,

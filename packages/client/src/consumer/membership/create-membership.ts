@@ -2,16 +2,16 @@
 // Settings that only exist for the classic protocol also select it.
 import type { ConsumerSettings } from '@odradek/config'
 import { ApiKey, ErrorCode } from '@odradek/protocol'
-import type { KafkaError } from '../errors.ts'
-import type { Cluster } from '../network/cluster.ts'
-import { invalidConfig } from '../options.ts'
-import type { ConsumerAssignor } from './assignors/index.ts'
+import type { KafkaError } from '../../errors.ts'
+import type { Cluster } from '../../network/cluster.ts'
+import { invalidConfig } from '../../options.ts'
+import type { ConsumerAssignor } from '../assignors/index.ts'
+import type { ConsumerGroupMetadata } from '../types.ts'
 import { ClassicMembership } from './classic-membership.ts'
 import { ConsumerMembership } from './consumer-membership.ts'
 import type { LeaveOptions, Membership, MembershipHost, Subscription } from './membership.ts'
 import type { StreamsApplication } from './streams-group.ts'
 import { StreamsMembership } from './streams-membership.ts'
-import type { ConsumerGroupMetadata } from './types.ts'
 
 export interface MembershipInit {
   readonly cluster: Cluster

@@ -1,5 +1,5 @@
 // Parsers for listeners, voters and similar address formats in Kafka's settings. They throw CONFIG_INVALID.
-import { configInvalid } from './config-error.ts'
+import { configInvalid } from '../config-error.ts'
 
 export type SecurityProtocol = 'PLAINTEXT' | 'SSL' | 'SASL_PLAINTEXT' | 'SASL_SSL'
 

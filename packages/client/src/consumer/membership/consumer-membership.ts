@@ -1,9 +1,9 @@
 // The consumer group protocol (KIP-848): its requests, and the names of the assigned topics.
 
 import { ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, ErrorCode } from '@odradek/protocol'
-import { toKafkaError } from '../errors.ts'
-import type { HeartbeatStandIn } from '../group/heartbeat-stand-in.ts'
-import type { CallOptions, TopicPartition } from '../types.ts'
+import { toKafkaError } from '../../errors.ts'
+import type { HeartbeatStandIn } from '../../group/heartbeat-stand-in.ts'
+import type { CallOptions, TopicPartition } from '../../types.ts'
 import { AssignedMembership, type AssignedMembershipOptions } from './assigned-membership.ts'
 import { ConsumerMember, type TopicIdPartitions } from './consumer-member.ts'
 import type { Subscription } from './membership.ts'

@@ -1,9 +1,9 @@
 // Security settings that a node cannot apply stop its start, because ignoring them would leave it more open than its operator wants.
 import { editDistance } from '@odradek/base'
+import { adminConfigDefinitions } from '../client-definitions.ts'
+import { configInvalid } from '../config-error.ts'
+import { baseName, brokerConfigDefinitions } from '../definitions.ts'
 import type { BrokerConfig } from './broker-config.ts'
-import { adminConfigDefinitions } from './client-definitions.ts'
-import { configInvalid } from './config-error.ts'
-import { baseName, brokerConfigDefinitions } from './definitions.ts'
 
 const SECURITY_NAME = /^(ssl|sasl|authorizer|principal)\./
 /** Settings that keep clients out, and whose misspellings need not begin like the names above. */

@@ -1,8 +1,8 @@
 // The checks that span settings, made when a node starts and before a dynamic change is applied. Messages follow Kafka's.
 
+import { configInvalid, RequirementFailed } from '../config-error.ts'
+import type { BrokerSettings } from '../definitions.ts'
 import type { BrokerConfig, BrokerConfigName } from './broker-config.ts'
-import { configInvalid, RequirementFailed } from './config-error.ts'
-import type { BrokerSettings } from './definitions.ts'
 
 type NumericName = { [K in BrokerConfigName]: BrokerSettings[K] extends number ? K : never }[BrokerConfigName]
 

@@ -2,15 +2,15 @@
 // partitions are revoked and assigned with their listeners inside poll.
 import { randomUuid } from '@odradek/base'
 import { ErrorCode, type MessageCodec } from '@odradek/protocol'
-import { KafkaError, toKafkaError } from '../errors.ts'
-import { HeartbeatStandIn } from '../group/heartbeat-stand-in.ts'
-import type { Cluster } from '../network/cluster.ts'
-import { backoffMs } from '../network/retry.ts'
-import { type CallOptions, partitionKey, type TopicPartition } from '../types.ts'
+import { KafkaError, toKafkaError } from '../../errors.ts'
+import { HeartbeatStandIn } from '../../group/heartbeat-stand-in.ts'
+import type { Cluster } from '../../network/cluster.ts'
+import { backoffMs } from '../../network/retry.ts'
+import { type CallOptions, partitionKey, type TopicPartition } from '../../types.ts'
+import type { ConsumerGroupMetadata } from '../types.ts'
 import type { HeartbeatVerdict } from './consumer-member.ts'
 import { HeartbeatLoop } from './heartbeat-loop.ts'
 import type { LeaveOptions, Membership, MembershipHost, Subscription } from './membership.ts'
-import type { ConsumerGroupMetadata } from './types.ts'
 
 export interface AssignedMembershipOptions {
   readonly cluster: Cluster
