@@ -227,7 +227,7 @@ export const clientMutants: readonly Mutant[] = [
   {
     name: 'a member drops the responses of the heartbeat thread',
     breaks: 'G1',
-    file: `${consumer}/assigned-membership.ts`,
+    file: `${consumer}/membership/assigned-membership.ts`,
     edits: [['else member.onStandInResponse(response)', '']],
     tests: [blockedLoop]
   },
@@ -354,7 +354,7 @@ export const clientMutants: readonly Mutant[] = [
   {
     name: 'a classic member loses a subscription that changed during its join',
     breaks: 'R2',
-    file: `${consumer}/classic-membership.ts`,
+    file: `${consumer}/membership/classic-membership.ts`,
     edits: [['during the join.\n    this.#rejoinForNewTopics()\n', 'during the join.\n']],
     tests: ['packages/client/test/consumer/changes-during-join.test.ts']
   },
