@@ -6,6 +6,7 @@ const transforms = 'packages/connect/src/transforms/debezium'
 const source = 'packages/connectors/test/postgres-source.test.ts'
 const sink = 'packages/connectors/test/postgres-sink.test.ts'
 const settings = 'packages/connectors/test/postgres-settings.test.ts'
+const polling = 'packages/connectors/test/postgres-polling.test.ts'
 const transformTests = 'packages/connect/test/debezium-transforms.test.ts'
 
 const mutant = (name: string, file: string, test: string, find: string, replace: string): Mutant => ({
@@ -191,5 +192,40 @@ export const postgresMutants: readonly Mutant[] = [
     transformTests,
     "event.op === 'u' || !isObject(event.after)",
     '!isObject(event.after)'
+  ),
+  mutant(
+    'a poll stores the offset of a time before its last row',
+    `${connectors}/polling/poller.ts`,
+    polling,
+    'held.position.timeUs !== position.timeUs || held.position.id !== position.id',
+    'true'
+  ),
+  mutant(
+    'a poll continues at the millisecond of its offset',
+    `${connectors}/polling/position.ts`,
+    polling,
+    'nanos === undefined ? ms * 1000n',
+    'true ? ms * 1000n'
+  ),
+  mutant(
+    'a limit ends a poll between rows of one time',
+    `${connectors}/polling/settings.ts`,
+    polling,
+    'hasIds || hasTimes ? withTies(suffix) : suffix',
+    'suffix'
+  ),
+  mutant(
+    'the offset of a skipped local time moves forward',
+    `${connectors}/polling/zone.ts`,
+    polling,
+    'instantUs - (toLocalUs(zone, instantUs) - localUs)',
+    'instantUs'
+  ),
+  mutant(
+    'a task with the config of a Java worker polls all tables',
+    `${connectors}/polling/tables.ts`,
+    polling,
+    'if (assigned !== undefined) return',
+    'if (false) return'
   )
 ]

@@ -6,6 +6,7 @@ import { code, page, table } from './markdown.ts'
 
 const NAMES = [
   'PostgresSource',
+  'PostgresPollingSource',
   'PostgresSink',
   'S3Sink',
   'ElasticsearchSink',

@@ -20,6 +20,20 @@ export interface Address {
 
 export type Text = string | null
 
+/** A column of a result. The table's id is 0 for an expression, and a domain has the id of its base type. */
+export interface ResultColumn {
+  readonly name: string
+  readonly tableID: number
+  readonly columnID: number
+  readonly dataTypeID: number
+  readonly dataTypeModifier: number
+}
+
+interface Result {
+  readonly rows: Text[][]
+  readonly fields: readonly ResultColumn[]
+}
+
 /** The used part of `pg`. Its types are declared here because the package is optional. */
 interface Client {
   readonly connection: {
@@ -30,7 +44,7 @@ interface Client {
   }
   on(event: 'error', listener: (error: Error) => void): void
   connect(): Promise<void>
-  query(query: { text: string; values: readonly Text[]; rowMode: 'array' }): Promise<{ rows: Text[][] }>
+  query(query: { text: string; values: readonly Text[]; rowMode: 'array' }): Promise<Result>
   end(): Promise<void>
 }
 
@@ -119,8 +133,17 @@ export class Database {
   }
 
   async query(text: string, values: readonly Text[] = []): Promise<Text[][]> {
+    return (await this.#run(text, values)).rows
+  }
+
+  /** The columns of a query, without its rows. */
+  async describe(text: string): Promise<readonly ResultColumn[]> {
+    return (await this.#run(`SELECT * FROM (${text}\n) described LIMIT 0`, [])).fields
+  }
+
+  async #run(text: string, values: readonly Text[]): Promise<Result> {
     try {
-      return (await this.#client.query({ text, values, rowMode: 'array' })).rows
+      return await this.#client.query({ text, values, rowMode: 'array' })
     } catch (error) {
       throw this.#explain(error as Error, true)
     }

@@ -196,7 +196,7 @@ function fieldFilter(read: DefinedSettings<typeof SINK_SETTINGS>): (topic: strin
 const invalidUrl = (why: string): Error =>
   new ConfigError(`Invalid value [hidden] for configuration connection.url: ${why}`)
 
-function parseUrl(text: string): URL {
+export function parseUrl(text: string): URL {
   const url = URL.parse(text.replace(/^jdbc:/, ''))
   if (url === null || !/^postgres(?:ql)?:$/.test(url.protocol) || !/^[^,]+$/.test(url.hostname))
     throw invalidUrl('Expected jdbc:postgresql://HOST:PORT/DATABASE, with one host')
@@ -206,7 +206,7 @@ function parseUrl(text: string): URL {
   return url
 }
 
-function parseAddress(url: URL, login: { user: string; password: string }): Address {
+export function parseAddress(url: URL, login: { user: string; password: string }): Address {
   const option = (name: string): string | undefined => url.searchParams.get(name) ?? undefined
   const wanted = option('sslmode') ?? (option('ssl') === 'true' || option('ssl') === '' ? 'verify-full' : 'prefer')
   const sslMode = SSL_MODES.find((mode) => mode === wanted)

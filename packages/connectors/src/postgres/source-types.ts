@@ -73,7 +73,11 @@ const FIXED: ReadonlyMap<string, Mapping> = new Map<string, Mapping>([
 ])
 
 /** `name` is that of a type in pg_catalog. */
-export function builtInMapping(name: string, modifier: number, modes: Modes): Mapping {
+export function builtInMapping(
+  name: string,
+  modifier: number,
+  modes: Pick<Modes, 'binary' | 'decimal' | 'time'>
+): Mapping {
   const { binary, decimal, time } = modes
   switch (name) {
     case 'numeric':

@@ -1,0 +1,117 @@
+// Chooses the tables of a task, and names their topics and source partitions as the JDBC sources do.
+
+import { ConfigError, type ConnectObject } from '@odradek/connect'
+import { type Database, quoteName } from '../database.ts'
+import { type PollingSettings, TABLE_KINDS } from './settings.ts'
+
+export interface FoundTable {
+  readonly database: string
+  readonly schema: string
+  readonly name: string
+  readonly kind: string
+}
+
+/** A table, or the query. */
+export interface Input {
+  /** SCHEMA.TABLE, or `query`. */
+  readonly name: string
+  readonly select: string
+  readonly topic: string
+  readonly schemaName?: string
+  /** The first is written. Versions of the originals and of their driver have written the others. */
+  readonly partitions: readonly ConnectObject[]
+}
+
+export function queryInput({ query, topicPrefix }: PollingSettings): Input {
+  return { name: 'query', select: query, topic: topicPrefix, partitions: [{ query: 'query' }] }
+}
+
+export function findTables(database: Database, { schemaPattern }: PollingSettings): Promise<FoundTable[]> {
+  return database.objects(
+    `SELECT current_database() AS database, nspname AS schema, relname AS name, relkind AS kind
+     FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+     WHERE relkind IN ('r', 'v', 'm', 'p', 'f') AND nspname LIKE $1 AND nspname !~ '^pg_' AND nspname <> 'information_schema'
+     ORDER BY nspname, relname`,
+    [schemaPattern]
+  )
+}
+
+const fullName = ({ schema, name }: FoundTable): string => `${schema}.${name}`
+
+function hasName(table: FoundTable, text: string): boolean {
+  const paths = [[table.schema, table.name], [table.database, table.schema, table.name], [table.name]]
+  return paths.some((path) => text === path.join('.') || text === path.map(quoteName).join('.'))
+}
+
+export function chooseTables(
+  found: readonly FoundTable[],
+  settings: PollingSettings,
+  warn: (message: string) => void
+): Input[] {
+  const { whitelist, blacklist, included, excluded, kinds, isQualifying, assigned, taskIndex, taskCount } = settings
+  const chosen = found.filter((table) => {
+    const isNamed = (text: string): boolean => hasName(table, text)
+    const isMatch = ({ pattern }: { pattern: RegExp }): boolean => pattern.test(fullName(table))
+    if (!kinds.includes(table.kind) || blacklist.some(isNamed) || excluded.some(isMatch)) return false
+    return whitelist.length + included.length === 0 || whitelist.some(isNamed) || included.some(isMatch)
+  })
+  reportUnmatched(found, settings, warn)
+  if (chosen.length === 0) warn('no table is chosen, so the source waits for one')
+  const byName = new Map<string, FoundTable>()
+  for (const table of chosen) {
+    const other = byName.get(table.name)
+    if (other === undefined) byName.set(table.name, table)
+    else if (isQualifying)
+      throw new ConfigError(
+        `The tables ${fullName(other)} and ${fullName(table)} would share a topic: choose one with schema.pattern or table.whitelist`
+      )
+  }
+  const isOwn = (table: FoundTable): boolean => {
+    if (assigned !== undefined) return assigned.some((text) => hasName(table, text))
+    // The share must not depend on other tables, because the tasks search at different times.
+    const index = whitelist.findIndex((text) => hasName(table, text))
+    return (index >= 0 ? index : Buffer.from(table.name).reduce((sum, byte) => sum + byte, 0)) % taskCount === taskIndex
+  }
+  return [...byName.values()].filter(isOwn).map((table) => tableInput(table, settings))
+}
+
+function tableInput(table: FoundTable, { topicPrefix, isQualifying, hasIds, hasTimes }: PollingSettings): Input {
+  const { database, schema, name } = table
+  const names = isQualifying ? [fullName(table), `${database}.${fullName(table)}`] : [name]
+  return {
+    name: fullName(table),
+    select: `SELECT * FROM ${(isQualifying ? [schema, name] : [name]).map(quoteName).join('.')}`,
+    topic: topicPrefix + name,
+    schemaName: name,
+    partitions: [...(hasIds || hasTimes ? names : []).map((table) => ({ protocol: '1', table })), { table: name }]
+  }
+}
+
+function reportUnmatched(
+  found: readonly FoundTable[],
+  settings: PollingSettings,
+  warn: (message: string) => void
+): void {
+  const report = (item: string, matches: readonly FoundTable[]): void => {
+    if (matches.some(({ kind }) => settings.kinds.includes(kind))) return
+    const type = [...TABLE_KINDS].find(([, kind]) => kind === matches[0]?.kind)?.[0]
+    warn(
+      `${item} matches no table; ${type === undefined ? 'the whole name and its case count' : `table.types lacks ${type}`}`
+    )
+  }
+  for (const list of ['whitelist', 'blacklist'] as const)
+    for (const text of settings[list])
+      report(
+        `${text} of table.${list}`,
+        found.filter((table) => hasName(table, text))
+      )
+  for (const [setting, patterns] of [
+    ['table.include.list', settings.included],
+    ['table.exclude.list', settings.excluded]
+  ] as const)
+    for (const { text, pattern } of patterns)
+      report(
+        `${text} of ${setting}`,
+        found.filter((table) => pattern.test(fullName(table)))
+      )
+}

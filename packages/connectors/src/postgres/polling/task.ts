@@ -1,0 +1,166 @@
+// A task of the polling source: it searches for its tables, and polls each when it is due, on one connection. Positions stay in memory
+// across lost connections. A table that fails is tried again later, and the others go on.
+
+import { RetriableError, type SourceContext, type SourceRecord, sleep } from '@odradek/connect'
+import type { World } from '@odradek/world'
+import { type Database, loadDriver, SqlError } from '../database.ts'
+import { connect } from '../session.ts'
+import { databaseTimeUs, Poller } from './poller.ts'
+import { formatPosition, type Position, parsePosition } from './position.ts'
+import { type PollingSettings, readPollingSettings } from './settings.ts'
+import { chooseTables, findTables, type Input, queryInput } from './tables.ts'
+
+const WARNINGS_MAX = 10_000
+const RETRY_MS_MIN = 100
+const SLEEP_MS_MAX = 2 ** 31 - 1
+const SYNTAX_ERROR = '42601'
+const UNDEFINED_TABLE = '42P01'
+
+/** The polls of an input, or the search for tables. */
+interface Job {
+  readonly name: string
+  readonly intervalMs: number
+  run(database: Database): AsyncGenerator<SourceRecord[]>
+  dueMs: number
+  failures: number
+}
+
+const isDatabaseError = (error: unknown): error is Error => error instanceof RetriableError || error instanceof SqlError
+
+export class PollingTask {
+  readonly #world: World
+  readonly #context: SourceContext
+  readonly #settings: PollingSettings
+  readonly #search: Job
+  /** By the statement of their input, because two tables can have one dotted name. */
+  readonly #polls = new Map<string, Job>()
+  readonly #warnings = new Set<string>()
+  #database: Database | undefined
+  #initialTimeUs: bigint | undefined
+
+  constructor(world: World, context: SourceContext) {
+    this.#world = world
+    this.#context = context
+    this.#settings = readPollingSettings(context.settings)
+    const intervalMs = this.#settings.query === '' ? this.#settings.tablePollMs : Number.POSITIVE_INFINITY
+    const run = (database: Database) => this.#updateInputs(database)
+    this.#search = { name: 'the search for tables', intervalMs, run, dueMs: world.clock.monotonicMs(), failures: 0 }
+  }
+
+  async *read(): AsyncGenerator<SourceRecord[]> {
+    const { signal } = this.#context
+    for (const name of this.#settings.unknown) this.#warn(`the setting ${name} is unknown, and has no effect`)
+    try {
+      while (!signal.aborted) {
+        let job = this.#search
+        for (const poll of this.#polls.values()) if (poll.dueMs < job.dueMs) job = poll
+        const waitMs = job.dueMs - this.#world.clock.monotonicMs()
+        if (waitMs > 0) await sleep(this.#world, Math.min(Math.ceil(waitMs), SLEEP_MS_MAX), signal)
+        else yield* this.#run(job, await this.#connection())
+      }
+    } catch (error) {
+      if (!signal.aborted) throw error
+    } finally {
+      await this.#disconnect()
+    }
+  }
+
+  async *#run(job: Job, database: Database): AsyncGenerator<SourceRecord[]> {
+    const { clock } = this.#world
+    const { queryAttempts, backoffMs, isQuerySecret } = this.#settings
+    try {
+      yield* job.run(database)
+      job.failures = 0
+      job.dueMs = clock.monotonicMs() + job.intervalMs
+    } catch (error) {
+      if (this.#context.signal.aborted || !isDatabaseError(error)) throw error
+      await this.#disconnect()
+      const state = error instanceof SqlError ? error.state : undefined
+      // The server's message may quote the query.
+      const reason = isQuerySecret ? `${state ?? 'a temporary error'}; query.masked hides the message` : error.message
+      const message = `${job.name} failed: ${reason}`
+      if (state === SYNTAX_ERROR) throw new Error(message)
+      if (++job.failures === queryAttempts) throw new Error(`${message} (query.retry.attempts is ${queryAttempts})`)
+      const delayMs = Math.max(Math.min(job.intervalMs, backoffMs), RETRY_MS_MIN)
+      this.#context.log(`${message}; the next attempt follows in ${delayMs} ms`, 'WARN')
+      job.dueMs = clock.monotonicMs() + delayMs
+      if (state === UNDEFINED_TABLE) this.#search.dueMs = clock.monotonicMs()
+    }
+  }
+
+  async *#updateInputs(database: Database): AsyncGenerator<SourceRecord[]> {
+    const settings = this.#settings
+    this.#initialTimeUs ??= settings.startsNow ? await databaseTimeUs(database) : settings.initialTimeUs
+    const inputs =
+      settings.query === ''
+        ? chooseTables(await findTables(database, settings), settings, this.#warn)
+        : [queryInput(settings)]
+    const selects = new Set(inputs.map(({ select }) => select))
+    for (const select of this.#polls.keys()) if (!selects.has(select)) this.#polls.delete(select)
+    for (const input of inputs) if (!this.#polls.has(input.select)) yield* this.#add(input)
+  }
+
+  async *#add(input: Input): AsyncGenerator<SourceRecord[]> {
+    const settings = this.#settings
+    const { hasIds, hasTimes } = settings
+    let [partition] = input.partitions
+    let stored: Position | undefined
+    for (const candidate of hasIds || hasTimes ? input.partitions : []) {
+      const offset = await this.#context.offsetOf(candidate)
+      if (offset === undefined || Object.keys(offset).length === 0) continue
+      stored = parsePosition(offset)
+      if ('protocol' in candidate) partition = candidate
+      break
+    }
+    const initialTimeUs = stored !== undefined && !settings.isAiven ? 0n : this.#initialTimeUs
+    const start = {
+      timeUs: hasTimes ? (stored?.timeUs ?? initialTimeUs) : undefined,
+      id: hasIds ? (stored?.id ?? settings.initialId) : undefined
+    }
+    // Otherwise a restart before the first row would choose a later now, and skip the rows between.
+    if (stored === undefined && hasTimes && settings.startsNow)
+      yield [{ isOffsetOnly: true, value: null, partition, offset: formatPosition(start) }]
+    const poller = new Poller({ input, settings, partition, start, warn: this.#warn })
+    this.#polls.set(input.select, {
+      name: `the poll of ${input.name}`,
+      intervalMs: settings.pollMs,
+      run: (database) => poller.poll(database),
+      dueMs: this.#world.clock.monotonicMs(),
+      failures: 0
+    })
+  }
+
+  async #connection(): Promise<Database> {
+    const { address, searchPath, connectionAttempts, backoffMs } = this.#settings
+    const { signal } = this.#context
+    // The loss of an idle connection is no failed poll.
+    await this.#database?.query('SELECT 1').catch(() => this.#disconnect())
+    for (let attempt = 1; this.#database === undefined; attempt++) {
+      try {
+        this.#database = await connect({ world: this.#world, driver: await loadDriver(), address, signal })
+        // A query sees the rows and the text of intervals that its role sees elsewhere.
+        for (const name of ['row_security', 'IntervalStyle']) await this.#database.query(`RESET ${name}`)
+        if (searchPath !== null) await this.#database.query("SELECT set_config('search_path', $1, false)", [searchPath])
+      } catch (error) {
+        await this.#disconnect()
+        if (signal.aborted || !isDatabaseError(error)) throw error
+        // The worker would go on after a RetriableError.
+        if (attempt >= connectionAttempts) throw new Error(`${error.message} (connection.attempts is ${attempt})`)
+        this.#context.log(`${error.message}; the next attempt follows in ${backoffMs} ms`, 'WARN')
+        await sleep(this.#world, backoffMs, signal)
+      }
+    }
+    return this.#database
+  }
+
+  async #disconnect(): Promise<void> {
+    await this.#database?.close()
+    this.#database = undefined
+  }
+
+  readonly #warn = (message: string): void => {
+    if (this.#warnings.has(message) || this.#warnings.size === WARNINGS_MAX) return
+    this.#warnings.add(message)
+    this.#context.log(message, 'WARN')
+  }
+}
