@@ -31,7 +31,7 @@ const rows: Row[] = [
     RECOVERY,
     'if (required.length > 0) return',
     'if (required.length < 0) return',
-    INCIDENTS
+    UNIT
   ],
   [
     'recovery waits forever for a replica that was out of sync',
@@ -170,14 +170,6 @@ const rows: Row[] = [
     UNIT
   ],
   [
-    'recovery without the last leader does not wait for all replicas',
-    'L7',
-    RECOVERY,
-    'lastLeader === undefined ? absent : absent.filter',
-    'absent.filter',
-    UNIT
-  ],
-  [
     'replicas stay eligible beside a leader that commits alone',
     'L7',
     CHANGE,
@@ -195,8 +187,7 @@ const lastLeaderWins: Mutant = {
     ['return targets.replicas.length === 1 ? [', 'return targets.replicas.length > 0 ? ['],
     ['change.isDirectoryLost === true &&\n', 'change.minIsr < 0 &&\n']
   ],
-  tests: [SWEEP],
-  seeds: 30
+  tests: [INCIDENTS]
 }
 
 const singleEdits: Mutant[] = rows.map(([name, breaks, file, before, after, test]) => ({

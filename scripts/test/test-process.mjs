@@ -7,7 +7,8 @@ import { resolveSourcesQuickly } from '../../packages/cli/bin/launch.mjs'
 const minutes = 10
 
 resolveSourcesQuickly()
-if (isMainThread && process.env.METADATA_DELAY_MS) await import('./late-metadata.ts')
+// A URL keeps the TypeScript sources out of the looser type check of this file.
+if (isMainThread && process.env.METADATA_DELAY_MS) await import(new URL('./late-metadata.ts', import.meta.url).href)
 
 if (isMainThread && (process.env.FUZZ_SECONDS ?? process.env.ODRADEK_TEST_SECONDS) === undefined) {
   setTimeout(() => {
