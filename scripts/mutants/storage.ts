@@ -230,7 +230,7 @@ const recovery: Mutant[] = [
     'O2',
     'segment/segment-recovery.ts',
     [[' || (!home.mayHaveGaps && isShort(segment, endOffset, next))', '']],
-    ['crash.sim.ts']
+    ['damaged-segment.test.ts']
   ),
   mutant(
     'segments after a damaged one stay',
@@ -409,7 +409,7 @@ const maintenance: Mutant[] = [
     'O1',
     'log/retention.ts',
     [['    await keepEnd(log, state.segments[count])\n', '']],
-    ['retention.test.ts']
+    ['every-crash.sim.ts']
   ),
   mutant(
     'DeleteRecords is forgotten',

@@ -21,3 +21,14 @@ for (const [what, damage] of Object.entries(damages)) {
     await again.shutdown({ clean: false })
   })
 }
+
+test('recovery ends a log at a segment whose batches never reached the disk, although a later one did', async () => {
+  const world = memoryWorld()
+  const { config, log } = await closedLog(world)
+  await world.disk.writeFileAtomic(log.state.segments[1].file.path, Buffer.alloc(0))
+  for (const name of await world.disk.readdir('/data'))
+    if (/checkpoint|cleanshutdown/.test(name)) await world.disk.unlink(`/data/${name}`)
+  const again = await openManager(world, { config })
+  assert.equal(again.get({ topic: 'topic', partition: 0 })?.logEndOffset, 1)
+  await again.shutdown({ clean: false })
+})
