@@ -56,7 +56,7 @@ export const connectorMutants: readonly Mutant[] = [
     'const index = isBegun &&',
     'const index = false &&'
   ),
-  bug('postgres-sink', 'postgres/sink-dialect')(
+  bug('postgres-sink', 'postgres/sink/sink-dialect')(
     'quotes become a part of the name of a table',
     'own.some((part) => QUOTED.test(part))',
     'false'

@@ -21,21 +21,21 @@ export const postgresMutants: readonly Mutant[] = [
   {
     name: 'rows of different tables share a statement',
     breaks: 'R2',
-    file: 'packages/connectors/src/postgres/sink-statements.ts',
+    file: 'packages/connectors/src/postgres/sink/sink-statements.ts',
     edits: [['[action, table, key.length', '[action, key.length']],
     tests: ['packages/connectors/test/postgres-sink.test.ts']
   },
   {
     name: 'a truncation is applied without truncate.enabled',
     breaks: 'R2',
-    file: 'packages/connectors/src/postgres/sink-rows.ts',
+    file: 'packages/connectors/src/postgres/sink/sink-rows.ts',
     edits: [['return settings.canTruncate ?', 'return true ?']],
     tests: ['packages/connectors/test/postgres-sink.test.ts']
   },
   {
     name: 'a tombstone deletes its row without delete.enabled',
     breaks: 'R2',
-    file: 'packages/connectors/src/postgres/sink-rows.ts',
+    file: 'packages/connectors/src/postgres/sink/sink-rows.ts',
     edits: [['    if (!settings.canDelete) return undefined\n', '']],
     tests: ['packages/connectors/test/postgres-sink.test.ts']
   },
@@ -160,21 +160,21 @@ export const postgresMutants: readonly Mutant[] = [
   ),
   mutant(
     'the PostgreSQL sink writes the placeholder of an array',
-    `${connectors}/sink-placeholder.ts`,
+    `${connectors}/sink/sink-placeholder.ts`,
     sink,
     'value.length === numbers.length',
     'false'
   ),
   mutant(
     "the PostgreSQL sink keeps capitals under Debezium's name",
-    `${connectors}/sink-dialect.ts`,
+    `${connectors}/sink/sink-dialect.ts`,
     sink,
     'isFolding || settings.prefersLowerCase',
     'isFolding'
   ),
   mutant(
     'the PostgreSQL sink stores infinity as a date',
-    `${connectors}/sink-types.ts`,
+    `${connectors}/sink/sink-types.ts`,
     sink,
     'INFINITE_TIMESTAMPS, INFINITE_MICROSECONDS)',
     'INFINITE_TIMESTAMPS)'

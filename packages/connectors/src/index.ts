@@ -7,7 +7,7 @@ import { fileSink } from './file/sink.ts'
 import { fileSource, type StandardStreams } from './file/source.ts'
 import { httpSinks } from './http/sink.ts'
 import { postgresPollingSource } from './postgres/polling/connector.ts'
-import { postgresSink } from './postgres/sink.ts'
+import { postgresSink } from './postgres/sink/sink.ts'
 import { postgresSource } from './postgres/source.ts'
 import { s3Sinks } from './s3/sink.ts'
 

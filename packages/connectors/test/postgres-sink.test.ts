@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ConnectValue, Schema, SinkRecord } from '@odradek/connect'
-import { SINK_CLASSES } from '../src/postgres/sink-dialect.ts'
-import { toRow } from '../src/postgres/sink-rows.ts'
-import { readSinkSettings } from '../src/postgres/sink-settings.ts'
-import { groupIntoRuns } from '../src/postgres/sink-statements.ts'
-import { columnDefinition } from '../src/postgres/sink-tables.ts'
-import { toSqlText } from '../src/postgres/sink-types.ts'
+import { SINK_CLASSES } from '../src/postgres/sink/sink-dialect.ts'
+import { toRow } from '../src/postgres/sink/sink-rows.ts'
+import { readSinkSettings } from '../src/postgres/sink/sink-settings.ts'
+import { groupIntoRuns } from '../src/postgres/sink/sink-statements.ts'
+import { columnDefinition } from '../src/postgres/sink/sink-tables.ts'
+import { toSqlText } from '../src/postgres/sink/sink-types.ts'
 
 const [CONFLUENT, AIVEN, DEBEZIUM] = Object.keys(SINK_CLASSES)
 const PLACEHOLDER = '__debezium_unavailable_value'

@@ -3,7 +3,7 @@
 import { ConfigError, flag, list, localTime, type Settings, wholePattern } from '@odradek/connect'
 import { refuse } from '../../sink-class.ts'
 import { anyName, DefinedSettings, type Vocabulary, workerDefinitions } from '../defined-settings.ts'
-import { parseAddress, parseUrl } from '../sink-settings.ts'
+import { parseAddress, parseUrl } from '../sink/sink-settings.ts'
 
 export const AIVEN_CLASS = 'io.aiven.connect.jdbc.JdbcSourceConnector'
 

@@ -16,8 +16,7 @@ import {
   TIME,
   TIMESTAMP
 } from '@odradek/connect'
-import type { Text } from './database.ts'
-import { bitsText, geometryText } from './sink-geometry.ts'
+import type { Text } from '../database.ts'
 import {
   DEBEZIUM_INFINITE_DATES,
   floorDivide,
@@ -28,7 +27,8 @@ import {
   INFINITE_DATES,
   INFINITE_MICROSECONDS,
   INFINITE_TIMESTAMPS
-} from './times.ts'
+} from '../times.ts'
+import { bitsText, geometryText } from './sink-geometry.ts'
 
 /** The traits of a column, or of its elements, that decide about the text. */
 export interface Target {

@@ -3,7 +3,7 @@
 
 import type { SinkRecord } from '@odradek/connect'
 import { DataError } from '@odradek/connect'
-import { type Database, quoteName, quoteNames, type Text } from './database.ts'
+import { type Database, quoteName, quoteNames, type Text } from '../database.ts'
 import { debeziumColumnType, type TableNames } from './sink-dialect.ts'
 import type { Cell, Row } from './sink-rows.ts'
 import type { SinkSettings } from './sink-settings.ts'

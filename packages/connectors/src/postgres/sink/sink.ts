@@ -4,7 +4,7 @@
 import type { Sink, SinkConnector, SinkContext, SinkRecord } from '@odradek/connect'
 import { DataError, equalTasks, RetriableError } from '@odradek/connect'
 import type { World } from '@odradek/world'
-import { type Access, Database, loadDriver, SqlError } from './database.ts'
+import { type Access, Database, loadDriver, SqlError } from '../database.ts'
 import { SINK_CLASSES } from './sink-dialect.ts'
 import { toRow } from './sink-rows.ts'
 import { readSinkSettings, SINK_DEFINITIONS, type SinkSettings } from './sink-settings.ts'

@@ -1,7 +1,7 @@
 // The JDBC sinks whose class names the sink answers to. They differ in the names of tables and in the columns that they create.
 
 import { DataError, type Schema } from '@odradek/connect'
-import { quoteName } from './database.ts'
+import { quoteName } from '../database.ts'
 import type { SinkSettings } from './sink-settings.ts'
 
 const NAME_BYTES_MAX = 63

@@ -1,7 +1,7 @@
 // The settings of the sink, by the names of Confluent's JDBC sink. The names of Debezium's and Aiven's JDBC sinks are accepted too.
 
 import { ConfigError, caseless, flag, list, localTime, type Settings, type SettingsOrigin } from '@odradek/connect'
-import { type Address, SSL_MODES } from './database.ts'
+import { type Address, SSL_MODES } from '../database.ts'
 import {
   anyName,
   DefinedSettings,
@@ -9,7 +9,7 @@ import {
   PLACEHOLDER,
   type Vocabulary,
   workerDefinitions
-} from './defined-settings.ts'
+} from '../defined-settings.ts'
 import { SINK_CLASSES } from './sink-dialect.ts'
 import { placeholderTest } from './sink-placeholder.ts'
 import type { Zone } from './sink-types.ts'

@@ -1,6 +1,6 @@
 // The statements of the sink. Only neighbours share a statement, so rows reach the database in the order of their records.
 
-import { type Database, parameters, quoteName, quoteNames, SqlError } from './database.ts'
+import { type Database, parameters, quoteName, quoteNames, SqlError } from '../database.ts'
 import type { FittedRow } from './sink-tables.ts'
 
 const NO_UNIQUE_INDEX = '42P10'
