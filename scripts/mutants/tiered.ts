@@ -105,9 +105,9 @@ const rows: readonly Row[] = [
     'tiered: a new replica forgets the producers',
     'S2',
     log('log-truncate'),
-    'await loadProducers(log, state, logEndOffset)',
-    '',
-    SWEEP
+    'parseProducerSnapshot(history.producerSnapshot) ?? []',
+    '[]',
+    'packages/storage/test/stable-offset.sim.ts'
   ],
   [
     'tiered: a new replica forgets the leader epochs',

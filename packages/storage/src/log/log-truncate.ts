@@ -74,7 +74,7 @@ async function adoptHistory(log: PartitionLog, { epochs, producerSnapshot }: Log
   state.epochs.truncateFromEnd(logEndOffset)
   state.epochs.truncateFromStart(logStartOffset)
   await saveProducerSnapshot(log, logEndOffset, producerSnapshot, { sync: true })
-  await loadProducers(log, state, logEndOffset)
+  state.producers.markLoaded()
   await log.directory.keepLogStarts()
 }
 
