@@ -92,7 +92,7 @@ const isr: Mutant[] = [
     breaks: 'D1',
     file: 'packages/broker/src/lifecycle/partition-logs.ts',
     edits: [['if (this.#mayBeOffline(registration))', 'if (nodeId < 0)']],
-    tests: ['packages/broker/test/broken-directory.test.ts']
+    tests: ['test/cluster/disks.sim.ts']
   },
   {
     name: 'the CRC of produced batches is not checked',

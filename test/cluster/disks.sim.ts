@@ -155,6 +155,25 @@ incident(
   }
 )
 
+incident('a log on a disk that fails at the start is not created on the other disk', options, async (steps) => {
+  await steps.create([
+    [1, 2, 3],
+    [1, 2, 3],
+    [1, 2, 3]
+  ])
+  const partition = await partitionIn(steps, 1, '/b')
+  await steps.commit(['a'], partition)
+  await steps.stop(1)
+  steps.storage(1).failNext({ operation: 'readdir', path: /^\/b$/, times: 100 })
+  await steps.start(1)
+  await steps.cluster.sim.advance(3_000)
+  const onOtherDisk = steps
+    .storage(1)
+    .list()
+    .filter((path) => path.startsWith(`/a/${ORDERS}-${partition}`))
+  assert.deepEqual(onOtherDisk, [])
+})
+
 incident('a hanging disk loses its leaderships, and the other disk keeps its own', options, async (steps) => {
   await steps.create(
     [
