@@ -87,6 +87,7 @@ interface OpenDirectory {
   directory: LogDirectory
   lock: { release(): Promise<void> } | undefined
   wasClean: boolean
+  hadCheckpoint: boolean
   brokerEpoch: number | undefined
 }
 
@@ -217,6 +218,8 @@ export class LogManager {
 
   /** The epoch that the last clean stop left, when all directories agree on it; -1 otherwise (KIP-966). */
   get previousBrokerEpoch(): number {
+    // A clean stop writes the checkpoints. Whoever deleted them may have deleted logs too.
+    if (this.#opened.some(({ hadCheckpoint }) => !hadCheckpoint)) return -1
     const epochs = new Set(this.#opened.map(({ brokerEpoch, wasClean }) => (wasClean ? brokerEpoch : undefined) ?? -1))
     return epochs.size === 1 ? [...epochs][0] : -1
   }
@@ -227,7 +230,7 @@ export class LogManager {
       const directory = new LogDirectory(path, this.node)
       directory.onOffline = (failed, error) => this.#onOffline(failed, error)
       directory.onWritableChanged = () => this.#options.onWritableChanged?.(directory.isWritable)
-      this.#opened.push({ directory, lock: undefined, wasClean: false, brokerEpoch: undefined })
+      this.#opened.push({ directory, lock: undefined, wasClean: false, hadCheckpoint: false, brokerEpoch: undefined })
     }
     for (const opened of this.#opened) opened.lock = await lockDirectory(opened.directory)
     await this.#forEachLive('reading meta.properties', ({ directory }) => readIdentity(directory, this.#options))
@@ -235,11 +238,10 @@ export class LogManager {
     await this.#forEachLive('reading the clean shutdown file', async (opened) => {
       const { wasClean, brokerEpoch } = await takeCleanShutdown(world.disk, opened.directory.path)
       opened.wasClean = wasClean
-      const { path, directoryId } = opened.directory
-      // A clean stop writes this file. Whoever deleted it may have deleted logs too, so the stop does not count as clean in elections.
-      if (!(await world.disk.exists(`${path}/${RECOVERY_POINT_CHECKPOINT}`))) return
       opened.brokerEpoch = brokerEpoch
-      if (directoryId !== undefined) this.usedDirectories.push(directoryId)
+      const { path, directoryId } = opened.directory
+      opened.hadCheckpoint = await world.disk.exists(`${path}/${RECOVERY_POINT_CHECKPOINT}`)
+      if (directoryId !== undefined && opened.hadCheckpoint) this.usedDirectories.push(directoryId)
     })
     this.#requireDirectory()
   }
