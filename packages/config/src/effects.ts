@@ -170,6 +170,7 @@ export const brokerEffects: readonly BrokerConfigName[] = [
   'odradek.request.elements.max',
   'odradek.schema.registry.listener',
   'odradek.scrub.bytes.per.second',
+  'odradek.scrub.interval.ms',
   'odradek.unclean.recovery.timeout.ms',
   'odradek.zero.copy.enable',
   'offset.metadata.max.bytes',

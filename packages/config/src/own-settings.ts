@@ -30,6 +30,7 @@ export interface OwnSettings {
   'odradek.remote.new.topics.enable': boolean
   'odradek.request.elements.max': number
   'odradek.scrub.bytes.per.second': number
+  'odradek.scrub.interval.ms': number
   'odradek.unclean.recovery.timeout.ms': number
 }
 
@@ -132,6 +133,14 @@ export const ownRows: readonly ConfigRow[] = [
     internal: true
   },
   {
+    name: 'odradek.scrub.interval.ms',
+    type: 'LONG',
+    default: 604800000,
+    valid: '[1000,...]',
+    importance: 'LOW',
+    internal: true
+  },
+  {
     name: 'odradek.unclean.recovery.timeout.ms',
     type: 'INT',
     default: 30000,
@@ -192,7 +201,9 @@ export const ownDocs: Readonly<Record<string, string>> = {
   'odradek.remote.new.topics.enable':
     'The controller gives new topics remote.storage.enable=true, unless they set it, are compacted or begin with an underscore.',
   'odradek.scrub.bytes.per.second':
-    'Most bytes a second for the daily check of cold segments, which replaces damaged records from another replica; 0 disables it.',
+    'Bytes a second at which the scrubber rereads closed segments; 0 disables it. Unless it is set, the scrubber reads faster where odradek.scrub.interval.ms needs that.',
+  'odradek.scrub.interval.ms':
+    'Time within which the scrubber rereads all closed segments. It replaces damaged records from another replica or from tiered storage.',
   'odradek.unclean.recovery.timeout.ms':
     'Time that the controller waits for replicas that were out of sync, after all others have stopped uncleanly, before it elects the most complete log without them.'
 }

@@ -25,7 +25,6 @@ import type { ReplicaManager } from './replica-manager.ts'
 const LOGGER = 'kafka.log.LogScrubber'
 /** The delay after the start, when a node has more important work. */
 const FIRST_MS = 600_000
-const DAY_MS = 86_400_000
 const FETCH_BYTES = 1024 * 1024
 /** The first version with topic ids, which any replica answers. */
 const FETCH_VERSION_MIN = 13
@@ -67,7 +66,10 @@ export class Scrubber {
         if (!this.#isClosed)
           logger.log('WARN', LOGGER, 'Some logs could not be checked; the next check is tomorrow', error)
       }
-      if (!this.#isClosed) this.#schedule(Math.max(DAY_MS - (clock.monotonicMs() - sinceMs), FIRST_MS))
+      if (!this.#isClosed)
+        this.#schedule(
+          Math.max(this.#cluster.config.get('odradek.scrub.interval.ms') - (clock.monotonicMs() - sinceMs), FIRST_MS)
+        )
     })
   }
 
