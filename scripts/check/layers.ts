@@ -27,10 +27,10 @@ export const layers: Readonly<Record<string, { layer: number; mayImport: readonl
   zookeeper: { layer: 5, mayImport: ['metadata', 'transport'] },
   mirror: { layer: 6, mayImport: ['connect'] },
   console: { layer: 6, mayImport: ['http', 'client'] },
-  registry: { layer: 6, mayImport: ['http', 'schema-registry'] },
+  'registry-server': { layer: 6, mayImport: ['http', 'schema-registry'] },
   connectors: { layer: 6, mayImport: ['connect', 'schema-registry'] },
   kafkajs: { layer: 6, mayImport: ['client'] },
-  server: { layer: 7, mayImport: ['broker', 'console', 'registry'] },
+  server: { layer: 7, mayImport: ['broker', 'console', 'registry-server'] },
   embedded: { layer: 8, mayImport: ['server'] },
   cli: { layer: 8, mayImport: ['server', 'streams', 'connectors', 'mirror', 'zookeeper'] },
   odradek: { layer: 9, mayImport: ['cli', 'embedded', 'kafkajs'] }

@@ -53,9 +53,9 @@ export const converterSettingMutants: readonly Mutant[] = [
 ].map(([name, find, replace]) => ({
   name: `Converters' settings: ${name}`,
   breaks: '–',
-  file: 'packages/connectors/src/registry/settings.ts',
+  file: 'packages/connectors/src/converters/settings.ts',
   edits: [[find, replace]],
-  tests: ['packages/connectors/test/registry/converters.test.ts']
+  tests: ['packages/connectors/test/converters/converters.test.ts']
 }))
 
 export const herderMutants: readonly Mutant[] = [

@@ -13,7 +13,7 @@ const bug =
 const search = (file: string) => bug('elasticsearch', `elasticsearch/${file}`)
 const s3 = (file: string) => bug('s3', `s3/${file}`)
 const http = bug('http', 'http/sink')
-const registry = (file: string) => bug('registry/converters', `registry/${file}`)
+const registry = (file: string) => bug('converters/converters', `converters/${file}`)
 const retries = bug('http', 'retries')
 
 export const connectorMutants: readonly Mutant[] = [
@@ -63,7 +63,7 @@ export const connectorMutants: readonly Mutant[] = [
     'false'
   ),
   bug('s3', 'sink-class')('an ignored endpoint is accepted', '!isStored && meant !== undefined', 'false'),
-  bug('registry/converters', 'registry/framing')(
+  bug('converters/converters', 'converters/framing')(
     'a global id is written without its header',
     'headers?.push(...added)',
     ''

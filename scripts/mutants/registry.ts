@@ -4,9 +4,9 @@ import type { Mutant } from './mutant.ts'
 const planted = (name: string, file: string, edit: [string, string], test: string): Mutant => ({
   name: `registry: ${name}`,
   breaks: 'the schema registry',
-  file: `packages/registry/src/${file}`,
+  file: `packages/registry-server/src/${file}`,
   edits: [edit],
-  tests: [`packages/registry/test/${test}`]
+  tests: [`packages/registry-server/test/${test}`]
 })
 
 const inBroker = (name: string, file: string, edit: [string, string]): Mutant => ({

@@ -12,7 +12,7 @@ import { join } from 'node:path'
 import { after, before, type TestContext, test } from 'node:test'
 import { createPrng } from '@odradek/base'
 import { freePortWithQuorum } from '@odradek/testkit/ports'
-import { routes as registryRoutes } from '../../packages/registry/src/routes.ts'
+import { routes as registryRoutes } from '../../packages/registry-server/src/routes.ts'
 import { freePort } from '../interop/support/brokers.ts'
 import { eventually } from './worker.ts'
 

@@ -4,7 +4,7 @@ import { globSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { startKafka } from 'odradek'
-import { parse } from '../../packages/registry/src/formats/avro.ts'
+import { parse } from '../../packages/registry-server/src/formats/avro.ts'
 import { runProcess } from './support/java-tools.ts'
 import {
   apicurioJar,

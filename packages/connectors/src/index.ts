@@ -13,7 +13,7 @@ import { s3Sinks } from './s3/sink.ts'
 
 export { binaryDataConverter } from './binary-data-converter.ts'
 export { cloudEventsConverter } from './cloud-events/converter.ts'
-export { registryConverters } from './registry/converters.ts'
+export { registryConverters } from './converters/converters.ts'
 export type { StandardStreams }
 
 export function ownConnectors(world: World, version: string, streams?: StandardStreams): Connector[] {

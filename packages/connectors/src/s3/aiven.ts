@@ -6,9 +6,9 @@ import type { ConnectValue, Schema, Settings, SinkRecord } from '@odradek/connec
 import { DataError, definePluginSettings, JsonConverter, localTime, oneOf, setting } from '@odradek/connect'
 import { compress } from '@odradek/protocol'
 import type { Clock } from '@odradek/world'
+import { type Encoder, type Format, rowOfBytes } from '../formats/format.ts'
 import { type Definitions, refuse, type SinkClass } from '../sink-class.ts'
 import { checkProviderClass } from './credentials.ts'
-import { type Encoder, type Format, rowOfBytes } from './format.ts'
 import { type Layout, RELATIVE_FOLDER } from './partitioner.ts'
 import { checkStore, definitions } from './settings.ts'
 

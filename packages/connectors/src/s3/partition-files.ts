@@ -7,8 +7,8 @@
 
 import { assert } from '@odradek/base'
 import type { Schema } from '@odradek/connect'
+import type { Encoder, Row } from '../formats/format.ts'
 import type { Bucket, Extent } from './bucket.ts'
-import type { Encoder, Row } from './format.ts'
 
 /** The memory of an entry and of a file beside their data, roughly. */
 const ENTRY_BYTES = 128

@@ -1,7 +1,7 @@
 // The process of batch-checker.ts. It ends with the node.
 import { Script } from 'node:vm'
 import type { BatchCheck, BatchVerdict } from '@odradek/broker'
-import { BatchChecks } from '@odradek/registry/batch-checks'
+import { BatchChecks } from '@odradek/registry-server/batch-checks'
 import { SchemaRegistry } from '@odradek/schema-registry'
 import type { CheckerOptions, FromChecker, ToChecker } from './batch-checker.ts'
 import { openRegistry } from './open-registry.ts'

@@ -2,7 +2,7 @@
 // that the cluster's ACLs give to its user at its address.
 import type { Admin, Kafka } from '@odradek/client'
 import { AclOperation, AclPermissionType, PatternType, ResourceType } from '@odradek/protocol'
-import type { Registry, Rights } from '@odradek/registry'
+import type { Registry, Rights } from '@odradek/registry-server'
 import { ANONYMOUS, CLUSTER_NAME, Identity, StandardAuthorizer } from '@odradek/security'
 import { Logins } from '../console/logins.ts'
 import type { NodeClient } from './node-client.ts'

@@ -1,5 +1,5 @@
 import { Kafka, type KafkaOptions } from '@odradek/client'
-import { Registry, type RegistryOptions } from '@odradek/registry'
+import { Registry, type RegistryOptions } from '@odradek/registry-server'
 import { createNodeWorld } from '@odradek/world/node'
 
 export interface OpenOptions extends Omit<RegistryOptions, 'kafka' | 'world'> {

@@ -1,5 +1,5 @@
 // A schema registry behind the HTTP server of the console, which limits connections, requests and bodies.
-import type { Registry } from '@odradek/registry'
+import type { Registry } from '@odradek/registry-server'
 import type { KeySource } from '../console/key-store.ts'
 import type { ConnectionTaker } from '../console/listener.ts'
 import { createConsoleServer } from '../console/server.ts'

@@ -4,7 +4,7 @@
 import { OdradekError } from '@odradek/base'
 import { adminConfigDefinitions } from '@odradek/config'
 import { defineSettings, setting } from '@odradek/config/define'
-import { LEVELS } from '@odradek/registry'
+import { LEVELS } from '@odradek/registry-server'
 import { readKeyStore } from '../console/key-store.ts'
 import { type ConsoleAddress, type ConsoleListener, listenForConsole } from '../console/listener.ts'
 import { LOOPBACK } from '../console/node-console.ts'

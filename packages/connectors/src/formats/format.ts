@@ -4,7 +4,7 @@ import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
 import type { ConnectValue, Settings, SinkRecord } from '@odradek/connect'
 import { DataError, JsonConverter, type Schema } from '@odradek/connect'
-import { s3Settings } from './settings.ts'
+import { s3Settings } from '../s3/settings.ts'
 
 export interface Row<Data = unknown> {
   readonly data: Data

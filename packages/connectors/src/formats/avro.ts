@@ -7,8 +7,8 @@ import type { Settings } from '@odradek/connect'
 import { DATE, DECIMAL, type Schema, TIME, TIMESTAMP } from '@odradek/connect'
 import { compress } from '@odradek/protocol'
 import { importOptional } from '../optional-package.ts'
+import { s3Settings } from '../s3/settings.ts'
 import { type Encoder, type Format, rowOfBytes } from './format.ts'
-import { s3Settings } from './settings.ts'
 import { type Dialect, decimalDigits, encodersBySchema, known, mapKeySchema, plainValue } from './typed-values.ts'
 
 interface Avsc {

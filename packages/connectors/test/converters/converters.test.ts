@@ -13,9 +13,9 @@ import {
   ServiceError,
   type Settings
 } from '@odradek/connect'
+import { parseAvro } from '../../src/converters/avro-types.ts'
+import { apicurioSettings, confluentSettings } from '../../src/converters/settings.ts'
 import { registryConverters } from '../../src/index.ts'
-import { parseAvro } from '../../src/registry/avro-types.ts'
-import { apicurioSettings, confluentSettings } from '../../src/registry/settings.ts'
 import { ALL_TYPES, AVRO_SAMPLES, RECORDED } from './samples.ts'
 
 const schemas: { schema: string; schemaType?: string }[] = []

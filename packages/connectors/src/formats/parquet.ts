@@ -4,8 +4,8 @@ import { brotliCompressSync, constants, gzipSync, zstdCompressSync } from 'node:
 import type { Settings } from '@odradek/connect'
 import { DATE, DataError, DECIMAL, type Field, type Schema, TIME, TIMESTAMP } from '@odradek/connect'
 import { importOptional } from '../optional-package.ts'
+import { s3Settings } from '../s3/settings.ts'
 import type { Encoder, Format } from './format.ts'
-import { s3Settings } from './settings.ts'
 import { type Dialect, decimalDigits, encodersBySchema, known, mapKeySchema, plainValue } from './typed-values.ts'
 
 interface HyparquetWriter {
