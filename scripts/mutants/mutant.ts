@@ -6,8 +6,7 @@ export interface Mutant {
   readonly breaks: string
   readonly file: string
   readonly edits: readonly (readonly [find: string, replace: string])[]
-  /** The quick test files of which one at least must fail. */
-  readonly tests: readonly string[]
-  /** The number of seeds within which a simulation must find the bug. Default: the sweep's own number. */
-  readonly seeds?: number
 }
+
+/** By the file of the simulation that must find them. */
+export type MutantsBySimulation = Readonly<Record<string, readonly Mutant[]>>

@@ -15,8 +15,8 @@ test('every planted bug of `npm run mutants` finds its place in the sources', ()
   assert.deepEqual(problems, [])
 })
 
-test('every planted bug names test files that exist', () => {
-  const named = new Set(allMutants.flatMap(({ tests }) => tests))
+test('every planted bug names a simulation that exists', () => {
+  const named = new Set(allMutants.map(({ simulation }) => simulation))
   assert.deepEqual(
     [...named].filter((file) => !existsSync(join(root, file))),
     []

@@ -68,14 +68,18 @@ let last = Promise.resolve()
 
 /** Runs without the test runner, whose tracking of promises takes a third of the time. */
 function runPlainly(title: string, sweep: () => Promise<void>): void {
-  last = last.then(sweep).then(
-    () => console.log(`✔ ${title}`),
-    (error: unknown) => {
+  last = last
+    .then(async () => {
+      // A planted bug is found by the first sweep that fails.
+      if (process.env.MUTANT !== undefined && process.exitCode === 1) return
+      await sweep()
+      console.log(`✔ ${title}`)
+    })
+    .catch((error: unknown) => {
       console.log(`✖ ${title}`)
       console.log(inspect(error, { depth: 10 }))
       process.exitCode = 1
-    }
-  )
+    })
 }
 
 /** 1, 2, …: at least `count` seeds, and more until the time of a long run is over. */
