@@ -26,10 +26,7 @@ export function withNames<P extends TopicPartition>(given: readonly Named<P>[]):
   )
 }
 
-/** A partition in Kafka's format, `orders-0`, for the keys of results. */
-export function partitionKey(topic: string, partition: number): string {
-  return `${topic}-${partition}`
-}
+export { partitionKey } from '@odradek/base'
 
 /** Common options of all calls. */
 export interface CallOptions {

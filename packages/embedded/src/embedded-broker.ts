@@ -1,5 +1,5 @@
 // One broker in this process, with its data in memory or in a folder. It can be stopped and started again with the same port and data.
-import { OdradekError, randomUuid } from '@odradek/base'
+import { OdradekError, randomUuid, SerialQueue } from '@odradek/base'
 import { BrokerServer } from '@odradek/broker'
 import { loadBrokerConfig } from '@odradek/config'
 import { createBatchChecker } from '@odradek/server/batch-checker'
@@ -72,7 +72,7 @@ export class BrokerInProcess implements EmbeddedBroker {
   #registry: NodeRegistry | undefined
   #console: NodeConsole | undefined
   /** Starts and stops run one after the other. */
-  #last: Promise<void> = Promise.resolve()
+  readonly #steps = new SerialQueue()
   #isClosed = false
 
   constructor(options: EmbeddedBrokerOptions) {
@@ -133,7 +133,7 @@ export class BrokerInProcess implements EmbeddedBroker {
   }
 
   start(): Promise<void> {
-    return this.#next(async () => {
+    return this.#steps.run(async () => {
       if (this.#isClosed)
         throw new OdradekError('BROKER_NOT_RUNNING', 'The broker is closed: startKafka() starts another')
       this.#server ??= await this.#start()
@@ -142,7 +142,7 @@ export class BrokerInProcess implements EmbeddedBroker {
 
   /** `patienceMs`: see BrokerServer.shutdown. */
   stop(patienceMs?: number): Promise<void> {
-    return this.#next(async () => {
+    return this.#steps.run(async () => {
       this.faults.clear()
       const server = this.#server
       this.#server = undefined
@@ -156,14 +156,8 @@ export class BrokerInProcess implements EmbeddedBroker {
 
   async close(patienceMs?: number): Promise<void> {
     this.#isClosed = true
-    await this.#next(async () => await this.#registry?.close?.())
+    await this.#steps.run(async () => await this.#registry?.close?.())
     await this.stop(patienceMs)
-  }
-
-  #next(step: () => Promise<void>): Promise<void> {
-    const done = this.#last.then(step)
-    this.#last = done.catch(() => {})
-    return done
   }
 
   async #start(): Promise<BrokerServer> {

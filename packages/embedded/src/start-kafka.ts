@@ -2,7 +2,7 @@
 // by side; each has its own world.
 import { randomBytes } from 'node:crypto'
 import { join, resolve } from 'node:path'
-import { OdradekError, randomUuid } from '@odradek/base'
+import { OdradekError, randomUuid, SerialQueue } from '@odradek/base'
 import type { BrokerServer } from '@odradek/broker'
 import type { TopicConfigs, TopicCreation } from '@odradek/client'
 import {
@@ -179,7 +179,7 @@ class Embedded implements EmbeddedKafka {
   readonly clock: TestClock
   readonly brokers: readonly BrokerInProcess[]
   /** Starts, stops and creations run one after the other. */
-  #last: Promise<void> = Promise.resolve()
+  readonly #steps = new SerialQueue()
 
   constructor(options: StartKafkaOptions, port: number) {
     const { brokers = 1, host = DEFAULT_HOST, clock = new TestClock() } = options
@@ -234,7 +234,7 @@ class Embedded implements EmbeddedKafka {
   }
 
   createTopics(topics: readonly WantedTopic[]): Promise<void> {
-    return this.#next(async () => {
+    return this.#steps.run(async () => {
       const servers = this.brokers.flatMap(({ server }) => server ?? [])
       if (servers.length === 0) throw new OdradekError('BROKER_NOT_RUNNING', 'The broker is stopped: start() it first')
       await createTopics(servers, topics)
@@ -271,25 +271,19 @@ class Embedded implements EmbeddedKafka {
   }
 
   start(): Promise<void> {
-    return this.#next(() => all(this.brokers, (broker) => broker.start()))
+    return this.#steps.run(() => all(this.brokers, (broker) => broker.start()))
   }
 
   stop(): Promise<void> {
-    return this.#next(() => all(this.brokers, (broker) => broker.stop(PATIENCE_MS)))
+    return this.#steps.run(() => all(this.brokers, (broker) => broker.stop(PATIENCE_MS)))
   }
 
   close(): Promise<void> {
-    return this.#next(() => all(this.brokers, (broker) => broker.close(PATIENCE_MS)))
+    return this.#steps.run(() => all(this.brokers, (broker) => broker.close(PATIENCE_MS)))
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
-  }
-
-  #next(step: () => Promise<void>): Promise<void> {
-    const done = this.#last.then(step)
-    this.#last = done.catch(() => {})
-    return done
   }
 }
 

@@ -1,9 +1,9 @@
 // Judges the records of a batch for a broker: each must carry a schema id of its subject, and may have to decode by that schema. It asks
 // a registry through the REST interface, so that it works with any. A verdict needs the registry's word: all other failures reject.
+import { Lru } from '@odradek/base'
 import type { SchemaRule } from '@odradek/config'
 import { forEachRecord, RecordBatch, type RecordError } from '@odradek/protocol'
 import {
-  BoundedMap,
   type CompiledSchema,
   compileSchema,
   RegistryError,
@@ -52,8 +52,8 @@ const ACCEPTED_MS = 5000
 
 export class BatchChecks {
   readonly #options: BatchChecksOptions
-  readonly #schemas = new BoundedMap<string, { readonly text: string; readonly schema: CompiledSchema }>(CACHED_MAX)
-  readonly #accepted = new BoundedMap<string, { readonly accepted: Accepted; readonly atMs: number }>(CACHED_MAX)
+  readonly #schemas = new Lru<string, { readonly text: string; readonly schema: CompiledSchema }>(CACHED_MAX)
+  readonly #accepted = new Lru<string, { readonly accepted: Accepted; readonly atMs: number }>(CACHED_MAX)
 
   constructor(options: BatchChecksOptions) {
     this.#options = options

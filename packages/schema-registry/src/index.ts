@@ -1,5 +1,5 @@
+export { Lru as BoundedMap } from '@odradek/base'
 export { type AvroOptions, avro } from './avro.ts'
-export { BoundedMap } from './bounded-map.ts'
 export { type CompiledSchema, compileSchema } from './compiled-schema.ts'
 export { RegistryError } from './errors.ts'
 export { type JsonSchemaOptions, jsonSchema } from './json-schema.ts'

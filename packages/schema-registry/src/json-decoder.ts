@@ -1,6 +1,5 @@
 // Decodes keys and values of any format to JSON, for people.
-import type { OdradekError } from '@odradek/base'
-import { BoundedMap } from './bounded-map.ts'
+import { Lru, type OdradekError } from '@odradek/base'
 import { type CompiledSchema, compileSchema } from './compiled-schema.ts'
 import { valueToJson } from './json-values.ts'
 import type { SchemaRegistry } from './schema-registry.ts'
@@ -17,8 +16,8 @@ export function jsonDecoder(
   registry: SchemaRegistry,
   monotonicMs: () => number
 ): (bytes: Buffer) => Promise<{ readonly format: string; readonly text: string }> {
-  const schemas = new BoundedMap<SchemaId, CompiledSchema>(CACHED_MAX)
-  const failures = new BoundedMap<SchemaId, { readonly error: Error; readonly untilMs: number }>(CACHED_MAX)
+  const schemas = new Lru<SchemaId, CompiledSchema>(CACHED_MAX)
+  const failures = new Lru<SchemaId, { readonly error: Error; readonly untilMs: number }>(CACHED_MAX)
   // Without this memory each record of a list would cost a request or a timeout.
   const load = async (id: SchemaId): Promise<CompiledSchema> => {
     const failure = [failures.get(id), failures.get(EVERY_ID)].find((one) => one && one.untilMs > monotonicMs())

@@ -1,6 +1,6 @@
 // The REST interface of Confluent's schema registry and compatible ones. Immutable data (a schema by id, a version of a subject that is
 // referenced) is cached, up to `cacheSize` entries, and simultaneous callers share one request.
-import { BoundedMap } from './bounded-map.ts'
+import { Lru } from '@odradek/base'
 import { configInvalid, isAbsence, RegistryError, schemaInvalid } from './errors.ts'
 import { type ConnectionOptions, RegistryConnection } from './registry-connection.ts'
 import type { RegisteredSchema, RequestOptions, ResolvedSchema, Schema, SchemaReference, SchemaType } from './types.ts'
@@ -37,14 +37,14 @@ const importsMax = 1_000
 
 export class SchemaRegistry {
   readonly #connection: RegistryConnection
-  readonly #schemas: BoundedMap<string, Promise<Schema>>
+  readonly #schemas: Lru<string, Promise<Schema>>
 
   constructor(options: SchemaRegistryOptions) {
     const { cacheSize = 1_000 } = options
     if (!Number.isSafeInteger(cacheSize) || cacheSize < 1)
       throw configInvalid('cacheSize must be a whole number from 1')
     this.#connection = new RegistryConnection(options)
-    this.#schemas = new BoundedMap(cacheSize)
+    this.#schemas = new Lru(cacheSize)
   }
 
   /** The id of the schema, or of the existing one when it is registered already. */

@@ -1,8 +1,8 @@
 // A client's serde is synchronous, while a registry is not. The schema for writing is registered before the serde exists. Data to read may
 // have any schema id: the newest versions of the subject are loaded at the start, and others by `load`, which consumers await before they
 // return a record. Without that, reading the record throws SCHEMA_NOT_LOADED, which is retriable because the schema is being loaded.
+import { Lru } from '@odradek/base'
 import type { Serde } from '@odradek/client'
-import { BoundedMap } from './bounded-map.ts'
 import { configInvalid, isAbsence, messageOf, RegistryError, schemaNotLoaded, serializationFailed } from './errors.ts'
 import type { SchemaRegistry } from './schema-registry.ts'
 import { type SubjectNameStrategy, subjectName } from './subjects.ts'
@@ -90,10 +90,10 @@ class RegistrySerde<T, In> implements SchemaSerde<T, In> {
   #internalWriter: Writer<In> | undefined
   readonly #ownReader: Reader<T> | undefined
   readonly #compile: (id: SchemaId) => Promise<Reader<T>>
-  readonly #readers = new BoundedMap<SchemaId, Reader<T>>(readersMax)
+  readonly #readers = new Lru<SchemaId, Reader<T>>(readersMax)
   readonly #loading = new Map<SchemaId, Promise<void>>()
   /** The errors of failed loads: each is thrown once, then the schema is requested again. */
-  readonly #failed = new BoundedMap<SchemaId, Error>(loadingMax)
+  readonly #failed = new Lru<SchemaId, Error>(loadingMax)
 
   constructor(settings: {
     readonly id: number | undefined

@@ -4,6 +4,7 @@
 //
 // Each principal has a share as large as the budget, of which at most `countedShare` counts for the others: a principal that uses all of it
 // leaves them the rest. The total can therefore exceed the limit by that rest, and by one frame more.
+import { COUNTED_SHARE } from '@odradek/base'
 
 export interface BudgetHolder {
   /** Called when there is room again. */
@@ -26,7 +27,7 @@ export class MemoryBudget {
   readonly #patient = new Set<BudgetHolder>()
   readonly #shares = new Map<string, MemoryShare>()
 
-  constructor(limitBytes: number, countedShare = 0.75) {
+  constructor(limitBytes: number, countedShare = COUNTED_SHARE) {
     this.limitBytes = limitBytes
     this.countedBytesMax = limitBytes * countedShare
   }

@@ -1,6 +1,8 @@
 // The certificates of a listener. Stores are read again when their settings change and once a minute, so that new connections get a
 // renewed certificate without a restart. When a store cannot be read, the previous certificates stay in use.
+
 import { X509Certificate } from 'node:crypto'
+import { SerialQueue } from '@odradek/base'
 import type { BrokerConfig, Endpoint } from '@odradek/config'
 import { distinguishedName, storeInvalid } from '@odradek/security'
 import { checkListenerTls, type TlsSettings, tlsLoader } from '@odradek/transport'
@@ -58,7 +60,7 @@ export class ListenerTls {
   readonly #endpoint: Endpoint
   readonly #load: StoreLoader
   /** Reads follow each other, so that a slow one cannot bring an older store back. */
-  #reads = Promise.resolve()
+  readonly #reads = new SerialQueue()
   #timer: TimerHandle | undefined
   #current: TlsListenerOptions
   #isClosed = false
@@ -93,8 +95,7 @@ export class ListenerTls {
   }
 
   reload(): Promise<void> {
-    this.#reads = this.#reads.then(() => this.#read())
-    return this.#reads
+    return this.#reads.run(() => this.#read())
   }
 
   async #read(): Promise<void> {

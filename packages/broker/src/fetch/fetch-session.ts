@@ -1,7 +1,7 @@
 // Incremental fetch sessions (KIP-227), without clock or I/O. A session stores the partitions of a client and the last response for each, so
 // that requests and responses contain only changes.
+import { FairShare } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
-import { Shares } from '../quotas/shares.ts'
 import { type FetchPartition, type PartitionName, SessionPartitions } from './session-partitions.ts'
 
 export const INVALID_SESSION_ID = 0
@@ -62,8 +62,8 @@ const UNLIMITED = () => Number.POSITIVE_INFINITY
 export class FetchSessionCache {
   /** The number of sessions that had to make room for others. */
   evictions = 0
-  readonly #slots: Shares
-  readonly #partitions: Shares
+  readonly #slots: FairShare
+  readonly #partitions: FairShare
   readonly #existingPartitions: () => number
   readonly #randomId: () => number
   /** Sessions in the order of their last use. */
@@ -76,8 +76,8 @@ export class FetchSessionCache {
     randomId: () => number,
     { bytesMax, existingPartitions }: FetchSessionLimits = { bytesMax: UNLIMITED, existingPartitions: UNLIMITED }
   ) {
-    this.#slots = new Shares(slots)
-    this.#partitions = new Shares(() => Math.min(PARTITIONS_MAX, bytesMax() / PARTITION_BYTES))
+    this.#slots = new FairShare(slots)
+    this.#partitions = new FairShare(() => Math.min(PARTITIONS_MAX, bytesMax() / PARTITION_BYTES))
     this.#existingPartitions = existingPartitions
     this.#randomId = randomId
   }

@@ -1,6 +1,6 @@
 // Creates the internal topics of streams applications. The group coordinator names the missing ones, and the broker creates them while the
 // members continue to send heartbeats. A failure is reported to the members for some time; then the creation is tried again.
-import { errorText, shorten } from '@odradek/base'
+import { errorText, FairShare, shorten } from '@odradek/base'
 import type { NewTopic } from '@odradek/coordinator'
 import type { ForwardedClient } from '@odradek/metadata'
 import {
@@ -11,7 +11,6 @@ import {
   type Input
 } from '@odradek/protocol'
 import type { World } from '@odradek/world'
-import { Shares } from '../quotas/shares.ts'
 
 const TIMEOUT_MS = 30_000
 /** Topics that are being created or have failed. A member's next heartbeat names further ones again. */
@@ -35,7 +34,7 @@ export class StreamsTopics {
     client?: ForwardedClient
   ) => Promise<CreateTopicsResponse>
   readonly #attempts = new Map<string, Attempt>()
-  readonly #shares = new Shares(() => TOPICS_MAX)
+  readonly #shares = new FairShare(() => TOPICS_MAX)
 
   constructor(options: {
     readonly world: World

@@ -1,4 +1,5 @@
 // ShareFetch: a member of a share group acknowledges records and gets new ones. Its session belongs to its connection.
+import { topicIdPartitionKey } from '@odradek/base'
 
 import { ErrorCode, type Input, ShareFetchRequest, ShareFetchResponse } from '@odradek/protocol'
 import { sleep } from '@odradek/world'
@@ -9,13 +10,7 @@ import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 import { acknowledge, hasAcknowledgements } from '../share/acknowledgements.ts'
 import { type SharedRead, ShareFetch } from '../share/share-fetch.ts'
-import {
-  FINAL_EPOCH,
-  INITIAL_EPOCH,
-  partitionName,
-  type SharedTopicPartition,
-  type ShareSession
-} from '../share/share-sessions.ts'
+import { FINAL_EPOCH, INITIAL_EPOCH, type SharedTopicPartition, type ShareSession } from '../share/share-sessions.ts'
 import { shareSettings } from '../share/share-settings.ts'
 import { hasShareGroups, NO_SHARE_GROUPS } from '../share/share-version.ts'
 
@@ -127,12 +122,12 @@ function beginSession(
   if (typeof session === 'number' || shareSessionEpoch === FINAL_EPOCH) return session
   for (const { topicId, partitions } of topics) {
     for (const { partitionIndex: partition } of partitions) {
-      const name = partitionName({ topicId, partition })
+      const name = topicIdPartitionKey({ topicId, partition })
       if (!session.partitions.has(name)) session.partitions.set(name, { topicId, partition })
     }
   }
   for (const { topicId, partitions } of forgottenTopicsData)
-    for (const partition of partitions) session.partitions.delete(partitionName({ topicId, partition }))
+    for (const partition of partitions) session.partitions.delete(topicIdPartitionKey({ topicId, partition }))
   if (sessions.resize(session)) return session
   void broker.sharing.partitions.end(session)
   return ErrorCode.SHARE_SESSION_LIMIT_REACHED

@@ -3,7 +3,7 @@
 // A batch whose schema ids are all known passes at once. Any other goes to the `BatchChecker`, because the broker parses no schema. The
 // request's connection waits meanwhile, which keeps the order of its batches. A batch without a verdict is refused with an error that
 // producers retry. The batch is validated here and not by its log, so that it is decompressed only once.
-import { shorten } from '@odradek/base'
+import { FairShare, Lru, shorten } from '@odradek/base'
 import type { SchemaRule } from '@odradek/config'
 import {
   BatchLayout,
@@ -17,7 +17,6 @@ import {
   validateAndAssign
 } from '@odradek/protocol'
 import type { World } from '@odradek/world'
-import { Shares } from '../quotas/shares.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { RequestContext } from '../request/handler.ts'
 import { KnownSchemaIds } from './known-schema-ids.ts'
@@ -74,9 +73,9 @@ export class SchemaValidation {
   /** By the rules of a log, which are replaced with its settings. */
   #known = new WeakMap<readonly SchemaRule[], readonly KnownSchemaIds[]>()
   #knownCount = 0
-  readonly #waiting = new Shares(() => WAITING_MAX)
+  readonly #waiting = new FairShare(() => WAITING_MAX)
   /** The lowest sequence that a new producer has to send again, by partition, producer and epoch. */
-  readonly #deferred = new Map<string, { readonly sequence: number; readonly atMs: number }>()
+  readonly #deferred = new Lru<string, { readonly sequence: number; readonly atMs: number }>(DEFERRED_MAX)
 
   constructor(world: World, checker: BatchChecker | undefined) {
     this.#world = world
@@ -151,7 +150,6 @@ export class SchemaValidation {
     if (isNew && batch.baseSequence > lowest) return retryLater('an earlier batch of the producer has to come first')
     this.#deferred.delete(key)
     if (!isNew || refusal?.errorCode !== ErrorCode.NOT_ENOUGH_REPLICAS) return refusal
-    if (this.#deferred.size >= DEFERRED_MAX) this.#deferred.delete(this.#deferred.keys().next().value as string)
     this.#deferred.set(key, { sequence: batch.baseSequence, atMs: nowMs })
     return refusal
   }

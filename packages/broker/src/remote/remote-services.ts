@@ -1,10 +1,10 @@
 // The parts of tiered storage that all partitions of a broker share.
+import { Semaphore } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import type { RemoteSegment, RemoteStorage } from '@odradek/remote'
 import type { RateLimitedLog } from '@odradek/transport'
 import { sleep, type World } from '@odradek/world'
 import { ReplicationQuota } from '../replica/replication-quota.ts'
-import { Permits } from './permits.ts'
 import type { RemoteLogMetadataManager } from './remote-log-metadata.ts'
 import type { RemoteTraffic } from './remote-metrics.ts'
 
@@ -46,16 +46,16 @@ export class RemoteQuota {
 }
 
 export class RemoteLimits {
-  readonly copies: Permits
-  readonly deletions: Permits
-  readonly reads: Permits
+  readonly copies: Semaphore
+  readonly deletions: Semaphore
+  readonly reads: Semaphore
   readonly copyQuota: RemoteQuota
   readonly fetchQuota: RemoteQuota
 
   constructor(world: World, config: BrokerConfig) {
-    this.copies = new Permits(() => config.get('remote.log.manager.copier.thread.pool.size'))
-    this.deletions = new Permits(() => config.get('remote.log.manager.expiration.thread.pool.size'))
-    this.reads = new Permits(() => config.get('remote.log.reader.threads'))
+    this.copies = new Semaphore(() => config.get('remote.log.manager.copier.thread.pool.size'))
+    this.deletions = new Semaphore(() => config.get('remote.log.manager.expiration.thread.pool.size'))
+    this.reads = new Semaphore(() => config.get('remote.log.reader.threads'))
     this.copyQuota = new RemoteQuota(
       world,
       () => config.get('remote.log.manager.copy.max.bytes.per.second'),

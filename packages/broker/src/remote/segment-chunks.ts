@@ -1,9 +1,9 @@
 // Reads remote segments in chunks of whole batches. The offset index divides a segment, so that each chunk is one ranged request, can be
 // read beside its neighbours, and is the same for all consumers. Every batch is checked before any of its chunk is served.
+import { FairShare } from '@odradek/base'
 import { batchSizeAt, RecordDecodeError, readBatchHeader } from '@odradek/protocol'
 import { epochRange, type IndexType, isRemoteNotFound, type RemoteSegment, remoteCorrupt } from '@odradek/remote'
 import { type AbortedTxn, parseAbortedTxns, parseProducerSnapshot, TimeIndex } from '@odradek/storage'
-import { Shares } from '../quotas/shares.ts'
 import { ChunkMemory } from './chunk-memory.ts'
 import { RemoteCache, type Sized } from './remote-cache.ts'
 import type { RemoteServices } from './remote-services.ts'
@@ -38,7 +38,7 @@ export class SegmentChunks {
   readonly indexes: RemoteCache
   readonly memory = new ChunkMemory()
   /** The chunks of many more reads would evict each other before they are sent. */
-  readonly #pending = new Shares(() => CHUNKS_IN_CACHE / 2)
+  readonly #pending = new FairShare(() => CHUNKS_IN_CACHE / 2)
   #pendingCount = 0
   readonly #services: RemoteServices
   readonly #chunkBytes: number

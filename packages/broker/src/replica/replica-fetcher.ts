@@ -5,8 +5,7 @@
 // A partition is fetched only when its log has acknowledged all its records, because the requested offset tells the leader which records
 // are safe here. A failed partition waits for its own time and does not stop the others.
 
-import type { Uuid } from '@odradek/base'
-import { errorText } from '@odradek/base'
+import { errorText, topicIdPartitionKey, type Uuid } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import {
   BatchLayout,
@@ -537,10 +536,6 @@ export class ReplicaFetcher {
       this.#wake = done
     })
   }
-}
-
-function topicIdPartitionKey({ topicId, partition }: Partition): string {
-  return `${topicId}-${partition}`
 }
 
 /**

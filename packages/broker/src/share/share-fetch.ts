@@ -1,7 +1,7 @@
 // One ShareFetch. It reads the partitions of the session in turn, acquires records for this member, and waits when none are available. The
 // next fetch begins with another partition.
 
-import { assert } from '@odradek/base'
+import { assert, topicIdPartitionKey } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import { BatchLayout, ErrorCode, type RecordBatch, readBatchHeader } from '@odradek/protocol'
 import { READ, TOPIC } from '../access/access.ts'
@@ -13,7 +13,7 @@ import { availableBytes, type PartitionRead, readPartitions } from '../fetch/rea
 import type { FetchPartition } from '../fetch/session-partitions.ts'
 import type { RequestContext } from '../request/handler.ts'
 import type { SharePartition } from './share-partition.ts'
-import { partitionName, type SharedTopicPartition, type ShareSession } from './share-sessions.ts'
+import type { SharedTopicPartition, ShareSession } from './share-sessions.ts'
 import { shareSettings } from './share-settings.ts'
 import { countBytesOut, countTopics, hasFailed } from './share-traffic.ts'
 import type { AcquiredRange, OffsetRange } from './shared-records.ts'
@@ -218,7 +218,7 @@ export class ShareFetch {
 
   #rotate(wanted: SharedTopicPartition): void {
     const { partitions } = this.#session
-    const name = partitionName(wanted)
+    const name = topicIdPartitionKey(wanted)
     if (partitions.delete(name)) partitions.set(name, wanted)
   }
 

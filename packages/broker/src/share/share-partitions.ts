@@ -1,5 +1,6 @@
 // All share partitions and share sessions of this broker. The partitions of a group are kept while it has a session here: without one an
 // administrator may reset or delete its offsets, of which this broker does not hear.
+import { topicIdPartitionKey } from '@odradek/base'
 
 import type { ShareStateStore } from '@odradek/coordinator'
 import { ErrorCode } from '@odradek/protocol'
@@ -11,7 +12,7 @@ import type { Partition } from '../replica/partition.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import type { DeadLetters } from './dead-letters.ts'
 import { SharePartition } from './share-partition.ts'
-import { partitionName, type SharedTopicPartition, type ShareSession, ShareSessions } from './share-sessions.ts'
+import { type SharedTopicPartition, type ShareSession, ShareSessions } from './share-sessions.ts'
 import { shareSettings } from './share-settings.ts'
 
 interface SharePartitionsOptions {
@@ -50,7 +51,7 @@ export class SharePartitions {
   /** The group's view of the partition, loaded or not; an error code where this broker does not lead it. */
   open(groupId: string, wanted: SharedTopicPartition): SharePartition | number {
     const partition = this.#led(wanted)
-    const existing = this.#groups.get(groupId)?.get(partitionName(wanted))
+    const existing = this.#groups.get(groupId)?.get(topicIdPartitionKey(wanted))
     if (existing?.partition === partition && existing.leaderEpoch === existing.partition.leaderEpoch) return existing
     if (existing !== undefined) this.#forget(existing)
     if (typeof partition === 'number') return partition
@@ -66,7 +67,7 @@ export class SharePartitions {
     })
     this.#groups.set(
       groupId,
-      (this.#groups.get(groupId) ?? new Map<string, SharePartition>()).set(partitionName(wanted), opened)
+      (this.#groups.get(groupId) ?? new Map<string, SharePartition>()).set(topicIdPartitionKey(wanted), opened)
     )
     return opened
   }
@@ -82,7 +83,7 @@ export class SharePartitions {
 
   #forget(shared: SharePartition): void {
     const partitions = this.#groups.get(shared.groupId)
-    const name = partitionName(shared.partition)
+    const name = topicIdPartitionKey(shared.partition)
     if (partitions?.get(name) === shared) partitions.delete(name)
     if (partitions?.size === 0) this.#groups.delete(shared.groupId)
     shared.close()

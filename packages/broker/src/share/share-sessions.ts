@@ -1,8 +1,7 @@
 // Share sessions: the partitions that a member of a share group reads, so that requests contain only changes. A session belongs to one
 // connection and ends with it.
-import type { Uuid } from '@odradek/base'
+import { FairShare, type Uuid } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
-import { Shares } from '../quotas/shares.ts'
 
 export interface SharedTopicPartition {
   readonly topicId: Uuid
@@ -27,13 +26,13 @@ const SESSION_BYTES = 500
 const PARTITION_BYTES = 200
 
 export class ShareSessions {
-  readonly #slots: Shares
-  readonly #memory: Shares
+  readonly #slots: FairShare
+  readonly #memory: FairShare
   readonly #sessions = new Map<string, ShareSession>()
 
   constructor(slots: () => number, bytesMax: () => number) {
-    this.#slots = new Shares(slots)
-    this.#memory = new Shares(bytesMax)
+    this.#slots = new FairShare(slots)
+    this.#memory = new FairShare(bytesMax)
   }
 
   get size(): number {
@@ -102,10 +101,6 @@ export class ShareSessions {
   of(connectionId: string): ShareSession[] {
     return [...this.#sessions.values().filter((session) => session.connectionId === connectionId)]
   }
-}
-
-export function partitionName({ topicId, partition }: SharedTopicPartition): string {
-  return `${topicId}${partition}`
 }
 
 function shareSessionKey(groupId: string, memberId: string): string {

@@ -1,4 +1,5 @@
 // One HTTP or HTTPS listener of a Connect worker: accepts requests of a limited size and passes them to the REST interface.
+import { FairShare } from '@odradek/base'
 import {
   BODY_BYTES_MAX,
   ConfigError,
@@ -13,32 +14,10 @@ const LIMITS = { connectionsMax: 1000, connectionsPerAddressMax: 500, headersMs:
 const REFUSALS_LOGGED_PER_SECOND = 10
 const LOGGER = 'org.apache.kafka.connect.runtime.rest.RestServer'
 
-const BUDGET = { bytes: 32 * 1024 * 1024, requests: 256 }
-const COUNTED_SHARE = 0.75
-type Measure = keyof typeof BUDGET
-
-/** The requests that are being read or handled. One address may use all of it, but only three quarters of that count against the others. */
+/** The requests that are being read or handled, by address. */
 class Budget {
-  bytes = 0
-  requests = 0
-  readonly #byAddress = new Map<string, Record<Measure, number>>()
-
-  /** A negative amount releases. */
-  add(address: string, measure: Measure, amount: number): void {
-    const used = this.#byAddress.get(address) ?? { bytes: 0, requests: 0 }
-    used[measure] += amount
-    this[measure] += amount
-    if (used.bytes === 0 && used.requests === 0) this.#byAddress.delete(address)
-    else this.#byAddress.set(address, used)
-  }
-
-  isExceeded(address: string, measure: Measure): boolean {
-    let counted = this[measure]
-    if (counted <= BUDGET[measure]) return false
-    for (const [other, used] of this.#byAddress)
-      if (other !== address) counted -= Math.max(0, used[measure] - BUDGET[measure] * COUNTED_SHARE)
-    return counted > BUDGET[measure]
-  }
+  readonly bytes = new FairShare(() => 32 * 1024 * 1024)
+  readonly requests = new FairShare(() => 256)
 }
 
 /** Shared by the listeners of a worker. Anyone can send a request between workers, so these cannot use up the budget of the others. */
@@ -113,7 +92,7 @@ export class RestServer {
     }
     const budget = isBetweenWorkers({ method, url }) ? this.#budgets.ofWorkers : this.#budgets.ofUsers
     const held = { bytes: 0 }
-    budget.add(address, 'requests', 1)
+    budget.requests.add(address, 1)
     try {
       const body = await read(request, { budget, held })
       if (typeof body !== 'string') return this.#encode(request, body, { connection: 'close' })
@@ -124,8 +103,8 @@ export class RestServer {
       const given = { method, url, contentType: headers['content-type']?.toString(), body, headers }
       return this.#encode(request, (await this.#handler?.(given)) ?? starting)
     } finally {
-      budget.add(address, 'requests', -1)
-      budget.add(address, 'bytes', -held.bytes)
+      budget.requests.add(address, -1)
+      budget.bytes.add(address, -held.bytes)
     }
   }
 
@@ -158,13 +137,13 @@ async function read(
   const tooLarge = refusal(413, `A request has at most ${BODY_BYTES_MAX} bytes`)
   const busy = refusal(503, 'The worker has too many requests at once; try again')
   if (Number(request.headers['content-length']) > BODY_BYTES_MAX) return tooLarge
-  if (budget.isExceeded(address, 'requests')) return busy
+  if (!budget.requests.hasRoom(address, 0)) return busy
   const chunks: Buffer[] = []
   for await (const chunk of request.body) {
     held.bytes += chunk.length
-    budget.add(address, 'bytes', chunk.length)
+    budget.bytes.add(address, chunk.length)
     if (held.bytes > BODY_BYTES_MAX) return tooLarge
-    if (budget.isExceeded(address, 'bytes')) return busy
+    if (!budget.bytes.hasRoom(address, 0)) return busy
     chunks.push(chunk)
   }
   return Buffer.concat(chunks).toString()

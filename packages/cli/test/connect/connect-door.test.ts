@@ -44,11 +44,14 @@ test('requests between workers have a budget of their own, and a refused login i
     assert.equal(response.headers['cache-control'], 'no-cache, no-store')
     return response.resume().statusCode
   }
-  budgets.ofWorkers.bytes += 32 * 2 ** 20
+  budgets.ofWorkers.bytes.add('127.0.0.1', 32 * 2 ** 20)
   assert.deepEqual([await status('/connectors/c/tasks', '[]'), await status('/connectors', '{}')], [503, 204])
-  budgets.ofUsers.requests += 256
+  budgets.ofUsers.requests.add('127.0.0.1', 256)
   assert.deepEqual([await status('/connectors', '{}'), await status('/private', '{}')], [503, 401])
-  assert.deepEqual([budgets.ofUsers.bytes, budgets.ofUsers.requests, budgets.ofWorkers.requests], [0, 256, 0])
+  assert.deepEqual(
+    [budgets.ofUsers.bytes.total, budgets.ofUsers.requests.total, budgets.ofWorkers.requests.total],
+    [0, 256, 0]
+  )
   assert.deepEqual(lines, ['Failed authentication with /127.0.0.1 (no password)'])
 })
 

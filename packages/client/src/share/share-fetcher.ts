@@ -4,6 +4,7 @@
 // answers together is limited by `maxBytes`. Acknowledgements taken by `flush` are in the outbox of their leader until the broker has
 // answered; they are sent with the next fetch or separately. An acknowledgement that may be lost is not sent again in a new session,
 // because the locks ended with the old one: it fails, and the record is delivered again.
+import { topicIdPartitionKey } from '@odradek/base'
 import {
   ErrorCode,
   ShareAcknowledgeRequest,
@@ -26,7 +27,7 @@ import { type AcknowledgementRun, isRenewal, mergeRuns } from './acknowledgement
 import { AcquiredRecords, type ShareFetchedPartition } from './acquired-records.ts'
 import { Outbox, type Parcel } from './outbox.ts'
 import { SharePartition } from './share-partition.ts'
-import { ShareSession, shareKey } from './share-session.ts'
+import { ShareSession } from './share-session.ts'
 
 export interface ShareFetcherOptions {
   readonly cluster: Cluster
@@ -427,7 +428,7 @@ export class ShareFetcher {
       else if (error.fatal && data.errorCode !== ErrorCode.UNKNOWN_SERVER_ERROR) onError(error)
     }
     if (data.acquiredRecords.length === 0) return
-    const key = `${leader.id}/${shareKey({ topicId, partition: data.partitionIndex })}`
+    const key = `${leader.id}/${topicIdPartitionKey({ topicId, partition: data.partitionIndex })}`
     let partition = this.#partitions.get(key)
     if (partition === undefined) {
       partition = new SharePartition({ nodeId: leader.id, topic, topicId, partition: data.partitionIndex })
@@ -534,10 +535,10 @@ function isSessionError(errorCode: number): boolean {
 
 function byTopic(added: readonly { topicId: string; partition: number }[], parcels: readonly Parcel[]) {
   const rows = new Map<string, { topicId: string; partition: number; runs: AcknowledgementRun[] }>()
-  for (const each of added) rows.set(shareKey(each), { ...each, runs: [] })
+  for (const each of added) rows.set(topicIdPartitionKey(each), { ...each, runs: [] })
   for (const { partition, runs } of parcels) {
     const { topicId, partition: index } = partition.location
-    const key = shareKey({ topicId, partition: index })
+    const key = topicIdPartitionKey({ topicId, partition: index })
     rows.set(key, { topicId, partition: index, runs: mergeRuns([...(rows.get(key)?.runs ?? []), ...runs]) })
   }
   return [...Map.groupBy(rows.values(), ({ topicId }) => topicId)].map(([topicId, list]) => ({

@@ -1,7 +1,7 @@
 // The client's side of a share session with one leader (KIP-932): the partitions that the broker knows, and the epoch of each request.
 // Synchronous; one request at a time. A session begins with epoch 0, which must not contain acknowledgements: a new session ends the
 // previous one and with it all locks of this member.
-import { ZERO_UUID } from '@odradek/base'
+import { topicIdPartitionKey, ZERO_UUID } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 
 export interface SharePartitionId {
@@ -31,7 +31,9 @@ export class ShareSession {
 
   /** The changes that the next fetch must contain, so that the broker knows exactly these partitions. */
   next(wanted: readonly SharePartitionId[]): { added: SharePartitionId[]; forgotten: SharePartitionId[] } {
-    const next = new Map(wanted.filter(({ topicId }) => topicId !== ZERO_UUID).map((each) => [shareKey(each), each]))
+    const next = new Map(
+      wanted.filter(({ topicId }) => topicId !== ZERO_UUID).map((each) => [topicIdPartitionKey(each), each])
+    )
     const known = this.isOpen ? this.#partitions : new Map<string, SharePartitionId>()
     this.#partitions = next
     return {
@@ -57,8 +59,4 @@ export class ShareSession {
     this.#epoch = INITIAL_EPOCH
     this.#partitions = new Map()
   }
-}
-
-export function shareKey({ topicId, partition }: SharePartitionId): string {
-  return `${topicId}/${partition}`
 }

@@ -1,4 +1,5 @@
 // A standalone worker: its connectors are in memory, their offsets in a file.
+import { SerialQueue } from '@odradek/base'
 
 import type { SettingsOrigin } from '../connector.ts'
 import type { ConnectorOffset, OffsetStore } from '../offsets/offset-store.ts'
@@ -24,7 +25,7 @@ export class StandaloneHerder implements Herder {
   readonly #creating = new Set<string>()
   readonly #topics = new Map<string, Set<string>>()
   /** Changes of connectors run one after the other. Each looks its connector up in its turn, because an earlier one may replace it. */
-  #changes: Promise<unknown> = Promise.resolve()
+  readonly #changes = new SerialQueue()
 
   constructor(options: HerderOptions) {
     this.options = options
@@ -37,7 +38,7 @@ export class StandaloneHerder implements Herder {
   }
 
   async stop(): Promise<void> {
-    await this.#inTurn(() => Promise.all([...this.#connectors.values()].map((state) => state.stop())))
+    await this.#changes.run(() => Promise.all([...this.#connectors.values()].map((state) => state.stop())))
   }
 
   async health(): Promise<void> {}
@@ -107,7 +108,7 @@ export class StandaloneHerder implements Herder {
     origin?: SettingsOrigin
   ): Promise<{ state: ConnectorState; isNew: boolean }> {
     const connector = this.checks.validated(settings, origin)
-    return this.#inTurn(async () => {
+    return this.#changes.run(async () => {
       const before = this.#connectors.get(settings.name)
       await before?.stop()
       const host = {
@@ -124,7 +125,7 @@ export class StandaloneHerder implements Herder {
   }
 
   async delete(name: string): Promise<void> {
-    await this.#inTurn(async () => {
+    await this.#changes.run(async () => {
       await this.get(name).stop()
       this.#connectors.delete(name)
       this.#topics.delete(name)
@@ -132,11 +133,11 @@ export class StandaloneHerder implements Herder {
   }
 
   async setTarget(name: string, target: TargetState): Promise<void> {
-    await this.#inTurn(() => this.get(name, `Unknown connector ${name}`).setTarget(target))
+    await this.#changes.run(() => this.get(name, `Unknown connector ${name}`).setTarget(target))
   }
 
   async restart(name: string, { includeTasks, onlyFailed }: RestartOptions): Promise<ConnectorStatus | undefined> {
-    await this.#inTurn(async () => {
+    await this.#changes.run(async () => {
       const state = this.get(name, `Unknown connector: ${name}`)
       const failed = state.tasks.flatMap(({ error }, id) => (error !== undefined || !onlyFailed ? [id] : []))
       if (state.error !== undefined) await state.start()
@@ -146,7 +147,7 @@ export class StandaloneHerder implements Herder {
   }
 
   async restartTask(name: string, id: number): Promise<void> {
-    await this.#inTurn(() => {
+    await this.#changes.run(() => {
       const state = this.get(name, `Unknown connector: ${name}`)
       if (state.tasks[id] === undefined) throw new RestError(404, `Unknown task: ${name}-${id}`)
       return state.restartTask(id)
@@ -177,7 +178,7 @@ export class StandaloneHerder implements Herder {
   }
 
   async alterOffsets(name: string, offsets?: readonly ConnectorOffset[]): Promise<void> {
-    await this.#inTurn(async () => {
+    await this.#changes.run(async () => {
       const { target, connector, settings } = this.get(name)
       if (target !== 'STOPPED') throw notStopped(name)
       const changes =
@@ -186,12 +187,6 @@ export class StandaloneHerder implements Herder {
       connector.checkOffsets?.(settings, changes)
       await this.options.offsets.put(name, changes)
     })
-  }
-
-  #inTurn<T>(change: () => Promise<T>): Promise<T> {
-    const result = this.#changes.catch(() => undefined).then(change)
-    this.#changes = result
-    return result
   }
 }
 

@@ -1,4 +1,5 @@
 // Writes the values of topics to a file, a line each. Takes the settings of Java's FileStreamSinkConnector.
+import { SerialQueue } from '@odradek/base'
 
 import type { SinkConnector, SinkRecord } from '@odradek/connect'
 import { definePluginSettings, formatValue, javaText, RetriableError, setting } from '@odradek/connect'
@@ -18,7 +19,7 @@ const sinkSettings = definePluginSettings({
 
 export function fileSink(world: World, version: string, streams?: StandardStreams): SinkConnector {
   /** Appends run one after the other, because two connectors may have the same file. */
-  let appends: Promise<unknown> = Promise.resolve()
+  const appends = new SerialQueue()
   return {
     type: 'sink',
     name: 'org.apache.kafka.connect.file.FileStreamSinkConnector',
@@ -39,9 +40,7 @@ export function fileSink(world: World, version: string, streams?: StandardStream
       return {
         write: (records) => {
           const bytes = Buffer.from(formatLines(records, format))
-          const appended = appends.then(() => append(file, bytes))
-          appends = appended.catch(() => undefined)
-          return appended
+          return appends.run(() => append(file, bytes))
         },
         flush: () => (path === '/dev/null' ? undefined : file.sync()),
         close: () => file.close()

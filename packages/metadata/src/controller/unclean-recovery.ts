@@ -4,7 +4,7 @@
 // guesses: a partition that stays without a leader has a cause, which the caller logs.
 //
 // The reports of brokers and the times are only in memory. A new controller gets the reports with the next heartbeats.
-import type { Uuid } from '@odradek/base'
+import { partitionKey, type Uuid } from '@odradek/base'
 import { hasOnlineDirectory } from '../image/cluster.ts'
 import type { MetadataImage, TopicImage } from '../image/metadata-image.ts'
 import { DIRECTORY_LOST, NO_LEADER, replicaDirectory } from '../image/partition-registration.ts'
@@ -273,8 +273,4 @@ function describeLogs({ logs, silent, absent }: Survey): string {
     ...silent.map((replica) => `broker ${replica} does not report its log`),
     ...absent.map((replica) => `broker ${replica} is absent`)
   ].join(', ')
-}
-
-function partitionKey(topicId: Uuid, partition: number): string {
-  return `${topicId}-${partition}`
 }

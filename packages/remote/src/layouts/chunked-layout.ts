@@ -1,6 +1,6 @@
 // The layout of Aiven's plug-in, which is also the built-in one. A segment is three objects: its records, in chunks that may be
 // compressed one by one; its indexes, one after the other; and a manifest, which is written last and deleted first.
-import { crc32c, OdradekError, type Uuid } from '@odradek/base'
+import { crc32c, Lru, OdradekError, type Uuid } from '@odradek/base'
 import type { ChunkedLayoutSettings } from '@odradek/config'
 import { COMPRESSION_LEVELS, compress, decompress } from '@odradek/protocol'
 import { sleep, type World } from '@odradek/world'
@@ -18,7 +18,6 @@ import { checkAccess, type ObjectStore } from '../stores/object-store.ts'
 import { BLOCK_BYTES, findDamagedBlock, withChecksums } from './block-checksums.ts'
 import { decodeCustomMetadata, encodeCustomMetadata, type SegmentKey } from './custom-metadata.ts'
 import { decodeManifest, describeSegment, encodeManifest, type Manifest } from './manifest.ts'
-import { RecentlyUsed } from './recently-used.ts'
 import { PIECE_BYTES, readPieces, segmentName, segmentsWithSuffix } from './segment-pieces.ts'
 
 const MANIFEST_CACHE_BYTES = 8 * 1024 * 1024
@@ -35,8 +34,8 @@ export class ChunkedLayout implements RemoteStorage {
   readonly #world: World
   readonly #store: ObjectStore
   readonly #settings: ChunkedLayoutSettings
-  readonly #manifests = new RecentlyUsed<Manifest>(MANIFEST_CACHE_BYTES)
-  readonly #chunks = new RecentlyUsed<Buffer>(CHUNK_CACHE_BYTES)
+  readonly #manifests = new Lru<string, Manifest>(MANIFEST_CACHE_BYTES)
+  readonly #chunks = new Lru<string, Buffer>(CHUNK_CACHE_BYTES)
   #nextUploadMs = 0
 
   constructor(world: World, store: ObjectStore, settings: ChunkedLayoutSettings) {

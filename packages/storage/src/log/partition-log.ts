@@ -5,8 +5,7 @@
 // One owner: the event loop of the node. Maintenance that takes several turns (flush, truncation, deletion, cleaning, close)
 // runs one after the other in `runTask`. A log in a failed directory refuses everything until the node starts again.
 
-import type { Uuid } from '@odradek/base'
-import { OdradekError } from '@odradek/base'
+import { OdradekError, SerialQueue, type Uuid } from '@odradek/base'
 import type { RecordBatch, RecordError, RecordsConfig, ValidatedRecords } from '@odradek/protocol'
 import { ErrorCode } from '@odradek/protocol'
 import type { EpochEntry } from '../directory/checkpoints.ts'
@@ -38,7 +37,6 @@ import { LogWriter } from './log-writer.ts'
 import type { RecordsLoan } from './records-loan.ts'
 import { drawRollJitter, isOffsetTooFar, shouldRoll } from './roll-policy.ts'
 import { LogTail } from './tail-cache.ts'
-import { TaskLine } from './task-line.ts'
 import { validateAppend } from './validate-append.ts'
 
 /** The owner of a writer that no log uses. */
@@ -83,7 +81,7 @@ export class PartitionLog {
   #unfinishedTruncation: (() => Promise<void>) | undefined
   /** `truncating`: the end of the log is unknown until the listener's `onTruncate`. */
   status: 'open' | 'truncating' | 'failed' | 'closed' = 'open'
-  readonly #tasks = new TaskLine()
+  readonly #tasks = new SerialQueue()
 
   constructor(loaded: PartitionLogState) {
     const { directory } = loaded

@@ -1,10 +1,10 @@
 // Opens the log in a partition's folder as the last process left it. After a clean stop the files are trusted, and only the data after the
 // last index entry is read. Otherwise every segment at or above the recovery point is scanned, its indexes are rebuilt, and the log ends
 // before the first bad batch; later segments are removed. Data below the recovery point is trusted, but checked when it is used.
+import { atMost } from '@odradek/base'
 
 import type { FileStat } from '@odradek/world'
 import { parseEpochCheckpoint, parsePartitionMetadata } from '../directory/checkpoints.ts'
-import { atMost } from '../directory/concurrency.ts'
 import type { TopicPartition } from '../directory/layout.ts'
 import {
   CLEANED_SUFFIX,

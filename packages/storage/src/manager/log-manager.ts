@@ -2,11 +2,9 @@
 // checkpoints, retention, flushing, producer expiry, cleaning. The metadata log is in one of the directories, but its owner opens it
 // through `openMetadataLog`.
 
-import type { Uuid } from '@odradek/base'
-import { OdradekError, randomUuid } from '@odradek/base'
+import { atMost, OdradekError, randomUuid, type Uuid } from '@odradek/base'
 import type { World } from '@odradek/world'
 import type { CleanerStats } from '../cleaner/cleaner.ts'
-import { atMost } from '../directory/concurrency.ts'
 import type { DirectoryCheckpoints } from '../directory/directory-files.ts'
 import {
   forgetDeparted,

@@ -1,6 +1,7 @@
 // Bounds the producer ids that the logs of a node remember. When they get many, every replica expires idle ones before
 // producer.id.expiration.ms, but none that has written in the last ten minutes: a retry is a duplicate for any next leader. If that is not
 // enough, a leader refuses new producers, first those of owners that have brought many. Replicated and stored batches are never refused.
+import { Lru } from '@odradek/base'
 import { ErrorCode, type RecordBatch } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import type { ProducerRejection, ProducerState } from './producer-state.ts'
@@ -37,7 +38,7 @@ export class ProducerMemory {
   /** The producers that each owner has added in this period of IDLE_MS, and in the one before. */
   #added = { sinceMs: 0, now: new Map<string, number>(), before: new Map<string, number>() }
   /** A log takes any sequence from an unknown producer, so later batches in flight must not overtake a refused one. */
-  readonly #refusals = new Map<string, { sequence: number; atMs: number }>()
+  readonly #refusals = new Lru<string, { sequence: number; atMs: number }>(REFUSALS_MAX)
 
   constructor(options: ProducerMemoryOptions) {
     this.#options = options
@@ -67,7 +68,6 @@ export class ProducerMemory {
       return undefined
     }
     if (!isOvertaking) {
-      if (this.#refusals.size >= REFUSALS_MAX) this.#refusals.delete(this.#refusals.keys().next().value ?? '')
       this.#refusals.set(key, { sequence: batch.baseSequence, atMs: now })
       this.#warn(`${problem}, so new ones are refused`, now)
     }

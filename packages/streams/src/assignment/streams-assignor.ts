@@ -1,8 +1,8 @@
 // The assignor of streams applications in the classic group protocol. It uses the format of the Java library, so that instances of both can
 // share one application. The leader of the group also creates the internal topics.
 
-import { DecodeError, type Uuid } from '@odradek/base'
-import { type ConsumerAssignor, partitionKey, type TopicPartition } from '@odradek/client'
+import { DecodeError, topicPartitionKey, type Uuid } from '@odradek/base'
+import type { ConsumerAssignor, TopicPartition } from '@odradek/client'
 import type { World } from '@odradek/world'
 import type { TaskId } from '../processor/types.ts'
 import type { ReadOptions } from '../runtime/options.ts'
@@ -211,10 +211,6 @@ export class StreamsAssignor implements ConsumerAssignor {
 function decodeSubscription(member: string, userData: Buffer | null): SubscriptionInfo {
   if (userData === null) throw new DecodeError(`the member ${member} of the group is not a streams application`)
   return decodeSubscriptionInfo(userData)
-}
-
-function topicPartitionKey({ topic, partition }: TopicPartition): string {
-  return partitionKey(topic, partition)
 }
 
 function nothing(errorCode: number): MemberAssignment {

@@ -2,9 +2,9 @@ import * as fs from 'node:fs'
 import * as fsp from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
+import { SerialQueue } from '@odradek/base'
 import { systemErrorCode } from '../disk-error.ts'
 import type { Disk, DiskFile, Logger, OpenMode } from '../ports.ts'
-import { SerialByPath } from '../serial-by-path.ts'
 import { NodeFile, type NodeFileOptions, SMALL_BYTES_MAX, toFileStat } from './file.ts'
 import { isolateDirectories } from './isolated-disk.ts'
 import { type LinuxCalls, loadLinuxCalls } from './linux-calls.ts'
@@ -54,7 +54,7 @@ export function createNodeDisk(logger?: Logger, { zeroCopy = false, watch }: Nod
     const cause = `The disk has held up this node for ${Math.round(durationMs)} ms with a write to ${path}`
     logger?.log('ERROR', 'kafka.log.LogManager', `${cause}, and writes again; check the disk`)
   }
-  const replacements = new SerialByPath()
+  const replacements = new SerialQueue()
   return {
     ...stateless,
     open: (path, mode) => openFile(path, mode, { watch, onBlocked, linuxCalls }),
@@ -63,7 +63,7 @@ export function createNodeDisk(logger?: Logger, { zeroCopy = false, watch }: Nod
         ? makeFolderOnThreads(path).finally(() => watch.onCompleted())
         : runInLoop(watch, () => makeFolder(path)),
     writeFileAtomic: (path, data, options) =>
-      replacements.run(path, () => writeFileAtomic(path, data, { ...options, watch, onBlocked })),
+      replacements.run(() => writeFileAtomic(path, data, { ...options, watch, onBlocked }), path),
     isolate: (directories) =>
       isolateDirectories(
         {
@@ -72,7 +72,7 @@ export function createNodeDisk(logger?: Logger, { zeroCopy = false, watch }: Nod
           mkdir: makeFolderOnThreads,
           removeTree: removeTreeInOrder,
           writeFileAtomic: (path, data, options) =>
-            replacements.run(path, () => replaceOnThreads(path, data, options?.sync ?? true))
+            replacements.run(() => replaceOnThreads(path, data, options?.sync ?? true), path)
         },
         directories
       )

@@ -1,53 +1,20 @@
 // A disk for a node with several directories, of which one may hang. No operation runs in the event loop, and the operations under one
 // directory never occupy all of libuv's threads, so that the other directories continue.
+import { Semaphore } from '@odradek/base'
 import type { Disk, DiskFile } from '../ports.ts'
 
 const POOL_THREADS_DEFAULT = 4
-
-/** Limits the operations in flight; the others wait in their order. */
-class Lane {
-  #free: number
-  #waiting: (() => void)[] = []
-  #next = 0
-
-  constructor(width: number) {
-    this.#free = width
-  }
-
-  run<T>(operation: () => Promise<T>): Promise<T> {
-    if (this.#free === 0) return new Promise((resolve) => this.#waiting.push(() => resolve(this.#start(operation))))
-    this.#free--
-    return this.#start(operation)
-  }
-
-  #start<T>(operation: () => Promise<T>): Promise<T> {
-    const result = operation()
-    result.then(this.#release, this.#release)
-    return result
-  }
-
-  readonly #release = (): void => {
-    if (this.#next === this.#waiting.length) {
-      this.#free++
-      return
-    }
-    const start = this.#waiting[this.#next++]
-    if (2 * this.#next >= this.#waiting.length) {
-      this.#waiting = this.#waiting.slice(this.#next)
-      this.#next = 0
-    }
-    start()
-  }
-}
 
 /** Each operation of `disk` must use one thread at a time, and never the event loop. */
 export function isolateDirectories(disk: Disk, directories: readonly string[]): Disk {
   const threads = Number.parseInt(process.env.UV_THREADPOOL_SIZE ?? '', 10) || POOL_THREADS_DEFAULT
   const width = Math.max(1, threads - 1)
   // The longest path comes first, because one directory may be mounted inside another.
-  const lanes = directories.toSorted((a, b) => b.length - a.length).map((path) => ({ path, lane: new Lane(width) }))
-  const elsewhere = new Lane(width)
-  const laneFor = (path: string): Lane =>
+  const lanes = directories
+    .toSorted((a, b) => b.length - a.length)
+    .map((path) => ({ path, lane: new Semaphore(() => width) }))
+  const elsewhere = new Semaphore(() => width)
+  const laneFor = (path: string): Semaphore =>
     lanes.find((entry) => path === entry.path || path.startsWith(`${entry.path}/`))?.lane ?? elsewhere
   const inLane =
     <A extends unknown[], T>(operation: (path: string, ...rest: A) => Promise<T>) =>
@@ -71,7 +38,7 @@ export function isolateDirectories(disk: Disk, directories: readonly string[]): 
   }
 }
 
-function fileInLane(file: DiskFile, lane: Lane): DiskFile {
+function fileInLane(file: DiskFile, lane: Semaphore): DiskFile {
   return {
     path: file.path,
     read: (position, target, offset, length) => lane.run(() => file.read(position, target, offset, length)),

@@ -1,10 +1,9 @@
 // The disk interface of one simulated process. After the death of the process its operations have no effect and never settle.
 
 import { dirname } from 'node:path/posix'
-import type { Prng } from '@odradek/base'
+import { type Prng, SerialQueue } from '@odradek/base'
 import { createDiskError } from '../disk-error.ts'
 import type { Disk, DiskFile, FileStat, OpenMode, PageCache } from '../ports.ts'
-import { SerialByPath } from '../serial-by-path.ts'
 import { type Entry, type Inode, isLocked } from './disk-image.ts'
 import type { SimProcess } from './process.ts'
 import { simPageCache } from './sim-region.ts'
@@ -18,7 +17,7 @@ interface Parts {
 export class SimDisk implements Disk {
   readonly #storage: SimStorage
   readonly #process: SimProcess
-  readonly #replacements = new SerialByPath()
+  readonly #replacements = new SerialQueue()
 
   constructor(storage: SimStorage, process: SimProcess) {
     this.#storage = storage
@@ -49,7 +48,7 @@ export class SimDisk implements Disk {
   }
 
   writeFileAtomic(path: string, data: Buffer, options: { sync?: boolean } = {}): Promise<void> {
-    return this.#replacements.run(path, () => this.#replace(path, data, options.sync ?? true))
+    return this.#replacements.run(() => this.#replace(path, data, options.sync ?? true), path)
   }
 
   async #replace(path: string, data: Buffer, sync: boolean): Promise<void> {

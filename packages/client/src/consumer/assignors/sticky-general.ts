@@ -1,5 +1,6 @@
 // Sticky assignment for members with different topics: owned partitions stay, the others go to the member with the fewest, and then
 // partitions move one by one while that improves the balance.
+import { topicPartitionKey } from '@odradek/base'
 import { partitionKey, type TopicPartition } from '../../types.ts'
 import { compareText } from './members.ts'
 import { PartitionMoves } from './partition-moves.ts'
@@ -201,10 +202,6 @@ class GeneralAssignment {
     }
     return true
   }
-}
-
-function topicPartitionKey({ topic, partition }: TopicPartition): string {
-  return partitionKey(topic, partition)
 }
 
 /** Measures the imbalance as the sum of the differences between all pairs of members. */

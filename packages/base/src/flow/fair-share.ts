@@ -1,14 +1,18 @@
-// A limit that owners share. One owner may use all of it, but at most three quarters of that count against the others, so that it cannot
-// shut them out. The total therefore exceeds the limit by at most a quarter.
-const COUNTED_SHARE = 0.75
+// A limit that owners share. One owner may use all of it, but at most three quarters of that count against the
+// others, so that it cannot shut them out. The total therefore exceeds the limit by at most a quarter.
+export const COUNTED_SHARE = 0.75
 
-export class Shares {
+export class FairShare {
   readonly #limit: () => number
   readonly #used = new Map<string, number>()
   #total = 0
 
   constructor(limit: () => number) {
     this.#limit = limit
+  }
+
+  get total(): number {
+    return this.#total
   }
 
   hasRoom(owner: string, amount: number): boolean {

@@ -1,0 +1,23 @@
+/** First in, first out, in constant time: the `shift` of a long array copies it. */
+export class Queue<T> {
+  #newest: T[] = []
+  /** In reverse order. */
+  #oldest: T[] = []
+
+  get length(): number {
+    return this.#newest.length + this.#oldest.length
+  }
+
+  push(item: T): void {
+    this.#newest.push(item)
+  }
+
+  shift(): T | undefined {
+    if (this.#oldest.length === 0) {
+      const empty = this.#oldest
+      this.#oldest = this.#newest.reverse()
+      this.#newest = empty
+    }
+    return this.#oldest.pop()
+  }
+}

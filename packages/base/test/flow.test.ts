@@ -1,0 +1,92 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { setImmediate as turn } from 'node:timers/promises'
+import { createPrng, FairShare, Lru, Semaphore, SerialQueue } from '../src/index.ts'
+
+/** Adds tasks and ends random ones, half of them with a failure. `mayRun` picks from the unfinished ones. */
+async function compareTasks(
+  run: (task: () => Promise<void>, id: number) => Promise<void>,
+  mayRun: (unfinished: number[]) => number[]
+): Promise<void> {
+  const random = createPrng(1)
+  const running = new Map<number, PromiseWithResolvers<void>>()
+  const unfinished = new Set<number>()
+  for (let id = 0; id < 500 || running.size > 0; id++) {
+    if (id < 500 && (running.size === 0 || random.chance(0.55))) {
+      const end = Promise.withResolvers<void>()
+      const finish = () => unfinished.delete(id)
+      unfinished.add(id)
+      run(() => {
+        running.set(id, end)
+        return end.promise
+      }, id).then(finish, finish)
+    } else {
+      const [ended, end] = random.pick([...running])
+      running.delete(ended)
+      if (random.chance(0.5)) end.resolve()
+      else end.reject(new Error('failed'))
+    }
+    await turn()
+    assert.deepEqual(new Set(running.keys()), new Set(mayRun([...unfinished])))
+  }
+}
+
+test('a semaphore runs the oldest unfinished tasks, up to its limit', async () => {
+  const semaphore = new Semaphore(() => 3)
+  await compareTasks(
+    (task) => semaphore.run(task),
+    (unfinished) => unfinished.slice(0, 3)
+  )
+})
+
+test('a serial queue runs the oldest unfinished task of each key', async () => {
+  const queue = new SerialQueue()
+  await compareTasks(
+    (task, id) => queue.run(task, `${id % 3}`),
+    (unfinished) => [...Map.groupBy(unfinished, (id) => id % 3).values()].map(([oldest]) => oldest)
+  )
+})
+
+test('a task that a task requests runs after it, and before the queue is idle', async () => {
+  const queue = new SerialQueue()
+  const ended: string[] = []
+  void queue.run(async () => {
+    void queue.run(() => turn().then(() => ended.push('inner')))
+    await turn()
+    ended.push('outer')
+  })
+  await queue.whenIdle()
+  assert.deepEqual(ended, ['outer', 'inner'])
+})
+
+test('an LRU holds the entries that were used last and fit', () => {
+  const random = createPrng(1)
+  const lru = new Lru<string, number>(10)
+  let model: { key: string; weight: number }[] = []
+  for (let step = 0; step < 2000; step++) {
+    const key = random.pick([...'abcdefg'])
+    const known = model.find((entry) => entry.key === key)
+    model = model.filter((entry) => entry !== known)
+    if (random.chance(0.1)) lru.delete(key)
+    else if (random.chance(0.5)) {
+      assert.equal(lru.get(key), known?.weight)
+      if (known !== undefined) model.push(known)
+    } else {
+      const weight = random.pick([1, 1, 2, 2, 3, 5, 11])
+      lru.set(key, weight, weight)
+      model.push({ key, weight })
+      while (model.reduce((sum, entry) => sum + entry.weight, 0) > 10) model.shift()
+    }
+    assert.equal(lru.size, model.length)
+  }
+})
+
+test('an owner that uses a whole fair share leaves the others a quarter together', () => {
+  const share = new FairShare(() => 100)
+  assert.deepEqual([share.hasRoom('a', 100), share.hasRoom('a', 101)], [true, false])
+  share.add('a', 100)
+  share.add('b', 20)
+  assert.deepEqual([share.hasRoom('a', 1), share.hasRoom('c', 5), share.hasRoom('c', 6)], [false, true, false])
+  share.add('a', -100)
+  assert.deepEqual([share.hasRoom('c', 80), share.hasRoom('c', 81)], [true, false])
+})
