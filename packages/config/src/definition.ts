@@ -19,6 +19,7 @@ export interface ConfigRow {
   readonly synonyms?: readonly string[]
   readonly internal?: boolean
   readonly sinceLevel?: number
+  readonly doc?: string
 }
 
 export interface ConfigDefinition {
@@ -56,7 +57,7 @@ export function toDefinitions(
         internal: row.internal ?? false,
         sinceLevel: row.sinceLevel ?? 0,
         sensitive: row.type === 'PASSWORD',
-        doc: docs[row.name] ?? ''
+        doc: row.doc ?? docs[row.name] ?? ''
       }
     ])
   )

@@ -11,25 +11,17 @@ import type { BrokerSettings as GeneratedBrokerSettings } from './generated/sett
 import { topicRows } from './generated/topic-rows.ts'
 import { nextDocs } from './next-settings.ts'
 import type { OwnSettings } from './own-settings.ts'
-import { ownDocs, ownRows, ownTopicRows } from './own-settings.ts'
+import { ownRows, ownTopicRows } from './own-settings.ts'
 
 export interface BrokerSettings extends GeneratedBrokerSettings, OwnSettings {}
 
 export const brokerConfigDefinitions: ReadonlyMap<string, ConfigDefinition> = toDefinitions(
   [...brokerRows, ...ownRows],
-  {
-    ...brokerDocs,
-    ...nextDocs,
-    ...ownDocs
-  }
+  { ...brokerDocs, ...nextDocs }
 )
 export const topicConfigDefinitions: ReadonlyMap<string, ConfigDefinition> = toDefinitions(
   [...topicRows, ...ownTopicRows],
-  {
-    ...topicDocs,
-    ...nextDocs,
-    ...ownDocs
-  }
+  { ...topicDocs, ...nextDocs }
 )
 export const groupConfigDefinitions: ReadonlyMap<string, ConfigDefinition> = toDefinitions(groupRows, {
   ...groupDocs,
