@@ -13,6 +13,7 @@ const brokerPackages = [
   'transport',
   'storage',
   'raft',
+  'placement',
   'metadata',
   'coordinator',
   'broker'

@@ -48,31 +48,5 @@ export const storageMutants: MutantsBySimulation = {
       file: 'packages/storage/src/log/log-flush.ts',
       edits: [['if (isFolderNew || segments.some((segment) => !segment.isNameSynced)) {', 'if (isFolderNew) {']]
     }
-  ],
-  'packages/storage/test/recovery/every-crash.sim.ts': [
-    {
-      name: 'a log whose records have all expired loses its offset',
-      breaks: 'O1',
-      file: 'packages/storage/src/log/retention.ts',
-      edits: [['    await keepEnd(log, state.segments[count])\n', '']]
-    },
-    {
-      name: 'a move is done before the copy is written',
-      breaks: 'D1',
-      file: 'packages/storage/src/manager/log-move.ts',
-      edits: [
-        ['    await future.writer.whenWritten(future.logEndOffset)\n    await future.flush()\n', ''],
-        ['future.state.writtenOffset < log.state.writtenOffset || ', '']
-      ]
-    },
-    {
-      name: 'a move is done before the copy is on disk',
-      breaks: 'D1',
-      file: 'packages/storage/src/manager/log-move.ts',
-      edits: [
-        ['    await future.flush()\n    if (!this', '    if (!this'],
-        ['    await future.flush()\n    await future.whenIdle()', '    await future.whenIdle()']
-      ]
-    }
   ]
 }

@@ -1,6 +1,7 @@
 // Adds records to the list as they arrive.
+
+import type { RecordView } from '@odradek/operations'
 import { recordRow } from '../src/pages/record-row.ts'
-import type { RecordView } from '../src/records/contents.ts'
 import { showTimes } from './times.ts'
 
 const ROWS_MAX = 200

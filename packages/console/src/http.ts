@@ -59,47 +59,12 @@ export function requireOwnPage(request: ConsoleRequest, hostNames: readonly stri
     )
 }
 
-/** The pages print 83,340. Other commas stay, because 1,5 may be a fraction. */
-export const withoutSeparators = (text: string): string =>
-  /^[1-9]\d{0,2}(,\d{3})+(\.\d+)?$/.test(text) ? text.replaceAll(',', '') : text
-
-/** A whole number of the query or of a form; `undefined` when there is none. */
-export function wholeNumber(
-  text: string | null | undefined,
-  name: string,
-  { least = 0, most = Number.MAX_SAFE_INTEGER } = {}
-): number | undefined {
-  if (text === null || text === undefined || text.trim() === '') return undefined
-  const digits = withoutSeparators(text.trim())
-  const value = Number(digits)
-  if (!/^\d+$/.test(digits) || value < least || value > most)
-    throw new HttpError(
-      400,
-      `${name} must be a whole number from ${least}${most === Number.MAX_SAFE_INTEGER ? ' on' : ` to ${most}`}, not ${text}`
-    )
-  return value
-}
-
 /** A switch of the query; a checkbox without a value of its own sends `on`. */
 export function readFlag(query: URLSearchParams, name: string): boolean {
   const text = query.get(name) ?? 'false'
   if (!['true', 'on', 'false'].includes(text))
     throw new HttpError(400, `${name} must be true or false, not ${text || 'empty'}`)
   return text !== 'false'
-}
-
-const ISO_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)?$/
-
-/** ms since 1970, or ISO 8601, in UTC if it has no zone, because browser and console may be in different zones. */
-export function parseTime(text: string, name: string): number {
-  const given = text.trim().replace(/^(\d{4}-\d\d-\d\d)( |$)/, (_, day, blank) => `${day}T${blank ? '' : '00:00'}`)
-  if (/^\d{12,13}$/.test(given)) return Number(given)
-  const time = ISO_TIME.test(given) ? Date.parse(/(Z|[+-]\d\d:\d\d)$/.test(given) ? given : `${given}Z`) : Number.NaN
-  // JavaScript reads 30 February as a day in March.
-  const day = given.slice(0, 10)
-  if (Number.isNaN(time) || !new Date(day).toISOString().startsWith(day))
-    throw new HttpError(400, `${name} must be a time like 2026-11-21T10:00:00Z or in ms since 1970, not ${text}`)
-  return time
 }
 
 export type { Credentials }

@@ -3,10 +3,9 @@
 
 import { OdradekError } from '@odradek/base'
 import { Router } from '@odradek/http'
+import { type Clients, firstCause, type LiveEvent, Refusal, type RefusalCode } from '@odradek/operations'
 import { apiRoutes } from './api/api.ts'
 import { readFields, refuseMisspelt, successStatus } from './api/openapi.ts'
-import type { Clients } from './cluster/clients.ts'
-import { firstCause } from './cluster/groups.ts'
 import { ICON, SCRIPT, STYLE } from './generated/assets.ts'
 import {
   type ConsoleRequest,
@@ -20,16 +19,10 @@ import { type Frame, framed } from './pages/frame.ts'
 import { html } from './pages/html.ts'
 import type { Page, Redirect } from './pages/page-parts.ts'
 import { pageRoutes } from './pages/pages.ts'
-import type { LiveEvent } from './records/live.ts'
 import { type Call, findRoute } from './router.ts'
 import { Shares } from './shares.ts'
 
-export { Catalog } from './cluster/catalog.ts'
-export type { Clients } from './cluster/clients.ts'
-export { LagWatch } from './cluster/lags.ts'
-export { Samples } from './cluster/samples.ts'
 export type { ConsoleRequest, ConsoleResponse, Credentials } from './http.ts'
-export type { Decoded, Decoder } from './records/contents.ts'
 export { Shares } from './shares.ts'
 
 const apiRouter = new Router(apiRoutes)
@@ -108,7 +101,8 @@ export class Console {
       return await this.#withinLimits(call, path, () =>
         isApi ? serveApi(call, path) : servePage(call, { ...this.#options, path, clients })
       )
-    } catch (error) {
+    } catch (thrown) {
+      const error = thrown instanceof Refusal ? new HttpError(refusalStatus[thrown.code], thrown.message) : thrown
       const { status, code, message } = describeFailure(error)
       const title = status === 404 ? 'Not found' : 'That did not work'
       const main = html`<h1>${title}</h1><p class="note error" data-failure>${message}${!(error instanceof HttpError) && html`<br><small>${code}</small>`}</p>
@@ -225,6 +219,13 @@ function pageResponse(status: number, page: Page, frame: Frame): ConsoleResponse
   }
 }
 
+const refusalStatus: Readonly<Record<RefusalCode, number>> = {
+  USAGE: 400,
+  PROTECTED: 403,
+  NOT_FOUND: 404,
+  CONFLICT: 409,
+  TIMED_OUT: 504
+}
 const notThere = /^(UNKNOWN_TOPIC_OR_PARTITION|GROUP_ID_NOT_FOUND|RESOURCE_NOT_FOUND|TRANSACTIONAL_ID_NOT_FOUND)$/
 const inTheWay = /^(TOPIC_ALREADY_EXISTS|NON_EMPTY_GROUP|UNKNOWN_MEMBER_ID)$/
 

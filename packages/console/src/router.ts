@@ -1,6 +1,6 @@
 // Finds the handler of a request: paths with `{names}`, whose values are passed decoded.
 import type { Router } from '@odradek/http'
-import type { Clients } from './cluster/clients.ts'
+import type { Clients } from '@odradek/operations'
 import { type ConsoleRequest, HttpError } from './http.ts'
 
 export interface Call {

@@ -2,14 +2,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { PartitionInfo, QuorumInfo } from '@odradek/client'
+import type { Clients } from '@odradek/operations'
+import { brokerFindings, parseAcl, partitionFindings, replicaFindings, voterFindings } from '@odradek/operations'
 import { clientsOf } from '@odradek/server/console'
 import { eventually } from '@odradek/testkit'
 import { Kafka, startKafka } from 'odradek'
-import { brokerFindings } from '../src/checkup/brokers.ts'
-import { partitionFindings, replicaFindings } from '../src/checkup/partitions.ts'
-import { voterFindings } from '../src/checkup/quorum.ts'
-import { parseAcl } from '../src/cluster/access.ts'
-import type { Clients } from '../src/index.ts'
 
 test('a full disk is an error, and a grown internal topic a warning', async () => {
   await using kafka = await startKafka({

@@ -1,14 +1,11 @@
 // The console never harms by surprise: records keep their partition, and every loss is counted before it happens.
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { type Clients, Console } from '@odradek/console'
+import { Console } from '@odradek/console'
+import { type Clients, contentByName, lossBySetting, parseSettingValue, type RecordView } from '@odradek/operations'
 import { clientsOf } from '@odradek/server/console'
 import { serveConsole, startConsole } from '@odradek/testkit/console'
 import { type EmbeddedKafka, Kafka, startKafka } from 'odradek'
-import { lossBySetting } from '../src/cluster/topic-changes.ts'
-import { contentByName } from '../src/cluster/topic-owners.ts'
-import type { RecordView } from '../src/records/contents.ts'
-import { parseSettingValue } from '../src/units.ts'
 
 let kafka: EmbeddedKafka
 let client: Kafka

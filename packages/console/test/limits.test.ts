@@ -3,9 +3,10 @@ import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { type Clients, LagWatch } from '@odradek/operations'
 import { clientsOf } from '@odradek/server/console'
 import { Kafka, startKafka } from 'odradek'
-import { type Clients, Console, LagWatch, Shares } from '../src/index.ts'
+import { Console, Shares } from '../src/index.ts'
 
 const get = (shown: Console, url: string, { user = '', signal = new AbortController().signal } = {}) =>
   shown.answer({

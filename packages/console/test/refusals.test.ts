@@ -1,16 +1,23 @@
 // Requests that the console refuses before the cluster changes.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import {
+  abortHanging,
+  abortTransaction,
+  type Group,
+  groupPartitions,
+  paginate,
+  parseBrokers,
+  parseQuotaEntity,
+  resetTargets,
+  setPassword,
+  setQuota
+} from '@odradek/operations'
+import { fieldsAt, parseExactly } from '@odradek/operations/exact-json'
 import { parseRecord, readBoolean } from '../src/api/requests.ts'
-import { parseQuotaEntity, setPassword, setQuota } from '../src/cluster/access.ts'
-import { connectorSettings, readConnector } from '../src/cluster/connect.ts'
-import { type Group, groupPartitions, resetTargets } from '../src/cluster/groups.ts'
-import { parseBrokers } from '../src/cluster/reassignments.ts'
-import { abortHanging, abortTransaction } from '../src/cluster/transactions.ts'
-import { fieldsAt, parseExactly } from '../src/exact-json.ts'
+import { connectorSettings, readConnector } from '../src/connect-worker.ts'
 import { requireOwnPage } from '../src/http.ts'
 import { html } from '../src/pages/html.ts'
-import { paginate } from '../src/paging.ts'
 
 test('another site may link to a page, but may not submit a form to it', () => {
   const headers = { host: 'localhost', 'sec-fetch-site': 'cross-site', 'sec-fetch-dest': 'document' }
@@ -33,7 +40,7 @@ test('a transaction is aborted in one partition only when its coordinator does n
     }
     return abortHanging({ admin } as never, { topic: 'a', partition: 0, offset: 5 })
   }
-  await assert.rejects(abort(0), { status: 409 })
+  await assert.rejects(abort(0), { code: 'CONFLICT' })
   await abort(1)
   assert.deepEqual(aborted, [{ topic: 'a', partition: 0, producerId: 7, producerEpoch: 1, coordinatorEpoch: -1 }])
 })
@@ -79,7 +86,7 @@ test('an ambiguous record or switch is refused, so that nothing becomes a tombst
   })
   for (const isDryRun of ['false', null, 0])
     assert.throws(() => readBoolean({ isDryRun }, 'isDryRun', true), { status: 400 })
-  for (const text of ['', '1,', '1;2', '-1', '1.5']) assert.throws(() => parseBrokers(text), { status: 400 })
+  for (const text of ['', '1,', '1;2', '-1', '1.5']) assert.throws(() => parseBrokers(text), { code: 'USAGE' })
   assert.deepEqual(parseBrokers(' 3, 1 2'), [3, 1, 2])
 })
 
@@ -133,12 +140,12 @@ test('secrets are known by their name or value, and hidden in the traces of a co
 
 test('an empty password and a quota that is not positive are refused, and * is the default entity', async () => {
   const clients = {} as never
-  await assert.rejects(setPassword(clients, 'alice', ''), { status: 400 })
+  await assert.rejects(setPassword(clients, 'alice', ''), { code: 'USAGE' })
   for (const value of ['0', '-1', 'much'])
-    await assert.rejects(setQuota(clients, { entity: 'user=a', name: 'producer_byte_rate', value }), { status: 400 })
+    await assert.rejects(setQuota(clients, { entity: 'user=a', name: 'producer_byte_rate', value }), { code: 'USAGE' })
   assert.deepEqual(parseQuotaEntity('user=CN=alice,O=shop, client-id=*'), {
     user: 'CN=alice,O=shop',
     'client-id': null
   })
-  assert.throws(() => parseQuotaEntity('group=a'), { status: 400 })
+  assert.throws(() => parseQuotaEntity('group=a'), { code: 'USAGE' })
 })

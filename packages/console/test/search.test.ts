@@ -2,12 +2,10 @@
 import assert from 'node:assert/strict'
 import { isUtf8 } from 'node:buffer'
 import { after, before, test } from 'node:test'
+import { compileFilter, isPlainText, readRecords, searchHint } from '@odradek/operations'
 import { clientsOf } from '@odradek/server/console'
 import { startConsole } from '@odradek/testkit/console'
 import { type EmbeddedKafka, Kafka, startKafka } from 'odradek'
-import { compileFilter, searchHint } from '../src/records/filter.ts'
-import { isPlainText } from '../src/records/guesses.ts'
-import { readRecords } from '../src/records/records.ts'
 
 let kafka: EmbeddedKafka
 let client: Kafka

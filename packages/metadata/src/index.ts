@@ -11,7 +11,6 @@ export { listableConfigResourceTypes, listConfigResources } from './controller/c
 export type { ControllerApi, ControllerRequest, ControllerResponse } from './controller/controller-api.ts'
 export { isExpired, type Requester, type Signed, tokenOwner, tokenSecret } from './controller/delegation-tokens.ts'
 export { encodeLogEnds, LOG_END_PENDING, type LogEnd } from './controller/log-ends.ts'
-export { type PlacementRequest, placeReplicas, type UsableBroker } from './controller/placement.ts'
 export { encodeUsedDirectories } from './controller/used-directories.ts'
 export type { ForwardedClient } from './controller-port.ts'
 export { isNotController } from './controller-port.ts'

@@ -1,7 +1,7 @@
 // Examines data directories of Odradek or Apache Kafka without changing them: whether the last process stopped cleanly, whether every
 // segment is intact, and whether there is free space. The node may be running.
 import { OdradekError } from '@odradek/base'
-import { type Checkup, counted, createFinding, type Finding, isLow, sizeText } from '@odradek/console/checkup'
+import { type Checkup, counted, createFinding, type Finding, isLow, sizeText } from '@odradek/operations/checkup'
 import {
   findDamage,
   META_PROPERTIES,

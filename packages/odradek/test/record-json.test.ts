@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { createJsonReader as createReader } from '@odradek/console/record-json'
+import { createJsonReader as createReader } from '@odradek/operations/record-json'
 import { parseTime } from '../src/commands/support/positions.ts'
 
 const createJsonReader = (tell: (message: string) => void) => createReader(tell, parseTime)

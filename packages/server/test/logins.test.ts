@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { setMaxListeners } from 'node:events'
 import { test } from 'node:test'
-import type { Clients } from '@odradek/console'
+import type { Clients } from '@odradek/operations'
 import { startKafka } from 'odradek'
 import { Logins } from '../src/console/logins.ts'
 

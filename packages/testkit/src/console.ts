@@ -1,7 +1,8 @@
 // A console in this process, for a browser without scripts.
 
 import type { Admin, Kafka } from '@odradek/client'
-import { type Clients, Console } from '@odradek/console'
+import { Console } from '@odradek/console'
+import type { Clients } from '@odradek/operations'
 import { clientsOf, createConsoleServer, listenForConsole } from '@odradek/server/console'
 
 export const serveConsole = (shown: Console, port = 0) =>

@@ -262,7 +262,7 @@ async function proposeAssignment(
       'Not all brokers have rack information. Add --disable-rack-aware in command line to make replica assignment without rack information.',
       'org.apache.kafka.server.common.AdminOperationException'
     )
-  const [{ placeReplicas }, { randomInt }] = await Promise.all([import('@odradek/metadata'), import('node:crypto')])
+  const [{ placeReplicas }, { randomInt }] = await Promise.all([import('@odradek/placement'), import('node:crypto')])
   return [...topics.values()].flatMap(({ name: topic, partitions }) => {
     const replicationFactor = partitions[0]?.replicas.length ?? 0
     const placed = placeReplicas({
@@ -271,7 +271,7 @@ async function proposeAssignment(
       brokers: usable,
       randomBelow: randomInt
     })
-    if ('error' in placed) throw new ToolError(placed.error.errorMessage ?? '')
+    if ('problem' in placed) throw new ToolError(placed.problem)
     return placed.replicas.map((replicas, partition) => ({ topic, partition, replicas }))
   })
 }

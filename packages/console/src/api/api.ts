@@ -1,21 +1,51 @@
 // The HTTP interface: JSON in and out, and events for new records. `openApi` describes it from the same table.
 import type { OdradekError } from '@odradek/base'
-import { examineCluster, examineGroup } from '../checkup/checkup.ts'
-import { createAcl, deleteAcl, parseAcl, readAccess, removeUser, setPassword, setQuota } from '../cluster/access.ts'
-import { planReset, reset, sendCopy, sendRecord } from '../cluster/actions.ts'
-import { readBroker, readCluster } from '../cluster/cluster.ts'
-import { replay, replayAll, skipRecord } from '../cluster/dead-letters.ts'
-import { describeGroup, firstCause, groupPartitions } from '../cluster/groups.ts'
-import { readSeries } from '../cluster/history.ts'
-import { listReassignments } from '../cluster/reassignments.ts'
-import { readRebalances } from '../cluster/rebalances.ts'
-import { changeSetting, deleteTopic, emptyTopic, growTopic, lossBySetting } from '../cluster/topic-changes.ts'
-import { createTopic, listReaders, listTopics, readTopic } from '../cluster/topics.ts'
-import { abortHanging, abortTransaction, listProducers, listTransactions } from '../cluster/transactions.ts'
-import { HttpError, readHeader, wholeNumber } from '../http.ts'
-import { type LiveEvent, liveRecords } from '../records/live.ts'
-import { readRecords } from '../records/records.ts'
-import { exportRecords, importRecords } from '../records/transfer.ts'
+import {
+  abortHanging,
+  abortTransaction,
+  changeSetting,
+  createAcl,
+  createTopic,
+  deleteAcl,
+  deleteTopic,
+  describeGroup,
+  emptyTopic,
+  examineCluster,
+  examineGroup,
+  exportRecords,
+  firstCause,
+  groupPartitions,
+  growTopic,
+  importRecords,
+  type LiveEvent,
+  listProducers,
+  listReaders,
+  listReassignments,
+  listTopics,
+  listTransactions,
+  liveRecords,
+  lossBySetting,
+  parseAcl,
+  planReset,
+  readAccess,
+  readBroker,
+  readCluster,
+  readRebalances,
+  readRecords,
+  readSeries,
+  readTopic,
+  removeUser,
+  replay,
+  replayAll,
+  reset,
+  sendCopy,
+  sendRecord,
+  setPassword,
+  setQuota,
+  skipRecord,
+  wholeNumber
+} from '@odradek/operations'
+import { HttpError, readHeader } from '../http.ts'
 import type { Call } from '../router.ts'
 import { type Fields, type Operation, openApi } from './openapi.ts'
 import {

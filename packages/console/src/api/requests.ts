@@ -1,8 +1,6 @@
 // Reads the parameters and fields of requests, for the pages and the HTTP interface.
-import { parseStartPosition, type RecordToSend } from '../cluster/actions.ts'
-import type { Skip } from '../cluster/dead-letters.ts'
-import { HttpError, readFlag, wholeNumber } from '../http.ts'
-import { readRecord } from '../records/read.ts'
+import { parseStartPosition, type RecordToSend, readRecord, type Skip, wholeNumber } from '@odradek/operations'
+import { HttpError, readFlag } from '../http.ts'
 import type { Call } from '../router.ts'
 import type { Fields } from './openapi.ts'
 

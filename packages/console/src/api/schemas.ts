@@ -1,23 +1,42 @@
 // JSON Schemas of the responses of the HTTP interface. The compiler checks that each has exactly the fields of its type, and the same
 // optional ones. Unknown values are left out of a response, and later releases may add fields.
 import type { AclBinding, ClientQuota, GroupListing, QuorumInfo } from '@odradek/client'
-import type { Checkup } from '../checkup/checkup.ts'
-import type { Finding } from '../checkup/finding.ts'
-import type { Access, User } from '../cluster/access.ts'
-import type { SentRecord } from '../cluster/actions.ts'
-import type { Partition } from '../cluster/clients.ts'
-import type { BrokerRow, BrokerView, ClusterView, LogDirectory } from '../cluster/cluster.ts'
-import type { Replayed } from '../cluster/dead-letters.ts'
-import type { Group, GroupMember, GroupPartition, ResetTarget, Subtopology } from '../cluster/groups.ts'
-import type { Series } from '../cluster/history.ts'
-import type { Reassignment } from '../cluster/reassignments.ts'
-import type { Rebalance, Rebalances } from '../cluster/rebalances.ts'
-import type { Loss } from '../cluster/topic-changes.ts'
-import type { Reader, TopicList, TopicPartitionRow, TopicRow, TopicView } from '../cluster/topics.ts'
-import type { ProducerRow, TransactionList, TransactionRow } from '../cluster/transactions.ts'
-import type { Setting } from '../pages/settings-table.ts'
-import type { Content, Decoded, RecordView } from '../records/contents.ts'
-import type { FoundRecords } from '../records/records.ts'
+import type {
+  Access,
+  BrokerRow,
+  BrokerView,
+  Checkup,
+  ClusterView,
+  Content,
+  Decoded,
+  Finding,
+  FoundRecords,
+  Group,
+  GroupMember,
+  GroupPartition,
+  LogDirectory,
+  Loss,
+  Partition,
+  ProducerRow,
+  Reader,
+  Reassignment,
+  Rebalance,
+  Rebalances,
+  RecordView,
+  Replayed,
+  ResetTarget,
+  SentRecord,
+  Series,
+  Setting,
+  Subtopology,
+  TopicList,
+  TopicPartitionRow,
+  TopicRow,
+  TopicView,
+  TransactionList,
+  TransactionRow,
+  User
+} from '@odradek/operations'
 
 export interface Schema {
   readonly [keyword: string]: unknown

@@ -2,6 +2,7 @@
 import type { AclBinding } from '@odradek/client'
 import {
   type Access,
+  type Clients,
   createAcl,
   deleteAcl,
   entityText,
@@ -13,8 +14,7 @@ import {
   resourceTypes,
   setPassword,
   setQuota
-} from '../cluster/access.ts'
-import type { Clients } from '../cluster/clients.ts'
+} from '@odradek/operations'
 import type { Route } from '../router.ts'
 import { type Html, html } from './html.ts'
 import { action, empty, number, type Page, parseForm, type Redirect, risky, table } from './page-parts.ts'

@@ -1,5 +1,5 @@
 // Charts of a day as SVG, rendered on the server, so that the browser needs no script.
-import type { Series } from '../cluster/history.ts'
+import type { Series } from '@odradek/operations'
 import { type Html, html, timeAt } from './html.ts'
 import { byteSize, number, withQuery } from './page-parts.ts'
 

@@ -1,8 +1,14 @@
-import { type Checkup, examineCluster } from '../checkup/checkup.ts'
-import { timeOfLeader } from '../checkup/quorum.ts'
-import { type ClusterView, readBroker, readCluster } from '../cluster/cluster.ts'
-import { busiestTopics, readSeries } from '../cluster/history.ts'
-import type { GroupLag } from '../cluster/lags.ts'
+import {
+  busiestTopics,
+  type Checkup,
+  type ClusterView,
+  examineCluster,
+  type GroupLag,
+  readBroker,
+  readCluster,
+  readSeries,
+  timeOfLeader
+} from '@odradek/operations'
 import { readFlag } from '../http.ts'
 import type { Call, Route } from '../router.ts'
 import { chart, rangeLinks, rounded } from './chart.ts'

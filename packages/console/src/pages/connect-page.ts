@@ -10,7 +10,7 @@ import {
   readConnector,
   saveConnector,
   steerConnector
-} from '../cluster/connect.ts'
+} from '../connect-worker.ts'
 import { HttpError } from '../http.ts'
 import type { Call, Route } from '../router.ts'
 import { type Html, html } from './html.ts'

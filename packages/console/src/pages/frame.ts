@@ -1,5 +1,5 @@
 // The frame of every page: the name of the cluster, the menu, and the way to the page.
-import type { Clients } from '../cluster/clients.ts'
+import type { Clients } from '@odradek/operations'
 import { type Html, html } from './html.ts'
 import type { Page } from './page-parts.ts'
 

@@ -1,8 +1,6 @@
 // The list of groups, those that are most behind first.
-import { describeGroup } from '../cluster/groups.ts'
-import type { GroupLag } from '../cluster/lags.ts'
-import { HttpError, wholeNumber } from '../http.ts'
-import { paginate, sorted } from '../paging.ts'
+import { describeGroup, type GroupLag, paginate, sorted, wholeNumber } from '@odradek/operations'
+import { HttpError } from '../http.ts'
 import type { Call, Route } from '../router.ts'
 import { type Html, html, type Part } from './html.ts'
 import {

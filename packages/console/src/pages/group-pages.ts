@@ -1,13 +1,22 @@
 // One group with its lag and its rebalances.
 
 import { topicPartitionKey } from '@odradek/base'
-import { longWaiting } from '../checkup/groups.ts'
-import { BRIEFLY, type Partition } from '../cluster/clients.ts'
-import { describeGroup, type Group, type GroupPartition, groupPartitions } from '../cluster/groups.ts'
-import { readSeries, type Series } from '../cluster/history.ts'
-import { findObstacles, OBSTACLES_MAX } from '../cluster/obstacles.ts'
-import { type Rebalances, readRebalances } from '../cluster/rebalances.ts'
-import { sumKnown } from '../cluster/topics.ts'
+import {
+  BRIEFLY,
+  describeGroup,
+  findObstacles,
+  type Group,
+  type GroupPartition,
+  groupPartitions,
+  longWaiting,
+  OBSTACLES_MAX,
+  type Partition,
+  type Rebalances,
+  readRebalances,
+  readSeries,
+  type Series,
+  sumKnown
+} from '@odradek/operations'
 import type { Route } from '../router.ts'
 import { chart, rangeLinks } from './chart.ts'
 import { html, type Part } from './html.ts'

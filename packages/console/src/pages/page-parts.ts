@@ -1,6 +1,5 @@
 // Common parts of the pages.
-import { type Finding, namedExamples } from '../checkup/finding.ts'
-import type { Paging } from '../paging.ts'
+import { type Finding, namedExamples, type Paging } from '@odradek/operations'
 import { type Html, html, type Part, timeAt } from './html.ts'
 
 export { timeAt }

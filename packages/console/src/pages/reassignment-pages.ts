@@ -1,8 +1,7 @@
 // Reassignments with their progress, and the plan that balances the cluster.
 import { topicPartitionKey } from '@odradek/base'
-import { type Move, planMoves } from '../cluster/balance.ts'
-import { listReassignments, parseBrokers } from '../cluster/reassignments.ts'
-import { HttpError, wholeNumber } from '../http.ts'
+import { listReassignments, type Move, parseBrokers, planMoves, wholeNumber } from '@odradek/operations'
+import { HttpError } from '../http.ts'
 import type { Call, Route } from '../router.ts'
 import { html } from './html.ts'
 import {

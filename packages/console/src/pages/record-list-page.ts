@@ -1,14 +1,18 @@
 // The records of a topic: the list with its search, and the steps that concern all of them.
+
+import {
+  type FoundRecords,
+  INTERNAL_TOPICS,
+  parseStartPosition,
+  Refusal,
+  readPartitions,
+  readRecords,
+  readRetentions,
+  replayAll,
+  searchHint
+} from '@odradek/operations'
+import { readDeadLetter } from '@odradek/operations/dead-letter'
 import { parseRecordQuery } from '../api/requests.ts'
-import { INTERNAL_TOPICS } from '../checkup/partitions.ts'
-import { parseStartPosition } from '../cluster/actions.ts'
-import { replayAll } from '../cluster/dead-letters.ts'
-import { readPartitions } from '../cluster/partitions.ts'
-import { readRetentions } from '../cluster/topics.ts'
-import { HttpError } from '../http.ts'
-import { readDeadLetter } from '../records/dead-letter.ts'
-import { searchHint } from '../records/filter.ts'
-import { type FoundRecords, readRecords } from '../records/records.ts'
 import type { Call, Route } from '../router.ts'
 import { type Html, html } from './html.ts'
 import {
@@ -47,7 +51,7 @@ async function listPage({ clients, params: { topic }, query, request }: Call): P
     const found = await readRecords(clients, parseRecordQuery(topic, query), request.signal)
     return { title, main: html`${head}${toolbar(topic, query, found)}${list(topic, query, found)}` }
   } catch (error) {
-    if (!(error instanceof HttpError) || error.status !== 400) throw error
+    if (!(error instanceof Refusal) || error.code !== 'USAGE') throw error
     // The form stays, so that the mistake can be corrected in it.
     return { title, main: html`${head}<p class="note error">${error.message}</p>`, status: 400 }
   }

@@ -1,12 +1,20 @@
 // One record, and the forms that send records.
+
+import {
+  type Content,
+  contentBytes,
+  INTERNAL_TOPICS,
+  type RecordToSend,
+  type RecordView,
+  replay,
+  sendCopy,
+  sendRecord,
+  wholeNumber
+} from '@odradek/operations'
+import { readDeadLetter } from '@odradek/operations/dead-letter'
+import { parseExactly } from '@odradek/operations/exact-json'
 import { recordAt } from '../api/requests.ts'
-import { INTERNAL_TOPICS } from '../checkup/partitions.ts'
-import { contentBytes, type RecordToSend, sendCopy, sendRecord } from '../cluster/actions.ts'
-import { replay } from '../cluster/dead-letters.ts'
-import { parseExactly } from '../exact-json.ts'
-import { HttpError, wholeNumber } from '../http.ts'
-import type { Content, RecordView } from '../records/contents.ts'
-import { readDeadLetter } from '../records/dead-letter.ts'
+import { HttpError } from '../http.ts'
 import type { Route } from '../router.ts'
 import { type Html, html } from './html.ts'
 import { action, address, counted, type Page, parseForm, type Redirect, table, timeAt } from './page-parts.ts'

@@ -1,7 +1,8 @@
 // One line of the list of records. The browser uses this file too, for records that arrive live.
-import { fieldsAt, parseExactly, parsePath } from '../exact-json.ts'
-import type { Content, RecordView } from '../records/contents.ts'
-import { readDeadLetter } from '../records/dead-letter.ts'
+
+import type { Content, RecordView } from '@odradek/operations'
+import { readDeadLetter } from '@odradek/operations/dead-letter'
+import { fieldsAt, parseExactly, parsePath } from '@odradek/operations/exact-json'
 import { type Html, html, type Part, timeAt } from './html.ts'
 
 export interface RowOptions {

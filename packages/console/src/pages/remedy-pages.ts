@@ -1,12 +1,18 @@
 // Why a group is behind, and the steps that get it going: skip a record, abort a transaction, reset offsets.
 import { topicPartitionKey } from '@odradek/base'
+import {
+  describeGroup,
+  examineGroup,
+  findObstacles,
+  groupPartitions,
+  type Obstacle,
+  planReset,
+  type Reset,
+  reset,
+  skipRecord,
+  wholeNumber
+} from '@odradek/operations'
 import { parseSkip } from '../api/requests.ts'
-import { examineGroup } from '../checkup/checkup.ts'
-import { planReset, type Reset, reset } from '../cluster/actions.ts'
-import { skipRecord } from '../cluster/dead-letters.ts'
-import { describeGroup, groupPartitions } from '../cluster/groups.ts'
-import { findObstacles, type Obstacle } from '../cluster/obstacles.ts'
-import { wholeNumber } from '../http.ts'
 import type { Call, Route } from '../router.ts'
 import { type Html, html } from './html.ts'
 import {

@@ -1,8 +1,7 @@
 // The pages about the subjects of a schema registry.
-import type { Clients, SchemaSource, SchemaVersion } from '../cluster/clients.ts'
+import { type Clients, differenceLines, type SchemaSource, type SchemaVersion, schemaLines } from '@odradek/operations'
 import { HttpError } from '../http.ts'
 import type { Call, Route } from '../router.ts'
-import { differenceLines, schemaLines } from '../schema-difference.ts'
 import { type Html, html } from './html.ts'
 import { address, counted, type Page, pager, searchForm, table, tiles } from './page-parts.ts'
 

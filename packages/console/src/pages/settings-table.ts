@@ -1,12 +1,9 @@
 // The settings of a topic or a broker with their value, source and meaning.
+
 import type { ConfigEntry } from '@odradek/client'
+import type { Setting } from '@odradek/operations'
 import { type Html, html, type Part } from './html.ts'
 import { byteSize, duration, table } from './page-parts.ts'
-
-export interface Setting extends Pick<ConfigEntry, 'name' | 'value' | 'source' | 'isSensitive' | 'documentation'> {
-  /** The value without a setting of the topic or broker itself; undefined when the broker does not report it. */
-  readonly defaultValue: string | undefined
-}
 
 const sources: Readonly<Partial<Record<ConfigEntry['source'], string>>> = {
   DYNAMIC_TOPIC_CONFIG: 'this topic',
@@ -14,16 +11,6 @@ const sources: Readonly<Partial<Record<ConfigEntry['source'], string>>> = {
   DYNAMIC_DEFAULT_BROKER_CONFIG: 'all brokers',
   STATIC_BROKER_CONFIG: "broker's file"
 }
-
-/** Sorted by name. */
-export const toSettings = (entries: Iterable<ConfigEntry>): Setting[] =>
-  Array.from(entries, ({ name, value, source, isSensitive, documentation, synonyms }) => {
-    const inherited = synonyms.find((one) => one.source !== 'DYNAMIC_TOPIC_CONFIG')
-    // The broker's setting is named, because it may have another unit.
-    const defaultValue =
-      source === 'DYNAMIC_TOPIC_CONFIG' ? inherited && `${inherited.name}=${inherited.value}` : (value ?? undefined)
-    return { name, value, source, isSensitive, documentation, defaultValue }
-  }).sort((a, b) => (a.name < b.name ? -1 : 1))
 
 /** The topic's own settings and the retention come first. `edit` gives the form of a setting. */
 export function settingsTable(settings: readonly Setting[], edit?: (setting: Setting) => Html): Html {

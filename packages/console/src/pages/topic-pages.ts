@@ -1,26 +1,28 @@
-import { parseTopicQuery } from '../api/requests.ts'
-import { readSeries, type Series } from '../cluster/history.ts'
 import {
   changeSetting,
+  contentByName,
+  createTopic,
   deleteTopic,
   emptyTopic,
   growTopic,
   guardedContent,
-  lossBySetting
-} from '../cluster/topic-changes.ts'
-import { contentByName, likelyContent } from '../cluster/topic-owners.ts'
-import {
-  createTopic,
+  likelyContent,
   listReaders,
   listTopics,
+  lossBySetting,
+  paginate,
   readRetentions,
+  readSeries,
   readTopic,
+  type Series,
+  type Setting,
   sumKnown,
   type TopicList,
-  type TopicView
-} from '../cluster/topics.ts'
-import { HttpError, wholeNumber } from '../http.ts'
-import { paginate } from '../paging.ts'
+  type TopicView,
+  wholeNumber
+} from '@odradek/operations'
+import { parseTopicQuery } from '../api/requests.ts'
+import { HttpError } from '../http.ts'
 import type { Call, Route } from '../router.ts'
 import { chart, rangeLinks } from './chart.ts'
 import { html, type Part } from './html.ts'
@@ -45,7 +47,7 @@ import {
   table,
   tiles
 } from './page-parts.ts'
-import { retentionText, type Setting, settingsTable } from './settings-table.ts'
+import { retentionText, settingsTable } from './settings-table.ts'
 
 export const topicRoutes: readonly Route<Page | Redirect>[] = [
   {

@@ -1,4 +1,3 @@
-import { parsePosition } from '../api/requests.ts'
 import {
   abortHanging,
   abortTransaction,
@@ -6,7 +5,8 @@ import {
   listTransactions,
   type ProducerRow,
   type TransactionList
-} from '../cluster/transactions.ts'
+} from '@odradek/operations'
+import { parsePosition } from '../api/requests.ts'
 import type { Route } from '../router.ts'
 import { html } from './html.ts'
 import {

@@ -2,6 +2,7 @@
 // In Apache Kafka: the topics of ReplicationControlManager.
 
 import { METADATA_TOPIC, randomUuid, type Uuid, ZERO_UUID } from '@odradek/base'
+import { placeReplicas } from '@odradek/placement'
 import type {
   CreatePartitionsRequest,
   CreatePartitionsResponse,
@@ -26,7 +27,6 @@ import { changedConfigRecords } from './configs.ts'
 import { type ControllerOutcome, type ControllerState, MAX_RECORDS_PER_OPERATION } from './controller-state.ts'
 import { internalDeletionProblem, internalPartitionsProblem } from './internal-topics.ts'
 import { defaultDirectory } from './leadership.ts'
-import { placeReplicas } from './placement.ts'
 
 type NewTopic = CreateTopicsRequest['topics'][number]
 type TopicResult = CreateTopicsResponse['topics'][number]
@@ -247,7 +247,7 @@ function placePartitions(
     brokers,
     randomBelow: (bound) => state.randomBelow(bound)
   })
-  if ('error' in placement) return placement.error
+  if ('problem' in placement) return apiError('INVALID_REPLICATION_FACTOR', placement.problem)
   const placed: PartitionRegistration[] = []
   for (const replicas of placement.replicas) {
     const partition = newPartition(state, replicas)

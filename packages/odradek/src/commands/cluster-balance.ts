@@ -3,7 +3,7 @@
 import { setTimeout } from 'node:timers/promises'
 import { counted } from '@odradek/base'
 import type { Admin } from '@odradek/client'
-import { type Move, planMoves } from '@odradek/console/balance'
+import { type Move, planMoves } from '@odradek/operations/balance'
 import { outputOption, usageError, type Verb } from './support/arguments.ts'
 import { adminSettings, withKafka } from './support/connect.ts'
 import type { CommandIo } from './support/io.ts'

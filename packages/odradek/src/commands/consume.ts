@@ -1,7 +1,7 @@
 // odradek consume: prints records in a given format, as JSON, or as lines of values.
 import { topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord, TopicPartition } from '@odradek/client'
-import { toJson } from '@odradek/console/record-json'
+import { toJson } from '@odradek/operations/record-json'
 import { type Arguments, type CommandSpec, readArguments, usageError } from './support/arguments.ts'
 import { withKafka } from './support/connect.ts'
 import type { CommandIo } from './support/io.ts'

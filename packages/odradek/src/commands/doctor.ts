@@ -1,6 +1,6 @@
 // odradek doctor: the problems of a cluster or a data directory, with advice.
 import { resolve } from 'node:path'
-import type { Checkup, Finding } from '@odradek/console/checkup'
+import type { Checkup, Finding } from '@odradek/operations/checkup'
 import { type Arguments, type CommandSpec, readArguments } from './support/arguments.ts'
 import { adminSettings, withKafka } from './support/connect.ts'
 import type { CommandIo } from './support/io.ts'
@@ -40,7 +40,7 @@ export async function doctor(argv: readonly string[], io: CommandIo): Promise<nu
 
 async function examineTheCluster(args: Arguments, io: CommandIo): Promise<Checkup> {
   const { clientsOf } = await import('@odradek/server/console')
-  const { examineCluster } = await import('@odradek/console/checkup')
+  const { examineCluster } = await import('@odradek/operations/checkup')
   let found: Checkup = { findings: [], unknown: [] }
   await withKafka(args, io, async (kafka, settings) => {
     await kafka.admin(await adminSettings(settings)).describeCluster()
@@ -53,7 +53,7 @@ async function examineTheCluster(args: Arguments, io: CommandIo): Promise<Checku
 async function examineFolders(folders: readonly string[], io: CommandIo): Promise<Checkup> {
   const { nodeDisk } = await import('@odradek/world/node')
   const { examineDirectories } = await import('../examine-directory.ts')
-  const { sizeText } = await import('@odradek/console/checkup')
+  const { sizeText } = await import('@odradek/operations/checkup')
   const STEP = 1024 ** 3
   let bytes = 0
   return await examineDirectories(
@@ -68,7 +68,7 @@ async function examineFolders(folders: readonly string[], io: CommandIo): Promis
 }
 
 async function formatCheckup({ findings, unknown }: Checkup, io: CommandIo): Promise<string> {
-  const { namedExamples } = await import('@odradek/console/checkup')
+  const { namedExamples } = await import('@odradek/operations/checkup')
   const findingLines = (finding: Finding): string[] => namedExamples(finding).map((one) => `  ${one}\n`)
   const isColoured = io.isOutputTerminal && io.env.NO_COLOR === undefined
   const marked = (severity: 'error' | 'warning'): string =>

@@ -1,7 +1,7 @@
 // odradek group: ls, describe, reset, delete.
 import { topicPartitionKey } from '@odradek/base'
 import type { Admin, TopicPartition } from '@odradek/client'
-import { alterOffsets, describeGroup, firstCause, type ResetTarget, resetTargets } from '@odradek/console/groups'
+import { alterOffsets, describeGroup, firstCause, type ResetTarget, resetTargets } from '@odradek/operations/groups'
 import { groupListing } from './group-describe.ts'
 import { type Arguments, outputOption, parsePattern, runVerb, usageError, type Verb } from './support/arguments.ts'
 import { adminSettings, withKafka } from './support/connect.ts'

@@ -2,7 +2,7 @@
 import { counted, OdradekError } from '@odradek/base'
 import { exitCodeOf, OpenRecords, withoutMark } from '@odradek/cli/tool'
 import type { Header, Producer, SendCallback } from '@odradek/client'
-import { createJsonReader, type InputRecord } from '@odradek/console/record-json'
+import { createJsonReader, type InputRecord } from '@odradek/operations/record-json'
 import { type Arguments, type CommandSpec, readArguments, usageError } from './support/arguments.ts'
 import { withKafka } from './support/connect.ts'
 import { inputLines } from './support/input-lines.ts'

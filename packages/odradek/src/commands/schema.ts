@@ -120,7 +120,7 @@ export const verbs: Readonly<Record<string, Verb>> = {
       const older = from === undefined ? (await registry.versions(subject)).at(-2) : parseVersion(from)
       if (older === undefined) throw usageError(`${subject} has only one version`)
       const [old, next] = await Promise.all([older, parseVersion(to)].map((each) => registry.getVersion(subject, each)))
-      const { differenceLines, schemaLines } = await import('@odradek/console/schema-difference')
+      const { differenceLines, schemaLines } = await import('@odradek/operations/schema-difference')
       const lines = differenceLines(schemaLines(old), schemaLines(next)).map(({ mark, text }) => `${mark} ${text}\n`)
       io.out(`--- version ${old.version}, id ${old.id}\n+++ version ${next.version}, id ${next.id}\n${lines.join('')}`)
       return 0

@@ -1,7 +1,7 @@
 // odradek topic: ls, describe, create, add-partitions, delete.
 import { counted, topicPartitionKey } from '@odradek/base'
 import type { TopicPartitionInfo } from '@odradek/client'
-import { readTieredPartitions } from '@odradek/console/tiers'
+import { readTieredPartitions } from '@odradek/operations/tiers'
 import { type Arguments, outputOption, parsePattern, runVerb, usageError, type Verb } from './support/arguments.ts'
 import { adminSettings, withKafka } from './support/connect.ts'
 import type { CommandIo } from './support/io.ts'

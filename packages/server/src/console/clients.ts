@@ -1,7 +1,7 @@
 // The clients that a console or a checkup works with.
 import type { ConsumerOptions, Kafka } from '@odradek/client'
 import { adminConfigDefinitions, consumerConfigDefinitions, producerConfigDefinitions } from '@odradek/config'
-import { Catalog, type Clients, LagWatch } from '@odradek/console'
+import { Catalog, type Clients, LagWatch } from '@odradek/operations'
 import { createNodeWorld } from '@odradek/world/node'
 
 export type Settings = Readonly<Record<string, string>>

@@ -1,5 +1,7 @@
 // The schema registry of a console. Its client and the libraries of the formats are loaded at their first use.
-import type { Clients, Credentials } from '@odradek/console'
+
+import type { Credentials } from '@odradek/console'
+import type { Clients } from '@odradek/operations'
 import type { SchemaRegistryOptions } from '@odradek/schema-registry'
 
 /** Plain data, because a node sends it to the process of its console. */

@@ -2,14 +2,13 @@
 // ended. Without visitors there is no connection, request or timer, unless the console has to take samples for its charts.
 import { Kafka } from '@odradek/client'
 import {
-  type Clients,
   Console,
   type ConsoleOptions,
   type ConsoleRequest,
   type ConsoleResponse,
-  type Credentials,
-  Samples
+  type Credentials
 } from '@odradek/console'
+import { type Clients, Samples } from '@odradek/operations'
 import type { Logger } from '@odradek/world'
 import { clientsOf, ofAdmin, type Settings } from './clients.ts'
 import { Logins } from './logins.ts'

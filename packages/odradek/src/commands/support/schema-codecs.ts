@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import { OdradekError } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
-import type { InputRecord } from '@odradek/console/record-json'
+import type { InputRecord } from '@odradek/operations/record-json'
 import { type Arguments, usageError } from './arguments.ts'
 import type { CommandIo } from './io.ts'
 import { openRegistry, registryOption } from './registry.ts'

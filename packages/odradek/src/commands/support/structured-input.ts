@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import { Readable } from 'node:stream'
 import { closest, counted, OdradekError } from '@odradek/base'
-import type { InputRecord } from '@odradek/console/record-json'
+import type { InputRecord } from '@odradek/operations/record-json'
 
 const ROW_BYTES_MAX = 16 << 20
 const DELIMITERS = [',', ';', '\t', '|']

@@ -1,7 +1,7 @@
 // Connectors, through the REST interface of a Kafka Connect worker of Odradek or of Apache Kafka.
 
-import { HttpError } from '../http.ts'
-import type { Clients } from './clients.ts'
+import type { Clients } from '@odradek/operations'
+import { HttpError } from './http.ts'
 
 export interface ConnectorTask {
   readonly id: number

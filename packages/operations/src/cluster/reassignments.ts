@@ -1,6 +1,6 @@
 // Running reassignments with their progress.
 import { topicPartitionKey } from '@odradek/base'
-import { HttpError } from '../http.ts'
+import { Refusal } from '../refusal.ts'
 import { BRIEFLY, type Clients, type Partition } from './clients.ts'
 
 export interface Reassignment extends Partition {
@@ -41,7 +41,7 @@ export async function listReassignments({ admin }: Clients): Promise<Reassignmen
 /** `1, 2, 3`; the first is the preferred leader. */
 export function parseBrokers(text: string): number[] {
   if (!/^\s*\d{1,9}([\s,]+\d{1,9})*\s*$/.test(text))
-    throw new HttpError(400, `Write the ids of the brokers as 1, 2, 3, not ${text || 'nothing'}`)
+    throw new Refusal('USAGE', `Write the ids of the brokers as 1, 2, 3, not ${text || 'nothing'}`)
   return text
     .trim()
     .split(/[\s,]+/)

@@ -1,7 +1,7 @@
 // Reads the replicas of a cluster, and plans the moves that balance them.
 import { OdradekError, topicPartitionKey } from '@odradek/base'
 import type { Admin } from '@odradek/client'
-import { type Move, planBalance } from './balance-plan.ts'
+import { type Move, planBalance } from '@odradek/placement'
 
 export type { Move }
 

@@ -1,9 +1,9 @@
 // Sends dead letters back to the partition where they failed, and records that a group cannot handle to a dead letter topic.
 import { topicPartitionKey } from '@odradek/base'
-import { HttpError } from '../http.ts'
 import { createViewer, type RecordView } from '../records/contents.ts'
 import { readDeadLetter } from '../records/dead-letter.ts'
 import { readAll, readRecord } from '../records/read.ts'
+import { Refusal } from '../refusal.ts'
 import { copyRecord, type SentRecord, sendRecord } from './actions.ts'
 import type { Clients, Partition } from './clients.ts'
 import { alterOffsets, describeGroup } from './groups.ts'
@@ -17,11 +17,11 @@ export async function replay(
 ): Promise<SentRecord & { readonly topic: string }> {
   const letter = readDeadLetter(record)
   if (letter === undefined)
-    throw new HttpError(400, 'This record is no dead letter: none of its headers names an original topic')
+    throw new Refusal('USAGE', 'This record is no dead letter: none of its headers names an original topic')
   const { topic, partition, originalOffset: offset } = letter
   const unlessEmpty = (error: unknown): RecordView => {
     // A letter without a value would arrive as a tombstone.
-    if (record.value === null || !(error instanceof HttpError)) throw error
+    if (record.value === null || !(error instanceof Refusal)) throw error
     return letter.record
   }
   const sent =
@@ -102,8 +102,8 @@ export async function skipRecord(clients: Clients, skip: Skip, signal: AbortSign
   const { group: groupId, topic, partition, offset, deadLetterTopic } = skip
   const { members, offsets } = await describeGroup(clients.admin, groupId)
   if (members.length > 0)
-    throw new HttpError(
-      409,
+    throw new Refusal(
+      'CONFLICT',
       `Stop the members of ${groupId} first: Kafka moves only the offsets of a group without members`
     )
   const committed = offsets.find((one) => topicPartitionKey(one) === topicPartitionKey(skip))?.offset
@@ -118,12 +118,12 @@ export async function skipRecord(clients: Clients, skip: Skip, signal: AbortSign
       break
     }
   if (record?.offset !== offset)
-    throw new HttpError(
-      409,
+    throw new Refusal(
+      'CONFLICT',
       `Nothing was skipped: offset ${offset} of ${topicPartitionKey(skip)} is not the next record of ${groupId}`
     )
   if (deadLetterTopic !== undefined) {
-    if (deadLetterTopic === topic) throw new HttpError(400, 'The dead letters need a topic of their own')
+    if (deadLetterTopic === topic) throw new Refusal('USAGE', 'The dead letters need a topic of their own')
     await readPartitions(clients.admin, deadLetterTopic).catch(() => createTopic(clients, { name: deadLetterTopic }))
     const facts = {
       'original.topic': topic,

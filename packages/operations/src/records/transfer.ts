@@ -3,7 +3,8 @@ import { OdradekError } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
 import type { Clients } from '../cluster/clients.ts'
 import { noPartition, readPartitions } from '../cluster/partitions.ts'
-import { HttpError, parseTime } from '../http.ts'
+import { Refusal } from '../refusal.ts'
+import { parseTime } from '../typed-values.ts'
 import { type Content, createViewer, type RecordView } from './contents.ts'
 import { createFinder } from './finder.ts'
 import { type LiveQuery, readAll } from './read.ts'
@@ -63,7 +64,7 @@ export async function importRecords(
 ): Promise<number> {
   const { length: count } = await readPartitions(admin, topic)
   const refuse = (message: string): never => {
-    throw new HttpError(400, message.replace(', which is left out', ''))
+    throw new Refusal('USAGE', message.replace(', which is left out', ''))
   }
   const read = createJsonReader(refuse, parseTime)
   const records = lines

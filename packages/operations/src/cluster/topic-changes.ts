@@ -1,8 +1,8 @@
 // Changes of a topic that can lose records. Each can say beforehand how many, and none touches the topics in which the cluster keeps its state.
 import { isInternalTopic, REMOTE_LOG_METADATA_TOPIC, topicPartitionKey } from '@odradek/base'
 import type { ConfigEntry } from '@odradek/client'
-import { HttpError, wholeNumber } from '../http.ts'
-import { parseSettingValue } from '../units.ts'
+import { Refusal } from '../refusal.ts'
+import { parseSettingValue, wholeNumber } from '../typed-values.ts'
 import { BRIEFLY, type Clients } from './clients.ts'
 import { readPartitions, untilShown } from './partitions.ts'
 import { untilPropagated } from './propagation.ts'
@@ -18,7 +18,10 @@ export function guardedContent(topic: string): string | undefined {
 function refuseInternal(topic: string, change: string): void {
   const content = guardedContent(topic)
   if (content !== undefined)
-    throw new HttpError(403, `${topic} holds ${content}, which is lost if it ${change}: the console does not do that`)
+    throw new Refusal(
+      'PROTECTED',
+      `${topic} holds ${content}, which is lost if it ${change}: the console does not do that`
+    )
 }
 
 export async function deleteTopic(clients: Clients, name: string): Promise<void> {
@@ -30,7 +33,7 @@ export async function deleteTopic(clients: Clients, name: string): Promise<void>
 export async function growTopic(clients: Clients, name: string, count: string): Promise<void> {
   refuseInternal(name, 'gets more partitions')
   const totalCount = wholeNumber(count, 'count', { least: 1 })
-  if (totalCount === undefined) throw new HttpError(400, 'Give the new number of partitions as count')
+  if (totalCount === undefined) throw new Refusal('USAGE', 'Give the new number of partitions as count')
   await clients.admin.createPartitions({ [name]: { totalCount } })
   await untilShown(clients, name, (partitions) => partitions >= totalCount)
 }

@@ -6,7 +6,7 @@ import type { Catalog } from './catalog.ts'
 import type { LagWatch } from './lags.ts'
 import type { Samples } from './samples.ts'
 
-/** The clients of the cluster that a console shows. */
+/** The clients of the cluster that operations work on. */
 export interface Clients {
   readonly admin: Admin
   /** Lists all topics with their partitions in one request; it reads no records. */
@@ -44,8 +44,6 @@ export interface Partition {
   readonly topic: string
   readonly partition: number
 }
-
-/** The key of a partition in results of the client. */
 
 /** The options of a call whose result a page can do without. */
 export const BRIEFLY = { timeoutMs: 5000 }

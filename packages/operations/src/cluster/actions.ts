@@ -1,8 +1,9 @@
 // Changes of the cluster, for the pages and the HTTP interface.
 import { murmur2, toPositive } from '@odradek/base'
-import { HttpError, parseTime, withoutSeparators } from '../http.ts'
 import type { Content, RecordView } from '../records/contents.ts'
 import type { StartPosition } from '../records/read.ts'
+import { Refusal } from '../refusal.ts'
+import { parseTime, withoutSeparators } from '../typed-values.ts'
 import type { Clients } from './clients.ts'
 import { alterOffsets, type ResetPosition, type ResetTarget, resetTargets } from './groups.ts'
 import { noPartition, readPartitions } from './partitions.ts'
@@ -68,7 +69,7 @@ export function parseStartPosition(text: string | null): StartPosition {
   if (START.test(given)) return 'oldest'
   const position = numberOrTime(given)
   if (position === undefined)
-    throw new HttpError(400, `From must be newest, oldest, an offset or a time (@2026-11-21T10:00:00Z), not ${given}`)
+    throw new Refusal('USAGE', `From must be newest, oldest, an offset or a time (@2026-11-21T10:00:00Z), not ${given}`)
   return position
 }
 
@@ -76,8 +77,8 @@ function parseResetPosition(text: string): ResetPosition {
   const given = text.trim()
   const position = START.test(given) ? 'start' : END.test(given) ? 'end' : numberOrTime(given)
   if (position === undefined)
-    throw new HttpError(
-      400,
+    throw new Refusal(
+      'USAGE',
       `To must be start, end, an offset or a time (@2026-11-21T10:00:00Z), not ${given || 'nothing'}`
     )
   return position
@@ -87,7 +88,7 @@ function numberOrTime(text: string): { readonly offset: number } | { readonly ti
   if (text.startsWith('@') || /^\d{4}-/.test(text)) return { timestamp: parseTime(text.replace('@', ''), 'A time') }
   const digits = withoutSeparators(text)
   if (!/^\d{1,15}$/.test(digits)) return undefined
-  if (digits === text && text.length > 11) throw new HttpError(400, `${text} looks like a time: write @${text}`)
+  if (digits === text && text.length > 11) throw new Refusal('USAGE', `${text} looks like a time: write @${text}`)
   return { offset: Number(digits) }
 }
 

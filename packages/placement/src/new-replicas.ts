@@ -1,7 +1,6 @@
 // Places the replicas of new partitions: evenly over racks, then evenly over the brokers of a rack, with each partition starting one rack
 // and one broker further. Fenced brokers are used last and never lead. The starting positions are random; everything else follows from
 // them.
-import { type ApiError, apiError } from './api-error.ts'
 
 export interface UsableBroker {
   readonly id: number
@@ -50,12 +49,12 @@ interface Rack {
   readonly fenced: BrokerRing
 }
 
-/** The replicas of each partition, the leader first; an error when the brokers cannot hold them. */
-export function placeReplicas(request: PlacementRequest): { replicas: number[][] } | { error: ApiError } {
+/** The replicas of each partition, the leader first; a problem when the brokers cannot hold them. */
+export function placeReplicas(request: PlacementRequest): { replicas: number[][] } | { problem: string } {
   const { brokers, replicationFactor } = request
   const unfencedCount = brokers.filter((broker) => !broker.fenced).length
   const problem = placementProblem(replicationFactor, brokers.length, unfencedCount)
-  if (problem !== undefined) return { error: apiError('INVALID_REPLICATION_FACTOR', problem) }
+  if (problem !== undefined) return { problem }
   const randomBelow = (bound: number): number => request.randomBelow(bound)
   const racks = groupByRack(brokers, randomBelow)
   const replicas: number[][] = []

@@ -4,11 +4,11 @@ import type { QuorumInfo } from '@odradek/client'
 import { silentFindings, unreachableBrokers } from '../checkup/brokers.ts'
 import { counted, createFinding, type Finding } from '../checkup/finding.ts'
 import { voterFindings } from '../checkup/quorum.ts'
-import { HttpError } from '../http.ts'
-import { type Setting, toSettings } from '../pages/settings-table.ts'
+import { Refusal } from '../refusal.ts'
 import { readClusterMetric } from './broker-metrics.ts'
 import type { Summary, SummaryQuery } from './catalog.ts'
 import { BRIEFLY, type Clients } from './clients.ts'
+import { type Setting, toSettings } from './settings.ts'
 
 export interface BrokerRow {
   readonly id: number
@@ -145,7 +145,7 @@ export interface BrokerView {
 
 export async function readBroker({ admin }: Clients, name: string): Promise<BrokerView> {
   const node = (await admin.describeCluster()).nodes.find(({ id }) => String(id) === name)
-  if (node === undefined) throw new HttpError(404, `There is no running broker ${name}`)
+  if (node === undefined) throw new Refusal('NOT_FOUND', `There is no running broker ${name}`)
   const [directories, described] = await Promise.all([
     admin.describeLogDirs([node.id]),
     admin.describeConfigs([{ type: 'BROKER', name }], { includeDocumentation: true })

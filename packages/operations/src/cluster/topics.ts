@@ -1,13 +1,13 @@
 // Topics in pages, and one topic with its partitions and settings.
 import { topicPartitionKey } from '@odradek/base'
 import type { NewTopic } from '@odradek/client'
-import { type Setting, toSettings } from '../pages/settings-table.ts'
 import { type Paging, paginate, sorted } from '../paging.ts'
 import { readClusterMetric } from './broker-metrics.ts'
 import type { TopicSummary } from './catalog.ts'
 import { BRIEFLY, type Clients, type Partition } from './clients.ts'
 import { listGroupOffsets } from './groups.ts'
 import { readPartitions, untilShown } from './partitions.ts'
+import { type Setting, toSettings } from './settings.ts'
 import { readTieredPartitions } from './tiers.ts'
 
 export interface TopicRow extends TopicSummary {

@@ -3,7 +3,7 @@ import { topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord } from '@odradek/client'
 import type { Clients, Partition } from '../cluster/clients.ts'
 import { noPartition } from '../cluster/partitions.ts'
-import { HttpError } from '../http.ts'
+import { Refusal } from '../refusal.ts'
 import { createViewer, type RecordView } from './contents.ts'
 
 export type StartPosition = 'newest' | 'oldest' | { readonly offset: number } | { readonly timestamp: number }
@@ -45,15 +45,15 @@ export async function readRecord(
       for (const record of await consumer.poll({ timeoutMs: POLL_MS, signal }))
         if (record.offset === at.offset) return await createViewer(at.topic, decoder)(record)
   }
-  throw new HttpError(
-    404,
+  throw new Refusal(
+    'NOT_FOUND',
     `${topicPartitionKey(one)} has no record at offset ${at.offset}: it has offsets ${start} to ${end - 1}, except for compacted ones`
   )
 }
 
 export async function listPartitions(consumer: Consumer, { topic, partition }: { topic: string; partition?: number }) {
   const all = await consumer.partitionsFor(topic)
-  if (all.length === 0) throw new HttpError(404, `There is no topic ${topic}`)
+  if (all.length === 0) throw new Refusal('NOT_FOUND', `There is no topic ${topic}`)
   const found = all.filter((one) => partition === undefined || one.partition === partition)
   if (found.length === 0) throw noPartition({ topic, partition: partition ?? 0 }, all.length)
   return found.map((one) => ({ topic, partition: one.partition, isOnline: one.leader !== undefined }))
@@ -118,8 +118,8 @@ export async function* readRanges(
   for (const { one, start } of open.values()) consumer.seek(one, start)
   for (let idle = 0; open.size > 0; idle++) {
     if (idle === IDLE_POLLS_MAX)
-      throw new HttpError(
-        504,
+      throw new Refusal(
+        'TIMED_OUT',
         `The leader of ${topicPartitionKey([...open.values()][0].one)} sends no records: try again`
       )
     const records: ConsumerRecord[] = []
@@ -143,6 +143,6 @@ export const encodeCursor = (positions: Iterable<readonly [number, number]>): st
 export function parseCursor(after = ''): [partition: number, offset: number][] {
   if (after === '') return []
   if (!/^\d{1,9}:\d{1,15}(,\d{1,9}:\d{1,15})*$/.test(after))
-    throw new HttpError(400, `${after} is not the id of an event or a page`)
+    throw new Refusal('USAGE', `${after} is not the id of an event or a page`)
   return after.split(',').map((text) => text.split(':').map(Number) as [number, number])
 }

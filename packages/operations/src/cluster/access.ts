@@ -1,7 +1,7 @@
 // Access to the cluster: ACLs, users with passwords (SCRAM) and quotas.
 import { isDeepStrictEqual } from 'node:util'
 import type { AclBinding, ClientQuota, QuotaEntity, ScramCredentialInfo } from '@odradek/client'
-import { HttpError } from '../http.ts'
+import { Refusal } from '../refusal.ts'
 import type { Clients } from './clients.ts'
 import { firstCause } from './groups.ts'
 import { untilPropagated } from './propagation.ts'
@@ -20,19 +20,19 @@ export interface Access {
 
 export const resourceTypes = ['TOPIC', 'GROUP', 'CLUSTER', 'TRANSACTIONAL_ID', 'DELEGATION_TOKEN', 'USER'] as const
 export const operations = [
-  ...[
-    'READ',
-    'WRITE',
-    'ALL',
-    'CREATE',
-    'DELETE',
-    'ALTER',
-    'DESCRIBE',
-    'CLUSTER_ACTION',
-    'DESCRIBE_CONFIGS',
-    'ALTER_CONFIGS'
-  ],
-  ...['IDEMPOTENT_WRITE', 'CREATE_TOKENS', 'DESCRIBE_TOKENS']
+  'READ',
+  'WRITE',
+  'ALL',
+  'CREATE',
+  'DELETE',
+  'ALTER',
+  'DESCRIBE',
+  'CLUSTER_ACTION',
+  'DESCRIBE_CONFIGS',
+  'ALTER_CONFIGS',
+  'IDEMPOTENT_WRITE',
+  'CREATE_TOKENS',
+  'DESCRIBE_TOKENS'
 ]
 export const quotaNames = [
   'producer_byte_rate',
@@ -73,10 +73,10 @@ function describeError(error: unknown): string {
 export function parseAcl(field: (name: string) => string): Required<AclBinding> {
   const principal = field('principal')
   if (!/^\w+:./.test(principal))
-    throw new HttpError(400, `A principal is written User:alice, not ${principal || 'empty'}`)
+    throw new Refusal('USAGE', `A principal is written User:alice, not ${principal || 'empty'}`)
   const resourceType = (field('resourceType') || 'TOPIC') as AclBinding['resourceType']
   const resourceName = field('resourceName') || (resourceType === 'CLUSTER' ? 'kafka-cluster' : '')
-  if (resourceName === '') throw new HttpError(400, 'The ACL names no resource: * stands for all')
+  if (resourceName === '') throw new Refusal('USAGE', 'The ACL names no resource: * stands for all')
   return {
     principal,
     host: field('host') || '*',
@@ -109,8 +109,8 @@ async function countCredentials({ admin }: Clients, user: string): Promise<numbe
 
 export async function setPassword(clients: Clients, user: string, password: string): Promise<void> {
   const { admin } = clients
-  if (user === '') throw new HttpError(400, 'The user has no name')
-  if (password === '') throw new HttpError(400, 'The password is empty')
+  if (user === '') throw new Refusal('USAGE', 'The user has no name')
+  if (password === '') throw new Refusal('USAGE', 'The password is empty')
   const mechanisms = ['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const
   for (const mechanism of mechanisms) await admin.alterUserScramCredentials([{ user, mechanism, upsert: { password } }])
   await untilPropagated(clients, async () => (await countCredentials(clients, user)) >= mechanisms.length)
@@ -132,8 +132,8 @@ export function parseQuotaEntity(text: string): QuotaEntity {
   for (const part of parts) {
     const [, type, name] = part ?? []
     if (!entityTypes.includes(type as (typeof entityTypes)[number]))
-      throw new HttpError(
-        400,
+      throw new Refusal(
+        'USAGE',
         `A quota is for user=NAME, client-id=NAME, both with a comma, or ip=ADDRESS, not ${text || 'nobody'}`
       )
     entity[type] = name === '*' ? null : name
@@ -152,7 +152,7 @@ export async function setQuota(
   { entity, name, value }: { entity: string; name: string; value: string }
 ): Promise<void> {
   const limit = value.trim() === '' ? null : Number(value)
-  if (limit !== null && !(limit > 0)) throw new HttpError(400, `A quota is a number above 0, not ${value}`)
+  if (limit !== null && !(limit > 0)) throw new Refusal('USAGE', `A quota is a number above 0, not ${value}`)
   const parsed = parseQuotaEntity(entity)
   await clients.admin.alterClientQuotas([{ entity: parsed, ops: { [name]: limit } }])
   await untilPropagated(clients, async () => {

@@ -1,7 +1,8 @@
 // The search of records: plain text, or conditions such as `key = o-1 and value.total > 3 or header.source = web`. Text in quotes is always text.
 import type { ConsumerRecord } from '@odradek/client'
 import { fieldsAt, isExactNumber, parseExactly, parsePath } from '../exact-json.ts'
-import { HttpError, parseTime, withoutSeparators } from '../http.ts'
+import { Refusal } from '../refusal.ts'
+import { parseTime, withoutSeparators } from '../typed-values.ts'
 
 type AnyRecord = Pick<
   ConsumerRecord<unknown, unknown>,
@@ -28,7 +29,7 @@ const SEARCH_LENGTH_MAX = 4096
 export function compileFilter(search: string | undefined): Test {
   if (search === undefined || search.trim() === '') return () => true
   if (search.length > SEARCH_LENGTH_MAX)
-    throw new HttpError(400, `A search has at most ${SEARCH_LENGTH_MAX} characters`)
+    throw new Refusal('USAGE', `A search has at most ${SEARCH_LENGTH_MAX} characters`)
   const [, quoted] = /^"(.*)"$/.exec(search) ?? []
   if (quoted !== undefined) return textFilter(quoted)
   if (!CONDITION.test(search.trim())) return textFilter(search)
@@ -103,13 +104,13 @@ function textFilter(search: string): Test {
 function compileCondition(text: string, parse: Parse): Test {
   const [, field, operator, given] = CONDITION.exec(text) ?? []
   if (field === undefined)
-    throw new HttpError(
-      400,
+    throw new Refusal(
+      'USAGE',
       `"${text}" is not a condition such as value.total > 3. Put a value that contains "and" or "or" in quotes`
     )
   const wrong = WRONG_OPERATOR.exec(text)?.[3]
   if (wrong !== undefined)
-    throw new HttpError(400, `${wrong} is not a comparison: use =, !=, <, <=, >, >=, ~ (contains) or !~`)
+    throw new Refusal('USAGE', `${wrong} is not a comparison: use =, !=, <, <=, >, >=, ~ (contains) or !~`)
   const wanted = wantedValue(field, /^(["'])(.*)\1$/s.exec(given)?.[2] ?? given)
   const read = fieldReader(field, parse)
   // A missing field therefore differs from every value.

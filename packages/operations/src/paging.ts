@@ -1,5 +1,5 @@
 // Cuts long lists into pages.
-import { HttpError } from './http.ts'
+import { Refusal } from './refusal.ts'
 
 export interface Paging {
   /** The number of items on all pages. */
@@ -25,7 +25,7 @@ export function sorted<T>(
 ): T[] {
   const name = sort.replace(/^-/, '')
   if (!Object.hasOwn(columns, name))
-    throw new HttpError(400, `sort must be one of ${Object.keys(columns).join(', ')}, not ${sort}`)
+    throw new Refusal('USAGE', `sort must be one of ${Object.keys(columns).join(', ')}, not ${sort}`)
   const direction = sort.startsWith('-') ? -1 : 1
   return rows.toSorted((one, other) => {
     const [a, b] = [columns[name](one), columns[name](other)]

@@ -1,7 +1,7 @@
 // Transactions of the cluster, open ones first, because they block read_committed consumers.
 import { topicPartitionKey } from '@odradek/base'
 import type { ProducerState } from '@odradek/client'
-import { HttpError } from '../http.ts'
+import { Refusal } from '../refusal.ts'
 import type { Clients, Partition } from './clients.ts'
 import { readPartitions } from './partitions.ts'
 
@@ -68,15 +68,15 @@ export async function abortHanging({ admin }: Clients, at: Partition & { readonl
     .get(topicPartitionKey(one))
     ?.find((each) => each.currentTransactionStartOffset === at.offset)
   if (producer === undefined)
-    throw new HttpError(404, `No open transaction begins at offset ${at.offset} of ${topicPartitionKey(one)}`)
+    throw new Refusal('NOT_FOUND', `No open transaction begins at offset ${at.offset} of ${topicPartitionKey(one)}`)
   const { producerId, producerEpoch, coordinatorEpoch = -1 } = producer
   const ids = (await admin.listTransactions({ producerIds: [producerId] })).map(
     ({ transactionalId }) => transactionalId
   )
   for (const [id, { topicPartitions }] of await admin.describeTransactions(ids))
     if (topicPartitions.some((each) => topicPartitionKey(each) === topicPartitionKey(one)))
-      throw new HttpError(
-        409,
+      throw new Refusal(
+        'CONFLICT',
         `This transaction does not hang: its coordinator knows it as ${id}. Abort it as a whole under Transactions`
       )
   await admin.abortTransaction({ ...one, producerId, producerEpoch, coordinatorEpoch })

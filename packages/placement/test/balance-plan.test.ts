@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng } from '@odradek/base'
-import { type BalancedBroker, type BalancedPartition, planBalance } from '../src/cluster/balance-plan.ts'
+import { type BalancedBroker, type BalancedPartition, planBalance } from '../src/balance-plan.ts'
 
 const brokers = (...ids: number[]): BalancedBroker[] => ids.map((id) => ({ id }))
 const countsOf = (

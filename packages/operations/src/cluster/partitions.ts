@@ -1,6 +1,6 @@
 // The partitions of one topic, always from the cluster: the metadata of a client is minutes old, and lacks the changes of other tools.
 import type { Admin, TopicPartitionInfo } from '@odradek/client'
-import { HttpError } from '../http.ts'
+import { Refusal } from '../refusal.ts'
 import type { Clients, Partition } from './clients.ts'
 import { firstCause } from './groups.ts'
 import { untilPropagated } from './propagation.ts'
@@ -17,12 +17,12 @@ async function describe(admin: Admin, topic: string): Promise<readonly TopicPart
 
 export async function readPartitions(admin: Admin, topic: string): Promise<(TopicPartitionInfo & Partition)[]> {
   const found = topic === '' ? [] : await describe(admin, topic)
-  if (found.length === 0) throw new HttpError(404, `There is no topic ${topic || 'without a name'}`)
+  if (found.length === 0) throw new Refusal('NOT_FOUND', `There is no topic ${topic || 'without a name'}`)
   return found.map((one) => ({ ...one, topic }))
 }
 
-export const noPartition = ({ topic, partition }: Partition, count: number): HttpError =>
-  new HttpError(404, `${topic} has ${count} partition(s), and no partition ${partition}`)
+export const noPartition = ({ topic, partition }: Partition, count: number): Refusal =>
+  new Refusal('NOT_FOUND', `${topic} has ${count} partition(s), and no partition ${partition}`)
 
 /** Waits until the next page will show a change of a topic. */
 export async function untilShown(clients: Clients, topic: string, isShown: (count: number) => boolean): Promise<void> {

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng } from '@odradek/base'
-import { placeReplicas, type UsableBroker } from '../../src/controller/placement.ts'
+import { placeReplicas, type UsableBroker } from '../src/new-replicas.ts'
 
 function place(brokers: readonly UsableBroker[], partitions: number, replicationFactor: number, seed = 1): number[][] {
   const prng = createPrng(seed)
   const placement = placeReplicas({ partitions, replicationFactor, brokers, randomBelow: (bound) => prng.below(bound) })
-  if ('error' in placement) throw new Error(placement.error.errorMessage ?? '')
+  if ('problem' in placement) throw new Error(placement.problem)
   return placement.replicas
 }
 

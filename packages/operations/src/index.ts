@@ -1,0 +1,108 @@
+// What an operator reads and changes in any Kafka cluster, through its clients. Commands and the console share it.
+export { brokerFindings } from './checkup/brokers.ts'
+export { type Checkup, examineCluster, examineGroup } from './checkup/checkup.ts'
+export { type Finding, namedExamples } from './checkup/finding.ts'
+export { longWaiting } from './checkup/groups.ts'
+export { INTERNAL_TOPICS, partitionFindings, replicaFindings } from './checkup/partitions.ts'
+export { timeOfLeader, voterFindings } from './checkup/quorum.ts'
+export {
+  type Access,
+  createAcl,
+  deleteAcl,
+  entityText,
+  operations,
+  parseAcl,
+  parseQuotaEntity,
+  quotaNames,
+  readAccess,
+  removeUser,
+  resourceTypes,
+  setPassword,
+  setQuota,
+  type User
+} from './cluster/access.ts'
+export {
+  contentBytes,
+  parseStartPosition,
+  planReset,
+  type RecordToSend,
+  type Reset,
+  reset,
+  type SentRecord,
+  sendCopy,
+  sendRecord
+} from './cluster/actions.ts'
+export { type Move, planMoves } from './cluster/balance.ts'
+export { Catalog } from './cluster/catalog.ts'
+export { BRIEFLY, type Clients, type Partition, type SchemaSource, type SchemaVersion } from './cluster/clients.ts'
+export {
+  type BrokerRow,
+  type BrokerView,
+  type ClusterView,
+  type LogDirectory,
+  readBroker,
+  readCluster
+} from './cluster/cluster.ts'
+export { type Replayed, replay, replayAll, type Skip, skipRecord } from './cluster/dead-letters.ts'
+export {
+  describeGroup,
+  firstCause,
+  type Group,
+  type GroupMember,
+  type GroupPartition,
+  groupPartitions,
+  type ResetTarget,
+  resetTargets,
+  type Subtopology
+} from './cluster/groups.ts'
+export { busiestTopics, readSeries, type Series } from './cluster/history.ts'
+export { type GroupLag, LagWatch } from './cluster/lags.ts'
+export { findObstacles, OBSTACLES_MAX, type Obstacle } from './cluster/obstacles.ts'
+export { readPartitions } from './cluster/partitions.ts'
+export { listReassignments, parseBrokers, type Reassignment } from './cluster/reassignments.ts'
+export { type Rebalance, type Rebalances, readRebalances } from './cluster/rebalances.ts'
+export { Samples } from './cluster/samples.ts'
+export type { Setting } from './cluster/settings.ts'
+export {
+  changeSetting,
+  deleteTopic,
+  emptyTopic,
+  growTopic,
+  guardedContent,
+  type Loss,
+  lossBySetting
+} from './cluster/topic-changes.ts'
+export { contentByName, likelyContent } from './cluster/topic-owners.ts'
+export {
+  createTopic,
+  listReaders,
+  listTopics,
+  type Reader,
+  readRetentions,
+  readTopic,
+  sumKnown,
+  type TopicList,
+  type TopicPartitionRow,
+  type TopicRow,
+  type TopicView
+} from './cluster/topics.ts'
+export {
+  abortHanging,
+  abortTransaction,
+  listProducers,
+  listTransactions,
+  type ProducerRow,
+  type TransactionList,
+  type TransactionRow
+} from './cluster/transactions.ts'
+export { type Paging, paginate, sorted } from './paging.ts'
+export type { Content, Decoded, Decoder, RecordView } from './records/contents.ts'
+export { compileFilter, searchHint } from './records/filter.ts'
+export { isPlainText } from './records/guesses.ts'
+export { type LiveEvent, liveRecords } from './records/live.ts'
+export { readRecord } from './records/read.ts'
+export { type FoundRecords, readRecords } from './records/records.ts'
+export { exportRecords, importRecords } from './records/transfer.ts'
+export { Refusal, type RefusalCode } from './refusal.ts'
+export { differenceLines, schemaLines } from './schema-difference.ts'
+export { parseSettingValue, wholeNumber } from './typed-values.ts'

@@ -1,0 +1,72 @@
+// Numbers, times and sizes, as the pages print them and as people type them.
+import { Refusal } from './refusal.ts'
+
+/** The pages print 83,340. Other commas stay, because 1,5 may be a fraction. */
+export const withoutSeparators = (text: string): string =>
+  /^[1-9]\d{0,2}(,\d{3})+(\.\d+)?$/.test(text) ? text.replaceAll(',', '') : text
+
+/** A whole number of the query or of a form; `undefined` when there is none. */
+export function wholeNumber(
+  text: string | null | undefined,
+  name: string,
+  { least = 0, most = Number.MAX_SAFE_INTEGER } = {}
+): number | undefined {
+  if (text === null || text === undefined || text.trim() === '') return undefined
+  const digits = withoutSeparators(text.trim())
+  const value = Number(digits)
+  if (!/^\d+$/.test(digits) || value < least || value > most)
+    throw new Refusal(
+      'USAGE',
+      `${name} must be a whole number from ${least}${most === Number.MAX_SAFE_INTEGER ? ' on' : ` to ${most}`}, not ${text}`
+    )
+  return value
+}
+
+const ISO_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)?$/
+
+/** ms since 1970, or ISO 8601, in UTC if it has no zone, because browser and console may be in different zones. */
+export function parseTime(text: string, name: string): number {
+  const given = text.trim().replace(/^(\d{4}-\d\d-\d\d)( |$)/, (_, day, blank) => `${day}T${blank ? '' : '00:00'}`)
+  if (/^\d{12,13}$/.test(given)) return Number(given)
+  const time = ISO_TIME.test(given) ? Date.parse(/(Z|[+-]\d\d:\d\d)$/.test(given) ? given : `${given}Z`) : Number.NaN
+  // JavaScript reads 30 February as a day in March.
+  const day = given.slice(0, 10)
+  if (Number.isNaN(time) || !new Date(day).toISOString().startsWith(day))
+    throw new Refusal('USAGE', `${name} must be a time like 2026-11-21T10:00:00Z or in ms since 1970, not ${text}`)
+  return time
+}
+
+const TIMES: readonly (readonly [RegExp, number])[] = [
+  [/^(ms|milliseconds?)$/i, 1],
+  [/^(s|secs?|seconds?)$/i, 1000],
+  [/^(mins?|minutes?)$/i, 60_000],
+  [/^(h|hours?)$/i, 3_600_000],
+  [/^(d|days?)$/i, 86_400_000],
+  [/^(w|weeks?)$/i, 7 * 86_400_000],
+  [/^(y|years?)$/i, 365 * 86_400_000]
+]
+const SIZES: readonly (readonly [RegExp, number])[] = [
+  [/^(b|bytes?)$/i, 1],
+  ...[...'KMGT'].flatMap((letter, index) => [
+    [new RegExp(`^${letter}iB$`, 'i'), 1024 ** (index + 1)] as const,
+    [new RegExp(`^${letter}B$`, 'i'), 1000 ** (index + 1)] as const
+  ])
+]
+
+/** The value of a setting as Kafka takes it: `7 days` is 604800000. Texts without a number are left to the broker. */
+export function parseSettingValue(name: string, typed: string): string {
+  const unit = /\.(ms|bytes)$/.exec(name)?.[1]
+  const text = typed.trim()
+  if (unit === undefined)
+    return withoutSeparators(text) === text || name.endsWith('.replicas') ? typed : withoutSeparators(text)
+  if (/^no limit$/i.test(text))
+    return name.includes('retention.') && !name.startsWith('delete.') ? '-1' : '9223372036854775807'
+  const [, amount, word] = /^(\d[\d,.]*)\s*([a-z]*)$/i.exec(text) ?? []
+  if (amount === undefined) return typed
+  if (word === '') return withoutSeparators(amount)
+  const factor = (unit === 'ms' ? TIMES : SIZES).find(([pattern]) => pattern.test(word))?.[1]
+  const value = Math.round(Number(withoutSeparators(amount)) * (factor ?? Number.NaN))
+  if (Number.isSafeInteger(value)) return String(value)
+  const example = unit === 'ms' ? 'a time such as 30 minutes, 12 hours or 7 days' : 'a size such as 500 MiB or 2 GB'
+  throw new Refusal('USAGE', `${name} must be ${example}, not ${text}`)
+}
