@@ -168,9 +168,7 @@ export class SimCluster {
     const nodeOf = (id: number, roles: string): SimServer => {
       const listeners = roles
         .split(',')
-        .map((role) =>
-          role === 'broker' ? `PLAINTEXT://${hostOf(id)}:${PORT}` : `CONTROLLER://${hostOf(id)}:${CONTROLLER_PORT}`
-        )
+        .map((role) => (role === 'broker' ? `PLAINTEXT://:${PORT}` : `CONTROLLER://:${CONTROLLER_PORT}`))
       return new SimServer(sim, id, { ...common, 'process.roles': roles, listeners: listeners.join() })
     }
     if (!isCombined) this.controller = nodeOf(CONTROLLER_ID, 'controller')

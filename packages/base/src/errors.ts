@@ -26,5 +26,7 @@ export class DecodeError extends OdradekError {
 
 /** The message of whatever was thrown. */
 export function errorText(error: unknown): string {
+  // Node reports a name whose addresses all fail by an AggregateError without a message.
+  if (error instanceof AggregateError && error.message === '') return error.errors.map(errorText).join(', ')
   return error instanceof Error ? error.message : String(error)
 }

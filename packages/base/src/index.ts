@@ -1,3 +1,4 @@
+export * from './addresses.ts'
 export * from './assert.ts'
 export { BufferPool, UNUSED_MEMORY_MS } from './buffer-pool.ts'
 export * from './crc32c.ts'

@@ -1,6 +1,6 @@
 // Detects a node whose directories belong to another cluster than its controllers, and which would look for a leader forever. A single
 // controller may be the wrong one, so all configured controllers must report another cluster.
-import { OdradekError } from '@odradek/base'
+import { formatAddress, OdradekError } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import type { Peer, PeerAddress } from './quorum-member.ts'
 
@@ -10,8 +10,6 @@ export interface ForeignClusterOptions {
   readonly others: readonly PeerAddress[]
   readonly onForeign: (error: OdradekError) => void
 }
-
-const formatAddress = ({ host, port }: PeerAddress): string => `${host}:${port}`
 
 export class ForeignCluster {
   readonly #options: ForeignClusterOptions

@@ -1,7 +1,7 @@
 // Formats the log directories of a node: an id for each (meta.properties), the first records of the cluster (bootstrap.checkpoint), and the
 // first voters of a dynamic quorum. meta.properties is written last, so that a directory with it is complete. Messages are those of
 // kafka-storage.
-import { isUuid, OdradekError, randomUuid, type Uuid } from '@odradek/base'
+import { isUuid, isWildcard, OdradekError, randomUuid, type Uuid } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import {
   defaultMetadataVersion,
@@ -154,12 +154,13 @@ function initialVoters(world: World, options: FormatOptions): readonly Voter[] |
 
 function standaloneVoter(world: World, config: BrokerConfig): Voter {
   if (!config.isController) throw failed('You can only use --standalone on a controller.')
-  const listener = config.controllerListeners[0]
+  const listener = config.advertisedControllerListeners[0]
   if (listener === undefined) throw failed('No controller listeners found.')
   const directoryId = randomUuid((size) => world.random.bytes(size))
   return voter(config.nodeId, directoryId, {
     name: listener.listenerName,
-    host: listener.host === '' ? 'localhost' : listener.host,
+    // The node records its own address when it first leads.
+    host: isWildcard(listener.host) ? 'localhost' : listener.host,
     port: listener.port
   })
 }

@@ -1,13 +1,11 @@
 // The check at a start that every directory of the node is formatted. An unmounted disk looks like a new one, so only the operator can
 // say which it is. The messages name the format command that is safe for this node: a node of a cluster is never told to found one.
-import { OdradekError } from '@odradek/base'
+import { isLoopback, OdradekError } from '@odradek/base'
 import type { BrokerConfig, HostPort } from '@odradek/config'
 import { METADATA_TOPIC, parsePartitionDirectory, partitionName, readMetaProperties } from '@odradek/storage'
 import type { Disk } from '@odradek/world'
 import { readBootstrapRecords } from './bootstrap.ts'
 import { metadataIsMissing, storageDirectories } from './format.ts'
-
-const LOOPBACK = /^(localhost|127\.\d+\.\d+\.\d+|\[?::1\]?)$/i
 
 /** True when the settings name no other node. `hostname` is the name of this machine. */
 export function isSingleNode(config: BrokerConfig, hostname?: string): boolean {
@@ -17,7 +15,7 @@ export function isSingleNode(config: BrokerConfig, hostname?: string): boolean {
   // No other node can name a listener on port 0.
   const isThisNode = ({ host, port }: HostPort): boolean =>
     listeners.some(
-      (own) => [port, 0].includes(own.port) && (own.host === host || host === hostname || LOOPBACK.test(host))
+      (own) => [port, 0].includes(own.port) && (own.host === host || host === hostname || isLoopback(host))
     )
   return config.quorumBootstrapServers.every(isThisNode)
 }

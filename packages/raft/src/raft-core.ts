@@ -41,6 +41,7 @@ import {
   type MembershipEntry,
   type NodeKey,
   unwrittenMembership,
+  usableEndpoints,
   type Voter,
   type VoterEndpoint,
   voterKey
@@ -392,7 +393,7 @@ export class RaftCore {
       if (epoch > own) this.#unattach(epoch)
       return
     }
-    const leader = { id: leaderId, endpoints: endpoints.length > 0 ? endpoints : endpointsIn(this.#voters, leaderId) }
+    const leader = { id: leaderId, endpoints: usableEndpoints(this.#voters, leaderId, endpoints) }
     if (epoch > own) {
       this.#follow(epoch, leader)
       return

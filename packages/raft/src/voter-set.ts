@@ -1,6 +1,6 @@
 // The voters of the quorum. A voter is identified by its node id and the id of its metadata directory (KIP-853): the same node with a new
 // disk is another voter. Static quorums (controller.quorum.voters) have no directory ids, and there the zero id matches any directory.
-import { OdradekError, type Uuid, ZERO_UUID } from '@odradek/base'
+import { isLocalOnly, OdradekError, type Uuid, ZERO_UUID } from '@odradek/base'
 import type { VotersRecord } from '@odradek/protocol'
 
 export interface VoterEndpoint {
@@ -165,4 +165,15 @@ export function votersToRecord(voters: readonly Voter[]): VotersRecord {
 
 export function endpointsIn(voters: readonly Voter[], id: number): readonly VoterEndpoint[] {
   return voters.find((voter) => voter.id === id)?.endpoints ?? []
+}
+
+/** A leader that announces `localhost` would lead its followers to themselves, so the voters' address comes first. */
+export function usableEndpoints(
+  voters: readonly Voter[],
+  id: number,
+  announced: readonly VoterEndpoint[]
+): readonly VoterEndpoint[] {
+  const known = endpointsIn(voters, id)
+  const isLocal = ({ host }: VoterEndpoint): boolean => isLocalOnly(host)
+  return announced.length === 0 || (announced.every(isLocal) && !known.every(isLocal)) ? known : announced
 }

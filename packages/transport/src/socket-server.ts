@@ -14,6 +14,7 @@ export interface SocketServerOptions {
   readonly listenerName: string
   readonly host: string
   readonly port: number
+  readonly isIpv4Only?: boolean
   /** socket.listen.backlog.size. Default: that of the system. */
   readonly backlog?: number
   /** Default: plain text. */
@@ -67,12 +68,21 @@ export class SocketServer {
 
   static async listen(options: SocketServerOptions): Promise<SocketServer> {
     const server = new SocketServer(options)
-    const { host, port, backlog, tls, threadLimits } = options
+    const { host, port, isIpv4Only, backlog, tls, threadLimits } = options
     const onTlsRefused = (address: string): void => {
       server.counts.refusedTls++
       options.onTlsRefused?.(address)
     }
-    const listening = { host, port, backlog, tls, threadLimits, onTlsRefused, whenOpen: server.#opened.promise }
+    const listening = {
+      host,
+      port,
+      isIpv4Only,
+      backlog,
+      tls,
+      threadLimits,
+      onTlsRefused,
+      whenOpen: server.#opened.promise
+    }
     server.#listener = await options.world.network.listen(listening, (socket) => server.#onAccept(socket))
     return server
   }

@@ -239,6 +239,8 @@ export interface ListenOptions {
   readonly whenOpen?: Promise<void>
   readonly host: string
   readonly port: number
+  /** As in Java, 0.0.0.0 includes IPv6, unless this leaves the port's IPv6 addresses to another listener. */
+  readonly isIpv4Only?: boolean
   readonly backlog?: number
   /** Called for each connection: a new object contains new certificates. `clientAuth` of the first one applies. */
   readonly tls?: () => TlsListenerOptions
@@ -333,7 +335,18 @@ export interface HttpServerOptions {
   readonly renewTls?: (() => Promise<TlsListenerOptions>) | undefined
 }
 
+export interface Machine {
+  /** The name that `hostname` prints. */
+  readonly name: string
+  /** The full name. Undefined unless `name` resolves to an address that other machines can dial. */
+  readonly canonicalName: string | undefined
+  /** The addresses of its interfaces, without loopback and link-local ones. */
+  readonly addresses: readonly string[]
+}
+
 export interface Network {
+  /** A network without other machines has no such method. */
+  machine?(): Promise<Machine>
   /**
    * Undefined unless `part` is a view of a frame that a thread has read. The call also asks for inspections of the next frames of that
    * connection, so a peer cannot cause this work before it is known to have the right.
@@ -341,7 +354,7 @@ export interface Network {
   inspection?(part: Buffer): Inspection | undefined
   /** Rejects when a listener could not work with these options. A network without TLS has no such check. */
   checkTls?(options: TlsListenerOptions): Promise<void>
-  /** `host` '' means all interfaces, and `port` 0 a free port. Rejects with codes such as `EADDRINUSE`. */
+  /** `host` '' or 0.0.0.0 means all interfaces, and `port` 0 a free port. Rejects with codes such as `EADDRINUSE`. */
   listen(options: ListenOptions, onConnection: (socket: Socket) => void): Promise<Listener>
   /**
    * Rejects with a code (`ECONNREFUSED`, `ETIMEDOUT`, `ENOTFOUND`, …); or with a TLS error (see {@link isTlsError}) for a failed handshake

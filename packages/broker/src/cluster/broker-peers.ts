@@ -6,7 +6,7 @@ import type { ClusterView } from './cluster-view.ts'
 export class BrokerPeers {
   readonly #cluster: ClusterView
   readonly #clientId: string
-  readonly #lines = new Map<number, PeerConnection>()
+  readonly #lines = new Map<number, { readonly line: PeerConnection; readonly target: string }>()
 
   constructor(cluster: ClusterView, clientId: string) {
     this.#cluster = cluster
@@ -22,15 +22,17 @@ export class BrokerPeers {
     if (endpoint === undefined) return undefined
     const { host, port } = endpoint
     const existing = this.#lines.get(nodeId)
-    if (existing?.address === `${host}:${port}`) return existing
-    existing?.close()
+    // A broker may return on another machine under its old name, while the connection to the old one looks open.
+    const target = `${host}:${port} ${registration?.incarnationId}`
+    if (existing?.target === target) return existing.line
+    existing?.line.close()
     const line = new PeerConnection({ world, host, port, clientId: this.#clientId, security })
-    this.#lines.set(nodeId, line)
+    this.#lines.set(nodeId, { line, target })
     return line
   }
 
   close(): void {
-    for (const line of this.#lines.values()) line.close()
+    for (const { line } of this.#lines.values()) line.close()
     this.#lines.clear()
   }
 }

@@ -261,7 +261,7 @@ export class BrokerServer implements BrokerContext {
   }
 
   ownEndpoint(context: RequestContext): { host: string; port: number } | undefined {
-    return this.#node.listeners.endpointFor(context)
+    return this.#node.listeners.endpointFor(context, { hasPeers: this.image.brokers.size > 1 })
   }
 
   fetchBytesMax({ owner }: Pick<RequestContext['identity'], 'owner'>): number {

@@ -1,4 +1,6 @@
 // The limits of a node for connections and memory: Kafka's settings, and limits of Odradek where Kafka has none by default.
+
+import { isLoopback } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import type { ConnectionLimits, ListenerLimits } from '@odradek/transport'
 
@@ -21,11 +23,6 @@ const REQUEST_BYTES_MAX = 32 * 1024 ** 2
 const RESPONSE_BYTES_MAX = 128 * 1024 ** 2
 /** An owner that reads nothing leaves the others room for responses of the full size. */
 export const COUNTED_RESPONSE_SHARE = 5 / 8
-
-/** An address of this machine. Its many processes do not share the limit of one address. */
-export function isLoopback(address: string): boolean {
-  return address === '::1' || address.startsWith('127.')
-}
 
 /** `openFilesMax`: the number of files and sockets that the process may open, if it is known. */
 export function connectionLimitsFrom(

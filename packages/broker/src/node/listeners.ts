@@ -1,20 +1,15 @@
 // The sockets of a node: one server for each listener, broker and controller ones, with shared quotas and memory bounds.
-import { OdradekError } from '@odradek/base'
-import type { BrokerConfig, Endpoint } from '@odradek/config'
+import { isLocalOnly, isLoopback, isWildcard, OdradekError } from '@odradek/base'
+import type { BrokerConfig, Endpoint, HostPort } from '@odradek/config'
 import { SecurityProtocol } from '@odradek/protocol'
 import { ConnectionQuotas, type FrameHandler, MemoryBudget, SocketServer } from '@odradek/transport'
 import type { World } from '@odradek/world'
 import type { Authentication } from '../authentication/authentication.ts'
 import type { ClientQuotas } from '../quotas/client-quotas.ts'
 import type { RequestFacts } from '../request/request-context.ts'
+import { type DefaultHosts, findDefaultHosts, warnOfUnreachableListeners } from './advertised-hosts.ts'
 import { HandlerSlot } from './handler-slot.ts'
-import {
-  COUNTED_RESPONSE_SHARE,
-  connectionLimitsFrom,
-  isLoopback,
-  requestMemoryFrom,
-  responseMemoryFrom
-} from './limits.ts'
+import { COUNTED_RESPONSE_SHARE, connectionLimitsFrom, requestMemoryFrom, responseMemoryFrom } from './limits.ts'
 
 export interface ListenersOptions {
   readonly authentication: Authentication
@@ -42,6 +37,7 @@ const LOGGER = 'kafka.network.SocketServer'
 export class Listeners {
   readonly #options: ListenersOptions
   readonly #config: BrokerConfig
+  readonly #defaultHosts: DefaultHosts
   readonly #servers = new Map<string, SocketServer>()
   /** The controller's listeners have limits of their own, so that clients of the broker cannot shut it out. */
   readonly #quotas: { readonly broker: ConnectionQuotas; readonly controller: ConnectionQuotas }
@@ -57,10 +53,11 @@ export class Listeners {
   /** `max.connections.per.ip.overrides` may name hosts; connections come from addresses. */
   #perIpOverrides: ReadonlyMap<string, number> = new Map()
 
-  private constructor(options: ListenersOptions) {
+  private constructor(options: ListenersOptions, defaultHosts: DefaultHosts) {
     const { config, quotas, memoryBytes, openFilesMax } = options
     this.#options = options
     this.#config = config
+    this.#defaultHosts = defaultHosts
     const newQuotas = () =>
       new ConnectionQuotas(() => ({
         ...connectionLimitsFrom(config, openFilesMax),
@@ -83,7 +80,7 @@ export class Listeners {
 
   /** Binds all listeners; requests are read after `open`. */
   static async bind(options: ListenersOptions): Promise<Listeners> {
-    const listeners = new Listeners(options)
+    const listeners = new Listeners(options, await findDefaultHosts(options.world.network, options.config))
     await listeners.#resolveOverrides()
     for (const endpoint of options.config.listeners) {
       try {
@@ -93,6 +90,7 @@ export class Listeners {
         throw error
       }
     }
+    void warnOfUnreachableListeners(options.world, options.config)
     return listeners
   }
 
@@ -126,6 +124,8 @@ export class Listeners {
         listenerName,
         host,
         port,
+        isIpv4Only:
+          host === '0.0.0.0' && config.listeners.some((other) => other.port === port && other.host.includes(':')),
         // Kafka's default of 50 is too small for a single accept loop, so only an explicit value applies.
         backlog: config.isSet('socket.listen.backlog.size') ? config.get('socket.listen.backlog.size') : undefined,
         handler: this.#handlers[isController ? 'controller' : 'broker'],
@@ -249,40 +249,43 @@ export class Listeners {
     await Promise.all(brokers.map(([, server]) => server.close(CLOSE_GRACE_MS)))
   }
 
-  /** The address of this node for a client of the listener; undefined when the listener is not advertised. */
+  /**
+   * The address of this node for a client of the listener; undefined when there is no such listener. Without an
+   * advertised host, clients get the address that they have dialled, unless other nodes tell them another.
+   */
   endpointFor(
-    context: Pick<RequestFacts, 'listenerName' | 'localAddress'>
-  ): { host: string; port: number } | undefined {
-    const { listenerName, localAddress } = context
+    { listenerName, localAddress }: Pick<RequestFacts, 'listenerName' | 'localAddress'>,
+    { hasPeers }: { readonly hasPeers: boolean }
+  ): HostPort | undefined {
     const server = this.#servers.get(listenerName)
     if (server === undefined) return undefined
-    const isNamed = (endpoint: Endpoint): boolean => endpoint.listenerName === listenerName
-    const advertised =
-      this.#config.advertisedListeners.find(isNamed) ??
-      this.#config.advertisedControllerListeners.find(isNamed) ??
-      server
-    return { host: isWildcard(advertised.host) ? localAddress : advertised.host, port: advertised.port || server.port }
+    const host =
+      this.#defaultHosts[this.#config.controllerListenerNames.includes(listenerName) ? 'controller' : 'broker']
+    return this.#advertised(listenerName, server, hasPeers && !isLoopback(host) ? host : localAddress)
   }
 
-  /**
-   * The listeners for the registration of the role. Clients of a listener on every interface get the address that they connected to
-   * instead.
-   */
+  /** The listeners for the registration of the role. */
   registered(role: 'broker' | 'controller'): { name: string; host: string; port: number; securityProtocol: number }[] {
     return this.bound
       .filter(({ isController }) => isController === (role === 'controller'))
-      .map(({ name }) => ({
-        name,
-        securityProtocol: SecurityProtocol[this.#config.securityProtocols.get(name) ?? 'PLAINTEXT'],
-        host: 'localhost',
-        port: 0,
-        ...this.endpointFor({ listenerName: name, localAddress: 'localhost' })
+      .map((bound) => ({
+        name: bound.name,
+        securityProtocol: SecurityProtocol[this.#config.securityProtocols.get(bound.name) ?? 'PLAINTEXT'],
+        ...this.#advertised(bound.name, bound, this.#defaultHosts[role])
       }))
   }
-}
 
-function isWildcard(host: string): boolean {
-  return host === '' || host === '0.0.0.0' || host === '::'
+  #advertised(name: string, bound: HostPort, defaultHost: string): HostPort {
+    const config = this.#config
+    const isNamed = ({ listenerName }: Endpoint): boolean => listenerName === name
+    const { host, port } =
+      config.advertisedListeners.find(isNamed) ?? config.advertisedControllerListeners.find(isNamed) ?? bound
+    if (!isWildcard(host)) return { host, port: port || bound.port }
+    // The voters may name a port that a container's engine forwards.
+    const voter =
+      name === config.controllerListenerNames[0] && config.quorumVoters.find(({ id }) => id === config.nodeId)
+    return { host: defaultHost, port: voter && !isLocalOnly(voter.host) ? voter.port : port || bound.port }
+  }
 }
 
 /** Without TLS, data can be read and changed on the network; without SASL every client has all permissions. */
@@ -292,7 +295,7 @@ function warnIfOpen(
   { securityProtocol }: Endpoint,
   clientAuth?: string
 ): void {
-  if (securityProtocol === 'SASL_SSL' || clientAuth === 'required' || host === 'localhost' || isLoopback(host)) return
+  if (securityProtocol === 'SASL_SSL' || clientAuth === 'required' || isLoopback(host)) return
   const where = isWildcard(host) ? 'every interface' : host
   logger.log(
     'WARN',

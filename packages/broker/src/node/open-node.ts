@@ -107,7 +107,7 @@ export async function openNode(options: NodeOptions, startup: Startup, owner: Lo
       return metadata.image
     },
     callController: (api, request) => metadata.callHere(api, request),
-    ownEndpoint: (request) => listeners.endpointFor(request),
+    ownEndpoint: (request) => listeners.endpointFor(request, { hasPeers: metadata.image.controllers.size > 1 }),
     whenMetadataApplied: () => Promise.resolve()
   }
   await authentication.listeners.whenCurrent()

@@ -1,6 +1,8 @@
 // The addresses of a worker's REST interface, for itself and for other workers.
-import { networkInterfaces } from 'node:os'
+
+import { formatAddress, isWildcard } from '@odradek/base'
 import { ConfigError, list, oneOf, type Settings } from '@odradek/connect'
+import { interfaceAddresses } from '@odradek/world/node'
 import type { Address } from './rest-server.ts'
 import { checkClientAuth, type ListenersSetting } from './rest-tls.ts'
 
@@ -88,22 +90,17 @@ function advertisedProtocol(worker: Settings, byDefault: Listener['protocol']): 
 /** The settings `rest.advertised.*`, otherwise the address of the listener. */
 export function advertisedListener(worker: Settings, listener: Listener): Listener {
   const { protocol, host, port } = listener
-  const isEverywhere = host === '::' || host === '0.0.0.0'
   const advertisedPort = worker['rest.advertised.port']
   return {
     ...listener,
     protocol: advertisedProtocol(worker, protocol),
-    host: worker['rest.advertised.host.name']?.trim() || (isEverywhere ? ownAddress() : host),
+    host:
+      worker['rest.advertised.host.name']?.trim() ||
+      (isWildcard(host) ? (interfaceAddresses().at(0) ?? '127.0.0.1') : host),
     port: advertisedPort === undefined ? port : Number(advertisedPort)
   }
 }
 
 export function listenerUrl({ protocol, host, port }: Listener): string {
-  return `${protocol}://${host.includes(':') ? `[${host}]` : host}:${port}/`
-}
-
-/** The first address that other machines can reach. */
-function ownAddress(): string {
-  const addresses = Object.values(networkInterfaces()).flatMap((found) => found ?? [])
-  return addresses.find(({ family, internal }) => family === 'IPv4' && !internal)?.address ?? '127.0.0.1'
+  return `${protocol}://${formatAddress({ host, port })}/`
 }

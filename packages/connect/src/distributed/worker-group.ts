@@ -1,5 +1,6 @@
 // The group of the workers, with its assignments and leader. The leader distributes the work when members join, leave or request it.
 
+import { formatAddress, splitAddress, withUnusableAddress } from '@odradek/base'
 import type { AdminOptions } from '@odradek/client'
 import { type GroupMember, type GroupRound, openGroupMember } from '@odradek/client/group'
 import type { World } from '@odradek/world'
@@ -151,11 +152,25 @@ export class WorkerGroup {
     return this.#protocols.map((protocol) => ({ name: protocol.name, metadata: encodeWorkerState(protocol, state) }))
   }
 
+  #warnOfAddresses(workers: readonly WorkerState[]): void {
+    // The workers of MirrorMaker have no REST interface.
+    const addresses = workers
+      .filter(({ url }) => url.includes('://'))
+      .map(({ url }) => splitAddress(url.replace(/^\w+:\/\/|\/.*$/g, '')))
+    for (const address of new Set(withUnusableAddress(addresses).map(formatAddress)))
+      this.#options.world.logger.log(
+        'WARN',
+        LOGGER,
+        `Workers on other machines cannot reach the worker that advertises ${address}: set listeners=http://:PORT on each worker, and rest.advertised.host.name to the name of its machine`
+      )
+  }
+
   /** Called on the leader. */
   #assign(round: GroupRound, metadata: ReadonlyMap<string, Buffer>): Map<string, Buffer> {
     const { world, snapshot } = this.#options
     const protocol = protocolNamed(round.protocol)
     const members = new Map([...metadata].map(([member, bytes]) => [member, decodeWorkerState(bytes)]))
+    this.#warnOfAddresses([...members.values()])
     const configs = snapshot()
     const configOffset = Math.max(configs.offset, ...[...members.values()].map((state) => state.configOffset))
     const nothing: Work = new Map()

@@ -4,6 +4,7 @@ import { on } from 'node:events'
 import type { Duplex } from 'node:stream'
 import type { Console, ConsoleRequest, ConsoleResponse } from '@odradek/console'
 import type { Upgrade } from '@odradek/world/http-server'
+import { plainAddress } from '@odradek/world/node'
 import { type WebSocket, WebSocketServer } from 'ws'
 
 type ConsoleHandler = Pick<Console, 'answer'>
@@ -28,7 +29,7 @@ export async function serveSocket(
     headers,
     body: '',
     isSocket: true,
-    address: request.socket.remoteAddress,
+    address: plainAddress(request.socket.remoteAddress),
     signal
   })
   if (typeof response.body === 'string') return refuse(socket, response)

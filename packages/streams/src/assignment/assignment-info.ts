@@ -1,5 +1,5 @@
 // The data that the assigning member sends to the others: AssignmentInfo of the Java library, in its format.
-import { DecodeError, LONG_MAX } from '@odradek/base'
+import { DecodeError, formatAddress, LONG_MAX, splitAddress } from '@odradek/base'
 import type { TopicPartition } from '@odradek/client'
 import type { TaskId } from '../processor/types.ts'
 import { longBytes, readLong } from '../state/bytes.ts'
@@ -109,10 +109,10 @@ function writeHosts(
   byHost: PartitionsByHost,
   writePartition: (partition: TopicPartition) => void
 ): void {
-  writer.list(byHost, ([host, partitions]) => {
-    const colon = host.lastIndexOf(':')
-    writer.text(host.slice(0, colon))
-    writer.int(Number(host.slice(colon + 1)))
+  writer.list(byHost, ([address, partitions]) => {
+    const { host, port } = splitAddress(address)
+    writer.text(host)
+    writer.int(port)
     writer.list(partitions, writePartition)
   })
 }
@@ -179,5 +179,7 @@ export function decodeAssignmentInfo(bytes: Buffer): AssignmentInfo {
 }
 
 function readHosts(reader: Reader, readPartition: () => TopicPartition): PartitionsByHost {
-  return new Map(reader.list(() => [`${reader.text()}:${reader.int()}`, reader.list(readPartition)] as const))
+  return new Map(
+    reader.list(() => [formatAddress({ host: reader.text(), port: reader.int() }), reader.list(readPartition)] as const)
+  )
 }

@@ -1,6 +1,7 @@
 // The membership of a thread in the application's group. Classic: the members assign the tasks, in the format of the Java library
 // (streams-assignor.ts). Streams (KIP-1071): the coordinator assigns them and creates the internal topics.
 
+import { formatAddress, splitAddress } from '@odradek/base'
 import {
   type Consumer,
   type ConsumerOptions,
@@ -161,7 +162,7 @@ class GroupApplication implements StreamsApplication {
 
   onServed(served: readonly ServedPartitions[]): void {
     const byHost = (kind: 'active' | 'standby') =>
-      new Map(served.map((each) => [`${each.endpoint.host}:${each.endpoint.port}`, each[kind]]))
+      new Map(served.map((each) => [formatAddress(each.endpoint), each[kind]]))
     this.#host.onAssignment({ partitionsByHost: byHost('active'), standbyPartitionsByHost: byHost('standby') })
   }
 
@@ -198,7 +199,5 @@ class GroupApplication implements StreamsApplication {
 }
 
 function parseEndpoint(server: string): StreamsEndpoint | undefined {
-  if (server === '') return undefined
-  const colon = server.lastIndexOf(':')
-  return { host: server.slice(0, colon), port: Number(server.slice(colon + 1)) }
+  return server === '' ? undefined : splitAddress(server)
 }

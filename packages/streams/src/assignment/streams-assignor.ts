@@ -1,8 +1,16 @@
 // The assignor of streams applications in the classic group protocol. It uses the format of the Java library, so that instances of both can
 // share one application. The leader of the group also creates the internal topics.
 
-import { DecodeError, topicPartitionKey, type Uuid } from '@odradek/base'
+import {
+  DecodeError,
+  formatAddress,
+  splitAddress,
+  topicPartitionKey,
+  type Uuid,
+  withUnusableAddress
+} from '@odradek/base'
 import type { ConsumerAssignor, TopicPartition } from '@odradek/client'
+
 import type { World } from '@odradek/world'
 import type { TaskId } from '../processor/types.ts'
 import type { ReadOptions } from '../runtime/options.ts'
@@ -89,6 +97,7 @@ export class StreamsAssignor implements ConsumerAssignor {
     const failed = (errorCode: number) => new Map([...members.keys()].map((id) => [id, nothing(errorCode)]))
     if ([...infos.values()].some(({ errorCode }) => errorCode === AssignmentError.SHUTDOWN_REQUESTED))
       return failed(AssignmentError.SHUTDOWN_REQUESTED)
+    this.#warnOfAddresses([...infos.values()])
     const counts = new Map(
       [...partitions].filter(([, list]) => list.length > 0).map(([topic, list]) => [topic, list.length])
     )
@@ -120,6 +129,17 @@ export class StreamsAssignor implements ConsumerAssignor {
         }
       })
     return encodeAssignments(known, await this.#topicPartition(known, plan, partitions), plan)
+  }
+
+  #warnOfAddresses(infos: readonly SubscriptionInfo[]): void {
+    const byInstance = new Map(infos.map(({ processId, userEndPoint }) => [processId, userEndPoint]))
+    const addresses = [...byInstance.values()].filter((text) => text !== undefined).map(splitAddress)
+    for (const address of new Set(withUnusableAddress(addresses).map(formatAddress)))
+      this.#host.world.logger.log(
+        'WARN',
+        'org.apache.kafka.streams.processor.internals.StreamsPartitionAssignor',
+        `Queries from other machines cannot reach the instance at ${address}: set application.server of each instance to its own name and port`
+      )
   }
 
   async #topicPartition(

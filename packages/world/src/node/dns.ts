@@ -1,5 +1,70 @@
+// Names and addresses, by the resolver of the system. Nothing is cached: a node may return with another address.
+import type { LookupAddress } from 'node:dns'
 import { lookup, lookupService } from 'node:dns/promises'
-import { isIPv6 } from 'node:net'
+import { isIPv6, type LookupFunction } from 'node:net'
+import { isIpAddress, isLoopback } from '@odradek/base'
+import type { Machine } from '../ports.ts'
+
+const PASSED_NAMES_MAX = 1000
+
+/** Finds the addresses for the connections of one network. */
+export class Resolver {
+  /** Look-ups share two threads. Retries for the name of a stopped container, which time out, must not take both. */
+  readonly #running = new Map<string, Promise<LookupAddress[]>>()
+  readonly #passes = new Map<string, number>()
+
+  /** Node tries the addresses in turn until one accepts the connection. */
+  readonly lookup: LookupFunction = (host, options, done) => {
+    const running =
+      this.#running.get(host) ?? lookup(host, { ...options, all: true }).finally(() => this.#running.delete(host))
+    this.#running.set(host, running)
+    running.then(
+      (found) => {
+        const first = (this.#passes.get(host) ?? 0) % found.length
+        if (options.all) done(null, [...found.slice(first), ...found.slice(0, first)])
+        else done(null, found[first].address, found[first].family)
+      },
+      (error) => done(error, [])
+    )
+  }
+
+  /**
+   * Returns the function for a connection that got no response: later ones begin with the next address, because a
+   * frozen process still accepts connections. Connections that fail together move on by one address.
+   */
+  watch(host: string): () => void {
+    const passes = this.#passes.get(host) ?? 0
+    return () => {
+      if (isIpAddress(host) || isLoopback(host)) return
+      if (this.#passes.size >= PASSED_NAMES_MAX) this.#passes.clear()
+      this.#passes.set(host, passes + 1)
+    }
+  }
+}
+
+export async function describeMachine(): Promise<Machine> {
+  const name = process.getBuiltinModule('node:os').hostname()
+  const own = interfaceAddresses()
+  const named = (await addresses(name).catch(() => [])).find((address) => !isLoopback(address) && isRoutable(address))
+  const found = named && (await reverseLookup(named))
+  return { name, addresses: own, canonicalName: found && (isIpAddress(found) ? name : found) }
+}
+
+/** The addresses that other machines can dial, IPv4 first. */
+export function interfaceAddresses(): string[] {
+  try {
+    return Object.values(process.getBuiltinModule('node:os').networkInterfaces())
+      .flatMap((found) => found ?? [])
+      .filter(({ internal, address }) => !internal && isRoutable(address))
+      .sort((a, b) => a.family.localeCompare(b.family))
+      .map(({ address }) => address)
+  } catch {
+    // A sandbox such as systemd's may refuse the socket by which interfaces are listed.
+    return []
+  }
+}
+
+const isRoutable = (address: string): boolean => !/^(fe80:|169\.254\.)/i.test(address)
 
 export async function canonicalNames(host: string): Promise<readonly string[]> {
   const addresses = await lookup(host, { all: true })

@@ -6,6 +6,7 @@ import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { HttpHandler, HttpServerOptions, Logger, TlsListenerOptions } from '../ports.ts'
 import type { ConnectionTaker } from './lazy-listener.ts'
+import { plainAddress } from './socket.ts'
 
 /** The handshake of a WebSocket. */
 export interface Upgrade {
@@ -111,7 +112,7 @@ class Connections {
 
   admit(socket: Socket): boolean {
     const { connectionsMax, connectionsPerAddressMax = connectionsMax, singleRequestMs } = this.#limits
-    const { remoteAddress: address = '' } = socket
+    const address = plainAddress(socket.remoteAddress)
     if (singleRequestMs !== undefined && this.#count >= connectionsMax) this.#evict()
     const sockets = this.#byAddress.get(address) ?? new Set()
     if (this.#count >= connectionsMax || sockets.size >= connectionsPerAddressMax) return false
@@ -170,7 +171,14 @@ async function respond(handler: HttpHandler, request: IncomingMessage, response:
   const { signal } = gone
   response.once('close', () => gone.abort())
   const { method = 'GET', url = '/', headers, socket } = request
-  const served = await handler({ method, url, headers, address: socket.remoteAddress, body: readBody(request), signal })
+  const served = await handler({
+    method,
+    url,
+    headers,
+    address: plainAddress(socket.remoteAddress),
+    body: readBody(request),
+    signal
+  })
   const { body = '' } = served
   response.statusCode = served.status
   for (const [name, value] of Object.entries(served.headers ?? {})) response.setHeader(name, value)

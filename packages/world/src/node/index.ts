@@ -77,3 +77,5 @@ export function createNodeWorld(options: NodeWorldOptions = {}): World {
 export function createMemoryDisk(options: MemoryDiskOptions = {}): MemoryDisk {
   return new MemoryDisk({ ...options, now: nodeClock.now })
 }
+export { interfaceAddresses } from './dns.ts'
+export { plainAddress } from './socket.ts'

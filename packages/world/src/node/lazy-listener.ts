@@ -1,6 +1,7 @@
 // A listening socket whose server is loaded at the first connection, so that a port without visitors costs only this socket.
 import { type AddressInfo, createServer, type Socket } from 'node:net'
-import type { Listener } from '../ports.ts'
+import { isWildcard } from '@odradek/base'
+import type { Listener, ListenOptions } from '../ports.ts'
 
 /** A server in this process, or a way to one in another. */
 export interface ConnectionTaker {
@@ -17,6 +18,11 @@ interface Loader {
 
 /** Also the limit for connections that wait for the load. */
 const CONNECTIONS_MAX = 1000
+
+/** Without a host Node binds every interface of both families, or of IPv4 on a machine without IPv6. */
+export function hostToBind({ host, isIpv4Only }: Pick<ListenOptions, 'host' | 'isIpv4Only'>): string | undefined {
+  return isWildcard(host) && !isIpv4Only ? undefined : host
+}
 
 /** Rejects with Node's error, whose code is `EADDRINUSE` or the like. `close` also ends all connections. */
 export async function listenLazily({ host, port }: { host: string; port: number }, loader: Loader): Promise<Listener> {
@@ -35,7 +41,7 @@ export async function listenLazily({ host, port }: { host: string; port: number 
   server.maxConnections = CONNECTIONS_MAX
   // The handler stays, because an accept can fail too.
   await new Promise<void>((resolve, reject) =>
-    server.on('error', reject).listen({ host: host || undefined, port }, resolve)
+    server.on('error', reject).listen({ host: hostToBind({ host }), port }, resolve)
   )
   return {
     host,

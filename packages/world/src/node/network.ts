@@ -2,8 +2,8 @@ import * as net from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import type { ConnectOptions, Listener, ListenOptions, Logger, Network, Socket } from '../ports.ts'
 import { nodeTimers } from './clock.ts'
-import { addresses, canonicalNames } from './dns.ts'
-import { listenLazily } from './lazy-listener.ts'
+import { addresses, canonicalNames, describeMachine, Resolver } from './dns.ts'
+import { hostToBind, listenLazily } from './lazy-listener.ts'
 import { endLocalPacing } from './local-pacing.ts'
 import { adopt, EndTurns, NodeSocket, ReadBuffers, SCRATCH_BYTES, SOCKET_OPTIONS, securedSocket } from './socket.ts'
 import { MovableSocket } from './threads/movable-socket.ts'
@@ -13,14 +13,16 @@ import { type Handshake, secureOnThread, shakeHandsOnThread } from './threads/th
 export function createNodeNetwork(logger: Logger, threadOptions?: NetworkThreadsOptions): Network {
   const threads = threadOptions && new NetworkThreads(threadOptions, logger)
   const scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES)
+  const resolver = new Resolver()
   // The HTTP modules need megabytes, and most processes never use them.
   let http: Promise<Pick<Network, 'request'>> | undefined
   return {
     listen: (options, onConnection) =>
       listen(options, onConnection, { logger, scratch, threads: options.threadLimits && threads }),
     inspection: threads && ((part) => threads.inspection(part)),
-    connect: (options) => connect(options, scratch, options.mayUseThread ? threads : undefined),
+    connect: (options) => connect(options, { scratch, resolver, threads: options.mayUseThread ? threads : undefined }),
     checkTls: async (options) => void (await import('./tls/tls-server.ts')).serverContext(options),
+    machine: describeMachine,
     canonicalNames,
     addresses,
     async serveHttp(options, handler) {
@@ -69,26 +71,23 @@ async function listen(
   })
   return new Promise((resolve, reject) => {
     server.once('error', reject)
-    server.listen(
-      { host: options.host === '' ? undefined : options.host, port: options.port, backlog: options.backlog },
-      () => {
-        server.removeListener('error', reject)
-        // Later errors affect a single accept (no file descriptor left, a closed connection): the listener continues.
-        server.on('error', (error) =>
-          logger.log('ERROR', 'kafka.network.Acceptor', 'Error while accepting connection', error)
-        )
-        const address = server.address() as net.AddressInfo
-        resolve({
-          host: options.host,
-          port: address.port,
-          // close() frees the port immediately; its callback would wait for the open sockets.
-          async close() {
-            server.close()
-            acceptor?.close()
-          }
-        })
-      }
-    )
+    server.listen({ host: hostToBind(options), port: options.port, backlog: options.backlog }, () => {
+      server.removeListener('error', reject)
+      // Later errors affect a single accept (no file descriptor left, a closed connection): the listener continues.
+      server.on('error', (error) =>
+        logger.log('ERROR', 'kafka.network.Acceptor', 'Error while accepting connection', error)
+      )
+      const address = server.address() as net.AddressInfo
+      resolve({
+        host: options.host,
+        port: address.port,
+        // close() frees the port immediately; its callback would wait for the open sockets.
+        async close() {
+          server.close()
+          acceptor?.close()
+        }
+      })
+    })
   })
 }
 
@@ -98,22 +97,31 @@ interface Loaded {
   readonly setBuffers: typeof import('./socket-buffers.ts').setSocketBuffers | undefined
 }
 
-async function connect(options: ConnectOptions, scratch: Buffer, threads: NetworkThreads | undefined): Promise<Socket> {
+interface Shared {
+  readonly scratch: Buffer
+  readonly resolver: Resolver
+  readonly threads: NetworkThreads | undefined
+}
+
+async function connect(options: ConnectOptions, shared: Shared): Promise<Socket> {
   const secure = options.tls === undefined ? undefined : (await import('./tls/tls.ts')).secure
   const setBuffers = options.socketBuffers && (await import('./socket-buffers.ts')).setSocketBuffers
-  return await open(options, { scratch, threads }, { secure, setBuffers })
+  return await open(options, shared, { secure, setBuffers })
 }
 
 function open(
   options: ConnectOptions,
-  { scratch, threads }: { scratch: Buffer; threads: NetworkThreads | undefined },
+  { scratch, resolver, threads }: Shared,
   { secure, setBuffers }: Loaded
 ): Promise<Socket> {
   const { host, port, timeoutMs, tls, socketBuffers } = options
   return new Promise((resolve, reject) => {
     const reads = new ReadBuffers(scratch)
     // With TLS this socket carries encrypted bytes, so it gets no read hook.
-    const socket = net.connect({ ...SOCKET_OPTIONS, host, port, onread: tls === undefined ? reads : undefined })
+    const onread = tls === undefined ? reads : undefined
+    const socket = net.connect({ ...SOCKET_OPTIONS, host, port, lookup: resolver.lookup, onread })
+    const onSilent = resolver.watch(host)
+    socket.once('close', () => socket.bytesRead === 0 && onSilent())
     socket.pause() // The socket stays paused until it has handlers.
     const timer = timeoutMs === undefined ? undefined : nodeTimers.schedule(timeoutMs, onTimeout)
     function onTimeout(): void {

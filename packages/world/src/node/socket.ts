@@ -11,7 +11,14 @@ import { readInto, writeInSlices } from './tls/tls-streams.ts'
 
 /** `write` returns false when more bytes than this are queued. */
 export const HIGH_WATER_MARK = 256 * 1024
-export const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, allowHalfOpen: false, highWaterMark: HIGH_WATER_MARK }
+export const SOCKET_OPTIONS = {
+  noDelay: true,
+  keepAlive: true,
+  // A host that vanishes closes no connection, and the system would wait two hours before it asks.
+  keepAliveInitialDelay: 30_000,
+  allowHalfOpen: false,
+  highWaterMark: HIGH_WATER_MARK
+}
 
 /** The buffer for one read; its content is valid until the next socket reads. */
 export const SCRATCH_BYTES = 64 * 1024
@@ -240,7 +247,7 @@ export class NodeSocket implements Socket {
 }
 
 /** Java shows an IPv4 peer of a dual-stack listener as IPv4, and so do quotas and ACLs by address. */
-function plainAddress(address: string | undefined): string {
+export function plainAddress(address: string | undefined): string {
   if (address === undefined) return ''
   return address.startsWith('::ffff:') && address.includes('.') ? address.slice(7) : address
 }

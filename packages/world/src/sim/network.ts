@@ -2,7 +2,7 @@
 // one-way. TCP keeps data for a broken link and sends it again when the link is repaired; lost data ends the connection and never leaves a
 // gap.
 
-import type { Prng } from '@odradek/base'
+import { isLocalOnly, isLoopback, type Prng } from '@odradek/base'
 import { createDiskError } from '../disk-error.ts'
 import type { ConnectOptions, HttpRequest, HttpResponse, Listener, Network, Socket } from '../ports.ts'
 import { createTlsError } from '../tls-error.ts'
@@ -233,7 +233,9 @@ export class SimNetwork {
   // ---- interface for processes
 
   createPort(process: SimProcess): Network {
+    const { name, address } = process.node.host
     return {
+      machine: async () => ({ name, canonicalName: name, addresses: [address] }),
       listen: (options, onConnection) => this.#listen(process, options, onConnection),
       connect: (options) => new Connector(this, process, options, this.#refusals).start(),
       canonicalNames: (host) => this.#lookup(process, host, ({ aliases, name }) => aliases[0] ?? name),
@@ -246,7 +248,7 @@ export class SimNetwork {
 
   /** The host with that name or address, from the view of `from`. */
   resolve(name: string, from: SimHost): SimHost | undefined {
-    if (name === 'localhost' || name === '127.0.0.1' || name === '::1') return from
+    if (isLocalOnly(name)) return from
     const host = this.#hosts.get(name)
     if (host !== undefined) return host
     for (const each of this.#hosts.values()) if (each.address === name || each.aliases.includes(name)) return each
@@ -258,6 +260,8 @@ export class SimNetwork {
     const names = [...this.#hosts.values()]
       .filter((host) => host.name === name || host.aliases.includes(name))
       .map(what)
+    // A machine knows its own name without a question to the network.
+    if (name === process.node.host.name) return Promise.resolve(names)
     return new Promise((resolve, reject) => {
       process.after(this.drawDelayMs(), 'net.lookup', () =>
         names.length > 0 ? resolve(names) : reject(createDiskError('ENOTFOUND', `lookup of ${name}`))
@@ -288,7 +292,7 @@ export class SimNetwork {
     let { port } = options
     while (port === 0 || (options.port === 0 && host.listeners.has(port))) port = host.nextPort++
     if (host.listeners.has(port)) throw createDiskError('EADDRINUSE', `${host.name}:${port} is in use`)
-    const listener = new SimListener(process, port, onConnection)
+    const listener = new SimListener(process, { host: options.host, port }, onConnection)
     host.listeners.set(port, listener)
     return {
       host: options.host,
@@ -319,12 +323,19 @@ export class SimNetwork {
 export class SimListener {
   readonly process: SimProcess
   readonly port: number
+  /** It refuses the connections of other machines. */
+  readonly isLoopback: boolean
   readonly #onConnection: (socket: Socket) => void
   readonly #waiting: SimSocket[] = []
 
-  constructor(process: SimProcess, port: number, onConnection: (socket: Socket) => void) {
+  constructor(
+    process: SimProcess,
+    { host, port }: { host: string; port: number },
+    onConnection: (socket: Socket) => void
+  ) {
     this.process = process
     this.port = port
+    this.isLoopback = isLoopback(host)
     this.#onConnection = onConnection
   }
 
@@ -400,7 +411,7 @@ class Connector {
     const isRefused = this.#refusals.chance(this.#network.conditions.refuseChance) || target.isRefusing
     const listener = target.listeners.get(this.#options.port)
     const backMs = this.#network.drawDelayMs()
-    if (listener === undefined || isRefused) {
+    if (listener === undefined || isRefused || (listener.isLoopback && target !== this.#process.node.host)) {
       this.#fail(backMs, 'ECONNREFUSED')
       return
     }

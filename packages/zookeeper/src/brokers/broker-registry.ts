@@ -1,10 +1,10 @@
 // One session of a broker in ZooKeeper, and the znodes through which brokers find each other: the id of the cluster, and an ephemeral claim
 // for each broker.id. A lost connection ends the use of a session; the next session replaces its ephemeral znodes.
-import { OdradekError } from '@odradek/base'
+import { formatAddress, OdradekError } from '@odradek/base'
 import type { World } from '@odradek/world'
 import { type Change, CreateFlag, parseServers, ZkError, ZooKeeperClient } from '../client.ts'
 import { inWindows, listChildren, makePath, parseJsonObject, readText, unless } from '../znodes.ts'
-import { formatAddress, type OldSettings } from './old-settings.ts'
+import type { OldSettings } from './old-settings.ts'
 
 export const LOGGER = 'kafka.zk.KafkaZkClient'
 export const MIGRATION_ADVICE =

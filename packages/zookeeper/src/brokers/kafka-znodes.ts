@@ -1,4 +1,6 @@
 // The metadata as the znodes of Kafka 3 show it. Any client of ZooKeeper can read them, so they contain no secrets.
+
+import { formatAddress } from '@odradek/base'
 import { baseName, brokerConfigDefinitions } from '@odradek/config'
 import {
   type BrokerRegistration,
@@ -8,7 +10,6 @@ import {
   type TopicImage
 } from '@odradek/metadata'
 import { SecurityProtocol } from '@odradek/protocol'
-import { formatAddress } from './old-settings.ts'
 
 /** The children of these znodes follow the metadata. */
 export const SHOWN_FOLDERS: readonly string[] = ['/config/topics', '/config/brokers', '/brokers/topics']

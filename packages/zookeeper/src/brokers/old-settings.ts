@@ -1,7 +1,7 @@
 // Turns the settings of a Kafka 3 broker on ZooKeeper into those of a node that is broker and controller. The node gets one more listener,
 // for the metadata quorum, with the host and the security of the listener between brokers.
-import { OdradekError } from '@odradek/base'
-import type { BrokerConfig, ConfigTexts, Endpoint, HostPort } from '@odradek/config'
+import { formatAddress, isLoopback, OdradekError } from '@odradek/base'
+import type { BrokerConfig, ConfigTexts, Endpoint } from '@odradek/config'
 import { parseServers } from '../client.ts'
 
 /** Files of Kafka 3 often use the name CONTROLLER for control.plane.listener.name. */
@@ -31,7 +31,6 @@ export interface Placement {
   readonly peers: readonly string[]
 }
 
-export const formatAddress = ({ host, port }: HostPort): string => `${host.includes(':') ? `[${host}]` : host}:${port}`
 const listed = (endpoints: readonly Endpoint[]): string =>
   endpoints.map((one) => `${one.listenerName}://${formatAddress(one)}`).join(',')
 const invalid = (message: string): OdradekError => new OdradekError('CONFIG_INVALID', message)
@@ -127,7 +126,7 @@ export class OldSettings {
 
   /** A listener without a host is advertised under the name of the machine, unless the cluster meets on the loopback interface. */
   #named(endpoint: Endpoint): Endpoint {
-    const isLocal = parseServers(this.connect).addresses.every(({ host }) => /^(localhost|127\.[\d.]+|::1)$/.test(host))
+    const isLocal = parseServers(this.connect).addresses.every(({ host }) => isLoopback(host))
     return endpoint.host !== '' || isLocal ? endpoint : { ...endpoint, host: this.hostName }
   }
 

@@ -1,0 +1,37 @@
+// Hosts as settings and metadata name them, and whether another machine can use them.
+
+interface Address {
+  readonly host: string
+  readonly port: number
+}
+
+export const isLoopback = (host: string): boolean => /^(localhost|127\.\d+\.\d+\.\d+|\[?(::|(0:){7})1\]?)$/i.test(host)
+
+/** A listener with this host accepts connections on every interface. */
+export const isWildcard = (host: string): boolean => /^[0.:]*$/.test(host)
+
+/** Every machine that dials this host reaches itself. */
+export const isLocalOnly = (host: string): boolean => isLoopback(host) || isWildcard(host)
+
+export const isIpAddress = (host: string): boolean => /^[\d.]+$|:/.test(host)
+
+/** `host:port`, with an IPv6 address in brackets. */
+export const formatAddress = ({ host, port }: Address): string =>
+  `${host.includes(':') && !host.startsWith('[') ? `[${host}]` : host}:${port}`
+
+/** Splits `host:port` and `[::1]:port`. */
+export function splitAddress(address: string): Address {
+  const colon = address.lastIndexOf(':')
+  return { host: address.slice(0, colon).replace(/^\[|\]$/g, ''), port: Number(address.slice(colon + 1)) }
+}
+
+/**
+ * Of members that dial each other, those whose address cannot lead all others to them: an address that two members
+ * have, and a local one beside the name of a machine.
+ */
+export function withUnusableAddress<T extends Address>(members: readonly T[]): T[] {
+  const hasMachines = members.some(({ host }) => !isLocalOnly(host))
+  return [...Map.groupBy(members, formatAddress).values()]
+    .filter((same) => same.length > 1 || (hasMachines && isLocalOnly(same[0].host)))
+    .flat()
+}

@@ -1,0 +1,74 @@
+// The hosts under which a node registers the listeners that have no advertised host, and the warnings for addresses
+// that other nodes cannot use. In Apache Kafka: ListenerInfo.withWildcardHostnamesResolved.
+import { formatAddress, isIpAddress, isLocalOnly, isLoopback, isWildcard } from '@odradek/base'
+import type { BrokerConfig, Endpoint, HostPort } from '@odradek/config'
+import { isSingleNode } from '@odradek/metadata'
+import type { Machine, Network, World } from '@odradek/world'
+
+export type DefaultHosts = Readonly<Record<'broker' | 'controller', string>>
+
+const LOCAL: DefaultHosts = { broker: 'localhost', controller: 'localhost' }
+const LOGGER = 'kafka.server.KafkaRaftServer'
+
+/** Empty for a cluster that meets on the loopback interface. */
+const remoteControllers = (config: BrokerConfig): HostPort[] =>
+  [...config.quorumVoters, ...config.quorumBootstrapServers].filter(({ host }) => !isLocalOnly(host))
+
+export async function findDefaultHosts(network: Network, config: BrokerConfig): Promise<DefaultHosts> {
+  const controllers = remoteControllers(config)
+  const machine = controllers.length === 0 ? undefined : await network.machine?.()
+  if (machine === undefined) return LOCAL
+  // Other nodes are known to use this one, while the name of a container changes when it is created again.
+  const inQuorum = hostInQuorum(config, machine)
+  const otherwise = guessHost(machine, controllers)
+  return {
+    broker: machine.canonicalName ?? inQuorum ?? otherwise,
+    controller: inQuorum ?? machine.canonicalName ?? otherwise
+  }
+}
+
+/** The host by which the settings of the quorum name this machine. */
+function hostInQuorum(config: BrokerConfig, { name, addresses }: Machine): string | undefined {
+  const voter = config.quorumVoters.find(({ id }) => id === config.nodeId)
+  if (voter !== undefined && !isLocalOnly(voter.host)) return voter.host
+  const own = [...addresses, ...config.advertisedListeners.map(({ host }) => host)]
+  const label = (host: string): string => host.toLowerCase().split('.')[0]
+  return remoteControllers(config).find(({ host }) => own.includes(host) || label(host) === label(name))?.host
+}
+
+/** For a machine that does not find itself by its name. A network that has names for the controllers may know it. */
+function guessHost({ name, addresses }: Machine, controllers: readonly HostPort[]): string {
+  const peer = controllers.find(({ host }) => isIpAddress(host))?.host
+  if (peer === undefined && !isLoopback(name)) return name
+  const sharedLength = (address: string): number => [...`${address} `].findIndex((sign, at) => sign !== peer?.[at])
+  return addresses.toSorted((a, b) => sharedLength(b) - sharedLength(a)).at(0) ?? name
+}
+
+/** Only warns, because all nodes may be on this machine, and a name may get its address later. */
+export async function warnOfUnreachableListeners({ network, logger }: World, config: BrokerConfig): Promise<void> {
+  if (remoteControllers(config).length === 0 || isSingleNode(config)) return
+  const names = [config.interBrokerListenerName, config.controllerListenerNames[0]]
+  for (const advertised of [...config.advertisedListeners, ...config.advertisedControllerListeners]) {
+    const bound = config.listeners.find(({ listenerName }) => listenerName === advertised.listenerName)
+    if (bound === undefined || !names.includes(bound.listenerName)) continue
+    const obstacle = await findObstacle(network, { bound, advertised })
+    if (obstacle !== undefined)
+      logger.log('WARN', LOGGER, `Nodes on other machines cannot reach listener ${bound.listenerName}: ${obstacle}`)
+  }
+}
+
+async function findObstacle(
+  network: Network,
+  { bound, advertised }: Record<'bound' | 'advertised', Endpoint>
+): Promise<string | undefined> {
+  const resolve = async (host: string): Promise<readonly string[]> =>
+    isLocalOnly(host) || isIpAddress(host) ? [host] : await network.addresses(host).catch(() => [])
+  const [boundTo = ''] = await resolve(bound.host)
+  if (isLoopback(boundTo))
+    return `it accepts connections only at ${boundTo}. In listeners, write ${bound.listenerName}://:${bound.port}`
+  if (isWildcard(advertised.host)) return undefined
+  const cure = 'In advertised.listeners, name this machine as the other nodes know it'
+  if (isLoopback(advertised.host)) return `it is advertised as ${formatAddress(advertised)}. ${cure}`
+  if ((await resolve(advertised.host)).length > 0) return undefined
+  return `its name ${advertised.host} has no address. ${cure}, unless the name is about to be registered`
+}
