@@ -1,4 +1,6 @@
 export * from './disk-error.ts'
+export * from './folder-names.ts'
+export { type DiskObstacle, isFileInUse, patientDisk } from './patient-disk.ts'
 export * from './ports.ts'
 export * from './tls-error.ts'
 export * from './waiting.ts'

@@ -14,7 +14,7 @@ import { unlinkIfThere } from '../segment/segment-files.ts'
 /** False when some of the old segments no longer exist: the cleaned one is dropped. */
 export async function swapSegments(log: PartitionLog, cleaned: Segment, old: readonly Segment[]): Promise<boolean> {
   let isSwapped = false
-  const release = await cleaned.file.hold()
+  await cleaned.file.create()
   const renamed = Promise.withResolvers<void>()
   cleaned.renaming = renamed.promise
   try {
@@ -39,7 +39,6 @@ export async function swapSegments(log: PartitionLog, cleaned: Segment, old: rea
   } finally {
     cleaned.renaming = undefined
     renamed.resolve()
-    release()
   }
   return isSwapped
 }

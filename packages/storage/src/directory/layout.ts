@@ -2,6 +2,7 @@
 
 import type { Uuid } from '@odradek/base'
 import { writeUuid } from '@odradek/base'
+import { isPortableName, parseFolderName } from '@odradek/world'
 
 export const LOG_SUFFIX = '.log'
 export const INDEX_SUFFIX = '.index'
@@ -42,7 +43,7 @@ export interface TopicPartition {
   readonly partition: number
 }
 
-/** The key of a partition in maps: its folder's name. */
+/** The key of a partition in maps, and the name of its folder where the disk allows that (see `NamedFolders`). */
 export function partitionName(topic: string, partition: number): string {
   return `${topic}-${partition}`
 }
@@ -64,8 +65,8 @@ export type DirectoryKind = 'live' | 'delete' | 'future' | 'stray'
 
 /** Reads `<topic>-<partition>` and `<topic>-<partition>.<32 hex>-delete|future|stray`; undefined for anything else. */
 export function parsePartitionDirectory(name: string): (TopicPartition & { kind: DirectoryKind }) | undefined {
-  const renamed = /^(.+)\.[0-9a-f]{32}-(delete|future|stray)$/.exec(name)
-  const live = /^(.+)-(\d{1,10})$/.exec(renamed ? renamed[1] : name)
+  const renamed = /^\+?(.+)\.[0-9a-f]{32}-(delete|future|stray)$/.exec(name)
+  const live = /^(.+)-(\d{1,10})$/.exec(renamed ? renamed[1] : parseFolderName(name))
   if (live)
     return { topic: live[1], partition: Number(live[2]), kind: renamed ? (renamed[2] as DirectoryKind) : 'live' }
   return undefined
@@ -81,5 +82,6 @@ export function renamedDirectory(
   const bytes = Buffer.alloc(16)
   writeUuid(bytes, 0, unique)
   const suffix = `-${partition}.${bytes.toString('hex')}-${kind}`
-  return topic.slice(0, 255 - suffix.length) + suffix
+  // Windows takes `aux.events` for a device.
+  return (isPortableName(topic + suffix) ? topic : `+${topic}`).slice(0, 255 - suffix.length) + suffix
 }

@@ -4,13 +4,13 @@
 
 import type { Uuid } from '@odradek/base'
 import { BufferPool } from '@odradek/base'
-import { type DiskError, systemMessage, type World } from '@odradek/world'
+import { type DiskError, NamedFolders, patientDisk, systemMessage, type World } from '@odradek/world'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { ReadAhead } from '../log/read-ahead.ts'
 import { TailCache } from '../log/tail-cache.ts'
 import { DelayedJobs } from '../manager/delayed-jobs.ts'
 import type { ProducerMemory } from '../producers/producer-memory.ts'
-import { FilePool } from '../segment/file-pool.ts'
+import { descriptorShortage, FilePool } from '../segment/file-pool.ts'
 import { IndexCache } from '../segment/sparse-index.ts'
 import type { OffsetEntry } from './checkpoints.ts'
 import {
@@ -21,7 +21,6 @@ import {
   writeRecoveryPoints
 } from './directory-files.ts'
 import { CHECKPOINTS, partitionName, type TopicPartition } from './layout.ts'
-import { patientDisk } from './patient-disk.ts'
 import { SharedRun } from './shared-run.ts'
 import { SyncGroup } from './sync-group.ts'
 
@@ -68,7 +67,8 @@ export class StorageNode {
 
   constructor(world: World, limits: Partial<StorageLimits> = {}) {
     const all = { ...defaultStorageLimits, ...limits }
-    this.world = { ...world, disk: patientDisk(world, () => this.files.closeIdle()) }
+    const shortage = descriptorShortage(() => this.files.closeIdle())
+    this.world = { ...world, disk: patientDisk(world.disk, world, shortage) }
     this.files = new FilePool(this.world.disk, all.openFiles)
     this.tail = new TailCache(all.tailCacheBytes)
     this.buffers = new BufferPool(all.readPoolBytes)
@@ -92,6 +92,7 @@ export class LogDirectory {
   readonly path: string
   readonly node: StorageNode
   readonly syncs: SyncGroup
+  readonly folders: NamedFolders
   directoryId: Uuid | undefined
   state: DirectoryState = 'online'
   /** The reason why the directory is offline. */
@@ -127,6 +128,7 @@ export class LogDirectory {
     this.path = path
     this.node = node
     this.directoryId = directoryId
+    this.folders = new NamedFolders(node.world.disk, path)
     this.syncs = new SyncGroup(node.world)
   }
 

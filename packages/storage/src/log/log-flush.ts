@@ -162,7 +162,7 @@ export async function saveLogStart({ files, directory }: PartitionLog): Promise<
 
 /** Written without a sync when the log is made: a crash before the first flush loses a log without records. */
 export async function savePartitionMetadata(log: PartitionLog): Promise<void> {
-  if (log.topicId === undefined) return
+  if (log.topicId === undefined || log.topicId === log.files.topicId) return
   await log.node.world.disk.writeFileAtomic(`${log.path}/${PARTITION_METADATA}`, formatPartitionMetadata(log.topicId), {
     sync: false
   })
@@ -176,7 +176,7 @@ export async function assignTopicId(log: PartitionLog, topicId: Uuid): Promise<v
 }
 
 async function syncPartitionMetadata(log: PartitionLog): Promise<void> {
-  if (log.files.topicId !== log.topicId) await savePartitionMetadata(log)
+  await savePartitionMetadata(log)
   const file = await log.node.world.disk.open(`${log.path}/${PARTITION_METADATA}`, 'write')
   try {
     await synced(log, file.sync())

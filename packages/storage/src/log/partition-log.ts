@@ -363,7 +363,7 @@ export class PartitionLog {
 
   /** Renames the log's folder while the writer pauses. */
   async moveFolder(path: string): Promise<void> {
-    this.#moving = this.node.world.disk.rename(this.path, path).then(() => {
+    this.#moving = this.node.files.rename(this.path, path).then(() => {
       this.path = path
       for (const segment of this.state.segments) segment.file.path = segment.path(path, LOG_SUFFIX)
       this.state.filesMoved()

@@ -4,6 +4,7 @@
 //
 // A tiered log deletes only segments that the remote store has, and keeps its start offset, which the expiry of remote segments moves.
 
+import { isFileInUse } from '@odradek/world'
 import { DELETED_SUFFIX, offsetName, SEGMENT_SUFFIXES, SNAPSHOT_SUFFIX } from '../directory/layout.ts'
 import { isDiskFull } from '../directory/log-directory.ts'
 import type { Segment } from '../segment/segment.ts'
@@ -189,7 +190,7 @@ export async function deleteSegment(
     const path = `${log.path}/${name}`
     if (!(await disk.exists(path))) continue
     try {
-      await disk.rename(path, path + DELETED_SUFFIX)
+      await node.files.rename(path, path + DELETED_SUFFIX)
       renamed.push(path + DELETED_SUFFIX)
     } catch (error) {
       if (!isDiskFull(error)) throw error
@@ -208,6 +209,7 @@ async function removeRenamed(log: PartitionLog, segment: Segment, paths: readonl
     await segment.file.close()
     for (const path of paths) await unlinkIfThere(log.node, path)
   } catch (error) {
-    if (!log.isClosed) log.directory.fail(error, `removal of deleted segments in ${log.path}`)
+    // The next start removes files that another program keeps open.
+    if (!log.isClosed && !isFileInUse(error)) log.directory.fail(error, `removal of deleted segments in ${log.path}`)
   }
 }

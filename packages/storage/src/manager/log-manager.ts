@@ -3,7 +3,7 @@
 // through `openMetadataLog`.
 
 import { atMost, OdradekError, randomUuid, type Uuid } from '@odradek/base'
-import type { World } from '@odradek/world'
+import { isFileInUse, systemErrorCode, type World } from '@odradek/world'
 import type { CleanerStats } from '../cleaner/cleaner.ts'
 import type { DirectoryCheckpoints } from '../directory/directory-files.ts'
 import {
@@ -295,11 +295,12 @@ export class LogManager {
           `Attempting recovery for all logs in ${directory.path} since no clean shutdown file was found`
         )
       }
-      await atMost(this.settings.recoveryConcurrency * 4, names, async (name) => {
-        const folder = parsePartitionDirectory(name)
+      await atMost(this.settings.recoveryConcurrency * 4, names, async (entry) => {
+        const folder = parsePartitionDirectory(entry)
         if (folder === undefined || folder.topic === METADATA_TOPIC || this.#isLoadingStopped) return
         const topicPartition = { topic: folder.topic, partition: folder.partition }
-        const path = `${directory.path}/${name}`
+        const name = partitionName(folder.topic, folder.partition)
+        const path = `${directory.path}/${entry}`
         if (!(await disk.stat(path)).isDirectory) {
           logger.log('WARN', LOGGER, `${path} has the name of a log but is not a folder: it is ignored`)
           return
@@ -363,8 +364,7 @@ export class LogManager {
 
   async #promoteFuture({ directory, path: future, topicPartition, checkpoints }: FoundFuture): Promise<void> {
     const name = partitionName(topicPartition.topic, topicPartition.partition)
-    const path = `${directory.path}/${name}`
-    await this.node.world.disk.rename(future, path)
+    const path = await directory.folders.moveIn(name, (to) => this.node.files.rename(future, to))
     const config = this.#configFor(topicPartition.topic)
     const unknown = { wasCleanlyShutDown: false, recoveryPoint: 0, highWatermark: 0, mayHaveGaps: true }
     const logStartOffset = checkpoints.logStartOffsets.get(name) ?? 0
@@ -418,12 +418,11 @@ export class LogManager {
     const existing = this.#logsByName.get(name)
     if (existing !== undefined) return existing
     const directory = this.#chooseDirectory(options.directory)
-    const path = `${directory.path}/${name}`
     let log: PartitionLog | undefined
     directory.logsInMaking++
     try {
       await forgetDeparted(directory, name)
-      const isNew = await this.node.world.disk.mkdir(path)
+      const { path, isNew } = await directory.folders.create(name)
       log = await openLog({
         directory,
         path,
@@ -445,7 +444,9 @@ export class LogManager {
       return log
     } catch (error) {
       await log?.abandon()
-      if (!(error instanceof OdradekError)) directory.failUnlessFull(error, `creating ${path}`)
+      if (systemErrorCode(error) === 'ENAMETOOLONG')
+        throw new OdradekError('STORAGE_NO_DIRECTORY', `${(error as Error).message}; give the topic a shorter name`)
+      if (!(error instanceof OdradekError)) directory.failUnlessFull(error, `creating ${directory.path}/${name}`)
       throw error
     } finally {
       directory.logsInMaking--
@@ -509,9 +510,10 @@ export class LogManager {
       kind
     )}`
     try {
-      await disk.rename(log.path, target).catch(async (error) => {
+      await this.node.files.rename(log.path, target).catch(async (error) => {
         // The longer name may need a new block, and a deletion is what gives a full disk room again.
-        if (kind !== 'delete' || !isDiskFull(error)) throw error
+        // A reader that stays in the folder prevents its rename on Windows, but often not its removal.
+        if (kind !== 'delete' || !(isDiskFull(error) || isFileInUse(error))) throw error
         await removeEnd(log, log.state.segments)
         await disk.removeTree(log.path)
       })
@@ -592,8 +594,8 @@ export class LogManager {
   /** A metadata log in another directory belongs to the cluster. An empty one created beside it would own none of the logs. */
   async #checkForOtherMetadata(directoryPath: string): Promise<void> {
     const name = partitionName(METADATA_TOPIC, 0)
-    await this.#forEachLive('looking for a metadata log', async ({ directory: { path } }) => {
-      if (path === directoryPath || !(await this.node.world.disk.exists(`${path}/${name}`))) return
+    await this.#forEachLive('looking for a metadata log', async ({ directory: { path, folders } }) => {
+      if (path === directoryPath || (await folders.find(name)) === undefined) return
       throw new OdradekError(
         'STORAGE_METADATA_ELSEWHERE',
         `${path}/${name} holds metadata of a cluster, while log.dirs and metadata.log.dir say that it is in ${directoryPath}: ` +

@@ -112,14 +112,14 @@ export class LogMoves {
     )
     const target = `${left.directory.path}/${this.#renamed(log.topicPartition, 'delete')}`
     try {
-      await disk.rename(left.path, target)
+      await this.#node.files.rename(left.path, target)
       // Makes the removal durable before the new folder gets the name, because the name must never exist twice.
       await disk.syncDir(left.directory.path)
       this.#scheduler.removeLater(left.directory, target, log.config.fileDeleteDelayMs)
     } catch (error) {
       left.directory.fail(error, `renaming ${left.path}`)
     }
-    await log.moveFolder(`${log.directory.path}/${log.name}`)
+    await log.directory.folders.moveIn(log.name, (path) => log.moveFolder(path))
     await disk.syncDir(log.directory.path)
     logger.log(
       'INFO',
@@ -147,7 +147,7 @@ export class LogMoves {
     const { directory } = future
     await future.abandon()
     const target = `${directory.path}/${this.#renamed(future.topicPartition, 'delete')}`
-    await disk.rename(future.path, target)
+    await this.#node.files.rename(future.path, target)
     await directory.syncNames()
     await disk.removeTree(target)
   }

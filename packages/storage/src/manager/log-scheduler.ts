@@ -1,6 +1,7 @@
 // Periodic work of the log manager. Each job is scheduled again only after it has ended, so that a job never overlaps itself. A failed
 // disk operation is handled by its directory and does not stop the job.
 
+import { isFileInUse } from '@odradek/world'
 import { Cleaner, type CleanerStats } from '../cleaner/cleaner.ts'
 import { writeHighWatermarks, writeLogStartOffsets, writeRecoveryPoints } from '../directory/directory-files.ts'
 import type { LogDirectory } from '../directory/log-directory.ts'
@@ -143,7 +144,9 @@ export class LogScheduler {
     try {
       await job()
     } catch (error) {
-      directory.failUnlessFull(error, 'a scheduled job')
+      // The next run or the next start repeats the job, so another program may keep its file for any time.
+      if (isFileInUse(error)) directory.haveHighWatermarksMoved = true
+      else directory.failUnlessFull(error, 'a scheduled job')
     }
   }
 

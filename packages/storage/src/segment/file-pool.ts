@@ -1,18 +1,43 @@
 // Open files, bounded: a node has many more segments than the system allows descriptors. A LogFile is a path that may be open: `use` opens
-// it if necessary, and beyond its limit the pool closes the file that was unused for the longest time. A file in use is never closed, so
+// it if necessary, and beyond its limit the pool closes the file that was unused for the longest time. It spares files in use, so
 // the limit is soft by the number of operations in flight.
 
-import type { Disk, DiskFile, FileRegion, PageCache } from '@odradek/world'
+import {
+  type Disk,
+  type DiskFile,
+  type DiskObstacle,
+  type FileRegion,
+  type PageCache,
+  systemErrorCode
+} from '@odradek/world'
 import { DELETED_SUFFIX } from '../directory/layout.ts'
 
 export const OPEN_FILES_MAX = 512
 const COPY_BYTES = 1024 * 1024
+
+/** A missing descriptor is no fault of the disk, and others are closed soon. `release` closes the unused ones. */
+export function descriptorShortage(release: () => void): DiskObstacle {
+  return {
+    matches: (error) => ['EMFILE', 'ENFILE'].includes(systemErrorCode(error) ?? ''),
+    warning: 'No file descriptor is available and the logs wait for one; raise ulimit -n or lower max.connections',
+    beforeRetry: release
+  }
+}
+
+interface Rename {
+  isHinderedBy(file: LogFile): boolean
+  /** The files that stay closed until `ended`. */
+  readonly files: Set<LogFile>
+  readonly ended: Promise<void>
+}
 
 export class FilePool {
   readonly disk: Disk
   readonly #limit: number
   /** Least recently used first. */
   readonly #open = new Set<LogFile>()
+  readonly #opening = new Set<LogFile>()
+  readonly #renames = new Set<Rename>()
 
   constructor(disk: Disk, limit = OPEN_FILES_MAX) {
     this.disk = disk
@@ -21,6 +46,41 @@ export class FilePool {
 
   get openCount(): number {
     return this.#open.size
+  }
+
+  /**
+   * Renames a file or folder of a log. Windows neither replaces an open file nor moves a folder with one, so these are
+   * closed first. Their users wait, and continue in the renamed folder.
+   */
+  async rename(from: string, to: string): Promise<void> {
+    const folder = `${from}/`
+    const isHinderedBy = ({ path }: LogFile): boolean => path === to || path.startsWith(folder)
+    const files = new Set([...this.#open, ...this.#opening].filter(isHinderedBy))
+    const { promise: ended, resolve } = Promise.withResolvers<void>()
+    const rename = { isHinderedBy, files, ended }
+    this.#renames.add(rename)
+    try {
+      if (files.size > 0) await Promise.all(Array.from(files, (file) => file.close()))
+      await this.disk.rename(from, to)
+      for (const file of files) if (file.path.startsWith(folder)) file.path = to + file.path.slice(from.length)
+    } finally {
+      this.#renames.delete(rename)
+      resolve()
+    }
+  }
+
+  /** The end of a rename during which the file must stay closed, if there is one. */
+  whenRenamed(file: LogFile): Promise<void> | undefined {
+    const rename = this.#renames.values().find((each) => each.isHinderedBy(file))
+    rename?.files.add(file)
+    return rename?.ended
+  }
+
+  /** A rename waits for the files that are being opened, and closes them. */
+  trackOpening(file: LogFile, opening: Promise<unknown>): void {
+    const done = (): boolean => this.#opening.delete(file)
+    this.#opening.add(file)
+    opening.then(done, done)
   }
 
   touch(file: LogFile): void {
@@ -73,33 +133,16 @@ export class LogFile {
   }
 
   read(position: number, target: Buffer, offset: number, length: number): Promise<number> {
-    const handle = this.#handle
-    this.#users++
-    const result = handle
-      ? this.#ready(handle).read(position, target, offset, length)
-      : this.#opened().then((file) => file.read(position, target, offset, length))
-    return result.finally(this.#done)
+    return this.#withHandle((file) => file.read(position, target, offset, length))
   }
 
   write(position: number, buffers: readonly Buffer[]): Promise<void> {
-    const handle = this.#handle
-    this.#users++
-    const result = handle
-      ? this.#ready(handle).write(position, buffers)
-      : this.#opened().then((file) => file.write(position, buffers))
-    return result.finally(this.#done)
+    return this.#withHandle((file) => file.write(position, buffers))
   }
 
   /** Creates the file if it does not exist. */
   create(): Promise<void> {
     return this.#withHandle(async () => undefined)
-  }
-
-  /** Keeps the file open, even after a rename, until the returned function is called. */
-  async hold(): Promise<() => void> {
-    this.#users++
-    await this.#opened()
-    return this.#done
   }
 
   sync(): Promise<void> {
@@ -139,15 +182,14 @@ export class LogFile {
         await copy.write(position, [buffer.subarray(0, read)])
       }
       await copy.sync()
-      await disk.rename(path, this.path)
+      await copy.close()
+      await this.#pool.rename(path, this.path)
     } catch (error) {
+      await copy.close()
       await disk.unlink(path).catch(() => undefined)
       throw error
-    } finally {
-      await copy.close()
     }
     this.#lentBytes = size
-    await this.close()
   }
 
   size(): Promise<number> {
@@ -156,19 +198,16 @@ export class LogFile {
 
   /** Reads the whole file. */
   async readAll(): Promise<Buffer> {
-    return this.#withHandle(async (file) => {
-      const { size } = await file.stat()
-      const data = Buffer.allocUnsafe(size)
-      const read = size === 0 ? 0 : await file.read(0, data, 0, size)
-      return data.subarray(0, read)
-    })
+    const size = await this.size()
+    const data = Buffer.allocUnsafe(size)
+    return data.subarray(0, size === 0 ? 0 : await this.read(0, data, 0, size))
   }
 
-  /** Moves the file. An open descriptor stays valid. */
+  /** Moves the file. Its users wait for that. */
   async rename(path: string): Promise<void> {
     const from = this.path
     this.path = path
-    if (this.isCreated) await this.#pool.disk.rename(from, path)
+    if (this.isCreated) await this.#pool.rename(from, path)
   }
 
   /** Removes the file, if it exists; it is never opened again. */
@@ -181,10 +220,10 @@ export class LogFile {
   /** Closes the descriptor; the next use opens it again. */
   async close(): Promise<void> {
     this.#pool.forget(this)
-    const handle = this.#handle ?? (await this.#opening?.catch(() => undefined))
+    const handle = this.#handle ?? this.#opening?.catch(() => undefined)
     this.#handle = undefined
     this.#opening = undefined
-    if (handle) await handle.close()
+    await (await handle)?.close()
   }
 
   readonly #done = (): void => {
@@ -196,19 +235,18 @@ export class LogFile {
     return handle
   }
 
-  async #withHandle<T>(operation: (file: DiskFile) => Promise<T>): Promise<T> {
+  /** `operation` must make its only call of the file at once, because a rename closes files that are in use. */
+  #withHandle<T>(operation: (file: DiskFile) => Promise<T>): Promise<T> {
+    const handle = this.#handle
+    const renamed = handle ? undefined : this.#pool.whenRenamed(this)
+    if (renamed) return renamed.then(() => this.#withHandle(operation))
     this.#users++
-    try {
-      return await operation(this.#handle ? this.#ready(this.#handle) : await this.#opened())
-    } finally {
-      this.#users--
-    }
+    return (handle ? operation(this.#ready(handle)) : this.#opened().then(operation)).finally(this.#done)
   }
 
   #opened(): Promise<DiskFile> {
     if (this.#isRemoved)
       return Promise.reject(Object.assign(new Error(`${this.path} was removed`), { code: 'ENOENT', path: this.path }))
-    if (this.#handle) return Promise.resolve(this.#ready(this.#handle))
     if (this.#opening) return this.#opening
     const opening = this.#pool.disk.open(this.path, this.isCreated ? 'write' : 'create').then(
       (handle) => {
@@ -226,6 +264,7 @@ export class LogFile {
       }
     )
     this.#opening = opening
+    this.#pool.trackOpening(this, opening)
     return opening
   }
 }

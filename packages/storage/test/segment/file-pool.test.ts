@@ -14,16 +14,14 @@ test('files above the limit are closed, the longest unused first, and reopened w
   assert.ok(pool.openCount <= 4)
 })
 
-test('a file in use is not closed', async () => {
+test('a file can be written while it is being renamed', async () => {
   const { disk } = memoryWorld()
   await disk.mkdir('/d')
   const pool = new FilePool(disk, 1)
   const held = new LogFile(pool, '/d/held', false)
-  const release = await held.hold()
+  await held.create()
   for (let i = 0; i < 5; i++) await new LogFile(pool, `/d/${i}`, false).write(0, [Buffer.from('x')])
-  await held.rename('/d/renamed')
-  await held.write(0, [Buffer.from('still')])
-  release()
+  await Promise.all([held.rename('/d/renamed'), held.write(0, [Buffer.from('still')])])
   assert.equal(String(await disk.readFile('/d/renamed')), 'still')
 })
 

@@ -8,11 +8,15 @@ import { assertDeterministic, simulate } from './simulate.ts'
 export interface SweepOptions {
   /** The number of seeds, from 1 on, when SEEDS is not set. */
   seeds: number
+  /** The number of further seeds, from 1000001 on. Such a seed gives each disk the rules of Linux, macOS or Windows. */
+  seedsOnAnySystem?: number
   /** The options of each simulation, or a function of the seed. */
   simulation?: Omit<SimulationOptions, 'seed'> | ((seed: number) => Omit<SimulationOptions, 'seed'>)
   /** The faults of a seed. After a failure, faults that are not needed for it are removed before it is reported. */
   faults?: (seed: number) => readonly PlannedFault[]
 }
+
+const LAST_LINUX_SEED = 1_000_000
 
 type Scenario = (sim: Simulation, seed: number, faults: readonly PlannedFault[]) => Promise<void>
 
@@ -27,17 +31,19 @@ export function sweepSeeds(title: string, options: SweepOptions, scenario: Scena
   const { ODRADEK_PLAIN_SWEEPS: plain } = process.env
   const isPlain = plain !== undefined
   if (isPlain && plain !== '1' && !title.includes(plain)) return
-  const what = chosen === undefined ? `${options.seeds} seeds` : `SEEDS=${process.env.SEEDS}`
+  const what =
+    chosen === undefined ? `${options.seeds + (options.seedsOnAnySystem ?? 0)} seeds` : `SEEDS=${process.env.SEEDS}`
   const run = isPlain ? runPlainly : test
   void run(`${title} (${what})`, async () => {
     let isFirst = !isPlain
     const failed: number[] = []
-    for (const seed of chosen ?? countSeeds(options.seeds)) {
+    for (const seed of chosen ?? countSeeds(options)) {
       const run = isFirst ? assertDeterministic : simulate
       isFirst = false
       const attempt = async (faults: readonly PlannedFault[]): Promise<unknown> => {
         const simulation = typeof options.simulation === 'function' ? options.simulation(seed) : options.simulation
-        return run({ ...simulation, seed }, (sim) => scenario(sim, seed, faults))
+        const system = seed > LAST_LINUX_SEED ? 'any' : 'linux'
+        return run({ ...simulation, disk: { system, ...simulation?.disk }, seed }, (sim) => scenario(sim, seed, faults))
       }
       const faults = planFaults(options, seed)
       try {
@@ -82,10 +88,13 @@ function runPlainly(title: string, sweep: () => Promise<void>): void {
     })
 }
 
-/** 1, 2, …: at least `count` seeds, and more until the time of a long run is over. */
-function* countSeeds(count: number): Generator<number> {
+/** The seeds of the options, and more of both kinds until the time of a long run is over. */
+function* countSeeds({ seeds, seedsOnAnySystem = 0 }: SweepOptions): Generator<number> {
   const endMs = Date.now() + Number(process.env.ODRADEK_TEST_SECONDS ?? 0) * 1000
-  for (let seed = 1; seed <= count || Date.now() < endMs; seed++) yield seed
+  for (let seed = 1; seed <= seeds || Date.now() < endMs; seed++) {
+    yield seed
+    if (seed <= seedsOnAnySystem || (seed > seeds && seedsOnAnySystem > 0)) yield LAST_LINUX_SEED + seed
+  }
 }
 
 /** Undefined without a value. Throws for anything but a list of numbers and ranges. */

@@ -1,4 +1,4 @@
-// Folders and file names in memory. Only the rules of POSIX names are here; the type parameter F is the content of a file.
+// Folders and file names in memory. Only the rules of names are here; the type parameter F is the content of a file.
 
 import { createDiskError } from '../disk-error.ts'
 
@@ -11,15 +11,31 @@ export interface Location<F extends object> {
   name: string
 }
 
+/** Where names differ from those of POSIX. */
+export interface NameRules {
+  /** Names with the same result are one name. An entry keeps the spelling with which it was created. */
+  fold?(name: string): string
+  allows?(name: string): boolean
+}
+
 export function pathParts(path: string): string[] {
   return path.split('/').filter((part) => part !== '' && part !== '.')
 }
 
 export class FileTree<F extends object> {
   readonly root: Folder<F>
+  readonly #rules: NameRules
 
-  constructor(root: Folder<F> = new Folder<F>()) {
+  constructor(root: Folder<F> = new Folder<F>(), rules: NameRules = {}) {
     this.root = root
+    this.#rules = rules
+  }
+
+  #storedName({ children }: Folder<F>, name: string): string {
+    const { fold } = this.#rules
+    if (fold === undefined || children.has(name)) return name
+    const folded = fold(name)
+    return children.keys().find((stored) => fold(stored) === folded) ?? name
   }
 
   find(path: string): F | Folder<F> | undefined {
@@ -27,7 +43,7 @@ export class FileTree<F extends object> {
     for (const part of pathParts(path)) {
       if (node === undefined) return undefined
       if (!(node instanceof Folder)) return undefined
-      node = node.children.get(part)
+      node = node.children.get(this.#storedName(node, part))
     }
     return node
   }
@@ -55,7 +71,10 @@ export class FileTree<F extends object> {
     const parts = pathParts(path)
     const name = parts.pop()
     if (name === undefined) throw createDiskError('EINVAL', 'the root has no name', path)
-    return { parent: this.folder(parts.join('/')), name }
+    const parent = this.folder(parts.join('/'))
+    const stored = this.#storedName(parent, name)
+    if (this.#rules.allows?.(stored) === false) throw createDiskError('EINVAL', 'the name is not allowed', path)
+    return { parent, name: stored }
   }
 
   /** The missing folders on `path`, outermost first. */

@@ -2,9 +2,10 @@ import * as fs from 'node:fs'
 import * as fsp from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
-import { SerialQueue } from '@odradek/base'
 import { systemErrorCode } from '../disk-error.ts'
+import { FILE_IN_USE, patientDisk } from '../patient-disk.ts'
 import type { Disk, DiskFile, Logger, OpenMode } from '../ports.ts'
+import { nodeClock, nodeTimers } from './clock.ts'
 import { NodeFile, type NodeFileOptions, SMALL_BYTES_MAX, toFileStat } from './file.ts'
 import { isolateDirectories } from './isolated-disk.ts'
 import { type LinuxCalls, loadLinuxCalls } from './linux-calls.ts'
@@ -54,16 +55,14 @@ export function createNodeDisk(logger?: Logger, { zeroCopy = false, watch }: Nod
     const cause = `The disk has held up this node for ${Math.round(durationMs)} ms with a write to ${path}`
     logger?.log('ERROR', 'kafka.log.LogManager', `${cause}, and writes again; check the disk`)
   }
-  const replacements = new SerialQueue()
-  return {
+  const disk: Disk = {
     ...stateless,
     open: (path, mode) => openFile(path, mode, { watch, onBlocked, linuxCalls }),
     mkdir: (path) =>
       watch?.isBusy === false
         ? makeFolderOnThreads(path).finally(() => watch.onCompleted())
         : runInLoop(watch, () => makeFolder(path)),
-    writeFileAtomic: (path, data, options) =>
-      replacements.run(() => writeFileAtomic(path, data, { ...options, watch, onBlocked }), path),
+    writeFileAtomic: (path, data, options) => writeFileAtomic(path, data, { ...options, watch, onBlocked }),
     isolate: (directories) =>
       isolateDirectories(
         {
@@ -71,12 +70,12 @@ export function createNodeDisk(logger?: Logger, { zeroCopy = false, watch }: Nod
           open: (path, mode) => openIsolated(path, mode, linuxCalls),
           mkdir: makeFolderOnThreads,
           removeTree: removeTreeInOrder,
-          writeFileAtomic: (path, data, options) =>
-            replacements.run(() => replaceOnThreads(path, data, options?.sync ?? true), path)
+          writeFileAtomic: (path, data, options) => replaceOnThreads(path, data, options?.sync ?? true)
         },
         directories
       )
   }
+  return patientDisk(disk, { clock: nodeClock, timers: nodeTimers, logger }, FILE_IN_USE)
 }
 
 function runInLoop<T>(watch: LoopWatch | undefined, operation: () => T): Promise<T> {
@@ -227,17 +226,23 @@ async function replaceOnThreads(path: string, data: Buffer, sync: boolean): Prom
     if (sync) await promisify(fs.fsync)(fd)
   })
   await fsp.rename(temporary, path)
-  if (sync) await syncDir(dirname(path))
+  if (!sync) return
+  if (process.platform === 'win32') await withDescriptor(path, 'r+', promisify(fs.fsync))
+  else await syncDir(dirname(path))
 }
 
 async function syncDir(path: string): Promise<void> {
-  // Windows cannot open folders; the journal of the file system contains its renames.
+  // Windows has no sync of folders. Its journal keeps changes of names in order, and the next sync of a file writes it.
   if (process.platform === 'win32') return
   await withDescriptor(path, 'r', promisify(fs.fsync))
 }
 
 /** A FileHandle is not used, because Yarn's Plug'n'Play replaces it by one that cannot sync. */
-async function withDescriptor(path: string, flags: 'r' | 'w', use: (fd: number) => Promise<void>): Promise<void> {
+async function withDescriptor(
+  path: string,
+  flags: 'r' | 'r+' | 'w',
+  use: (fd: number) => Promise<void>
+): Promise<void> {
   const fd = await promisify(fs.open)(path, flags, 0o644)
   try {
     await use(fd)

@@ -9,9 +9,10 @@
 
 import type { Prng } from '@odradek/base'
 import { createDiskError } from '../disk-error.ts'
-import { FileTree, Folder } from '../memory/file-tree.ts'
+import { FileTree, Folder, filesBelow } from '../memory/file-tree.ts'
 import { PagedBytes } from '../memory/paged-bytes.ts'
 import type { OpenMode } from '../ports.ts'
+import type { DiskRules } from './disk-rules.ts'
 
 type FileOperation =
   | { kind: 'write'; atMs: number; position: number; data: Buffer }
@@ -26,6 +27,14 @@ export class Inode {
   operations = 0
   mtimeMs = 0
   lockOwner: { isAlive: boolean } | undefined
+  readonly openers = new Set<Opener>()
+}
+
+/** One open descriptor of a file. */
+export interface Opener {
+  readonly process: { readonly isAlive: boolean }
+  /** As many programs on Windows do, and Node never does: the file cannot be opened, renamed or removed meanwhile. */
+  readonly isExclusive?: boolean
 }
 
 /** The lock of a dead process does not count. */
@@ -61,14 +70,17 @@ const WRITE_BACK_MS = 30_000
 
 export class DiskImage {
   readonly #root = new ImageFolder()
-  readonly #tree = new FileTree<Inode>(this.#root)
+  readonly #tree: FileTree<Inode>
+  readonly rules: DiskRules
   #nameChanges: NameChange[] = []
   #nameSequence = 0
   capacityBytes = Infinity
   readonly #now: () => number
 
   /** `now` is virtual time. */
-  constructor(now: () => number) {
+  constructor(now: () => number, rules: DiskRules) {
+    this.rules = rules
+    this.#tree = new FileTree<Inode>(this.#root, rules)
     this.#now = now
   }
 
@@ -91,6 +103,7 @@ export class DiskImage {
   }
 
   open(path: string, mode: OpenMode): Inode {
+    this.#refuseIfOpen(path, 'open', 'exclusively')
     if (mode === 'read' || mode === 'write') return this.#tree.file(path)
     const { parent, name } = this.#tree.locate(path)
     const existing = parent.children.get(name)
@@ -116,6 +129,8 @@ export class DiskImage {
 
   rename(from: string, to: string): void {
     const { moved } = this.#tree.checkRename(from, to)
+    this.#refuseIfOpen(from, 'rename', moved instanceof Folder ? 'at all' : 'exclusively')
+    this.#refuseIfOpen(to, 'rename', 'at all')
     const source = this.#tree.locate(from)
     const target = this.#tree.locate(to)
     this.#change([
@@ -124,7 +139,16 @@ export class DiskImage {
     ])
   }
 
+  #refuseIfOpen(path: string, syscall: string, how: 'exclusively' | 'at all'): void {
+    const entry = this.rules.protectsOpenFiles ? this.#tree.find(path) : undefined
+    if (entry === undefined) return
+    const openers = filesBelow(entry).flatMap((inode) => inode.openers)
+    if (openers.some(({ process, isExclusive }) => process.isAlive && (isExclusive || how === 'at all')))
+      throw Object.assign(createDiskError(how === 'at all' ? 'EPERM' : 'EBUSY', 'a file is open', path), { syscall })
+  }
+
   unlink(path: string): void {
+    this.#refuseIfOpen(path, 'unlink', 'exclusively')
     this.#tree.file(path)
     const { parent, name } = this.#tree.locate(path)
     this.#change([{ folder: parent as ImageFolder, name, node: undefined }])
@@ -134,6 +158,7 @@ export class DiskImage {
   removeTree(path: string, { limit = Infinity, random }: { limit?: number; random?: Prng } = {}): boolean {
     const node = this.find(path)
     if (node === undefined) return true
+    this.#refuseIfOpen(path, 'unlink', 'exclusively')
     let left = limit
     const remove = (folder: ImageFolder, name: string): void => {
       const child = folder.children.get(name)
@@ -156,6 +181,7 @@ export class DiskImage {
   /** Makes the changes of the folder's entries up to `mark` durable, and the changes that they depend on. */
   syncFolder(path: string, mark: number): void {
     const folders = new Set<ImageFolder>([this.#tree.folder(path) as ImageFolder])
+    if (this.rules.hasOneJournal) return
     // In reverse order: a rename into the folder also makes earlier changes of the source folder durable.
     for (const change of this.#nameChanges.toReversed()) {
       if (change.sequence > mark || !change.places.some(({ folder }) => folders.has(folder))) continue
@@ -181,7 +207,9 @@ export class DiskImage {
   }
 
   /** Makes the operations up to number `operations` durable: those that were complete when the sync began. */
-  sync(inode: Inode, operations: number): void {
+  sync(inode: Inode, operations: number, nameMark = 0): void {
+    while (this.rules.hasOneJournal && this.#nameChanges[0]?.sequence <= nameMark)
+      makeDurable(this.#nameChanges.shift() as NameChange)
     const count = inode.unsynced.length - (inode.operations - operations)
     if (count > 0) applyAll(inode.durable, inode.unsynced.splice(0, count))
   }
@@ -234,7 +262,10 @@ export class DiskImage {
     const keepChance = random.pick([0, 0.1, 0.5, 0.9, 1])
     const closed = new Set<ImageFolder>()
     for (const change of this.#nameChanges) {
-      const isKept = random.chance(keepChance) && !change.places.some(({ folder }) => closed.has(folder))
+      const followsLoss = this.rules.hasOneJournal
+        ? closed.size > 0
+        : change.places.some(({ folder }) => closed.has(folder))
+      const isKept = random.chance(keepChance) && !followsLoss
       if (isKept) makeDurable(change)
       else for (const { folder } of change.places) closed.add(folder)
     }

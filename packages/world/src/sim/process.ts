@@ -2,6 +2,7 @@
 // callbacks runs, and operations of code that is still on the stack have no effect.
 
 import type { Prng } from '@odradek/base'
+import { FILE_IN_USE, patientDisk } from '../patient-disk.ts'
 import type { Logger, LogLevel, TimerHandle, World } from '../ports.ts'
 import type { SimEvent } from './event-queue.ts'
 import type { SimNode } from './node.ts'
@@ -24,7 +25,8 @@ export class SimProcess {
     this.node = node
     const prng = node.simulation.prng.fork(`node/${node.name}/${life}`)
     this.#timerRandom = prng.fork('timers')
-    this.world = this.#createWorld(prng.fork('random'))
+    const world = this.#createWorld(prng.fork('random'))
+    this.world = { ...world, disk: patientDisk(world.disk, world, FILE_IN_USE) }
   }
 
   /** Runs `callback` after `delayMs` unless the process is dead then. */

@@ -1,10 +1,10 @@
 // The disk interface of one simulated process. After the death of the process its operations have no effect and never settle.
 
 import { dirname } from 'node:path/posix'
-import { type Prng, SerialQueue } from '@odradek/base'
+import type { Prng } from '@odradek/base'
 import { createDiskError } from '../disk-error.ts'
 import type { Disk, DiskFile, FileStat, OpenMode, PageCache } from '../ports.ts'
-import { type Entry, type Inode, isLocked } from './disk-image.ts'
+import { type Entry, type Inode, isLocked, type Opener } from './disk-image.ts'
 import type { SimProcess } from './process.ts'
 import { simPageCache } from './sim-region.ts'
 import type { DiskOperation, SimStorage } from './storage.ts'
@@ -17,7 +17,6 @@ interface Parts {
 export class SimDisk implements Disk {
   readonly #storage: SimStorage
   readonly #process: SimProcess
-  readonly #replacements = new SerialQueue()
 
   constructor(storage: SimStorage, process: SimProcess) {
     this.#storage = storage
@@ -33,6 +32,7 @@ export class SimDisk implements Disk {
       if (mode !== 'read' && this.#storage.isReadOnly) throw createDiskError('EROFS', 'read-only file system', path)
       return new SimFile(this.#storage, this, this.#storage.image.open(path, mode), {
         path,
+        process: this.#process,
         isReadOnly: mode === 'read'
       })
     })
@@ -40,26 +40,30 @@ export class SimDisk implements Disk {
 
   async readFile(path: string): Promise<Buffer> {
     const file = await this.open(path, 'read')
-    const { size } = await file.stat()
-    const bytes = Buffer.allocUnsafeSlow(size)
-    const read = await file.read(0, bytes, 0, size)
-    await file.close()
-    return bytes.subarray(0, read)
+    try {
+      const { size } = await file.stat()
+      const bytes = Buffer.allocUnsafeSlow(size)
+      return bytes.subarray(0, await file.read(0, bytes, 0, size))
+    } finally {
+      await file.close()
+    }
   }
 
-  writeFileAtomic(path: string, data: Buffer, options: { sync?: boolean } = {}): Promise<void> {
-    return this.#replacements.run(() => this.#replace(path, data, options.sync ?? true), path)
-  }
-
-  async #replace(path: string, data: Buffer, sync: boolean): Promise<void> {
+  async writeFileAtomic(path: string, data: Buffer, { sync = true } = {}): Promise<void> {
     const temporary = `${path}.tmp`
     const file = await this.open(temporary, 'create')
-    await file.truncate(0)
-    await file.write(0, [data])
-    if (sync) await file.sync()
-    await file.close()
+    try {
+      await file.truncate(0)
+      await file.write(0, [data])
+      if (sync) await file.sync()
+    } finally {
+      await file.close()
+    }
     await this.rename(temporary, path)
-    if (sync) await this.syncDir(dirname(path))
+    if (!sync) return
+    if (!this.#storage.image.rules.hasOneJournal) return this.syncDir(dirname(path))
+    const renamed = await this.open(path, 'write')
+    await renamed.sync().finally(() => renamed.close())
   }
 
   mkdir(path: string): Promise<boolean> {
@@ -157,9 +161,17 @@ class SimFile implements DiskFile {
   readonly #disk: SimDisk
   readonly #inode: Inode
   readonly #isReadOnly: boolean
+  readonly #opener: Opener
   #isClosed = false
 
-  constructor(storage: SimStorage, disk: SimDisk, inode: Inode, options: { path: string; isReadOnly: boolean }) {
+  constructor(
+    storage: SimStorage,
+    disk: SimDisk,
+    inode: Inode,
+    options: Opener & { path: string; isReadOnly: boolean }
+  ) {
+    this.#opener = options
+    inode.openers.add(options)
     this.path = options.path
     this.#storage = storage
     this.#disk = disk
@@ -204,6 +216,7 @@ class SimFile implements DiskFile {
     // Data written while the sync runs is not included.
     const { operations } = inode
     const { image } = this.#storage
+    const nameMark = image.nameMark()
     return this.#submit(
       'sync',
       false,
@@ -214,7 +227,7 @@ class SimFile implements DiskFile {
           image.forgetUnsynced(inode)
           throw error
         }
-        if (!this.#storage.liesAtSync()) image.sync(inode, operations)
+        if (!this.#storage.liesAtSync()) image.sync(inode, operations, nameMark)
       },
       { onSyncError: () => image.forgetUnsynced(inode) }
     )
@@ -242,6 +255,7 @@ class SimFile implements DiskFile {
 
   async close(): Promise<void> {
     this.#isClosed = true
+    this.#inode.openers.delete(this.#opener)
   }
 
   #submit<T>(operation: DiskOperation, changes: boolean, apply: () => T, parts?: Parts): Promise<T> {

@@ -6,11 +6,14 @@ import type { Prng } from '@odradek/base'
 import { createDiskError } from '../disk-error.ts'
 import type { Disk } from '../ports.ts'
 import { DiskImage } from './disk-image.ts'
+import { DISK_RULES, type DiskSystem } from './disk-rules.ts'
 import type { SimProcess } from './process.ts'
 import { SimDisk } from './sim-disk.ts'
 import type { Simulation } from './simulation.ts'
 
 export interface DiskConditions {
+  /** Whose rules the disk has; with `any` the seed chooses for each disk. Default `linux`. */
+  readonly system?: DiskSystem | 'any'
   /** The duration of every operation except syncs, evenly distributed. Default 0.02 to 0.3. */
   latencyMs: readonly [low: number, high: number]
   /** Default 0.2 to 5. */
@@ -138,7 +141,9 @@ export class SimStorage {
       isFullAtSync: false,
       ...conditions
     }
-    this.image = new DiskImage(() => simulation.nowMs)
+    const { system = 'linux' } = conditions
+    const rules = system === 'any' ? prng.fork('system').pick(Object.values(DISK_RULES)) : DISK_RULES[system]
+    this.image = new DiskImage(() => simulation.nowMs, rules)
   }
 
   // ---- faults
@@ -151,6 +156,14 @@ export class SimStorage {
   /** Completes no operation for `ms`: on the whole disk, or below `folder`. */
   stall(ms: number, folder = ''): void {
     this.#stalledUntilMs.set(folder, Math.max(this.#stalledUntilMs.get(folder) ?? 0, this.simulation.nowMs + ms))
+  }
+
+  /** Another program, such as a virus scanner, has the file open for `ms`. Only Windows minds. */
+  holdOpen(path: string, ms: number, { isExclusive = false } = {}): void {
+    const { openers } = this.image.file(path)
+    const opener = { process: { isAlive: true }, isExclusive }
+    openers.add(opener)
+    this.simulation.at(ms, 'disk.release', () => openers.delete(opener))
   }
 
   /** Permanently flips one bit of a file. */

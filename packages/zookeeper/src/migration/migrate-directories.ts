@@ -137,7 +137,7 @@ async function readLogs({ disk }: World, directories: readonly string[]): Promis
       const path = `${directory}/${name}`
       const file = `${path}/${PARTITION_METADATA}`
       const topicId = (await disk.exists(file)) ? parsePartitionMetadata(await disk.readFile(file)) : undefined
-      logs.set(name, { path, topic: folder.topic, topicId })
+      logs.set(partitionName(folder.topic, folder.partition), { path, topic: folder.topic, topicId })
     }
   return logs
 }

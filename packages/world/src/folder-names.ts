@@ -1,0 +1,83 @@
+// Folders that are named by users. The disks of macOS and Windows take `Orders` and `orders` for one name, and Windows
+// refuses some names. A folder that cannot have its plain name gets a substitute, `+orders+1`, from which the name can
+// be read again. The disk is asked and not the platform, because a container on Linux may have a folder of its host.
+
+import { SerialQueue } from '@odradek/base'
+import { createDiskError, systemErrorCode } from './disk-error.ts'
+import type { Disk } from './ports.ts'
+
+const NAME_BYTES_MAX = 255
+const SUBSTITUTES_MAX = 9999
+
+/** False for the names of Windows' devices, also with an extension, and for what else its programs cannot open. */
+export function isPortableName(name: string): boolean {
+  return !/^(con|prn|aux|nul|com[1-9]|lpt[1-9])(\.|$)|[<>:"\\|?*\p{Cc}]|[. ]$/iu.test(name)
+}
+
+/** The name for which a folder stands. */
+export function parseFolderName(folder: string): string {
+  const escaped = /^\+(.+)\+\d+$/.exec(folder)?.[1]
+  return escaped?.replace(/%([0-9a-f]{4})/g, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16))) ?? folder
+}
+
+function substituteName(name: string, number: number): string {
+  return `+${name.replace(/[^\w.-]/g, (unit) => `%${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)}+${number}`
+}
+
+/** The folders in one parent. Methods reject with ENAMETOOLONG when no substitute fits. */
+export class NamedFolders {
+  readonly #disk: Disk
+  readonly #parent: string
+  /** A rename would replace the empty folder that was created for a similar name a moment before. */
+  readonly #claims = new SerialQueue()
+
+  constructor(disk: Disk, parent: string) {
+    this.#disk = disk
+    this.#parent = parent
+  }
+
+  /** The path of the folder of exactly this name, if it has one. */
+  async find(name: string): Promise<string | undefined> {
+    const folders = (await this.#disk.exists(this.#parent)) ? await this.#disk.readdir(this.#parent) : []
+    const folder = folders.includes(name) ? name : folders.find((each) => parseFolderName(each) === name)
+    return folder === undefined ? undefined : `${this.#parent}/${folder}`
+  }
+
+  /** `mustBePortable` is for folders that native libraries open: only Node's own calls reach every name on Windows. */
+  async create(name: string, { mustBePortable = false } = {}): Promise<{ path: string; isNew: boolean }> {
+    let isNew = false
+    const path = await this.#claim(name, async (folder) => {
+      if (mustBePortable && !isPortableName(folder)) return false
+      isNew = await this.#disk.mkdir(`${this.#parent}/${folder}`)
+      return isNew || (await this.#disk.readdir(this.#parent)).includes(folder)
+    })
+    return { path, isNew }
+  }
+
+  /** Calls `rename` with a free path for the name, and returns that path. */
+  moveIn(name: string, rename: (path: string) => Promise<void>): Promise<string> {
+    return this.#claim(name, async (folder) => {
+      const path = `${this.#parent}/${folder}`
+      // A folder of the very same name is a conflict, which the rename reports.
+      if ((await this.#disk.exists(path)) && !(await this.#disk.readdir(this.#parent)).includes(folder)) return false
+      await rename(path)
+      return true
+    })
+  }
+
+  async #claim(name: string, take: (folder: string) => Promise<boolean>): Promise<string> {
+    let folder = name
+    const unlessRefused = (error: unknown): boolean => {
+      if (isPortableName(folder) || !['EINVAL', 'ENOENT'].includes(systemErrorCode(error) ?? '')) throw error
+      return false
+    }
+    await this.#claims.run(async () => {
+      for (let number = 1; !(await take(folder).catch(unlessRefused)); number++) {
+        folder = substituteName(name, number)
+        if (folder.length > NAME_BYTES_MAX || number > SUBSTITUTES_MAX)
+          throw createDiskError('ENAMETOOLONG', 'this disk needs a substitute for the name, and none fits', name)
+      }
+    }, name.toLowerCase())
+    return `${this.#parent}/${folder}`
+  }
+}
