@@ -37,7 +37,7 @@ const bundle = await rolldown({
         const path = join(dirname(importer), source)
         // A tab cannot listen for HTTP, so the servers of the console and the registry stay out of the page.
         if (source === '@odradek/server/registry') return '\0node:http'
-        if (/server.src.console.(index|in-process)\.ts$/.test(path)) return '\0node:http'
+        if (/server.src.(console.index|services.served-by-child)\.ts$/.test(path)) return '\0node:http'
         const isNetwork =
           source === '@odradek/server/free-port' || /(world.src.node.network|server.src.free-port)\.ts$/.test(path)
         return isNetwork ? here('network.ts') : null

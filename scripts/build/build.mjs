@@ -16,8 +16,8 @@ const oldestNode = '22.15'
 /** A node starts these modules by their paths, so no import leads to them. */
 const childPrograms = [
   'server/network-thread.js',
-  'cli/connect/tasks/configs-program.js',
-  'cli/connect/tasks/program.js',
+  'server/connect/tasks/configs-program.js',
+  'server/connect/tasks/program.js',
   'server/console/console-process.js',
   'server/registry/checker-process.js',
   'server/registry/registry-process.js'

@@ -32,9 +32,9 @@ export const layers: Readonly<Record<string, { layer: number; mayImport: readonl
   'registry-server': { layer: 6, mayImport: ['http', 'schema-registry'] },
   connectors: { layer: 6, mayImport: ['connect', 'schema-registry'] },
   kafkajs: { layer: 6, mayImport: ['client'] },
-  server: { layer: 7, mayImport: ['broker', 'console', 'registry-server'] },
+  server: { layer: 7, mayImport: ['broker', 'console', 'registry-server', 'connectors', 'mirror'] },
   embedded: { layer: 8, mayImport: ['server'] },
-  cli: { layer: 8, mayImport: ['server', 'streams', 'connectors', 'mirror', 'zookeeper'] },
+  cli: { layer: 8, mayImport: ['server', 'streams', 'zookeeper'] },
   odradek: { layer: 9, mayImport: ['cli', 'embedded', 'kafkajs'] }
 }
 

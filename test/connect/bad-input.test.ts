@@ -15,7 +15,7 @@ import {
 } from '@odradek/connect'
 import { createNodeWorld, TestClock } from '@odradek/world/node'
 import { startKafka } from 'odradek'
-import { RestServer } from '../../packages/cli/src/connect/rest-server.ts'
+import { RestServer } from '../../packages/server/src/connect/rest-server.ts'
 import { eventually, TestWorker } from './worker.ts'
 
 const broker = await startKafka()

@@ -7,7 +7,7 @@ import { type Connector, DistributedHerder, handleRequest, Plugins } from '@odra
 import { ownConnectors } from '@odradek/connectors'
 import { createNodeWorld } from '@odradek/world/node'
 import { startKafka } from 'odradek'
-import { openRest, type Rest } from '../../packages/cli/src/connect/rest-listeners.ts'
+import { openRest, type Rest } from '../../packages/server/src/connect/rest-listeners.ts'
 import { JSON_CONVERTERS } from './worker.ts'
 
 export interface Answered {

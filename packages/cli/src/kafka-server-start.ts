@@ -1,14 +1,14 @@
 // kafka-server-start [-daemon] server.properties [--override property=value]*: runs a node from an unchanged Kafka properties file.
+
 import { settingsFromEnvironment, splitOnce } from '@odradek/config'
 import { notifyStarted, startDaemon } from '@odradek/server/daemon'
+import { KAFKA_VERSION } from '@odradek/server/kafka-version'
 import { readProperties } from '@odradek/server/properties-file'
 import { runServer } from '@odradek/server/run-server'
 import { openServerLog } from '@odradek/server/server-log'
 import { isFormattedStandalone, namesZooKeeper, standaloneSettings, withoutZooKeeper } from './zookeeper/standalone.ts'
 
 const usage = 'USAGE: kafka-server-start [-daemon] server.properties [--override property=value]*'
-/** The release of Apache Kafka whose behaviour Odradek has. */
-const KAFKA_VERSION = '4.3.1'
 
 interface StartOptions {
   readonly file: string

@@ -1,6 +1,6 @@
 // odradek start --brokers N: a cluster on this machine with one process for each broker, so that each has a core of its own and can be
 // killed. This process starts them, prints their output, restarts killed ones, serves their console, and stops them all at its end.
-import { type ChildProcess, spawn } from 'node:child_process'
+
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -20,6 +20,7 @@ import {
 } from './console/node-console.ts'
 import { freePort } from './free-port.ts'
 import { type NodeRegistry, serveNodeRegistry } from './registry/node-registry.ts'
+import { Child } from './services/supervisor.ts'
 import type { Started } from './start-options.ts'
 
 export interface ClusterOptions {
@@ -108,8 +109,7 @@ function metricsAddresses({ brokers, overrides }: ClusterOptions): string[] {
 class NodeProcess {
   readonly #nodeId: number
   readonly #task: NodeTask
-  #child: ChildProcess | undefined
-  #exit: Promise<void> = Promise.resolve()
+  #child: Child | undefined
   #startedMs: number | undefined
   #isStopping = false
   #isRestarted = false
@@ -126,50 +126,33 @@ class NodeProcess {
   /** Resolves when the broker serves clients. */
   start(): Promise<ConsolePlan> {
     // A process group of its own: Ctrl-C then only reaches this process, which stops the brokers cleanly.
-    const child = spawn(
-      process.execPath,
-      [
-        ...process.execArgv,
-        process.argv[1],
-        '__node',
-        JSON.stringify(this.#isRestarted ? { ...this.#task, clusterId: undefined } : this.#task)
-      ],
-      {
-        detached: true,
-        stdio: ['ignore', 'pipe', 'pipe', 'ipc']
-      }
-    )
+    const child = new Child(process.argv[1], {
+      args: ['__node', JSON.stringify(this.#isRestarted ? { ...this.#task, clusterId: undefined } : this.#task)],
+      execArgv: process.execArgv,
+      detached: true,
+      stdio: ['ignore', 'pipe', 'pipe', 'ipc']
+    })
     this.#child = child
     this.#startedMs = undefined
-    this.#pass(child.stdout, process.stdout)
-    this.#pass(child.stderr, process.stderr)
-    this.#exit = new Promise((resolve) => {
-      child.once('error', (error) => {
-        this.#log(error.message)
-        resolve()
-      })
-      child.once('close', (code, signal) => {
-        resolve()
-        this.#onExit(signal ?? `exit code ${code}`)
-      })
-    })
+    this.#pass(child.output(1), process.stdout)
+    this.#pass(child.output(2), process.stderr)
+    void child.ended.then((how) => this.#onExit(how))
     return new Promise((resolve) =>
-      child.once('message', (plan) => {
+      child.on('message', (plan: ConsolePlan) => {
         this.#startedMs = performance.now()
         if (this.#isRestarted) this.#log('runs again')
-        resolve(plan as ConsolePlan)
+        resolve(plan)
       })
     )
   }
 
   async stop(): Promise<void> {
     this.#isStopping = true
-    this.#child?.kill('SIGTERM')
-    await this.#exit
+    await this.#child?.kill('SIGTERM')
   }
 
   kill(): void {
-    this.#child?.kill('SIGKILL')
+    void this.#child?.kill()
   }
 
   #onExit(how: string): void {
@@ -192,8 +175,8 @@ class NodeProcess {
     }
   }
 
-  #pass(from: Readable | null, to: NodeJS.WriteStream): void {
-    if (from !== null)
+  #pass(from: Readable | undefined, to: NodeJS.WriteStream): void {
+    if (from !== undefined)
       createInterface({ input: from }).on('line', (line) => to.write(`[broker ${this.#nodeId}] ${line}\n`))
   }
 

@@ -1,6 +1,6 @@
 // The options of `odradek start`, and what it reports when the nodes run.
 import type { LogLevel } from '@odradek/world'
-import type { ConsoleAddress } from './console/listener.ts'
+import type { ConsoleAddress } from './services/listener.ts'
 
 export interface StartOptions {
   readonly config: string | undefined

@@ -3,7 +3,7 @@ import { setMaxListeners } from 'node:events'
 import { test } from 'node:test'
 import type { Clients } from '@odradek/operations'
 import { startKafka } from 'odradek'
-import { Logins } from '../src/console/logins.ts'
+import { Logins } from '../src/services/logins.ts'
 
 test('a known name does not let a wrong password in, and wrong passwords do not keep the right one out', async () => {
   const config = {

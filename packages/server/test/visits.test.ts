@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
 import { Kafka } from '@odradek/client'
-import { Logins } from '../src/console/logins.ts'
 import { createConsoleHandler } from '../src/console/server.ts'
 import { Visits } from '../src/console/visits.ts'
+import { Logins } from '../src/services/logins.ts'
 
 const brokers = '127.0.0.1:1'
 

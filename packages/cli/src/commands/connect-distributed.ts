@@ -1,8 +1,8 @@
 // connect-distributed worker.properties: one worker of a cluster of Kafka Connect, with an unchanged properties file.
 import { Kafka } from '@odradek/client'
 import { createRestHandler, DistributedHerder, type Settings } from '@odradek/connect'
-import { aborted, clientSettings, readSettings, untilStopped } from '../connect/worker-command.ts'
-import { setUpWorker } from '../connect/worker-setup.ts'
+import { aborted, clientSettings, readSettings, untilStopped } from '@odradek/server/connect/worker-command'
+import { setUpWorker } from '@odradek/server/connect/worker-setup'
 
 const usage = 'USAGE: connect-distributed worker.properties'
 const LOGGER = 'org.apache.kafka.connect.cli.ConnectDistributed'

@@ -48,7 +48,7 @@ export async function main(argv: readonly string[], io: ToolIo = processIo): Pro
 
 async function create(path: string, io: ToolIo): Promise<void> {
   const { ConfigError, defineInternalTopic } = await import('@odradek/connect')
-  const { clientSettings: ofClients, settingsIn } = await import('../connect/worker-command.ts')
+  const { clientSettings: ofClients, settingsIn } = await import('@odradek/server/connect/worker-command')
   let given: Settings
   try {
     given = settingsIn(Buffer.from(readBytes(path, io)))

@@ -1,8 +1,8 @@
 // connect-mirror-maker mm2.properties [--clusters a b]: MirrorMaker 2 with an unchanged properties file.
 import { ConfigError } from '@odradek/connect'
 import { listWarnings, MirrorMaker, parseRoutes } from '@odradek/mirror'
+import { aborted, createConfigResolver, readSettings, untilStopped } from '@odradek/server/connect/worker-command'
 import { createNodeWorld } from '@odradek/world/node'
-import { aborted, createConfigResolver, readSettings, untilStopped } from '../connect/worker-command.ts'
 import { KAFKA_VERSION, processIo, type ToolIo } from '../tool/tool.ts'
 
 const usage = `usage: connect-mirror-maker [-h] [--clusters CLUSTER [CLUSTER ...]]

@@ -10,8 +10,15 @@ import {
   type Settings,
   StandaloneHerder
 } from '@odradek/connect'
-import { aborted, clientSettings, readSettings, readWith, settingsIn, untilStopped } from '../connect/worker-command.ts'
-import { setUpWorker } from '../connect/worker-setup.ts'
+import {
+  aborted,
+  clientSettings,
+  readSettings,
+  readWith,
+  settingsIn,
+  untilStopped
+} from '@odradek/server/connect/worker-command'
+import { setUpWorker } from '@odradek/server/connect/worker-setup'
 
 const usage = 'USAGE: connect-standalone worker.properties [connector1.properties connector2.json ...]'
 const LOGGER = 'org.apache.kafka.connect.cli.ConnectStandalone'

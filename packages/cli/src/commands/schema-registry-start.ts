@@ -1,7 +1,8 @@
 // schema-registry-start schema-registry.properties: a schema registry for any Kafka cluster.
+
+import { aborted, untilStopped } from '@odradek/server/connect/worker-command'
 import { readProperties } from '@odradek/server/properties-file'
 import { startRegistry } from '@odradek/server/registry'
-import { aborted, untilStopped } from '../connect/worker-command.ts'
 
 export async function main(argv: readonly string[]): Promise<number> {
   if (argv.length !== 1 || argv[0].startsWith('-')) {

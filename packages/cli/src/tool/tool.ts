@@ -6,6 +6,7 @@ import { addAbortSignal } from 'node:stream'
 import { errorText, isQuoted, OdradekError, topicPartitionKey } from '@odradek/base'
 import type { Admin, AdminOptions, KafkaError, TopicPartition } from '@odradek/client'
 import { Pattern } from '@odradek/java'
+import { KAFKA_VERSION } from '@odradek/server/kafka-version'
 import { advertisedHint } from './advertised.ts'
 import { readBytes, ToolError, type ToolIo } from './tool-io.ts'
 
@@ -72,7 +73,7 @@ export const exitCodeOf = ({ reason }: AbortSignal): number =>
   reason === 'SIGTERM' ? 143 : reason === 'SIGHUP' ? 129 : 130
 
 /** The release of Kafka whose tools these commands follow. */
-export const KAFKA_VERSION = '4.3.1'
+export { KAFKA_VERSION }
 export const KAFKA_COMMIT = '26b251a451ce941d'
 
 export interface Target {

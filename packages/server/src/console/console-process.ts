@@ -1,5 +1,5 @@
-// The process of a node's console (see in-process.ts).
-import { serveParent } from './child-process.ts'
+// The process of a node's console (see served-by-child.ts).
+import { serveParent } from '../services/serve-parent.ts'
 import { createConsoleServer } from './server.ts'
 import { type VisitOptions, Visits } from './visits.ts'
 

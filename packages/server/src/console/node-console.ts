@@ -4,10 +4,10 @@ import { OdradekError } from '@odradek/base'
 import type { BrokerServer } from '@odradek/broker'
 import type { BrokerConfig, Endpoint, HostPort } from '@odradek/config'
 import { clientAddressOf, planRegistry, type RegistryPlan } from '../registry/node-client.ts'
-import { type ConsoleAddress, type ConsoleListener, listenForConsole } from './listener.ts'
+import { type ConsoleAddress, type ConsoleListener, listenForConsole } from '../services/listener.ts'
 import type { RegistryAccess } from './schemas.ts'
 
-export { type ConsoleAddress, type ConsoleListener, DEFAULT_CONSOLE_ADDRESS } from './listener.ts'
+export { type ConsoleAddress, type ConsoleListener, DEFAULT_CONSOLE_ADDRESS } from '../services/listener.ts'
 export { clientAddressOf }
 
 /** Plain data, because the node of a development cluster sends it to the process that serves the console. */
@@ -77,11 +77,12 @@ export async function serveNodeConsole(
   const hostNames = isLocal
     ? []
     : [host, ...plan.hostNames].filter((name) => name !== '').map((name) => name.toLowerCase())
-  const pem = plan.keyStore === undefined ? undefined : (await import('./key-store.ts')).readKeyStore(plan.keyStore)
+  const pem =
+    plan.keyStore === undefined ? undefined : (await import('../services/key-store.ts')).readKeyStore(plan.keyStore)
   const load = async () => {
-    const { ServedInProcess } = await import('./in-process.ts')
-    return new ServedInProcess(
-      { name: 'console', program: 'console-process' },
+    const { ServedByChild } = await import('../services/served-by-child.ts')
+    return new ServedByChild(
+      { name: 'console', program: 'console/console-process' },
       { ...access, hostNames, isReadOnly: plan.isReadOnly, pem, keyStore: plan.keyStore, registry }
     )
   }

@@ -2,8 +2,8 @@
 import { type Console, Shares } from '@odradek/console'
 import type { Logger, ServedRequest, ServedResponse } from '@odradek/world'
 import { createHttpServer, type Upgrade } from '@odradek/world/http-server'
-import { type KeySource, readPem } from './key-store.ts'
-import type { ConnectionTaker } from './listener.ts'
+import { type KeySource, readPem } from '../services/key-store.ts'
+import type { ConnectionTaker } from '../services/listener.ts'
 
 const BODY_BYTES_MAX = 2 * 1024 * 1024
 const ALL_BODIES_BYTES_MAX = 96 * 1024 * 1024

@@ -1,8 +1,8 @@
 // Checks batches against their schemas in a child process, so that no schema can delay the node or fill its memory. The process starts
 // with the first batch, and again after a crash.
-import type { ChildProcess } from 'node:child_process'
-import { extname, join } from 'node:path'
+
 import type { BatchCheck, BatchChecker, BatchVerdict, BrokerServer } from '@odradek/broker'
+import { Child, programPath, SERVICE_HEAP_BYTES_MAX, Supervisor } from '../services/supervisor.ts'
 import { type NodeClient, nodeClient } from './node-client.ts'
 
 export interface CheckerOptions {
@@ -15,7 +15,6 @@ export interface CheckerOptions {
 export type ToChecker = { readonly options: CheckerOptions } | { readonly id: number; readonly request: BatchCheck }
 export type FromChecker = { readonly id: number } & ({ readonly verdict: BatchVerdict } | { readonly failure: string })
 
-const HEAP_MEGABYTES_MAX = 512
 /** Less than the request timeout of producers, and more than the process allows itself. */
 const CHECK_MS = 20_000
 const WAITING_MAX = 10_000
@@ -26,7 +25,7 @@ export const createBatchChecker = (server: BrokerServer): BatchChecker => new Ch
 class ChildBatchChecker implements BatchChecker {
   readonly #server: BrokerServer
   readonly #waiting = new Map<number, (response: FromChecker) => void>()
-  #child: ChildProcess | undefined
+  readonly #supervisor = new Supervisor({ start: () => this.#start(), onLost: (reason) => this.#onLost(reason) })
   #nextId = 0
   #endedAtMs = -Infinity
   #isClosed = false
@@ -40,10 +39,9 @@ class ChildBatchChecker implements BatchChecker {
     if (this.#isClosed) throw new Error('the broker is stopping')
     if (this.#waiting.size >= WAITING_MAX) throw new Error('too many batches are waiting')
     if (clock.monotonicMs() - this.#endedAtMs < RESTART_MS) throw new Error('the checking process has just ended')
-    this.#child ??= this.#start()
-    const child = this.#child
+    const child = this.#supervisor.ensureStarted()
     const id = this.#nextId++
-    const timer = timers.schedule(CHECK_MS, () => this.#end(child, `no verdict within ${CHECK_MS} ms`))
+    const timer = timers.schedule(CHECK_MS, () => void this.#kill(`no verdict within ${CHECK_MS} ms`))
     const response = await new Promise<FromChecker>((resolve) => {
       this.#waiting.set(id, resolve)
       child.send({ id, request } satisfies ToChecker)
@@ -56,28 +54,16 @@ class ChildBatchChecker implements BatchChecker {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    const child = this.#child
-    if (child === undefined) return
-    const exited = child.pid === undefined ? undefined : new Promise((resolve) => child.once('exit', resolve))
-    this.#end(child, 'the broker is stopping')
-    await exited
+    await this.#kill('the broker is stopping')
   }
 
-  #start(): ChildProcess {
+  #start(): Child {
     const { config } = this.#server
-    // An import would slow the start of every node.
-    const { fork } = process.getBuiltinModule('node:child_process')
-    const child = fork(join(import.meta.dirname, `checker-process${extname(import.meta.filename)}`), {
-      execArgv: [
-        `--max-old-space-size=${HEAP_MEGABYTES_MAX}`,
-        '--max-semi-space-size=4',
-        '--disable-warning=ExperimentalWarning'
-      ],
-      serialization: 'advanced',
-      stdio: ['ignore', 'ignore', 'inherit', 'ipc']
+    const child = new Child(programPath('registry/checker-process'), {
+      heapBytesMax: SERVICE_HEAP_BYTES_MAX,
+      execArgv: ['--max-semi-space-size=4'],
+      serialization: 'advanced'
     })
-    child.on('error', ({ message }) => this.#end(child, message))
-    child.once('exit', (code, signal) => this.#end(child, signal ?? `exit code ${code}`))
     child.on('message', (response: FromChecker) => this.#waiting.get(response.id)?.(response))
     const options = {
       client: nodeClient(this.#server),
@@ -88,12 +74,16 @@ class ChildBatchChecker implements BatchChecker {
     return child
   }
 
-  #end(child: ChildProcess, reason: string): void {
-    if (this.#child !== child) return
+  async #kill(reason: string): Promise<void> {
+    const child = this.#supervisor.release()
+    if (child === undefined) return
+    this.#onLost(reason)
+    await child.kill()
+  }
+
+  #onLost(reason: string): void {
     const { clock, logger } = this.#server.world
-    this.#child = undefined
     this.#endedAtMs = clock.monotonicMs()
-    child.kill('SIGKILL')
     const failure = `the checking process has ended: ${reason}`
     if (!this.#isClosed) logger.log('WARN', 'kafka.server.SchemaValidation', `Schema validation: ${failure}`)
     for (const [id, resolve] of this.#waiting) resolve({ id, failure })

@@ -1,8 +1,10 @@
 // The process of batch-checker.ts. It ends with the node.
+
 import { Script } from 'node:vm'
 import type { BatchCheck, BatchVerdict } from '@odradek/broker'
 import { BatchChecks } from '@odradek/registry-server/batch-checks'
 import { SchemaRegistry } from '@odradek/schema-registry'
+import { endWithParent } from '../services/supervisor.ts'
 import type { CheckerOptions, FromChecker, ToChecker } from './batch-checker.ts'
 import { openRegistry } from './open-registry.ts'
 
@@ -70,6 +72,4 @@ process.on('message', (message: ToChecker) => {
     (error: Error) => respond({ id, failure: error.message })
   )
 })
-process.on('disconnect', () => process.exit())
-// Ctrl-C reaches all processes of a terminal, and the node decides when its children end.
-process.on('SIGINT', () => {})
+endWithParent()

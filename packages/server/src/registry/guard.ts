@@ -4,7 +4,7 @@ import type { Admin, Kafka } from '@odradek/client'
 import { AclOperation, AclPermissionType, PatternType, ResourceType } from '@odradek/protocol'
 import type { Registry, Rights } from '@odradek/registry-server'
 import { ANONYMOUS, CLUSTER_NAME, Identity, StandardAuthorizer } from '@odradek/security'
-import { Logins } from '../console/logins.ts'
+import { Logins } from '../services/logins.ts'
 import type { NodeClient } from './node-client.ts'
 
 export interface GuardOptions {

@@ -1,9 +1,9 @@
 // The schema registry that a node serves beside its listeners. It writes as the node, and lets in whom the node's listeners let in.
 import { isIP } from 'node:net'
 import type { HostPort } from '@odradek/config'
-import { type ConnectionTaker, type ConsoleAddress, listenForConsole } from '../console/listener.ts'
 import { type ConsolePlan, LOOPBACK, type NodeConsole } from '../console/node-console.ts'
 import type { RegistryAccess } from '../console/schemas.ts'
+import { type ConnectionTaker, type ConsoleAddress, listenForConsole } from '../services/listener.ts'
 import type { RegistryServerOptions } from './server.ts'
 
 export const DEFAULT_REGISTRY_ADDRESS: HostPort = { host: '127.0.0.1', port: 8081 }
@@ -15,8 +15,8 @@ export interface NodeRegistry extends NodeConsole {
 }
 
 async function loadInChildProcess(options: RegistryServerOptions): Promise<ConnectionTaker> {
-  const { ServedInProcess } = await import('../console/in-process.ts')
-  return new ServedInProcess({ name: REGISTRY_NAME, program: '../registry/registry-process' }, options)
+  const { ServedByChild } = await import('../services/served-by-child.ts')
+  return new ServedByChild({ name: REGISTRY_NAME, program: 'registry/registry-process' }, options)
 }
 
 /** Without `fallback` there is a registry only if the setting asks for one. Rejects when the configured address cannot be used. */
@@ -34,7 +34,7 @@ export async function serveNodeRegistry(
   const host = listener.host || '0.0.0.0'
   const keySource = { keyStore: plan.keyStore, listenerTls: plan.listenerTls }
   const hasKeys = (plan.keyStore ?? plan.listenerTls) !== undefined
-  const pem = hasKeys ? await (await import('../console/key-store.ts')).readPem(keySource, REGISTRY_NAME) : undefined
+  const pem = hasKeys ? await (await import('../services/key-store.ts')).readPem(keySource, REGISTRY_NAME) : undefined
   const options = { ...client, login, authorizer, pem, keySource, isLocal: LOOPBACK.test(host) && pem === undefined }
   try {
     const address = { ...listener, host, hasTls: pem !== undefined, name: REGISTRY_NAME }

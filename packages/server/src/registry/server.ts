@@ -1,8 +1,8 @@
 // A schema registry behind the HTTP server of the console, which limits connections, requests and bodies.
 import type { Registry } from '@odradek/registry-server'
-import type { KeySource } from '../console/key-store.ts'
-import type { ConnectionTaker } from '../console/listener.ts'
 import { createConsoleServer } from '../console/server.ts'
+import type { KeySource } from '../services/key-store.ts'
+import type { ConnectionTaker } from '../services/listener.ts'
 import { Guard, type GuardOptions } from './guard.ts'
 import { type OpenOptions, openRegistry } from './open-registry.ts'
 

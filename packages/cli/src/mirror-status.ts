@@ -2,8 +2,8 @@
 import { OdradekError } from '@odradek/base'
 import { ConfigError } from '@odradek/connect'
 import { type FlowStatus, parseRoutes, statusOfFlow } from '@odradek/mirror'
+import { createConfigResolver, readSettings } from '@odradek/server/connect/worker-command'
 import { createNodeWorld } from '@odradek/world/node'
-import { createConfigResolver, readSettings } from './worker-command.ts'
 
 export async function statusOfFlows(file: string): Promise<FlowStatus[]> {
   try {

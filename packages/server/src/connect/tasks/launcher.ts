@@ -1,9 +1,7 @@
 // Runs a task in a process of its own. A thread would not do: V8 ends the whole process after some heap overflows, and a thread's limits
 // do not count buffers. The process has the task's clients too, so records never pass the channel; offsets, fencing and the log do.
-import { type ChildProcess, fork } from 'node:child_process'
-import { getCompileCacheDir } from 'node:module'
+
 import { totalmem } from 'node:os'
-import { dirname, extname, join } from 'node:path'
 import {
   formatOffset,
   parseOffset,
@@ -17,6 +15,7 @@ import {
   workerNumber
 } from '@odradek/connect'
 import type { Timers, World } from '@odradek/world'
+import { Child, programPath } from '../../services/supervisor.ts'
 import {
   type Assignment,
   Channel,
@@ -63,16 +62,10 @@ function memoryBytesMax(worker: Settings): number {
   return Math.min(workerNumber(worker, MEMORY), worker[MEMORY] === undefined ? machineBytes / 2 : Infinity)
 }
 
-function startProcess(program: string, heapBytesMax: number): ChildProcess {
-  const cache = getCompileCacheDir()
-  return fork(join(import.meta.dirname, `${program}${extname(import.meta.filename)}`), {
-    execArgv: [
-      // A second debugger would find its port taken.
-      ...process.execArgv.filter((flag) => !flag.startsWith('--inspect')),
-      `--max-old-space-size=${Math.ceil(heapBytesMax / 2 ** 20)}`,
-      '--disable-warning=ExperimentalWarning'
-    ],
-    env: cache === undefined ? process.env : { NODE_COMPILE_CACHE: dirname(cache), ...process.env },
+function startProcess(program: string, heapBytesMax: number): Child {
+  return new Child(programPath(`connect/tasks/${program}`), {
+    heapBytesMax,
+    execArgv: process.execArgv,
     serialization: 'advanced',
     stdio: ['inherit', 'inherit', 'inherit', 'ipc', 'pipe']
   })
@@ -90,18 +83,16 @@ export async function requestTaskConfigs(
   try {
     return await new Promise((resolve, reject) => {
       const fail = (why: string): void => reject(new Error(`${call.name} has generated no task configs: ${why}`))
-      child.on('error', ({ message }) => fail(message))
-      child.once('close', (code, signal) => fail(`its process has ended (${signal ?? `exit code ${code}`})`))
-      child.once('message', (response: TaskConfigsResponse) =>
+      void child.ended.then((how) => fail(`its process has ended (${how})`))
+      child.on('message', (response: TaskConfigsResponse) =>
         'tasks' in response ? resolve(response.tasks) : reject(errorWithTrace(response.trace))
       )
       timer = timers.schedule(timeoutMs, () => fail(`it took longer than ${timeoutMs} ms`))
-      child.send?.(request)
+      child.send(request)
     })
   } finally {
     timer?.cancel()
-    child.kill('SIGKILL')
-    child.stdio?.[REASON_FD]?.destroy()
+    void child.kill()
   }
 }
 
@@ -109,7 +100,7 @@ class TaskProcess implements RunningTask {
   readonly #host: TaskHost
   readonly #spec: TaskSpec
   readonly #memoryBytesMax: number
-  readonly #child: ChildProcess
+  readonly #child: Child
   readonly #channel: Channel<WorkerCalls, TaskCalls>
   #timer: ReturnType<Timers['schedule']> | undefined
   /** The time that the last ping has waited. It counts timers, so that a pause of the whole machine is no stall. */
@@ -143,29 +134,16 @@ class TaskProcess implements RunningTask {
 
   #kill(error: Error | undefined): void {
     this.#outcome ??= { error }
-    this.#child.kill('SIGKILL')
+    void this.#child.kill()
   }
 
   async #awaitExit(): Promise<Error | undefined> {
-    const child = this.#child
     let reason = ''
-    child.stdio?.[REASON_FD]?.on('data', (text) => {
+    this.#child.output(REASON_FD)?.on('data', (text) => {
       reason = `${reason}${text}`.slice(0, 200)
     })
-    const how = await new Promise<string>((resolve) => {
-      child.on('error', (error) => child.pid === undefined && resolve(error.message))
-      // A program that the connector has started may keep the pipes open, so their end is not awaited for long.
-      child.once('exit', (code, signal) => {
-        const end = (): void => resolve(signal ?? `exit code ${code}`)
-        const timer = this.#host.world.timers.schedule(PING_MS, end)
-        child.once('close', () => {
-          timer.cancel()
-          end()
-        })
-      })
-    })
+    const how = await this.#child.ended
     this.#timer?.cancel()
-    child.stdio?.[REASON_FD]?.destroy()
     const limit = `${MEMORY} (${Math.floor(this.#memoryBytesMax)})`
     const isAborted = how === 'SIGABRT' || how === 'SIGTRAP' || how === 'exit code 134'
     const message =

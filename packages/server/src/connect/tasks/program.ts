@@ -11,7 +11,7 @@ import {
   type TaskHost
 } from '@odradek/connect'
 import { createNodeWorld } from '@odradek/world/node'
-import { KAFKA_VERSION } from '../../tool/tool.ts'
+import { KAFKA_VERSION } from '../../kafka-version.ts'
 import { loadPlugins } from '../load-plugins.ts'
 import { clientSettings, createConfigResolver } from '../worker-command.ts'
 import { type Assignment, Channel, type OffsetTexts, type TaskCalls, type WorkerCalls } from './channel.ts'

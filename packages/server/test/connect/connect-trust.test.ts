@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { test } from 'node:test'
-import { storesLoader } from '../src/connect/rest-tls.ts'
+import { storesLoader } from '../../src/connect/rest-tls.ts'
 
 test('a worker without a trust store trusts the issuer of its key when that is a trusted entry of its key store', async () => {
   const worker = {

@@ -1,0 +1,142 @@
+// Starts, watches and ends the child processes of a server: the console, the schema registry, the checker of batches,
+// the brokers of a local cluster and the tasks of Connect. However a process ends, and also when it cannot start, its
+// owner learns of it once, through `ended`.
+import type { ChildProcess, ForkOptions, Serializable } from 'node:child_process'
+import type { Socket } from 'node:net'
+import { dirname, extname, join } from 'node:path'
+import type { Readable } from 'node:stream'
+import { errorText } from '@odradek/base'
+
+export const SERVICE_HEAP_BYTES_MAX = 512 * 2 ** 20
+/** A program that the child has started may keep its pipes open, so their end is not awaited for long. */
+const LAST_OUTPUT_MS = 1000
+
+export interface ChildOptions extends Pick<ForkOptions, 'detached' | 'execArgv' | 'serialization' | 'stdio'> {
+  readonly args?: readonly string[]
+  readonly heapBytesMax?: number
+}
+
+/** The file of a program of this package, such as `console/console-process`, in a checkout and in a built package. */
+export const programPath = (name: string): string =>
+  join(import.meta.dirname, '..', name + extname(import.meta.filename))
+
+export class Child {
+  readonly #process: ChildProcess | undefined
+  /** Resolves to the signal, to `exit code N`, or to the reason why the process has not started. */
+  readonly ended: Promise<string>
+
+  constructor(program: string, options: ChildOptions = {}) {
+    try {
+      this.#process = startProcess(program, options)
+      this.ended = awaitEnd(this.#process)
+    } catch (error) {
+      // Node throws some failures of a start, such as a lack of memory, and emits the others.
+      this.ended = Promise.resolve(errorText(error))
+    }
+  }
+
+  get pid(): number | undefined {
+    return this.#process?.pid
+  }
+
+  output(descriptor: number): Readable | undefined {
+    return (this.#process?.stdio?.[descriptor] as Readable | null) ?? undefined
+  }
+
+  on<Message>(event: 'message', listener: (message: Message) => void): void {
+    this.#process?.on(event, (message) => listener(message as Message))
+  }
+
+  /** A message to a process that has ended is dropped. */
+  send(message: Serializable): void {
+    this.#process?.send?.(message, () => {})
+  }
+
+  /** The child gets a descriptor of its own, so closing this one does not end the connection. */
+  handOver(socket: Socket): void {
+    if (this.#process?.connected) this.#process.send('connection', socket, { keepOpen: true }, () => socket.destroy())
+    else socket.destroy()
+  }
+
+  /** Asks a child that has called `endWithParent` to exit. */
+  disconnect(): void {
+    if (this.#process?.connected) this.#process.disconnect()
+  }
+
+  async kill(signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
+    if (this.pid !== undefined) this.#process?.kill(signal)
+    await this.ended
+  }
+}
+
+function startProcess(
+  program: string,
+  { args = [], execArgv = [], heapBytesMax, ...options }: ChildOptions
+): ChildProcess {
+  // An import would slow the start of every node.
+  const { fork } = process.getBuiltinModule('node:child_process')
+  const cache = process.getBuiltinModule('node:module').getCompileCacheDir()
+  return fork(program, args, {
+    stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+    ...options,
+    execArgv: [
+      // A second debugger would find its port taken.
+      ...execArgv.filter((flag) => !flag.startsWith('--inspect')),
+      ...(heapBytesMax === undefined ? [] : [`--max-old-space-size=${Math.ceil(heapBytesMax / 2 ** 20)}`]),
+      '--disable-warning=ExperimentalWarning'
+    ],
+    env: cache === undefined ? process.env : { NODE_COMPILE_CACHE: dirname(cache), ...process.env }
+  })
+}
+
+function awaitEnd(child: ChildProcess): Promise<string> {
+  return new Promise((resolve) => {
+    child.on('error', (error) => child.pid === undefined && resolve(error.message))
+    child.once('exit', (code, signal) => {
+      const end = (): void => {
+        clearTimeout(timer)
+        for (const pipe of child.stdio) pipe?.destroy()
+        resolve(signal ?? `exit code ${code}`)
+      }
+      const timer = setTimeout(end, LAST_OUTPUT_MS)
+      child.once('close', end)
+    })
+  })
+}
+
+/** Keeps one process of a service: it starts when it is needed, and again after its end. */
+export class Supervisor {
+  readonly #start: () => Child
+  readonly #onLost: (reason: string) => void
+  #child: Child | undefined
+
+  /** `onLost` is not called for a process that was released. */
+  constructor({ start, onLost }: { start(): Child; onLost(reason: string): void }) {
+    this.#start = start
+    this.#onLost = onLost
+  }
+
+  ensureStarted(): Child {
+    if (this.#child !== undefined) return this.#child
+    const child = this.#start()
+    this.#child = child
+    void child.ended.then((reason) => {
+      if (this.release(child) !== undefined) this.#onLost(reason)
+    })
+    return child
+  }
+
+  /** Leaves it to the caller to end the process. Undefined if `child` has been lost or released already. */
+  release(child = this.#child): Child | undefined {
+    if (child !== this.#child) return undefined
+    this.#child = undefined
+    return child
+  }
+}
+
+/** The child's side of the contract. */
+export function endWithParent(): void {
+  process.on('disconnect', () => process.exit())
+  // Ctrl-C reaches all processes of a terminal, and the parent decides when its children end.
+  process.on('SIGINT', () => {})
+}
