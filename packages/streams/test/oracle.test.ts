@@ -161,7 +161,7 @@ async function inTask(seed: number, isAsync: boolean, storage?: TaskStorage): Pr
         nowMs += input.waitMs
         run.task.punctuateWallClock()
         await run.work()
-        run.task.followWallClock(() => true)
+        run.task.followWallClock(() => 0)
       }
     }
     await commit()

@@ -109,7 +109,7 @@ test('a standby reads a source topic only up to the committed offset', async () 
     store,
     advance: advanced.resolve
   }
-  await reader.add('0_0', { changelogs: [changelog as never], commit() {} })
+  await reader.add('0_0', { changelogs: [changelog as never], task: { committedTime: -1 }, inputs: [], commit() {} })
   reader.start()
   assert.deepEqual([await advanced.promise, restored], [2, [0, 1]])
   await reader.close()

@@ -146,7 +146,7 @@ test('the stream time that the clock has caused is kept over a restart', async (
   first.add('in', 'ann', 'view', 2_000)
   await first.work()
   nowMs = 6_000
-  first.task.followWallClock(() => true)
+  first.task.followWallClock(() => 0)
   await first.commit()
   for (const [name, time] of first.task.metadata) second.task.metadata.set(name, time)
   second.task.queues.open('in', 0, 2_000)

@@ -322,9 +322,13 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
 
   /** The number of records between the position and the readable end; undefined while it is unknown. */
   currentLag(target: Named<TopicPartition>): number | undefined {
+    return this.#assignment.require(target).lag(this.#isolation)
+  }
+
+  /** How long ago a broker last showed that no record follows the position, ms. Infinity when one does, or may. */
+  caughtUpAgoMs(target: Named<TopicPartition>, isolation: Isolation = this.#isolation): number {
     const state = this.#assignment.require(target)
-    const end = this.#isolation === 'read_committed' ? state.lastStableOffset : state.highWatermark
-    return !state.hasPosition || end < 0 ? undefined : Math.max(0, end - state.position.offset)
+    return state.lag(isolation) === 0 ? this.#now() - state.endSeenAtMs : Number.POSITIVE_INFINITY
   }
 
   /** Like `currentLag`, for every assigned partition. */

@@ -102,6 +102,7 @@ interface SentPartition {
   readonly version: number
   readonly offset: number
   readonly topicId: Uuid | undefined
+  hasFailed?: boolean
 }
 
 interface SentFetch {
@@ -415,12 +416,16 @@ export class Fetcher {
         if (data.errorCode !== ErrorCode.NONE || (data.records?.length ?? 0) > 0) isIdle = false
         if (asked.state.isGone || asked.state.fetchVersion !== asked.version) continue
         if (data.errorCode === ErrorCode.NONE) asked.state.topicId = asked.topicId
+        else asked.hasFailed = true
         this.#onPartition(asked.state, asked.offset, data, nodeId, now)
         const { leaderId, leaderEpoch } = data.currentLeader
         if (leaderId >= 0 && leaderEpoch >= 0)
           hints.push({ topic: name, partition: data.partitionIndex, leaderId, leaderEpoch })
       }
     }
+    // A session leaves out the partitions that have not changed.
+    for (const { state, version, hasFailed } of sent.values())
+      if (!hasFailed && state.fetchVersion === version) state.endSeenAtMs = atMs
     if (hints.length > 0) this.#options.cluster.updateLeaders(hints, endpoints)
     const isShortened = maxWaitMs < Math.min(NOTICEABLE_WAIT_MS, this.#options.maxWaitMs)
     this.#pace(node, isIdle && !isShortened && now - atMs < maxWaitMs / 2)

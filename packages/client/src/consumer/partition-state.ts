@@ -6,6 +6,7 @@
 // to validating, until the log is known to contain the records that were read (KIP-320).
 import type { Uuid } from '@odradek/base'
 import { partitionKey } from '../types.ts'
+import type { Isolation } from './log-offsets.ts'
 
 export interface Position {
   /** The offset of the next record to fetch or deliver. */
@@ -54,6 +55,8 @@ export class PartitionState {
   retryAtMs = 0
   highWatermark = -1
   lastStableOffset = -1
+  /** The monotonic time of the last fetch that confirmed these two, ms: that of its request, as a response may be late. */
+  endSeenAtMs = Number.NEGATIVE_INFINITY
   logStartOffset = -1
   preferredReplica = -1
   preferredUntilMs = 0
@@ -117,6 +120,11 @@ export class PartitionState {
 
   get hasPosition(): boolean {
     return this.phase === 'fetching' || this.phase === 'validating'
+  }
+
+  lag(isolation: Isolation): number | undefined {
+    const end = isolation === 'read_committed' ? this.lastStableOffset : this.highWatermark
+    return !this.hasPosition || end < 0 ? undefined : Math.max(0, end - this.position.offset)
   }
 
   get canFetch(): boolean {

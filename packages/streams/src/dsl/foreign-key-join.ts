@@ -65,7 +65,15 @@ export function joinByForeignKey(
   primary.operator.sendOldValues(true)
   const names = nameAll(graph, options.name)
   const materialized = materialize(graph, options, `${FK}OUTPUT-`, { key })
-  const join: ForeignKeyJoin = { ...what, key, value, foreignKey: foreign.key, topic: names.subscriptionTopic }
+  const join: ForeignKeyJoin = {
+    ...what,
+    key,
+    value,
+    foreignKey: foreign.key,
+    topic: names.subscriptionTopic,
+    subscriptionSink: names.subscriptionSink
+  }
+  graph.topology.needingTransactions.add('a foreign-key join')
   const subscriptions = subscriptionSerdeSource(key, () => `${names.subscriptionTopic}-pk`)
   const store = timestampedKeyValueStore<Buffer, Subscription<unknown>>(names.store, {
     key: buffer(),

@@ -71,6 +71,7 @@ export function joinStreams<K, V, VOther, VOut>(
           build: () => new OuterJoinStore<unknown, unknown, unknown>(storesByName.unmatched, serdes as never)
         }).ofDsl()
       : undefined
+  if (unmatched !== undefined) graph.topology.needingTransactions.add('a left or outer join of streams')
   const settings = { windows, joiner, outer, stores, unmatched }
   graph.add(left.node, processorNode(names.leftWindow, keepForJoin(stores.left)))
   graph.add(right.node, processorNode(names.rightWindow, keepForJoin(stores.right)))

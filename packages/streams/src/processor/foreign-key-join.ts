@@ -29,6 +29,7 @@ export interface ForeignKeyJoin {
   readonly foreignKey: SerdeSource<unknown>
   /** The prefix of the topic names for serializers. */
   readonly topic: string
+  readonly subscriptionSink: string
 }
 
 export type SubscriptionStore = TimestampedKeyValueStore<Buffer, Subscription<unknown>>
@@ -132,7 +133,7 @@ export function receive({ key, foreignKey, topic }: ForeignKeyJoin, store: Store
   }, [store])
 }
 
-/** Answers all subscriptions of a foreign key when its value changes. */
+/** Answers a subscription with the foreign value. */
 export function subscriptionJoin(foreign: TableView<unknown, unknown>): Operator {
   return operator(() => {
     let context: TaskContext
@@ -140,7 +141,7 @@ export function subscriptionJoin(foreign: TableView<unknown, unknown>): Operator
     return {
       init(given) {
         context = taskContext(given)
-        reader = foreign.open(context)
+        reader = foreign.open(context, 'flushed')
       },
       process(record) {
         const { key, value, timestamp } = record as StreamRecord<unknown, Subscription<unknown>>
@@ -161,7 +162,7 @@ export function subscriptionJoin(foreign: TableView<unknown, unknown>): Operator
   })
 }
 
-/** Answers a subscription with the current foreign value. */
+/** Answers all subscriptions of a foreign key when its value changes. */
 export function foreignTableJoin(
   { key, foreignKey, topic }: ForeignKeyJoin,
   store: StoreBuilder<SubscriptionStore>
@@ -199,7 +200,7 @@ export function foreignTableJoin(
 
 /** Handles a response on the side of the primary table: joins if the primary value has not changed since the request. */
 export function responseJoin(
-  { joiner, isLeft, value: valueSource, topic }: ForeignKeyJoin,
+  { foreignKeyOf, joiner, isLeft, value: valueSource, topic, subscriptionSink }: ForeignKeyJoin,
   primary: TableView<unknown, unknown>
 ): Operator {
   return operator(() => {
@@ -208,18 +209,35 @@ export function responseJoin(
     let values: Serde<unknown>
     const hashValue = (found: ValueAndTimestamp<unknown> | undefined): Buffer | null =>
       found === undefined ? null : murmur3(toBytes(values, found.value, `${topic}-vh`))
+    // An outdated response may be the only one that deletes the row, because later subscriptions of an inner join get
+    // none without a partner. It cannot simply be applied: a newer one from another partition may have overtaken it.
+    const askAgain = (record: StreamRecord, found: ValueAndTimestamp<unknown> | undefined): void => {
+      const to = found === undefined ? null : (requireSettled(foreignKeyOf(record.key, found.value)) ?? null)
+      const subscription: Subscription<unknown> = {
+        hash: hashValue(found),
+        instruction: Instruction.PROPAGATE_NULL_IF_NO_FK_VAL_AVAILABLE,
+        primaryKey: record.key,
+        primaryPartition: context.record.partition,
+        version: 1
+      }
+      const latest = record.withTimestamp(Math.max(record.timestamp, found?.timestamp ?? -1))
+      if (to === null) context.forward(latest.withValue(null))
+      else context.sendTo(subscriptionSink, latest.withKey(to).withValue(subscription))
+    }
     return {
       init(given) {
         context = taskContext(given)
-        reader = primary.open(context)
+        reader = primary.open(context, 'flushed')
         values = resolveSerde(valueSource, context.serdes, 'value')
       },
       process(record) {
         const { key, value } = record as StreamRecord<unknown, SubscriptionResponse<unknown>>
         const found = reader.get(key)
         const hash = hashValue(found)
-        if (hash === null ? value.hash !== null : value.hash === null || !hash.equals(value.hash))
+        if (hash === null ? value.hash !== null : value.hash === null || !hash.equals(value.hash)) {
+          if (!isLeft && value.foreignValue === null) askAgain(record, found)
           return context.dropped('the value that it answers has changed since')
+        }
         const hasResult = value.foreignValue !== null || (isLeft && found !== undefined)
         context.forward(
           record.withValue(hasResult ? requireSettled(joiner(found?.value ?? null, value.foreignValue, key)) : null)

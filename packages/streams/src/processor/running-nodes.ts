@@ -341,6 +341,14 @@ export class RunningProcessor implements RunningNode, TaskContext {
     return topic === null ? undefined : { topic, partition, offset }
   }
 
+  sendTo(sink: string, record: StreamRecord): void {
+    this.#resume(() => this.#task.node(sink).process(record))
+  }
+
+  isCached(store: string): boolean {
+    return [...this.#task.caches()].some(([name]) => name === store)
+  }
+
   dropped(reason: string): void {
     this.#task.options.onDropped?.(this.name, reason, this.record)
   }
@@ -444,6 +452,7 @@ class RunningSink implements RunningNode {
 }
 
 export interface RunningNodes {
+  readonly byName: ReadonlyMap<string, RunningNode>
   readonly sources: ReadonlyMap<string, RunningNode>
   /** Parents come before their children. */
   readonly processors: readonly RunningProcessor[]
@@ -467,5 +476,5 @@ export function runNodes(nodes: readonly TopologyNode[], task: StreamTask): Runn
     running.set(node.name, made as RunningNode)
     for (const parent of node.parents) running.get(parent)?.children?.push(made as RunningNode)
   }
-  return { sources, processors, ofUser: processors.filter(({ gate }) => gate.role === 'processor') }
+  return { byName: running, sources, processors, ofUser: processors.filter(({ gate }) => gate.role === 'processor') }
 }

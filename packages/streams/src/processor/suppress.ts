@@ -40,8 +40,8 @@ export class TableSuppress<K, V> implements TableOperator<K, V> {
     const parent = this.#parent.view()
     return {
       storeNames: [this.#store.name, ...parent.storeNames],
-      open: (context) => {
-        const reader = parent.open(context)
+      open: (context, state) => {
+        const reader = parent.open(context, state)
         const buffer = context.getStateStore<SuppressBuffer<K, V>>(this.#store.name)
         const get = (key: K) => {
           const prior = buffer.prior(key)

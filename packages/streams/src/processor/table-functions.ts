@@ -96,8 +96,8 @@ export class TableMap<K, V, VOut> implements TableOperator<K, VOut> {
     }
     return {
       storeNames,
-      open: (context) => {
-        const reader = open(context)
+      open: (context, state) => {
+        const reader = open(context, state)
         return {
           isVersioned: reader.isVersioned,
           get: (key) => mapped(key, reader.get(key)),
@@ -178,8 +178,8 @@ export class TableTransform<K, V, VOut> implements TableOperator<K, VOut> {
     const { storeNames, open } = this.#parent.view()
     return {
       storeNames,
-      open: (context) => {
-        const reader = open(context)
+      open: (context, state) => {
+        const reader = open(context, state)
         const transformer = this.#make()
         transformer.init?.(context)
         const read = (key: K, found: { value: V; timestamp: number } | undefined) => {

@@ -48,9 +48,9 @@ export class TableJoin implements TableOperator {
     const storeNames = [...new Set([...this.#ownView.storeNames, ...this.#otherView.storeNames])]
     return {
       storeNames,
-      open: (context) => {
-        const own = this.#ownView.open(context)
-        const other = this.#otherView.open(context)
+      open: (context, state) => {
+        const own = this.#ownView.open(context, state)
+        const other = this.#otherView.open(context, state)
         const get = (key: unknown) => {
           const mine = own.get(key)
           const theirs = other.get(key)
@@ -67,16 +67,23 @@ export class TableJoin implements TableOperator {
   get(): Processor {
     let context: TaskContext
     let reader: TableReader<unknown, unknown>
+    let flushed: TableReader<unknown, unknown> | undefined
     return {
       init: (given) => {
         context = taskContext(given)
-        reader = this.#otherView.open(context)
+        // Caches are flushed together, so two cached sides may see each other's changes early, as in Java. Their old
+        // values would then be rows that never were.
+        const isEarly = !this.#sendsOld && this.#ownView.storeNames.every((name) => context.isCached(name))
+        reader = this.#otherView.open(context, isEarly ? 'current' : 'flushed')
+        if (isEarly && !this.#side.isOptional && !this.#side.isOtherOptional)
+          flushed = this.#otherView.open(context, 'flushed')
       },
       process: (record) => {
         const { key, value: change, timestamp } = record as StreamRecord<unknown, Change<unknown>>
         if (key === null) return context.dropped('it has no key')
         if (this.isVersioned && !change.isLatest) return context.dropped('its versioned table has a newer one')
-        const other = reader.get(key)
+        // When both sides are deleted before a flush, the first one has to delete the row of an inner join.
+        const other = reader.get(key) ?? (change.newValue === null ? flushed?.get(key) : undefined)
         if (
           other === undefined &&
           (!this.#side.isOtherOptional || (change.newValue === null && change.oldValue === null))

@@ -15,10 +15,16 @@ export interface TableReader<K, V> {
   readonly isVersioned: boolean
 }
 
+/**
+ * `flushed` leaves out the changes that wait in a cache. A cache may never forward them, so nothing would withdraw a
+ * result that was made from one.
+ */
+export type TableState = 'current' | 'flushed'
+
 /** Looks up the values of a table, in its store or computed from other tables. */
 export interface TableView<K, V> {
   readonly storeNames: readonly string[]
-  open(context: TaskContext): TableReader<K, V>
+  open(context: TaskContext, state?: TableState): TableReader<K, V>
 }
 
 /** An operator that produces the changes of a table. */
@@ -33,8 +39,10 @@ export interface TableOperator<K = unknown, V = unknown> {
 /** The store of a table, of any type. */
 export class TableAccess<K, V> implements TableReader<K, V> {
   readonly #store: TableStore<K, V>
+  readonly #state: TableState
 
-  constructor(context: ProcessorContext, name: string) {
+  constructor(context: ProcessorContext, name: string, state: TableState = 'current') {
+    this.#state = state
     this.#store = context.getStateStore<TableStore<K, V>>(name)
   }
 
@@ -43,7 +51,8 @@ export class TableAccess<K, V> implements TableReader<K, V> {
   }
 
   get(key: K): ValueAndTimestamp<V> | undefined {
-    return this.#store.get(key)
+    const store = this.#store
+    return this.#state === 'flushed' && 'getFlushed' in store ? store.getFlushed(key) : store.get(key)
   }
 
   getAsOf(key: K, timestamp: number): ValueAndTimestamp<V> | undefined {
@@ -63,7 +72,7 @@ export class TableAccess<K, V> implements TableReader<K, V> {
 }
 
 export function storeView<K, V>(name: string): TableView<K, V> {
-  return { storeNames: [name], open: (context) => new TableAccess<K, V>(context, name) }
+  return { storeNames: [name], open: (context, state) => new TableAccess<K, V>(context, name, state) }
 }
 
 /** Stores a change, unless the table has no store, and forwards it. */

@@ -18,6 +18,7 @@ export interface StoreHost {
   readonly written: WrittenSerdes
   /** The origin of the work that uses the store just now. */
   origin(store: string): Origin
+  committedTime(): number
   send(record: OutgoingRecord): void
 }
 
@@ -60,6 +61,7 @@ export class TaskStores {
         changelogTopic,
         cache,
         record: () => host.origin(builder.name).record,
+        inputTime: () => Math.max(host.committedTime(), host.origin(builder.name).record.timestamp),
         open: (part) => {
           const opened = openStorage(builder, part, hasChangelog(topology, builder.name))
           this.#opened.push(opened)

@@ -18,7 +18,13 @@ import { NO_KEY } from './pending-steps.ts'
 import { Punctuations } from './punctuations.ts'
 import { noHeaders, Origin, type RawRecord, type RecordContext, StreamRecord } from './record.ts'
 import { type QueuedRecord, type QueueSource, RecordQueues } from './record-queues.ts'
-import { type OutgoingRecord, type RunningNodes, type RunningProcessor, runNodes } from './running-nodes.ts'
+import {
+  type OutgoingRecord,
+  type RunningNode,
+  type RunningNodes,
+  type RunningProcessor,
+  runNodes
+} from './running-nodes.ts'
 import { type OpenStorage, TaskStores } from './task-stores.ts'
 import type {
   AppConfigs,
@@ -102,6 +108,8 @@ export class StreamTask {
   readonly written: WrittenSerdes
   /** A processor has asked for a commit. */
   wantsCommit = false
+  /** The stream time of the committed offsets, when the changelogs may be ahead of them (store-time.ts). */
+  committedTime = Number.POSITIVE_INFINITY
   readonly #stores: TaskStores
   readonly #nodes: RunningNodes
   readonly #punctuations = { STREAM_TIME: new Punctuations(), WALL_CLOCK_TIME: new Punctuations() }
@@ -128,6 +136,7 @@ export class StreamTask {
     const host = {
       written: this.written,
       partition: this.partition,
+      committedTime: () => this.committedTime,
       origin: (store: string) => this.#originOfStore(store),
       send: (record: OutgoingRecord) => this.send(record)
     }
@@ -215,13 +224,17 @@ export class StreamTask {
     return this.#punctuations.WALL_CLOCK_TIME.next
   }
 
-  /** Lets the stream time of an idle task follow the wall clock. `isCaughtUp`: the brokers have no further records for it. */
-  followWallClock(isCaughtUp: () => boolean): void {
+  /**
+   * Lets the stream time of an idle task follow the wall clock. It stops at the time when the brokers
+   * last showed that they have no further records; `caughtUpAgoMs` returns Infinity when they may have some.
+   */
+  followWallClock(caughtUpAgoMs: () => number): void {
     const idleTime = this.#idleTime
     if (idleTime === undefined || this.#isCancelled) return
     const nowMs = this.options.now()
-    if (this.queues.hasRecords || !isCaughtUp()) idleTime.onActivity(nowMs)
-    const time = idleTime.streamTime(nowMs)
+    const agoMs = caughtUpAgoMs()
+    if (this.queues.hasRecords || agoMs === Number.POSITIVE_INFINITY) idleTime.onActivity(nowMs)
+    const time = idleTime.streamTime(nowMs - Math.ceil(agoMs))
     if (time > this.streamTime && !this.isBusy) this.#run(() => this.#advanceStreamTime(time))
   }
 
@@ -283,6 +296,10 @@ export class StreamTask {
 
   store(name: string): StateStore | undefined {
     return this.#stores.get(name) ?? this.options.globalStores.get(name)
+  }
+
+  node(name: string): RunningNode {
+    return this.#nodes.byName.get(name) as RunningNode
   }
 
   send(record: OutgoingRecord, sink?: string): void {

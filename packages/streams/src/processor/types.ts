@@ -164,6 +164,10 @@ export interface TaskContext<KOut = unknown, VOut = unknown> extends ProcessorCo
   forEach<T>(items: Iterable<T>, action: (item: T) => void, key?: unknown): void
   /** Runs `action` in the context of a delayed record. `bytes` are for its dead letter. */
   asRecord(record: RecordContext, bytes: RecordBytes, action: () => void): void
+  /** Passes a record to a sink of the task that is no child, because Java's topology lacks that edge. */
+  sendTo(sink: string, record: StreamRecord): void
+  /** Whether a store of the task delays its changes. */
+  isCached(store: string): boolean
   /** Counts and skips a record that cannot be used. */
   dropped(reason: string): void
 }

@@ -1,22 +1,22 @@
 // Keeps the stores of standbys up to date: one consumer for the changelogs of all of them. The position of a store belongs to its task, so
 // the loop can be stopped and started whenever the set of standbys changes.
-import { type Consumer, KafkaError, partitionKey } from '@odradek/client'
+import { type Consumer, KafkaError, partitionKey, type TopicPartition } from '@odradek/client'
 import type { TaskId } from '../processor/types.ts'
+import { type CommittedOffsets, committedTime } from '../thread/offset-metadata.ts'
 import { isRecoverable } from '../thread/record-collector.ts'
 import { applyRecords, type ChangelogHost, changelogReader, type Restoration, seekToStores } from './restorer.ts'
 
 interface Standby {
   readonly changelogs: readonly Restoration[]
+  readonly task: { committedTime: number }
+  /** The partitions whose offsets have the committed time of the task; empty when it needs none. */
+  readonly inputs: readonly TopicPartition[]
   /** Writes the state that was read to disk. */
   readonly commit: () => void
 }
 
 export interface StandbyEvents {
-  /** The committed offsets of the application, by the names of the partitions. */
-  readonly committed: (
-    changelogs: readonly Restoration[],
-    signal: AbortSignal
-  ) => Promise<ReadonlyMap<string, { offset: number } | undefined>>
+  readonly committed: (partitions: readonly TopicPartition[], signal: AbortSignal) => Promise<CommittedOffsets>
   readonly onFailure: (error: unknown) => void
 }
 
@@ -116,8 +116,12 @@ export class StandbyReader {
 
   /** A promoted standby processes the source topic from the committed offset, so its store must not contain later records. */
   async #limit(sources: readonly Restoration[], signal: AbortSignal): Promise<void> {
-    if (sources.length === 0) return
-    const committed = await this.#events.committed(sources, signal)
+    const timed = [...this.#standbys.values()].filter(({ inputs }) => inputs.length > 0)
+    const wanted = [...sources, ...timed.flatMap(({ inputs }) => inputs)]
+    if (wanted.length === 0) return
+    const distinct = new Map(wanted.map((each) => [partitionKey(each.topic, each.partition), each]))
+    const committed = await this.#events.committed([...distinct.values()], signal)
+    for (const { task, inputs } of timed) task.committedTime = committedTime(inputs, committed)
     for (const changelog of sources)
       changelog.upTo = committed.get(partitionKey(changelog.topic, changelog.partition))?.offset ?? 0
   }

@@ -179,6 +179,7 @@ export class KafkaStreams implements AsyncDisposable {
         message: `The application was started before: it is ${this.#state}`
       })
     this.#setState('REBALANCING')
+    this.#warnOfGuarantee()
     try {
       const opening = this.#folder.start(this.#processId)
       this.#opening = opening
@@ -193,6 +194,13 @@ export class KafkaStreams implements AsyncDisposable {
       this.#fail(error)
     }
     await this.#until('RUNNING')
+  }
+
+  #warnOfGuarantee(): void {
+    const operators = [...this.#topology.builder.needingTransactions].join(' or ')
+    if (operators === '' || this.#options.settings['processing.guarantee'] === 'exactly_once_v2') return
+    const message = `With at_least_once, a crash can leave a result of ${operators} missing or outdated: processing.guarantee=exactly_once_v2 prevents that`
+    this.#world.logger.log('WARN', 'odradek.streams', message)
   }
 
   /** Adds a thread, which takes its share of the tasks. Returns its name. */

@@ -4,6 +4,7 @@ import { longIn, longText } from './bytes.ts'
 import { DiskBytes, type OuterChanges } from './disk/disk-bytes.ts'
 import { KeyGroups } from './key-groups.ts'
 import { type Entry, MemoryBytes, type SortedBytes } from './sorted-bytes.ts'
+import type { StoreTime } from './store-time.ts'
 
 /** The part of a store with its keys in the order of time. It is opened before the entries. */
 export const BY_TIME = 'by-time'
@@ -81,6 +82,7 @@ export interface SegmentRange {
 }
 
 export interface SegmentsOptions {
+  readonly time: StoreTime
   readonly retentionMs: number
   /** Its keys begin with the time of an entry, and are removed with its segment. */
   readonly byTime: SortedBytes | undefined
@@ -107,14 +109,16 @@ export class Segments implements OuterChanges {
   /** Segments with lower numbers have expired. */
   #firstSegment = 0
   #hasExpiredSegments = false
-  observedTime = -1
+  readonly time: StoreTime
 
-  constructor(map: SortedBytes, { retentionMs, byTime, hidesExpired }: SegmentsOptions) {
+  constructor(map: SortedBytes, { time, retentionMs, byTime, hidesExpired }: SegmentsOptions) {
     this.#byTime = byTime
     this.#map = map
     this.#retentionMs = retentionMs
     this.#segmentMs = Math.max(Math.trunc(retentionMs / 2), SEGMENT_MS_MIN)
     this.#live = segmentsIn(map)
+    this.time = time
+    for (const segment of this.#live) time.onRestored((segment + 1) * this.#segmentMs - 1)
     if (hidesExpired && byTime === undefined && retentionMs < SEGMENT_MS_MIN)
       this.#arrivals = { times: [], keys: [], next: 0 }
     if (map instanceof DiskBytes) map.outer = this
@@ -122,9 +126,9 @@ export class Segments implements OuterChanges {
 
   /** Returns false when the entry is older than the retention. */
   put(time: number, key: string, value: Buffer): boolean {
-    this.observedTime = Math.max(this.observedTime, time)
+    this.time.observe(time)
     const segment = this.#of(time)
-    const oldest = this.#of(this.observedTime - this.#retentionMs)
+    const oldest = this.#of(this.time.value - this.#retentionMs)
     if (segment < oldest) return false
     if (!this.#live.includes(segment)) this.#open(segment)
     while (this.#live[0] < oldest) {
@@ -147,7 +151,7 @@ export class Segments implements OuterChanges {
   }
 
   delete(time: number, key: string): void {
-    this.observedTime = Math.max(this.observedTime, time)
+    this.time.observe(time)
     const segment = this.#of(time)
     if (this.#copies.get(segment)?.delete(key) !== false) this.#map.delete(longText(segment) + key)
   }
@@ -183,7 +187,7 @@ export class Segments implements OuterChanges {
   }
 
   isRemoved(time: number): boolean {
-    return time <= this.#removedTime || this.#of(time) < this.#of(this.observedTime - this.#retentionMs)
+    return time <= this.#removedTime || this.#of(time) < this.#of(this.time.value - this.#retentionMs)
   }
 
   /** Returns true when more expired entries are left. */
@@ -215,7 +219,7 @@ export class Segments implements OuterChanges {
     this.#live.length = 0
     this.#firstSegment = 0
     this.#removedTime = -1
-    this.observedTime = -1
+    this.time.value = -1
   }
 
   #of(time: number): number {
@@ -251,7 +255,7 @@ export class Segments implements OuterChanges {
     const arrivals = this.#arrivals
     if (arrivals === undefined) return false
     const { times, keys } = arrivals
-    const oldest = this.observedTime - this.#retentionMs
+    const oldest = this.time.value - this.#retentionMs
     for (let left = REMOVALS_MAX; arrivals.next < times.length && times[arrivals.next] < oldest; arrivals.next++) {
       if (left-- === 0) return true
       this.#removedTime = Math.max(this.#removedTime, times[arrivals.next])

@@ -9,6 +9,7 @@ import { BY_TIME, Segments } from './segments.ts'
 import type { SortedBytes } from './sorted-bytes.ts'
 import type { ChangelogRecord, StoreContext } from './state-store.ts'
 import type { StoreSerdes } from './store-base.ts'
+import { StoreTime } from './store-time.ts'
 
 /** One key, or a range of keys with both ends. */
 type Keys<K> = [key: K] | [firstKey: K | undefined, lastKey: K | undefined]
@@ -48,7 +49,11 @@ export abstract class SessionBase<K, Raw, V>
 
   protected open(context: StoreContext): void {
     if (this.#options.isByTime) this.#byTime = context.open(BY_TIME)
-    this.#segments = new Segments(context.open(), { retentionMs: this.#options.retentionMs, byTime: this.#byTime })
+    this.#segments = new Segments(context.open(), {
+      time: new StoreTime(context),
+      retentionMs: this.#options.retentionMs,
+      byTime: this.#byTime
+    })
   }
 
   /** null removes the session. */
@@ -147,11 +152,13 @@ export abstract class SessionBase<K, Raw, V>
   }
 
   restore({ key, value, headers }: ChangelogRecord): void {
-    this.#write(toLatin1(key), value === null ? null : this.fromLog(value, headers))
+    const text = toLatin1(key)
+    this.#segments.time.onRestored(windowIn(text).end)
+    this.#write(text, value === null ? null : this.fromLog(value, headers))
   }
 
   get #oldest(): number {
-    return this.#segments.observedTime - this.#options.retentionMs + 1
+    return this.#segments.time.value - this.#options.retentionMs + 1
   }
 
   #write(key: string, stored: Buffer | null): void {

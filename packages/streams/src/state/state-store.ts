@@ -34,6 +34,8 @@ export interface StoreContext {
   readonly changelogTopic: string
   /** Context of the record that is being processed. */
   record(): RecordContext
+  /** The time that the input has reached, which restored entries may be ahead of. Infinity when they cannot be. */
+  inputTime?(): number
   /**
    * Opens storage with a `name` that is unique in the store. Storage on disk keeps its content across restarts. It is closed with the
    * task, after the store.

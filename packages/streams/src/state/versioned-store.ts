@@ -5,6 +5,7 @@ import { fromLatin1, longIn, longText, toLatin1 } from './bytes.ts'
 import type { SortedBytes } from './sorted-bytes.ts'
 import type { ChangelogRecord, StoreContext } from './state-store.ts'
 import { StoreBase, type StoreSerdes } from './store-base.ts'
+import { StoreTime } from './store-time.ts'
 
 export interface VersionedRecord<V> {
   readonly value: V
@@ -32,7 +33,7 @@ interface Pass {
 export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
   readonly historyMs: number
   #map!: SortedBytes
-  #observedTime = -1
+  #time!: StoreTime
   #pass: Pass | undefined
   /** The number of entries after the last pass. */
   #keptCount = 0
@@ -48,6 +49,7 @@ export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
 
   protected open(context: StoreContext): void {
     this.#map = context.open()
+    this.#time = new StoreTime(context)
   }
 
   /** The latest version, or the one that was valid at `asOf`. */
@@ -102,11 +104,12 @@ export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
   }
 
   restore({ key, value, timestamp }: ChangelogRecord): void {
+    this.#time.onRestored(timestamp)
     this.#write(key, value, timestamp)
   }
 
   onCleared(): void {
-    this.#observedTime = -1
+    this.#time.value = -1
     this.#pass = undefined
   }
 
@@ -138,11 +141,11 @@ export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
   }
 
   get #begin(): number {
-    return this.#observedTime - this.historyMs
+    return this.#time.value - this.historyMs
   }
 
   #planPass(): void {
-    if (this.#expiringCount * 4 > this.#keptCount) this.#passTime ??= this.#observedTime
+    if (this.#expiringCount * 4 > this.#keptCount) this.#passTime ??= this.#time.value
   }
 
   /** The versions of a longer key can lie between those of a key that is its prefix. */
@@ -154,7 +157,7 @@ export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
   }
 
   #write(bytes: Buffer, value: Buffer | null, timestamp: number): PutOutcome {
-    this.#observedTime = Math.max(this.#observedTime, timestamp)
+    this.#time.observe(timestamp)
     if (timestamp < this.#begin) return 'expired'
     const key = toLatin1(bytes)
     this.#map.set(key + longText(timestamp), value === null ? DELETED : Buffer.concat([PRESENT, value]))

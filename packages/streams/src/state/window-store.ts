@@ -11,6 +11,7 @@ import { BY_TIME, Segments } from './segments.ts'
 import type { SortedBytes } from './sorted-bytes.ts'
 import type { ChangelogRecord, StoreContext } from './state-store.ts'
 import type { KeyRange, StoreSerdes } from './store-base.ts'
+import { StoreTime } from './store-time.ts'
 
 /** Queries of a window store. Times are the starts of windows, and both ends are included. */
 export interface ReadOnlyWindowStore<K, V> {
@@ -66,6 +67,7 @@ export abstract class WindowBase<K, Raw, V>
   protected open(context: StoreContext): void {
     if (this.options.isByTime) this.#byTime = context.open(BY_TIME)
     this.#segments = new Segments(context.open(), {
+      time: new StoreTime(context),
       retentionMs: this.options.retentionMs,
       byTime: this.#byTime,
       hidesExpired: true
@@ -164,11 +166,9 @@ export abstract class WindowBase<K, Raw, V>
 
   restore({ key, value, timestamp, headers }: ChangelogRecord): void {
     const text = toLatin1(key)
-    this.#write(
-      text,
-      value === null ? null : this.fromLog(value, timestamp, headers),
-      longIn(text, text.length - SUFFIX)
-    )
+    const start = longIn(text, text.length - SUFFIX)
+    this.#segments.time.onRestored(start)
+    this.#write(text, value === null ? null : this.fromLog(value, timestamp, headers), start)
     // Continues the sequence numbers after a restart, so that new records do not replace old ones.
     if (this.options.keepsDuplicates) this.#sequence = Math.max(this.#sequence, key.readInt32BE(key.length - 4))
   }
@@ -185,7 +185,7 @@ export abstract class WindowBase<K, Raw, V>
 
   /** Entries before this time have expired, even if their segment still exists. */
   get #oldest(): number {
-    return this.#segments.observedTime - this.options.retentionMs + (this.options.isByTime ? 0 : 1)
+    return this.#segments.time.value - this.options.retentionMs + (this.options.isByTime ? 0 : 1)
   }
 
   #write(key: string, stored: Buffer | null, start: number): void {

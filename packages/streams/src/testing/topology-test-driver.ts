@@ -211,7 +211,7 @@ export class TopologyTestDriver {
       this.#task?.flush()
     }
     const followClock = (): void => {
-      this.#task?.followWallClock(() => true)
+      this.#task?.followWallClock(() => 0)
       this.#task?.flush()
     }
     for (const apply of [punctuate, followClock]) this.#submit({ canOverlap: false, apply })

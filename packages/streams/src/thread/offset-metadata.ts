@@ -1,5 +1,6 @@
 // The metadata of a committed offset: the stream time of the partition, and values that processors need after a restart. In the format of
 // the Java library, as base64.
+import { type OffsetAndMetadata, partitionKey, type TopicPartition } from '@odradek/client'
 import { longBytes, readLong } from '../state/bytes.ts'
 import { intBytes, sized } from '../state/record-context.ts'
 
@@ -30,4 +31,14 @@ export function decodeOffsetMetadata(text: string | undefined): OffsetMetadata {
     at = end + 8
   }
   return { partitionTime: readLong(bytes, 1), processors }
+}
+
+/** By the names of the partitions. */
+export type CommittedOffsets = ReadonlyMap<string, OffsetAndMetadata | undefined>
+
+/** The stream time of a task at its last commit: -1 before the first, and Infinity when a tool has set the offsets. */
+export function committedTime(inputs: readonly TopicPartition[], committed: CommittedOffsets): number {
+  const found = inputs.flatMap(({ topic, partition }) => committed.get(partitionKey(topic, partition)) ?? [])
+  if (found.length > 0 && found.every(({ metadata }) => !metadata)) return Number.POSITIVE_INFINITY
+  return Math.max(-1, ...found.map(({ metadata }) => decodeOffsetMetadata(metadata).partitionTime))
 }

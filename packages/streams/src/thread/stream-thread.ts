@@ -9,6 +9,7 @@ import type { TopicsPlan } from '../assignment/topics-plan.ts'
 import { ThreadMetrics } from '../metrics/thread-metrics.ts'
 import type { RawRecord } from '../processor/record.ts'
 import { type StreamTask, sourceFor } from '../processor/task.ts'
+import type { TaskId } from '../processor/types.ts'
 import { DeletedTopicsWatch } from './deleted-topics.ts'
 import { decodeOffsetMetadata, encodeOffsetMetadata } from './offset-metadata.ts'
 import { isRecoverable, memberLost, type OffsetToCommit, RecordCollector } from './record-collector.ts'
@@ -41,6 +42,10 @@ const COMMIT_POLL_MS = 1000
 /** Changes of stores on disk stay in memory until their commit, which comes early when they need more than this. */
 const UNWRITTEN_BYTES_MAX = 32_000_000
 const RETRY_MS = 100
+/** The default of fetch.max.wait.ms. */
+const FETCH_WAIT_MS = 500
+/** The time that two fetches may spend in the network. */
+const FETCH_DELAY_MS = 1500
 /** A heartbeat needs several turns of the event loop, and a slow call may run in each of them. */
 const SESSION_PER_BLOCK = 5
 /** The turns of the event loop that a transaction needs, with a reserve. */
@@ -64,6 +69,8 @@ export class StreamThread {
   readonly #firstOffsets = new Map<string, number>()
   readonly #committed = new Map<string, number>()
   #news: GroupNews = { standbys: new Set(), isReady: false, nextRebalanceMs: Number.POSITIVE_INFINITY }
+  /** Assigned tasks whose folder another thread still has. That thread may need a rebalance, so this one keeps polling. */
+  #awaited: readonly TaskId[] = []
   readonly #givingUp = new AbortController()
   #committing: DeletedTopicsWatch | undefined
   #nextCommitMs = 0
@@ -116,13 +123,16 @@ export class StreamThread {
       groupInstanceId: main.groupInstanceId ? `${main.groupInstanceId}-${index}` : undefined,
       ...this.#member.options
     })
+    const fetchWaitMs = Number(main['fetch.max.wait.ms'] ?? main.fetchMaxWaitMs ?? FETCH_WAIT_MS)
     this.#executor = new TaskExecutor({
       settings,
       tasks: this.#tasks,
       consumer: this.#consumer,
       collector: this.#collector,
       slices: this.#slices,
-      metrics: this.metrics
+      metrics: this.metrics,
+      // The last fetch has waited for records, and so does the current one.
+      freshMs: () => 2 * fetchWaitMs + FETCH_DELAY_MS + SESSION_PER_BLOCK * host.longestBlockMs()
     })
   }
 
@@ -141,7 +151,7 @@ export class StreamThread {
 
   /** The group has assigned tasks, and all of them run. */
   get isSettled(): boolean {
-    return this.#state === 'RUNNING' && !this.#tasks.isRestoring
+    return this.#state === 'RUNNING' && !this.#tasks.isRestoring && this.#awaited.length === 0
   }
 
   /** The slots of all tasks, including standbys and tasks that are being restored. */
@@ -224,8 +234,9 @@ export class StreamThread {
   }
 
   async #runOnce(): Promise<void> {
-    const { world, options } = this.#host
+    const { world, options, folder } = this.#host
     await this.#poll(this.#executor.hasWork ? 0 : this.#waitMs(options.settings['poll.ms']))
+    if (canCommit(this.#state) && this.#awaited.some((id) => !folder.isInUse(id))) await this.#open()
     if (this.#sinks.isStale) await this.#sinks.refresh(this.#givingUp.signal)
     if (!canCommit(this.#state)) return
     if (this.#mustLetOthersCommit()) await this.#letOthersCommit()
@@ -421,7 +432,7 @@ export class StreamThread {
     this.#consumer.pause(this.#consumer.assignment())
     await this.#consumer.poll({ timeoutMs: RETRY_MS })
     this.#on('restarted')
-    if (canCommit(this.#state)) await this.#open(this.#consumer.assignment())
+    if (canCommit(this.#state)) await this.#open()
   }
 
   // ---- assignment and revocation
@@ -442,16 +453,24 @@ export class StreamThread {
   async #assigned(partitions: readonly TopicPartition[]): Promise<void> {
     // The transaction has to be aborted before stores are restored.
     if (!canCommit(this.#state)) this.#consumer.pause(partitions)
-    else await this.#open(partitions).catch((error) => this.#recover(error))
+    else await this.#open().catch((error) => this.#recover(error))
   }
 
-  async #open(partitions: readonly TopicPartition[]): Promise<void> {
+  /** Opens the assigned tasks and standbys that are missing. */
+  async #open(): Promise<void> {
+    const partitions = this.#consumer.assignment().filter(({ topic, partition }) => !this.#tasks.at(topic, partition))
     const byTask = Map.groupBy(partitions, (topicPartition) => this.#tasks.taskForPartition(topicPartition))
     await this.#tasks.keepStandbys(new Set([...this.#news.standbys, ...byTask.keys()]))
     const committed =
       partitions.length === 0 ? new Map() : await this.#offsets.committed(partitions, { signal: this.#givingUp.signal })
+    const awaited: TaskId[] = []
     for (const [id, own] of byTask) {
       const slot = await this.#tasks.open(id)
+      if (slot === undefined) {
+        awaited.push(id)
+        this.#consumer.pause(own)
+        continue
+      }
       // A task gets further partitions when a new topic matches its pattern.
       const isNew = slot.partitions.length === 0
       for (const topicPartition of own) {
@@ -462,12 +481,10 @@ export class StreamThread {
         for (const [name, value] of processors) metadata.set(name, Math.max(value, metadata.get(name) ?? value))
         await this.#seek(slot, topicPartition, found?.offset)
       }
-      const committedOffset = (topic: string, partition: number): number =>
-        committed.get(partitionKey(topic, partition))?.offset ?? 0
-      if (isNew) this.#tasks.restore(slot, committedOffset)
+      if (isNew) this.#tasks.restore(slot, committed)
       if (slot.state === 'restoring') this.#consumer.pause(own)
     }
-    await this.#tasks.follow(this.#news.standbys)
+    this.#awaited = [...awaited, ...(await this.#tasks.follow(this.#news.standbys))]
     this.#sinks.invalidate()
     this.#on(this.#news.isReady ? 'joined' : 'unassigned')
     this.#host.onChange()

@@ -1,5 +1,5 @@
 // Gives the running tasks of a thread their turns, within slices of time: new records, pending work, punctuations and expiry.
-import type { Consumer } from '@odradek/client'
+import type { Consumer, TopicPartition } from '@odradek/client'
 import type { ThreadMetrics } from '../metrics/thread-metrics.ts'
 import type { StreamsSettings } from '../runtime/settings.ts'
 import type { RecordCollector } from './record-collector.ts'
@@ -13,6 +13,8 @@ export interface ExecutorParts {
   readonly collector: RecordCollector
   readonly slices: TimeSlices
   readonly metrics: ThreadMetrics
+  /** While brokers respond, what the consumer knows of their logs is at most this old. */
+  readonly freshMs: () => number
 }
 
 /** The number of records of one task before the next one gets a turn. */
@@ -24,6 +26,7 @@ export class TaskExecutor {
   /** Counts the turns, so that a slice begins with the task after the one that has used up the last slice. */
   #round = 0
   #hasExpired = false
+  #freshMs = 0
 
   constructor(parts: ExecutorParts) {
     this.#parts = parts
@@ -39,6 +42,7 @@ export class TaskExecutor {
     const { tasks, collector, slices, metrics } = this.#parts
     const begin = metrics.tick()
     const running = tasks.running()
+    this.#freshMs = this.#parts.freshMs()
     let [total, hasAdvanced] = [0, false]
     slices.begin()
     for (let unproductive = 0; running.length > 0; ) {
@@ -66,18 +70,25 @@ export class TaskExecutor {
 
   /** The work that the wall clock causes. */
   async punctuate(): Promise<void> {
-    const { tasks, consumer, slices } = this.#parts
+    const { tasks, slices } = this.#parts
     if (this.isPaused) return
     slices.begin()
     for (const { task, partitions } of tasks.running()) {
       slices.measure(() => {
         task.punctuateWallClock()
-        task.followWallClock(() => partitions.every((partition) => consumer.currentLag(partition) === 0))
+        task.followWallClock(() => this.#caughtUpAgoMs(partitions))
       })
       if (!slices.isSliceOver()) continue
       await slices.yield()
       slices.begin()
     }
+  }
+
+  /** Records behind an open transaction count. An outage restarts the wait, because producers have waited too. */
+  #caughtUpAgoMs(partitions: readonly TopicPartition[]): number {
+    const { consumer } = this.#parts
+    const agoMs = Math.max(0, ...partitions.map((partition) => consumer.caughtUpAgoMs(partition, 'read_uncommitted')))
+    return agoMs > this.#freshMs ? Number.POSITIVE_INFINITY : agoMs
   }
 
   /** Writes also remove expired entries, so this matters when there are none. */
@@ -103,7 +114,7 @@ export class TaskExecutor {
     return count
   }
 
-  /** A task waits while an empty partition has records on the broker, which may be older, and for `max.task.idle.ms` after that. */
+  /** A task waits while an empty partition may have older records on the broker, and for `max.task.idle.ms` after that. */
   #canProcess(slot: Slot): boolean {
     const { settings, consumer, metrics } = this.#parts
     const { task } = slot
@@ -114,7 +125,7 @@ export class TaskExecutor {
       slot.idleSinceMs = undefined
       return true
     }
-    for (const partition of task.queues.empty()) if (consumer.currentLag(partition) !== 0) return false
+    for (const partition of task.queues.empty()) if (consumer.caughtUpAgoMs(partition) > this.#freshMs) return false
     if (idleMs === 0) return true
     slot.idleSinceMs ??= metrics.tick()
     return metrics.tick() - slot.idleSinceMs >= idleMs

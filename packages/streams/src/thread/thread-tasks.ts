@@ -2,7 +2,7 @@
 // instance.
 // In Apache Kafka: TaskManager.
 import type { OdradekError } from '@odradek/base'
-import type { TopicPartition } from '@odradek/client'
+import { partitionKey, type TopicPartition } from '@odradek/client'
 import { formatTaskId, RUNS_HERE } from '../assignment/subscription-info.ts'
 import { TaskMetrics } from '../metrics/task-metrics.ts'
 import type { ThreadMetrics } from '../metrics/thread-metrics.ts'
@@ -19,6 +19,7 @@ import { OwnStorage } from '../state/own-storage.ts'
 import { MemoryStorage, type TaskStorage } from '../state/task-storage.ts'
 import type { NodeGroup, SourceNode, TopologyBuilder } from '../topology/topology-builder.ts'
 import { decideOnFailure, handlesFailures } from './failed-records.ts'
+import { type CommittedOffsets, committedTime } from './offset-metadata.ts'
 import { SkippedRecords } from './skipped-records.ts'
 import type { TimeSlices } from './time-slices.ts'
 
@@ -129,8 +130,8 @@ export class ThreadTasks {
     return formatTaskId(group?.id ?? 0, partition)
   }
 
-  /** Returns the task that exists, or makes one. A standby becomes an active task. */
-  async open(id: TaskId): Promise<Slot> {
+  /** Returns the task that exists, or makes one. A standby becomes active. Undefined while another thread has its folder. */
+  async open(id: TaskId): Promise<Slot | undefined> {
     const known = this.#slots.get(id)
     if (known !== undefined) {
       if (known.state === 'standby') {
@@ -142,6 +143,7 @@ export class ThreadTasks {
     const nodes = this.#groups.find((group) => id.startsWith(`${group.id}_`))?.nodes ?? []
     await this.#closing
     const { topology, options, folder } = this.#host
+    if (folder.isInUse(id)) return undefined
     const stores = [...connectedStores(topology, nodes)].map((store) => store.under(options.dslStores))
     const unlogged = stores
       .filter(
@@ -155,7 +157,7 @@ export class ThreadTasks {
     try {
       slot = this.#create(id, nodes, storage)
     } catch (error) {
-      await storage.close()
+      await folder.closeTask(id, storage)
       throw error
     }
     await slot.task.written.prepare()
@@ -230,8 +232,9 @@ export class ThreadTasks {
   }
 
   /** Restores the stores in the background, then starts the task. */
-  restore(slot: Slot, committedOffset: (topic: string, partition: number) => number): void {
-    const restorations = this.#restorations(slot, committedOffset)
+  restore(slot: Slot, committed: CommittedOffsets): void {
+    if (this.#canReplay) slot.task.committedTime = committedTime(slot.partitions, committed)
+    const restorations = this.#restorations(slot, committed)
     const begin = (): void => {
       if (this.#slots.get(slot.task.id) !== slot || slot.task.isCancelled) return
       slot.storage.commit(slot.positions)
@@ -268,22 +271,39 @@ export class ThreadTasks {
     this.#restoreNext()
   }
 
-  /** Closes the other standbys. Two threads that exchange tasks would wait for each other's folders if they opened tasks first. */
+  /** Closes the other standbys. */
   async keepStandbys(wanted: ReadonlySet<TaskId>): Promise<void> {
     for (const [id, { state }] of this.#slots) if (state === 'standby' && !wanted.has(id)) await this.close(id)
   }
 
-  async follow(wanted: ReadonlySet<TaskId>): Promise<void> {
+  /** Returns the standbys that cannot be opened yet. */
+  async follow(wanted: ReadonlySet<TaskId>): Promise<TaskId[]> {
     for (const id of wanted) {
       if (this.#slots.has(id)) continue
       const slot = await this.open(id)
+      if (slot === undefined) continue
       slot.state = 'standby'
       await this.#standbys.add(id, {
-        changelogs: this.#restorations(slot, () => 0),
+        changelogs: this.#restorations(slot, new Map()),
+        task: slot.task,
+        inputs: this.#canReplay ? this.#namedInputs(slot.task) : [],
         commit: () => slot.storage.commit(slot.positions)
       })
     }
     this.#standbys.start()
+    return [...wanted].filter((id) => !this.#slots.has(id))
+  }
+
+  /** Changelogs may have the changes of records that are processed again. */
+  get #canReplay(): boolean {
+    return this.#host.options.settings['processing.guarantee'] !== 'exactly_once_v2'
+  }
+
+  /** Empty for a task with a pattern, whose topics only its owner knows. */
+  #namedInputs({ options, partition }: StreamTask): TopicPartition[] {
+    const sources = options.nodes.filter((node) => node.kind === 'source')
+    if (sources.some(({ pattern }) => pattern !== undefined)) return []
+    return sources.flatMap(({ topics }) => topics.map((name) => ({ topic: this.qualifiedName(name), partition })))
   }
 
   /** Writes the committed state to disk, with the changelog offsets that it corresponds to. */
@@ -349,7 +369,7 @@ export class ThreadTasks {
     await this.#closing
   }
 
-  #restorations(slot: Slot, committedOffset: (topic: string, partition: number) => number): Restoration[] {
+  #restorations(slot: Slot, committed: CommittedOffsets): Restoration[] {
     const { topology, options } = this.#host
     const { task, positions, storage, metrics } = slot
     const { partition } = task
@@ -366,7 +386,7 @@ export class ThreadTasks {
         get position() {
           return positions.get(name) ?? 0
         },
-        upTo: isSource ? committedOffset(topic, partition) : Number.POSITIVE_INFINITY,
+        upTo: isSource ? (committed.get(partitionKey(topic, partition))?.offset ?? 0) : Number.POSITIVE_INFINITY,
         clear() {
           storage.clear(name)
           store.onCleared?.()

@@ -67,6 +67,8 @@ export class TopologyBuilder {
   /** Stores that use an existing topic as changelog. */
   readonly sourceChangelogs = new Map<string, string>()
   readonly globalTopics = new Set<string>()
+  /** The kinds of operators that lose a result when a crash lets a changelog overtake their output. */
+  readonly needingTransactions = new Set<string>()
   readonly #copartitioned: Set<string>[] = []
   readonly #union = new NodeUnion()
   readonly #storeUsers = new Map<string, string>()

@@ -36,7 +36,7 @@ const LAYOUT_KEY = Buffer.from([0])
 const LAYOUT = '1'
 /** Limit of databases in the environment of a task. */
 const MAPS_MAX = 256
-/** The former owner of a task may still be closing its folder. */
+/** Another instance that owned the task may still be closing its folder. */
 const LOCK_TRIES = 100
 const LOCK_PAUSE_MS = 100
 /** An offset, or the topic of a global store with its offsets. */

@@ -14,6 +14,7 @@ export class StateFolder {
   /** undefined when stores are in memory. */
   readonly #path: string | undefined
   readonly #unused = new Map<TaskId, { readonly offsetSum: number; readonly sinceMs: number }>()
+  readonly #inUse = new Set<TaskId>()
   #lock: Lock | undefined
 
   constructor(world: World, settings: StreamsSettings) {
@@ -40,10 +41,19 @@ export class StateFolder {
     return fresh
   }
 
+  /** A thread of this instance has the folder of the task open. */
+  isInUse(id: TaskId): boolean {
+    return this.#inUse.has(id)
+  }
+
   /** `unlogged`: the stores on disk that no topic can restore. */
   async openTask(id: TaskId, unlogged: readonly string[]): Promise<TaskStorage> {
     if (this.#path === undefined) return new MemoryStorage()
-    const storage = await DiskStorage.open(this.#world, `${this.#path}/${id}`, { unlogged })
+    this.#inUse.add(id)
+    const storage = await DiskStorage.open(this.#world, `${this.#path}/${id}`, { unlogged }).catch((error) => {
+      this.#inUse.delete(id)
+      throw error
+    })
     this.#unused.delete(id)
     return storage
   }
@@ -65,7 +75,7 @@ export class StateFolder {
   closeTask(id: TaskId, storage: TaskStorage): Promise<void> {
     const { offsetSum } = storage
     if (offsetSum !== undefined) this.#unused.set(id, { offsetSum, sinceMs: this.#world.clock.monotonicMs() })
-    return storage.close()
+    return storage.close().finally(() => this.#inUse.delete(id))
   }
 
   /** The sum of changelog offsets of each task that is only on disk. */
