@@ -29,8 +29,8 @@ public final class SequenceWriter {
             if (error != null) failure.compareAndSet(null, error); else acknowledged.incrementAndGet();
           });
         }
-        // At full speed the load takes every core, and leaves millions of records to check. This pause is shorter than linger.ms.
-        if (i % 8 == 0) Thread.sleep(1);
+        // At full speed the load takes every core, and leaves millions of records to check. The default pause is shorter than linger.ms.
+        if (i % 8 == 0) Thread.sleep(args.length > 3 ? Long.parseLong(args[3]) : 1);
         if (acknowledged.get() - reported >= 500) { reported = acknowledged.get(); System.out.println("progress " + reported); }
       }
       producer.flush();

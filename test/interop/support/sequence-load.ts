@@ -2,6 +2,7 @@
 // end every acknowledged record must be there once and in order.
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
+import type { TestHost } from '@odradek/testkit/hosts'
 import { runProcess } from './java-tools.ts'
 import { compiledJava, quickJava } from './toolchains.ts'
 
@@ -9,6 +10,10 @@ export interface SequenceLoadOptions {
   readonly bootstrapServers: string
   readonly topic: string
   readonly partitions: number
+  /** The pause after eight records for each partition. Default 1. */
+  readonly pauseMs?: number
+  /** Default: this machine. */
+  readonly host?: TestHost
   /** The state of the brokers, for a load that is stuck. */
   readonly describe: () => string
 }
@@ -24,18 +29,9 @@ export class SequenceLoad {
   /** `writer`: the class path of SequenceWriter. */
   constructor(writer: string, options: SequenceLoadOptions) {
     this.#options = options
-    const { bootstrapServers, topic, partitions } = options
-    const args = [
-      '-Xmx256m',
-      ...quickJava(),
-      '-cp',
-      writer,
-      'SequenceWriter',
-      bootstrapServers,
-      topic,
-      String(partitions)
-    ]
-    this.#child = spawn('java', args, { stdio: ['pipe', 'pipe', 'pipe'] })
+    const { bootstrapServers, topic, partitions, pauseMs = 1 } = options
+    const [java, ...args] = this.#java(writer, 'SequenceWriter', bootstrapServers, topic, `${partitions}`, `${pauseMs}`)
+    this.#child = spawn(java, args, { stdio: ['pipe', 'pipe', 'pipe'] })
     this.#child.stdout?.on('data', (chunk: Buffer) => {
       this.#output += chunk.toString('utf8')
       const counts = [...this.#output.slice(-200).matchAll(/^progress (\d+)\n/gm)]
@@ -45,6 +41,13 @@ export class SequenceLoad {
       this.#errors = (this.#errors + chunk.toString('utf8')).slice(-20_000)
     })
     this.#exit = new Promise((resolve) => this.#child.once('close', resolve))
+  }
+
+  #java(classPath: string, ...args: string[]): string[] {
+    // By default Java keeps the old address of a name for 30 s.
+    const names = ['-Dsun.net.inetaddr.ttl=1', '-Dsun.net.inetaddr.negative.ttl=0']
+    const words = ['java', '-Xmx256m', ...names, ...quickJava(), '-cp', classPath, ...args]
+    return this.#options.host?.command(words) ?? words
   }
 
   /** Resolves when `more` further records are acknowledged. */
@@ -66,8 +69,8 @@ export class SequenceLoad {
     this.#child.stdin?.end('stop\n')
     assert.equal(await this.#exit, 0, `${this.#errors}\n${describe()}`)
     const total = Number(/^acknowledged (\d+)$/m.exec(this.#output)?.[1])
-    const args = ['-Xmx256m', ...quickJava(), '-cp', compiledJava('LogCheck'), 'LogCheck', bootstrapServers, topic]
-    const read = await runProcess('java', args, { timeoutMs: 200_000 })
+    const [java, ...args] = this.#java(compiledJava('LogCheck'), 'LogCheck', bootstrapServers, topic)
+    const read = await runProcess(java, args, { timeoutMs: 200_000 })
     assert.equal(read.exitCode, 0, read.stderr)
     const last = new Map<string, number>()
     let seen = 0

@@ -31,6 +31,7 @@ spec:
               {{- end }}
               exec odradek console -b {{ $name }}.{{ .Release.Namespace }}.svc:9092 --command-config /tmp/client.properties \
                 --host 0.0.0.0 --host-name {{ $name }}-console{{ if .Values.sasl.secretName }} --login{{ end }}
+                {{- range list "" ".svc" ".svc.cluster.local" }} --host-name {{ $name }}-console.{{ $.Release.Namespace }}{{ . }}{{ end }}
           volumeMounts: {{- include "odradek.mounts" . | nindent 12 }}
           ports:
             - { name: http, containerPort: 9080 }

@@ -1,0 +1,69 @@
+// The containers that the shipped files describe, as docker-compose and helm render them.
+import { execFileSync } from 'node:child_process'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { parseAllDocuments } from 'yaml'
+import type { ContainerSpec } from './container.ts'
+
+export interface Service extends ContainerSpec {
+  /** Undefined where the engine makes up a name for each new container. */
+  readonly hostname?: string
+  /** Its name in the network. */
+  readonly name: string
+  /** The name that it has together with others. */
+  readonly sharedName?: string
+  readonly probeCommand?: readonly string[]
+  readonly probePort?: number
+}
+
+type Secrets = Readonly<Record<string, Readonly<Record<string, string>>>>
+
+const render = (program: string, ...args: string[]): string =>
+  execFileSync(program, args, { encoding: 'utf8', cwd: join(import.meta.dirname, '../../deploy') })
+
+/** Volumes are folders below `folder`. */
+export function fromCompose(file: string, folder: string): Service[] {
+  const { services } = JSON.parse(render('docker-compose', '-f', file, 'config', '--format', 'json'))
+  return Object.keys(services).map((name) => {
+    const { hostname, command, environment = {}, volumes: mounts = [], healthcheck } = services[name]
+    const volumes: Record<string, string> = {}
+    for (const { source, target } of mounts) volumes[target] = join(folder, source)
+    return { name, hostname, command, variables: environment, volumes, probeCommand: healthcheck?.test.slice(1) }
+  })
+}
+
+/** The pods of the release `shop` in the namespace `data`. */
+export function fromChart(values: string, folder: string, secrets: Secrets = {}): Service[] {
+  const text = render('helm', 'template', 'shop', 'helm/odradek', '--namespace', 'data', '--set', values)
+  const workloads = parseAllDocuments(text)
+    .map((one) => one.toJS())
+    .filter(({ spec }) => spec.template !== undefined)
+  return workloads.flatMap(({ metadata, spec }) =>
+    Array.from({ length: spec.replicas ?? 1 }, (_, ordinal): Service => {
+      const hostname = `${metadata.name}-${ordinal}`
+      const pod = spec.template.spec
+      const [{ command, args, env = [], ports, volumeMounts, startupProbe, readinessProbe }] = pod.containers
+      const variables: Record<string, string> = {}
+      const expand = (value: string) => value.replace(/\$\((\w+)\)/g, (whole, name) => variables[name] ?? whole)
+      for (const { name, value, valueFrom } of env)
+        variables[name] = valueFrom ? secrets[valueFrom.secretKeyRef.name][valueFrom.secretKeyRef.key] : expand(value)
+      const volumes: Record<string, string> = {}
+      for (const { name, mountPath } of volumeMounts) volumes[mountPath] = join(folder, hostname, name)
+      for (const { name, secret } of pod.volumes) {
+        mkdirSync(join(folder, hostname, name), { recursive: true })
+        for (const { key, path } of secret?.items ?? [])
+          writeFileSync(join(folder, hostname, name, path), secrets[secret.secretName][key])
+      }
+      return {
+        hostname,
+        name: spec.serviceName === undefined ? hostname : `${hostname}.${spec.serviceName}.data.svc`,
+        sharedName: `${metadata.name}.data.svc`,
+        command: [...command, ...args].map(expand),
+        variables,
+        volumes,
+        probeCommand: startupProbe?.exec.command,
+        probePort: ports.find(({ name }: { name: string }) => name === readinessProbe?.tcpSocket.port)?.containerPort
+      }
+    })
+  )
+}
