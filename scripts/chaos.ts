@@ -2,16 +2,15 @@
 // nodes, or fills, freezes or wipes their disks. Real clients run the loads of the simulation (test/cluster/loads) and check their guarantees at the end of
 // the round. The last line lists the checks. It needs Linux, because each machine of the cluster is a set of namespaces.
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { createPrng, type Prng } from '@odradek/base'
 import { Kafka } from '@odradek/client'
+import { TestNetwork } from '@odradek/testkit/hosts'
 import { type LoadName, loadSettings, loads } from '../test/cluster/loads/all.ts'
 import type { Load } from '../test/cluster/loads/clients.ts'
-import { addressOf, Machine, makeSwitch } from './chaos/machines.ts'
+import { hostName, Machine } from './chaos/machines.ts'
 import { RealClients } from './chaos/real-clients.ts'
 import { Rereading } from './chaos/rereading.ts'
 
@@ -23,7 +22,7 @@ const NODE = join(import.meta.dirname, 'chaos', 'node.ts')
 if (process.env.ODRADEK_CHAOS === undefined) {
   // Only the machine's root may mount a file system that can be frozen.
   const user = process.getuid?.() === 0 ? [] : ['--user', '--map-root-user']
-  const own = [...user, '--net', '--mount', process.execPath, ...process.execArgv, ...process.argv.slice(1)]
+  const own = [...user, '--net', '--uts', '--mount', process.execPath, ...process.execArgv, ...process.argv.slice(1)]
   const { status, error } = spawnSync('unshare', own, { stdio: 'inherit', env: { ...process.env, ODRADEK_CHAOS: '1' } })
   if (error !== undefined) console.error(`This needs the command unshare of Linux: ${error.message}`)
   process.exit(status ?? 1)
@@ -41,19 +40,19 @@ if (!(Number(values.seconds) > 0)) throw new Error(`--seconds ${values.seconds}:
 // On a node with two disks, only network threads call sendfile.
 const usesThreads = values.threads || values['zero-copy']
 const random = createPrng(values.seed)
-const folder = mkdtempSync(join(tmpdir(), 'odradek-chaos-'))
+const network = await TestNetwork.create()
 const machines: Machine[] = []
-const brokers = IDS.map((id) => `${addressOf(id)}:9092`).join()
+const brokers = IDS.map((id) => `${hostName(id)}:9092`).join()
 const counts = new Map<string, number>()
 
 function start(machine: Machine, ...options: string[]): Promise<void> {
-  const { id, address, disks } = machine
+  const { id, disks } = machine
   const properties = {
     'process.roles': 'broker,controller',
     'node.id': String(id),
-    'controller.quorum.voters': IDS.map((voter) => `${voter}@${addressOf(voter)}:9093`).join(),
+    'controller.quorum.voters': IDS.map((voter) => `${voter}@${hostName(voter)}:9093`).join(),
     'controller.listener.names': 'CONTROLLER',
-    listeners: `PLAINTEXT://${address}:9092,CONTROLLER://${address}:9093`,
+    listeners: 'PLAINTEXT://:9092,CONTROLLER://:9093',
     'log.dirs': disks.map(({ data }) => data).join(),
     'odradek.disk.stall.ms': '2000',
     'default.replication.factor': '3',
@@ -80,13 +79,17 @@ const faults: Record<string, (machine: Machine, random: Prng) => () => unknown> 
     return () => machine.signal('SIGCONT')
   },
   'cut off': (machine) => {
-    machine.setCable(false)
-    return () => machine.setCable(true)
+    machine.host.setCable(false)
+    return () => machine.host.setCable(true)
+  },
+  'new address': (machine) => {
+    machine.host.setCable(false)
+    return () => machine.move()
   },
   'cut one way': (machine, random) => {
-    const other = random.pick(machines.filter((each) => each !== machine))
-    machine.lose(other, true)
-    return () => machine.lose(other, false)
+    const { address } = random.pick(machines.filter((each) => each !== machine)).host
+    machine.host.lose(address, true)
+    return () => machine.host.lose(address, false)
   },
   'slow link': (machine) => machine.slow(),
   'full disk': (machine, random) => {
@@ -180,8 +183,8 @@ async function round(number: number): Promise<string[]> {
 const checked = new Map<string, number>()
 let rounds = 0
 try {
-  makeSwitch()
-  for (const id of IDS) machines.push(await Machine.make(id, folder))
+  network.join('clients')
+  for (const id of IDS) machines.push(await Machine.make(id, network))
   if (!machines.every(({ disks }) => disks.every(({ canFreeze }) => canFreeze))) {
     console.log('No disk is frozen in this run: that needs root, loop devices, mkfs.ext4 and fsfreeze.')
     delete faults['frozen disk']
@@ -207,7 +210,7 @@ try {
   process.exitCode = 1
 } finally {
   for (const machine of machines) await machine.remove()
-  rmSync(folder, { recursive: true, force: true })
+  await network[Symbol.asyncDispose]()
 }
 // Clients of a failed round may still be running.
 process.exit()

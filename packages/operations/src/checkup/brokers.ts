@@ -1,7 +1,9 @@
 // Checks for missing brokers, and for log directories that are offline, hang, or are full or nearly so.
+
+import { formatAddress } from '@odradek/base'
 import type { ClusterDescription, LogDirDescription, Node } from '@odradek/client'
 import type { Clients, Partition } from '../cluster/clients.ts'
-import { counted, createFinding, type Finding } from './finding.ts'
+import { counted, createFinding, EXAMPLES_MAX, type Finding } from './finding.ts'
 
 const GIB = 1024 ** 3
 /** A disk is nearly full below this free share, unless the free space is still large. */
@@ -21,11 +23,14 @@ export async function unreachableBrokers({ world }: Clients, nodes: readonly Nod
   return nodes.filter((_, index) => tried[index].status === 'rejected').map(({ id }) => id)
 }
 
-export const silentFindings = (brokers: readonly (number | string)[]): Finding[] =>
-  createFinding('brokers-silent', 'error', brokers.map(String), () => ({
-    what: `${counted(brokers.length, 'broker does', 'brokers do')} not answer`,
-    advice: 'Look at their processes and logs, and whether their advertised.listeners can be reached from here.'
+export function silentFindings(brokers: readonly (number | string)[], nodes: readonly Node[]): Finding[] {
+  const ids = brokers.map(String)
+  const addresses = nodes.filter(({ id }) => ids.includes(String(id))).map(formatAddress)
+  return createFinding('brokers-silent', 'error', ids, () => ({
+    what: `${counted(ids.length, 'broker does', 'brokers do')} not answer`,
+    advice: `Look at their processes and logs, and whether their advertised.listeners (${addresses.slice(0, EXAMPLES_MAX).join(', ')}) can be reached from here.`
   }))
+}
 
 /** The part of a cluster that can be asked. */
 export interface Survey {
@@ -62,7 +67,7 @@ export async function brokerFindings(
       what: `${counted(away.length, 'broker is', 'brokers are')} registered but down`,
       advice: 'Start them. Remove the registration of a broker that will not return: kafka-cluster unregister --id ID.'
     })),
-    ...silentFindings([...errors.keys()]),
+    ...silentFindings([...errors.keys()], nodes),
     ...createFinding('log-directories-offline', 'error', offline, () => ({
       what: `${counted(offline.length, 'log directory is', 'log directories are')} offline: its replicas are not served`,
       advice: "Look for the disk's error in the broker's log, repair or replace the disk, and start the broker again."

@@ -2,6 +2,7 @@
 import type { PartitionInfo } from '@odradek/client'
 import type { Clients } from '../cluster/clients.ts'
 import { describeGroup, firstCause } from '../cluster/groups.ts'
+import { addressFindings } from './addresses.ts'
 import { brokerFindings, silentFindings, unreachableBrokers } from './brokers.ts'
 import type { Finding } from './finding.ts'
 import { groupFindings } from './groups.ts'
@@ -20,10 +21,8 @@ export interface Checkup {
 export async function examineCluster(clients: Clients): Promise<Checkup> {
   const { admin } = clients
   const { nodes } = await admin.describeCluster({ includeFencedBrokers: true }).catch(() => admin.describeCluster())
-  const unreachable = await unreachableBrokers(
-    clients,
-    nodes.filter(({ isFenced }) => !isFenced)
-  )
+  const serving = nodes.filter(({ isFenced }) => !isFenced)
+  const unreachable = await unreachableBrokers(clients, serving)
   const partitions = [...(await clients.metadata.listTopics()).values()].flat()
   const reachable = nodes.filter(({ id, isFenced }) => !isFenced && !unreachable.includes(id)).map(({ id }) => id)
   // Requests to a broker that is down, or for its partitions, would be retried until they time out.
@@ -32,7 +31,8 @@ export async function examineCluster(clients: Clients): Promise<Checkup> {
   const unserved = partitions.filter((one) => !isServed(one))
   const survey = { brokerIds: scope, unserved }
   const parts = {
-    connections: [...silentFindings(unreachable), ...silentLeaderFindings(partitions, unreachable)],
+    connections: [...silentFindings(unreachable, nodes), ...silentLeaderFindings(partitions, unreachable)],
+    addresses: addressFindings(clients, serving, reachable),
     brokers: brokerFindings(clients, nodes, unreachable),
     'the metadata quorum': quorumFindings(clients),
     partitions: partitionFindings(clients, partitions),

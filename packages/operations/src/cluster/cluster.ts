@@ -88,7 +88,7 @@ export async function readCluster(clients: Clients, options: SummaryQuery): Prom
     isOutdated,
     groups: groups?.length,
     problems: [
-      ...silentFindings(unreachable),
+      ...silentFindings(unreachable, nodes),
       ...(isOutdated ? [] : problems),
       ...(quorum === undefined ? [] : voterFindings(quorum)),
       ...(isWhole && groups === undefined ? [UNLISTED_GROUPS] : []),

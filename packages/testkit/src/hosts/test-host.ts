@@ -1,4 +1,6 @@
 // A machine of a TestNetwork, with its own name, interfaces and /etc/hosts.
+
+import { spawnSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { HostProcess } from './host-process.ts'
@@ -8,6 +10,10 @@ import { configure, enter, type Namespace } from './namespace.ts'
 const NOBODY = '02:00:00:00:00:99'
 const HOSTS_FILE_BYTES = 8192
 const OWN_FILES = 'for f in hosts resolv.conf; do mount --bind "$0/$f" /etc/$f || exit; done; RESOLV_MULTI=on exec "$@"'
+
+export const missingForDelay = (): string | false =>
+  spawnSync('sh', ['-c', 'type vde_switch && type wirefilter']).status !== 0 &&
+  'a delay needs vde_switch and wirefilter'
 
 interface Parts {
   readonly name: string
