@@ -132,7 +132,10 @@ describe('what is shipped, on separate hosts', { skip, concurrency: 2 }, () => {
     await registry(nodes[0], '/subjects/secured-value/versions', '-u', 'admin:secret', ...SCHEMA)
     assert.match(await registry(nodes[1], '/schemas/ids/1', '-u', 'admin:secret'), /string/)
     await assert.rejects(registry(nodes[1], '/schemas/ids/1'), /401/)
-    assert.match(await curl(outside, '-L', `http://${pages.sharedName}:9080/login`), /type="password"/)
+    const user = ['--alter', '--user', 'admin', '--add-config', 'SCRAM-SHA-512=[password=other]']
+    await deployment.container(nodes[0]).exec('kafka-configs', '--bootstrap-server', ...access.slice(1), ...user)
+    const page = await eventually(() => curl(outside, '-u', 'admin:other', `http://${pages.sharedName}:9080/topics`))
+    assert.match(page, /secured/)
   })
 
   test('one pod keeps to 256 MiB and half a core under load', {

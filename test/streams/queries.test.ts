@@ -150,6 +150,18 @@ describe('applications that are asked', { timeout: 300_000 }, () => {
       }
   })
 
+  test('instances tell each other IPv6 addresses, and the leader names one that others cannot reach', async () => {
+    const warnings: string[] = []
+    const logger = { warn: (...parts: unknown[]) => void warnings.push(parts.join(' ')) }
+    await using far = open('apart', { applicationServer: '[fd00::1]:80', logger }, shop())
+    await using near = open('apart', { applicationServer: 'localhost:80', logger }, shop())
+    await Promise.all([far.start(), near.start()])
+    while (near.hosts().length < 2) await pause()
+    assert.deepEqual(near.hosts().toSorted(), ['[fd00::1]:80', 'localhost:80'])
+    assert.match(warnings.join(), /cannot reach the instance at localhost:80: set application.server/)
+    assert.doesNotMatch(warnings.join(), /fd00/)
+  })
+
   test('a thread that has failed is replaced', async () => {
     let failures = 0
     const builder = new StreamsBuilder()

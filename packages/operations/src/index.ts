@@ -100,6 +100,7 @@ export type { Content, Decoded, Decoder, RecordView } from './records/contents.t
 export { compileFilter, searchHint } from './records/filter.ts'
 export { isPlainText } from './records/guesses.ts'
 export { type LiveEvent, liveRecords } from './records/live.ts'
+export type { StartPosition } from './records/read.ts'
 export { readRecord } from './records/read.ts'
 export { type FoundRecords, readRecords } from './records/records.ts'
 export { exportRecords, importRecords } from './records/transfer.ts'

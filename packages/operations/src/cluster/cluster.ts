@@ -88,7 +88,7 @@ export async function readCluster(clients: Clients, options: SummaryQuery): Prom
     isOutdated,
     groups: groups?.length,
     problems: [
-      ...silentFindings(unreachable, nodes),
+      ...silentFindings(unreachable, cluster.nodes),
       ...(isOutdated ? [] : problems),
       ...(quorum === undefined ? [] : voterFindings(quorum)),
       ...(isWhole && groups === undefined ? [UNLISTED_GROUPS] : []),
