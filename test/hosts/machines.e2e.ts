@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
+import { CertificateFolder } from '@odradek/server/certificates'
 import { eventually } from '@odradek/testkit'
 import { type HostProcess, missingForDelay, missingForHosts, type TestHost, TestNetwork } from '@odradek/testkit/hosts'
 import { kafkaClassPath, quickJava, toolchain } from '../interop/support/toolchains.ts'
@@ -128,6 +129,27 @@ describe('on separate hosts', { skip: missingForHosts(), concurrency: 2 }, () =>
         odradek(client, 'doctor', '-b', `a:${port}`),
         /addresses-unusable.*advertised.listeners.*\["broker 2 at localhost:9092"\]/
       )
+  })
+
+  test('the registry of a node reaches its TLS listener by the name of the machine', { timeout }, async () => {
+    await using network = await TestNetwork.create()
+    const [a, client] = await addHosts(network, 'a', 'client')
+    const certificates = new CertificateFolder(join(a.folder, 'certificates'))
+    const node = await startFirst(a, {
+      listeners: 'SSL://:9092,CONTROLLER://:9093',
+      'listener.security.protocol.map': 'SSL:SSL,CONTROLLER:SSL',
+      'inter.broker.listener.name': 'SSL',
+      'ssl.keystore.type': 'PEM',
+      'ssl.keystore.location': certificates.issue('a', ['a']),
+      'ssl.truststore.type': 'PEM',
+      'ssl.truststore.location': certificates.file('ca.pem'),
+      'transaction.state.log.replication.factor': 1,
+      'transaction.state.log.min.isr': 1,
+      'odradek.schema.registry.listener': ':8081'
+    })
+    await node.printed(/:8081/)
+    const request = ['--cacert', certificates.file('ca.pem'), ...asJson({ schema: '"string"' })]
+    assert.match(await curl(client, ...request, 'https://a:8081/subjects/orders-value/versions'), /"id":1/)
   })
 
   test('workers of Connect and MirrorMaker work together on IPv6 alone', { timeout }, async () => {

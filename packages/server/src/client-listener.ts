@@ -1,15 +1,13 @@
 // The listener for clients of a development node, for `odradek start --host`. The controller stays on loopback.
 import { lookup } from 'node:dns/promises'
 import { isIP } from 'node:net'
-import { OdradekError } from '@odradek/base'
-
-const isWildcard = (host: string): boolean => host === '0.0.0.0' || host === '::'
+import { formatAddress, isWildcard, OdradekError } from '@odradek/base'
 
 /** A name is advertised and served on all addresses, because containers and other machines may resolve it otherwise than this one. */
 export function listenAt(host: string | undefined, listeners: string): Record<string, string> {
   if (host === undefined || host === 'localhost') return { listeners }
   const [, name, port, rest] = /^(\w+):\/\/[^,]*:(\d+)(.*)$/.exec(listeners) as string[]
-  const at = (address: string) => `${name}://${address.includes(':') ? `[${address}]` : address}:${port}`
+  const at = (address: string) => `${name}://${formatAddress({ host: address, port: Number(port) })}`
   // Without a host a listener advertises the address that each client has dialled.
   if (isWildcard(host)) return { listeners: at(host) + rest, 'advertised.listeners': at('') }
   if (isIP(host) !== 0) return { listeners: at(host) + rest }

@@ -1,6 +1,7 @@
 // The sockets of a node: one server for each listener, broker and controller ones, with shared quotas and memory bounds.
 import { isLocalOnly, isLoopback, isWildcard, OdradekError } from '@odradek/base'
 import type { BrokerConfig, Endpoint, HostPort } from '@odradek/config'
+import { isSingleNode } from '@odradek/metadata'
 import { SecurityProtocol } from '@odradek/protocol'
 import { ConnectionQuotas, type FrameHandler, MemoryBudget, SocketServer } from '@odradek/transport'
 import type { World } from '@odradek/world'
@@ -261,7 +262,8 @@ export class Listeners {
     if (server === undefined) return undefined
     const host =
       this.#defaultHosts[this.#config.controllerListenerNames.includes(listenerName) ? 'controller' : 'broker']
-    return this.#advertised(listenerName, server, hasPeers && !isLoopback(host) ? host : localAddress)
+    const isInCluster = hasPeers || !isSingleNode(this.#config)
+    return this.#advertised(listenerName, server, isInCluster && !isLoopback(host) ? host : localAddress)
   }
 
   /** The listeners for the registration of the role. */

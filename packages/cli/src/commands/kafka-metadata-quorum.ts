@@ -1,7 +1,7 @@
 // kafka-metadata-quorum: describes the metadata quorum of a cluster, and adds and removes controllers. Works like Kafka's tool.
 import { existsSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { OdradekError, ZERO_UUID } from '@odradek/base'
+import { formatAddress, OdradekError, ZERO_UUID } from '@odradek/base'
 import type { Admin, QuorumInfo, QuorumReplicaState, RaftVoterEndpoint } from '@odradek/client'
 import { executionException, parseUuid, wrapped } from '../java.ts'
 import { type Arguments, parseCommandLine } from '../tool/command-line.ts'
@@ -206,7 +206,7 @@ function replicasText(quorum: QuorumInfo, replicas: readonly QuorumReplicaState[
 }
 
 const endpointText = ({ listener, host, port }: RaftVoterEndpoint): string =>
-  `${listener}://${host.includes(':') ? `[${host}]` : host}:${port}`
+  `${listener}://${formatAddress({ host, port })}`
 
 // ---- add and remove
 

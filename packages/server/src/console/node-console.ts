@@ -1,9 +1,14 @@
 // The console that a node serves beside its listeners. It is an ordinary client of the node and has no credentials of its own: a node that
 // authenticates its clients gets a console with a login, or none.
-import { OdradekError } from '@odradek/base'
-import type { BrokerServer } from '@odradek/broker'
+import { isLoopback, isWildcard, OdradekError } from '@odradek/base'
 import type { BrokerConfig, Endpoint, HostPort } from '@odradek/config'
-import { clientAddressOf, planRegistry, type RegistryPlan } from '../registry/node-client.ts'
+import {
+  advertisedHost,
+  clientAddressOf,
+  planRegistry,
+  type RegistryPlan,
+  type ServingNode
+} from '../registry/node-client.ts'
 import { type ConsoleAddress, type ConsoleListener, listenForConsole } from '../services/listener.ts'
 import type { RegistryAccess } from './schemas.ts'
 
@@ -42,9 +47,8 @@ const TRUST = [
   'ssl.truststore.certificates',
   'ssl.endpoint.identification.algorithm'
 ] as const
-export const LOOPBACK = /^(localhost|127\.\d+\.\d+\.\d+|::1)$/i
 
-export function planConsole(server: Pick<BrokerServer, 'config' | 'listeners'>): ConsolePlan {
+export function planConsole(server: ServingNode): ConsolePlan {
   const { config } = server
   return {
     listener: config.consoleListener,
@@ -67,7 +71,7 @@ export async function serveNodeConsole(
   if (listener === undefined || listener === 'off') return undefined
   if (typeof access === 'string') return { text: `none, because this node has ${access}` }
   const host = listener.host || '0.0.0.0'
-  const isLocal = LOOPBACK.test(host)
+  const isLocal = isLoopback(host)
   // ACLs tell clients without a name apart by their host, and all visitors would have the host of the console.
   if (hasAcls && !access.hasLogin && !isLocal)
     throw new OdradekError(
@@ -96,7 +100,7 @@ export async function serveNodeConsole(
   }
 }
 
-function consoleAccess({ config, listeners }: Pick<BrokerServer, 'config' | 'listeners'>): Access | string {
+function consoleAccess({ config, listeners, image }: ServingNode): Access | string {
   // A plaintext listener beside others is often the brokers' own, on which anonymous clients have all permissions.
   const isOpen = config.brokerListeners.every(({ securityProtocol }) => securityProtocol === 'PLAINTEXT')
   const usable = config.brokerListeners.filter((endpoint) => isOpen || takesPasswords(config, endpoint))
@@ -116,8 +120,10 @@ function consoleAccess({ config, listeners }: Pick<BrokerServer, 'config' | 'lis
     if (value !== null) settings[name] = value
   }
   // The certificate of a listener on all addresses has the advertised name.
-  const advertised = config.advertisedListeners.find(({ listenerName }) => listenerName === bound.name)
-  const host = ['', '0.0.0.0', '::'].includes(bound.host) ? (advertised?.host ?? '') : bound.host
+  const hasTls = chosen.securityProtocol === 'SASL_SSL'
+  const host = isWildcard(bound.host)
+    ? advertisedHost({ config, image: hasTls ? image : undefined }, bound.name)
+    : bound.host
   return { brokers: clientAddressOf({ host, port: bound.port }), settings, hasLogin: true }
 }
 

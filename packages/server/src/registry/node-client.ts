@@ -1,7 +1,12 @@
 // How a node's schema registry and its checks of records reach the cluster: as the node itself, at its listener for other brokers.
+
+import { formatAddress } from '@odradek/base'
 import type { BrokerServer } from '@odradek/broker'
 import type { BrokerConfig, HostPort } from '@odradek/config'
+import { isSingleNode } from '@odradek/metadata'
 import { authorizerSettings, parseJaasSection } from '@odradek/security'
+
+export type ServingNode = Pick<BrokerServer, 'config' | 'listeners'> & Partial<Pick<BrokerServer, 'image'>>
 
 export interface NodeClient {
   readonly brokers: string
@@ -42,7 +47,7 @@ const TOKEN_SETTINGS = [
   'sasl.oauthbearer.scope'
 ] as const
 
-export function planRegistry(server: Pick<BrokerServer, 'config' | 'listeners'>): RegistryPlan {
+export function planRegistry(server: ServingNode): RegistryPlan {
   const { config } = server
   const anonymous = config.brokerListeners.find(
     ({ securityProtocol, listenerName }) =>
@@ -68,11 +73,18 @@ function tlsSettings(config: BrokerConfig, listenerName: string): Record<string,
 /** HOST:PORT at which a client on this machine reaches a listener. */
 export function clientAddressOf({ host, port }: HostPort): string {
   if (['', '0.0.0.0', '127.0.0.1'].includes(host)) return `localhost:${port}`
-  return `${host.includes(':') ? `[${host}]` : host}:${port}`
+  return formatAddress({ host, port })
+}
+
+/** The host of the settings, or the one that a broker of several has registered in its place. */
+export function advertisedHost({ config, image }: Omit<ServingNode, 'listeners'>, name: string): string {
+  const given = config.advertisedListeners.find(({ listenerName }) => listenerName === name)?.host
+  if (given || isSingleNode(config)) return given ?? ''
+  return image?.brokers.get(config.nodeId)?.listeners.get(name)?.host ?? ''
 }
 
 /** Undefined for a node that is only a controller. */
-export function nodeClient({ config, listeners }: Pick<BrokerServer, 'config' | 'listeners'>): NodeClient | undefined {
+export function nodeClient({ config, listeners, image }: ServingNode): NodeClient | undefined {
   const name = config.interBrokerListenerName
   const bound = listeners.find((listener) => listener.name === name && !listener.isController)
   if (bound === undefined) return undefined
@@ -88,8 +100,7 @@ export function nodeClient({ config, listeners }: Pick<BrokerServer, 'config' | 
   }
   const given = Object.entries(values).filter(([, value]) => value !== null && value !== undefined)
   // The certificate of the listener has the advertised name.
-  const advertised = config.advertisedListeners.find(({ listenerName }) => listenerName === name)?.host
-  const host = (protocol.endsWith('SSL') && advertised) || bound.host
+  const host = (protocol.endsWith('SSL') && advertisedHost({ config, image }, name)) || bound.host
   return {
     brokers: clientAddressOf({ host, port: bound.port }),
     settings: Object.fromEntries(given.map(([key, value]) => [key, String(value)]))

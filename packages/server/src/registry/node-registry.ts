@@ -1,7 +1,8 @@
 // The schema registry that a node serves beside its listeners. It writes as the node, and lets in whom the node's listeners let in.
 import { isIP } from 'node:net'
+import { isLoopback } from '@odradek/base'
 import type { HostPort } from '@odradek/config'
-import { type ConsolePlan, LOOPBACK, type NodeConsole } from '../console/node-console.ts'
+import type { ConsolePlan, NodeConsole } from '../console/node-console.ts'
 import type { RegistryAccess } from '../console/schemas.ts'
 import { type ConnectionTaker, type ConsoleAddress, listenForConsole } from '../services/listener.ts'
 import type { RegistryServerOptions } from './server.ts'
@@ -35,13 +36,13 @@ export async function serveNodeRegistry(
   const keySource = { keyStore: plan.keyStore, listenerTls: plan.listenerTls }
   const hasKeys = (plan.keyStore ?? plan.listenerTls) !== undefined
   const pem = hasKeys ? await (await import('../services/key-store.ts')).readPem(keySource, REGISTRY_NAME) : undefined
-  const options = { ...client, login, authorizer, pem, keySource, isLocal: LOOPBACK.test(host) && pem === undefined }
+  const options = { ...client, login, authorizer, pem, keySource, isLocal: isLoopback(host) && pem === undefined }
   try {
     const address = { ...listener, host, hasTls: pem !== undefined, name: REGISTRY_NAME }
     const served = await listenForConsole(address, () => load(options))
     const url = served.url.replace('//0.0.0.0:', '//127.0.0.1:').replace('//[::]:', '//[::1]:')
     // This process holds the socket at that address, and the certificate is for the node's public name.
-    const tls = { rejectUnauthorized: isIP(host) === 0 && !LOOPBACK.test(host) }
+    const tls = { rejectUnauthorized: isIP(host) === 0 && !isLoopback(host) }
     return {
       ...served,
       text: `${served.url}${login === undefined ? '' : ' (log in as a user of the cluster)'}`,

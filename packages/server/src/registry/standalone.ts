@@ -1,11 +1,10 @@
 // A schema registry of its own, for any Kafka cluster, with the properties of Confluent's. A setting that is not understood stops the
 // start, because it might protect something.
 
-import { OdradekError } from '@odradek/base'
+import { isLoopback, OdradekError } from '@odradek/base'
 import { adminConfigDefinitions } from '@odradek/config'
 import { defineSettings, setting } from '@odradek/config/define'
 import { LEVELS } from '@odradek/registry-server'
-import { LOOPBACK } from '../console/node-console.ts'
 import { readKeyStore } from '../services/key-store.ts'
 import { type ConsoleAddress, type ConsoleListener, listenForConsole } from '../services/listener.ts'
 import { REGISTRY_NAME } from './node-registry.ts'
@@ -80,7 +79,7 @@ export function readRegistryProperties(
     settings,
     pem: hasTls && keyStore !== undefined ? readKeyStore(keyStore) : undefined,
     keySource: { keyStore },
-    isLocal: LOOPBACK.test(host) && !hasTls,
+    isLocal: isLoopback(host) && !hasTls,
     topic: given['kafkastore.topic'],
     groupId: given['schema.registry.group.id'],
     replicationFactor: given['kafkastore.topic.replication.factor'],

@@ -1,7 +1,7 @@
 // The listening socket of a console. The HTTP server and the console's code are loaded at the first connection, so that a console without
 // visitors costs its process only this socket.
 
-import { OdradekError } from '@odradek/base'
+import { formatAddress, OdradekError } from '@odradek/base'
 import type { HostPort } from '@odradek/config'
 import { type ConnectionTaker, listenLazily } from '@odradek/world/node'
 
@@ -33,7 +33,7 @@ export async function listenForConsole(
     const { port: bound, close } = await listenLazily(address, { load, onLoadFailed })
     return {
       port: bound,
-      url: `${address.hasTls ? 'https' : 'http'}://${host.includes(':') ? `[${host}]` : host}:${bound}`,
+      url: `${address.hasTls ? 'https' : 'http'}://${formatAddress({ host, port: bound })}`,
       close
     }
   } catch (cause) {
