@@ -4,7 +4,7 @@
 // one sees every finished copy, so that a short copy of a former leader hides nothing of a longer one. Records of one leader epoch and
 // offset are the same in all copies.
 
-import type { Uuid } from '@odradek/base'
+import type { OffsetSpan, Uuid } from '@odradek/base'
 import { assert } from '@odradek/base'
 import {
   epochRange,
@@ -118,6 +118,7 @@ export class RemoteLogMetadataCache {
   /** Adds a segment of a snapshot, in its state. */
   restore(segment: RemoteSegment): void {
     assert(!this.#byId.has(segment.segmentId), 'a segment is added once')
+    assert(segment.state !== 'DELETE_SEGMENT_FINISHED', 'a deleted segment is forgotten')
     const entry = { segment: this.#stored(segment, segment) }
     this.#byId.set(segment.segmentId, entry)
     this.#list.add(entry)
@@ -148,6 +149,17 @@ export class RemoteLogMetadataCache {
   /** Of the finished segments that end at or after `offset` and are accepted, the one with the lowest start offset. */
   firstSegmentFrom(offset: number, accepts: (segment: RemoteSegment) => boolean): RemoteSegment | undefined {
     return this.#list.find(offset, accepts)
+  }
+
+  /** The finished segments that overlap the span, by start offset. */
+  segmentsOver({ startOffset, endOffset }: OffsetSpan): RemoteSegment[] {
+    const found: RemoteSegment[] = []
+    const collect = (segment: RemoteSegment): boolean => {
+      found.push(segment)
+      return false
+    }
+    this.#list.find(startOffset, collect, endOffset - 1)
+    return found
   }
 
   #replaySegment(record: RemoteSegment): string | undefined {
@@ -190,6 +202,7 @@ export class RemoteLogMetadataCache {
     this.#finishedCount += change
     this.#finishedBytes += change * before.sizeInBytes
     assert(this.#finishedCount >= 0 && this.#finishedCount <= this.#byId.size, 'each finished segment is counted once')
+    assert(this.#finishedCount > 0 || this.#finishedBytes === 0, 'only finished segments count as bytes')
     if (state === 'DELETE_SEGMENT_FINISHED') {
       this.#byId.delete(segmentId)
       this.#list.onDeleted()

@@ -37,6 +37,12 @@ export interface RemoteStorage {
   findSegments(partition: TopicIdPartition, known: ReadonlySet<Uuid>, signal: AbortSignal): Promise<RemoteSegment[]>
   /** Writes, reads and deletes a small object of this broker. */
   checkAccess(nodeId: number, signal: AbortSignal): Promise<void>
+  /** A short text beside the segments; undefined when there is none. */
+  readMark(name: string, signal: AbortSignal): Promise<string | undefined>
+  /** Undefined deletes it. */
+  writeMark(name: string, mark: string | undefined, signal: AbortSignal): Promise<void>
+  /** Drops what is cached of the segment, so that the next fetches show what the store has now. */
+  forget(segment: RemoteSegment): void
 }
 
 /** The store responds, and does not have the object. */
@@ -56,6 +62,11 @@ export function remoteCorrupt(message: string, cause?: unknown): OdradekError {
 
 export function isRemoteNotFound(error: unknown): boolean {
   return error instanceof OdradekError && error.code === 'REMOTE_NOT_FOUND'
+}
+
+/** The store responds, and lacks the object or has other bytes. */
+export function isRemoteLoss(error: unknown): boolean {
+  return isRemoteNotFound(error) || (error instanceof OdradekError && error.code === 'REMOTE_CORRUPT')
 }
 
 /** The part of `range` that lies within the segment. */

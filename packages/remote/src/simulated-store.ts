@@ -49,6 +49,7 @@ export class SimulatedStore {
   conditions: StoreConditions = { ...healthyStore }
   /** All that is in the store, whole or not. */
   readonly segments = new Map<Uuid, StoredSegment>()
+  readonly marks = new Map<string, string>()
   readonly calls = { copySegment: 0, fetchSegment: 0, fetchIndex: 0, deleteSegment: 0 }
   fetchedBytes = 0
   readonly #prng: Prng
@@ -76,6 +77,14 @@ export class SimulatedStore {
       fetchIndex: (segment, type, signal) => this.#fetchIndex(segment, type, step(signal)),
       deleteSegment: (segment, signal) => this.#delete(segment, step(signal)),
       findSegments: (partition, known, signal) => this.#find(partition, known, step(signal)),
+      readMark: (name, signal) => this.#step(timers, signal).then(() => this.marks.get(name)),
+      writeMark: async (name, mark, signal) => {
+        await this.#step(timers, signal)
+        if (mark === undefined) this.marks.delete(name)
+        else this.marks.set(name, mark)
+        this.#respond()
+      },
+      forget() {},
       checkAccess: (_, signal) => this.#step(timers, signal)
     }
   }

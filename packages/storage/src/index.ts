@@ -22,6 +22,7 @@ export {
 export type { LogDirectory, StorageLimits } from './directory/log-directory.ts'
 export { defaultStorageLimits, isDiskFull } from './directory/log-directory.ts'
 export { findRemoteData } from './directory/remote-data.ts'
+export { SharedRun } from './directory/shared-run.ts'
 export { EpochCache } from './log/epoch-cache.ts'
 export type { LogConfig, TierConfig } from './log/log-config.ts'
 export { decompressedBytesMax, defaultLogConfig, localRetention } from './log/log-config.ts'
@@ -30,6 +31,7 @@ export { assignTopicId } from './log/log-flush.ts'
 export { ensureMaxTimestamp, firstRecordFrom, type TimestampAndOffset } from './log/log-lookup.ts'
 export type { ReadOptions, ReadResult } from './log/log-reader.ts'
 export {
+  findOffsetGaps,
   type LogHistory,
   prepareCopy,
   RECREATED_LOG_FILE,

@@ -88,7 +88,7 @@ test('the pending reads of one owner leave room for the reads of others', () => 
   const partition = { log: { logStartOffset: 0, localLogStartOffset: 1000, logEndOffset: 1000 } } as never
   let started = 0
   const source = { segments: undefined, refresh: () => new Promise<never>(() => started++) }
-  const reader = new RemoteReader(services, new SegmentChunks(services), source, partition)
+  const reader = new RemoteReader(services, new SegmentChunks(services), source as never, partition)
   const counts = ['a', 'b', 'c'].map((owner, index) => {
     for (let read = 0; read < 50; read++) reader.poll(index * 50 + read, { maxBytes: 1, minOneBatch: true, owner })
     return started
@@ -179,7 +179,7 @@ test('a segment file that becomes shorter after its check is not copied with the
     traffic: { count: (_topic: string, _kind: string, copy: () => unknown) => copy(), add() {} },
     abandoned: { delete: (_services: unknown, segment: RemoteSegment) => abandoned.push(segment) }
   }
-  const storeCheck = { async confirmCopies() {}, async checkBeforeCopy() {} }
+  const storeCheck = { async checkBeforeCopy() {} }
   const copied = { log, partition: topicIdPartition, signal: new AbortController().signal }
   await assert.rejects(new SegmentCopier(services as never, storeCheck as never, copied).copyAll(), /is too short/)
   assert.deepEqual([abandoned.length, cache.segments().map(({ state }) => state)], [1, ['COPY_SEGMENT_STARTED']])

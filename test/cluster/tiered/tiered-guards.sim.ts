@@ -36,8 +36,13 @@ sweepSeeds('segments go only when current metadata has lacked their topic for 30
   }
   let isCurrent = true
   const cluster = { image: { topicById: () => undefined }, whenCaughtUp: async () => isCurrent }
-  const services = { world: sim.node('a').world, config: { nodeId: 1 }, metadata }
-  const orphans = new OrphanedSegments(services as never, cluster as never)
+  const services = {
+    world: sim.node('a').world,
+    config: { nodeId: 1 },
+    metadata,
+    storage: { findSegments: async () => [] }
+  }
+  const orphans = new OrphanedSegments(services as never, cluster as never, { mayDelete: async () => true })
   await orphans.sweep(0)
   await sim.advance(29_000)
   await orphans.sweep(0)

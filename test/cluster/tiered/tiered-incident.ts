@@ -106,6 +106,10 @@ export class TieredIncident extends Incident {
     return Array.from(this.store.segments.values(), ({ segment }) => segment.startOffset).sort((a, b) => a - b)
   }
 
+  storedAt(offset: number) {
+    return this.store.segments.values().find(({ segment }) => segment.startOffset === offset) ?? assert.fail()
+  }
+
   advance(ms: number): Promise<void> {
     return this.cluster.sim.advance(ms)
   }

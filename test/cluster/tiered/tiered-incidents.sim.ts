@@ -121,6 +121,7 @@ tieredIncident('remote reads are ranged, read ahead and cached within their budg
   await steps.createTiered([1], { 'internal.segment.bytes': '70000' })
   await steps.write(1_100)
   await steps.offloaded(1)
+  store.fetchedBytes = 0
   const fetch = (fetchOffset: number) =>
     steps.ask(1, (client) => fetchBatches(client, steps.history, { topic: ORDERS, fetchOffset, maxBytes: 1 }))
   assert.equal((await fetch(300)).batches.size, 1)
@@ -209,7 +210,7 @@ tieredIncident('gaps of a topic that was compacted before are skipped', {}, asyn
 
 tieredIncident('local segments stay while the store is away, and the broker says so', {}, async (steps) => {
   steps.store.conditions.isAway = true
-  await steps.createTiered([1], { 'retention.bytes': '1' })
+  await steps.createTiered([1])
   await steps.write(25)
   await steps.advance(12_000)
   assert.equal(steps.log(1).localLogStartOffset, 0)
@@ -217,7 +218,7 @@ tieredIncident('local segments stay while the store is away, and the broker says
   const [{ copyLagSegments, heldUp }] = steps.server(1).remote?.status() ?? []
   assert.deepEqual([copyLagSegments, heldUp?.reason], [2, 'The simulated store is away'])
   steps.store.conditions.isAway = false
-  await steps.until(() => steps.log(1).logStartOffset === 20 && steps.stored().length === 0)
+  await steps.until(() => steps.log(1).localLogStartOffset === 20 && steps.stored().length === 2)
   assert.equal(steps.logged(/Copying orders-0 .* works again/).length, 1)
 })
 
@@ -362,7 +363,7 @@ for (const [isLastTiered, localStart] of [['false', 250] as const, ['true', 300]
       await steps.start(1)
       await steps.write(200)
       await steps.until(() => steps.log(1).localLogStartOffset === 250 && steps.log(1).state.copiedEndOffset === 300)
-      steps.store.calls.fetchIndex = 0
+      Object.assign(steps.store.calls, { fetchIndex: 0, fetchSegment: 0 })
       await steps.reassign([2])
       await steps.until(() => steps.replica(2)?.isLeader === true)
       assert.equal(steps.log(2).localLogStartOffset, localStart)

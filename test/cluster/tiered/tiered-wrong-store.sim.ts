@@ -51,8 +51,12 @@ tieredIncident('a follower keeps the segments that its leader has copied elsewhe
   const other = new SimulatedStore(steps.cluster.sim.prng.fork('other store'))
   await restartWith(steps, 1, other)
   await steps.createTiered([1, 2])
+  await steps.configure('local.retention.bytes', '-1')
   await steps.write(25)
+  await steps.stop(2)
+  await steps.configure('local.retention.bytes', '1')
   await steps.offloaded(1)
+  await steps.start(2)
   await steps.advance(8_000)
   assert.equal(steps.log(2).localLogStartOffset, 0)
   assert.equal(steps.logged(/deletion of local segments of orders-0 is held up .*broker 1 has copied/).length, 1)
@@ -64,6 +68,27 @@ tieredIncident('a follower keeps the segments that its leader has copied elsewhe
   await steps.assertServes(2)
 })
 
+tieredIncident(
+  'a broker with a mistyped store writes no first copy there, and expires nothing',
+  { brokers: 3 },
+  async (steps) => {
+    const other = new SimulatedStore(steps.cluster.sim.prng.fork('other store'))
+    await restartWith(steps, 1, other)
+    await steps.createTiered([1])
+    await steps.write(25)
+    await steps.advance(3_000)
+    assert.match(steps.server(1).remote?.storeFailure ?? '', /is not the store of broker [23], [23]/)
+    await restartWith(steps, 1, steps.store)
+    await steps.offloaded(1)
+    await restartWith(steps, 1, other)
+    await steps.configure('retention.bytes', '1')
+    await steps.advance(3_000)
+    assert.deepEqual([other.calls.copySegment, other.calls.deleteSegment], [0, 0])
+    await restartWith(steps, 1, steps.store)
+    await steps.until(() => steps.stored().length === 0)
+  }
+)
+
 const SPREAD = { 'rlmm.config.remote.log.metadata.topic.num.partitions': '5' }
 
 tieredIncident(
@@ -71,11 +96,11 @@ tieredIncident(
   { brokers: 2, settings: SPREAD },
   async (steps) => {
     const other = new SimulatedStore(steps.cluster.sim.prng.fork('other store'))
-    await restartWith(steps, 2, other)
     const tiered = { 'remote.storage.enable': 'true', 'local.retention.bytes': '1', 'internal.segment.bytes': '200' }
     await steps.create([[1], [2]], tiered)
     for (const key of 'abc') await steps.commit([key], 0)
     await steps.until(() => steps.log(1).localLogStartOffset === 2)
+    await restartWith(steps, 2, other)
     for (const key of 'abc') await steps.commit([key], 1)
     await steps.advance(8_000)
     assert.deepEqual([other.calls.copySegment, steps.replica(2, 1)?.log.localLogStartOffset], [0, 0])
@@ -123,47 +148,38 @@ for (const isRestarted of [false, true]) {
 
 const KEEPS_LOCAL = { 'local.retention.bytes': '-1' }
 
-const storedAt = ({ store }: TieredIncident, offset: number) =>
-  store.segments.values().find(({ segment }) => segment.startOffset === offset) ?? assert.fail()
-
 tieredIncident('a leader makes its lost copies again while it has their records', {}, async (steps) => {
   await steps.createTiered([1], KEEPS_LOCAL)
   await steps.write(35)
   await steps.until(() => steps.log(1).state.copiedEndOffset === 30)
   await steps.stop(1)
-  steps.store.segments.delete(storedAt(steps, 0).segment.segmentId)
-  storedAt(steps, 10).parts.delete('log')
+  steps.store.segments.delete(steps.storedAt(0).segment.segmentId)
+  steps.storedAt(10).parts.delete('log')
   await steps.start(1)
   await steps.configure('local.retention.bytes', '1')
   await steps.offloaded(1)
   await steps.assertServes(1)
+  await steps.advance(2_000)
   assert.deepEqual([steps.stored(), steps.store.calls.copySegment], [[0, 10, 20], 5])
   assert.equal(steps.logged(/has lost its copy of offsets (0 to 9|10 to 19) of orders-0/).length, 2)
 })
 
-tieredIncident(
-  'the next leader replaces a lost copy for a replica without its records',
-  { brokers: 2 },
-  async (steps) => {
-    await steps.createTiered([1, 2])
-    const other = new SimulatedStore(steps.cluster.sim.prng.fork('other store'))
-    await restartWith(steps, 2, other)
-    await steps.write(5)
-    await steps.until(() => steps.log(2).logEndOffset === 5)
-    steps.log(2).roll(steps.log(2).node.world.clock.now())
-    await steps.write(30)
-    await steps.offloaded(1)
-    steps.store.segments.delete(storedAt(steps, 0).segment.segmentId)
-    await restartWith(steps, 2, steps.store)
-    await steps.until(() => steps.state().isr.length === 2)
-    await steps.advance(2_000)
-    assert.equal(steps.log(2).localLogStartOffset, 0)
-    await restartWith(steps, 1, steps.store)
-    await steps.offloaded(1, 2)
-    for (const id of [1, 2]) await steps.assertServes(id)
-    assert.deepEqual(steps.stored(), [0, 5, 10, 20])
-  }
-)
+tieredIncident('a follower replaces a lost copy for a leader without its records', { brokers: 3 }, async (steps) => {
+  await steps.createTiered([1, 2])
+  const other = new SimulatedStore(steps.cluster.sim.prng.fork('other store'))
+  await restartWith(steps, 2, other)
+  await steps.write(5)
+  await steps.until(() => steps.log(2).logEndOffset === 5)
+  steps.log(2).roll(steps.log(2).node.world.clock.now())
+  await steps.write(30)
+  await steps.offloaded(1)
+  steps.store.segments.delete(steps.storedAt(0).segment.segmentId)
+  await restartWith(steps, 2, steps.store)
+  await steps.until(() => steps.log(2).localLogStartOffset >= 10)
+  await steps.advance(2_000)
+  for (const id of [1, 2]) await steps.assertServes(id)
+  assert.deepEqual(steps.stored(), [0, 5, 10, 20])
+})
 
 tieredIncident('a leader with an outdated store gives up no copy of another', { brokers: 2 }, async (steps) => {
   await steps.createTiered([1, 2])

@@ -8,7 +8,7 @@ import type { MetadataImage } from '@odradek/metadata'
 import type { World } from '@odradek/world'
 import { DESCRIBE, GROUP, TOPIC } from '../access/access.ts'
 import type { Gate } from '../access/gate.ts'
-import type { TieredStatus } from '../remote/remote-metrics.ts'
+import type { StoreStatus, TieredStatus } from '../remote/remote-metrics.ts'
 import type { History } from './history.ts'
 import { HISTORY_KINDS } from './history.ts'
 import { clusterOverview, listTopicPage } from './topic-counts.ts'
@@ -17,7 +17,7 @@ interface HistorySources {
   readonly world: Pick<World, 'clock'>
   readonly image: MetadataImage
   readonly history?: History
-  readonly remote?: { status(): TieredStatus[]; readonly storeFailure: string | undefined } | undefined
+  readonly remote?: { status(): TieredStatus[]; storeStatus(): StoreStatus } | undefined
 }
 
 /** The name of a figure and its argument, as in `odradek.figures.records:orders`. */
@@ -55,14 +55,18 @@ export function describeClusterMetrics(
   })
 }
 
-/** The tiered partitions of a topic that this broker leads; without a topic, those of all topics that are held up. */
+/** The tiered partitions of a topic that this broker leads; without a topic, all its replicas that are held up or have lost records. */
 function tieredPartitions({ world, remote }: HistorySources, topic: string | undefined, gate: Gate | undefined) {
   const latestSinceMs = world.clock.now() - HELD_UP_MS_MIN
   return (remote?.status() ?? [])
     .map((status) =>
       status.heldUp && status.heldUp.sinceMs > latestSinceMs ? { ...status, heldUp: undefined } : status
     )
-    .filter((status) => status.isLeader && (topic === undefined ? status.heldUp !== undefined : status.topic === topic))
+    .filter((status) =>
+      topic === undefined
+        ? status.heldUp !== undefined || status.lost.length > 0
+        : status.isLeader && status.topic === topic
+    )
     .filter((status) => gate?.shows(DESCRIBE, TOPIC, status.topic) !== false)
 }
 
@@ -72,7 +76,7 @@ function readClusterMetric(node: HistorySources, key: string, gate: Gate | undef
   if (named === 'overview') return clusterOverview(image, gate)
   if (named === 'topics') return listTopicPage(image, gate, name ?? '')
   if (named === 'tiered') return tieredPartitions(node, name, gate)
-  if (named === 'store') return { failure: node.remote?.storeFailure }
+  if (named === 'store') return node.remote?.storeStatus() ?? {}
   if (named === 'busiest')
     return [...(history?.rates() ?? [])]
       .filter(([topic]) => !topic.startsWith('__') && gate?.shows(DESCRIBE, TOPIC, topic) !== false)

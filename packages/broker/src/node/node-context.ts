@@ -10,7 +10,7 @@ import type { LoggerLevels } from '../cluster/broker-loggers.ts'
 import type { ForwardingNode } from '../cluster/forwarded.ts'
 import type { History } from '../history/history.ts'
 import type { ClientQuotas } from '../quotas/client-quotas.ts'
-import type { TieredStatus } from '../remote/remote-metrics.ts'
+import type { StoreStatus, TieredStatus } from '../remote/remote-metrics.ts'
 import type { RequestContext } from '../request/handler.ts'
 
 export interface NodeContext extends ForwardingNode {
@@ -33,7 +33,7 @@ export interface NodeContext extends ForwardingNode {
   /** Undefined on a controller listener. */
   readonly history?: History
   /** Undefined on a controller listener, and without a remote store. */
-  readonly remote?: { status(): TieredStatus[]; readonly storeFailure: string | undefined } | undefined
+  readonly remote?: { status(): TieredStatus[]; storeStatus(): StoreStatus } | undefined
   /** Undefined when the levels of the logger cannot be changed. */
   readonly loggers: LoggerLevels | undefined
   /** The address of this node for clients of the listener. */

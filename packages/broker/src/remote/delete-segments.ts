@@ -1,5 +1,6 @@
 // Deletes remote segments. The metadata announces a deletion before the first object goes, so that no broker relies on the segment and a
 // later leader completes an interrupted one.
+import { assert } from '@odradek/base'
 import type { RemoteSegment, RemoteSegmentState, RemoteSegmentUpdate } from '@odradek/remote'
 import type { RemoteServices } from './remote-services.ts'
 
@@ -28,6 +29,8 @@ export async function deleteSegments(
     const unannounced = some.filter((segment) => currentState(segment)?.startsWith('COPY'))
     const started = unannounced.map((segment) => segmentUpdate(services, segment, 'DELETE_SEGMENT_STARTED'))
     await metadata.publish(started, isWanted)
+    for (const segment of some)
+      assert(currentState(segment) !== 'COPY_SEGMENT_FINISHED', 'no object of a listed copy is deleted')
     const outcomes = await Promise.allSettled(
       some.map((segment) =>
         limits.deletions.run(() =>

@@ -4,8 +4,12 @@ import type { RemoteLogMetadataCache, RemoteSegment } from '@odradek/remote'
 import type { PartitionLog } from '@odradek/storage'
 import { firstKnownOffset, lastLeaderEpoch, type RemoteSpan, spanIn, spansFrom } from './lineage.ts'
 
-/** The start offset after retention. Records that were not copied never expire. */
-export function retainedStartOffset(segments: RemoteLogMetadataCache, log: PartitionLog, now: number): number {
+/** The start offset after retention. Segments below `overdueOffset` have had their turn to be copied, and expire without a copy. */
+export function retainedStartOffset(
+  segments: RemoteLogMetadataCache,
+  log: PartitionLog,
+  { now, overdueOffset }: { now: number; overdueOffset: number }
+): number {
   const { state, config } = log
   let startOffset = state.logStartOffset
   if (!config.isDelete) return startOffset
@@ -13,15 +17,25 @@ export function retainedStartOffset(segments: RemoteLogMetadataCache, log: Parti
   let excessBytes = config.retentionBytes < 0 ? -1 : totalBytes(segments, log) - config.retentionBytes
   for (const span of spansFrom(segments, state, startOffset)) {
     const skipsLocalRecords = span.startOffset > Math.max(startOffset, state.localLogStartOffset)
-    if (skipsLocalRecords || span.endOffset > endOffset) break
+    if (skipsLocalRecords) break
+    if (span.endOffset > endOffset) return startOffset
     excessBytes -= spanBytes(span)
-    if (excessBytes < 0 && !isExpired(span.segment, log, now)) break
+    if (excessBytes < 0 && !isExpired(span.segment, log, now)) return startOffset
     startOffset = span.endOffset
+  }
+  if (startOffset < state.localLogStartOffset) return startOffset
+  for (let index = state.segmentIndexFor(startOffset); index + 1 < state.segments.length; index++) {
+    const { baseOffset, size, maxTimestamp } = state.segments[index]
+    const segmentEnd = state.segmentEnd(index)
+    excessBytes -= size * Math.min(1, (segmentEnd - startOffset) / (segmentEnd - baseOffset))
+    const isBeyond = excessBytes >= 0 || (maxTimestamp >= 0 && isExpired({ maxTimestampMs: maxTimestamp }, log, now))
+    if (!isBeyond || segmentEnd > Math.min(endOffset, overdueOffset)) break
+    startOffset = segmentEnd
   }
   return startOffset
 }
 
-function isExpired({ maxTimestampMs }: RemoteSegment, { config }: PartitionLog, now: number): boolean {
+function isExpired({ maxTimestampMs }: { maxTimestampMs: number }, { config }: PartitionLog, now: number): boolean {
   return config.isDelete && config.retentionMs >= 0 && now - maxTimestampMs > config.retentionMs
 }
 
@@ -53,6 +67,12 @@ export interface Leadership {
   readonly copyGraceMs: number
 }
 
+/** The owner has given up all its records. Any other segment needs evidence that copies have them. */
+export function isUnwanted(segment: RemoteSegment, log: PartitionLog, now: number): boolean {
+  const isAnnounced = segment.state === 'DELETE_SEGMENT_STARTED'
+  return isAnnounced || segment.endOffset < log.logStartOffset || isExpiredOutsideLog(segment, log, now)
+}
+
 export function isObsolete(segment: RemoteSegment, log: PartitionLog, leadership: Leadership): boolean {
   const { state } = log
   const { nodeId, leaderEpoch, now, copyGraceMs } = leadership
@@ -64,7 +84,7 @@ export function isObsolete(segment: RemoteSegment, log: PartitionLog, leadership
     const isNeedless = segment.endOffset < state.copiedEndOffset || isExpiredOutsideLog(segment, log, now)
     return isNeedless && (segment.brokerId === nodeId || now - segment.eventTimestampMs >= copyGraceMs)
   }
-  return segment.endOffset < state.logStartOffset || isExpiredOutsideLog(segment, log, now)
+  return isUnwanted(segment, log, now)
 }
 
 /** Records that an unclean election has replaced stay for their retention, because the replica that has them may be elected again. */

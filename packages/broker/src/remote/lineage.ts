@@ -1,16 +1,13 @@
 // Decides which remote segments hold the records of a log. Two logs with the same leader epoch at an offset have the same records up to it,
 // so a segment counts as far as its epochs equal those of the log. After an unclean election the store also has records that the log
 // has replaced, and a segment may count only up to its middle.
-import type { Uuid } from '@odradek/base'
+import type { OffsetSpan } from '@odradek/base'
 import type { RemoteLogMetadataCache, RemoteSegment } from '@odradek/remote'
 import type { PartitionLog } from '@odradek/storage'
 
 /** The offsets of a log that are read from one segment. */
-export interface RemoteSpan {
+export interface RemoteSpan extends OffsetSpan {
   readonly segment: RemoteSegment
-  readonly startOffset: number
-  /** Exclusive. */
-  readonly endOffset: number
 }
 
 type Lineage = Pick<PartitionLog['state'], 'epochs' | 'logEndOffset' | 'localLogStartOffset'>
@@ -81,27 +78,31 @@ export function isStored(segments: RemoteLogMetadataCache, log: Lineage, from: n
   return offset >= log.localLogStartOffset
 }
 
-/** The copies of the log from `from` on, up to the first gap. Each matches to its end, because a new replica begins at such an end. */
-export function copiesFrom(
-  segments: RemoteLogMetadataCache,
-  log: Lineage,
-  from: number,
-  exceptId?: Uuid
-): RemoteSegment[] {
-  const copies: RemoteSegment[] = []
-  for (let offset = from; ; ) {
-    const next = segments.firstSegmentFrom(
-      offset,
-      (segment) => segment.segmentId !== exceptId && matchingEnd(segment, log, offset) > segment.endOffset
-    )
-    if (next === undefined) return copies
-    copies.push(next)
-    offset = next.endOffset + 1
-  }
+/** The spans of all copies that have offsets of `span`, from its start on. Copies of different replicas overlap. */
+export function spansOver(segments: RemoteLogMetadataCache, log: Lineage, span: OffsetSpan): RemoteSpan[] {
+  return segments
+    .segmentsOver(span)
+    .flatMap((segment) => spanIn(segment, log, span.startOffset) ?? [])
+    .filter(({ startOffset }) => startOffset < span.endOffset)
 }
 
-/** The first local offset that has to be copied. */
+/** The parts of `span` that none of `others` has, in order. */
+export function subtract(span: OffsetSpan, others: readonly OffsetSpan[]): OffsetSpan[] {
+  const parts: OffsetSpan[] = []
+  let { startOffset } = span
+  for (const other of others.toSorted((a, b) => a.startOffset - b.startOffset)) {
+    if (other.startOffset >= Math.min(span.endOffset, other.endOffset)) continue
+    if (other.startOffset > startOffset) parts.push({ startOffset, endOffset: other.startOffset })
+    startOffset = Math.max(startOffset, other.endOffset)
+  }
+  return startOffset < span.endOffset ? [...parts, { startOffset, endOffset: span.endOffset }] : parts
+}
+
+/** The first local offset that has to be copied. A copy counts if it matches to its end, because a new replica begins at such an end. */
 export function copiedEndOffset(segments: RemoteLogMetadataCache, log: Lineage): number {
-  const last = copiesFrom(segments, log, log.localLogStartOffset).at(-1)
-  return last === undefined ? log.localLogStartOffset : last.endOffset + 1
+  for (let offset = log.localLogStartOffset; ; ) {
+    const next = segments.firstSegmentFrom(offset, (segment) => matchingEnd(segment, log, offset) > segment.endOffset)
+    if (next === undefined) return offset
+    offset = next.endOffset + 1
+  }
 }

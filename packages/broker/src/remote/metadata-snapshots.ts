@@ -75,7 +75,7 @@ export class MetadataSnapshots {
     const partitions = all.map(({ topicIdPartition, deletedEndOffset, newest }) => ({
       topicIdPartition,
       deletedEndOffset,
-      newest: newest && { ...newest, customMetadata: null }
+      newest
     }))
     const header: Header = { version: VERSION, nextOffset, lastBatch, segmentCount: segments.length, partitions }
     const batches = [encodeBatch({ records: [{ value: Buffer.from(JSON.stringify(header)) }], timestamp: 0 })]

@@ -2,10 +2,11 @@
 // at once. The leaders of `__remote_log_metadata` look for what it has left, because it may have crashed, or the store was away.
 import type { MetadataImage } from '@odradek/metadata'
 import { hasRemoteStorageEnabled } from '@odradek/metadata'
-import type { TopicIdPartition } from '@odradek/remote'
+import type { RemoteSegment, TopicIdPartition } from '@odradek/remote'
 import { deleteSegments } from './delete-segments.ts'
 import type { RemoteSegments } from './remote-segments.ts'
 import type { RemoteServices } from './remote-services.ts'
+import type { StoreCheck } from './store-check.ts'
 
 export interface ClusterMetadata {
   /** The newest one that this node has. */
@@ -21,9 +22,11 @@ const ORPHANED_MS = 30_000
 export class OrphanedSegments {
   readonly #services: RemoteServices
   readonly #cluster: ClusterMetadata
+  readonly #storeCheck: Pick<StoreCheck, 'mayDelete'>
   readonly #orphanedSinceMs = new WeakMap<RemoteSegments, number>()
 
-  constructor(services: RemoteServices, cluster: ClusterMetadata) {
+  constructor(services: RemoteServices, cluster: ClusterMetadata, storeCheck: Pick<StoreCheck, 'mayDelete'>) {
+    this.#storeCheck = storeCheck
     this.#services = services
     this.#cluster = cluster
   }
@@ -56,13 +59,20 @@ export class OrphanedSegments {
     const all = segments.segments()
     if (all.length > 0) {
       if (!(await this.#cluster.whenCaughtUp(CATCH_UP_MS))) throw new Error('the active controller does not respond')
-      if (!isOrphaned()) return
+      if (!(await this.#storeCheck.mayDelete(topicIdPartition)) || !isOrphaned()) return
       const name = `${topicIdPartition.topic}-${topicIdPartition.partition}`
       const message = `Deleting ${all.length} remote segments of ${name}: the topic was deleted, or its tiered storage was switched off`
       world.logger.log('INFO', 'kafka.log.remote.RemoteLogManager', message)
-      await deleteSegments(this.#services, all, isOrphaned)
+      await deleteSegments(this.#services, [...all, ...(await this.#findUnlisted(topicIdPartition, all))], isOrphaned)
     }
     if (this.#cluster.image.topicById(topicIdPartition.topicId) === undefined) metadata.forget(topicIdPartition)
+  }
+
+  /** A restored cluster does not know the copies that were made after its backup. A store that cannot list them keeps them. */
+  async #findUnlisted(partition: TopicIdPartition, listed: readonly RemoteSegment[]): Promise<RemoteSegment[]> {
+    const { storage, closing } = this.#services
+    if (this.#cluster.image.topicById(partition.topicId) !== undefined) return []
+    return storage.findSegments(partition, new Set(listed.map(({ segmentId }) => segmentId)), closing).catch(() => [])
   }
 
   #isOrphaned({ topicId }: TopicIdPartition): boolean {

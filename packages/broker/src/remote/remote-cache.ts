@@ -1,4 +1,4 @@
-// Keeps what was read from the remote store, within a budget of bytes; the entry that was unused for the longest time leaves first.
+// Keeps what was read from the remote store, within a budget of bytes. Spent entries leave first, then those unused for longest.
 // Concurrent readers of one key share its load, and a failed load is not kept.
 import type { World } from '@odradek/world'
 
@@ -20,6 +20,7 @@ export class RemoteCache {
   readonly #loading = new Map<string, Promise<Sized>>()
   /** The sizes of entries that were read ahead and not used yet. */
   readonly #unread = new Map<string, number>()
+  readonly #spent = new Set<string>()
   #bytes = 0
   #unreadBytes = 0
 
@@ -33,6 +34,16 @@ export class RemoteCache {
     return this.#bytes
   }
 
+  /** Also while it loads. */
+  has(key: string): boolean {
+    return this.#entries.has(key) || this.#loading.has(key)
+  }
+
+  /** Its reader has had all of it. */
+  markSpent(key: string): void {
+    if (this.#entries.has(key)) this.#spent.add(key)
+  }
+
   /** Each key has one type of value. */
   peek<T extends Sized>(key: string): T | undefined {
     return this.#entries.get(key)?.value as T | undefined
@@ -44,13 +55,14 @@ export class RemoteCache {
     if (entry === undefined) return this.#load(key, load)
     this.#entries.delete(key)
     this.#entries.set(key, entry)
+    this.#spent.delete(key)
     entry.usedMs = this.#clock.monotonicMs()
     return entry.value as T
   }
 
   /** False when unread entries have their share of the budget: more of them would evict each other. */
   readAhead(key: string, bytes: number, load: () => Promise<Sized>): boolean {
-    if (this.#entries.has(key) || this.#loading.has(key)) return true
+    if (this.has(key)) return true
     if (this.#unreadBytes + bytes > this.#budgetBytes() / 4) return false
     this.#unread.set(key, bytes)
     this.#unreadBytes += bytes
@@ -83,16 +95,18 @@ export class RemoteCache {
 
   /** An entry beyond the budget is kept alone, because its reader needs it. */
   #add(key: string, value: Sized): void {
-    for (const [oldKey, entry] of this.#entries) {
-      if (this.#bytes + value.sizeInBytes <= this.#budgetBytes()) break
-      this.#evict(oldKey, entry)
-    }
+    for (const keys of [this.#spent, this.#entries.keys()])
+      for (const oldKey of keys) {
+        if (this.#bytes + value.sizeInBytes <= this.#budgetBytes()) break
+        this.#evict(oldKey, this.#entries.get(oldKey) as Entry)
+      }
     this.#bytes += value.sizeInBytes - (this.#entries.get(key)?.value.sizeInBytes ?? 0)
     this.#entries.set(key, { value, usedMs: this.#clock.monotonicMs() })
   }
 
   #evict(key: string, { value }: Entry): void {
     this.#entries.delete(key)
+    this.#spent.delete(key)
     this.#bytes -= value.sizeInBytes
     this.#onEvicted?.(value)
     this.#markRead(key)

@@ -12,7 +12,7 @@ import { AbandonedCopies } from './delete-segments.ts'
 import { MetadataTopic, type MetadataTopicOptions } from './metadata-topic.ts'
 import { type ClusterMetadata, OrphanedSegments } from './orphaned-segments.ts'
 import { RemoteLogMetadataManager } from './remote-log-metadata.ts'
-import { RemoteTraffic, remoteFamilies, type TieredStatus } from './remote-metrics.ts'
+import { RemoteTraffic, remoteFamilies, type StoreStatus, type TieredStatus } from './remote-metrics.ts'
 import { RemoteLimits, type RemoteServices } from './remote-services.ts'
 import { RepeatedTask } from './repeated-task.ts'
 import { restoreReplica } from './restore-replica.ts'
@@ -64,8 +64,11 @@ export class RemoteLogManager {
     // Each running call of the store listens to this signal.
     process.getBuiltinModule('node:events').setMaxListeners(0, closing)
     this.#chunks = new SegmentChunks(this.#services)
-    this.#orphans = new OrphanedSegments(this.#services, options.cluster)
-    this.#storeCheck = new StoreCheck(this.#services)
+    this.#storeCheck = new StoreCheck(this.#services, options, () => {
+      // The tasks of the partitions report a store that is away.
+      for (const tiered of this.#tiered.values()) tiered.scrub().catch(() => undefined)
+    })
+    this.#orphans = new OrphanedSegments(this.#services, options.cluster, this.#storeCheck)
     new RepeatedTask(this.#services, 'The deletion of half-written copies', () => this.#tidy(), closing)
     new RepeatedTask(this.#services, 'Tiered storage', async () => this.#checkSilence(), closing)
   }
@@ -73,6 +76,10 @@ export class RemoteLogManager {
   /** Why the store has not worked since the start, or hangs. */
   get storeFailure(): string | undefined {
     return this.#storage.silence?.reason ?? this.#storeCheck.failure
+  }
+
+  storeStatus(): StoreStatus {
+    return { ...this.#storeCheck.status(), failure: this.storeFailure }
   }
 
   /** Only an empty log waits (resume-leader.ts). The first leader of a partition has no predecessor, and no copy precedes the metadata topic. */
@@ -87,6 +94,7 @@ export class RemoteLogManager {
   /** Called whenever the role or the settings of a partition may have changed. */
   updatePartition(partition: Partition): void {
     if (this.#closing.signal.aborted) return
+    this.#storeCheck.markSoon()
     if (partition.topic === REMOTE_LOG_METADATA_TOPIC) this.#placeSweep(partition)
     const tiered = this.#tiered.get(partition)
     if (partition.errorCode === ErrorCode.NONE && partition.log.config.tier !== undefined) {
@@ -123,7 +131,9 @@ export class RemoteLogManager {
   restore(partition: Partition, leader: TieredLeader): Promise<void> {
     const services = this.#services
     return services.traffic.count(partition.topic, 'restore', () =>
-      restoreReplica(services, this.#chunks, partition, leader)
+      restoreReplica(services, this.#chunks, { partition, leader }, async () =>
+        this.#tiered.get(partition)?.secureLocal(leader.logStartOffset)
+      )
     )
   }
 

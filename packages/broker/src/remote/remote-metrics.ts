@@ -1,10 +1,21 @@
 // The metrics of tiered storage, under the names of Apache Kafka. Sizes and lags are those of the partitions that this broker leads.
+import type { OffsetSpan } from '@odradek/base'
 import { counter, type Family, gauge } from '../metrics/prometheus-text.ts'
 
 export interface HeldUp {
   /** Milliseconds since 1970. */
   readonly sinceMs: number
   readonly reason: string
+}
+
+/** What a broker tells the doctor and the other brokers about its store. */
+export interface StoreStatus {
+  readonly failure?: string | undefined
+  /** Null while it is being written. */
+  readonly mark?: string | null | undefined
+  readonly hasSegments?: boolean
+  /** In a restored or cloned cluster: the objects that say that the store belongs to another. */
+  readonly foreignMarks?: string | undefined
 }
 
 /** One replica of a tiered partition. */
@@ -23,6 +34,8 @@ export interface TieredStatus {
   readonly retentionPercent: number
   readonly localRetentionPercent: number
   readonly heldUp: HeldUp | undefined
+  /** The first ranges that are neither on this broker nor readable in the store. */
+  readonly lost: readonly OffsetSpan[]
 }
 
 type Operation = 'copy' | 'fetch' | 'delete' | 'restore'
@@ -132,6 +145,13 @@ export function* remoteFamilies(sources: RemoteMetricSources): Generator<Family>
     sources.waitingReads
   )
   yield gauge('odradek_remote_held_up_partitions', partitions.filter(({ heldUp }) => heldUp !== undefined).length)
+  const lost = led.flatMap(({ topic, partition, lost: spans }) =>
+    spans.map(({ startOffset, endOffset }) => ({
+      labels: { topic, partition: String(partition), offsets: `${startOffset}-${endOffset - 1}` },
+      value: endOffset - startOffset
+    }))
+  )
+  yield { name: 'odradek_remote_offsets_without_copy', type: 'gauge', samples: lost }
   yield gauge('odradek_remote_cache_bytes', sources.cacheBytes)
   yield counter('odradek_remote_copy_throttled_ms_total', sources.copyThrottledMs)
   yield counter('odradek_remote_fetch_throttled_ms_total', sources.fetchThrottledMs)

@@ -3,6 +3,7 @@
 
 import { errorText } from '@odradek/base'
 import { ErrorCode, forEachRecord, iterateBatches, type RecordBatch } from '@odradek/protocol'
+import { isRemoteLoss } from '@odradek/remote'
 import {
   type AbortedTxn,
   collectAbortedTxns,
@@ -16,13 +17,18 @@ import {
 } from '@odradek/storage'
 import { sleep } from '@odradek/world'
 import type { Partition } from '../replica/partition.ts'
-import { copiedEndOffset, type RemoteSpan, spanAt, spansFrom } from './lineage.ts'
+import { type Chunk, countUpTo, ENTRY_BYTES, type Extent, unitAt } from './chunk-layout.ts'
+import type { CopyChecks } from './copy-checks.ts'
+import { copiedEndOffset, type RemoteSpan, spansFrom, spansOver } from './lineage.ts'
 import type { RemoteSegments } from './remote-segments.ts'
 import type { RemoteServices } from './remote-services.ts'
-import { type Chunk, type ChunkLayout, ENTRY_BYTES, type SegmentChunks } from './segment-chunks.ts'
+import type { SegmentChunks } from './segment-chunks.ts'
 
 /** The metadata of the partition. */
-export interface SegmentSource {
+export interface SegmentSource extends Pick<RemoteRecords, 'offload' | 'scrub'> {
+  readonly checks: CopyChecks
+  /** Some remote offsets have no segment. */
+  onGap(): void
   /** Undefined until it has caught up. */
   readonly segments: RemoteSegments | undefined
   /** Catches up, and moves the log's start over segments that were deleted. */
@@ -31,12 +37,14 @@ export interface SegmentSource {
 
 interface Located {
   readonly span: RemoteSpan
-  readonly layout: ChunkLayout
-  readonly index: number
+  readonly extent: Extent
   readonly chunk: Chunk
+  /** The first offset of the span that the copy has; Infinity for none. */
+  readonly foundOffset: number
 }
 
 const CHUNKS_AHEAD = 4
+const AHEAD = { mayLoad: true, isNarrow: false }
 const READERS_MAX = 16
 /** An attempt lacks at most a few things, unless the caches lose them at once. */
 const ATTEMPTS_MAX = 32
@@ -72,7 +80,33 @@ export class RemoteReader implements RemoteRecords {
     this.#log = partition.log
   }
 
+  offload(endOffset: number): void {
+    this.#source.offload(endOffset)
+  }
+
+  scrub(): Promise<void> {
+    return this.#source.scrub()
+  }
+
+  async readCopy(offset: number): Promise<Buffer | undefined> {
+    const segments = await this.#source.refresh()
+    for (const span of spansOver(segments, this.#log.state, { startOffset: offset, endOffset: offset + 1 })) {
+      let located = this.#locate(span, true)
+      for (let attempts = 0, failures = 0; located instanceof Promise && attempts < ATTEMPTS_MAX; attempts++) {
+        // The second try reads only the unit of the offset.
+        await located.catch((error: unknown) => (isRemoteLoss(error) ? failures++ : Promise.reject(error)))
+        located = failures < 2 ? this.#locate(span, true) : undefined
+      }
+      if (located === undefined || located instanceof Promise || located.foundOffset > offset) continue
+      const { bytes, nextOffsets, endPositions } = located.chunk
+      const position = (at: number): number => endPositions[countUpTo(nextOffsets, at) - 1] ?? 0
+      return Buffer.from(bytes.subarray(position(offset), position(span.endOffset)))
+    }
+    return undefined
+  }
+
   poll(offset: number, options: RemoteReadOptions): RemoteRead | RemoteLoad {
+    this.#chunks.onFetch(this)
     const cached = this.#readCached(offset, options)
     if (cached !== undefined) return cached
     const running = this.#loads.get(offset)
@@ -159,12 +193,11 @@ export class RemoteReader implements RemoteRecords {
     // Compaction before the topic was tiered leaves gaps, which the loop skips.
     for (let offset = wanted; ; ) {
       if (offset >= log.localLogStartOffset) return emptyRead(offset)
-      const span = segments && spanAt(segments, log.state, offset)
+      const span = segments && this.#source.checks.bestSpan(segments, offset)
       if (span === undefined) return mayLoad ? this.#findSpan(offset) : undefined
-      const located = this.#locate(span, mayLoad)
+      const located = this.#locateFirst(span, mayLoad)
       if (located === undefined || located instanceof Promise) return located
-      const first = countUpTo(located.chunk.nextOffsets, offset)
-      if (located.chunk.nextOffsets[first] <= span.endOffset) return this.#slice(located, first, options, mayLoad)
+      if (located.foundOffset < span.endOffset) return this.#slice(located, options, mayLoad)
       offset = span.endOffset
     }
   }
@@ -172,8 +205,9 @@ export class RemoteReader implements RemoteRecords {
   async #findSpan(offset: number): Promise<RemoteSpan | undefined> {
     const segments = await this.#source.refresh()
     const { state } = this.#log
-    const span = spanAt(segments, state, offset)
+    const span = this.#source.checks.bestSpan(segments, offset)
     if (span !== undefined || offset < state.logStartOffset || offset >= state.localLogStartOffset) return span
+    this.#source.onGap()
     const [next] = spansFrom(segments, state, offset)
     const endOffset = Math.min(next?.startOffset ?? Infinity, state.localLogStartOffset)
     throw new Error(
@@ -181,35 +215,65 @@ export class RemoteReader implements RemoteRecords {
     )
   }
 
+  /** A gap in one copy may be a hole in the replica that made it, which the copy of another replica fills. */
+  #locateFirst(span: RemoteSpan, mayLoad: boolean): Located | Promise<unknown> | undefined {
+    let best = this.#locate(span, mayLoad)
+    if (best === undefined || best instanceof Promise || best.foundOffset === span.startOffset) return best
+    for (const other of this.#otherSpans({ ...span, endOffset: Math.min(best.foundOffset, span.endOffset) })) {
+      const located = this.#locate(other, mayLoad)
+      if (located === undefined || located instanceof Promise) return located
+      if (located.foundOffset < best.foundOffset) best = located
+    }
+    return best
+  }
+
+  #otherSpans(span: RemoteSpan): RemoteSpan[] {
+    return this.#source.checks.soundSpans(span).filter(({ segment }) => segment.segmentId !== span.segment.segmentId)
+  }
+
   /** The chunk of the span's first offset; the last one when the segment ends with a gap. */
   #locate(span: RemoteSpan, mayLoad: boolean): Located | Promise<unknown> | undefined {
     const chunks = this.#chunks
     const { segment, startOffset } = span
-    const layout = mayLoad ? chunks.layout(segment) : chunks.cachedLayout(segment)
-    if (layout === undefined || layout instanceof Promise) return layout
-    let index = countUpTo(layout.offsets, startOffset) - 1
-    // The first batch of the next chunk may begin before its entry in the index.
-    if ((chunks.cachedChunk(segment, index + 1)?.baseOffset ?? Infinity) <= startOffset) index++
-    for (; ; index++) {
-      if (!mayLoad && chunks.cachedChunk(segment, index) === undefined) return undefined
-      const chunk = chunks.chunk(segment, layout, index)
-      if (chunk instanceof Promise) return chunk
-      const hasOffset = startOffset < (chunk.nextOffsets.at(-1) ?? 0)
-      if (hasOffset || index + 1 === layout.offsets.length) return { span, layout, index, chunk }
+    const access = { mayLoad, isNarrow: this.#source.checks.isDoubted(segment) }
+    const layout = chunks.layout(segment, access)
+    if (layout === undefined || layout instanceof Promise) return layout && this.#watch(span, layout)
+    for (let unit = unitAt(layout, startOffset); ; ) {
+      const extent = chunks.extent(segment, layout, unit, access)
+      const chunk = chunks.chunk(segment, layout, extent, access)
+      if (chunk === undefined || chunk instanceof Promise) return chunk && this.#watch(span, chunk)
+      const run = chunk.runs.find(({ endOffset }) => endOffset > startOffset)
+      unit = extent.end
+      if (run === undefined && unit < layout.offsets.length) continue
+      const isInSpan = chunk.nextOffsets[countUpTo(chunk.nextOffsets, startOffset)] <= span.endOffset
+      return { span, extent, chunk, foundOffset: run && isInSpan ? Math.max(run.startOffset, startOffset) : Infinity }
     }
   }
 
-  #slice(located: Located, first: number, options: RemoteReadOptions, mayLoad: boolean) {
+  #watch<T>({ segment, startOffset }: RemoteSpan, load: Promise<T>): Promise<T> {
+    load.catch((error: unknown) => isRemoteLoss(error) && this.#source.checks.suspect(segment, startOffset))
+    return load
+  }
+
+  /** A read ends at a gap that another copy may fill. */
+  #sliceEnd({ span, chunk: { runs } }: Located): number {
+    if (runs.length === 1 || this.#otherSpans(span).length === 0) return Infinity
+    return runs.find(({ endOffset }) => endOffset > span.startOffset)?.endOffset ?? Infinity
+  }
+
+  #slice(located: Located, options: RemoteReadOptions, mayLoad: boolean) {
     const { span, chunk } = located
     const { nextOffsets, endPositions } = chunk
+    const first = countUpTo(nextOffsets, span.startOffset)
     const position = first === 0 ? 0 : endPositions[first - 1]
     const readableCount = countUpTo(nextOffsets, Math.min(span.endOffset, options.endOffset ?? Infinity))
     const fittingCount = Math.max(
       countUpTo(endPositions, position + options.maxBytes),
       options.minOneBatch ? first + 1 : 0
     )
-    const last = Math.min(readableCount, fittingCount) - 1
+    const last = Math.min(readableCount, fittingCount, countUpTo(nextOffsets, this.#sliceEnd(located))) - 1
     if (last < first) return emptyRead(span.startOffset)
+    if (!mayLoad && last + 1 === nextOffsets.length) this.#chunks.onSent(span.segment, located.extent)
     const bytes = chunk.bytes.subarray(position, endPositions[last])
     const read = {
       errorCode: ErrorCode.NONE,
@@ -227,9 +291,9 @@ export class RemoteReader implements RemoteRecords {
   }
 
   /** All transactions below `to` are decided. An unclean election may decide them again, in a later epoch. */
-  #abortedInChunk({ span, index, chunk }: Located, to: number, mayLoad: boolean) {
+  #abortedInChunk({ span, extent, chunk }: Located, to: number, mayLoad: boolean) {
     const { indexes } = this.#chunks
-    const key = `${span.segment.segmentId} ${index} aborted ${to} ${this.#log.latestEpoch}`
+    const key = `${span.segment.segmentId} ${extent.position} aborted ${to} ${this.#log.latestEpoch}`
     if (!mayLoad && indexes.peek(key) === undefined) return undefined
     return indexes.get(key, async () => {
       const txns = await this.abortedTransactions(chunk.baseOffset, to)
@@ -245,10 +309,14 @@ export class RemoteReader implements RemoteRecords {
     let left = CHUNKS_AHEAD
     for (const { segment, startOffset } of spansFrom(segments, state, offset)) {
       if (startOffset >= Math.min(state.localLogStartOffset, options.endOffset ?? Infinity)) return
-      const layout = chunks.layout(segment)
-      if (layout instanceof Promise) return
-      for (let index = countUpTo(layout.offsets, startOffset) - 1; index < layout.offsets.length; index++)
-        if (!chunks.readAhead(segment, layout, index) || left-- === 0) return
+      if (this.#source.checks.isDoubted(segment)) return
+      const layout = chunks.layout(segment, AHEAD)
+      if (layout === undefined || layout instanceof Promise) return
+      for (let unit = unitAt(layout, startOffset); unit < layout.offsets.length; ) {
+        const extent = chunks.extent(segment, layout, unit, AHEAD)
+        if (!chunks.readAhead(segment, layout, extent) || left-- === 0) return
+        unit = extent.end
+      }
     }
   }
 
@@ -264,15 +332,27 @@ export class RemoteReader implements RemoteRecords {
         continue
       }
       const { segments } = this.#source
-      const span = (segments && spanAt(segments, log.state, offset)) ?? (await this.#findSpan(offset))
+      const span = (segments && this.#source.checks.bestSpan(segments, offset)) ?? (await this.#findSpan(offset))
       if (span === undefined) continue
       const { segment, endOffset } = span
-      const txns = (await this.#chunks.abortedTxns(segment)).filter(({ lastOffset }) => lastOffset < endOffset)
-      if (collectAbortedTxns(txns, offset, to, found)) return found
+      if (collectAbortedTxns(await this.#abortedInSpan(span), offset, to, found)) return found
       const isWhole = endOffset > segment.endOffset
-      if (isWhole && endOffset >= to && (await this.#chunks.firstOpenOffset(segment)) >= to) return found
+      const mayEnd = isWhole && endOffset >= to && !this.#source.checks.isDoubted(segment)
+      if (mayEnd && (await this.#watch(span, this.#chunks.firstOpenOffset(segment))) >= to) return found
       offset = endOffset
     }
+  }
+
+  /** Batches may come from any copy, and a replica that has cleaned an aborted transaction away no longer lists it. */
+  async #abortedInSpan(span: RemoteSpan): Promise<AbortedTxn[]> {
+    const byMarker = new Map<number, AbortedTxn>()
+    for (const each of [...this.#otherSpans(span), span])
+      for (const txn of await this.#watch(each, this.#chunks.abortedTxns(each.segment)))
+        if (txn.lastOffset < Math.min(each.endOffset, span.endOffset)) {
+          const firstOffset = Math.min(txn.firstOffset, byMarker.get(txn.lastOffset)?.firstOffset ?? Infinity)
+          byMarker.set(txn.lastOffset, { ...txn, firstOffset })
+        }
+    return [...byMarker.values()].sort((a, b) => a.lastOffset - b.lastOffset)
   }
 
   offsetForTimestamp(timestamp: number): Promise<TimestampAndOffset | undefined> {
@@ -301,7 +381,7 @@ export class RemoteReader implements RemoteRecords {
         continue
       }
       const { segments } = this.#source
-      const span = (segments && spanAt(segments, log.state, offset)) ?? (await this.#findSpan(offset))
+      const span = (segments && this.#source.checks.bestSpan(segments, offset)) ?? (await this.#findSpan(offset))
       if (span === undefined) continue
       const found = span.segment.maxTimestampMs < timestamp ? undefined : await this.#searchSpan(span, timestamp)
       if (found !== undefined) return found
@@ -310,7 +390,9 @@ export class RemoteReader implements RemoteRecords {
   }
 
   async #searchSpan(span: RemoteSpan, timestamp: number): Promise<TimestampAndOffset | undefined> {
-    const from = Math.max(span.startOffset, await this.#chunks.searchStart(span.segment, timestamp))
+    const hasIndex = !this.#source.checks.isDoubted(span.segment)
+    const indexed = hasIndex ? await this.#watch(span, this.#chunks.searchStart(span.segment, timestamp)) : 0
+    const from = Math.max(span.startOffset, indexed)
     for await (const { batch, offset } of this.#batches(from, span.endOffset)) {
       const found = batch.maxTimestamp < timestamp ? undefined : firstRecordFrom(batch, timestamp, offset)
       if (found !== undefined) return found
@@ -388,18 +470,6 @@ function isLargerTimestamp(
   other: TimestampAndOffset | undefined
 ): boolean {
   return other === undefined || (record.timestamp - other.timestamp || other.offset - record.offset) > 0
-}
-
-/** The number of ascending values that are at most `limit`. */
-function countUpTo(values: readonly number[], limit: number): number {
-  let low = 0
-  let high = values.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (values[middle] <= limit) low = middle + 1
-    else high = middle
-  }
-  return low
 }
 
 function remember(offsets: Set<number>, offset: number): void {

@@ -10,7 +10,7 @@ import { lastLeaderEpoch } from './lineage.ts'
 export class RemoteSegments extends RemoteLogMetadataCache {
   /** The end of the highest finished segment whose deletion has begun. */
   deletedEndOffset = 0
-  /** The finished copy with the last records of the latest leader epoch, also after its deletion. */
+  /** The finished copy with the last records of the latest leader epoch, also after its deletion; without its custom metadata. */
   newest: RemoteSegment | undefined
 
   override replay(record: RemoteLogMetadata): string | undefined {
@@ -18,7 +18,8 @@ export class RemoteSegments extends RemoteLogMetadataCache {
     if (before?.state === 'COPY_SEGMENT_FINISHED' && record.state === 'DELETE_SEGMENT_STARTED')
       this.deletedEndOffset = Math.max(this.deletedEndOffset, before.endOffset + 1)
     const isFinishing = before?.state === 'COPY_SEGMENT_STARTED' && record.state === 'COPY_SEGMENT_FINISHED'
-    if (isFinishing && (this.newest === undefined || isNewer(before, this.newest))) this.newest = before
+    if (isFinishing && (this.newest === undefined || isNewer(before, this.newest)))
+      this.newest = { ...before, customMetadata: null }
     return super.replay(record)
   }
 }

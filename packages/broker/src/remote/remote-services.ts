@@ -49,6 +49,8 @@ export class RemoteLimits {
   readonly copies: Semaphore
   readonly deletions: Semaphore
   readonly reads: Semaphore
+  /** Reads that no consumer waits for. */
+  readonly checks: Semaphore
   readonly copyQuota: RemoteQuota
   readonly fetchQuota: RemoteQuota
 
@@ -56,6 +58,7 @@ export class RemoteLimits {
     this.copies = new Semaphore(() => config.get('remote.log.manager.copier.thread.pool.size'))
     this.deletions = new Semaphore(() => config.get('remote.log.manager.expiration.thread.pool.size'))
     this.reads = new Semaphore(() => config.get('remote.log.reader.threads'))
+    this.checks = new Semaphore(() => config.get('remote.log.manager.copier.thread.pool.size'))
     this.copyQuota = new RemoteQuota(
       world,
       () => config.get('remote.log.manager.copy.max.bytes.per.second'),

@@ -2,7 +2,7 @@
 // delay, and is logged once it has lasted.
 
 import { errorText } from '@odradek/base'
-import { sleep } from '@odradek/world'
+import type { TimerHandle } from '@odradek/world'
 import type { HeldUp } from './remote-metrics.ts'
 import type { RemoteServices } from './remote-services.ts'
 
@@ -16,33 +16,50 @@ export class RepeatedTask {
   heldUp: HeldUp | undefined
   readonly #services: Services
   readonly #subject: string
+  readonly #work: () => Promise<void>
+  readonly #signal: AbortSignal
   #loggedMs: number | undefined
+  #failures = 0
+  /** Undefined during the work. */
+  #timer: TimerHandle | undefined
+  #isWoken = false
 
   /** `subject` completes "… is held up". */
   constructor(services: Services, subject: string, work: () => Promise<void>, signal: AbortSignal) {
     this.#services = services
     this.#subject = subject
-    // Only the abort of a sleep ends the loop.
-    this.#loop(work, signal).catch(() => undefined)
+    this.#work = work
+    this.#signal = signal
+    signal.addEventListener('abort', () => this.#timer?.cancel(), { once: true })
+    this.#schedule(0)
   }
 
-  async #loop(work: () => Promise<void>, signal: AbortSignal): Promise<never> {
+  /** Runs the work soon, unless it waits after a failure. */
+  wake(): void {
+    this.#isWoken = true
+    if (this.#timer !== undefined && this.#failures === 0) this.#schedule(0)
+  }
+
+  #schedule(delayMs: number): void {
+    this.#timer?.cancel()
+    if (!this.#signal.aborted) this.#timer = this.#services.world.timers.schedule(delayMs, () => void this.#run())
+  }
+
+  async #run(): Promise<void> {
     const { world, config } = this.#services
-    let failures = 0
-    for (let delayMs = 0; ; ) {
-      await sleep(world, delayMs, signal)
-      try {
-        await work()
-        this.#onSuccess()
-        failures = 0
-        delayMs = config.get('remote.log.manager.task.interval.ms')
-      } catch (error) {
-        signal.throwIfAborted()
-        this.#onFailure(error)
-        const backoffMs = config.get('remote.log.manager.task.retry.backoff.ms') * 2 ** Math.min(failures++, 30)
-        const jitter = config.get('remote.log.manager.task.retry.jitter') * (world.random.below(2001) / 1000 - 1)
-        delayMs = Math.min(backoffMs, config.get('remote.log.manager.task.retry.backoff.max.ms')) * (1 + jitter)
-      }
+    this.#timer = undefined
+    this.#isWoken = false
+    try {
+      await this.#work()
+      this.#onSuccess()
+      this.#failures = 0
+      this.#schedule(this.#isWoken ? 0 : config.get('remote.log.manager.task.interval.ms'))
+    } catch (error) {
+      if (this.#signal.aborted) return
+      this.#onFailure(error)
+      const backoffMs = config.get('remote.log.manager.task.retry.backoff.ms') * 2 ** Math.min(this.#failures++, 30)
+      const jitter = config.get('remote.log.manager.task.retry.jitter') * (world.random.below(2001) / 1000 - 1)
+      this.#schedule(Math.min(backoffMs, config.get('remote.log.manager.task.retry.backoff.max.ms')) * (1 + jitter))
     }
   }
 

@@ -1,6 +1,6 @@
 // A follower whose next records are only in the remote store does not copy them. It continues after a remote segment, with the leader
 // epochs and the producer state that were stored with it, so that the time does not depend on the remote size.
-import { type RemoteSegment, remoteCorrupt } from '@odradek/remote'
+import { isRemoteLoss, type RemoteSegment, remoteCorrupt } from '@odradek/remote'
 import { type LogHistory, parseEpochCheckpoint, parseProducerSnapshot } from '@odradek/storage'
 import type { Partition } from '../replica/partition.ts'
 import type { TieredLeader } from '../replica/replica-fetcher.ts'
@@ -14,12 +14,14 @@ const EARLIEST_PENDING_UPLOAD = -6
 export async function restoreReplica(
   { metadata, config, world }: RemoteServices,
   chunks: Pick<SegmentChunks, 'fetchIndex'>,
-  partition: Partition,
-  leader: TieredLeader
+  { partition, leader }: { partition: Partition; leader: TieredLeader },
+  secureLocal: () => Promise<void>
 ): Promise<void> {
   const { log, leaderEpoch, topic, topicId } = partition
   const { logStartOffset } = leader
   if (log.config.tier === undefined) throw new Error('this broker does not know yet that the topic is tiered')
+  // The store may have lost records that only this replica still has.
+  if (log.logEndOffset > Math.max(logStartOffset, log.localLogStartOffset)) await secureLocal()
   let offset = await leader.listOffset(EARLIEST_LOCAL)
   if (config.get('follower.fetch.last.tiered.offset.enable') && log.localLogStartOffset === log.logEndOffset)
     offset = Math.max(offset, await leader.listOffset(EARLIEST_PENDING_UPLOAD).catch(() => -1))
@@ -31,25 +33,34 @@ export async function restoreReplica(
     .filter(({ state, endOffset }) => state === 'COPY_SEGMENT_FINISHED' && endOffset + 1 >= offset)
     .filter((segment) => firstKnownOffset(segment) <= offset)
     .sort((a, b) => a.endOffset - b.endOffset)
-  const segment = await firstOfLeader(candidates, leader)
-  if (segment === undefined) throw new Error(`no remote segment of the leader has offset ${offset - 1}`)
-  const { epochs, producerSnapshot } = await fetchHistory(chunks, segment)
+  const found = await firstOfLeader(chunks, candidates, leader)
+  if (found === undefined) throw new Error(`no remote segment of the leader has offset ${offset - 1}`)
+  const { segment, epochs, producerSnapshot } = found
   if (partition.leaderEpoch !== leaderEpoch || partition.isLeader || log.isClosed) return
   await partition.startAnewAt(segment.endOffset + 1, { logStartOffset, epochs, producerSnapshot })
   const message = `${log.name} continues at offset ${segment.endOffset + 1}: the records from ${logStartOffset} on are in the remote store`
   world.logger.log('INFO', 'kafka.server.ReplicaFetcherThread', message)
 }
 
-/** The first segment whose last record the leader has too. After an unclean election others hold records that it has replaced. */
+/** The first readable segment whose last record the leader has too. After an unclean election others hold records that it has replaced. */
 async function firstOfLeader(
+  chunks: Pick<SegmentChunks, 'fetchIndex'>,
   segments: readonly RemoteSegment[],
   leader: TieredLeader
-): Promise<RemoteSegment | undefined> {
+) {
+  let loss: unknown
   for (const segment of segments) {
     const epoch = lastLeaderEpoch(segment)
     const end = await leader.endOffsetForEpoch(epoch)
-    if (end.epoch === epoch && end.endOffset > segment.endOffset) return segment
+    if (end.epoch !== epoch || end.endOffset <= segment.endOffset) continue
+    try {
+      return { segment, ...(await fetchHistory(chunks, segment)) }
+    } catch (error) {
+      if (!isRemoteLoss(error)) throw error
+      loss ??= error
+    }
   }
+  if (loss !== undefined) throw loss
   return undefined
 }
 

@@ -1,53 +1,55 @@
-// Reads remote segments in chunks of whole batches. The offset index divides a segment, so that each chunk is one ranged request, can be
-// read beside its neighbours, and is the same for all consumers. Every batch is checked before any of its chunk is served.
+// Reads remote segments in chunks of whole batches. Each is one ranged request, and every batch is checked before any of its chunk is
+// served. Chunks get smaller when many partitions are read, so that each reader's chunk stays in the cache until it has been sent.
 import { FairShare } from '@odradek/base'
-import { batchSizeAt, RecordDecodeError, readBatchHeader } from '@odradek/protocol'
-import { epochRange, type IndexType, isRemoteNotFound, type RemoteSegment, remoteCorrupt } from '@odradek/remote'
+import { type IndexType, isRemoteNotFound, type RemoteSegment } from '@odradek/remote'
 import { type AbortedTxn, parseAbortedTxns, parseProducerSnapshot, TimeIndex } from '@odradek/storage'
+import {
+  type Chunk,
+  type ChunkLayout,
+  checkChunk,
+  chunkExtent,
+  damaged,
+  divide,
+  ENTRY_BYTES,
+  type Extent
+} from './chunk-layout.ts'
 import { ChunkMemory } from './chunk-memory.ts'
-import { RemoteCache, type Sized } from './remote-cache.ts'
+import { RemoteCache } from './remote-cache.ts'
 import type { RemoteServices } from './remote-services.ts'
-
-export interface Chunk extends Sized {
-  /** Valid only in the turn of the look-up, unless `memory` holds them. */
-  readonly bytes: Buffer
-  /** For each batch: the offset after it, and the position after it. */
-  readonly nextOffsets: readonly number[]
-  readonly endPositions: readonly number[]
-  readonly baseOffset: number
-  readonly hasTransactions: boolean
-}
-
-/** Chunk `i` begins at `positions[i]`, with a batch that begins at or before `offsets[i]`. */
-export interface ChunkLayout extends Sized {
-  readonly offsets: readonly number[]
-  readonly positions: readonly number[]
-}
 
 const CHUNK_BYTES_MAX = 2 * 1024 * 1024
 /** A small cache has smaller chunks. */
 const CHUNKS_IN_CACHE = 64
 const INDEX_CACHE_BYTES_MAX = 32 * 1024 * 1024
-const OFFSET_ENTRY_BYTES = 8
-/** The memory of a cached object without its lists. */
-export const ENTRY_BYTES = 256
+const UNITS_IN_CHUNK = 8
+const NO_INDEX = Buffer.alloc(0)
 const CHUNK_IDLE_MS = 60_000
+
+export interface Access {
+  /** Without it, what is not cached is undefined. */
+  readonly mayLoad: boolean
+  readonly isNarrow: boolean
+}
 
 export class SegmentChunks {
   readonly records: RemoteCache
   readonly indexes: RemoteCache
+  readonly chunkBytesMax: number
+  readonly unitBytes: number
   readonly memory = new ChunkMemory()
   /** The chunks of many more reads would evict each other before they are sent. */
   readonly #pending = new FairShare(() => CHUNKS_IN_CACHE / 2)
   #pendingCount = 0
   readonly #services: RemoteServices
-  readonly #chunkBytes: number
+  /** The time of the last fetch of each partition. */
+  readonly #readers = new Map<object, number>()
 
   constructor(services: RemoteServices) {
     const { world, config } = services
     const cacheBytes = config.get('odradek.remote.cache.bytes')
     this.#services = services
-    this.#chunkBytes = Math.min(CHUNK_BYTES_MAX, cacheBytes / CHUNKS_IN_CACHE)
+    this.chunkBytesMax = Math.min(CHUNK_BYTES_MAX, cacheBytes / CHUNKS_IN_CACHE)
+    this.unitBytes = this.chunkBytesMax / UNITS_IN_CHUNK
     this.records = new RemoteCache(
       world.clock,
       () => cacheBytes,
@@ -70,38 +72,66 @@ export class SegmentChunks {
     return () => count(-1)
   }
 
+  onFetch(reader: object): void {
+    this.#readers.set(reader, this.#services.world.clock.monotonicMs())
+  }
+
+  /** Half of the cache is for the chunks that are being sent. */
+  get #chunkBytes(): number {
+    const cacheBytes = this.#services.config.get('odradek.remote.cache.bytes')
+    return Math.min(this.chunkBytesMax, cacheBytes / 2 / this.#readers.size)
+  }
+
   trim(): void {
     const ttlMs = this.#services.config.get('remote.log.index.file.cache.ttl.ms')
     this.records.trim(CHUNK_IDLE_MS)
     this.memory.clear()
+    const idleMs = this.#services.world.clock.monotonicMs() - CHUNK_IDLE_MS
+    for (const [reader, fetchMs] of this.#readers) if (fetchMs < idleMs) this.#readers.delete(reader)
     if (ttlMs >= 0) this.indexes.trim(ttlMs)
   }
 
-  layout(segment: RemoteSegment): ChunkLayout | Promise<ChunkLayout> {
-    if (segment.sizeInBytes <= this.#chunkBytes)
-      return { offsets: [segment.startOffset], positions: [0], sizeInBytes: 0 }
-    return this.indexes.get(`${segment.segmentId} layout`, async () =>
-      divide(segment, await this.fetchIndex(segment, 'offset'), this.#chunkBytes)
+  /** A segment that fits into one chunk needs no index. `isNarrow`: it has damage, which must spoil no more than its own unit. */
+  layout(segment: RemoteSegment, { mayLoad, isNarrow }: Access): ChunkLayout | Promise<ChunkLayout> | undefined {
+    const key = `${segment.segmentId} ${isNarrow ? 'units' : 'layout'}`
+    if (!mayLoad && this.indexes.peek(key) === undefined) return undefined
+    return this.indexes.get(key, async () => {
+      // The other partitions of the same fetch count as readers too.
+      await undefined
+      const isSmall = !isNarrow && segment.sizeInBytes <= this.#chunkBytes
+      return divide(segment, isSmall ? NO_INDEX : await this.fetchIndex(segment, 'offset'), this.unitBytes)
+    })
+  }
+
+  /** The chunk that has `unit`: one that is cached or on its way, or a new one up to the next of those. */
+  extent(segment: RemoteSegment, layout: ChunkLayout, unit: number, { isNarrow }: Access): Extent {
+    const present = (at: number): Extent | undefined => {
+      const known = layout.extents.get(at)
+      return known && this.records.has(chunkKey(segment, known)) ? known : undefined
+    }
+    return (
+      present(unit) ?? chunkExtent(layout, unit, isNarrow ? 0 : this.#chunkBytes, (at) => present(at) !== undefined)
     )
   }
 
-  cachedLayout(segment: RemoteSegment): ChunkLayout | Promise<ChunkLayout> | undefined {
-    const isAtHand = segment.sizeInBytes <= this.#chunkBytes || this.indexes.peek(`${segment.segmentId} layout`)
-    return isAtHand ? this.layout(segment) : undefined
+  chunk(segment: RemoteSegment, layout: ChunkLayout, extent: Extent, { mayLoad }: Access) {
+    const key = chunkKey(segment, extent)
+    if (!mayLoad && this.records.peek(key) === undefined) return undefined
+    return this.records.get(key, () => this.#load(segment, layout, extent))
   }
 
-  chunk(segment: RemoteSegment, layout: ChunkLayout, index: number): Chunk | Promise<Chunk> {
-    return this.records.get(chunkKey(segment, index), () => this.#load(segment, layout, index))
-  }
-
-  cachedChunk(segment: RemoteSegment, index: number): Chunk | undefined {
-    return this.records.peek(chunkKey(segment, index))
+  onSent(segment: RemoteSegment, extent: Extent): void {
+    this.records.markSpent(chunkKey(segment, extent))
   }
 
   /** False when there is no room for it. */
-  readAhead(segment: RemoteSegment, layout: ChunkLayout, index: number): boolean {
-    const { length } = chunkRange(segment, layout, index)
-    return this.records.readAhead(chunkKey(segment, index), length, () => this.#load(segment, layout, index))
+  readAhead(segment: RemoteSegment, layout: ChunkLayout, extent: Extent): boolean {
+    return this.records.readAhead(chunkKey(segment, extent), extent.length, () => this.#load(segment, layout, extent))
+  }
+
+  /** For checks, which count neither for the quota nor for the metrics of consumers. The caller releases the memory. */
+  readUncached(segment: RemoteSegment, layout: ChunkLayout, extent: Extent): Promise<Chunk> {
+    return this.#services.limits.checks.run(() => this.#read(segment, layout, extent, (fetch) => fetch()))
   }
 
   /** The aborted transactions whose markers are in the segment. */
@@ -145,94 +175,40 @@ export class SegmentChunks {
     return limits.reads.run(() => storage.fetchIndex(segment, type, closing))
   }
 
-  async #load(segment: RemoteSegment, layout: ChunkLayout, index: number): Promise<Chunk> {
-    const { world, storage, limits, traffic, closing } = this.#services
-    const range = { ...chunkRange(segment, layout, index), allocate: this.memory.allocate }
+  async #load(segment: RemoteSegment, layout: ChunkLayout, extent: Extent): Promise<Chunk> {
+    const { world, limits, traffic, closing } = this.#services
     const { topic } = segment.topicIdPartition
-    const fetch = async (): Promise<Buffer> => {
-      await limits.fetchQuota.take(range.length, closing)
+    const metered = async (fetch: () => Promise<Buffer>): Promise<Buffer> => {
+      await limits.fetchQuota.take(extent.length, closing)
       const beganMs = world.clock.monotonicMs()
-      const bytes = await limits.reads.run(() => storage.fetchSegment(segment, range, closing))
+      const bytes = await limits.reads.run(fetch)
       traffic.reads.count++
       traffic.reads.totalMs += world.clock.monotonicMs() - beganMs
       traffic.add(topic, 'fetchBytes', bytes.length)
-      if (bytes.length !== range.length) throw damaged(segment, `it has ${bytes.length} of ${range.length} bytes`)
       return bytes
     }
-    return traffic.count(topic, 'fetch', async () => {
-      const { chunk, isRegular } = checkChunk(segment, layout, index, await fetch())
-      // No CRC covers offsets and leader epochs. A topic that was once compacted has gaps, and a second read tells them from damage.
-      if (!isRegular && !chunk.bytes.equals(await fetch())) throw damaged(segment, 'two reads return different bytes')
-      return chunk
-    })
+    for (let unit = extent.first; unit < extent.end; unit++) layout.extents.set(unit, extent)
+    const chunk = await traffic.count(topic, 'fetch', () => this.#read(segment, layout, extent, metered))
+    if (extent.end < layout.offsets.length) layout.knownStarts.set(chunk.nextOffsets.at(-1) ?? -1, extent.end)
+    return chunk
+  }
+
+  async #read(
+    segment: RemoteSegment,
+    layout: ChunkLayout,
+    extent: Extent,
+    run: (fetch: () => Promise<Buffer>) => Promise<Buffer>
+  ): Promise<Chunk> {
+    const { storage, closing } = this.#services
+    const range = { position: extent.position, length: extent.length, allocate: this.memory.allocate }
+    const fetch = () => run(() => storage.fetchSegment(segment, range, closing))
+    const { chunk, isRegular } = checkChunk(segment, layout, extent, await fetch())
+    // No CRC covers offsets and leader epochs. A topic that was once compacted has gaps, and a second read tells them from damage.
+    if (!isRegular && !chunk.bytes.equals(await fetch())) throw damaged(segment, 'two reads return different bytes')
+    return chunk
   }
 }
 
-function chunkKey({ segmentId }: RemoteSegment, index: number): string {
-  return `${segmentId} ${index}`
-}
-
-function chunkRange(segment: RemoteSegment, { positions }: ChunkLayout, index: number) {
-  return { position: positions[index], length: (positions.at(index + 1) ?? segment.sizeInBytes) - positions[index] }
-}
-
-function damaged({ segmentId, startOffset, endOffset }: RemoteSegment, problem: string): Error {
-  return remoteCorrupt(
-    `The remote segment ${segmentId} with offsets ${startOffset} to ${endOffset} is damaged: ${problem}`
-  )
-}
-
-function divide(segment: RemoteSegment, offsetIndex: Buffer, chunkBytes: number): ChunkLayout {
-  const offsets = [segment.startOffset]
-  const positions = [0]
-  for (let at = 0; at + OFFSET_ENTRY_BYTES <= offsetIndex.length; at += OFFSET_ENTRY_BYTES) {
-    const position = offsetIndex.readInt32BE(at + 4)
-    if (position - positions[positions.length - 1] < chunkBytes) continue
-    const offset = segment.startOffset + offsetIndex.readInt32BE(at)
-    if (position >= segment.sizeInBytes || offset <= offsets[offsets.length - 1] || offset > segment.endOffset)
-      throw damaged(segment, 'its offset index is not valid')
-    offsets.push(offset)
-    positions.push(position)
-  }
-  return { offsets, positions, sizeInBytes: ENTRY_BYTES + 16 * offsets.length }
-}
-
-/** Throws for bytes that cannot be the chunk. `isRegular`: its offsets have no gaps, and its epochs are those of the metadata. */
-function checkChunk(segment: RemoteSegment, { offsets, positions }: ChunkLayout, index: number, bytes: Buffer) {
-  const nextOffsets: number[] = []
-  const endPositions: number[] = []
-  const offsetMax = offsets.at(index + 1) ?? segment.endOffset + 1
-  let baseOffset = segment.endOffset + 1
-  let nextOffset = segment.startOffset
-  let hasTransactions = false
-  let isRegular = true
-  for (let at = 0; at < bytes.length; at = endPositions[endPositions.length - 1]) {
-    const batch = checkedBatch(bytes, at)
-    if (batch === undefined || batch.baseOffset < nextOffset || batch.nextOffset > offsetMax)
-      throw damaged(segment, `the batch at byte ${positions[index] + at} is not valid`)
-    if (at === 0) baseOffset = batch.baseOffset
-    const epoch = epochRange(segment, batch.partitionLeaderEpoch)
-    const isInEpoch =
-      epoch !== undefined && batch.lastOffset >= epoch.startOffset && batch.lastOffset <= epoch.endOffset
-    isRegular &&= (batch.baseOffset === nextOffset || (at === 0 && index > 0)) && isInEpoch
-    hasTransactions ||= batch.isTransactional
-    nextOffset = batch.nextOffset
-    nextOffsets.push(nextOffset)
-    endPositions.push(at + batch.sizeInBytes)
-  }
-  if (index > 0 && baseOffset > offsets[index]) throw damaged(segment, 'its offset index does not match its batches')
-  isRegular &&= index === 0 || nextOffsets[0] === offsets[index] + 1
-  const sizeInBytes = ENTRY_BYTES + bytes.length + 16 * nextOffsets.length
-  return { chunk: { bytes, nextOffsets, endPositions, baseOffset, hasTransactions, sizeInBytes }, isRegular }
-}
-
-function checkedBatch(bytes: Buffer, position: number) {
-  try {
-    const size = batchSizeAt(bytes, position, bytes.length)
-    const batch = size < 0 || position + size > bytes.length ? undefined : readBatchHeader(bytes, position)
-    return batch?.isValid() ? batch : undefined
-  } catch (error) {
-    if (error instanceof RecordDecodeError) return undefined
-    throw error
-  }
+function chunkKey({ segmentId }: RemoteSegment, { position, length }: Extent): string {
+  return `${segmentId} ${position} ${length}`
 }

@@ -1,10 +1,10 @@
-// Copies the sealed segments of a partition that this broker leads, oldest first, for one leader epoch. A segment is copied when all its
+// Copies sealed segments of a partition, for one leader epoch. The leader copies all, oldest first, each when all its
 // transactions are decided. Its copy counts only when COPY_SEGMENT_FINISHED has been read back from the metadata.
-import { randomUuid, type Uuid } from '@odradek/base'
+import { assert, randomUuid, type Uuid } from '@odradek/base'
 import type { RemoteSegment, TopicIdPartition } from '@odradek/remote'
 import { ensureMaxTimestamp, type PartitionLog, prepareCopy, type Segment, type TierConfig } from '@odradek/storage'
-import { deleteSegments, segmentUpdate } from './delete-segments.ts'
-import { copiedEndOffset, copiesFrom, firstKnownOffset } from './lineage.ts'
+import { segmentUpdate } from './delete-segments.ts'
+import { copiedEndOffset } from './lineage.ts'
 import type { RemoteServices } from './remote-services.ts'
 import type { StoreCheck } from './store-check.ts'
 
@@ -15,16 +15,14 @@ interface CopiedLog {
 }
 
 export class SegmentCopier {
-  /** The segment whose copy is running. */
-  copyingId: Uuid | undefined
+  /** The running copies, by their ids. */
+  readonly running = new Set<Uuid>()
   readonly #services: RemoteServices
   readonly #storeCheck: StoreCheck
   readonly #log: PartitionLog
   readonly #partition: TopicIdPartition
   /** Aborts when the leader epoch ends, after which the log may be truncated. */
   readonly #signal: AbortSignal
-  /** The last finished copy. */
-  #writtenId: Uuid | undefined
 
   constructor(services: RemoteServices, storeCheck: StoreCheck, { log, partition, signal }: CopiedLog) {
     this.#services = services
@@ -36,28 +34,32 @@ export class SegmentCopier {
 
   /** The caller has caught up with the metadata. */
   async copyAll(): Promise<void> {
-    const { limits } = this.#services
-    for (let segment = await this.#nextSegment(); segment !== undefined; segment = await this.#nextSegment()) {
-      const next = segment
-      await limits.copyQuota.take(next.size, this.#signal)
-      try {
-        await limits.copies.run(() => this.#copy(next))
-      } catch (error) {
-        // DeleteRecords or a move to another directory has removed the segment.
-        if (!next.isRemoved) throw error
-      } finally {
-        this.copyingId = undefined
-      }
+    for (let next = await this.#nextSegment(); next !== undefined; next = await this.#nextSegment())
+      await this.copy(next)
+  }
+
+  async copy(local: Segment): Promise<void> {
+    const { limits, world } = this.#services
+    const segmentId = randomUuid((size) => world.random.bytes(size))
+    await limits.copyQuota.take(local.size, this.#signal)
+    this.running.add(segmentId)
+    try {
+      await limits.copies.run(() => this.#copy(local, segmentId))
+    } catch (error) {
+      // DeleteRecords or a move to another directory has removed the segment.
+      if (!local.isRemoved) throw error
+    } finally {
+      this.running.delete(segmentId)
     }
   }
 
   async #nextSegment(): Promise<Segment | undefined> {
     this.#signal.throwIfAborted()
-    const { world } = this.#services
+    const { world, metadata } = this.#services
     const log = this.#log
-    const offset = await this.#countFailure(this.#firstUncopiedOffset())
-    this.#signal.throwIfAborted()
     const { state, config } = log
+    const offset = copiedEndOffset(metadata.segments(this.#partition), state)
+    state.copied(offset)
     const index = state.segmentIndexFor(offset)
     const isDecided = index + 1 < state.segments.length && state.segmentEnd(index) <= state.lastStableOffset
     if (!isDecided || config.tier?.isCopying !== true) return undefined
@@ -67,30 +69,7 @@ export class SegmentCopier {
     return isDue(config.tier, world.clock.now() - segment.largestTimestamp, bytesAfter) ? segment : undefined
   }
 
-  /** A copy that the store has lost is made again. Its metadata goes only afterwards, so that no replica takes its records for expired. */
-  async #firstUncopiedOffset(): Promise<number> {
-    const services = this.#services
-    const log = this.#log
-    const signal = this.#signal
-    const { state } = log
-    const segments = () => services.metadata.segments(this.#partition)
-    for (;;) {
-      const lost = await this.#storeCheck.confirmCopies(log, this.#partition, { signal, writtenId: this.#writtenId })
-      if (lost === undefined) return copiedEndOffset(segments(), state)
-      await this.#storeCheck.checkLost(lost, log)
-      signal.throwIfAborted()
-      const from = Math.max(firstKnownOffset(lost), state.logStartOffset)
-      const last = copiesFrom(segments(), state, from, lost.segmentId).at(-1)
-      const offset = last === undefined ? from : last.endOffset + 1
-      if (offset < state.localLogStartOffset || log.config.tier?.isCopying !== true) throw this.#storeCheck.lacks(lost)
-      if (offset <= lost.endOffset) return offset
-      const what = `offsets ${lost.startOffset} to ${lost.endOffset} of ${log.name}`
-      services.log.log('WARN', 'lost', `${services.storage.location} has lost its copy of ${what}, which was replaced`)
-      await deleteSegments(services, [lost], () => !signal.aborted)
-    }
-  }
-
-  async #copy(local: Segment): Promise<void> {
+  async #copy(local: Segment, segmentId: Uuid): Promise<void> {
     const services = this.#services
     const { metadata, storage, traffic, config, world } = services
     this.#checkSource(local)
@@ -102,8 +81,7 @@ export class SegmentCopier {
     this.#checkSource(local)
     const { indexes, maxTimestamp } = await prepareCopy(this.#log, local)
     this.#checkSource(local)
-    let segment = this.#describe(local, maxTimestamp, indexes.transaction.length === 0)
-    this.copyingId = segment.segmentId
+    let segment = { ...this.#describe(local, maxTimestamp, indexes.transaction.length === 0), segmentId }
     // A repeated record could arrive after the segment's deletion, so the next attempt has another id.
     await metadata.publish([segment], () => false)
     const readLog = (position: number, target: Buffer): Promise<void> => this.#read(local, position, target)
@@ -125,7 +103,6 @@ export class SegmentCopier {
       await services.abandoned.delete(services, segment)
       throw new Error('another broker has deleted the copy')
     }
-    this.#writtenId = segment.segmentId
     traffic.add(this.#partition.topic, 'copyBytes', segment.sizeInBytes)
     const what = `offsets ${segment.startOffset} to ${segment.endOffset} of ${this.#log.name}`
     world.logger.log('INFO', 'kafka.log.remote.RemoteLogManager', `Copied ${what} to ${storage.location}`)
@@ -143,7 +120,7 @@ export class SegmentCopier {
     }
   }
 
-  #describe(local: Segment, maxTimestampMs: number, isTxnIndexEmpty: boolean): RemoteSegment {
+  #describe(local: Segment, maxTimestampMs: number, isTxnIndexEmpty: boolean): Omit<RemoteSegment, 'segmentId'> {
     const { world, config } = this.#services
     const { state } = this.#log
     const { baseOffset } = local
@@ -153,10 +130,10 @@ export class SegmentCopier {
     const leaderEpochs = state.epochs.entries
       .filter(({ startOffset }) => startOffset < endOffset && state.epochs.nextStartAfter(startOffset) > baseOffset)
       .map(({ epoch, startOffset }) => ({ leaderEpoch: epoch, startOffset: Math.max(startOffset, baseOffset) }))
+    assert(endOffset > baseOffset && leaderEpochs.length > 0, 'a copy has offsets, and their leader epochs')
     return {
       type: 'segment',
       topicIdPartition: this.#partition,
-      segmentId: randomUuid((size) => world.random.bytes(size)),
       brokerId: config.nodeId,
       eventTimestampMs: world.clock.now(),
       startOffset: baseOffset,
@@ -179,7 +156,12 @@ export class SegmentCopier {
   #checkSource(local: Segment): void {
     this.#signal.throwIfAborted()
     const { state, isClosed } = this.#log
-    if (isClosed || local.isRemoved || state.segmentEnd(state.segments.indexOf(local)) <= state.logStartOffset)
+    if (
+      isClosed ||
+      local.isRemoved ||
+      local === state.activeSegment ||
+      state.segmentEnd(state.segments.indexOf(local)) <= state.logStartOffset
+    )
       throw new Error(`${local.file.path} was deleted during its copy`)
   }
 }

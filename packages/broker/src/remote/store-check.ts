@@ -1,142 +1,232 @@
-// Tries the store when the broker starts, so that a wrong bucket, folder or key shows before the first copy.
+// Decides whether this broker may write to its store, and delete from it. It tries the store at the start, so that a wrong bucket, folder
+// or key shows before the first copy.
 //
-// A mistyped prefix or an unmounted folder can be written too, and the metadata does not say which store has a segment. So a leader copies
-// only to a store that has earlier segments, and a replica deletes local segments only when its own store has their copies.
-import { errorText, type Uuid } from '@odradek/base'
-import { isRemoteNotFound, type RemoteSegment, type TopicIdPartition } from '@odradek/remote'
-import type { PartitionLog } from '@odradek/storage'
-import { copiedEndOffset, copiesFrom } from './lineage.ts'
+// A mistyped prefix or an unmounted folder can be written too, and the metadata does not say which store has a segment. The right store has
+// earlier segments. Without any, it has the marks of most brokers (store-mark.ts).
+import { errorText, REMOTE_LOG_METADATA_TOPIC, type Uuid } from '@odradek/base'
+import { CONFIG_RESOURCE_BROKER, hasRemoteStorageEnabled } from '@odradek/metadata'
+import { DescribeConfigsRequest, DescribeConfigsResponse } from '@odradek/protocol'
+import { isRemoteLoss, isRemoteNotFound, type RemoteSegment, type TopicIdPartition } from '@odradek/remote'
+import { sleep } from '@odradek/world'
+import type { MetadataTopicOptions } from './metadata-topic.ts'
+import type { StoreStatus } from './remote-metrics.ts'
 import type { RemoteSegments } from './remote-segments.ts'
 import type { RemoteServices } from './remote-services.ts'
 import { RepeatedTask } from './repeated-task.ts'
-
-/** `deleted`: the metadata no longer has the segment either. */
-type Presence = 'found' | 'missing' | 'deleted'
+import { StoreMark } from './store-mark.ts'
 
 /** A store that lacks so many segments is not searched further. */
 const MISSING_MAX = 16
+const PEER_TIMEOUT_MS = 5_000
+const MARK_WAITS_MAX = 10
+const MARK_WAIT_MS = 200
+const SAME_STORE = 'Give all brokers the same store, and move misplaced copies there'
+
+type Cluster = Pick<MetadataTopicOptions, 'image' | 'peers' | 'replicas'>
+type Peer = StoreStatus & { readonly id: number }
 
 export class StoreCheck {
   readonly #services: RemoteServices
-  readonly #done = new AbortController()
-  readonly #startMs: number
+  readonly #cluster: Cluster
+  readonly #onEmptied: () => void
+  readonly #renewal: RepeatedTask
+  #current: { readonly topicId: Uuid; readonly mark: StoreMark } | undefined
   #accessFailure: string | undefined
-  #missing: RemoteSegment | undefined
-  #search: 'idle' | 'running' | 'found' = 'idle'
-  #hasFoundAny = false
+  #wrongness: string | undefined
+  #hasAccess = false
+  #isJudged = false
+  /** The store has shown a segment of this cluster, and has kept this broker's mark since. */
+  #hasSegments = false
+  #isUnused = false
+  #arePeersOriginal = false
 
-  constructor(services: RemoteServices) {
+  constructor(services: RemoteServices, cluster: Cluster, onEmptied: () => void) {
     this.#services = services
-    this.#startMs = services.world.clock.now()
-    const signal = AbortSignal.any([services.closing, this.#done.signal])
-    new RepeatedTask(services, 'The check of the remote store', () => this.#check(), signal)
+    this.#cluster = cluster
+    this.#onEmptied = onEmptied
+    new RepeatedTask(services, 'The check of the remote store', () => this.#check(), services.closing)
+    this.#renewal = new RepeatedTask(
+      services,
+      "The check of this broker's mark",
+      () => this.#keepMark(),
+      services.closing
+    )
   }
 
-  /** Why the store has not worked since the start. */
+  /** Why the store has not worked since the start, or is not the right one. */
   get failure(): string | undefined {
-    const missing = this.#missing
-    if (this.#accessFailure !== undefined || missing === undefined || !this.#isLive(missing)) return this.#accessFailure
-    return `${this.#services.storage.location} ${describeMissing(missing)}, which were copied before this start`
+    return this.#accessFailure ?? (this.#wrongness && `${this.#services.storage.location} ${this.#wrongness}`)
   }
 
-  /** Leaders offer their oldest segments. One at a time is looked for, until one is found. Never rejects. */
-  async lookFor(segment: RemoteSegment): Promise<void> {
-    if (this.#search !== 'idle' || segment.eventTimestampMs >= this.#startMs) return
-    this.#search = 'running'
-    // The copies report a store that is away.
-    const isFound = await this.#find(segment).catch(() => false)
-    this.#search = isFound ? 'found' : 'idle'
+  /** Other brokers wait for the mark, and it must be new before a copy of the stopped cluster starts. */
+  markSoon(): void {
+    const mark = this.#mark
+    if (mark !== undefined && mark.seen === undefined) this.#renewal.wake()
   }
 
-  async #find(segment: RemoteSegment): Promise<boolean> {
-    const presence = await this.#presence(segment)
-    if (presence === 'found') this.#missing = undefined
-    if (presence !== 'missing') return presence === 'found'
-    const advice = 'Mount its folder, or correct --tier or rsm.config.* and restart; until then nothing is copied'
-    if (this.#missing === undefined) this.#log('ERROR', `${describeMissing(segment)}. ${advice}`)
-    this.#missing = segment
-    return false
-  }
-
-  /** Rejects unless the store has an earlier segment of the partition or, before its first copy, of another one. */
-  async checkBeforeCopy(partition: TopicIdPartition): Promise<void> {
-    const { metadata } = this.#services
-    const missing: RemoteSegment[] = []
-    const hasAny = async (segments: RemoteSegments): Promise<boolean> => {
-      for (const segment of newestAndOldest(segments)) {
-        const presence = await this.#presence(segment)
-        if (presence === 'found') return true
-        if (presence === 'missing') missing.push(segment)
-      }
-      return false
+  status(): StoreStatus {
+    const mark = this.#mark
+    this.markSoon()
+    return {
+      failure: this.failure,
+      mark: mark?.seen ?? (this.#renewal.heldUp === undefined ? null : undefined),
+      hasSegments: this.#hasSegments,
+      foreignMarks: mark?.isCloned ? `${this.#services.storage.location}/${mark.objectName('*')}` : undefined
     }
-    if (await hasAny(metadata.segments(partition))) return
-    if (missing.length > 0) throw this.lacks(missing[0])
-    if (this.#hasFoundAny) return
-    for (let index = 0; index < metadata.partitionCount; index++)
-      for (const segments of await metadata.catchUpAll(index)) {
-        if (await hasAny(segments)) return
-        if (missing.length >= MISSING_MAX) throw this.lacks(missing[0])
-      }
-    if (missing.length > 0) throw this.lacks(missing[0])
   }
 
-  /**
-   * Lets the log delete the local segments whose copies the store has, and resolves to the first missing copy. `writtenId` is a copy that
-   * this broker has just made.
-   */
-  async confirmCopies(
-    { state }: PartitionLog,
-    partition: TopicIdPartition,
-    { signal, writtenId }: { readonly signal: AbortSignal; readonly writtenId?: Uuid | undefined }
-  ): Promise<RemoteSegment | undefined> {
-    const { metadata } = this.#services
-    const from = Math.max(state.copiedEndOffset, state.localLogStartOffset)
-    for (const segment of copiesFrom(metadata.segments(partition), state, from)) {
-      const presence = segment.segmentId === writtenId ? 'found' : await this.#presence(segment, true)
-      signal.throwIfAborted()
-      if (presence !== 'found') return presence === 'missing' ? segment : undefined
-      // The log may have been truncated meanwhile.
-      state.copied(Math.min(segment.endOffset + 1, copiedEndOffset(metadata.segments(partition), state)))
+  async checkBeforeCopy(partition: TopicIdPartition): Promise<void> {
+    await this.#renew()
+    await this.#judge(partition)
+  }
+
+  /** False while the objects may be those of another cluster. Rejects for a wrong store. */
+  async mayDelete(partition: TopicIdPartition): Promise<boolean> {
+    // A broker that was added to a copy of a cluster has a mark of its own.
+    this.#arePeersOriginal ||= (await this.#askPeers()).every(({ foreignMarks }) => foreignMarks === undefined)
+    if (!(await this.#renew()) || !this.#arePeersOriginal) return false
+    await this.#judge(partition)
+    return true
+  }
+
+  /** Rejects unless a missing copy was lost by this store. An outdated copy of the right store has earlier segments too. */
+  async checkLost(missing: RemoteSegment): Promise<void> {
+    const { metadata, config, storage } = this.#services
+    const { topicIdPartition, brokerId, eventTimestampMs, endOffset } = missing
+    if (brokerId === config.nodeId || !this.#cluster.image().brokers.has(brokerId)) return
+    const isLater = (each: RemoteSegment) => each.brokerId === brokerId && each.eventTimestampMs >= eventTimestampMs
+    const witness = metadata.segments(topicIdPartition).firstSegmentFrom(endOffset + 1, isLater)
+    if (witness !== undefined && (await this.#has(witness))) return
+    const { same, others } = await this.#compareMarks()
+    if (same.length === 0 || others.length > same.length)
+      throw new Error(`${storage.location} ${describeMissing(missing)}. ${SAME_STORE}`)
+  }
+
+  /** Undefined before the first tiered topic. */
+  get #mark(): StoreMark | undefined {
+    const topicId = this.#cluster.image().topic(REMOTE_LOG_METADATA_TOPIC)?.id
+    if (topicId === undefined) return undefined
+    if (this.#current?.topicId !== topicId)
+      this.#current = { topicId, mark: new StoreMark(this.#services, topicId, () => this.#onMarkVanished()) }
+    return this.#current.mark
+  }
+
+  #onMarkVanished(): void {
+    this.#hasSegments = false
+    this.#isJudged = false
+    this.#onEmptied()
+  }
+
+  /** The marks leave the store after the last tiered topic and its segments. */
+  async #keepMark(): Promise<void> {
+    const image = this.#cluster.image()
+    const mark = this.#mark
+    const hasTopics =
+      mark !== undefined && [...image.topicsById.values()].some(({ name }) => hasRemoteStorageEnabled(image, name))
+    if (mark === undefined || (this.#isUnused && !hasTopics)) return
+    await this.#renew()
+    if (hasTopics) return
+    for await (const segments of this.#allSegments()) if (segments.segmentCount > 0) return
+    await mark.remove()
+    this.#isUnused = true
+  }
+
+  async #renew(): Promise<boolean> {
+    const mark = this.#mark
+    this.#isUnused = false
+    const wasCloned = mark?.isCloned
+    const isOwner = (await mark?.renew()) ?? false
+    if (mark?.isCloned && !wasCloned)
+      this.#log(
+        'ERROR',
+        `was used by a later state of this cluster, so this one is restored or cloned, and deletes nothing there. If the other is gone for good, delete the objects ${mark.objectName('*')}`
+      )
+    return isOwner
+  }
+
+  /** Rejects for a wrong store. */
+  async #judge(partition?: TopicIdPartition): Promise<void> {
+    const wrongness = this.#hasSegments ? undefined : await this.#findWrongness(partition)
+    const advice = 'Mount its folder, or correct --tier or rsm.config.* and restart; until then nothing is copied'
+    if (wrongness !== undefined && this.#wrongness === undefined) this.#log('ERROR', `${wrongness}. ${advice}`)
+    this.#wrongness = wrongness
+    this.#isJudged = wrongness === undefined
+    if (wrongness !== undefined) throw new Error(`${this.#services.storage.location} ${wrongness}. ${SAME_STORE}`)
+  }
+
+  async #findWrongness(partition: TopicIdPartition | undefined): Promise<string | undefined> {
+    const missing = new Set<RemoteSegment>()
+    for await (const segment of this.#samples(partition)) {
+      if (!missing.has(segment) && (await this.#has(segment))) return undefined
+      if (missing.add(segment).size === MISSING_MAX) break
+    }
+    const { same, others } = await this.#compareMarks()
+    if (others.length > same.length) return `is not the store of broker ${others.map(({ id }) => id).join(', ')}`
+    if (same.some(({ hasSegments }) => hasSegments)) return undefined
+    // An emptied store is filled again, unless that would hide that older records are elsewhere.
+    for (const segment of missing) {
+      const { topicIdPartition: id, segmentId, startOffset, endOffset } = segment
+      const isLive = (await this.#services.metadata.catchUp(id)).segment(segmentId)?.state === 'COPY_SEGMENT_FINISHED'
+      if (!isLive || this.#cluster.image().topicById(id.topicId) === undefined) continue
+      const log = this.#cluster.replicas.get(id.topic, id.partition)?.log
+      const isNeeded =
+        log && Math.max(startOffset, log.logStartOffset) < Math.min(endOffset + 1, log.localLogStartOffset)
+      if (isNeeded ?? same.length === 0) return describeMissing(segment)
     }
     return undefined
   }
 
-  /** Rejects unless a missing copy was lost by the right store: this one has other segments, and its broker copies to it. */
-  async checkLost(missing: RemoteSegment, { state }: PartitionLog): Promise<void> {
-    const { metadata, config } = this.#services
-    const { topicIdPartition, brokerId, endOffset } = missing
-    if (brokerId === config.nodeId) return this.checkBeforeCopy(topicIdPartition)
-    const later = copiesFrom(metadata.segments(topicIdPartition), state, endOffset + 1)
-    const witness = later.findLast((segment) => segment.brokerId === brokerId)
-    if (witness === undefined || (await this.#presence(witness)) !== 'found') throw this.lacks(missing)
+  async *#samples(first: TopicIdPartition | undefined): AsyncGenerator<RemoteSegment> {
+    const { metadata } = this.#services
+    if (first !== undefined) yield* oldestAndNewest(metadata.segments(first))
+    for await (const segments of this.#allSegments()) yield* oldestAndNewest(segments)
   }
 
-  lacks(segment: RemoteSegment): Error {
-    const what = `${this.#services.storage.location} ${describeMissing(segment)}, which broker ${segment.brokerId} has copied`
-    return new Error(`${what}. Give all brokers the same store, and move misplaced copies there`)
+  /** The number of partitions is known after the first read. */
+  async *#allSegments(): AsyncGenerator<RemoteSegments> {
+    const { metadata } = this.#services
+    for (let index = 0; index === 0 || index < metadata.partitionCount; index++) yield* await metadata.catchUpAll(index)
   }
 
-  /** The records are another object than the indexes. Their last byte also shows an object that is too short. */
-  async #presence(segment: RemoteSegment, withRecords = false): Promise<Presence> {
-    const { storage, metadata, limits, closing } = this.#services
+  async #has(segment: RemoteSegment): Promise<boolean> {
+    const { storage, limits, closing } = this.#services
     try {
-      await limits.reads.run(() => storage.fetchIndex(segment, 'leaderEpoch', closing))
-      this.#hasFoundAny = true
-      const lastByte = { position: segment.sizeInBytes - 1, length: 1 }
-      if (withRecords && lastByte.position >= 0)
-        await limits.reads.run(() => storage.fetchSegment(segment, lastByte, closing))
-      return 'found'
+      await limits.checks.run(() => storage.fetchIndex(segment, 'leaderEpoch', closing))
     } catch (error) {
-      if (!isRemoteNotFound(error)) throw error
+      if (isRemoteNotFound(error)) return false
+      if (!isRemoteLoss(error)) throw error
     }
-    // This leader or a former one may have deleted the segment meanwhile.
-    await metadata.catchUp(segment.topicIdPartition)
-    return this.#isLive(segment) ? 'missing' : 'deleted'
+    this.#hasSegments = true
+    return true
   }
 
-  #isLive({ topicIdPartition, segmentId }: RemoteSegment): boolean {
-    return this.#services.metadata.segments(topicIdPartition).segment(segmentId)?.state === 'COPY_SEGMENT_FINISHED'
+  /** The other brokers, by whether this store has their current marks. */
+  async #compareMarks(): Promise<{ same: Peer[]; others: Peer[] }> {
+    const { world, closing } = this.#services
+    let peers = await this.#askPeers()
+    for (let waits = 0; waits < MARK_WAITS_MAX && peers.some(({ mark }) => mark === null); waits++) {
+      await sleep(world, MARK_WAIT_MS, closing)
+      peers = await this.#askPeers()
+    }
+    const marked = peers.filter(({ mark }) => typeof mark === 'string')
+    const found = await Promise.all(marked.map(({ id }) => this.#mark?.read(id)))
+    const same = marked.filter(({ mark }, index) => mark === found[index])
+    return { same, others: marked.filter((peer) => !same.includes(peer)) }
+  }
+
+  /** Brokers that are away, refuse, or are of Apache Kafka have no say. */
+  #askPeers(): Promise<Peer[]> {
+    const { image, peers } = this.#cluster
+    const ask = async (id: number): Promise<Peer> => {
+      const configurationKeys = ['odradek.figures.store']
+      const resources = [{ resourceType: CONFIG_RESOURCE_BROKER, resourceName: String(id), configurationKeys }]
+      const response = await peers
+        .get(id)
+        ?.request(DescribeConfigsRequest, DescribeConfigsResponse, { resources }, { timeoutMs: PEER_TIMEOUT_MS })
+        .catch(() => undefined)
+      return { ...JSON.parse(response?.results.at(0)?.configs.at(0)?.value ?? '{}'), id }
+    }
+    return Promise.all([...image().brokers.keys()].filter((id) => id !== this.#services.config.nodeId).map(ask))
   }
 
   #log(level: 'INFO' | 'ERROR', message: string): void {
@@ -145,6 +235,11 @@ export class StoreCheck {
   }
 
   async #check(): Promise<void> {
+    if (!this.#hasAccess) await this.#checkAccess()
+    if (!this.#isJudged && this.#mark?.seen !== undefined) await this.#judge()
+  }
+
+  async #checkAccess(): Promise<void> {
     const { storage, config, closing } = this.#services
     try {
       await storage.checkAccess(config.nodeId, closing)
@@ -160,17 +255,16 @@ export class StoreCheck {
     }
     this.#log('INFO', 'can be written and read')
     this.#accessFailure = undefined
-    this.#done.abort()
+    this.#hasAccess = true
   }
 }
 
-function describeMissing({ topicIdPartition: { topic, partition }, startOffset, endOffset }: RemoteSegment): string {
-  return `lacks offsets ${startOffset} to ${endOffset} of ${topic}-${partition}`
+function describeMissing({ topicIdPartition: id, startOffset, endOffset, brokerId }: RemoteSegment): string {
+  return `lacks offsets ${startOffset} to ${endOffset} of ${id.topic}-${id.partition}, which broker ${brokerId} has copied`
 }
 
-/** Two, so that the loss of one object does not stop all copies. */
-function newestAndOldest(segments: RemoteSegments): Set<RemoteSegment> {
-  const newest = segments.newest && segments.segment(segments.newest.segmentId)
-  const ends = [newest, segments.firstSegmentFrom(0, () => true)]
-  return new Set(ends.filter((segment): segment is RemoteSegment => segment?.state === 'COPY_SEGMENT_FINISHED'))
+/** Several, so that the loss of a few objects does not stop all copies. */
+function oldestAndNewest(segments: RemoteSegments): RemoteSegment[] {
+  const finished = segments.segments().filter(({ state }) => state === 'COPY_SEGMENT_FINISHED')
+  return [...finished.slice(0, 1), ...finished.slice(1).slice(-3).reverse()]
 }

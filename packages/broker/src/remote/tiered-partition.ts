@@ -1,11 +1,13 @@
 // One replica of a tiered partition. Every replica follows the metadata, to serve remote records and to learn which local segments it may
 // delete. The leader also copies and expires. The tasks of a role end with its leader epoch.
+import { giveUpCommand, type OffsetSpan } from '@odradek/base'
 import type { RemoteSegment, TopicIdPartition } from '@odradek/remote'
 import { recoverLocalEpochs } from '@odradek/storage'
 import type { Partition } from '../replica/partition.ts'
 import { EpochAdoption } from './adopt-epochs.ts'
+import { CopyChecks } from './copy-checks.ts'
 import { deleteSegments } from './delete-segments.ts'
-import { isObsolete, retainedStartOffset, totalBytes } from './expiry.ts'
+import { isObsolete, isUnwanted, retainedStartOffset, totalBytes } from './expiry.ts'
 import { copiedEndOffset, firstKnownOffset, spansFrom } from './lineage.ts'
 import type { TieredStatus } from './remote-metrics.ts'
 import { RemoteReader, type SegmentSource } from './remote-reader.ts'
@@ -16,10 +18,13 @@ import { fetchEpochs } from './restore-replica.ts'
 import { resumeLeader } from './resume-leader.ts'
 import type { SegmentChunks } from './segment-chunks.ts'
 import { SegmentCopier } from './segment-copier.ts'
+import { SegmentOffload } from './segment-offload.ts'
 import type { StoreCheck } from './store-check.ts'
 
 /** The copy of a former leader is left alone for this many task intervals. */
 const COPY_GRACE_INTERVALS = 10
+const LOST_SPANS_MAX = 8
+const LOGGER = 'kafka.log.remote.RemoteLogManager'
 
 interface Role {
   readonly leaderEpoch: number
@@ -27,12 +32,18 @@ interface Role {
   readonly kind: 'leader' | 'follower' | 'resuming'
   readonly ending: AbortController
   readonly tasks: RepeatedTask[]
+  readonly offload: SegmentOffload
+  /** The task that checks copies, replaces lost ones and deletes local segments. */
+  upkeep?: RepeatedTask
+  /** The segments below it were closed at the last expiry. */
+  overdueOffset: number
   /** True when the metadata was read to its end in this role. */
   hasCaughtUp: boolean
 }
 
 export class TieredPartition implements SegmentSource {
   readonly id: TopicIdPartition
+  readonly checks: CopyChecks
   /** The leader epoch in which the log is known to end after the remote records. */
   resumedEpoch = -1
   readonly #services: RemoteServices
@@ -46,6 +57,8 @@ export class TieredPartition implements SegmentSource {
   #obsolete: readonly RemoteSegment[] = []
   /** At the last expiry, and only with retention.bytes. */
   #totalBytes = 0
+  #lost: readonly OffsetSpan[] = []
+  #mayHaveGap = false
 
   constructor(services: RemoteServices, chunks: SegmentChunks, storeCheck: StoreCheck, partition: Partition) {
     this.id = { topic: partition.topic, topicId: partition.topicId, partition: partition.partition }
@@ -53,6 +66,8 @@ export class TieredPartition implements SegmentSource {
     this.#chunks = chunks
     this.#storeCheck = storeCheck
     this.#partition = partition
+    const onSuspicion = () => this.#role.upkeep?.wake()
+    this.checks = new CopyChecks(services, chunks, { log: partition.log, partition: this.id, onSuspicion })
     partition.log.remote = new RemoteReader(services, chunks, this, partition)
     this.#role = this.#beginRole()
   }
@@ -77,6 +92,49 @@ export class TieredPartition implements SegmentSource {
     this.#role = this.#beginRole()
   }
 
+  offload(endOffset: number): void {
+    const { offload, upkeep } = this.#role
+    offload.wantedOffset = Math.max(offload.wantedOffset, endOffset)
+    upkeep?.wake()
+  }
+
+  async secureLocal(logStartOffset: number): Promise<void> {
+    await this.refresh()
+    await this.#role.offload.secureAll(logStartOffset)
+  }
+
+  /** A follower checks only the copies that it could replace. */
+  async scrub(): Promise<void> {
+    const { log, isLeader } = this.#partition
+    const { closing } = this.#services
+    await this.refresh()
+    await this.checks.scrub(isLeader ? log.logStartOffset : log.localLogStartOffset, closing)
+    this.#mayHaveGap = true
+    await this.#review(closing)
+  }
+
+  onGap(): void {
+    if (!this.#mayHaveGap) this.#role.upkeep?.wake()
+    this.#mayHaveGap = true
+  }
+
+  async #review(signal: AbortSignal): Promise<void> {
+    const { log, isLeader } = this.#partition
+    const { world, storage } = this.#services
+    await this.checks.review(signal)
+    if (!this.#mayHaveGap && this.checks.faults.length === 0) return
+    await this.refresh()
+    const before = this.#lost
+    this.#lost = isLeader ? this.checks.lostSpans().slice(0, LOST_SPANS_MAX) : []
+    this.#mayHaveGap = this.#lost.length > 0
+    for (const { startOffset, endOffset } of this.#lost) {
+      if (before.some((known) => known.endOffset === endOffset)) continue
+      const what = `Offsets ${startOffset} to ${endOffset - 1} of ${log.name} are neither on this broker nor readable in ${storage.location}`
+      const advice = `If no replica or backup has them, give them up with all earlier records: ${giveUpCommand(this.id, endOffset)}`
+      world.logger.log('ERROR', LOGGER, `${what}, so consumers stop there. ${advice}`)
+    }
+  }
+
   close(): void {
     const { log } = this.#partition
     this.#role.ending.abort()
@@ -88,8 +146,12 @@ export class TieredPartition implements SegmentSource {
     const services = this.#services
     const { leaderEpoch, log } = this.#partition
     const kind = this.#roleKind
-    const role: Role = { leaderEpoch, kind, ending: new AbortController(), tasks: [], hasCaughtUp: false }
-    const { signal } = role.ending
+    const ending = new AbortController()
+    const { signal } = ending
+    const replica = { log, partition: this.id, signal }
+    const copier = new SegmentCopier(services, this.#storeCheck, replica)
+    const offload = new SegmentOffload(services, this.#storeCheck, { ...replica, checks: this.checks, copier })
+    const role: Role = { leaderEpoch, kind, ending, tasks: [], offload, overdueOffset: 0, hasCaughtUp: false }
     const repeat = (subject: string, work: () => Promise<void>): void => {
       const run = async (): Promise<void> => {
         // Partitions whose tasks run at about the same time share one read.
@@ -105,18 +167,24 @@ export class TieredPartition implements SegmentSource {
     if (kind === 'resuming') {
       const subject = `${log.name} has no leader: its log is empty, and the search for its remote segments`
       role.tasks.push(new RepeatedTask(services, subject, () => this.#resume(role), signal))
-    } else if (kind === 'follower') {
-      const adoption = new EpochAdoption(this.#chunks, log)
-      repeat(`The deletion of local segments of ${log.name}`, async () => {
-        await adoption.run(services.metadata.segments(this.id), signal)
-        const missing = await this.#storeCheck.confirmCopies(log, this.id, { signal })
-        if (missing !== undefined) throw this.#storeCheck.lacks(missing)
-      })
-    } else {
-      const copier = new SegmentCopier(services, this.#storeCheck, { log, partition: this.id, signal })
-      repeat(`Copying ${log.name} to the remote store, and the deletion of its local segments,`, () => copier.copyAll())
+      return role
+    }
+    if (kind === 'leader') {
+      repeat(`Copying ${log.name} to the remote store`, () => copier.copyAll())
       repeat(`The deletion of remote segments of ${log.name}`, () => this.#expire(role, copier))
     }
+    const adoption = kind === 'follower' ? new EpochAdoption(this.#chunks, log) : undefined
+    repeat(`The deletion of local segments of ${log.name}`, async () => {
+      const errors: unknown[] = []
+      const keep = (error: unknown): number => errors.push(error)
+      // A copy that cannot be read or replaced must not keep the other segments on the disk.
+      await adoption?.run(services.metadata.segments(this.id), signal).catch(keep)
+      await this.#review(signal).catch(keep)
+      await offload.replaceLost().catch(keep)
+      await offload.deleteWanted().catch(keep)
+      if (errors.length > 0) throw errors[0]
+    })
+    role.upkeep = role.tasks.at(-1)
     return role
   }
 
@@ -150,8 +218,7 @@ export class TieredPartition implements SegmentSource {
     // A former leader may have deleted segments before this replica learned the new start offset.
     const [first] = spansFrom(segments, state, state.logStartOffset)
     this.#moveStart(Math.min(first?.startOffset ?? Infinity, segments.deletedEndOffset, state.localLogStartOffset))
-    // Only `confirmCopies` passes local records.
-    state.copied(Math.min(copiedEndOffset(segments, state), Math.max(state.copiedEndOffset, state.localLogStartOffset)))
+    state.copied(copiedEndOffset(segments, state))
     return segments
   }
 
@@ -183,27 +250,36 @@ export class TieredPartition implements SegmentSource {
     const { log } = this.#partition
     if (offset <= log.logStartOffset || log.status !== 'open' || !log.advanceLogStartOffset(offset)) return
     const message = `${log.name} begins at offset ${offset}: the remote records before it have expired or were deleted`
-    this.#services.world.logger.log('INFO', 'kafka.log.remote.RemoteLogManager', message)
+    this.#services.world.logger.log('INFO', LOGGER, message)
     void log.directory.keepLogStarts()
     this.#partition.wakeFetches()
   }
 
-  async #expire({ leaderEpoch, ending }: Role, copier: SegmentCopier): Promise<void> {
+  async #expire(role: Role, copier: SegmentCopier): Promise<void> {
+    const { leaderEpoch, ending, overdueOffset } = role
     const { world, config, metadata } = this.#services
     const { log } = this.#partition
     const segments = metadata.segments(this.id)
     const now = world.clock.now()
-    this.#moveStart(retainedStartOffset(segments, log, now))
+    this.#moveStart(retainedStartOffset(segments, log, { now, overdueOffset }))
+    role.overdueOffset = log.state.activeSegment.baseOffset
     const copyGraceMs = COPY_GRACE_INTERVALS * config.get('remote.log.manager.task.interval.ms')
     const leadership = { nodeId: config.nodeId, leaderEpoch, now, copyGraceMs }
     const obsolete = segments
       .segments()
-      .filter((segment) => segment.segmentId !== copier.copyingId && isObsolete(segment, log, leadership))
+      .filter((segment) => !copier.running.has(segment.segmentId) && isObsolete(segment, log, leadership))
     this.#obsolete = obsolete
     this.#totalBytes = log.config.retentionBytes > 0 ? totalBytes(segments, log) : 0
-    const [oldest] = spansFrom(segments, log.state, log.logStartOffset)
-    if (oldest !== undefined) void this.#storeCheck.lookFor(oldest.segment)
-    await deleteSegments(this.#services, obsolete, () => !ending.signal.aborted)
+    const unwanted = new Set(obsolete.filter((segment) => isUnwanted(segment, log, now)))
+    if (obsolete.length === 0 || !(await this.#storeCheck.mayDelete(this.id))) return
+    const isLeading = (): boolean => !ending.signal.aborted
+    await deleteSegments(this.#services, [...unwanted], isLeading)
+    for (const segment of obsolete) {
+      const isOther = ({ segmentId }: RemoteSegment): boolean => segmentId !== segment.segmentId
+      const isUnfinished = (): boolean => isLeading() && segments.segment(segment.segmentId) === segment
+      if (!unwanted.has(segment) && (await this.checks.isReplaced(segment, ending.signal, isOther)))
+        await deleteSegments(this.#services, [segment], isUnfinished)
+    }
   }
 
   get status(): TieredStatus {
@@ -228,6 +304,7 @@ export class TieredPartition implements SegmentSource {
       deleteLagSegments: undeleted.length,
       retentionPercent: percent(this.#totalBytes, log.config.retentionBytes),
       localRetentionPercent: percent(log.sizeInBytes, log.config.tier?.localRetentionBytes ?? -1),
+      lost: this.#lost.filter(({ endOffset }) => endOffset > log.logStartOffset),
       heldUp: this.#role.tasks.find(({ heldUp }) => heldUp !== undefined)?.heldUp
     }
   }

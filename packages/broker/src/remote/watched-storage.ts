@@ -65,6 +65,14 @@ export class WatchedStorage implements RemoteStorage {
   readonly checkAccess: RemoteStorage['checkAccess'] = (nodeId, signal) =>
     this.#call(signal, ({ ending }) => this.#storage.checkAccess(nodeId, ending.signal))
 
+  readonly readMark: RemoteStorage['readMark'] = (name, signal) =>
+    this.#call(signal, ({ ending }) => this.#storage.readMark(name, ending.signal))
+
+  readonly writeMark: RemoteStorage['writeMark'] = (name, mark, signal) =>
+    this.#call(signal, ({ ending }) => this.#storage.writeMark(name, mark, ending.signal))
+
+  readonly forget: RemoteStorage['forget'] = (segment) => this.#storage.forget(segment)
+
   /** Its time grows with the number of segments, so it is never aborted. */
   readonly findSegments: RemoteStorage['findSegments'] = (...all) => this.#watch(this.#storage.findSegments(...all))
 

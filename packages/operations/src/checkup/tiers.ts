@@ -1,22 +1,54 @@
+import { giveUpCommand } from '@odradek/base'
 import type { Clients } from '../cluster/clients.ts'
-import { readHeldUpPartitions, readStoreFailures } from '../cluster/tiers.ts'
+import { readStores, readTroubledPartitions, type TieredPartition } from '../cluster/tiers.ts'
 import { sizeText } from './brokers.ts'
 import { counted, createFinding, type Finding } from './finding.ts'
 
-export async function tierFindings(clients: Clients, brokers: readonly number[]): Promise<Finding[]> {
-  return (await Promise.all([storeFindings(clients, brokers), heldUpFindings(clients, brokers)])).flat()
+export async function tierFindings({ admin }: Clients, brokers: readonly number[]): Promise<Finding[]> {
+  const [stores, troubled] = await Promise.all([readStores(admin, brokers), readTroubledPartitions(admin, brokers)])
+  const byBroker = (field: 'failure' | 'foreignMarks'): string[] =>
+    [...stores].flatMap(([id, store]) => (store?.[field] === undefined ? [] : [`broker ${id}: ${store[field]}`]))
+  return [
+    ...storeFindings(byBroker('failure')),
+    ...lostFindings(troubled),
+    ...cloneFindings(byBroker('foreignMarks')),
+    ...heldUpFindings(troubled)
+  ]
 }
 
-async function storeFindings({ admin }: Clients, brokers: readonly number[]): Promise<Finding[]> {
-  const examples = (await readStoreFailures(admin, brokers)).map(([id, failure]) => `broker ${id}: ${failure}`)
+function lostFindings(troubled: readonly TieredPartition[]): Finding[] {
+  const ranges = troubled.flatMap(({ topic, partition, lost = [] }) =>
+    lost.map((span) => ({ topic, partition, ...span }))
+  )
+  const examples = ranges.map(
+    ({ topic, partition, startOffset, endOffset }) => `${topic}-${partition}:${startOffset}-${endOffset - 1}`
+  )
+  return createFinding('remote-records-unreadable', 'error', examples, () => ({
+    what: `${counted(ranges.length, 'range of offsets is', 'ranges of offsets are')} missing or damaged in the store of tiered storage: consumers stop there`,
+    advice: `Put the objects back, or start all replicas and run odradek doctor --scrub, so that one with the records copies them again. To delete ${examples[0]} and all records before it: ${giveUpCommand(ranges[0], ranges[0].endOffset)}`
+  }))
+}
+
+function cloneFindings(examples: readonly string[]): Finding[] {
+  return createFinding('remote-store-of-another-cluster', 'warning', examples, () => ({
+    what: 'This cluster is restored or cloned, so it removes nothing from the store of tiered storage',
+    advice: 'If the original cluster is gone for good, or has another store, remove the named objects from this one.'
+  }))
+}
+
+function storeFindings(examples: readonly string[]): Finding[] {
   return createFinding('remote-store-unusable', 'error', examples, () => ({
     what: `${counted(examples.length, 'broker', 'brokers')} cannot use the store of tiered storage`,
     advice: 'Repair the store, or correct --tier or rsm.config.* and restart.'
   }))
 }
 
-async function heldUpFindings({ admin }: Clients, brokers: readonly number[]): Promise<Finding[]> {
-  const partitions = (await readHeldUpPartitions(admin, brokers)).sort((a, b) => b.copyLagBytes - a.copyLagBytes)
+function heldUpFindings(troubled: readonly TieredPartition[]): Finding[] {
+  const replicas = troubled.filter(({ heldUp }) => heldUp !== undefined).sort((a, b) => b.copyLagBytes - a.copyLagBytes)
+  const partitions = Array.from(
+    Map.groupBy(replicas, ({ topic, partition }) => `${topic}-${partition}`).values(),
+    ([first]) => first
+  )
   const examples = partitions.map(
     ({ topic, partition, heldUp }) =>
       `${topic}-${partition} since ${new Date(heldUp?.sinceMs ?? 0).toISOString()}: ${heldUp?.reason}`

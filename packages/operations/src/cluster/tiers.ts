@@ -1,4 +1,5 @@
 // What the leaders of tiered partitions know about the remote store. Brokers of Apache Kafka report nothing.
+import type { OffsetSpan } from '@odradek/base'
 import type { Admin } from '@odradek/client'
 import { readClusterMetric } from './broker-metrics.ts'
 
@@ -10,6 +11,7 @@ export interface TieredPartition {
   /** The bytes of closed segments that wait for their copy. */
   readonly copyLagBytes: number
   readonly heldUp?: { readonly sinceMs: number; readonly reason: string }
+  readonly lost?: readonly OffsetSpan[]
 }
 
 async function readTiers(admin: Admin, brokers: readonly number[], metric: string): Promise<TieredPartition[]> {
@@ -28,13 +30,12 @@ export async function readTieredPartitions(
   return new Map((await readTiers(admin, [...leaders], `tiered:${topic}`)).map((one) => [one.partition, one]))
 }
 
-/** The partitions whose last copy or deletion has failed. */
-export function readHeldUpPartitions(admin: Admin, brokers: readonly number[]): Promise<TieredPartition[]> {
+/** The replicas whose last copy or deletion has failed, and the leaders that cannot read some remote records. */
+export function readTroubledPartitions(admin: Admin, brokers: readonly number[]): Promise<TieredPartition[]> {
   return readTiers(admin, brokers, 'tiered')
 }
 
-/** By broker: why its remote store has not worked since its start. */
-export async function readStoreFailures(admin: Admin, brokers: readonly number[]): Promise<[number, string][]> {
-  const stores = await readClusterMetric<{ failure?: string }>(admin, brokers, 'store')
-  return [...stores].flatMap(([id, store]) => (store?.failure === undefined ? [] : [[id, store.failure]]))
+/** By broker: why its remote store cannot be used, and the objects that give it to another cluster. */
+export function readStores(admin: Admin, brokers: readonly number[]) {
+  return readClusterMetric<{ failure?: string; foreignMarks?: string }>(admin, brokers, 'store')
 }

@@ -14,7 +14,7 @@ import {
   remoteCorrupt
 } from '../remote-storage.ts'
 import type { RemoteSegment, TopicIdPartition } from '../segment-metadata.ts'
-import { checkAccess, type ObjectStore } from '../stores/object-store.ts'
+import { checkAccess, type ObjectStore, readMark } from '../stores/object-store.ts'
 import { BLOCK_BYTES, findDamagedBlock, withChecksums } from './block-checksums.ts'
 import { decodeCustomMetadata, encodeCustomMetadata, type SegmentKey } from './custom-metadata.ts'
 import { decodeManifest, describeSegment, encodeManifest, type Manifest } from './manifest.ts'
@@ -23,19 +23,24 @@ import { PIECE_BYTES, readPieces, segmentName, segmentsWithSuffix } from './segm
 const MANIFEST_CACHE_BYTES = 8 * 1024 * 1024
 /** Fetches that are smaller than a chunk would otherwise download and decompress it again and again. */
 const CHUNK_CACHE_BYTES = 32 * 1024 * 1024
+const SHORT_READ_BLOCKS = 16
 const MANIFESTS_AT_ONCE = 16
 /** The low byte of a batch's attributes, whose three lowest bits name the codec. */
 const CODEC_POSITION = 22
 /** zstd makes a chunk at most this much larger. */
 const CHUNK_OVERHEAD_BYTES = 64
 
+/** Cached bytes have the `serial` of their manifest in their key, so that they are forgotten with it. */
+type LoadedManifest = Manifest & { readonly serial: number }
+
 export class ChunkedLayout implements RemoteStorage {
   readonly location: string
   readonly #world: World
   readonly #store: ObjectStore
   readonly #settings: ChunkedLayoutSettings
-  readonly #manifests = new Lru<string, Manifest>(MANIFEST_CACHE_BYTES)
+  readonly #manifests = new Lru<string, LoadedManifest>(MANIFEST_CACHE_BYTES)
   readonly #chunks = new Lru<string, Buffer>(CHUNK_CACHE_BYTES)
+  #loadCount = 0
   #nextUploadMs = 0
 
   constructor(world: World, store: ObjectStore, settings: ChunkedLayoutSettings) {
@@ -87,7 +92,7 @@ export class ChunkedLayout implements RemoteStorage {
       const end = Math.ceil((position + length) / blockBytes) * blockBytes
       const blocks = clampRange(segment, { ...range, position: start, length: end - start })
       const bytes = await (manifest.chunkPositions === undefined
-        ? this.#store.getRange(`${key}.log`, blocks, signal)
+        ? this.#fetchBlocks({ key, manifest }, blocks, signal)
         : this.#fetchCompressed({ segment, key, manifest }, blocks, signal))
       const damaged = checksums && findDamagedBlock(checksums, bytes, start)
       if (damaged !== undefined)
@@ -133,6 +138,19 @@ export class ChunkedLayout implements RemoteStorage {
     for (let first = 0; first < unknown.length; first += MANIFESTS_AT_ONCE)
       found.push(...(await Promise.all(unknown.slice(first, first + MANIFESTS_AT_ONCE).map(describe))).flat())
     return found
+  }
+
+  readMark(name: string, signal: AbortSignal): Promise<string | undefined> {
+    return readMark(this.#store, this.#settings.keyPrefix + name, signal)
+  }
+
+  async writeMark(name: string, mark: string | undefined, signal: AbortSignal): Promise<void> {
+    if (mark === undefined) await this.#store.delete(this.#settings.keyPrefix + name, signal)
+    else await this.#store.put(this.#settings.keyPrefix + name, Buffer.from(mark), signal)
+  }
+
+  forget(segment: RemoteSegment): void {
+    this.#manifests.delete(joinKey(this.#segmentKey(segment)))
   }
 
   checkAccess(nodeId: number, signal: AbortSignal): Promise<void> {
@@ -182,29 +200,49 @@ export class ChunkedLayout implements RemoteStorage {
   async #withManifest(
     segment: RemoteSegment,
     signal: AbortSignal,
-    fetch: (key: string, manifest: Manifest) => Promise<Buffer>
+    fetch: (key: string, manifest: LoadedManifest) => Promise<Buffer>
   ): Promise<Buffer> {
     const key = joinKey(this.#segmentKey(segment))
     let manifest = this.#manifests.get(key)
     if (manifest === undefined) {
       const bytes = await this.#store.get(`${key}.rsm-manifest`, signal)
-      manifest = decodeManifest(segment, bytes)
+      manifest = { ...decodeManifest(segment, bytes), serial: this.#loadCount++ }
       this.#manifests.set(key, manifest, bytes.length + 8 * (manifest.chunkPositions?.length ?? 0))
     }
     try {
       return await fetch(key, manifest)
     } catch (error) {
       // The damage may be in what is cached.
-      if (error instanceof OdradekError && error.code === 'REMOTE_CORRUPT') {
-        this.#manifests.delete(key)
-        this.#chunks.clear()
-      }
+      if (error instanceof OdradekError && error.code === 'REMOTE_CORRUPT') this.#manifests.delete(key)
       throw error
     }
   }
 
+  /** Consecutive reads share a block, which is a large part of a short one. */
+  async #fetchBlocks(
+    { key, manifest }: { key: string; manifest: LoadedManifest },
+    range: ByteRange,
+    signal: AbortSignal
+  ): Promise<Buffer> {
+    const { position, length } = range
+    const blockBytes = manifest.checksums?.blockBytes ?? 0
+    if (length <= blockBytes || length > SHORT_READ_BLOCKS * blockBytes)
+      return this.#store.getRange(`${key}.log`, range, signal)
+    const blockKey = (at: number): string => `${manifest.serial} block ${at}`
+    const head = this.#chunks.get(blockKey(position)) ?? Buffer.alloc(0)
+    this.#chunks.delete(blockKey(position))
+    const rest = await this.#store.getRange(
+      `${key}.log`,
+      { position: position + head.length, length: length - head.length },
+      signal
+    )
+    if (length % blockBytes === 0)
+      this.#chunks.set(blockKey(position + length - blockBytes), Buffer.from(rest.subarray(-blockBytes)), blockBytes)
+    return head.length === 0 ? rest : Buffer.concat([head, rest])
+  }
+
   async #fetchCompressed(
-    { segment, key, manifest }: { segment: RemoteSegment; key: string; manifest: Manifest },
+    { segment, key, manifest }: { segment: RemoteSegment; key: string; manifest: LoadedManifest },
     { position, length }: ByteRange,
     signal: AbortSignal
   ): Promise<Buffer> {
@@ -213,7 +251,7 @@ export class ChunkedLayout implements RemoteStorage {
     const result = Buffer.allocUnsafe(length)
     let download: { position: number; bytes: Buffer } | undefined
     for (let index = Math.floor(position / chunkBytes); index < end; index++) {
-      let chunk = this.#chunks.get(`${key} ${index}`)
+      let chunk = this.#chunks.get(`${manifest.serial} ${index}`)
       if (chunk === undefined) {
         const [from, to] = [chunkPositions[index], chunkPositions[index + 1]]
         const rest = { position: from, length: chunkPositions[end] - from }
@@ -225,7 +263,7 @@ export class ChunkedLayout implements RemoteStorage {
           throw remoteCorrupt(
             `Chunk ${index} of ${segmentName(segment)}.log in ${this.location} cannot be decompressed`
           )
-        this.#chunks.set(`${key} ${index}`, chunk, size)
+        this.#chunks.set(`${manifest.serial} ${index}`, chunk, size)
       }
       const offset = index * chunkBytes - position
       chunk.copy(result, Math.max(0, offset), Math.max(0, -offset))

@@ -11,7 +11,7 @@ import {
   remoteCorrupt
 } from '../remote-storage.ts'
 import type { RemoteSegment, TopicIdPartition } from '../segment-metadata.ts'
-import { checkAccess, type ObjectStore } from '../stores/object-store.ts'
+import { checkAccess, type ObjectStore, readMark } from '../stores/object-store.ts'
 import { readPieces, segmentName, segmentsWithSuffix } from './segment-pieces.ts'
 
 const suffixes: Readonly<Record<IndexType | 'log', string>> = {
@@ -79,6 +79,18 @@ export class FilesLayout implements RemoteStorage {
       `__remote_log_metadata lacks ${unknown.name} of ${this.location}/${folder}: restore that topic, or move the files that it lacks away to give up their records`
     )
   }
+
+  readMark(name: string, signal: AbortSignal): Promise<string | undefined> {
+    return readMark(this.#store, name, signal)
+  }
+
+  async writeMark(name: string, mark: string | undefined, signal: AbortSignal): Promise<void> {
+    if (mark === undefined) await this.#store.delete(name, signal)
+    else await this.#store.put(name, Buffer.from(mark), signal)
+  }
+
+  /** Nothing is cached. */
+  forget(): void {}
 
   checkAccess(nodeId: number, signal: AbortSignal): Promise<void> {
     return checkAccess(this.#store, { prefix: '', nodeId }, signal)

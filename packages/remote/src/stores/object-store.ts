@@ -1,4 +1,4 @@
-import { type ByteRange, remoteCorrupt } from '../remote-storage.ts'
+import { type ByteRange, isRemoteNotFound, remoteCorrupt } from '../remote-storage.ts'
 
 /** Bytes in one piece, or in pieces that are made when the store asks for them. Each is valid until it asks for the next. */
 export type ObjectContent = Buffer | AsyncIterable<Buffer>
@@ -33,6 +33,16 @@ export async function checkAccess(
   if (!content.equals(await store.get(key, signal)))
     throw remoteCorrupt(`${store.location} returns other bytes than were written`)
   await store.delete(key, signal)
+}
+
+/** A crash may leave the file of a folder store empty. */
+export async function readMark(store: ObjectStore, key: string, signal: AbortSignal): Promise<string | undefined> {
+  try {
+    return String(await store.get(key, signal)) || undefined
+  } catch (error) {
+    if (!isRemoteNotFound(error)) throw error
+    return undefined
+  }
 }
 
 export const WHOLE_BYTES_MAX = 256 * 1024 * 1024

@@ -1,6 +1,7 @@
 // The side of a log that faces tiered storage. Records from `logStartOffset` to `localLogStartOffset` are only in the remote store. The log
 // keeps their leader epochs and the producer state after them; the broker copies segments and reads them back.
 
+import type { OffsetSpan } from '@odradek/base'
 import { ErrorCode, iterateBatches } from '@odradek/protocol'
 import { type EpochEntry, formatEpochCheckpoint } from '../directory/checkpoints.ts'
 import { loadProducers } from '../producers/producer-rebuild.ts'
@@ -40,6 +41,12 @@ export interface RemoteRecords {
   offsetOfMaxTimestamp(): Promise<TimestampAndOffset | undefined>
   /** -1 when the store has no record of the log. */
   lastCopiedOffset(): Promise<number>
+  /** Checked batches from the one with `offset` on, also where local ones exist; undefined when no copy returns that offset. */
+  readCopy(offset: number): Promise<Buffer | undefined>
+  /** Never waits. Reads the copies of the segments below `endOffset` back, and calls `deleteOldSegments` with that evidence. */
+  offload(endOffset: number): void
+  /** Checks that the remote segments exist. */
+  scrub(): Promise<void>
 }
 
 /** The state that a log needs from the records before its first segment. */
@@ -113,10 +120,21 @@ export async function producersAt(log: PartitionLog, offset: number): Promise<Pr
   return producers
 }
 
-/**
- * Checks every batch of a sealed segment and builds its indexes from them. Rejects for a damaged segment: the other replicas delete their
- * intact ones once it is copied.
- */
+/** The offsets within a segment for which it has no batch. None are known of a damaged one. */
+export async function findOffsetGaps(log: PartitionLog, segment: Segment): Promise<OffsetSpan[]> {
+  const gaps: OffsetSpan[] = []
+  const endOffset = log.state.segmentEnd(log.state.segments.indexOf(segment))
+  let startOffset = segment.baseOffset
+  const range = { from: 0, to: segment.size, checkCrc: true, inBackground: log.node.world.timers }
+  const { problem } = await scanSegment(segment.file, log.node.buffers, range, ({ baseOffset, nextOffset }) => {
+    if (baseOffset < startOffset || nextOffset > endOffset) return false
+    if (baseOffset > startOffset) gaps.push({ startOffset, endOffset: baseOffset })
+    startOffset = nextOffset
+  })
+  return problem === undefined ? [...gaps, { startOffset, endOffset }] : []
+}
+
+/** Checks every batch of a sealed segment and builds its indexes from them. Rejects for a damaged segment. */
 export async function prepareCopy(
   log: PartitionLog,
   segment: Segment

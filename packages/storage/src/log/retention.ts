@@ -2,8 +2,9 @@
 // is deleted too when its records are too old, after a new one was created. Files are renamed to `.deleted` and removed after
 // file.delete.delay.ms, so that running reads can complete.
 //
-// A tiered log deletes only segments that the remote store has, and keeps its start offset, which the expiry of remote segments moves.
+// A tiered log deletes only segments whose copies were just read back. It keeps its start offset, which the total retention moves.
 
+import { type DeletionGrounds, deletableEnd } from '@odradek/base'
 import { isFileInUse } from '@odradek/world'
 import { DELETED_SUFFIX, offsetName, SEGMENT_SUFFIXES, SNAPSHOT_SUFFIX } from '../directory/layout.ts'
 import { isDiskFull } from '../directory/log-directory.ts'
@@ -19,13 +20,15 @@ import type { PartitionLog } from './partition-log.ts'
 /** A tiered log syncs a snapshot for each deleted segment, and its flushes wait behind that task. */
 const TIERED_SEGMENTS_AT_ONCE = 16
 
-/** Deletes segments according to the settings. Returns the number of deleted segments. */
-export async function deleteOldSegments(log: PartitionLog): Promise<number> {
-  const deleted = (await deleteByTime(log)) + (await deleteBySize(log))
+type Evidence = DeletionGrounds | undefined
+
+/** Deletes segments according to the settings, and returns their number. Without `evidence` a tiered log asks its store for it. */
+export async function deleteOldSegments(log: PartitionLog, evidence?: DeletionGrounds): Promise<number> {
+  const deleted = (await deleteByTime(log, evidence)) + (await deleteBySize(log, evidence))
   return deleted + (await deleteBelowStart(log))
 }
 
-async function deleteByTime(log: PartitionLog): Promise<number> {
+async function deleteByTime(log: PartitionLog, evidence: Evidence): Promise<number> {
   const retentionMs = localRetention(log.config).ms
   if (retentionMs < 0) return 0
   const now = log.node.world.clock.now()
@@ -38,7 +41,7 @@ async function deleteByTime(log: PartitionLog): Promise<number> {
     await ensureMaxTimestamp(log, segment)
     if (!isOld(segment)) break
   }
-  return deleteExpired(log, ({ segments }) => {
+  return deleteExpired(log, evidence, ({ segments }) => {
     let count = 0
     while (count < segments.length && isDeletable(log.state, count) && isOld(segments[count])) count++
     return count
@@ -50,10 +53,10 @@ function isTimeKnown(segment: Segment): boolean {
   return segment.isIndexLoaded || segment.maxTimestamp >= 0
 }
 
-async function deleteBySize(log: PartitionLog): Promise<number> {
+async function deleteBySize(log: PartitionLog, evidence: Evidence): Promise<number> {
   const retentionBytes = localRetention(log.config).bytes
   if (retentionBytes < 0) return 0
-  return deleteExpired(log, ({ segments, sizeInBytes }) => {
+  return deleteExpired(log, evidence, ({ segments, sizeInBytes }) => {
     let excess = sizeInBytes - retentionBytes
     let count = 0
     while (count < segments.length && isDeletable(log.state, count) && excess - segments[count].size >= 0)
@@ -62,13 +65,29 @@ async function deleteBySize(log: PartitionLog): Promise<number> {
   })
 }
 
-async function deleteExpired(log: PartitionLog, countIn: (state: LogStateView) => number): Promise<number> {
+async function deleteExpired(
+  log: PartitionLog,
+  evidence: Evidence,
+  countIn: (state: LogStateView) => number
+): Promise<number> {
   // Only sealed segments are copied.
   if (log.config.tier?.isCopying && log.isWritable && countIn(log.state) === log.state.segments.length)
     await log.runTask(async () => {
       if (log.isWritable && countIn(log.state) === log.state.segments.length) log.roll(log.node.world.clock.now())
     })
-  return deleteFirst(log, (state) => withoutRetained(log, countIn(state)))
+  const dueCount = (): number => withoutRetained(log, countIn(log.state))
+  if (evidence === undefined && keepsStart(log) && dueCount() > 0)
+    log.remote?.offload(log.state.segmentEnd(dueCount() - 1))
+  return deleteFirst(log, () => withoutUnproven(log, dueCount(), evidence))
+}
+
+/** Records that stay in the log leave the disk only with evidence of their copy. */
+function withoutUnproven(log: PartitionLog, count: number, evidence: Evidence): number {
+  if (count === 0 || !keepsStart(log)) return count
+  const local = { startOffset: log.localLogStartOffset, endOffset: log.logEndOffset }
+  const offset = deletableEnd(local, { ...evidence, nowMs: log.node.world.clock.monotonicMs() })
+  while (count > 0 && log.state.segmentEnd(count - 1) > offset) count--
+  return count
 }
 
 /** Without copying, a tiered log is an ordinary one once its remote records have expired. */
@@ -130,7 +149,7 @@ async function deleteInTask(log: PartitionLog, countIn: (state: LogStateView) =>
       // A crash may undo the deletion of the later segments, so that the log begins with any of them.
       for (const { baseOffset } of state.segments.slice(1, count + 1)) await keepHistory(log, baseOffset)
       if (log.files.hasStartMoved) await saveLogStart(log)
-      // The settings and the copied offset may have changed during the writes.
+      // The settings may have changed during the writes, and the evidence may have become too old.
       if (countIn(state) < count) {
         count = 0
         return

@@ -12,6 +12,12 @@ const TOPIC_PARTITION = { topic: 'topic', partition: 0 }
 const tier = { isCopying: true, localRetentionMs: -1, localRetentionBytes: 1, copyLagMs: 0, copyLagBytes: -1 }
 const config = logConfig({ tier, isRemoteStorageEnabled: true })
 
+function deleteCopied(log: PartitionLog, endOffset: number, ageMs = 0): Promise<number> {
+  const seenMs = log.node.world.clock.monotonicMs() - ageMs
+  log.state.copied(endOffset)
+  return deleteOldSegments(log, { copies: [{ startOffset: 0, endOffset, seenMs }] })
+}
+
 const history = ({ logStartOffset, localLogStartOffset, state }: PartitionLog) => ({
   logStartOffset,
   localLogStartOffset,
@@ -27,8 +33,7 @@ sweepSeeds('the history of deleted local segments survives a power loss', { seed
   log.roll(NOW)
   append(log, batchOf(['c']))
   await sim.complete(settle(log))
-  log.state.copied(2)
-  assert.equal(await sim.complete(deleteOldSegments(log)), 1)
+  assert.equal(await sim.complete(deleteCopied(log, 2)), 1)
   log.assignEpoch(log.latestEpoch + 1, log.logEndOffset)
   await sim.complete(settle(log))
   await sim.complete(node.world.disk.syncDir(log.path))
@@ -65,8 +70,7 @@ sweepSeeds('no truncation gives up the remote records', { seeds: 1 }, async (sim
   log.roll(NOW)
   append(log, batchOf(['c']))
   await sim.complete(settle(log))
-  log.state.copied(2)
-  await sim.complete(deleteOldSegments(log))
+  await sim.complete(deleteCopied(log, 2))
   await sim.complete(log.truncateTo(2))
   assert.deepEqual(history(log), { logStartOffset: 0, localLogStartOffset: 2, firstEpoch: 0, lastSequence: 1 })
   await sim.complete(log.truncateTo(1))
@@ -100,8 +104,7 @@ async function withFourSegments(sim: Simulation) {
 
 sweepSeeds('a crash during the deletion of local segments loses no open transaction', { seeds: 60 }, async (sim) => {
   const { log, crashDuring } = await withFourSegments(sim)
-  log.state.copied(3)
-  const loaded = await crashDuring(deleteOldSegments(log))
+  const loaded = await crashDuring(deleteCopied(log, 3))
   assert.equal(loaded.state.producers.entry(5)?.currentTxnFirstOffset, 0)
 })
 
@@ -125,6 +128,13 @@ sweepSeeds('DeleteRecords frees a full disk, and its start offset survives a cra
   assert.equal((await crashDuring(Promise.resolve())).logStartOffset, 2)
 })
 
+sweepSeeds('a listed copy frees no segment without fresh evidence', { seeds: 1 }, async (sim) => {
+  const { log } = await withFourSegments(sim)
+  assert.equal(await sim.complete(deleteCopied(log, 3, 61_000)), 0)
+  assert.equal(await sim.complete(deleteOldSegments(log)), 0)
+  assert.equal(await sim.complete(deleteCopied(log, 3)), 3)
+})
+
 sweepSeeds('one round of the retention deletes all copied segments', { seeds: 1 }, async (sim) => {
   const { log } = await withFourSegments(sim)
   while (log.logEndOffset < 40) {
@@ -132,8 +142,7 @@ sweepSeeds('one round of the retention deletes all copied segments', { seeds: 1 
     append(log, batchOf(['a']))
   }
   await sim.complete(settle(log))
-  log.state.copied(39)
-  assert.equal(await sim.complete(deleteOldSegments(log)), 39)
+  assert.equal(await sim.complete(deleteCopied(log, 39)), 39)
 })
 
 sweepSeeds('the recovery of local epochs does not pass for done during a truncation', { seeds: 1 }, async (sim) => {

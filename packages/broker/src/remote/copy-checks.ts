@@ -1,0 +1,219 @@
+// What one replica has seen of the remote segments of its partition: evidence that offsets are in the store, and the copies that are
+// missing or damaged. A failed read or a scrub raises a suspicion, and reading the copy again settles it. Nothing is stored: after a
+// restart the same reads find the same faults.
+import {
+  type DeletionGrounds,
+  deletableEnd,
+  EVIDENCE_AGE_MS_MAX,
+  type OffsetSpan,
+  type SeenCopy,
+  type Uuid
+} from '@odradek/base'
+import { isRemoteLoss, type RemoteSegment, type TopicIdPartition } from '@odradek/remote'
+import type { PartitionLog } from '@odradek/storage'
+import { type RemoteSpan, spanAt, spansOver, subtract } from './lineage.ts'
+import { probe, type ReadBack, readBack } from './read-back.ts'
+import type { RemoteSegments } from './remote-segments.ts'
+import type { RemoteServices } from './remote-services.ts'
+import type { SegmentChunks } from './segment-chunks.ts'
+
+/** Known faults that one round tries again, because the objects may have been brought back. */
+const RECHECKS_MAX = 16
+
+type Fault = Omit<ReadBack, 'runs'> & { readonly segment: RemoteSegment; rechecks: number }
+
+interface Checked {
+  readonly log: PartitionLog
+  readonly partition: TopicIdPartition
+  readonly onSuspicion: () => void
+}
+
+interface Search {
+  readonly accepts?: (copy: RemoteSegment) => boolean
+  /** The offsets that need no copy; asked for only when some have none. */
+  readonly findGaps?: () => Promise<OffsetSpan[]>
+}
+
+const single = (offset: number): OffsetSpan => ({ startOffset: offset, endOffset: offset + 1 })
+const whole = ({ startOffset, endOffset }: RemoteSegment): OffsetSpan => ({ startOffset, endOffset: endOffset + 1 })
+
+export class CopyChecks {
+  readonly #services: RemoteServices
+  readonly #chunks: SegmentChunks
+  readonly #checked: Checked
+  /** The one that was checked longest ago comes first. */
+  readonly #faults = new Map<Uuid, Fault>()
+  readonly #suspectedOffsets = new Map<Uuid, number>()
+  /** The other copies that did not replace a segment, so that they are not read in each round. */
+  readonly #insufficient = new WeakMap<RemoteSegment, string>()
+
+  constructor(services: RemoteServices, chunks: SegmentChunks, checked: Checked) {
+    this.#services = services
+    this.#chunks = chunks
+    this.#checked = checked
+  }
+
+  get faults(): Fault[] {
+    return [...this.#faults.values()]
+  }
+
+  isDoubted({ segmentId }: RemoteSegment): boolean {
+    return this.#faults.has(segmentId) || this.#suspectedOffsets.has(segmentId)
+  }
+
+  suspect({ segmentId }: RemoteSegment, offset: number): void {
+    if (this.#isLost(segmentId, offset)) return
+    this.#suspectedOffsets.set(segmentId, offset)
+    this.#checked.onSuspicion()
+  }
+
+  /** The span at `offset` that is most likely to be readable. */
+  bestSpan(segments: RemoteSegments, offset: number): RemoteSpan | undefined {
+    const { state } = this.#checked.log
+    const span = spanAt(segments, state, offset)
+    if (span === undefined || !this.isDoubted(span.segment)) return span
+    const doubt = ({ segment }: RemoteSpan): number =>
+      Number(this.isDoubted(segment)) + Number(this.#isLost(segment.segmentId, offset))
+    return spansOver(segments, state, single(offset)).sort((a, b) => doubt(a) - doubt(b))[0]
+  }
+
+  /** The spans without a known fault that overlap `span`. */
+  soundSpans(span: OffsetSpan): RemoteSpan[] {
+    const all = spansOver(this.#segments, this.#checked.log.state, span)
+    return all.filter(({ segment }) => !this.#faults.has(segment.segmentId))
+  }
+
+  /** The offsets that are neither local nor in a readable part of a copy. */
+  lostSpans(): OffsetSpan[] {
+    const { state } = this.#checked.log
+    const remote = { startOffset: state.logStartOffset, endOffset: state.localLogStartOffset }
+    const readable = spansOver(this.#segments, state, remote).flatMap((span) =>
+      subtract(span, this.#faults.get(span.segment.segmentId)?.lost ?? [])
+    )
+    return subtract(remote, readable)
+  }
+
+  /** Asks the store for each copy with records from `startOffset` on. */
+  async scrub(startOffset: number, signal: AbortSignal): Promise<void> {
+    for (const span of this.soundSpans({ startOffset, endOffset: Infinity })) {
+      signal.throwIfAborted()
+      await this.#exists(span.segment)
+    }
+  }
+
+  /** Settles the suspicions, and tries known faults again. */
+  async review(signal: AbortSignal): Promise<void> {
+    for (const id of this.#faults.keys()) if (this.#live(id) === undefined) this.#faults.delete(id)
+    const known = this.faults
+    for (const [id, offset] of this.#suspectedOffsets) {
+      const segment = this.#live(id)
+      if (segment !== undefined) await this.#read(segment, single(offset), signal)
+      this.#suspectedOffsets.delete(id)
+    }
+    let left = RECHECKS_MAX
+    for (const fault of known) {
+      const { segment, lost } = fault
+      const { endOffset } = lost.at(fault.rechecks++ % lost.length) ?? whole(segment)
+      if ((await this.#read(segment, single(endOffset - 1), signal)) === undefined && --left === 0) return
+    }
+  }
+
+  /** Reads copies until they have shown all of `span`. Undefined when they lack some of it. */
+  async findEvidence(span: OffsetSpan, signal: AbortSignal, search: Search = {}): Promise<DeletionGrounds | undefined> {
+    const { clock } = this.#services.world
+    const beganMs = clock.monotonicMs()
+    const seen = new Map<RemoteSegment, OffsetSpan[]>()
+    let gaps: OffsetSpan[] | undefined
+    for (;;) {
+      const [rest] = subtract(span, [gaps ?? [], ...seen.values()].flat())
+      if (rest === undefined) break
+      const next = this.soundSpans(single(rest.startOffset)).findLast(
+        ({ segment }) => !seen.has(segment) && search.accepts?.(segment) !== false
+      )
+      if (next !== undefined) {
+        const runs = await this.#read(next.segment, { ...span, startOffset: rest.startOffset }, signal)
+        // After the end of its span a copy has records that an unclean election has replaced.
+        const own = runs?.map((run) => ({ ...run, endOffset: Math.min(run.endOffset, next.endOffset) }))
+        seen.set(next.segment, own ?? [])
+      } else if (gaps === undefined && search.findGaps !== undefined) gaps = await search.findGaps()
+      else return undefined
+    }
+    const copies: SeenCopy[][] = []
+    // Large segments take longer to read than evidence lasts.
+    const isOld = clock.monotonicMs() - beganMs > EVIDENCE_AGE_MS_MAX / 2
+    for (const [segment, runs] of seen) {
+      if (isOld && runs.length > 0 && !(await this.#exists(segment))) return undefined
+      copies.push(runs.map((run) => ({ ...run, seenMs: isOld ? clock.monotonicMs() : beganMs })))
+    }
+    return { unwanted: gaps, copies: copies.flat() }
+  }
+
+  /** Whether the accepted copies were just seen to have all wanted offsets of `segment`. */
+  async isReplaced(
+    segment: RemoteSegment,
+    signal: AbortSignal,
+    accepts: (copy: RemoteSegment) => boolean
+  ): Promise<boolean> {
+    const [span] = subtract(whole(segment), [{ startOffset: 0, endOffset: this.#checked.log.logStartOffset }])
+    if (span === undefined) return true
+    const others = () => this.soundSpans(span).filter((other) => accepts(other.segment))
+    const names = () => String(others().map((other) => other.segment.segmentId))
+    if (subtract(span, others()).length > 0 || this.#insufficient.get(segment) === names()) return false
+    const grounds = await this.findEvidence(span, signal, { accepts })
+    if (grounds === undefined) this.#insufficient.set(segment, names())
+    return deletableEnd(span, { ...grounds, nowMs: this.#services.world.clock.monotonicMs() }) === span.endOffset
+  }
+
+  /** The offsets that were read; undefined for a copy with a fault. A change is followed by a read of the whole copy. */
+  async #read(segment: RemoteSegment, span: OffsetSpan, signal: AbortSignal): Promise<OffsetSpan[] | undefined> {
+    const { metadata, storage, log } = this.#services
+    const { segmentId, startOffset, endOffset } = segment
+    const read = (part: OffsetSpan) => readBack(this.#services, this.#chunks, { segment, ...part }, signal)
+    const some = await read(span)
+    const known = this.#faults.get(segmentId)
+    if (some.reason === undefined && known === undefined) return some.runs
+    const isAsKnown =
+      known !== undefined &&
+      some.reason !== undefined &&
+      some.lost.length > 0 === known.lost.length > 0 &&
+      some.lost.every((lost) => this.#isLost(segmentId, lost.endOffset - 1))
+    const { runs, ...fault } = isAsKnown ? { ...known, runs: [] } : await read(whole(segment))
+    // A leader may have deleted the segment meanwhile.
+    if (known === undefined) await metadata.catchUp(segment.topicIdPartition)
+    this.#faults.delete(segmentId)
+    if (this.#live(segmentId) === undefined) return undefined
+    if (fault.reason === undefined) return runs
+    this.#faults.set(segmentId, { rechecks: 0, ...fault, segment })
+    if (known !== undefined) return undefined
+    const what = `offsets ${startOffset} to ${endOffset} of ${this.#checked.log.name}`
+    log.log('WARN', 'lost', `${storage.location} has lost its copy of ${what}: ${fault.reason}`)
+    // Objects are seldom lost alone, and the report should have the whole range.
+    for (const next of this.soundSpans(single(endOffset + 1))) this.suspect(next.segment, next.startOffset)
+    return undefined
+  }
+
+  async #exists(segment: RemoteSegment): Promise<boolean> {
+    try {
+      await probe(this.#services, segment)
+      return true
+    } catch (error) {
+      if (!isRemoteLoss(error)) throw error
+      this.suspect(segment, segment.endOffset)
+      return false
+    }
+  }
+
+  #isLost(segmentId: Uuid, offset: number): boolean {
+    return subtract(single(offset), this.#faults.get(segmentId)?.lost ?? []).length === 0
+  }
+
+  #live(segmentId: Uuid): RemoteSegment | undefined {
+    const segment = this.#segments.segment(segmentId)
+    const isLive = segment?.state === 'COPY_SEGMENT_FINISHED' && segment.endOffset >= this.#checked.log.logStartOffset
+    return isLive ? segment : undefined
+  }
+
+  get #segments(): RemoteSegments {
+    return this.#services.metadata.segments(this.#checked.partition)
+  }
+}

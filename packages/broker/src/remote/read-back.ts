@@ -1,0 +1,96 @@
+// Reads a copy as a consumer would, but past all caches, and says which offsets it really has. A store that is away or refuses is an error,
+// and no finding about the copy.
+import { atMost, errorText, type OffsetSpan } from '@odradek/base'
+import { type IndexType, isRemoteLoss, isRemoteNotFound, type RemoteSegment } from '@odradek/remote'
+import { type ChunkLayout, chunkExtent, divide, type Extent, unitAt } from './chunk-layout.ts'
+import { type RemoteSpan, subtract } from './lineage.ts'
+import type { RemoteServices } from './remote-services.ts'
+import type { SegmentChunks } from './segment-chunks.ts'
+
+/** One request at a time is slower than a busy partition grows. */
+const REQUESTS_AT_ONCE = 4
+
+export interface ReadBack {
+  /** The offsets of the valid batches. */
+  readonly runs: OffsetSpan[]
+  /** The offsets that cannot be served. Some indexes are not needed for that. */
+  readonly lost: OffsetSpan[]
+  /** Undefined when all was intact. */
+  reason?: string
+  /** An object is absent, which it would also be in a wrong store. */
+  isMissing?: boolean
+}
+
+/** The records are another object than the indexes. Their last byte also shows an object that is too short. */
+export function probe({ storage, limits, closing }: RemoteServices, segment: RemoteSegment): Promise<void> {
+  return limits.checks.run(async () => {
+    storage.forget(segment)
+    await storage.fetchIndex(segment, 'leaderEpoch', closing)
+    if (segment.sizeInBytes > 0)
+      await storage.fetchSegment(segment, { position: segment.sizeInBytes - 1, length: 1 }, closing)
+  })
+}
+
+export async function readBack(
+  { storage, limits, closing }: RemoteServices,
+  chunks: SegmentChunks,
+  span: RemoteSpan,
+  signal: AbortSignal
+): Promise<ReadBack> {
+  const { segment } = span
+  const result: ReadBack = { runs: [], lost: [] }
+  const note = (error: unknown): void => {
+    if (!isRemoteLoss(error)) throw error
+    result.reason ??= errorText(error)
+    result.isMissing ||= isRemoteNotFound(error)
+  }
+  const readExtent = async (layout: ChunkLayout, extent: Extent): Promise<void> => {
+    signal.throwIfAborted()
+    try {
+      const { runs, bytes } = await chunks.readUncached(segment, layout, extent)
+      chunks.memory.release(bytes)
+      for (const run of runs) result.runs.push(run)
+    } catch (error) {
+      if (!isRemoteLoss(error) || isRemoteNotFound(error)) throw error
+      const { first, end } = extent
+      if (end > first + 1)
+        for (let unit = first; unit < end; unit++) await readExtent(layout, chunkExtent(layout, unit, 0))
+      else {
+        note(error)
+        result.lost.push({
+          startOffset: layout.offsets[first],
+          endOffset: layout.offsets[end] ?? segment.endOffset + 1
+        })
+      }
+    }
+  }
+  try {
+    storage.forget(segment)
+    const index = (type: IndexType) => limits.checks.run(() => storage.fetchIndex(segment, type, closing))
+    const layout = divide(segment, await index('offset'), chunks.unitBytes)
+    if (!segment.isTxnIndexEmpty) await index('transaction')
+    await Promise.all(
+      (['timestamp', 'producerSnapshot', 'leaderEpoch'] as const).map((type) => index(type).catch(note))
+    )
+    await atMost(REQUESTS_AT_ONCE, extentsOver(layout, span, chunks.chunkBytesMax), (each) => readExtent(layout, each))
+    // An entry of the offset index has the last offset of its batch, so the loss may begin before it.
+    const unread = subtract(span, result.runs)
+    const lost = result.lost.map(({ startOffset, endOffset }) => {
+      const around = unread.find((gap) => gap.startOffset <= startOffset && startOffset < gap.endOffset)
+      return { startOffset: around?.startOffset ?? startOffset, endOffset }
+    })
+    return { ...result, lost }
+  } catch (error) {
+    note(error)
+    return { ...result, runs: [], lost: [{ startOffset: segment.startOffset, endOffset: segment.endOffset + 1 }] }
+  }
+}
+
+/** The first batch of the unit after the span may begin within it. */
+function extentsOver(layout: ChunkLayout, { startOffset, endOffset }: OffsetSpan, bytes: number): Extent[] {
+  const extents: Extent[] = []
+  const end = Math.min(unitAt(layout, endOffset - 1) + 2, layout.offsets.length)
+  for (let unit = unitAt(layout, startOffset); unit < end; unit = extents[extents.length - 1].end)
+    extents.push(chunkExtent(layout, unit, bytes))
+  return extents
+}

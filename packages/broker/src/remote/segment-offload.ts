@@ -1,0 +1,130 @@
+// Lets a replica delete local segments, for one leader epoch. A segment goes only when the store has just returned all its batches. When
+// the copies that should have them do not, the replica copies its own segment, also as a follower: it may have the last one.
+import { assertDeletable, type DeletionGrounds, type OffsetSpan } from '@odradek/base'
+import type { RemoteSegment, TopicIdPartition } from '@odradek/remote'
+import { deleteOldSegments, findOffsetGaps, type PartitionLog, type Segment } from '@odradek/storage'
+import type { CopyChecks } from './copy-checks.ts'
+import { deleteSegments } from './delete-segments.ts'
+import { spanIn, spansOver, subtract } from './lineage.ts'
+import type { RemoteServices } from './remote-services.ts'
+import type { SegmentCopier } from './segment-copier.ts'
+import type { StoreCheck } from './store-check.ts'
+
+interface Offloaded {
+  readonly log: PartitionLog
+  readonly partition: TopicIdPartition
+  readonly checks: CopyChecks
+  readonly copier: SegmentCopier
+  readonly signal: AbortSignal
+}
+
+export class SegmentOffload {
+  /** The local retention wants to delete the segments below this offset. */
+  wantedOffset = 0
+  readonly #services: RemoteServices
+  readonly #storeCheck: StoreCheck
+  readonly #replica: Offloaded
+  /** A store that damages all it gets must not be sent the same segment for ever. */
+  readonly #backoffs = new WeakMap<Segment, { readonly count: number; readonly untilMs: number }>()
+
+  constructor(services: RemoteServices, storeCheck: StoreCheck, replica: Offloaded) {
+    this.#services = services
+    this.#storeCheck = storeCheck
+    this.#replica = replica
+  }
+
+  async deleteWanted(): Promise<void> {
+    const { log, signal } = this.#replica
+    const { state } = log
+    while (state.segments.length > 1 && state.segmentEnd(0) <= Math.min(this.wantedOffset, state.copiedEndOffset)) {
+      const [local] = state.segments
+      const grounds = await this.#secure(local, this.#span(local))
+      signal.throwIfAborted()
+      if ((await deleteOldSegments(log, grounds)) === 0) break
+    }
+    this.wantedOffset = 0
+  }
+
+  /** Before a follower gives up its whole log to continue after the remote records. What no copy claims was replaced or has expired. */
+  async secureAll(logStartOffset: number): Promise<void> {
+    const { log, partition } = this.#replica
+    const { metadata, world } = this.#services
+    for (const local of [...log.state.segments]) {
+      const own = this.#span(local)
+      const unclaimed = subtract(own, spansOver(metadata.segments(partition), log.state, own))
+      for (const span of subtract(own, [{ startOffset: 0, endOffset: logStartOffset }, ...unclaimed]))
+        assertDeletable(span, { ...(await this.#secure(local, span)), nowMs: world.clock.monotonicMs() })
+    }
+  }
+
+  /** The metadata of a lost copy goes only after its replacement, so that no replica takes its records for expired. */
+  async replaceLost(): Promise<void> {
+    const { log, partition, checks, signal } = this.#replica
+    const { state } = log
+    for (const { segment } of checks.faults) {
+      const claimed = spanIn(segment, state, state.localLogStartOffset)
+      for (let offset = claimed?.startOffset ?? 0; claimed !== undefined; ) {
+        const [bare] = subtract({ ...claimed, startOffset: offset }, checks.soundSpans(claimed))
+        const local = bare && state.segments[state.segmentIndexFor(bare.startOffset)]
+        if (local === undefined || this.#span(local).endOffset <= offset) break
+        await this.#copyAgain(local, claimed.endOffset)
+        offset = Math.max(this.#span(local).endOffset, state.localLogStartOffset)
+      }
+      // Only later copies count, so that two replicas never delete two copies in favour of each other.
+      const isLater = (other: RemoteSegment): boolean => other.eventTimestampMs > segment.eventTimestampMs
+      const isOwn = spanIn(segment, state, state.logStartOffset)?.endOffset === segment.endOffset + 1
+      if (
+        !isOwn ||
+        !checks.soundSpans({ ...segment, endOffset: segment.endOffset + 1 }).some((other) => isLater(other.segment))
+      )
+        continue
+      if ((await this.#storeCheck.mayDelete(partition)) && (await checks.isReplaced(segment, signal, isLater)))
+        await deleteSegments(this.#services, [segment], () => !signal.aborted)
+    }
+  }
+
+  async #secure(local: Segment, span: OffsetSpan): Promise<DeletionGrounds> {
+    const { log, checks, signal } = this.#replica
+    const find = () => checks.findEvidence(span, signal, { findGaps: () => findOffsetGaps(log, local) })
+    const grounds = (await find()) ?? (await this.#copyAgain(local, span.endOffset).then(find))
+    if (grounds === undefined) throw new Error(this.#describeLack(local))
+    return grounds
+  }
+
+  /** A leader has copied the records below `committedOffset`, which a returning follower may not know to be committed. */
+  async #copyAgain(local: Segment, committedOffset: number): Promise<void> {
+    const { world, config, log: logger } = this.#services
+    const { log, checks, copier } = this.#replica
+    const { state } = log
+    const { count = 0, untilMs = -Infinity } = this.#backoffs.get(local) ?? {}
+    const lack = this.#describeLack(local)
+    if (log.config.tier?.isCopying !== true) throw new Error(`${lack}, and remote.log.copy.disable forbids a new copy`)
+    if (world.clock.monotonicMs() < untilMs) throw new Error(`${lack}, also after a new copy`)
+    const { startOffset, endOffset } = this.#span(local)
+    for (const { segment, isMissing } of checks.faults)
+      if (isMissing && segment.startOffset < endOffset && segment.endOffset >= startOffset)
+        await this.#storeCheck.checkLost(segment)
+    await log.runTask(async () => {
+      if (log.isWritable && local === state.activeSegment) log.roll(world.clock.now())
+    })
+    if (local === state.activeSegment || this.#span(local).endOffset > Math.max(log.highWatermark, committedOffset))
+      throw new Error(`${lack}, whose segment is not complete yet`)
+    logger.log('WARN', 'copyAgain', `${lack}, so this broker copies them`)
+    await copier.copy(local)
+    const backoffMs = config.get('remote.log.manager.task.interval.ms') * (2 ** count - 1)
+    this.#backoffs.set(local, { count: count + 1, untilMs: world.clock.monotonicMs() + backoffMs })
+  }
+
+  /** Empty for a segment that has left the log. */
+  #span(local: Segment): OffsetSpan {
+    const { state } = this.#replica.log
+    const index = state.segments.indexOf(local)
+    const startOffset = Math.max(local.baseOffset, state.logStartOffset)
+    return { startOffset, endOffset: Math.max(startOffset, index < 0 ? 0 : state.segmentEnd(index)) }
+  }
+
+  #describeLack(local: Segment): string {
+    const { startOffset, endOffset } = this.#span(local)
+    return `${this.#services.storage.location} lacks some of the offsets ${startOffset} to ${endOffset - 1} of ${this.#replica.log.name}`
+  }
+}

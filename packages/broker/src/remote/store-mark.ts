@@ -1,0 +1,138 @@
+// Tells a cluster from a copy of it. A restored or cloned cluster has the same ids and lists the same remote segments, and must not delete
+// them. So each start of a broker writes a new mark into the store and into its log directory: a copy of that directory is older, and
+// finds a mark that it never wrote.
+//
+// A snapshot of a running broker has the current mark, and replaces it. The running broker then writes a new one, which is why a replaced
+// mark gives the right to delete only after it has lasted.
+import { randomUuid, type Uuid } from '@odradek/base'
+import { SharedRun } from '@odradek/storage'
+import { sleep, systemErrorCode } from '@odradek/world'
+import type { RemoteServices } from './remote-services.ts'
+
+const FILE = 'odradek-remote-marks'
+const UNKNOWN = '?'
+/** The right store keeps an older mark during starts with a mistyped one. */
+const MARKS_MAX = 256
+/** A running broker reads its mark once in each task interval. */
+const PROBATION_INTERVALS = 2.5
+/** The directory may hang while the others work. */
+const DISK_MS_MAX = 5_000
+
+export class StoreMark {
+  /** What the store had at the last look. */
+  seen: string | undefined
+  isCloned = false
+  readonly #services: RemoteServices
+  readonly #topicId: Uuid
+  readonly #onVanished: () => void
+  readonly #looks = new SharedRun(() => this.#look())
+  #ownMarks: string[] | undefined
+  #claim: { readonly mark: string; readonly validFromMs: number } | undefined
+  /** Failed writes repeat their mark, so that they do not push the earlier ones out of the file. */
+  #unwritten: string | undefined
+  #isOwner = false
+
+  /** The id of `__remote_log_metadata` names the cluster: unrelated ones often have the cluster id of an example. */
+  constructor(services: RemoteServices, topicId: Uuid, onVanished: () => void) {
+    this.#services = services
+    this.#topicId = topicId
+    this.#onVanished = onVanished
+  }
+
+  /** Resolves to whether this broker may delete objects. */
+  async renew(): Promise<boolean> {
+    await this.#looks.run()
+    return this.#isOwner && this.seen === this.#claim?.mark
+  }
+
+  /** For a cluster that has nothing in the store. */
+  async remove(): Promise<void> {
+    const { storage, config, closing } = this.#services
+    await this.#looks.run()
+    if (!this.isCloned) await storage.writeMark(this.objectName(config.nodeId), undefined, closing)
+    this.seen = undefined
+    this.isCloned = false
+  }
+
+  read(nodeId: number): Promise<string | undefined> {
+    const { storage, closing } = this.#services
+    return storage.readMark(this.objectName(nodeId), closing)
+  }
+
+  objectName(nodeId: number | '*'): string {
+    return `odradek-owner-${this.#topicId}-${nodeId}`
+  }
+
+  async #look(): Promise<void> {
+    const { world, config } = this.#services
+    this.#ownMarks ??= await this.#load()
+    const own = this.#ownMarks
+    const lookedMs = world.clock.monotonicMs()
+    // Without s3:ListBucket a missing object is refused like a forbidden one.
+    const found = await this.read(config.nodeId).catch((error: unknown) => {
+      if (own?.length !== 0) throw error
+      return UNKNOWN
+    })
+    if (found === undefined && this.seen !== undefined) this.#onVanished()
+    this.seen = found === UNKNOWN ? undefined : found
+    if (own === undefined) return
+    // A new disk knows no marks, and an owner that has run all the time is no copy.
+    this.isCloned = found !== undefined && own.length > 0 && !own.includes(found) && !this.#isOwner
+    if (this.#claim !== undefined && found === this.#claim.mark) this.#isOwner = lookedMs >= this.#claim.validFromMs
+    else if (!this.isCloned) await this.#replace(own, found === undefined)
+  }
+
+  async #replace(own: readonly string[], isUncontested: boolean): Promise<void> {
+    const { world, config, storage, closing } = this.#services
+    this.#unwritten ??= randomUuid((size) => world.random.bytes(size))
+    const mark = this.#unwritten
+    const marks = [...new Set([...own, mark])].slice(-MARKS_MAX)
+    // In either order a crash between the two writes leaves a file that is empty or has the mark of the store.
+    if (own.length > 0 && !(await this.#save(marks))) return
+    await storage.writeMark(this.objectName(config.nodeId), mark, closing)
+    if (own.length === 0) await this.#save(marks)
+    const probationMs = isUncontested ? 0 : PROBATION_INTERVALS * config.get('remote.log.manager.task.interval.ms')
+    this.#claim = { mark, validFromMs: world.clock.monotonicMs() + probationMs }
+    this.#ownMarks = marks
+    this.#unwritten = undefined
+    this.#isOwner = isUncontested
+    this.seen = mark
+  }
+
+  /** Undefined while the disk fails: copies go on, because they are what frees a full one. */
+  async #load(): Promise<string[] | undefined> {
+    try {
+      const lines = String(await this.#inTime(this.#services.world.disk.readFile(this.#path))).split('\n')
+      return lines[0] === this.#topicId ? lines.slice(1) : []
+    } catch (error) {
+      return systemErrorCode(error) === 'ENOENT' ? [] : this.#warn(error)
+    }
+  }
+
+  async #save(marks: string[]): Promise<boolean> {
+    const bytes = Buffer.from([this.#topicId, ...marks].join('\n'))
+    try {
+      await this.#inTime(this.#services.world.disk.writeFileAtomic(this.#path, bytes))
+      this.#ownMarks = marks
+      return true
+    } catch (error) {
+      this.#warn(error)
+      return false
+    }
+  }
+
+  get #path(): string {
+    return `${this.#services.config.logDirs[0]}/${FILE}`
+  }
+
+  #inTime<T>(work: Promise<T>): Promise<T> {
+    const { world, closing } = this.#services
+    return Promise.race([work, sleep(world, DISK_MS_MAX, closing).then(() => Promise.reject(new Error('it hangs')))])
+  }
+
+  #warn(error: unknown): undefined {
+    const { log, closing } = this.#services
+    closing.throwIfAborted()
+    log.log('WARN', 'mark', `No remote segment is deleted while ${this.#path} cannot be used: ${error}`)
+  }
+}

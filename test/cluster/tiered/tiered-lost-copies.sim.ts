@@ -1,0 +1,206 @@
+// Remote segments that vanish, rot or never had all records, and clusters that are copies of another.
+import assert from 'node:assert/strict'
+import { DeleteTopicsRequest, ErrorCode, encodeBatch } from '@odradek/protocol'
+import { remoteUnavailable } from '@odradek/remote'
+import type { StoredSegment } from '@odradek/remote/sim'
+import { ORDERS } from '../incident.ts'
+import { fetchBatches } from './requests.ts'
+import { deleteRecords, type TieredIncident, tieredIncident } from './tiered-incident.ts'
+
+const MARKS = '/data/odradek-remote-marks'
+
+const scrub = (steps: TieredIncident, id: number) =>
+  steps.cluster.sim.complete(steps.log(id).remote?.scrub() ?? assert.fail())
+
+/** Offsets 0 to 29 are in the store and on the disks. */
+async function copyThree(steps: TieredIncident, replicas: number[]): Promise<void> {
+  await steps.createTiered(replicas, { 'local.retention.bytes': '-1' })
+  await steps.write(35)
+  await steps.until(() => steps.log(1).state.copiedEndOffset === 30)
+}
+
+function flipBit({ parts }: StoredSegment, position: number): void {
+  const bytes = parts.get('log') ?? assert.fail()
+  bytes[position] ^= 1
+}
+
+tieredIncident('copies that were lost or damaged are made again before their segments go', {}, async (steps) => {
+  await copyThree(steps, [1])
+  steps.storedAt(0).parts.delete('log')
+  flipBit(steps.storedAt(10), 500)
+  steps.storedAt(20).parts.delete('producerSnapshot')
+  await steps.configure('local.retention.bytes', '1')
+  await steps.offloaded(1)
+  await steps.assertServes(1)
+  await steps.until(() => String(steps.stored()) === '0,10,20')
+  assert.equal(steps.store.calls.copySegment, 6)
+})
+
+tieredIncident('an emptied store is filled again at once', { brokers: 2 }, async (steps) => {
+  await copyThree(steps, [1, 2])
+  steps.store.segments.clear()
+  steps.store.marks.clear()
+  await steps.until(() => steps.stored().includes(0))
+  await steps.configure('local.retention.bytes', '1')
+  await steps.offloaded(1)
+  await steps.assertServes(1)
+})
+
+tieredIncident('a store that takes records and refuses to return them frees no disk', {}, async (steps) => {
+  const connect = steps.store.connect.bind(steps.store)
+  steps.store.connect = (timers) => ({
+    ...connect(timers),
+    fetchSegment: () => Promise.reject(remoteUnavailable('It is archived'))
+  })
+  await steps.stop(1)
+  await steps.start(1)
+  await steps.createTiered([1])
+  await steps.write(25)
+  await steps.until(() => steps.logged(/local segments of orders-0 is held up .*It is archived/).length === 1)
+  assert.deepEqual([steps.stored(), steps.log(1).localLogStartOffset], [[0, 10], 0])
+})
+
+const BEGINS_LATE = { brokers: 2, settings: { 'follower.fetch.last.tiered.offset.enable': 'true' } }
+
+tieredIncident('a scrub makes a follower copy what its leader never had', BEGINS_LATE, async (steps) => {
+  await copyThree(steps, [1])
+  await steps.reassign([2, 1])
+  await steps.until(() => steps.state().isr.length === 2)
+  await steps.stop(1)
+  await steps.start(1)
+  assert.deepEqual([steps.state().leader, steps.log(2).localLogStartOffset], [2, 30])
+  steps.store.segments.delete(steps.storedAt(10).segment.segmentId)
+  await scrub(steps, 1)
+  await steps.advance(2_000)
+  await steps.assertServes(2)
+})
+
+tieredIncident('a returning follower copies lost records before it gives up its log', { brokers: 2 }, async (steps) => {
+  await steps.createTiered([1, 2])
+  await steps.write(10)
+  await steps.stop(2)
+  await steps.write(25)
+  await steps.offloaded(1)
+  steps.store.segments.delete(steps.storedAt(0).segment.segmentId)
+  await steps.start(2)
+  await steps.offloaded(2)
+  await steps.advance(1_000)
+  for (const id of [1, 2]) await steps.assertServes(id)
+})
+
+tieredIncident('a follower adds the records that a copy claims and lacks', { brokers: 2 }, async (steps) => {
+  await copyThree(steps, [1, 2])
+  await steps.stop(2)
+  await steps.configure('local.retention.bytes', '1')
+  await steps.offloaded(1)
+  // The batch of offset 15 grows into the place of that of 16, which leaves a valid segment with a hole.
+  const { parts } = steps.storedAt(10)
+  const [before, missing] = steps.history.all.slice(15)
+  const sizes = Array.from({ length: 300 }, (_, size) => Buffer.alloc(size))
+  const wide = sizes
+    .map((value) => encodeBatch({ baseOffset: 15, partitionLeaderEpoch: 0, records: [{ value }], timestamp: 1 }))
+    .find(({ length }) => length === before.sizeInBytes + missing.sizeInBytes)
+  assert.ok(wide?.copy(parts.get('log') ?? assert.fail(), 5 * before.sizeInBytes))
+  parts.set('offset', Buffer.alloc(0))
+  await steps.start(2)
+  await steps.write(20)
+  await steps.until(() => steps.log(2).localLogStartOffset > 16)
+  await steps.advance(1_000)
+  const { batches } = await steps.ask(1, (client) =>
+    fetchBatches(client, steps.history, { topic: ORDERS, fetchOffset: 16 })
+  )
+  assert.ok(batches.has(missing))
+})
+
+for (const finder of ['consumer', 'scrub'])
+  tieredIncident(
+    `offsets without a copy that a ${finder} finds are named until they are given up`,
+    {},
+    async (steps) => {
+      const lost = () => steps.server(1).remote?.status()[0].lost
+      await steps.createTiered([1])
+      await steps.write(45)
+      await steps.offloaded(1)
+      for (const offset of [10, 20]) steps.storedAt(offset).parts.delete('log')
+      if (finder === 'scrub') await scrub(steps, 1)
+      else await steps.ask(1, (client) => fetchBatches(client, steps.history, { topic: ORDERS, fetchOffset: 10 }))
+      await steps.advance(3_000)
+      assert.deepEqual([lost(), steps.log(1).logStartOffset], [[{ startOffset: 10, endOffset: 30 }], 0])
+      assert.equal(steps.logged(/ERROR.*Offsets 10 to 29 of orders-0 .*"offset":30.*kafka-delete-records/).length, 1)
+      const metric = [...(steps.server(1).remote?.metrics() ?? [])].find(({ name }) => name.endsWith('without_copy'))
+      assert.deepEqual(metric?.samples, [{ labels: { topic: ORDERS, partition: '0', offsets: '10-29' }, value: 20 }])
+      assert.equal(await deleteRecords(steps, ORDERS, 30), ErrorCode.NONE)
+      assert.deepEqual(lost(), [])
+      await steps.assertServes(1, 30)
+    }
+  )
+
+tieredIncident('a flipped bit in the last copy costs only its part, until the object is back', {}, async (steps) => {
+  const lost = () => steps.server(1).remote?.status()[0].lost
+  const fetch = (fetchOffset: number) =>
+    steps.ask(1, (client) => fetchBatches(client, steps.history, { topic: ORDERS, fetchOffset }))
+  await steps.createTiered([1])
+  await steps.write(15)
+  await steps.offloaded(1)
+  flipBit(steps.storedAt(0), 230)
+  await fetch(0)
+  await steps.advance(1_000)
+  assert.deepEqual(lost(), [{ startOffset: 1, endOffset: 2 }])
+  for (const offset of [0, 2]) assert.ok((await fetch(offset)).batches.has(steps.history.all[offset]))
+  flipBit(steps.storedAt(0), 230)
+  await steps.until(() => lost()?.length === 0)
+})
+
+for (const [name, value] of Object.entries({ 'retention.bytes': '1', 'retention.ms': '1000' }))
+  tieredIncident(`a lower ${name} frees the disk while the store is away`, {}, async (steps) => {
+    steps.store.conditions.isAway = true
+    await steps.createTiered([1])
+    await steps.write(25)
+    await steps.advance(3_000)
+    assert.equal(steps.log(1).state.segments.length, 3)
+    await steps.configure(name, value)
+    await steps.offloaded(1)
+  })
+
+const deleteTopic = (steps: TieredIncident) =>
+  steps.call('deleteTopics', DeleteTopicsRequest.create({ topics: [{ name: ORDERS }], timeoutMs: 5_000 }))
+
+tieredIncident('a restored cluster deletes nothing until the marks of the other are removed', {}, async (steps) => {
+  const { store, cluster } = steps
+  await copyThree(steps, [1])
+  await steps.stop(1)
+  const backup = steps.storage(1).peek(MARKS)
+  await steps.start(1)
+  await steps.advance(300)
+  const later = { ...steps.storedAt(20).segment, segmentId: 'copiedAfterTheBackup0A' }
+  store.segments.set(later.segmentId, { segment: later, parts: new Map(steps.storedAt(20).parts) })
+  await cluster.sim.complete(steps.log(1).node.world.disk.writeFileAtomic(MARKS, backup))
+  await steps.stop(1)
+  await steps.start(1)
+  await steps.leader()
+  assert.equal(await deleteRecords(steps, ORDERS, 20), ErrorCode.NONE)
+  await steps.advance(3_000)
+  await deleteTopic(steps)
+  await steps.advance(35_000)
+  assert.equal(store.calls.deleteSegment, 0)
+  assert.equal(steps.logged(/restored or cloned.*delete the objects odradek-owner-/).length, 1)
+  store.marks.clear()
+  await steps.until(() => store.segments.size === 0 && store.marks.size === 0)
+})
+
+tieredIncident('a running broker takes its mark back, and one that has just started yields', {}, async (steps) => {
+  const { marks, calls } = steps.store
+  await copyThree(steps, [1])
+  const [name] = marks.keys()
+  marks.set(name, 'of a snapshot')
+  await steps.until(() => marks.get(name) !== 'of a snapshot', 500)
+  await steps.configure('retention.bytes', '1')
+  await steps.kill(1)
+  const before = marks.get(name)
+  await steps.start(1)
+  await steps.until(() => marks.get(name) !== before)
+  await steps.advance(450)
+  marks.set(name, 'of the original')
+  await steps.advance(5_000)
+  assert.deepEqual([steps.log(1).logStartOffset, calls.deleteSegment, marks.get(name)], [30, 0, 'of the original'])
+})
