@@ -64,15 +64,20 @@ export class AwsCredentialsSource {
   async get(): Promise<AwsCredentials> {
     const { clock } = this.#world
     if (this.#known !== undefined && clock.now() < this.#renewAtMs) return this.#known
-    this.#searching ??= this.#renew().finally(() => {
-      this.#searching = undefined
-    })
     try {
-      return await this.#searching
+      return await this.renew()
     } catch (error) {
       if (this.#known !== undefined && clock.now() < (this.#known.expiration?.getTime() ?? 0)) return this.#known
       throw error
     }
+  }
+
+  /** Searches now. If that fails, the known credentials stay in use. */
+  renew(): Promise<AwsCredentials> {
+    this.#searching ??= this.#search().finally(() => {
+      this.#searching = undefined
+    })
+    return this.#searching
   }
 
   /** AWS has refused the credentials, so the next call searches again. */
@@ -80,7 +85,7 @@ export class AwsCredentialsSource {
     this.#known = undefined
   }
 
-  async #renew(): Promise<AwsCredentials> {
+  async #search(): Promise<AwsCredentials> {
     const { clock, timers } = this.#world
     const { promise: timeout, reject } = Promise.withResolvers<never>()
     const timer = timers.schedule(SEARCH_MS, () => reject(new Error(`the search took longer than ${SEARCH_MS} ms`)))

@@ -4,5 +4,6 @@ export {
   AwsCredentialsSource,
   environmentSettings
 } from './credentials.ts'
-export { type S3Bucket, S3Client, type S3Credentials, type S3Request, s3BucketUrl, s3ErrorCode } from './s3-client.ts'
+export { isS3Success, type S3Bucket, S3Client, type S3Credentials, type S3Request } from './s3-client.ts'
+export { s3ErrorCode, s3ErrorKind } from './s3-errors.ts'
 export { AwsSigner, encodeQuery, SIGNATURE_ALGORITHM } from './signature.ts'

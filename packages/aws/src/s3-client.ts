@@ -1,13 +1,16 @@
 // Signed requests to one bucket of S3, or of a store that speaks its protocol. Redirects are not followed, so that data reaches no other
-// host. The caller decides what a status means, and retries.
+// host. A request is sent again at once when another time, region or key cures its refusal. Waiting out a busy store is left to the caller.
 import { hash } from 'node:crypto'
 import type { Clock, HttpRequest, HttpResponse } from '@odradek/world'
 import type { AwsCredentials } from './credentials.ts'
+import { bucketRegion, findRemedy, type S3Wording, s3ErrorCode, s3ErrorKind, serverTimeMs } from './s3-errors.ts'
 import { AwsSigner, encodeComponent, encodeQuery, SIGNATURE_ALGORITHM } from './signature.ts'
 
 export interface S3Bucket {
   readonly name: string
   readonly region: string
+  /** The region is only a guess, and the bucket may name another. */
+  readonly adoptsRegion?: boolean
   /** Default: that of Amazon S3 in the region. */
   readonly endpoint?: string | undefined
   /** The name is a part of the path, and not of the host. */
@@ -16,11 +19,11 @@ export interface S3Bucket {
 
 export interface S3Credentials {
   get(): Promise<AwsCredentials>
-  /** S3 has refused them. Returns whether the next ones can differ. */
-  forget(): boolean
+  /** S3 has refused them, so their source is asked again. */
+  renew(): Promise<AwsCredentials>
 }
 
-export interface S3Request extends Pick<HttpRequest, 'method' | 'timeoutMs' | 'signal' | 'tls' | 'proxy'> {
+export interface S3Request extends Pick<HttpRequest, 'method' | 'signal' | 'tls' | 'proxy'> {
   /** Empty for the bucket itself. */
   readonly key: string
   readonly query?: Readonly<Record<string, string>>
@@ -30,19 +33,39 @@ export interface S3Request extends Pick<HttpRequest, 'method' | 'timeoutMs' | 's
   /** Saves hashing the body again where a signed Content-MD5 protects it. */
   readonly isPayloadUnsigned?: boolean
   readonly bodyBytesMax?: number
+  /** The size of a large response. Its limit says nothing about the time that it should take. */
+  readonly expectedBytes?: number
+  /** Default: by the size of the transfer. */
+  readonly timeoutMs?: number | undefined
+  /** On the monotonic clock. */
+  readonly deadlineMs?: number
 }
 
 const RESPONSE_BYTES_MAX = 1024 * 1024
+const TIMEOUT_MS = 30_000
+/** A transfer that is slower than 250 KB/s is started again. */
+const BYTES_PER_MS_MIN = 250
+/** S3 allows 15 minutes, so a smaller difference does not explain a refusal that names no cause. */
+const SKEW_MS_MIN = 240_000
+/** The time, the region and the keys. */
+const CURES_MAX = 3
 
-export function s3BucketUrl({ name, region, endpoint, usesPathStyle }: S3Bucket): string {
+function s3BucketUrl({ name, region, endpoint, usesPathStyle }: S3Bucket): string {
   const url = new URL(endpoint ?? `https://s3.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`)
   const path = url.pathname.replace(/\/+$/, '')
   return usesPathStyle ? `${url.origin}${path}/${name}` : `${url.protocol}//${name}.${url.host}${path}`
 }
 
-/** Messages may show this code, and nothing else of a response: the rest can repeat the session token. */
-export function s3ErrorCode({ body }: HttpResponse): string | undefined {
-  return /<Code>([\w.]+)</.exec(body.toString('utf8', 0, 4096))?.[1]
+/** The end of a multipart upload sends its status before it knows the result. */
+export function isS3Success({ method }: Pick<S3Request, 'method'>, response: HttpResponse): boolean {
+  return response.status >= 200 && response.status < 300 && (method !== 'POST' || s3ErrorCode(response) === undefined)
+}
+
+/** What a request was signed with. Other requests may correct the client meanwhile. */
+interface Signing {
+  readonly credentials: AwsCredentials
+  readonly region: string
+  readonly skewMs: number
 }
 
 interface S3ClientOptions {
@@ -55,25 +78,64 @@ interface S3ClientOptions {
 
 export class S3Client {
   readonly #options: S3ClientOptions
-  readonly #url: string
+  #region: string
+  /** How far the store's clock is ahead. */
+  #skewMs = 0
 
   constructor(options: S3ClientOptions) {
     this.#options = options
-    this.#url = s3BucketUrl(options.bucket)
+    this.#region = options.bucket.region
   }
 
   async send(request: S3Request): Promise<HttpResponse> {
-    const response = await this.#sendOnce(request)
-    // Temporary credentials can end early, and the response to a HEAD does not say why it is refused.
-    const isRefused = response.status === 400 || response.status === 403
-    return isRefused && this.#options.credentials.forget() ? await this.#sendOnce(request) : response
+    let hasRenewed = false
+    for (let cures = 0; ; cures++) {
+      const signing = { credentials: await this.#options.credentials.get(), region: this.#region, skewMs: this.#skewMs }
+      const response = await this.#sendOnce(request, signing)
+      if (isS3Success(request, response) || cures === CURES_MAX) return response
+      if (this.#correctRegion(response, signing) || this.#correctClock(response, signing)) continue
+      if (hasRenewed || !(await this.#renewKeys(response, signing))) return response
+      hasRenewed = true
+    }
   }
 
-  async #sendOnce({ key, query = {}, isPayloadUnsigned, ...request }: S3Request): Promise<HttpResponse> {
+  /** The code of an error in brackets, and what to do about it. */
+  explain(response: HttpResponse, wording: S3Wording): string {
+    const remedy = findRemedy(response, this.#region, wording)
+    return `(${s3ErrorCode(response) ?? `HTTP ${response.status}`})${remedy === undefined ? '' : `: ${remedy}`}`
+  }
+
+  #correctRegion(response: HttpResponse, { region }: Signing): boolean {
+    if (this.#options.bucket.adoptsRegion) this.#region = bucketRegion(response) ?? this.#region
+    return this.#region !== region
+  }
+
+  #correctClock(response: HttpResponse, signing: Signing): boolean {
+    const kind = s3ErrorKind(response)
+    const skewMs = serverTimeMs(response) - this.#options.clock.now()
+    if (Number.isNaN(skewMs) || kind === 'temporary' || kind === 'final') return false
+    if (kind !== 'clock' && Math.abs(skewMs - signing.skewMs) < SKEW_MS_MIN) return false
+    this.#skewMs = skewMs
+    return true
+  }
+
+  async #renewKeys(response: HttpResponse, { credentials }: Signing): Promise<boolean> {
+    if (!['keys', 'denied'].includes(s3ErrorKind(response))) return false
+    const renewed = await this.#options.credentials.renew()
+    return (['accessKeyId', 'secretAccessKey', 'sessionToken'] as const).some(
+      (part) => renewed[part] !== credentials[part]
+    )
+  }
+
+  #sendOnce(
+    { key, query = {}, isPayloadUnsigned, expectedBytes = 0, deadlineMs = Infinity, ...request }: S3Request,
+    { credentials, region, skewMs }: Signing
+  ): Promise<HttpResponse> {
     const { bucket, clock } = this.#options
-    const credentials = await this.#options.credentials.get()
-    const signer = new AwsSigner({ service: 's3', region: bucket.region, credentials, nowMs: clock.now() })
-    const url = new URL(key === '' ? this.#url : `${this.#url}/${key.split('/').map(encodeComponent).join('/')}`)
+    const signer = new AwsSigner({ service: 's3', region, credentials, nowMs: clock.now() + skewMs })
+    const bucketUrl = s3BucketUrl({ ...bucket, region })
+    const url = new URL(key === '' ? bucketUrl : `${bucketUrl}/${key.split('/').map(encodeComponent).join('/')}`)
+    const timeoutMs = request.timeoutMs ?? TIMEOUT_MS + (request.body?.length ?? expectedBytes) / BYTES_PER_MS_MIN
     const queryText = encodeQuery(Object.entries(query).sort(([a], [b]) => (a < b ? -1 : 1)))
     const payloadHash = isPayloadUnsigned ? 'UNSIGNED-PAYLOAD' : hash('sha256', request.body ?? '')
     const headers = {
@@ -94,6 +156,7 @@ export class S3Client {
       bodyBytesMax: RESPONSE_BYTES_MAX,
       keepsConnection: true,
       ...request,
+      timeoutMs: Math.max(1, Math.ceil(Math.min(timeoutMs, deadlineMs - clock.monotonicMs()))),
       url: queryText === '' ? url.href : `${url.href}?${queryText}`,
       headers: { ...headers, authorization }
     })

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { HttpRequest } from '@odradek/world'
+import type { HttpRequest, HttpResponse } from '@odradek/world'
 import { AwsV4Signer } from 'aws4fetch'
-import { type S3Bucket, S3Client, type S3Request } from '../src/index.ts'
+import { type S3Bucket, S3Client, type S3Request, s3ErrorKind } from '../src/index.ts'
 
 const credentials = { accessKeyId: 'id', secretAccessKey: 'secret', sessionToken: 'token' }
 const region = 'eu-west-1'
@@ -11,7 +11,7 @@ async function sign(bucket: S3Bucket, request: Omit<S3Request, 'timeoutMs'>): Pr
   const sent: HttpRequest[] = []
   await new S3Client({
     bucket,
-    credentials: { get: async () => credentials, forget: () => false },
+    credentials: { get: async () => credentials, renew: async () => credentials },
     clock: { now: () => 1_700_000_000_000, monotonicMs: () => 0 },
     request: async (given) => {
       sent.push(given)
@@ -47,5 +47,58 @@ test('requests have the URLs of S3, and the signatures of another signer', async
     const signer = new AwsV4Signer({ ...credentials, service: 's3', region, url, method, headers: others, datetime })
     assert.equal(url, expectedUrl)
     assert.equal(authorization, (await signer.sign()).headers.get('authorization'))
+  }
+})
+
+const refusal = (status: number, code?: string): HttpResponse => ({
+  status,
+  body: Buffer.from(code === undefined ? '' : `<Error><Code>${code}</Code></Error>`)
+})
+
+function connect(respond: (request: HttpRequest) => HttpResponse) {
+  const counts = { requests: 0, renewals: 0 }
+  const client = new S3Client({
+    bucket: { name: 'b', region, endpoint: 'http://127.0.0.1:1', usesPathStyle: true },
+    credentials: {
+      get: async () => credentials,
+      renew: async () => ({ ...credentials, sessionToken: String(++counts.renewals) })
+    },
+    clock: { now: () => 1_700_000_000_000, monotonicMs: () => 0 },
+    request: async (request) => {
+      counts.requests++
+      return respond(request)
+    }
+  })
+  return { client, counts }
+}
+
+test('the code of an error decides whether keys are renewed and whether a retry can help', async () => {
+  const cases: [HttpResponse, string, number][] = [
+    [refusal(400, 'RequestTimeout'), 'temporary', 0],
+    [refusal(409, 'OperationAborted'), 'temporary', 0],
+    [refusal(502), 'temporary', 0],
+    [refusal(400, 'InvalidArgument'), 'final', 0],
+    [refusal(403, 'InvalidObjectState'), 'final', 0],
+    [refusal(501, 'NotImplemented'), 'final', 0],
+    [refusal(403, 'RequestTimeTooSkewed'), 'clock', 0],
+    [refusal(400, 'ExpiredToken'), 'keys', 1],
+    [refusal(403), 'denied', 1]
+  ]
+  for (const [response, kind, renewals] of cases) {
+    const { client, counts } = connect(() => response)
+    assert.equal(s3ErrorKind(await client.send({ method: 'GET', key: 'k' })), kind)
+    assert.deepEqual(counts, { requests: 1 + renewals, renewals })
+  }
+})
+
+test("requests are signed with the store's time once it has refused this machine's, also without a body", async () => {
+  for (const code of ['RequestTimeTooSkewed', undefined]) {
+    const { client, counts } = connect(({ headers }) =>
+      headers['x-amz-date'] === '20231114T230000Z'
+        ? refusal(200)
+        : { ...refusal(403, code), headers: { date: 'Tue, 14 Nov 2023 23:00:00 GMT' } }
+    )
+    for (const key of 'ab') assert.equal((await client.send({ method: 'HEAD', key })).status, 200)
+    assert.deepEqual(counts, { requests: 3, renewals: 0 })
   }
 })

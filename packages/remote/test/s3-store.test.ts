@@ -178,3 +178,34 @@ test('an endpoint of the environment that is no URL is named, and gets no reques
     assert.deepEqual(bucket.requests, [])
   }
 })
+
+test('time limits follow the real sizes, and consecutive short reads download each block once', async () => {
+  const bucket = new MemoryBucket()
+  const storage = await bucket.open()
+  await storage.copySegment(large.segment, large.data, signal)
+  bucket.requests.length = 0
+  for (const position of [0, 250_000])
+    assert.ok(
+      (await storage.fetchSegment(large.segment, { position, length: 250_000 }, signal)).equals(
+        large.log.subarray(position, position + 250_000)
+      )
+    )
+  assert.deepEqual(
+    bucket.requests.map(({ timeoutMs, headers }) => [timeoutMs, headers.range]),
+    [
+      [30_000, undefined],
+      [31_049, 'bytes=0-262143'],
+      [31_049, 'bytes=262144-524287']
+    ]
+  )
+})
+
+test('a cached manifest hides no loss from a check', async () => {
+  const bucket = new MemoryBucket()
+  const storage = await bucket.open()
+  await storage.copySegment(small.segment, small.data, signal)
+  await storage.fetchSegment(small.segment, all, signal)
+  for (const key of bucket.objects.keys()) if (key.endsWith('manifest')) bucket.objects.delete(key)
+  storage.forget(small.segment)
+  await assert.rejects(storage.fetchSegment(small.segment, all, signal), { code: 'REMOTE_NOT_FOUND' })
+})

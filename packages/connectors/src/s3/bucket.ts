@@ -1,16 +1,13 @@
 // The two requests that the sink sends to S3. Redirections are not followed, so that records reach no other host.
 
 import { hash } from 'node:crypto'
-import { type S3Bucket, S3Client, s3ErrorCode } from '@odradek/aws'
+import { type S3Bucket, S3Client, s3ErrorKind } from '@odradek/aws'
 import { RetriableError, type Settings, type SinkContext } from '@odradek/connect'
 import type { HttpResponse, World } from '@odradek/world'
-import { exchange } from '../http-client.ts'
+import { exchange, StatusError } from '../http-client.ts'
 import { Credentials } from './credentials.ts'
 import { readBucketProxy, readTags, s3Settings } from './settings.ts'
 
-const TIMEOUT_MS = 30_000
-/** An upload that is slower than 250 KB/s is started again. */
-const BYTES_PER_MS_MIN = 250
 const LAST_OFFSET = 'x-amz-meta-last-offset'
 const FIRST_TIMESTAMP = 'x-amz-meta-first-timestamp'
 const TOPIC = 'x-amz-meta-topic'
@@ -51,7 +48,7 @@ export async function openBucket(
     bucket: readBucket(settings),
     credentials: new Credentials(world, settings),
     clock: world.clock,
-    request: (request) => exchange(world, request)
+    request: (request) => exchange(world, request).catch(unlessTemporary)
   })
   const proxy = readBucketProxy(settings)
   const isConditional = s3Settings.get(settings, 'enable.conditional.writes')
@@ -61,8 +58,7 @@ export async function openBucket(
   const commonTags = readTags(settings)
   const request = async (key: string, headers: Record<string, string> = {}, body?: Buffer): Promise<HttpResponse> => {
     signal.throwIfAborted()
-    const timeoutMs = TIMEOUT_MS + Math.ceil((body?.length ?? 0) / BYTES_PER_MS_MIN)
-    return client.send({ method: body === undefined ? 'HEAD' : 'PUT', key, headers, body, timeoutMs, proxy })
+    return client.send({ method: body === undefined ? 'HEAD' : 'PUT', key, headers, body, proxy })
   }
   const put =
     (isNew: boolean): Bucket['create'] =>
@@ -82,6 +78,7 @@ export async function openBucket(
       if (
         tagging &&
         TAG_REFUSALS.includes(response.status) &&
+        ['denied', 'final'].includes(s3ErrorKind(response)) &&
         s3Settings.get(settings, 's3.object.behavior.on.tagging.error') !== 'fail'
       ) {
         response = await request(key, headers, body)
@@ -89,13 +86,13 @@ export async function openBucket(
       }
       if (response.status === 409 || response.status === 412)
         throw new RetriableError(`another task has just written ${key}`)
-      if (response.status !== 200) throw refusal(settings, response)
+      if (response.status !== 200) throw refusal(client, settings, response)
     }
   return {
     findExtent: async (key) => {
       const response = await request(key)
       if (response.status === 404) return undefined
-      if (response.status !== 200) throw refusal(settings, response)
+      if (response.status !== 200) throw refusal(client, settings, response)
       return {
         lastOffset: Number(response.headers?.[LAST_OFFSET]),
         firstTimestamp: Number(response.headers?.[FIRST_TIMESTAMP]),
@@ -113,16 +110,16 @@ function formatTags(tags: Readonly<Record<string, string | number>>): string {
     .join('&')
 }
 
-function refusal(settings: Settings, response: HttpResponse): Error {
-  const { status, headers } = response
-  const code = s3ErrorCode(response)
-  const message = `the bucket ${settings['s3.bucket.name']} refuses a request (${code ?? `HTTP ${status}`})`
-  if (code === 'RequestTimeout') return new RetriableError(message)
-  const region = headers?.['x-amz-bucket-region']
-  if (region !== undefined && region !== settings['s3.region']) return new Error(`${message}: set s3.region=${region}`)
-  if (status === 404) return new Error(`${message}: create the bucket, or correct s3.bucket.name`)
+/** A status from 500 on may have a code that no retry cures. */
+function unlessTemporary(error: unknown): HttpResponse {
+  if (error instanceof StatusError && s3ErrorKind(error.response) !== 'temporary') return error.response
+  throw error
+}
+
+function refusal(client: S3Client, settings: Settings, response: HttpResponse): Error {
   const forTags = readTags(settings) === undefined ? '' : ' s3:PutObjectTagging,'
-  return new Error(
-    `${message}: check s3.region, the credentials, and their permissions s3:PutObject,${forTags} s3:GetObject and s3:ListBucket`
-  )
+  const permissions = `s3:PutObject,${forTags} s3:GetObject and s3:ListBucket`
+  const why = client.explain(response, { regionSetting: 's3.region', bucketSetting: 's3.bucket.name', permissions })
+  const message = `the bucket ${settings['s3.bucket.name']} refuses a request ${why}`
+  return s3ErrorKind(response) === 'temporary' ? new RetriableError(message) : new Error(message)
 }

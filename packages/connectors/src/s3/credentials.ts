@@ -35,29 +35,28 @@ export function readCredentialsOptions(settings: Settings): AwsCredentialsOption
 
 export class Credentials {
   readonly #source: AwsCredentialsSource
-  readonly #isFixed: boolean
   #wasFound = false
 
   constructor(world: World, settings: Settings) {
-    const options = readCredentialsOptions(settings)
-    this.#source = new AwsCredentialsSource(world, options)
-    this.#isFixed = options.keys !== undefined && options.role === undefined
+    this.#source = new AwsCredentialsSource(world, readCredentialsOptions(settings))
+  }
+
+  get(): Promise<AwsCredentials> {
+    return this.#await(this.#source.get())
+  }
+
+  renew(): Promise<AwsCredentials> {
+    return this.#await(this.#source.renew())
   }
 
   /** A task that never had credentials is misconfigured, and fails. One that cannot renew them waits for their service. */
-  async get(): Promise<AwsCredentials> {
+  async #await(search: Promise<AwsCredentials>): Promise<AwsCredentials> {
     try {
-      const found = await this.#source.get()
+      const found = await search
       this.#wasFound = true
       return found
     } catch (error) {
       throw this.#wasFound ? new RetriableError((error as Error).message, { cause: error }) : error
     }
-  }
-
-  /** Returns whether the next credentials can differ. */
-  forget(): boolean {
-    this.#source.forget()
-    return !this.#isFixed
   }
 }

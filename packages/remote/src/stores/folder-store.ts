@@ -2,9 +2,9 @@
 // Empty folders stay, because another broker may be about to write into them.
 import { posix } from 'node:path'
 import type { FolderSettings } from '@odradek/config'
-import { type Disk, type DiskFile, systemErrorCode } from '@odradek/world'
+import { type Disk, type DiskFile, systemErrorCode, unlessAborted } from '@odradek/world'
 import { type ByteRange, remoteCorrupt, remoteNotFound, remoteUnavailable } from '../remote-storage.ts'
-import { abortable, type ObjectContent, type ObjectStore, objectName, WHOLE_BYTES_MAX } from './object-store.ts'
+import { type ObjectContent, type ObjectStore, objectName, WHOLE_BYTES_MAX } from './object-store.ts'
 
 /** One sync of a whole segment would hold up the other writers of the disk. */
 const UNSYNCED_BYTES_MAX = 32 * 1024 * 1024
@@ -22,23 +22,23 @@ export class FolderStore implements ObjectStore {
   }
 
   put(key: string, content: ObjectContent, signal: AbortSignal): Promise<number> {
-    return abortable(this.#write(key, content, signal), signal)
+    return unlessAborted(this.#write(key, content, signal), signal)
   }
 
   getRange(key: string, range: ByteRange, signal: AbortSignal): Promise<Buffer> {
-    return abortable(this.#read(key, range), signal)
+    return unlessAborted(this.#read(key, range), signal)
   }
 
   get(key: string, signal: AbortSignal): Promise<Buffer> {
-    return abortable(this.#read(key, undefined), signal)
+    return unlessAborted(this.#read(key, undefined), signal)
   }
 
   delete(key: string, signal: AbortSignal): Promise<void> {
-    return abortable(this.#unlink(key), signal)
+    return unlessAborted(this.#unlink(key), signal)
   }
 
   list(folder: string, signal: AbortSignal): Promise<string[]> {
-    return abortable(this.#list(folder), signal)
+    return unlessAborted(this.#list(folder), signal)
   }
 
   async #list(folder: string): Promise<string[]> {

@@ -48,13 +48,3 @@ export async function readMark(store: ObjectStore, key: string, signal: AbortSig
 export const WHOLE_BYTES_MAX = 256 * 1024 * 1024
 
 export const objectName = (key: string): string => key.slice(key.lastIndexOf('/') + 1)
-
-/** Rejects as soon as the signal is aborted, also if `work` hangs. */
-export function abortable<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const onAbort = (): void => reject(signal.reason)
-    if (signal.aborted) onAbort()
-    signal.addEventListener('abort', onAbort)
-    work.then(resolve, reject).finally(() => signal.removeEventListener('abort', onAbort))
-  })
-}

@@ -1,25 +1,27 @@
-// Requests of the remote store to its bucket: credentials, the region, time limits, a few retries, and the meaning of a refusal.
+// Requests of the remote store to its bucket: its settings, a few retries, and the errors of a store.
 import {
   AwsCredentialsSource,
   environmentSettings,
+  isS3Success,
   S3Client,
   type S3Credentials,
   type S3Request,
-  s3ErrorCode
+  s3ErrorCode,
+  s3ErrorKind
 } from '@odradek/aws'
 import { parseProperties, type S3Settings } from '@odradek/config'
-import { type HttpResponse, sleep, type World } from '@odradek/world'
+import { type HttpResponse, sleep, unlessAborted, type World } from '@odradek/world'
 import { remoteNotFound, remoteUnavailable } from '../remote-storage.ts'
-import { abortable, objectName } from './object-store.ts'
+import { objectName } from './object-store.ts'
 
 const ATTEMPTS_MAX = 3
 const BACKOFF_MS = 100
-const TIMEOUT_MS = 30_000
-/** A transfer that is slower than 250 KB/s is started again. */
-const BYTES_PER_MS_MIN = 250
-const TRANSFER_MS_MAX = 600_000
 const CREDENTIALS_FILE_MS = 10_000
-const TEMPORARY_CODES = ['RequestTimeout', 'BadDigest', 'IncompleteBody', 'InternalError', 'SlowDown']
+const WORDING = {
+  regionSetting: 'storage.s3.region',
+  bucketSetting: 'its name',
+  permissions: 's3:PutObject, s3:GetObject, s3:DeleteObject, s3:ListBucket and s3:AbortMultipartUpload'
+}
 
 export type BucketRequest = Omit<S3Request, 'timeoutMs' | 'signal'> & {
   readonly signal: AbortSignal
@@ -32,114 +34,70 @@ export type BucketRequest = Omit<S3Request, 'timeoutMs' | 'signal'> & {
 export class S3Requests {
   readonly #world: World
   readonly #settings: S3Settings
-  readonly #credentials: S3Credentials
+  readonly #client: S3Client
   readonly #endpoint: string | undefined
-  #region: string
 
   constructor(world: World, settings: S3Settings) {
     const environment = environmentSettings()
+    const { bucket: name, keys, credentialsFile, endpoint = environment.s3Endpoint } = settings
+    const region = settings.region ?? environment.region ?? 'us-east-1'
+    // Other stores seldom have host names for buckets, and Amazon's certificate covers only simple names.
+    const usesPathStyle = settings.usesPathStyle ?? (endpoint !== undefined || !/^[a-z0-9-]+$/.test(name))
+    const tls = settings.checksCertificate ? undefined : { rejectUnauthorized: false }
     this.#world = world
     this.#settings = settings
-    this.#credentials = createCredentials(world, settings)
-    this.#endpoint = settings.endpoint ?? environment.s3Endpoint
-    this.#region = settings.region ?? environment.region ?? 'us-east-1'
+    this.#endpoint = endpoint
+    this.#client = new S3Client({
+      bucket: { name, region, endpoint, usesPathStyle, adoptsRegion: settings.region === undefined },
+      credentials:
+        credentialsFile === undefined
+          ? new AwsCredentialsSource(world, { keys })
+          : fileCredentials(world, credentialsFile),
+      clock: world.clock,
+      request: (signed) => world.network.request({ ...signed, tls })
+    })
   }
 
   /** Resolves to a response of success. */
   async send({ accepts = [], acceptsCode, ...request }: BucketRequest): Promise<HttpResponse> {
     const { clock, timers, random } = this.#world
-    const { bucket, attemptTimeoutMs, callTimeoutMs = Infinity } = this.#settings
+    const { bucket, attemptTimeoutMs: timeoutMs, callTimeoutMs = Infinity } = this.#settings
     const deadlineMs = clock.monotonicMs() + callTimeoutMs
-    const transferMs = Math.min(TRANSFER_MS_MAX, (request.body?.length ?? request.bodyBytesMax ?? 0) / BYTES_PER_MS_MIN)
     for (let attempt = 1; ; attempt++) {
       request.signal.throwIfAborted()
-      const timeoutMs = Math.min(attemptTimeoutMs ?? TIMEOUT_MS + transferMs, deadlineMs - clock.monotonicMs())
-      const region = this.#region
-      const outcome = await this.#attempt({ ...request, timeoutMs: Math.max(1, Math.ceil(timeoutMs)) })
+      const outcome = await this.#attempt({ ...request, timeoutMs, deadlineMs })
       request.signal.throwIfAborted()
       const isLast = attempt === ATTEMPTS_MAX || clock.monotonicMs() >= deadlineMs
       if (outcome instanceof Error) {
         if (isLast) throw remoteUnavailable(`The bucket ${bucket} cannot be reached: ${outcome.message}`, outcome)
       } else {
-        if (isSuccess(request, outcome) || accepts.includes(outcome.status)) return outcome
+        if (isS3Success(request, outcome) || accepts.includes(outcome.status)) return outcome
         if (acceptsCode !== undefined && s3ErrorCode(outcome) === acceptsCode) return outcome
-        this.#adoptRegion(outcome)
-        if (isLast || !(region !== this.#region || isTemporary(outcome))) throw this.#refusal(request, outcome)
+        if (isLast || s3ErrorKind(outcome) !== 'temporary') throw this.#refusal(request, outcome)
       }
       await sleep({ timers }, BACKOFF_MS * attempt + random.below(BACKOFF_MS), request.signal)
     }
   }
 
-  async #attempt(request: S3Request & { signal: AbortSignal }): Promise<HttpResponse | Error> {
-    const { clock, network } = this.#world
-    const { bucket: name, checksCertificate } = this.#settings
+  #attempt(request: S3Request & { signal: AbortSignal }): Promise<HttpResponse | Error> {
     const endpoint = this.#endpoint
     // That of the settings was checked at the start.
     if (endpoint !== undefined && !(/^https?:\/\//i.test(endpoint) && URL.canParse(endpoint)))
       throw remoteUnavailable(
         'AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL is not a URL that starts with http:// or https://'
       )
-    // Other stores seldom have host names for buckets, and Amazon's certificate covers only simple names.
-    const usesPathStyle = this.#settings.usesPathStyle ?? (endpoint !== undefined || !/^[a-z0-9-]+$/.test(name))
-    try {
-      const client = new S3Client({
-        bucket: { name, region: this.#region, endpoint, usesPathStyle },
-        credentials: this.#credentials,
-        clock,
-        request: (signed) => network.request(signed)
-      })
-      const tls = checksCertificate ? undefined : { rejectUnauthorized: false }
-      return await abortable(client.send({ ...request, tls }), request.signal)
-    } catch (error) {
-      return error instanceof Error ? error : new Error(String(error))
-    }
-  }
-
-  /** Without a region in the settings, that of the bucket is used. */
-  #adoptRegion(response: HttpResponse): void {
-    if (this.#settings.region === undefined) this.#region = bucketRegion(response) ?? this.#region
+    return unlessAborted(this.#client.send(request), request.signal).catch((error: unknown) =>
+      error instanceof Error ? error : new Error(String(error))
+    )
   }
 
   #refusal({ method, key }: Pick<S3Request, 'method' | 'key'>, response: HttpResponse): Error {
     const { bucket } = this.#settings
-    const { status } = response
     const code = s3ErrorCode(response)
     if (method === 'GET' && code === 'NoSuchKey') return remoteNotFound(`${objectName(key)} in the bucket ${bucket}`)
-    const message = `The bucket ${bucket} refuses ${method} ${objectName(key)} (${code ?? `HTTP ${status}`})`
-    const region = bucketRegion(response) ?? this.#region
-    if (region !== this.#region) return remoteUnavailable(`${message}: set storage.s3.region=${region}`)
-    if (code === 'NoSuchBucket') return remoteUnavailable(`${message}: create the bucket, or correct its name`)
-    if (status !== 403) return remoteUnavailable(message)
     return remoteUnavailable(
-      `${message}: check the credentials, and their permissions s3:PutObject, s3:GetObject, s3:DeleteObject, s3:ListBucket and s3:AbortMultipartUpload`
+      `The bucket ${bucket} refuses ${method} ${objectName(key)} ${this.#client.explain(response, WORDING)}`
     )
-  }
-}
-
-/** The end of a multipart upload sends its status before it knows the result. */
-function isSuccess({ method }: Pick<S3Request, 'method'>, response: HttpResponse): boolean {
-  return response.status >= 200 && response.status < 300 && (method !== 'POST' || s3ErrorCode(response) === undefined)
-}
-
-function isTemporary(response: HttpResponse): boolean {
-  const { status } = response
-  return status >= 500 || status === 408 || status === 429 || TEMPORARY_CODES.includes(s3ErrorCode(response) ?? '')
-}
-
-function bucketRegion({ headers, body }: HttpResponse): string | undefined {
-  const region = headers?.['x-amz-bucket-region'] ?? /<Region>(.*?)</.exec(body.toString('utf8', 0, 4096))?.[1]
-  return typeof region === 'string' && /^[a-z0-9-]+$/.test(region) ? region : undefined
-}
-
-function createCredentials(world: World, { keys, credentialsFile }: S3Settings): S3Credentials {
-  if (credentialsFile !== undefined) return fileCredentials(world, credentialsFile)
-  const source = new AwsCredentialsSource(world, { keys })
-  return {
-    get: () => source.get(),
-    forget() {
-      source.forget()
-      return keys === undefined
-    }
   }
 }
 
@@ -156,9 +114,9 @@ function fileCredentials({ clock, disk, machineDisk = disk }: World, path: strin
       if (clock.monotonicMs() >= validUntilMs) validUntilMs = clock.monotonicMs() + CREDENTIALS_FILE_MS
       return { accessKeyId, secretAccessKey, sessionToken: text('session.token') }
     },
-    forget() {
+    renew() {
       validUntilMs = -Infinity
-      return true
+      return this.get()
     }
   }
 }

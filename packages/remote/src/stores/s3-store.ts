@@ -61,6 +61,7 @@ export class S3Store implements ObjectStore {
       method: 'GET',
       key,
       headers: { range: `bytes=${range}` },
+      expectedBytes: length,
       bodyBytesMax: Math.max(length, ERROR_BYTES_MAX),
       signal,
       accepts: [416]
@@ -131,7 +132,16 @@ export class S3Store implements ObjectStore {
       )
       const body = Buffer.from(`<CompleteMultipartUpload>${list.join('')}</CompleteMultipartUpload>`)
       const headers = { 'content-type': 'application/xml' }
-      await this.#requests.send({ method: 'POST', key, query: { uploadId }, headers, body, signal })
+      // The upload is gone when the response to an earlier attempt was lost. The caller checks the object.
+      await this.#requests.send({
+        method: 'POST',
+        key,
+        query: { uploadId },
+        headers,
+        body,
+        signal,
+        acceptsCode: 'NoSuchUpload'
+      })
       return size
     } catch (error) {
       // A part that arrives after the abort would be kept.

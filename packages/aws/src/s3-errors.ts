@@ -1,0 +1,74 @@
+// The meaning of S3's errors. The code in the body decides, because 400 and 403 each stand for causes with different cures. The status
+// counts only where there is no known code, as in the response to a HEAD or that of a proxy.
+import type { HttpResponse } from '@odradek/world'
+
+const KINDS = {
+  temporary: [
+    'BadDigest',
+    'BandwidthLimitExceeded',
+    'ConditionalRequestConflict',
+    'IncompleteBody',
+    'InternalError',
+    'KMS.ThrottlingException',
+    'OperationAborted',
+    'PriorRequestNotComplete',
+    'RequestLimitExceeded',
+    'RequestThrottled',
+    'RequestTimeout',
+    'ServiceUnavailable',
+    'SlowDown',
+    'Throttling',
+    'ThrottlingException',
+    'XAmzContentSHA256Mismatch'
+  ],
+  clock: ['RequestExpired', 'RequestInTheFuture', 'RequestTimeTooSkewed'],
+  keys: ['ExpiredToken', 'InvalidAccessKeyId', 'InvalidToken', 'SignatureDoesNotMatch', 'TokenRefreshRequired'],
+  // A revoked session is denied too, so new keys may help.
+  denied: ['AccessDenied'],
+  final: ['NotImplemented']
+}
+
+type ErrorKind = keyof typeof KINDS
+
+/** Messages may show this code, and nothing else of a response: the rest can repeat the session token. */
+export function s3ErrorCode({ body }: HttpResponse): string | undefined {
+  return /<Code>([\w.]+)</.exec(body.toString('utf8', 0, 4096))?.[1]
+}
+
+export function s3ErrorKind(response: HttpResponse): ErrorKind {
+  const { status } = response
+  const code = s3ErrorCode(response)
+  const kind = (Object.keys(KINDS) as ErrorKind[]).find((each) => KINDS[each].includes(code ?? ''))
+  if (kind !== undefined) return kind
+  if (status >= 500 || [408, 425, 429].includes(status)) return 'temporary'
+  return code === undefined && (status === 400 || status === 403) ? 'denied' : 'final'
+}
+
+export function bucketRegion({ headers, body }: HttpResponse): string | undefined {
+  const region = headers?.['x-amz-bucket-region'] ?? /<Region>(.*?)</.exec(body.toString('utf8', 0, 4096))?.[1]
+  return typeof region === 'string' && /^[a-z0-9-]+$/.test(region) ? region : undefined
+}
+
+/** NaN when the response does not say. */
+export function serverTimeMs({ headers, body }: HttpResponse): number {
+  return Date.parse(/<ServerTime>(.*?)</.exec(body.toString('utf8', 0, 4096))?.[1] ?? String(headers?.date))
+}
+
+/** What a caller calls its settings, and the permissions that it needs. */
+export interface S3Wording {
+  readonly regionSetting: string
+  readonly bucketSetting: string
+  readonly permissions: string
+}
+
+export function findRemedy(response: HttpResponse, signedRegion: string, wording: S3Wording): string | undefined {
+  const [code, kind] = [s3ErrorCode(response), s3ErrorKind(response)]
+  const region = bucketRegion(response) ?? signedRegion
+  if (region !== signedRegion) return `set ${wording.regionSetting}=${region}`
+  if (response.status === 404) return `create the bucket, or correct ${wording.bucketSetting}`
+  if (code === 'InvalidObjectState')
+    return 'the object is archived; restore it, and use a storage class that can be read at once'
+  if (kind === 'clock') return 'set the clock of this machine'
+  if (kind === 'keys') return 'check the credentials, which are wrong or have expired'
+  return kind === 'denied' ? `check the credentials, and their permissions ${wording.permissions}` : undefined
+}
