@@ -64,6 +64,7 @@ const BEGINS_LATE = { brokers: 2, settings: { 'follower.fetch.last.tiered.offset
 
 tieredIncident('a scrub makes a follower copy what its leader never had', BEGINS_LATE, async (steps) => {
   await copyThree(steps, [1])
+  await deleteRecords(steps, ORDERS, 10)
   await steps.reassign([2, 1])
   await steps.until(() => steps.state().isr.length === 2)
   await steps.stop(1)
@@ -72,7 +73,7 @@ tieredIncident('a scrub makes a follower copy what its leader never had', BEGINS
   steps.store.segments.delete(steps.storedAt(10).segment.segmentId)
   await scrub(steps, 1)
   await steps.advance(2_000)
-  await steps.assertServes(2)
+  await steps.assertServes(2, 10)
 })
 
 tieredIncident('a returning follower copies lost records before it gives up its log', { brokers: 2 }, async (steps) => {
@@ -194,7 +195,7 @@ tieredIncident('a running broker takes its mark back, and one that has just star
   const [name] = marks.keys()
   marks.set(name, 'of a snapshot')
   await steps.until(() => marks.get(name) !== 'of a snapshot', 500)
-  await steps.configure('retention.bytes', '1')
+  await deleteRecords(steps, ORDERS, 30)
   await steps.kill(1)
   const before = marks.get(name)
   await steps.start(1)

@@ -25,6 +25,7 @@ import { type ApiError, apiError } from './api-error.ts'
 import { internalConfigProblem } from './internal-topics.ts'
 
 type Texts = ReadonlyMap<string, string>
+type Changes = ReadonlyMap<string, string | null>
 type DescribedConfigs = NonNullable<CreateTopicsResponse['topics'][number]['configs']>
 
 export class ConfigRules {
@@ -56,6 +57,19 @@ export class ConfigRules {
     if (!isWanted || given.has('remote.storage.enable')) return given
     if (this.topicConfig(given, image).isCompacted) return given
     return new Map([...given, ['remote.storage.enable', 'true']])
+  }
+
+  /**
+   * Programs that manage a topic remove the overrides that they have not set. That of tiered storage stands for a
+   * default, so it stays unless the remote records are given up too.
+   */
+  keepingDefaults({ type, name }: ConfigResource, changes: Changes, image: MetadataImage): Changes {
+    if (type !== CONFIG_RESOURCE_TOPIC || changes.get('remote.storage.enable') !== null) return changes
+    const existing = image.configs(type, name)
+    const isTrue = (texts: Changes, key: string): boolean => texts.get(key)?.trim().toLowerCase() === 'true'
+    const isDefault = this.#static.get('odradek.remote.new.topics.enable') && isTrue(existing, 'remote.storage.enable')
+    if (!isDefault || isTrue(new Map([...existing, ...changes]), 'remote.log.delete.on.disable')) return changes
+    return new Map([...changes].filter(([key]) => key !== 'remote.storage.enable'))
   }
 
   /** All settings of a topic with these overrides, by name, for the response to CreateTopics. */

@@ -160,7 +160,7 @@ export function changedConfigRecords(
 ): MetadataRecord[] | ApiError {
   const { image } = state
   const existing = image.configs(resource.type, resource.name)
-  const changed = [...changes].filter(
+  const changed = [...state.options.configRules.keepingDefaults(resource, changes, image)].filter(
     ([name, value]) => resource.type === CONFIG_RESOURCE_BROKER || (existing.get(name) ?? null) !== value
   )
   const texts = new Map(existing)

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { tierProperties } from '@odradek/config'
 import { listConfigResources } from '../../src/index.ts'
-import { named, TestController } from './support.ts'
+import { named, TestController, testConfig } from './support.ts'
 
 const [TOPIC, BROKER, CLIENT_METRICS, GROUP] = [2, 4, 16, 32]
 const [SET, DELETE, APPEND, SUBTRACT] = [0, 1, 2, 3]
@@ -182,4 +183,17 @@ test('broker settings that no broker accepts are refused and not stored', () => 
   refused('', [SET, 'advertised.listeners', 'PLAINTEXT://elsewhere:9092'])
   assert.deepEqual(alter(controller, BROKER, '', [SET, 'log.retention.ms', '1000']), ['NONE', null])
   assert.deepEqual(alter(controller, BROKER, '1', [SET, 'log.retention.ms', '2000']), ['NONE', null])
+})
+
+test('a topic that is tiered by default stays so when a program removes the settings that it does not know', () => {
+  const config = testConfig({ ...tierProperties('/store'), 'odradek.remote.new.topics.enable': 'true' })
+  const controller = new TestController({ brokers: [1], config })
+  const removal: Op = [DELETE, 'remote.storage.enable', null]
+  controller.createTopic('t')
+  assert.deepEqual(alter(controller, TOPIC, 't', [SET, 'retention.ms', '-1'], removal), ['NONE', null])
+  const resources = [{ resourceType: TOPIC, resourceName: 't', configs: [{ name: 'segment.ms', value: '5000' }] }]
+  controller.call('alterConfigs', { resources, validateOnly: false })
+  assert.deepEqual(texts(controller, TOPIC, 't'), { 'segment.ms': '5000', 'remote.storage.enable': 'true' })
+  alter(controller, TOPIC, 't', [SET, 'remote.log.delete.on.disable', 'true'], removal)
+  assert.deepEqual(texts(controller, TOPIC, 't'), { 'segment.ms': '5000', 'remote.log.delete.on.disable': 'true' })
 })
