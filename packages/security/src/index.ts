@@ -1,3 +1,4 @@
+export { decryptedKey, type KeyStore, readKeyStore, storeInvalid, toPem } from '@odradek/base/key-stores'
 export { type AclEntry, type AclFilter, AclIndex, aclMatches, CLUSTER_NAME, WILDCARD } from './acls.ts'
 export { addressBytes, javaAddress } from './address.ts'
 export { distinguishedName } from './distinguished-name.ts'
@@ -36,8 +37,4 @@ export {
   StandardAuthorizer
 } from './standard-authorizer.ts'
 export { type CertificateOptions, type MadeCertificate, makeCertificate } from './stores/certificate-maker.ts'
-export { JCEKS_MAGIC, JKS_MAGIC, readJks } from './stores/jks.ts'
-export { type KeyStore, storeInvalid, toPem } from './stores/key-store.ts'
-export { decryptedKey } from './stores/password-encryption.ts'
-export { readPkcs12 } from './stores/pkcs12.ts'
 export { parseSubnet } from './subnet.ts'

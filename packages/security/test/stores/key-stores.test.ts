@@ -4,31 +4,27 @@ import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { readJks, readPkcs12 } from '@odradek/security'
+import { readKeyStore } from '@odradek/security'
 
 const PASSWORD = 'store-secret'
 const file = (name: string) => readFileSync(`${import.meta.dirname}/fixtures/${name}`)
 const serials = (certificates: readonly Buffer[]) =>
   certificates.map((der) => Number(new X509Certificate(der).serialNumber))
 
-for (const [name, read] of [
-  ['renewed.jks', readJks],
-  ['renewed.p12', readPkcs12],
-  ['renewed-sha512.p12', readPkcs12]
-] as const) {
+for (const name of ['renewed.jks', 'renewed.p12', 'renewed-sha512.p12']) {
   test(`${name}: a key has the chain of its entry, and of that chain only its own certificate is trusted`, () => {
-    const { keyEntries } = read(file(name), PASSWORD, PASSWORD)
+    const { keyEntries } = readKeyStore(file(name), PASSWORD, PASSWORD)
     assert.deepEqual(
       keyEntries.map(({ chain }) => serials(chain)),
       [[3, 2]]
     )
-    assert.deepEqual(serials(read(file(name), PASSWORD, undefined).trusted).sort(), [1, 3])
+    assert.deepEqual(serials(readKeyStore(file(name), PASSWORD, undefined).trusted).sort(), [1, 3])
   })
 
   test(`${name}: a wrong password and a changed byte are refused`, () => {
-    assert.throws(() => read(file(name), 'wrong', undefined), /password is wrong, or it was modified/)
+    assert.throws(() => readKeyStore(file(name), 'wrong', undefined), /password is wrong, or it was modified/)
     const changed = file(name)
     changed[changed.indexOf(name.endsWith('jks') ? 'server' : 's\0e\0r\0v')] ^= 1
-    assert.throws(() => read(changed, PASSWORD, undefined), /password is wrong, or it was modified/)
+    assert.throws(() => readKeyStore(changed, PASSWORD, undefined), /password is wrong, or it was modified/)
   })
 }

@@ -3,16 +3,7 @@
 import { createPrivateKey, hash, type KeyObject, X509Certificate } from 'node:crypto'
 import { errorText, fileText } from '@odradek/base'
 import type { AdminSettings } from '@odradek/config'
-import {
-  decryptedKey,
-  JCEKS_MAGIC,
-  JKS_MAGIC,
-  type KeyStore,
-  readJks,
-  readPkcs12,
-  storeInvalid,
-  toPem
-} from '@odradek/security'
+import { decryptedKey, type KeyStore, readKeyStore, storeInvalid, toPem } from '@odradek/security'
 import type { Network, TlsListenerOptions, TlsOptions } from '@odradek/world'
 
 export type TlsSettings = Pick<
@@ -219,8 +210,7 @@ function readStore(
   keyPassword: string | undefined
 ): KeyStore {
   try {
-    const isJks = bytes.length > 4 && [JKS_MAGIC, JCEKS_MAGIC].includes(bytes.readUInt32BE(0))
-    return isJks ? readJks(bytes, password, keyPassword) : readPkcs12(bytes, password, keyPassword)
+    return readKeyStore(bytes, password, keyPassword)
   } catch (error) {
     if (decodeText(bytes).includes('-----BEGIN '))
       throw storeInvalid(

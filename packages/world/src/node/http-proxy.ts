@@ -6,10 +6,14 @@ export type Environment = Readonly<Record<string, string | undefined>>
 
 const JAVA_DEFAULT_EXCEPTIONS = 'localhost|127.*|[::1]|0.0.0.0|[::0]'
 
+export function javaProperties(options: string): ReadonlyMap<string, string> {
+  const found = options.matchAll(/(?:^|\s)["']?-D([\w.]+)=("[^"]*"(?!\S)|\S*)/g)
+  return new Map(Array.from(found, ([, name, value]) => [name, value.replace(/^["']|["']$/g, '')]))
+}
+
 /** Undefined for a direct connection. Throws for a proxy that is not supported. */
 export function findProxy(url: URL, env: Environment): URL | undefined {
-  const options = `${env.JAVA_TOOL_OPTIONS ?? ''} ${env.KAFKA_OPTS ?? ''}`.matchAll(/(?:^|\s)["']?-D([\w.]+)=(\S*)/g)
-  const properties = new Map(Array.from(options, ([, name, value]) => [name, value.replace(/^["']|["']$/g, '')]))
+  const properties = javaProperties(`${env.JAVA_TOOL_OPTIONS ?? ''} ${env.KAFKA_OPTS ?? ''}`)
   const scheme = url.protocol.slice(0, -1)
   if (properties.get(`${scheme}.proxyHost`)) return javaProxy(url, scheme, properties)
   if (env.NODE_USE_ENV_PROXY !== '1' && !/(^|\s)--use-env-proxy\b/.test(env.NODE_OPTIONS ?? '')) return undefined

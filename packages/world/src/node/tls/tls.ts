@@ -5,11 +5,12 @@ import * as tls from 'node:tls'
 import type { TlsOptions } from '../../ports.ts'
 import { createTlsError } from '../../tls-error.ts'
 import { knownTlsError } from './known-tls-error.ts'
+import { processAuthorities } from './process-trust.ts'
 
 /** The options of node:tls. Throws when certificates or keys cannot be read. */
 export function tlsContextOptions(options: TlsOptions): tls.ConnectionOptions {
   const {
-    ca,
+    ca = processAuthorities(),
     cert,
     key,
     passphrase,

@@ -1,6 +1,6 @@
 // The content of a key store in any format.
 import { createPrivateKey, type KeyObject } from 'node:crypto'
-import { OdradekError } from '@odradek/base'
+import { OdradekError } from '../errors.ts'
 
 export interface KeyEntry {
   readonly key: KeyObject
