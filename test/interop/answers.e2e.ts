@@ -26,7 +26,9 @@ const kinds: readonly BrokerKind[] = ['apache', 'odradek']
 const CHANGING = /^(CreateTopics|CreatePartitions|DeleteTopics|IncrementalAlterConfigs|AlterConfigs)$/
 const WAIT_MS = 60_000
 const IGNORED =
-  /throttleTimeMs|subscriptionId|finalizedFeaturesEpoch|logAppendTimeMs|Timestamp$|highWatermark$|[lL]eaderEpoch$|totalBytes|usableBytes|replicaDirectoryId|memberId|logEndOffset|partitionSize/
+  /throttleTimeMs|subscriptionId|finalizedFeaturesEpoch|logAppendTimeMs|Timestamp$|totalBytes|usableBytes|replicaDirectoryId|memberId|partitionSize/
+/** Each metadata log has records and elections of its own. */
+const IGNORED_OF_QUORUM = new RegExp(`${IGNORED.source}|highWatermark|leaderEpoch|logEndOffset`)
 
 interface Side {
   readonly broker: BrokerProcess
@@ -91,20 +93,23 @@ async function answerOf(kind: BrokerKind, { api, body }: ResponseCase, version: 
     )
     // both may still be loading the groups
     const isLoading = JSON.stringify(response).includes(`"errorCode":${ErrorCode.COORDINATOR_LOAD_IN_PROGRESS}`)
-    if (!isLoading || performance.now() > deadline) return comparable(response, side)
+    if (!isLoading || performance.now() > deadline)
+      return comparable(response, side, api === 'DescribeQuorum' ? IGNORED_OF_QUORUM : IGNORED)
   }
 }
 
 /** The response without values that only this broker can have, and with sorted lists. */
-function comparable(value: unknown, side: Side): unknown {
+function comparable(value: unknown, side: Side, ignored: RegExp): unknown {
   if (Buffer.isBuffer(value)) return `${value.length} bytes`
   if (Array.isArray(value)) {
-    const items = value.map((item) => comparable(item, side))
+    const items = value.map((item) => comparable(item, side, ignored))
     return items.sort((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1))
   }
   if (typeof value === 'object' && value !== null) {
-    const known = Object.entries(value).filter(([key]) => !IGNORED.test(key) && key !== 'unknownTaggedFields')
-    return Object.fromEntries(known.map(([key, item]) => [key, isOwn(key, item) ? 'own' : comparable(item, side)]))
+    const known = Object.entries(value).filter(([key]) => !ignored.test(key) && key !== 'unknownTaggedFields')
+    return Object.fromEntries(
+      known.map(([key, item]) => [key, isOwn(key, item) ? 'own' : comparable(item, side, ignored)])
+    )
   }
   if (typeof value === 'string') return comparableText(value, side)
   return value

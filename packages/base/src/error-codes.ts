@@ -32,6 +32,8 @@ interface OperationalCodes {
   CONNECTION_CLOSED: true
   /** A connection could not be opened. Remedy: Retried automatically; check the address if the error persists. */
   CONNECTION_FAILED: true
+  /** A connector, transform or converter of Connect failed. Remedy: The status of its task has the cause. */
+  CONNECTOR_FAILED: true
   /**
    * The console or the schema registry cannot listen at its address, or would bypass ACLs there. Remedy: Choose another port or address
    * (`--console`, `odradek.console.listener`; `--port` and `--host` of `odradek console`).

@@ -10,6 +10,7 @@
 //   } satisfies SourceConnector
 
 import type { SettingDescription } from '@odradek/config/define'
+import { ConnectError } from './connect-error.ts'
 import type { Schema } from './data/schema.ts'
 import type { ConnectObject, ConnectValue } from './data/value.ts'
 import type { ConnectHeader, ConnectRecord } from './record.ts'
@@ -158,13 +159,13 @@ export function equalTasks(settings: Settings, maxTasks: number): Settings[] {
 }
 
 /** The external system is unavailable or busy: the worker retries. */
-export class RetriableError extends Error {
+export class RetriableError extends ConnectError {
   override readonly name = 'RetriableException'
   /** The wait before the next attempt, from a sink that counts and ends its retries itself. */
   readonly retryAfterMs: number | undefined
 
   constructor(message?: string, options?: ErrorOptions & { readonly retryAfterMs?: number | undefined }) {
-    super(message, options)
+    super(message, { cause: options?.cause, retriable: true })
     this.retryAfterMs = options?.retryAfterMs
   }
 

@@ -9,12 +9,14 @@ import {
   setting
 } from '@odradek/config/define'
 import { Pattern } from '@odradek/java'
+import { ConnectError } from './connect-error.ts'
 
 export type Settings = Readonly<Record<string, string>>
 
 /** A setting that is missing or wrong. */
-export class ConfigError extends Error {
+export class ConfigError extends ConnectError {
   override readonly name = 'ConfigException'
+  override readonly code = 'CONFIG_INVALID'
 }
 
 const NOT_EMPTY = 'a list with items'

@@ -37,14 +37,35 @@ type Values = typeof workerSettings.defaults
 type NameWith<T> = { [Name in keyof Values]: Values[Name] extends T ? Name : never }[keyof Values]
 
 /** Apache Kafka's other settings: served, reported by the listeners, or without an effect on records and requests. */
-const OTHERS = `
-  group.id connect.protocol exactly.once.source.support plugin.path plugin.discovery offset.flush.timeout.ms worker.unsync.backoff.ms
-  listeners admin.listeners rest.port rest.host.name rest.advertised.host.name rest.advertised.port rest.advertised.listener
-  rest.extension.classes response.http.headers.config access.control.allow.origin access.control.allow.methods ssl.client.auth
-  inter.worker.key.generation.algorithm inter.worker.key.size inter.worker.signature.algorithm inter.worker.verification.algorithms
-  connector.client.config.override.policy connector.client.config.override.allowlist odradek.version odradek.file.connectors.allowed.paths`
-  .trim()
-  .split(/\s+/)
+const OTHERS = [
+  'group.id',
+  'connect.protocol',
+  'exactly.once.source.support',
+  'plugin.path',
+  'plugin.discovery',
+  'offset.flush.timeout.ms',
+  'worker.unsync.backoff.ms',
+  'listeners',
+  'admin.listeners',
+  'rest.port',
+  'rest.host.name',
+  'rest.advertised.host.name',
+  'rest.advertised.port',
+  'rest.advertised.listener',
+  'rest.extension.classes',
+  'response.http.headers.config',
+  'access.control.allow.origin',
+  'access.control.allow.methods',
+  'ssl.client.auth',
+  'inter.worker.key.generation.algorithm',
+  'inter.worker.key.size',
+  'inter.worker.signature.algorithm',
+  'inter.worker.verification.algorithms',
+  'connector.client.config.override.policy',
+  'connector.client.config.override.allowlist',
+  'odradek.version',
+  'odradek.file.connectors.allowed.paths'
+]
 
 const FAMILY = /^(?:(?:key|value|header)\.converter(?:\.|$)|(?:config|offset|status)\.storage\.|metrics\.context\.)/
 const CLIENT = /^(?:producer|consumer|admin)\./

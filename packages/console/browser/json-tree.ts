@@ -1,6 +1,6 @@
 // A key or a value as a coloured tree that folds. Only the parts that are open exist, so that the size of a record does not matter.
 
-import type { Content } from '@odradek/operations'
+import type { Content } from '@odradek/operations/contents'
 import { isExactNumber, parseExactly } from '@odradek/operations/exact-json'
 import { button, h, number, withParameters } from './dom.ts'
 

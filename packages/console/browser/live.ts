@@ -1,6 +1,6 @@
 // Adds records to the list as they arrive.
 
-import type { RecordView } from '@odradek/operations'
+import type { RecordView } from '@odradek/operations/contents'
 import { recordRow } from '../src/pages/record-row.ts'
 import { showTimes } from './times.ts'
 
@@ -79,7 +79,7 @@ export class LiveRecords {
     template.innerHTML = this.#waiting
       .splice(0)
       .reverse()
-      .map((record) => recordRow(record, options).text)
+      .map((record) => recordRow(record, options).render())
       .join('')
     showTimes(template.content)
     const rows = this.#table.tBodies[0]

@@ -1,5 +1,5 @@
 // The list of records: a row opens in place, and a search goes on until the page is full or the topic ends.
-import type { Content, RecordView } from '@odradek/operations'
+import type { Content, RecordView } from '@odradek/operations/contents'
 import { all, apiAddress, button, fetchJson, h, number, parsePage } from './dom.ts'
 import { contentButtons, contentTree } from './json-tree.ts'
 import { showTimes } from './times.ts'

@@ -16,7 +16,7 @@ import {
   requireOwnPage
 } from './http.ts'
 import { type Frame, framed } from './pages/frame.ts'
-import { html } from './pages/html.ts'
+import { html, ROOT } from './pages/html.ts'
 import type { Page, Redirect } from './pages/page-parts.ts'
 import { pageRoutes } from './pages/pages.ts'
 import { type Call, findRoute } from './router.ts'
@@ -28,15 +28,13 @@ export { Shares } from './shares.ts'
 const apiRouter = new Router(apiRoutes)
 const pageRouter = new Router(pageRoutes)
 
-export interface ConsoleOptions extends Pick<Frame, 'name' | 'clusters' | 'isReadOnly'> {
+export interface ConsoleOptions extends Pick<Frame, 'name' | 'clusters' | 'isReadOnly' | 'basePath'> {
   /** The clients of all visitors, or a login that gives each visitor's own, and undefined for a wrong password. */
   readonly clients:
     | Clients
     | ((credentials: Credentials, address?: string, signal?: AbortSignal) => Promise<Clients | undefined>)
   /** Further names of this machine in the browser, beside localhost and IP addresses. */
   readonly hostNames?: readonly string[]
-  /** The path below which a proxy shows the console, such as `/kafka`. The proxy may pass it on or remove it. */
-  readonly basePath?: string
 }
 
 const guards = {
@@ -82,7 +80,7 @@ export class Console {
     if (basePath === '') return await this.#respond(request)
     const rest = request.url.slice(basePath.length)
     const url = request.url.startsWith(basePath) && /^([/?]|$)/.test(rest) ? rest.replace(/^\/?/, '/') : request.url
-    return below(basePath, await this.#respond({ ...request, url }))
+    return await this.#respond({ ...request, url })
   }
 
   async #respond(request: ConsoleRequest): Promise<ConsoleResponse> {
@@ -106,7 +104,7 @@ export class Console {
       const { status, code, message } = describeFailure(error)
       const title = status === 404 ? 'Not found' : 'That did not work'
       const main = html`<h1>${title}</h1><p class="note error" data-failure>${message}${!(error instanceof HttpError) && html`<br><small>${code}</small>`}</p>
-<p><a href="/" data-back>Go back</a></p>`
+<p><a href="${ROOT}/" data-back>Go back</a></p>`
       const response = isApi
         ? json(status, { code, message })
         : pageResponse(status, { title, main }, { ...this.#options, path, clients })
@@ -151,18 +149,6 @@ export class Console {
   }
 }
 
-/** Quotes in the texts of a page are escaped, so only the console's own addresses match. */
-function below(basePath: string, { status, headers, body }: ConsoleResponse): ConsoleResponse {
-  if (headers.location !== undefined)
-    return { status, headers: { ...headers, location: basePath + headers.location }, body }
-  if (typeof body !== 'string' || !headers['content-type']?.startsWith('text/html')) return { status, headers, body }
-  return {
-    status,
-    headers,
-    body: body.replace(/ (href|src|action|data-live|data-records|data-record)="(?=\/)/g, (start) => start + basePath)
-  }
-}
-
 async function serveApi(call: Omit<Call, 'params'>, path: string): Promise<ConsoleResponse> {
   const { route, params } = findRoute(apiRouter, { method: call.request.method, path })
   refuseMisspelt(route, call.query)
@@ -198,7 +184,8 @@ async function* encodeEvents(events: AsyncIterable<LiveEvent>, { isSocket }: Con
 async function servePage(call: Omit<Call, 'params'>, frame: Frame): Promise<ConsoleResponse> {
   const { route, params } = findRoute(pageRouter, { method: call.request.method, path: frame.path })
   const found: Page | Redirect = await route.run({ ...call, params })
-  if ('location' in found) return { status: 303, headers: { ...guards, location: found.location }, body: '' }
+  if ('location' in found)
+    return { status: 303, headers: { ...guards, location: (frame.basePath ?? '') + found.location }, body: '' }
   return pageResponse(found.status ?? 200, found, frame)
 }
 
@@ -215,7 +202,7 @@ function pageResponse(status: number, page: Page, frame: Frame): ConsoleResponse
   return {
     status,
     headers: page.reloadSeconds === undefined ? headers : { ...headers, refresh: String(page.reloadSeconds) },
-    body: framed(page, frame).text
+    body: framed(page, frame).render(frame.basePath)
   }
 }
 

@@ -173,4 +173,13 @@ test('behind a proxy the pages have its path, and their forms are accepted', pat
     assert.deepEqual([status, String(body).match(/="\/(?!kafka\/)[^"]*/g)], [200, null], url)
     assert.equal(String(body).includes(' href=&quot;/text'), url.endsWith('records'))
   }
+  await client.admin().alterConsumerGroupOffsets('proxied', [{ topic: 'proxied', partition: 0, offset: 0 }])
+  const linked = new Set(['/kafka/', '/kafka/topics/%3Cbase-path%3E'])
+  for (const url of linked) {
+    const page = String((await ask('GET', url)).body)
+    assert.equal(page.match(/="\/(?!kafka\/)[^"]*|<base-path>/g), null, url)
+    for (const [, to] of page.matchAll(/<a [^>]*href="(\/kafka\/(?!api)[^"?#]*)"/g))
+      if (to.includes('proxied') || !/\/(topics|groups)\//.test(to)) linked.add(to)
+  }
+  assert.ok(linked.size > 15)
 })

@@ -20,8 +20,21 @@ export interface Letter {
   readonly names?: readonly string[]
 }
 
-const MONTHS = 'January February March April May June July August September October November December'.split(' ')
-const WEEKDAYS = 'Sunday Monday Tuesday Wednesday Thursday Friday Saturday'.split(' ')
+const MONTHS = [
+  'January',
+  'February',
+  'March',
+  'April',
+  'May',
+  'June',
+  'July',
+  'August',
+  'September',
+  'October',
+  'November',
+  'December'
+]
+const WEEKDAYS = ['Sunday', 'Monday', 'Tuesday', 'Wednesday', 'Thursday', 'Friday', 'Saturday']
 const MONTH_NUMBER: Letter = { field: 'month', value: ({ date }) => date.month + 1, stored: (month) => month - 1 }
 const MONTH_NAME: Letter = { field: 'month', value: ({ date }) => date.month, names: MONTHS }
 

@@ -144,7 +144,7 @@ function append(
   return new Promise((resolve) =>
     broker.replicas.awaitAcks(waits, timeoutMs, () => {
       const nowMs = clock.monotonicMs()
-      broker.history.writeTimes.record(nowMs - startMs, nowMs)
+      broker.replicas.ackTimes.record(nowMs - startMs, nowMs)
       resolve(withLeaders(broker, responses, context))
     })
   )

@@ -3,7 +3,6 @@
 
 import { DaySeries, MINUTE_MS, type MinuteMetrics } from '@odradek/base'
 import type { TimerHandle } from '@odradek/world'
-import { Histogram } from '../metrics/histogram.ts'
 import type { Traffic } from '../metrics/traffic.ts'
 import type { LagSources } from './lags.ts'
 import { measureLags } from './lags.ts'
@@ -16,8 +15,6 @@ const SECOND_MS = 1000
 const QUANTILE = 0.99
 
 export class History {
-  /** The times from the append of a Produce request to its acknowledgement. */
-  readonly writeTimes = new Histogram()
   readonly #sources: LagSources
   readonly #series = {
     records: new DaySeries(),
@@ -83,7 +80,7 @@ export class History {
     const { world } = this.#sources.cluster
     const nowMs = world.clock.monotonicMs()
     if (kind === 'lag') return measureLags(this.#sources)
-    if (kind === 'latency') return { total: this.writeTimes.quantiles([QUANTILE], nowMs)[0] }
+    if (kind === 'latency') return { total: replicas.ackTimes.quantiles([QUANTILE], nowMs)[0] }
     const seconds = Math.max(SECOND_MS, nowMs - this.#countedAtMs) / SECOND_MS
     if (kind !== 'records') return { total: (replicas.traffic[kind] - this.#countedBytes[kind]) / seconds }
     const messageRate = (traffic: Traffic): number => (traffic.messagesIn - (this.#counted.get(traffic) ?? 0)) / seconds

@@ -1,9 +1,11 @@
 // The partitions that have a replica on this broker, by topic name and by topic id, and the waits of producers and consumers on them.
 // Partitions come and go with the metadata (metadata-applier.ts); requests only look them up.
+
 import type { Uuid } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { DelayedFetch, type FetchWait, type WaitingFetches } from '../fetch/delayed-fetch.ts'
+import { Histogram } from '../metrics/histogram.ts'
 import { Traffic } from '../metrics/traffic.ts'
 import { type Deadline, Deadlines, NOT_QUEUED } from './deadlines.ts'
 import type { IsrCounts } from './isr-changes.ts'
@@ -40,6 +42,8 @@ export class ReplicaManager {
   readonly isrCounts: IsrCounts = { expands: 0, shrinks: 0, failures: 0 }
   /** The waits that their timeout has ended; those of producers count for each partition. */
   readonly expired = { consumer: 0, follower: 0, share: 0, produce: 0 }
+  /** The times from the append of a Produce request to its acknowledgement. */
+  readonly ackTimes = new Histogram()
   #waitingDeletions = 0
   readonly #world: World
   readonly #requestMemory: RequestMemory

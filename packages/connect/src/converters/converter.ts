@@ -1,3 +1,4 @@
+import { ConnectError } from '../connect-error.ts'
 import type { Schema, SchemaAndValue } from '../data/schema.ts'
 import type { ConnectValue } from '../data/value.ts'
 
@@ -33,6 +34,4 @@ export interface RecordConverter {
 }
 
 /** A service of a converter refuses its work. The record is not at fault, so the task ends even when errors are tolerated. */
-export class ServiceError extends Error {
-  override readonly name = 'ConnectException'
-}
+export class ServiceError extends ConnectError {}

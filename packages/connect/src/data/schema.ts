@@ -1,5 +1,6 @@
 // The schemas of Connect's data. A schema is a plain object; values are plain JavaScript (see value.ts) without a reference to it.
 
+import { ConnectError } from '../connect-error.ts'
 import type { ConnectValue } from './value.ts'
 
 export type SchemaType =
@@ -66,6 +67,7 @@ export function findField(schema: Schema, name: string): Field | undefined {
 }
 
 /** The data does not match its schema, or the bytes are not valid data. */
-export class DataError extends Error {
+export class DataError extends ConnectError {
   override readonly name = 'DataException'
+  override readonly code = 'SERIALIZATION_FAILED'
 }

@@ -2,6 +2,7 @@
 
 import type { Kafka } from '@odradek/client'
 import type { TlsOptions, World } from '@odradek/world'
+import { ConnectError } from '../connect-error.ts'
 import type { ConnectorOffset } from '../offsets/offset-store.ts'
 import type { Plugins } from '../plugins.ts'
 import type { Settings } from '../settings.ts'
@@ -103,7 +104,7 @@ export interface ClusterDuties {
 }
 
 /** Another worker has to answer the request. */
-export class ElsewhereError extends Error {
+export class ElsewhereError extends ConnectError {
   override readonly name = 'RequestTargetException'
   /** Undefined while the group rebalances. */
   readonly url: string | undefined

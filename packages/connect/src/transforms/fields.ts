@@ -1,6 +1,7 @@
 // Transforms that extract, insert, mask, rename and wrap fields: ExtractField, HoistField, InsertField, MaskField, ReplaceField,
 // ValueToKey.
 
+import { ConnectError } from '../connect-error.ts'
 import { Decimal } from '../data/decimal.ts'
 import { floatMark, type MarkedEntry, markAt, markedEntries, markedObject, withoutMark } from '../data/floats.ts'
 import { castNumber } from '../data/numbers.ts'
@@ -43,7 +44,7 @@ export const extractField: TransformMaker = (settings, part) => {
 }
 
 /** A name of a field that a schema does not have. */
-export class IllegalArgumentError extends Error {
+export class IllegalArgumentError extends ConnectError {
   override readonly name = 'IllegalArgumentException'
 }
 

@@ -1,5 +1,6 @@
 // TimestampConverter, and TimestampRouter, which adds a record's time to the name of its topic.
 
+import { ConnectError } from '../connect-error.ts'
 import { dateFormat } from '../data/date-format.ts'
 import { markedEntries, markedObject, withoutMark } from '../data/floats.ts'
 import type { Schema } from '../data/schema.ts'
@@ -25,10 +26,6 @@ const DAY_MS = 86_400_000
 const PRECISIONS = { seconds: 1_000_000_000n, milliseconds: 1_000_000n, microseconds: 1000n, nanoseconds: 1n } as const
 
 /** An error in the settings of a connector or in its data. */
-class ConnectError extends Error {
-  override readonly name = 'ConnectException'
-}
-
 export const timestampConverter: TransformMaker = (settings, part, context) => {
   const target = transformSettings.TimestampConverter.get(settings, 'target.type')
   const pattern = transformSettings.TimestampConverter.get(settings, 'format')

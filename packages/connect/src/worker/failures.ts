@@ -1,6 +1,7 @@
 // Handles records that cannot be converted or transformed: retry, log, dead letter queue, or the end of the task (`errors.*`).
 
 import type { World } from '@odradek/world'
+import { ConnectError } from '../connect-error.ts'
 import { RetriableError } from '../connector.ts'
 import { ServiceError } from '../converters/converter.ts'
 import { commonSetting } from '../definitions.ts'
@@ -37,9 +38,7 @@ export interface RawRecord {
 }
 
 /** Ends a task whose errors are not tolerated. */
-export class ToleranceError extends Error {
-  override readonly name = 'ConnectException'
-}
+export class ToleranceError extends ConnectError {}
 
 /** The trace has the causes too, because a ToleranceError alone does not say why its record failed. */
 export function stackTrace(error: unknown, causesMax = 5): string {

@@ -1,5 +1,6 @@
 // Creates the task configs of a connector.
 
+import { ConnectError } from '../connect-error.ts'
 import type { Connector } from '../connector.ts'
 import { commonSetting } from '../definitions.ts'
 import { createSecretMasker } from '../herder/secrets.ts'
@@ -8,7 +9,7 @@ import type { Settings } from '../settings.ts'
 /** Each task has clients of its own, so a mistyped `tasks.max` could use up the memory of all workers. */
 const TASKS_MAX = 1000
 
-export class TooManyTasksError extends Error {
+export class TooManyTasksError extends ConnectError {
   override readonly name = 'TooManyTasksException'
 }
 

@@ -29,28 +29,32 @@ export interface RegistrySettings {
   readonly apicurio?: ApicurioAccess | undefined
 }
 
-/** One definition for names that spaces separate. */
-const named = (names: string, definition: Setting<unknown>) =>
-  Object.fromEntries(names.split(' ').map((name) => [name, definition]))
+/** One definition for several names. */
+const named = (names: readonly string[], definition: Setting<unknown>) =>
+  Object.fromEntries(names.map((name) => [name, definition]))
 const toggle = (byDefault: boolean, original = 'Confluent'): Setting<boolean> => ({
   ...setting.hidingDefault(setting.boolean(byDefault)),
   doc: `As in ${original}'s converter.`
 })
-const withoutEffect = (names: string) => named(names, { ...setting.string(), doc: 'Has no effect.', importance: 'LOW' })
-const only = (value: string, names: string) =>
+const withoutEffect = (names: readonly string[]) =>
+  named(names, { ...setting.string(), doc: 'Has no effect.', importance: 'LOW' })
+const only = (value: string, names: readonly string[]) =>
   named(names, { ...setting.oneOf([value]), doc: `Only ${value} is supported.` })
-const stores = (names: string, type?: 'PASSWORD') =>
-  named(names.replace(/\S+/g, 'schema.registry.ssl.$&'), {
-    ...setting.string(),
-    type,
-    doc: "As in Kafka's clients, for https."
-  })
+const stores = (names: readonly string[], type?: 'PASSWORD') =>
+  named(
+    names.map((name) => `schema.registry.ssl.${name}`),
+    {
+      ...setting.string(),
+      type,
+      doc: "As in Kafka's clients, for https."
+    }
+  )
 
 const DATA = {
   'ignore.default.for.nullables': toggle(false),
-  ...only('false', 'generalized.sum.type.support'),
-  ...only('true', 'flatten.singleton.unions'),
-  ...withoutEffect('schemas.cache.config schemas.cache.size')
+  ...only('false', ['generalized.sum.type.support']),
+  ...only('true', ['flatten.singleton.unions']),
+  ...withoutEffect(['schemas.cache.config', 'schemas.cache.size'])
 }
 
 export const avroSettings = definePluginSettings({
@@ -58,14 +62,14 @@ export const avroSettings = definePluginSettings({
   'connect.meta.data': toggle(true),
   'enhanced.avro.schema.support': toggle(false),
   'scrub.invalid.names': toggle(false),
-  ...only('false', 'allow.optional.map.keys discard.type.doc.default')
+  ...only('false', ['allow.optional.map.keys', 'discard.type.doc.default'])
 })
 
 export const jsonSchemaSettings = definePluginSettings({
   ...DATA,
   'object.additional.properties': toggle(true),
   'use.optional.for.nonrequired': toggle(false),
-  ...only('false', 'json.fail.invalid.schema json.indent.output preserve.additional.properties'),
+  ...only('false', ['json.fail.invalid.schema', 'json.indent.output', 'preserve.additional.properties']),
   'decimal.format': {
     ...setting.hidingDefault(setting.oneOf(['BASE64', 'NUMERIC'], 'BASE64')),
     doc: 'The form of written decimals.'
@@ -78,8 +82,8 @@ export const protobufSettings = definePluginSettings({
   'scrub.invalid.names': toggle(false),
   'optional.for.nullables': toggle(false),
   'wrapper.for.nullables': toggle(false),
-  ...only('false', 'use.latest.version int.for.enums generate.struct.for.nulls flatten.unions'),
-  ...only('true', 'wrapper.for.raw.primitives generate.index.for.unions optional.for.proto2')
+  ...only('false', ['use.latest.version', 'int.for.enums', 'generate.struct.for.nulls', 'flatten.unions']),
+  ...only('true', ['wrapper.for.raw.primitives', 'generate.index.for.unions', 'optional.for.proto2'])
 })
 
 const confluent = definePluginSettings({
@@ -88,16 +92,16 @@ const confluent = definePluginSettings({
     importance: 'HIGH',
     doc: 'The addresses of the registry.'
   },
-  ...named('basic.auth.user.info schema.registry.basic.auth.user.info bearer.auth.token', {
+  ...named(['basic.auth.user.info', 'schema.registry.basic.auth.user.info', 'bearer.auth.token'], {
     ...setting.string(),
     type: 'PASSWORD',
     doc: 'The login.'
   }),
-  ...named('basic.auth.credentials.source schema.registry.basic.auth.credentials.source', {
+  ...named(['basic.auth.credentials.source', 'schema.registry.basic.auth.credentials.source'], {
     ...setting.string(),
     doc: 'URL or USER_INFO.'
   }),
-  ...named('key.subject.name.strategy value.subject.name.strategy', {
+  ...named(['key.subject.name.strategy', 'value.subject.name.strategy'], {
     ...setting.string(),
     doc: 'The class that names subjects.'
   }),
@@ -105,17 +109,29 @@ const confluent = definePluginSettings({
     ...setting.hidingDefault(setting.int(10_000, { min: 1 })),
     doc: 'The timeout of a request.'
   },
-  ...stores(
-    'truststore.location truststore.type truststore.certificates keystore.location keystore.type keystore.certificate.chain endpoint.identification.algorithm'
-  ),
-  ...stores('truststore.password keystore.password keystore.key key.password', 'PASSWORD'),
-  ...only('STATIC_TOKEN', 'bearer.auth.credentials.source'),
+  ...stores([
+    'truststore.location',
+    'truststore.type',
+    'truststore.certificates',
+    'keystore.location',
+    'keystore.type',
+    'keystore.certificate.chain',
+    'endpoint.identification.algorithm'
+  ]),
+  ...stores(['truststore.password', 'keystore.password', 'keystore.key', 'key.password'], 'PASSWORD'),
+  ...only('STATIC_TOKEN', ['bearer.auth.credentials.source']),
   'auto.register.schemas': toggle(true),
   'use.latest.version': toggle(false),
   'normalize.schemas': toggle(false),
-  ...withoutEffect(
-    'max.schemas.per.subject latest.compatibility.strict id.compatibility.strict latest.cache.size latest.cache.ttl.sec http.connect.timeout.ms schema.registry.url.randomize'
-  )
+  ...withoutEffect([
+    'max.schemas.per.subject',
+    'latest.compatibility.strict',
+    'id.compatibility.strict',
+    'latest.cache.size',
+    'latest.cache.ttl.sec',
+    'http.connect.timeout.ms',
+    'schema.registry.url.randomize'
+  ])
 })
 
 /** With the defaults of Apicurio 3. */
@@ -125,8 +141,8 @@ const apicurio = definePluginSettings({
     importance: 'HIGH',
     doc: 'The address of the registry, with /apis/registry/v3 or v2. The version chooses the defaults.'
   },
-  ...named('apicurio.registry.auth.username apicurio.auth.username', { ...setting.string(), doc: 'The user.' }),
-  ...named('apicurio.registry.auth.password apicurio.auth.password', {
+  ...named(['apicurio.registry.auth.username', 'apicurio.auth.username'], { ...setting.string(), doc: 'The user.' }),
+  ...named(['apicurio.registry.auth.password', 'apicurio.auth.password'], {
     ...setting.string(),
     type: 'PASSWORD',
     doc: 'The password.'
@@ -139,8 +155,8 @@ const apicurio = definePluginSettings({
     ...setting.hidingDefault(setting.oneOf(['globalId', 'contentId'], 'contentId')),
     doc: 'The kind of the ids.'
   },
-  ...only('RETURN_OR_UPDATE', 'apicurio.registry.auto-register.if-exists'),
-  ...withoutEffect('apicurio.registry.check-period-ms')
+  ...only('RETURN_OR_UPDATE', ['apicurio.registry.auto-register.if-exists']),
+  ...withoutEffect(['apicurio.registry.check-period-ms'])
 })
 
 const APICURIO_2_DEFAULTS = {

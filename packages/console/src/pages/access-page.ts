@@ -16,7 +16,7 @@ import {
   setQuota
 } from '@odradek/operations'
 import type { Route } from '../router.ts'
-import { type Html, html } from './html.ts'
+import { type Html, html, ROOT } from './html.ts'
 import { action, empty, number, type Page, parseForm, type Redirect, risky, table } from './page-parts.ts'
 
 type Form = (name: string) => string
@@ -72,7 +72,7 @@ function aclPart(acls: Access['acls']): Html {
   return html`${table(['Principal', 'Permission', 'Operation', 'Resource', 'Host', ''], rows, 'There are no ACLs.')}
 ${action(
   'New ACL',
-  html`<form method="post" action="/access/acls">
+  html`<form method="post" action="${ROOT}/access/acls">
 <label>Principal<input name="principal" placeholder="User:alice" required></label>
 <label>Permission<select name="permission"><option>ALLOW</option><option>DENY</option></select></label>
 <label>Operation<select name="operation">${options(operations)}</select></label>
@@ -96,7 +96,7 @@ function userPart(users: Access['users']): Html {
   return html`${table(['User', 'Mechanisms', ''], rows, 'No user has a SCRAM password. Passwords for PLAIN are in the settings of the brokers.')}
 ${action(
   'New user or password',
-  html`<form method="post" action="/access/users"><label>Name<input name="name" autocomplete="off" required></label>
+  html`<form method="post" action="${ROOT}/access/users"><label>Name<input name="name" autocomplete="off" required></label>
 <label>Password<input name="password" type="password" autocomplete="new-password" required></label><button class="main">Set</button></form>`
 )}`
 }
@@ -114,7 +114,7 @@ function quotaPart(quotas: Access['quotas']): Html {
   return html`${table(['For', 'Quota', '#Value', ''], rows, 'No client has a quota.')}
 ${action(
   'New quota',
-  html`<form method="post" action="/access/quotas">
+  html`<form method="post" action="${ROOT}/access/quotas">
 <label>For<input name="entity" placeholder="user=alice, client-id=*" required></label>
 <label>Quota<select name="name">${options(quotaNames)}</select></label>
 <label>Value<input name="value" inputmode="decimal" required></label><button class="main">Set</button>

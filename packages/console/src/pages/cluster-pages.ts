@@ -13,7 +13,7 @@ import { readFlag } from '../http.ts'
 import type { Call, Route } from '../router.ts'
 import { chart, rangeLinks, rounded } from './chart.ts'
 import { ageCell, groupLink, groupState, lagCell } from './group-list-page.ts'
-import { type Html, html } from './html.ts'
+import { type Html, html, ROOT, rooted } from './html.ts'
 import {
   address,
   asOf,
@@ -84,7 +84,7 @@ async function clusterPage({ clients, query }: Call): Promise<Page> {
   const stuck = stuckNotes(lags ?? [])
   const latencyTitle = latency?.source === 'brokers' ? 'Write latency, p99 in ms' : 'Latency of a small request in ms'
   const rows = brokers.map((one) => [
-    html`<a href="${address('brokers', one.id)}">Broker ${one.id}</a>`,
+    html`<a href="${rooted(address('brokers', one.id))}">Broker ${one.id}</a>`,
     html`${one.address}${one.rack !== null && html` <span class="tag">rack ${one.rack}</span>`}${one.isSilent && html` <span class="tag error">does not answer</span>`}`,
     number(one.leaders),
     number(one.replicas)
@@ -104,11 +104,11 @@ ${isOutdated && html`<p class="note">The partitions are being checked. This page
 ${findingList(problems)}${stuck}
 ${problems.length + stuck.length === 0 && !isOutdated && html`<p class="note good">Every partition has its leader and all its replicas.</p>`}
 ${listedAt(listedAtMs, query)}
-<p class="hint"><a href="/checkup">Run a checkup</a> of disks, the quorum, stuck groups and transactions. It takes some seconds.</p>
+<p class="hint"><a href="${ROOT}/checkup">Run a checkup</a> of disks, the quorum, stuck groups and transactions. It takes some seconds.</p>
 <div class="pair">${leaders(lags, busiest)}</div>
 ${records && rangeLinks(query)}<div class="charts">${chart('Records written a second', records, { query })}${chart('Lag of all groups', lag, { query })}${chart(latencyTitle, latency, { query })}
 ${chart('Bytes in a second', bytesIn, { query, isBytes: true })}${chart('Bytes out a second', bytesOut, { query, isBytes: true })}</div>
-<h2 id="brokers">Brokers <small><a href="/reassignments">Reassignments and balance</a></small></h2>
+<h2 id="brokers">Brokers <small><a href="${ROOT}/reassignments">Reassignments and balance</a></small></h2>
 ${table(['Broker', 'Address', '#Leader of', '#Replicas'], rows)}
 ${quorum && quorumPart(quorum)}`
   }
@@ -120,7 +120,7 @@ const stuckNotes = (lags: readonly GroupLag[]): Html[] =>
     .slice(0, TOP_ROWS)
     .map(
       (group) =>
-        html`<p class="note warning"><strong>The group ${groupLink(group)} is stuck.</strong> Records of ${group.stuck.slice(0, 3).join(', ')} have waited for ${ageCell(group)}. <a href="${address('groups', group.groupId, 'checkup')}">Find the reason</a></p>`
+        html`<p class="note warning"><strong>The group ${groupLink(group)} is stuck.</strong> Records of ${group.stuck.slice(0, 3).join(', ')} have waited for ${ageCell(group)}. <a href="${rooted(address('groups', group.groupId, 'checkup'))}">Find the reason</a></p>`
     )
 
 /** The groups that are most behind, and the busiest topics. */
@@ -131,7 +131,10 @@ function leaders(lags: readonly GroupLag[] | undefined, busiest: readonly (reado
     .map((group) => [[groupLink(group), ' ', groupState(group)], lagCell(group), ageCell(group)])
   const topics = busiest
     .slice(0, TOP_ROWS)
-    .map(([topic, rate]) => [html`<a href="${address('topics', topic, 'records')}">${topic}</a>`, rounded(rate)])
+    .map(([topic, rate]) => [
+      html`<a href="${rooted(address('topics', topic, 'records'))}">${topic}</a>`,
+      rounded(rate)
+    ])
   return html`<section><h2>Most behind</h2>${table(['Group', '#Lag', '#Oldest unread'], groups, lags === undefined ? 'See the page of groups.' : 'No group is behind.')}</section>
 <section><h2>Busiest topics</h2>${table(['Topic', '#Records a second'], topics, 'No records were counted in the last minute.')}</section>`
 }

@@ -13,7 +13,7 @@ import {
 } from '../connect-worker.ts'
 import { HttpError } from '../http.ts'
 import type { Call, Route } from '../router.ts'
-import { type Html, html } from './html.ts'
+import { type Html, html, ROOT, rooted } from './html.ts'
 import { address, type Page, parseForm, type Redirect, risky, stateTag, table } from './page-parts.ts'
 
 export const connectRoutes: readonly Route<Page | Redirect>[] = [
@@ -95,7 +95,7 @@ const short = (className: string): string => className.split('.').at(-1) ?? clas
 
 function listPage(connectors: readonly ConnectorRow[], classes: readonly string[]): Page {
   const rows = connectors.map(({ name, type, className, state, tasks }) => [
-    html`<a href="${address('connectors', name)}">${name}</a>`,
+    html`<a href="${rooted(address('connectors', name))}">${name}</a>`,
     type,
     short(className),
     stateTag(state),
@@ -105,7 +105,7 @@ function listPage(connectors: readonly ConnectorRow[], classes: readonly string[
     title: 'Connectors',
     main: html`<h1>Connectors</h1>
 ${table(['Connector', 'Kind', 'Class', 'State', 'Tasks'], rows, 'The worker has no connectors.')}
-<form action="/new-connector"><label>New connector<select name="class">${classes.map((name) => html`<option value="${name}">${short(name)}</option>`)}</select></label>
+<form action="${ROOT}/new-connector"><label>New connector<select name="class">${classes.map((name) => html`<option value="${name}">${short(name)}</option>`)}</select></label>
 <button class="main">Continue</button></form>`
   }
 }
@@ -140,7 +140,7 @@ function settingsForm({ name, className, isNew }: Subject, settings: readonly Co
   const others = settings.filter((one) => one.name !== 'name' && one.name !== 'connector.class')
   const isFirst = ({ isRequired, isImportant, value, errors }: ConnectorSetting): boolean =>
     isRequired || isImportant || value !== '' || errors.length > 0
-  return html`<form method="post" action="${isNew ? '/connectors' : address('connectors', name)}" class="settings"><input type="hidden" name="connector.class" value="${className}">
+  return html`<form method="post" action="${rooted(isNew ? '/connectors' : address('connectors', name))}" class="settings"><input type="hidden" name="connector.class" value="${className}">
 <label><code>name *</code><input name="name" value="${name}" required${!isNew && html` readonly`}></label>
 ${others.filter(isFirst).map(settingField)}
 <details class="wide"><summary>More settings</summary><div class="settings">${others.filter((one) => !isFirst(one)).map(settingField)}
@@ -170,7 +170,7 @@ function connectorPage(
       const label = action[0].toUpperCase() + action.slice(1)
       return action === 'delete'
         ? risky(label, { path, question: `Delete the connector ${name}?` })
-        : html`<form method="post" action="${path}"><button>${label}</button></form>`
+        : html`<form method="post" action="${rooted(path)}"><button>${label}</button></form>`
     })}</div>
 ${table(
   ['Task', 'State', 'Worker'],

@@ -1,9 +1,11 @@
 // The frame of every page: the name of the cluster, the menu, and the way to the page.
 import type { Clients } from '@odradek/operations'
-import { type Html, html } from './html.ts'
+import { type Html, html, ROOT, rooted } from './html.ts'
 import type { Page } from './page-parts.ts'
 
 export interface Frame {
+  /** The path below which a proxy shows the console, such as `/kafka`. The proxy may pass it on or remove it. */
+  readonly basePath?: string
   /** The name of the cluster. */
   readonly name?: string
   /** All clusters that this address shows, with the whole paths of their consoles. */
@@ -42,9 +44,9 @@ function breadcrumbs(path: string): Html | false {
   const [, first, name, part, rest] = path.split('/')
   const [to, label] = menu.find(([entry]) => entry === menuEntry(path)) ?? []
   if (to === undefined || to === path) return false
-  const links = [html`<a href="${to}">${label}</a>`]
-  if (part !== undefined) links.push(html`<a href="/${first}/${name}">${decoded(name)}</a>`)
-  if (part === 'records' && rest !== undefined) links.push(html`<a href="/${first}/${name}/records">Records</a>`)
+  const links = [html`<a href="${rooted(to)}">${label}</a>`]
+  if (part !== undefined) links.push(html`<a href="${ROOT}/${first}/${name}">${decoded(name)}</a>`)
+  if (part === 'records' && rest !== undefined) links.push(html`<a href="${ROOT}/${first}/${name}/records">Records</a>`)
   return html`<nav class="crumbs" aria-label="Breadcrumbs">${links}</nav>`
 }
 
@@ -53,7 +55,7 @@ export function framed({ title, main, isLive }: Page, { name, clusters = [], isR
     .filter(([to]) => to !== '/connectors' || clients?.connectUrl !== undefined)
     .filter(([to]) => to !== '/schemas' || clients?.schemaRegistry !== undefined)
   const links = entries.map(
-    ([to, label]) => html`<a href="${to}"${to === menuEntry(path) && html` aria-current="page"`}>${label}</a>`
+    ([to, label]) => html`<a href="${rooted(to)}"${to === menuEntry(path) && html` aria-current="page"`}>${label}</a>`
   )
   // A visitor who has not logged in learns nothing about the cluster.
   const cluster =
@@ -63,8 +65,8 @@ export function framed({ title, main, isLive }: Page, { name, clusters = [], isR
       : name !== undefined && html`<span class="cluster" title="${name}">${name}</span>`)
   return html`<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
-<title>${title} – Odradek</title><link rel="icon" href="/icon.svg"><link rel="stylesheet" href="/style.css"><script src="/script.js" defer></script></head>
-<body${isReadOnly && html` class="read-only"`}><header><a class="brand" href="/"><img src="/icon.svg" alt="">Odradek</a>${cluster}${isReadOnly && html`<span class="tag">read-only</span>`}
+<title>${title} – Odradek</title><link rel="icon" href="${ROOT}/icon.svg"><link rel="stylesheet" href="${ROOT}/style.css"><script src="${ROOT}/script.js" defer></script></head>
+<body${isReadOnly && html` class="read-only"`}><header><a class="brand" href="${ROOT}/"><img src="${ROOT}/icon.svg" alt="">Odradek</a>${cluster}${isReadOnly && html`<span class="tag">read-only</span>`}
 <nav aria-label="Main">${links}</nav>${clients?.user !== undefined && html`<small>${clients.user}</small>`}</header><main${isLive && html` data-refresh`}>${breadcrumbs(path)}${main}</main></body></html>
 `
 }

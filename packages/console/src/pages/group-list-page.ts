@@ -2,7 +2,7 @@
 import { describeGroup, type GroupLag, paginate, sorted, wholeNumber } from '@odradek/operations'
 import { HttpError } from '../http.ts'
 import type { Call, Route } from '../router.ts'
-import { type Html, html, type Part } from './html.ts'
+import { type Html, html, type Part, ROOT, rooted } from './html.ts'
 import {
   address,
   asOf,
@@ -36,11 +36,11 @@ const STATES: Readonly<Record<string, (group: GroupLag) => boolean>> = {
 }
 
 export const groupLink = ({ groupId }: GroupLag): Html =>
-  html`<a href="${address('groups', groupId)}">${groupId || '(without a name)'}</a>`
+  html`<a href="${rooted(address('groups', groupId))}">${groupId || '(without a name)'}</a>`
 
 export const groupState = ({ groupId, groupState: state, stuck }: GroupLag): Part =>
   stuck.length > 0
-    ? html`<a class="tag error" href="${address('groups', groupId, 'checkup')}">Stuck</a>`
+    ? html`<a class="tag error" href="${rooted(address('groups', groupId, 'checkup'))}">Stuck</a>`
     : state !== undefined && stateTag(state)
 
 export const lagCell = ({ lag, hasOffsets, trend = 'steady' }: GroupLag): Part =>
@@ -94,7 +94,7 @@ async function groupsPage({ clients, query }: Call): Promise<Page> {
     title: 'Groups',
     isLive: true,
     main: html`<h1>Groups ${asOf(clients.world.clock.now())}</h1>${searchForm(search, 'Part of a name', [states, kept(query, 'sort')])}
-<div class="buttons"><form id="selection" method="post" action="/selected-groups"><button class="bad">Delete the selected groups…</button></form></div>
+<div class="buttons"><form id="selection" method="post" action="${ROOT}/selected-groups"><button class="bad">Delete the selected groups…</button></form></div>
 <div id="results">${table(['Group', 'Kind', 'State', '#Members', '#Lag', '#Oldest unread'], await Promise.all(rows), none, { query, current, columns })}${pager(paging, 'group', query)}</div>`
   }
 }

@@ -19,7 +19,7 @@ import {
 } from '@odradek/operations'
 import type { Route } from '../router.ts'
 import { chart, rangeLinks } from './chart.ts'
-import { html, type Part } from './html.ts'
+import { html, type Part, rooted } from './html.ts'
 import {
   action,
   address,
@@ -124,17 +124,17 @@ function groupPage(
 ): Page {
   const lag = totalLag(partitions)
   const rows = partitions.map(({ topic, partition, offset, end, lag: behind, member }) => [
-    html`<a href="${address('topics', topic)}">${topic}</a>`,
+    html`<a href="${rooted(address('topics', topic))}">${topic}</a>`,
     partition,
     offset === undefined
       ? html`<em>none</em>`
-      : html`<a href="${address('topics', topic, 'records')}?partition=${partition}&amp;from=${offset}">${number(offset)}</a>`,
+      : html`<a href="${rooted(address('topics', topic, 'records'))}?partition=${partition}&amp;from=${offset}">${number(offset)}</a>`,
     number(end),
     html`<span class="${(behind ?? 0) > 0 && member === undefined && 'bad'}">${number(behind)}</span>${late.some((one) => one.topic === topic && one.partition === partition) && html` <span class="tag warning">over 5 minutes</span>`}`,
     member ?? ''
   ])
   const topics = [...new Set(partitions.map(({ topic }) => topic))]
-  const move = html`<form action="${address('groups', name, 'reset')}"><label>Topic<input name="topic" list="topics" value="${topics[0]}" required></label>
+  const move = html`<form action="${rooted(address('groups', name, 'reset'))}"><label>Topic<input name="topic" list="topics" value="${topics[0]}" required></label>
 <label>Partition<input name="partition" inputmode="numeric" size="5" placeholder="all"></label>
 <label>To<input name="to" list="places" placeholder="start" data-time required></label>
 <datalist id="topics">${topics.map((topic) => html`<option>${topic}</option>`)}</datalist>
@@ -145,7 +145,7 @@ function groupPage(
     question: `Delete ${name} and its offsets in ${counted(partitions.length, 'partition')}?`
   })
   const [tone, reason] = standstill(members.length, hasOnlyMarkers && lag !== undefined ? 0 : lag, { partitions, late })
-  const why = tone === 'warning' && html` <a href="${address('groups', name, 'checkup')}">Find the reason</a>`
+  const why = tone === 'warning' && html` <a href="${rooted(address('groups', name, 'checkup'))}">Find the reason</a>`
   return {
     title: name,
     isLive: true,

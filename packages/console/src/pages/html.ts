@@ -7,7 +7,18 @@ export class Html {
   constructor(text: string) {
     this.text = text
   }
+
+  /** `basePath` is the path below which a proxy shows the console. */
+  render(basePath = ''): string {
+    return this.text.replaceAll(ROOT.text, () => renderPart(basePath))
+  }
 }
+
+/** Stands for the base path until the page is rendered. No inserted text can contain it, because `<` is escaped. */
+export const ROOT = new Html('<base-path>')
+
+/** An address of the console, for an attribute. */
+export const rooted = (address: string): Html => html`${address.startsWith('/') && ROOT}${address}`
 
 /** `undefined` and `false` become nothing. */
 export type Part = Html | string | number | undefined | false | readonly Part[]

@@ -1,6 +1,6 @@
 // Common parts of the pages.
 import { type Finding, namedExamples, type Paging } from '@odradek/operations'
-import { type Html, html, type Part, timeAt } from './html.ts'
+import { type Html, html, type Part, rooted, timeAt } from './html.ts'
 
 export { timeAt }
 
@@ -87,8 +87,8 @@ interface Question {
 export const questionPage = ({ title, effect, label, path, fields, cancel, more }: Question): Page => ({
   title,
   main: html`<h1>${title}</h1><p class="note warning">Nothing has changed yet. ${effect}</p>${more}
-<form method="post" action="${path}">${Array.from(fields, ([name, value]) => html`<input type="hidden" name="${name}" value="${value}">`)}
-<button class="main bad" name="confirmed" value="true">${label}</button><a class="button" href="${cancel}">Cancel</a></form>`
+<form method="post" action="${rooted(path)}">${Array.from(fields, ([name, value]) => html`<input type="hidden" name="${name}" value="${value}">`)}
+<button class="main bad" name="confirmed" value="true">${label}</button><a class="button" href="${rooted(cancel)}">Cancel</a></form>`
 })
 
 export const asOf = (timestamp: number): Html => html`<small class="as-of">as of ${timeAt(timestamp)}</small>`
@@ -99,7 +99,7 @@ export const action = (label: string, form: Html, tone?: 'bad'): Html =>
 
 /** A button for a step that cannot be undone: the browser asks the question first. */
 export const risky = (label: string, { path, question, fields = {} }: RiskyStep): Html =>
-  html`<form method="post" action="${path}" data-confirm="${question}">${Object.entries(fields).map(
+  html`<form method="post" action="${rooted(path)}" data-confirm="${question}">${Object.entries(fields).map(
     ([name, value]) => html`<input type="hidden" name="${name}" value="${value}">`
   )}<button class="bad">${label}</button></form>`
 
@@ -152,7 +152,7 @@ export const findingList = (findings: readonly Finding[]): Html =>
 
 /** The main figures of a page. */
 export const tiles = (metrics: Readonly<Record<string, Part>>, links: Readonly<Record<string, string>> = {}): Html =>
-  html`<dl class="tiles">${Object.entries(metrics).map(([name, value]) => html`<div><dt>${links[name] === undefined ? name : html`<a href="${links[name]}">${name}</a>`}</dt><dd>${value}</dd></div>`)}</dl>`
+  html`<dl class="tiles">${Object.entries(metrics).map(([name, value]) => html`<div><dt>${links[name] === undefined ? name : html`<a href="${rooted(links[name])}">${name}</a>`}</dt><dd>${value}</dd></div>`)}</dl>`
 
 const tabs = {
   topics: { Records: '/records', Overview: '', Groups: '/groups', Producers: '/producers', Settings: '/settings' },
@@ -170,7 +170,7 @@ export const heading = <K extends keyof typeof tabs>(
     tabs[kind]
   ).map(
     ([label, path]) =>
-      html`<a href="${address(kind, name)}${path}"${label === current && html` aria-current="page"`}>${label}</a>`
+      html`<a href="${rooted(address(kind, name))}${path}"${label === current && html` aria-current="page"`}>${label}</a>`
   )}</nav>`
 
 export const withQuery = (query: URLSearchParams, more: Readonly<Record<string, string>>): string =>

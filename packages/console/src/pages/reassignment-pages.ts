@@ -3,7 +3,7 @@ import { topicPartitionKey } from '@odradek/base'
 import { listReassignments, type Move, parseBrokers, planMoves, wholeNumber } from '@odradek/operations'
 import { HttpError } from '../http.ts'
 import type { Call, Route } from '../router.ts'
-import { html } from './html.ts'
+import { html, ROOT, rooted } from './html.ts'
 import {
   action,
   address,
@@ -50,7 +50,7 @@ export const reassignmentRoutes: readonly Route<Page | Redirect>[] = [
 
 async function reassignmentsPage({ clients }: Call): Promise<Page> {
   const rows = (await listReassignments(clients)).map(({ topic, partition, from, to, bytes, copiedBytes }) => [
-    html`<a href="${address('topics', topic)}">${topicPartitionKey({ topic, partition })}</a>`,
+    html`<a href="${rooted(address('topics', topic))}">${topicPartitionKey({ topic, partition })}</a>`,
     from.join(', '),
     to.join(', '),
     html`${bytes !== undefined && html`<progress aria-label="Copied" max="${Math.max(1, bytes)}" value="${copiedBytes ?? 0}"></progress> `}${byteSize(copiedBytes)} of ${byteSize(bytes)}`,
@@ -60,13 +60,13 @@ async function reassignmentsPage({ clients }: Call): Promise<Page> {
       fields: { topic, partition: String(partition), cancel: 'true' }
     })
   ])
-  const move = html`<form method="post" action="/reassignments"><label>Topic<input name="topic" required></label><label>Partition<input name="partition" inputmode="numeric" size="5" required></label>
+  const move = html`<form method="post" action="${ROOT}/reassignments"><label>Topic<input name="topic" required></label><label>Partition<input name="partition" inputmode="numeric" size="5" required></label>
 <label>To the brokers, the leader first<input name="brokers" placeholder="1, 2, 3" required></label><button class="main">Move</button></form>`
   return {
     title: 'Reassignments',
     isLive: true,
     main: html`<h1>Reassignments ${asOf(clients.world.clock.now())}</h1>
-<div class="buttons"><a class="button" href="/balance">Balance the cluster…</a>${action('Move a partition', move)}</div>
+<div class="buttons"><a class="button" href="${ROOT}/balance">Balance the cluster…</a>${action('Move a partition', move)}</div>
 ${table(['Partition', 'From', 'To', 'Copied', ''], rows, 'No partition is moving.')}`
   }
 }
@@ -85,7 +85,7 @@ function balancePage(moves: readonly Move[]): Page {
     main: html`<h1>${title}</h1>
 <p class="note">Nothing has changed yet. ${counted(moves.length, 'partition')} would change their replicas, with ${byteSize(moves.reduce((sum, { bytes }) => sum + bytes, 0))} to copy.
 This page moves ${PORTION} at a time without a throttle; <code>odradek cluster balance --throttle BYTES</code> moves all.</p>
-<form method="post" action="/reassignments">${fields}<button class="main">Move ${counted(portion.length, 'partition')}</button></form>
+<form method="post" action="${ROOT}/reassignments">${fields}<button class="main">Move ${counted(portion.length, 'partition')}</button></form>
 ${table(
   ['Partition', 'From', 'To', '#To copy'],
   moves

@@ -14,7 +14,7 @@ import {
 import { readDeadLetter } from '@odradek/operations/dead-letter'
 import { parseRecordQuery } from '../api/requests.ts'
 import type { Call, Route } from '../router.ts'
-import { type Html, html } from './html.ts'
+import { type Html, html, rooted } from './html.ts'
 import {
   action,
   address,
@@ -78,12 +78,12 @@ function toolbar(topic: string, query: URLSearchParams, { records, endId, offlin
   const isLive = parseStartPosition(query.get('from')) === 'newest' && !query.has('after') && offline.length === 0
   const exported = (format: string) =>
     `${api}/export${withQuery(only(query, 'from', 'partition', 'search', 'committed'), { format })}`
-  const importForm = html`<form method="post" action="${api}/import" data-import><p class="hint">A file of JSON lines, as an export or <code>odradek consume -o json</code> writes it.</p>
+  const importForm = html`<form method="post" action="${rooted(api)}/import" data-import><p class="hint">A file of JSON lines, as an export or <code>odradek consume -o json</code> writes it.</p>
 <label>File<input type="file" name="file" required></label><label class="check"><input type="checkbox" name="keepsPartitions" checked>Keep the partitions of the lines</label><button class="main">Import</button><output></output></form>`
-  return html`<div class="buttons">${isLive && html`<p data-live="${api}/live?${String(only(query, 'partition', 'search', 'committed'))}" data-after="${endId}"><button type="button">Follow live</button><output></output></p>`}
-${records.some((record) => readDeadLetter(record) !== undefined) && html`<form method="post" action="${address('topics', topic, 'replay')}"><button>Send all dead letters back…</button></form>`}
+  return html`<div class="buttons">${isLive && html`<p data-live="${rooted(api)}/live?${String(only(query, 'partition', 'search', 'committed'))}" data-after="${endId}"><button type="button">Follow live</button><output></output></p>`}
+${records.some((record) => readDeadLetter(record) !== undefined) && html`<form method="post" action="${rooted(address('topics', topic, 'replay'))}"><button>Send all dead letters back…</button></form>`}
 ${!INTERNAL_TOPICS.has(topic) && [action('Send a record', sendForm(address('topics', topic, 'records'))), action('Import', importForm)]}
-<span class="hint export">Export as <a href="${exported('jsonl')}" download>JSON lines</a> or <a href="${exported('csv')}" download>CSV</a></span></div>`
+<span class="hint export">Export as <a href="${rooted(exported('jsonl'))}" download>JSON lines</a> or <a href="${rooted(exported('csv'))}" download>CSV</a></span></div>`
 }
 
 function list(
@@ -106,7 +106,7 @@ function list(
   return html`${offline.length > 0 && html`<p class="note error">The records of ${offline.map((partition) => `${topic}-${partition}`).join(', ')} are left out: no leader is running.</p>`}
 ${problem !== undefined && html`<p class="note">Some records are not decoded. ${problem}.</p>`}${hint !== undefined && html`<p class="note">${hint}</p>`}
 ${search !== undefined && html`<p class="hint" id="progress" data-scanned="${scanned}" data-remaining="${remaining}"><span>${counted(scanned, 'record')} searched${nextId === undefined ? ', up to the end' : `, and ${number(remaining)} more offsets remain`}.</span></p>`}
-<div class="scroll"><table id="records" data-records="${base}"><thead><tr><th class="time">Time</th><th class="number">Partition</th><th class="number">Offset</th><th class="key">Key</th>${titles}<th>Value</th></tr></thead><tbody>${records.map((record) => recordRow(record, { base, columns, search }))}</tbody></table></div>
+<div class="scroll"><table id="records" data-records="${rooted(base)}"><thead><tr><th class="time">Time</th><th class="number">Partition</th><th class="number">Offset</th><th class="key">Key</th>${titles}<th>Value</th></tr></thead><tbody>${records.map((record) => recordRow(record, { base, columns, search }))}</tbody></table></div>
 ${records.length === 0 && html`<p class="hint" id="empty">${none}</p>`}
 <div class="buttons">${nextId !== undefined && html`<a class="button" rel="next" href="${withQuery(query, { after: nextId })}">${further}</a>`}</div>`
 }
@@ -134,6 +134,6 @@ async function replayPage({ clients, params: { topic }, request }: Call): Promis
       : `Sent back ${counted(letters, 'dead letter')} to ${topics.join(', ')}.`
   return {
     title,
-    main: html`<h1>${title}</h1><p class="note good">${result}</p><p><a href="${cancel}">Back to the records</a></p>`
+    main: html`<h1>${title}</h1><p class="note good">${result}</p><p><a href="${rooted(cancel)}">Back to the records</a></p>`
   }
 }

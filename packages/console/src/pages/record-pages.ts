@@ -16,7 +16,7 @@ import { parseExactly } from '@odradek/operations/exact-json'
 import { recordAt } from '../api/requests.ts'
 import { HttpError } from '../http.ts'
 import type { Route } from '../router.ts'
-import { type Html, html } from './html.ts'
+import { type Html, html, rooted } from './html.ts'
 import { action, address, counted, type Page, parseForm, type Redirect, table, timeAt } from './page-parts.ts'
 import { blankMark, shown, showReason } from './record-row.ts'
 
@@ -97,7 +97,7 @@ const targetField = (topic: string): Html =>
 export function sendForm(path: string, edited?: { readonly topic: string; readonly record: RecordView }): Html {
   const like = edited?.record
   const headers = (like?.headers ?? []).map(headerLine).join('\n')
-  return html`<form method="post" action="${path}">
+  return html`<form method="post" action="${rooted(path)}">
 ${edited && targetField(edited.topic)}
 <label>Key<input name="key" value="${like?.key?.text}"></label>
 <label>Partition<input name="partition" inputmode="numeric" size="${edited ? 24 : 6}" placeholder="${edited ? 'the same, for the same key' : 'by key'}"></label>
@@ -143,10 +143,10 @@ function recordPage(topic: string, record: RecordView): Page {
     main: html`<h1>${topic} <small>Partition ${partition}, offset ${offset}, ${timeAt(timestamp, true)}</small></h1>
 ${
   letter &&
-  html`<div class="note warning">A dead letter from <a href="${address('topics', letter.topic)}">${letter.topic}</a><br>${showReason(record)}
-<form method="post" action="${base}/replay"><button class="main">Send it back</button></form></div>`
+  html`<div class="note warning">A dead letter from <a href="${rooted(address('topics', letter.topic))}">${letter.topic}</a><br>${showReason(record)}
+<form method="post" action="${rooted(base)}/replay"><button class="main">Send it back</button></form></div>`
 }
-<div data-record="${base}">${contentPart('Key', key)}${contentPart('Value', value)}</div>
+<div data-record="${rooted(base)}">${contentPart('Key', key)}${contentPart('Value', value)}</div>
 ${
   headers.length > 0 &&
   html`<h2>Headers${headers.length > HEADERS_MAX && html` <small>the first ${HEADERS_MAX} of ${headers.length}</small>`}</h2>${table(
@@ -160,7 +160,7 @@ ${
   )}`
 }
 <h2 class="changing">Send it again</h2>
-<form method="post" action="${base}/copy">
+<form method="post" action="${rooted(base)}/copy">
 ${targetField(topic)}<button>Send as it is</button></form>
 ${isEditable(like) && action('Change it first', sendForm(`${base}/edit`, { topic: letter?.topic ?? topic, record: like }))}`
   }

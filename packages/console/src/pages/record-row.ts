@@ -1,9 +1,9 @@
 // One line of the list of records. The browser uses this file too, for records that arrive live.
 
-import type { Content, RecordView } from '@odradek/operations'
+import type { Content, RecordView } from '@odradek/operations/contents'
 import { readDeadLetter } from '@odradek/operations/dead-letter'
 import { fieldsAt, parseExactly, parsePath } from '@odradek/operations/exact-json'
-import { type Html, html, type Part, timeAt } from './html.ts'
+import { type Html, html, type Part, rooted, timeAt } from './html.ts'
 
 export interface RowOptions {
   /** The address of the topic's records. */
@@ -78,6 +78,6 @@ function fieldCell(record: RecordView, column: string): Part {
 export function recordRow(record: RecordView, { base, columns, search }: RowOptions): Html {
   const { partition, offset, timestamp, key, value } = record
   return html`<tr data-position="${partition}/${offset}"><td class="time"><button type="button" class="open" aria-expanded="false" aria-label="Open offset ${offset} of partition ${partition}"></button>${timeAt(timestamp, true)}</td><td class="number">${partition}</td>
-<td class="number"><a href="${base}/${partition}/${offset}">${offset}</a></td>
+<td class="number"><a href="${rooted(base)}/${partition}/${offset}">${offset}</a></td>
 <td class="key">${shown(key, { knownFormat: value?.decoded?.format, search })}</td>${columns.map((column) => html`<td class="field">${fieldCell(record, column)}</td>`)}<td class="value">${shown(value, { search })}${showReason(record) || headerLine(record)}</td></tr>`
 }

@@ -14,7 +14,7 @@ import {
 } from '@odradek/operations'
 import { parseSkip } from '../api/requests.ts'
 import type { Call, Route } from '../router.ts'
-import { type Html, html } from './html.ts'
+import { type Html, html, ROOT, rooted } from './html.ts'
 import {
   address,
   counted,
@@ -92,10 +92,10 @@ function obstacleCard(group: string, obstacle: Obstacle, hasMembers: boolean): H
   const head = html`<strong>${topicPartitionKey(obstacle)}</strong>, ${counted(lag, 'record')} behind`
   if (record === undefined) {
     if (transaction === undefined)
-      return html`<div class="note warning">${head}, waits for an open transaction. <a href="${address('topics', topic, 'producers')}">See its producer</a></div>`
+      return html`<div class="note warning">${head}, waits for an open transaction. <a href="${rooted(address('topics', topic, 'producers'))}">See its producer</a></div>`
     const { transactionalId: id, openSince = -1, partitions } = transaction
     const question = `Abort ${id}? Its records in ${counted(partitions.length, 'partition')} are dropped, and its producer is fenced.`
-    return html`<div class="note warning">${head}, waits for the transaction <a href="/transactions">${id}</a>, open since ${timeAt(openSince)}.
+    return html`<div class="note warning">${head}, waits for the transaction <a href="${ROOT}/transactions">${id}</a>, open since ${timeAt(openSince)}.
 ${risky('Abort the transaction', { path: address('transactions', id, 'abort'), question })}</div>`
   }
   const { offset } = record
@@ -104,8 +104,8 @@ ${risky('Abort the transaction', { path: address('transactions', id, 'abort'), q
   const skip = `Move ${group} past this one record, at offset ${offset} of ${topicPartitionKey(obstacle)}?`
   const buttons = html`<div class="buttons">${risky('Skip it', { path, fields, question: skip })}
 ${risky('Send it to dead letters', { path, fields: { ...fields, deadLetterTopic: `${topic}.dlq` }, question: `${skip} A copy goes to ${topic}.dlq.` })}
-<form class="changing" action="${address('groups', group, 'reset')}"><input type="hidden" name="topic" value="${topic}"><input type="hidden" name="partition" value="${partition}"><button name="to" value="end">Reset this partition to its end…</button></form></div>`
-  return html`<div class="note">${head}. Its next record is at <a href="${address('topics', topic, 'records', partition, offset)}">offset ${number(offset)}</a>, from ${timeAt(record.timestamp)}.
+<form class="changing" action="${rooted(address('groups', group, 'reset'))}"><input type="hidden" name="topic" value="${topic}"><input type="hidden" name="partition" value="${partition}"><button name="to" value="end">Reset this partition to its end…</button></form></div>`
+  return html`<div class="note">${head}. Its next record is at <a href="${rooted(address('topics', topic, 'records', partition, offset))}">offset ${number(offset)}</a>, from ${timeAt(record.timestamp)}.
 <pre>${shown(record.key)}  ${shown(record.value)}</pre>${!hasMembers && buttons}</div>`
 }
 
@@ -131,7 +131,7 @@ async function resetPage({ clients, params: { group }, query }: Call): Promise<P
     main: html`<h1>Reset ${group}</h1>
 <p class="note ${skipped > 0 && 'warning'}">Nothing has changed yet. The group would continue at these offsets of <strong>${wanted.topic}</strong>: it would skip ${counted(skipped, 'record')} and read ${number(repeated)} again.</p>
 ${table(['Partition', '#Offset now', '#New offset', '#Records to read'], rows)}
-<form method="post" action="${address('groups', group, 'reset')}"><input type="hidden" name="topic" value="${wanted.topic}"><input type="hidden" name="to" value="${to}"><input type="hidden" name="partition" value="${wanted.partition}">
-<button class="main">Reset the offsets</button><a class="button" href="${address('groups', group)}">Cancel</a></form>`
+<form method="post" action="${rooted(address('groups', group, 'reset'))}"><input type="hidden" name="topic" value="${wanted.topic}"><input type="hidden" name="to" value="${to}"><input type="hidden" name="partition" value="${wanted.partition}">
+<button class="main">Reset the offsets</button><a class="button" href="${rooted(address('groups', group))}">Cancel</a></form>`
   }
 }

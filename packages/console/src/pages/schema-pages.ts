@@ -2,7 +2,7 @@
 import { type Clients, differenceLines, type SchemaSource, type SchemaVersion, schemaLines } from '@odradek/operations'
 import { HttpError } from '../http.ts'
 import type { Call, Route } from '../router.ts'
-import { type Html, html } from './html.ts'
+import { type Html, html, rooted } from './html.ts'
 import { address, counted, type Page, pager, searchForm, table, tiles } from './page-parts.ts'
 
 export const schemaRoutes: readonly Route<Page>[] = [
@@ -37,7 +37,7 @@ async function listPage(registry: SchemaSource, { query }: Call): Promise<Page> 
     subjects.slice((page - 1) * PAGE_SIZE, page * PAGE_SIZE).map(async (subject) => {
       // The subject may have been deleted since the list was read.
       const latest = await registry.getVersion(subject, 'latest').catch(() => undefined)
-      const link = html`<a href="${address('schemas', subject)}">${subject}</a>`
+      const link = html`<a href="${rooted(address('schemas', subject))}">${subject}</a>`
       return [link, FORMATS[latest?.schemaType ?? ''] ?? '?', latest?.version ?? '?', latest?.id ?? '?']
     })
   )
@@ -68,7 +68,7 @@ async function subjectPage(registry: SchemaSource, { params: { subject }, query 
     versions.toReversed().map((each) => html`<option${each === selected && html` selected`}>${each}</option>`)
   const references = shown.references.map(({ name, subject, version }) => [
     name,
-    html`<a href="${address('schemas', subject)}?version=${version}">${subject}</a>`,
+    html`<a href="${rooted(address('schemas', subject))}?version=${version}">${subject}</a>`,
     version
   ])
   return {

@@ -25,7 +25,7 @@ import { parseTopicQuery } from '../api/requests.ts'
 import { HttpError } from '../http.ts'
 import type { Call, Route } from '../router.ts'
 import { chart, rangeLinks } from './chart.ts'
-import { html, type Part } from './html.ts'
+import { html, type Part, ROOT, rooted } from './html.ts'
 import {
   action,
   address,
@@ -247,7 +247,7 @@ function topicsPage(
 ): Page {
   const wanted = parseTopicQuery(query)
   const rows = topics.map(({ name, partitions, replicas, underReplicated, offline, records, bytes }) => [
-    html`${guardedContent(name) === undefined && selectBox(name)}<a href="${address('topics', name, 'records')}">${name}</a> ${offline > 0 ? html`<span class="tag error">${offline} without a leader</span>` : underReplicated > 0 && html`<span class="tag warning">${underReplicated} under-replicated</span>`}`,
+    html`${guardedContent(name) === undefined && selectBox(name)}<a href="${rooted(address('topics', name, 'records'))}">${name}</a> ${offline > 0 ? html`<span class="tag error">${offline} without a leader</span>` : underReplicated > 0 && html`<span class="tag warning">${underReplicated} under-replicated</span>`}`,
     number(partitions),
     number(replicas),
     number(records),
@@ -262,7 +262,7 @@ function topicsPage(
     Size: '-bytes'
   }
   const internal = html`<label class="check"><input type="checkbox" name="internal" value="true"${wanted.hasInternal && html` checked`}>Internal topics</label>`
-  const create = html`<form method="post" action="/topics"><label>Name<input name="name" required></label>
+  const create = html`<form method="post" action="${ROOT}/topics"><label>Name<input name="name" required></label>
 <label>Partitions<input name="partitions" inputmode="numeric" size="6" placeholder="default"></label>
 <label>Replicas<input name="replicas" inputmode="numeric" size="6" placeholder="default"></label>
 <label class="check"><input type="checkbox" name="compact" value="true">Compact: keep the last record of each key</label><button class="main">Create</button></form>`
@@ -271,7 +271,7 @@ function topicsPage(
     title: 'Topics',
     main: html`<h1>Topics</h1>
 ${searchForm(wanted.search, 'Part of a name', [internal, kept(query, 'sort')])}
-<div class="buttons">${action('New topic', create)}<form id="selection" method="post" action="/selected-topics"><button class="bad">Delete the selected topics…</button></form></div>
+<div class="buttons">${action('New topic', create)}<form id="selection" method="post" action="${ROOT}/selected-topics"><button class="bad">Delete the selected topics…</button></form></div>
 <div id="results">${table(['Topic', '#Partitions', '#Replicas', '#Records', '#Size', 'Retention'], rows, none, { query, current: wanted.sort ?? 'name', columns })}
 ${pager(paging, 'topic', query)}${listedAt(listedAtMs, query)}</div>`
   }
@@ -281,7 +281,7 @@ function topicPage(view: TopicView, rates: Series | undefined, query: URLSearchP
   const { name, partitions, configs } = view
   const isTiered = partitions.some(({ remoteBytes }) => remoteBytes !== undefined)
   const rows = partitions.map(({ partition, leader, replicas, isr, start, end, bytes, remoteBytes }) => [
-    html`<a href="${address('topics', name, 'records')}?partition=${partition}">${partition}</a>`,
+    html`<a href="${rooted(address('topics', name, 'records'))}?partition=${partition}">${partition}</a>`,
     leader ?? html`<span class="tag error">none</span>`,
     html`<span class="list">${replicas.filter((id) => isr.includes(id)).join(', ')}</span>${replicas.map(
       (id) => !isr.includes(id) && html` <span class="tag warning">broker ${id} is out of sync</span>`
@@ -296,10 +296,10 @@ function topicPage(view: TopicView, rates: Series | undefined, query: URLSearchP
   const sizes = isTiered ? { 'Local size': size, 'Remote size': remoteSize } : { Size: size }
   const heldUp = partitions.find((one) => one.heldUp !== undefined)?.heldUp
   const records = recordCount(view)
-  const grow = html`<form method="post" action="${address('topics', name, 'partitions')}">
+  const grow = html`<form method="post" action="${rooted(address('topics', name, 'partitions'))}">
 <p class="hint">Partitions cannot be removed, and new records of a key may go to another partition than its old ones.</p>
 <label>New number of partitions<input name="count" type="number" min="${partitions.length + 1}" required></label><button class="main">Add</button></form>`
-  const remove = html`<form method="post" action="${address('topics', name, 'delete')}"><p class="hint">The topic is lost with ${recordsText(records)}.</p>
+  const remove = html`<form method="post" action="${rooted(address('topics', name, 'delete'))}"><p class="hint">The topic is lost with ${recordsText(records)}.</p>
 <label>Type the name of the topic<input name="name" autocomplete="off" required></label><button class="bad">Delete</button></form>`
   return {
     title: name,
@@ -313,7 +313,7 @@ ${table(['Partition', 'Leader', 'Replicas', '#First offset', '#Next offset', ...
 ${
   guardedContent(name) !== undefined
     ? html`<p class="note">This topic holds ${guardedContent(name)}. It cannot be enlarged, emptied or deleted here.</p>`
-    : html`${ownerNote(name, contentByName(name))}<div class="buttons">${action('Add partitions', grow)}<form method="post" action="${address('topics', name, 'empty')}"><button class="bad">Empty this topic…</button></form>${action('Delete this topic', remove, 'bad')}</div>`
+    : html`${ownerNote(name, contentByName(name))}<div class="buttons">${action('Add partitions', grow)}<form method="post" action="${rooted(address('topics', name, 'empty'))}"><button class="bad">Empty this topic…</button></form>${action('Delete this topic', remove, 'bad')}</div>`
 }`
   }
 }
@@ -335,7 +335,7 @@ function settingsPage({ name, configs }: TopicView): Page {
 async function readersPage({ clients, params: { topic }, query }: Call): Promise<Page> {
   const { items, ...paging } = paginate(await listReaders(clients, topic), parseTopicQuery(query).page)
   const rows = items.map(({ groupId, type, state, lag }) => [
-    html`<a href="${address('groups', groupId)}">${groupId}</a>`,
+    html`<a href="${rooted(address('groups', groupId))}">${groupId}</a>`,
     type,
     state !== undefined && stateTag(state),
     number(lag)

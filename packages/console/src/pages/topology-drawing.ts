@@ -1,7 +1,7 @@
 // Draws a streams application as SVG from top to bottom. The coordinator knows the subtopologies with their input and internal topics,
 // but neither the processors nor the output topics.
 import type { Subtopology } from '@odradek/operations'
-import { type Html, html } from './html.ts'
+import { type Html, html, rooted } from './html.ts'
 import { address } from './page-parts.ts'
 
 const WIDTH = 250
@@ -43,7 +43,7 @@ export function drawTopology(subtopologies: readonly Subtopology[]): Html {
     const box = html`<title>${name}</title><rect x="${x - WIDTH / 2}" y="${y}" width="${WIDTH}" height="${HEIGHT}" rx="${parts.has(name) ? 16 : 3}"/><text x="${x}" y="${y + 20}">${label}</text>`
     return parts.has(name)
       ? html`<g>${box}</g>`
-      : html`<a href="${address('topics', name)}" class="${stores.has(name) && 'store'}">${box}</a>`
+      : html`<a href="${rooted(address('topics', name))}" class="${stores.has(name) && 'store'}">${box}</a>`
   })
   const height = Math.max(0, rows.length * (HEIGHT + GAP_Y) - GAP_Y + 2)
   return html`<div class="scroll"><svg class="topology" width="${width}" height="${height}" aria-label="Topology">${arrows}${boxes}</svg></div>`

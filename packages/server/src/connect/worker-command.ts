@@ -18,8 +18,7 @@ export async function untilStopped(run: (signal: AbortSignal) => Promise<void>):
     await run(stopped.signal)
     return 0
   } catch (error) {
-    const isExpected =
-      error instanceof ConfigError || error instanceof OdradekError || (error as Error)?.name === 'ConnectRestException'
+    const isExpected = error instanceof OdradekError || (error as Error)?.name === 'ConnectRestException'
     console.error(isExpected ? (error as Error).message : error)
     return 1
   } finally {

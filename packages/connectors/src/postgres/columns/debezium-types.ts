@@ -33,8 +33,22 @@ const AS_TEXT = new Set(
     ' '
   )
 )
-const AS_IN_OWN_FORMAT = new Set('bool int2 int4 int8 oid float4 float8 json jsonb uuid xml bytea time'.split(' '))
-const WITHOUT_ARRAYS = new Set('money name interval varbit xml point'.split(' '))
+const AS_IN_OWN_FORMAT = new Set([
+  'bool',
+  'int2',
+  'int4',
+  'int8',
+  'oid',
+  'float4',
+  'float8',
+  'json',
+  'jsonb',
+  'uuid',
+  'xml',
+  'bytea',
+  'time'
+])
+const WITHOUT_ARRAYS = new Set(['money', 'name', 'interval', 'varbit', 'xml', 'point'])
 
 export interface BaseType {
   readonly name: string
