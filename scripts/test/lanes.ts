@@ -1,6 +1,6 @@
 // Decides when each test file starts. Tests with real sockets and other programs spend half of their time waiting, but in between they need whole
 // cores, so two of them run at a time. Two more lanes fill the pauses: they start a file only while a core is idle. They take the files that
-// compute, most of which end within a second; after those, one of them takes the others too.
+// compute; after those, one of them takes the others too.
 // A slow machine has fewer pauses, so it is given no more load than a fast one.
 import { availableParallelism, cpus } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -10,14 +10,15 @@ const SAMPLE_MS = 250
 /** The part of a core that must have been idle in the last sample. */
 const IDLE_CORES_MIN = 0.4
 
+export type Job = () => Promise<void>
+
 export interface Work {
-  /** Files that keep one core busy, in the order of their start. */
-  readonly computing: readonly string[]
+  /** Checks and files that keep one core busy, in the order of their start. */
+  readonly computing: readonly Job[]
   /** Files with other processes. */
-  readonly waiting: readonly string[]
+  readonly waiting: readonly Job[]
   /** No file of `waiting` starts before this. */
   readonly prepared: Promise<void>
-  runFile(file: string): Promise<void>
 }
 
 export async function runInLanes(work: Work): Promise<void> {
@@ -27,10 +28,9 @@ export async function runInLanes(work: Work): Promise<void> {
   using load = watchLoad(cores)
   let isPrepared = false
   const nextWaiting = () => (isPrepared ? waiting.shift() : undefined)
-  const lane = async (next: () => string | undefined): Promise<void> => {
+  const lane = async (next: () => Job | undefined): Promise<void> => {
     while (computing.length + waiting.length > 0) {
-      const file = next()
-      await (file === undefined ? sleep(SAMPLE_MS) : work.runFile(file))
+      await (next()?.() ?? sleep(SAMPLE_MS))
     }
   }
   await Promise.all([

@@ -5,6 +5,7 @@
 // Kinds are suffixes: unit (*.test.ts), golden (*.golden.test.ts), sim (*.sim.ts), fuzz (*.fuzz.ts), e2e (*.e2e.ts). With a kind or a part of
 // a path only matching test files run. Without any, those that finish within minutes run; all of them with --all or CI=true.
 // Quiet when green; the last line is `N passed, N failed, N skipped`.
+
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { globSync } from 'node:fs'
@@ -12,6 +13,7 @@ import { join, relative } from 'node:path'
 import { run } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { downloads, kafkaLibs, quickJava43, ToolchainMissing } from '../../test/interop/support/toolchains.ts'
+import { toBatches } from './batches.ts'
 import { runInLanes } from './lanes.ts'
 
 type Kind = 'unit' | 'golden' | 'sim' | 'fuzz' | 'e2e'
@@ -40,37 +42,28 @@ const slowUnits =
 const { isAll, kinds, parts } = readArguments(process.argv.slice(2))
 const isWhole = kinds === undefined && parts.length === 0
 const isQuick = isWhole && !isAll && process.env.CI !== 'true'
-if (isWhole) {
-  await Promise.all([
-    check('types', [join(root, 'node_modules/typescript/bin/tsc'), '-p', root]),
-    check('types of the browser', [
-      join(root, 'node_modules/typescript/bin/tsc'),
-      '-p',
-      join(root, 'packages/console/browser')
-    ]),
-    check('types of the .mjs files', [
-      join(root, 'node_modules/typescript/bin/tsc'),
-      '-p',
-      join(root, 'tsconfig.mjs.json')
-    ]),
-    check('lint', [join(root, 'node_modules/@biomejs/biome/bin/biome'), 'check', '--reporter=github', root])
-  ])
-}
+const checks = [
+  () => checkTypes('types', 'tsconfig.json'),
+  () => check('lint', ['node_modules/@biomejs/biome/bin/biome', 'check', '--reporter=github', root]),
+  () => checkTypes('types of the browser', 'packages/console/browser'),
+  () => checkTypes('types of the .mjs files', 'tsconfig.mjs.json')
+]
 const found = findFiles()
 const files = isQuick ? found.filter(isQuickFile) : found
 const ofKind = (kind: Kind): string[] => files.filter((file) => kindOf(file) === kind)
 // Slow files come first: a long file at the end would leave a core idle.
-const computing = [...ofKind('sim'), ...ofKind('fuzz'), ...ofKind('golden'), ...ofKind('unit')]
+const units = files.filter((file) => file.endsWith('.test.ts'))
+const slow = [...ofKind('sim'), ...ofKind('fuzz'), ...units.filter((file) => slowUnits.test(file))]
+const batches = [...slow.map((file) => [file]), ...toBatches(units.filter((file) => !slow.includes(file)))]
 const endToEnd = ofKind('e2e').reverse()
 const needsToolchains = !isQuick && endToEnd.length > 0
 await runInLanes({
-  computing,
-  waiting: endToEnd.filter((file) => !measures(file)),
-  prepared: needsToolchains ? prepareToolchains() : Promise.resolve(),
-  runFile
+  computing: [...(isWhole ? checks : []), ...batches.map((batch) => () => runFiles(batch))],
+  waiting: endToEnd.filter((file) => !measures(file)).map((file) => () => runFiles([file])),
+  prepared: needsToolchains ? prepareToolchains() : Promise.resolve()
 })
 // Tests that measure time or memory run alone.
-for (const file of endToEnd.filter(measures)) await runFile(file)
+for (const file of endToEnd.filter(measures)) await runFiles([file])
 
 if (process.env.TEST_TIMES !== undefined) {
   const slowest = [...times].sort(([, a], [, b]) => b - a).slice(0, 80)
@@ -143,6 +136,12 @@ function findFiles(): string[] {
     .map((file) => join(root, file))
 }
 
+/** Each further checker would repeat much of the work of the first, on a core that tests can use. */
+function checkTypes(name: string, project: string): Promise<void> {
+  const cache = ['--incremental', '--tsBuildInfoFile', `node_modules/.cache/${name}.tsbuildinfo`]
+  return check(name, ['node_modules/typescript/bin/tsc', '-p', project, '--checkers', '1', ...cache])
+}
+
 async function check(name: string, args: string[]): Promise<void> {
   const child = spawn(process.execPath, args, { cwd: root, stdio: ['ignore', 'pipe', 'pipe'] })
   let output = ''
@@ -159,20 +158,30 @@ async function check(name: string, args: string[]): Promise<void> {
   }
 }
 
-async function runFile(file: string): Promise<void> {
+async function runFiles(batch: string[]): Promise<void> {
   const startMs = performance.now()
   let output = ''
   let hasFailed = false
   const execArgv = ['--import', pathToFileURL(join(root, 'scripts/test/test-process.mjs')).href]
-  const stream = run({ files: [file], cwd: root, execArgv })
+  const program =
+    batch.length === 1 ? { files: batch } : { files: [join(import.meta.dirname, 'batch.ts')], argv: batch }
+  const stream = run({ ...program, cwd: root, execArgv })
   for (const name of ['test:stdout', 'test:stderr'] as const) stream.on(name, ({ message }) => (output += message))
+  // An error that is thrown after the end of its test arrives as a diagnostic.
+  stream.on('test:diagnostic', ({ message }) => (output += message.startsWith('Error') ? `${message}\n` : ''))
   stream.on('test:pass', (event) => onPass(event as TestEvent))
+  stream.on('test:complete', ({ name, details }) => batch.includes(name) && times.set(name, details.duration_ms / 1000))
   stream.on('test:fail', (event) => {
     if (onFail(event as TestEvent)) hasFailed = true
   })
   for await (const _ of stream);
-  times.set(file, (performance.now() - startMs) / 1000)
-  if (hasFailed && output !== '') console.log(`output of ${relative(root, file)}:\n${output}`)
+  if (batch.length === 1) times.set(batch[0], (performance.now() - startMs) / 1000)
+  if (hasFailed)
+    console.log(`Repeat it with: npm test -- ${batch.map((file) => relative(root, file)).join(' ')}\n${output}`)
+  const rest = batch.filter((file) => !times.has(file))
+  // A process that has ended in its first file would do so again, so that file runs alone.
+  if (rest.length === batch.length) await runFiles(rest.splice(0, 1))
+  if (rest.length > 0) await runFiles(rest)
 }
 
 /** The runner reports a file as a test of its own when it has none inside; suites are counted by their tests. */

@@ -1,4 +1,5 @@
 // Decompression bombs end with a typed error and cost no memory.
+// Runs alone, because a child process inherits the peak memory of its parent.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'

@@ -1,0 +1,19 @@
+// Decides which unit test files share a process. Most of them cost less than loading and warming up their sources.
+// The batches depend only on the list of files, so the same command repeats a failure.
+import { readFileSync } from 'node:fs'
+
+/** Larger batches would leave a core idle at the end. */
+const FILES_MAX = 20
+/** A file that changes or measures its process has one for itself. */
+const USES_PROCESS =
+  /process\.(env\.\w+ \S*(?<![=!])= |chdir|on\(|once\(|argv|exitCode|memoryUsage|getActiveResourcesInfo)|globalThis|maxRSS|\/node-test|node:v8|\/proc\/self|(?<!\.)\bmock\.|^\/\/ Runs alone/m
+
+/** `files` are sorted, so that neighbours load the same sources. */
+export function toBatches(files: readonly string[]): string[][] {
+  const { alone = [], shared = [] } = Object.groupBy(files, (file) =>
+    USES_PROCESS.test(readFileSync(file, 'utf8')) ? 'alone' : 'shared'
+  )
+  const batches: string[][] = []
+  while (shared.length > 0) batches.push(shared.splice(0, FILES_MAX))
+  return [...batches, ...alone.map((file) => [file])]
+}
