@@ -1,7 +1,9 @@
 // The rules of the Elasticsearch sink, with a model of the server's versions. test/connect/elasticsearch.e2e.ts has the real servers.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type GivenRecord, type Schema, type Settings, TIMESTAMP_SCHEMA } from '@odradek/connect'
+import { testSeeds } from '@odradek/testkit'
 import type { HttpRequest } from '@odradek/world'
 import { openSink, PARTITION, type Response, seeded } from './sinks.ts'
 
@@ -64,7 +66,7 @@ test('documents have the ids and versions of their records, and tombstones delet
 })
 
 test('the index has the last record of each key through crashes, rewinds and topics that are created again', async () => {
-  for (let seed = 1; seed <= 60; seed++) {
+  for (const seed of testSeeds(60)) {
     const below = seeded(seed)
     const index = createIndex(() => below(15) === 0)
     const expected = new Map<string, string | undefined>()

@@ -1,10 +1,12 @@
 // Random topologies with random delays and failures give the results of their plain synchronous run. SEEDS=1-5000 runs more of them.
+
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { createPrng } from '@odradek/base'
+import { testSeeds } from '@odradek/testkit'
 import { createNodeWorld } from '@odradek/world/node'
 import { readOptions } from '../src/runtime/options.ts'
 import { DiskStorage } from '../src/state/disk/disk-storage.ts'
@@ -13,8 +15,6 @@ import { TopologyTestDriver } from '../src/testing/topology-test-driver.ts'
 import { decideOnFailure } from '../src/thread/failed-records.ts'
 import { type Caller, hash, randomTopology, SOURCES, text } from './random-topology.ts'
 import { TaskRun } from './task-run.ts'
-
-const [firstSeed, lastSeed = firstSeed] = (process.env.SEEDS ?? '1-60').split('-').map(Number)
 
 type Input = { topic: string; key: string; value: string | null; timestamp: number } | { waitMs: number }
 
@@ -184,19 +184,19 @@ function compare(seed: number, actual: Trace, expected: Trace): void {
 
 test('the test driver gives async functions the results of synchronous ones', async () => {
   let overlapping = 0
-  for (let seed = firstSeed; seed <= lastSeed; seed++) {
+  for (const seed of testSeeds(60)) {
     const actual = await inDriver(seed, true)
     compare(seed, actual, await inDriver(seed, false))
     if (actual.callsMost > 1) overlapping++
   }
-  assert.ok(overlapping >= Math.floor((lastSeed - firstSeed) / 5), `calls overlap for ${overlapping} seeds`)
+  if (process.env.SEEDS === undefined) assert.ok(overlapping >= 11, `calls overlap for ${overlapping} seeds`)
 })
 
 test('a task in memory or on disk gives async functions the results of synchronous ones, whenever its time ends', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'odradek-oracle-'))
   t.after(() => rmSync(folder, { recursive: true, force: true }))
   const world = createNodeWorld()
-  for (let seed = firstSeed; seed <= lastSeed; seed++) {
+  for (const seed of testSeeds(60)) {
     const storage = seed % 5 === 0 ? await DiskStorage.open(world, join(folder, String(seed))) : undefined
     const actual = await inTask(seed, true, storage).finally(() => storage?.close())
     compare(seed, actual, await inTask(seed, false))

@@ -10,4 +10,4 @@ export {
   scheduleFaults
 } from './simulation/fault-plan.ts'
 export { assertDeterministic, type SimulationResult, simulate } from './simulation/simulate.ts'
-export { parseSeeds, type SweepOptions, sweepSeeds } from './simulation/sweep.ts'
+export { parseSeeds, type SweepOptions, sweepSeeds, testSeeds } from './simulation/sweep.ts'

@@ -1,7 +1,9 @@
 // The tree is the fold of its log, and a snapshot is the tree at one moment: both over random requests.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng, type Prng } from '@odradek/base'
+import { testSeeds } from '@odradek/testkit'
 import { OPEN_ACL } from '../src/acl.ts'
 import { OpCode } from '../src/codes.ts'
 import { DataTree } from '../src/data-tree.ts'
@@ -110,7 +112,7 @@ function stateOf(tree: DataTree): object {
 
 test('replaying the log gives the tree again', () => {
   const errors = new Set<number>()
-  for (let seed = 1; seed <= 40; seed++) {
+  for (const seed of testSeeds(40)) {
     const run = begin(createPrng(seed))
     for (let count = 0; count < 300; count++) run.step()
     const again = new DataTree()
@@ -123,7 +125,7 @@ test('replaying the log gives the tree again', () => {
 })
 
 test('a snapshot is the tree at the moment when it began, whatever changes meanwhile', () => {
-  for (let seed = 1; seed <= 40; seed++) {
+  for (const seed of testSeeds(40)) {
     const random = createPrng(seed)
     const run = begin(random)
     for (let count = random.below(300); count > 0; count--) run.step()

@@ -6,6 +6,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode, encodeBatch, encodeEndTransactionMarker, FetchRequest } from '@odradek/protocol'
 import { anonymous } from '@odradek/security'
+import { testSeeds } from '@odradek/testkit'
 import { MemoryBudget } from '@odradek/transport'
 import { createSimulation } from '@odradek/world/sim'
 import type { DelayedFetch } from '../../src/fetch/delayed-fetch.ts'
@@ -301,7 +302,7 @@ const weighted = Object.entries(steps).flatMap(([name, [weight]]) => Array.from(
 
 test('a session sees what a fetch without a session sees, after any steps', async () => {
   let restedFetches = 0
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (const seed of testSeeds(SEEDS)) {
     await using logs = await openPartitions()
     logs.host.isStale = () => false
     const run = new Run(seed, logs)
@@ -325,5 +326,5 @@ test('a session sees what a fetch without a session sees, after any steps', asyn
     }
     restedFetches += run.restedFetches
   }
-  assert.ok(restedFetches > (SEEDS * STEPS) / 10, 'too few partitions rested')
+  if (process.env.SEEDS === undefined) assert.ok(restedFetches > (SEEDS * STEPS) / 10, 'too few partitions rested')
 })

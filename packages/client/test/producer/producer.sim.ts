@@ -1,8 +1,10 @@
 // The whole producer in virtual time, against partitions that check sequences as Kafka does.
+
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { createPrng } from '@odradek/base'
 import { ApiKey, ErrorCode, type ProduceRequest } from '@odradek/protocol'
+import { testSeeds } from '@odradek/testkit'
 import { settled } from '../support/fake-cluster.ts'
 import { type Fault, ProduceCluster } from '../support/produce-log.ts'
 
@@ -19,7 +21,7 @@ const faults: readonly Fault[] = [
 ]
 
 describe('an idempotent producer among failures', () => {
-  for (let seed = 1; seed <= Number(process.env.SEEDS ?? 100); seed++) {
+  for (const seed of testSeeds(100, { isFixed: true })) {
     test(`writes every record once and in order (seed ${seed})`, async () => {
       const prng = createPrng(`producer-${seed}`)
       const cluster = await ProduceCluster.start(3, [1, 2, 3], seed)

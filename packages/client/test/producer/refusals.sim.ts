@@ -1,9 +1,11 @@
 // A producer whose batches are refused, found too large, expired or written without a response, in any mixture: acknowledged records are in the log,
 // no record is there twice, and the records are in the order of the sends.
+
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { createPrng } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
+import { testSeeds } from '@odradek/testkit'
 import { settled } from '../support/fake-cluster.ts'
 import { type Fault, ProduceCluster } from '../support/produce-log.ts'
 
@@ -21,7 +23,7 @@ const faults: readonly Fault[] = [
 ]
 
 describe('an idempotent producer with occasional refusals', () => {
-  for (let seed = 1; seed <= Number(process.env.SEEDS ?? 60); seed++) {
+  for (const seed of testSeeds(60, { isFixed: true })) {
     test(`loses no acknowledged record, duplicates none and keeps the order (seed ${seed})`, async () => {
       const prng = createPrng(`refusals-${seed}`)
       const cluster = await ProduceCluster.start(2, [1, 2], seed)

@@ -1,9 +1,11 @@
 // Share consumers in virtual time, against partitions that keep locks and sessions as Kafka does, among failures.
+
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { createPrng, type Prng } from '@odradek/base'
 import { type ShareConsumerSettings, shareConsumerConfigDefinitions } from '@odradek/config'
 import { ErrorCode } from '@odradek/protocol'
+import { testSeeds } from '@odradek/testkit'
 import { resolveOptions } from '../../src/options.ts'
 import type { Acknowledgement } from '../../src/share/acknowledgements.ts'
 import { ShareConsumer } from '../../src/share/share-consumer.ts'
@@ -76,7 +78,7 @@ class Member {
 }
 
 describe('share consumers among failures', () => {
-  for (let seed = 1; seed <= Number(process.env.SEEDS ?? 30); seed++) {
+  for (const seed of testSeeds(30, { isFixed: true })) {
     test(`every record is returned and acknowledged, and the protocol is kept (seed ${seed})`, async () => {
       const prng = createPrng(`share-${seed}`)
       const cluster = await ShareCluster.start({ brokers: 3, partitions: 4, perPartition: PER_PARTITION, seed })

@@ -1,10 +1,12 @@
 // Brokers whose responses to share group requests are changed randomly: every call ends in limited time with a value or a KafkaError, and
 // memory stays small.
+
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { createPrng, type Prng } from '@odradek/base'
 import { type ShareConsumerSettings, shareConsumerConfigDefinitions } from '@odradek/config'
 import { ApiKey } from '@odradek/protocol'
+import { testSeeds } from '@odradek/testkit'
 import { KafkaError } from '../../src/errors.ts'
 import { resolveOptions } from '../../src/options.ts'
 import { ShareConsumer } from '../../src/share/share-consumer.ts'
@@ -37,7 +39,7 @@ function changed(value: unknown, name: string, prng: Prng): unknown {
 }
 
 describe('a share consumer among brokers that lie', () => {
-  for (let seed = 1; seed <= Number(process.env.SEEDS ?? 40); seed++) {
+  for (const seed of testSeeds(40, { isFixed: true })) {
     test(`ends every call with a value or a KafkaError (seed ${seed})`, async () => {
       const prng = createPrng(`share-hostile-${seed}`)
       const cluster = await ShareCluster.start({ brokers: 2, partitions: 3, perPartition: 200, seed })

@@ -1,10 +1,12 @@
 // G1: two members never consume the same partition, whatever happens to members, topics, the log and the coordinator. In the end every
 // partition has a consumer. A coordinator that loads the log describes the group like the previous one. After each step
 // the group equals a replay of the log.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
+import { testSeeds } from '@odradek/testkit'
 import { ConsumerClient } from '../support/consumer-member.ts'
 import { GroupBench } from '../support/group-bench.ts'
 import { createReplayLaw, type ReplayLaw } from '../support/replay-law.ts'
@@ -136,7 +138,7 @@ async function play(seed: number, law: ReplayLaw): Promise<void> {
 
 test('a partition never has two consumers, and in the end every partition has one', async (t) => {
   const law = createReplayLaw(t)
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (const seed of testSeeds(SEEDS)) {
     try {
       await play(seed, law)
     } catch (error) {

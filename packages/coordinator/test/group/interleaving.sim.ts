@@ -2,10 +2,12 @@
 // G1 within a generation each partition has one owner at most, and a member whose generation is confirmed has
 //    the newest one; G2 an acknowledged commit is never lost and never replaced by an older one, also after the coordinator moved; and
 //    after the faults the group becomes stable, with an owner for every partition.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng, type Prng } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
+import { testSeeds } from '@odradek/testkit'
 import { GroupBench } from '../support/group-bench.ts'
 import { PARTITIONS, SimConsumer, type SimObserver } from '../support/sim-consumer.ts'
 
@@ -175,7 +177,7 @@ class Simulation implements SimObserver {
 
 test(`a partition has one owner and no commit is lost over ${SEEDS} random runs of ${STEPS} steps`, async (t) => {
   const totals = { assigned: 0, committed: 0, moves: 0 }
-  for (let seed = 0; seed < SEEDS; seed++) {
+  for (const seed of testSeeds(SEEDS)) {
     const simulation = new Simulation(seed)
     try {
       await simulation.start()
@@ -193,8 +195,9 @@ test(`a partition has one owner and no commit is lost over ${SEEDS} random runs 
     for (const key of ['assigned', 'committed', 'moves'] as const) totals[key] += simulation.totals[key]
   }
   t.diagnostic(JSON.stringify(totals))
-  assert.ok(
-    totals.assigned > SEEDS * 20 && totals.committed > SEEDS * 20 && totals.moves > SEEDS,
-    JSON.stringify(totals)
-  )
+  if (process.env.SEEDS === undefined)
+    assert.ok(
+      totals.assigned > SEEDS * 20 && totals.committed > SEEDS * 20 && totals.moves > SEEDS,
+      JSON.stringify(totals)
+    )
 })

@@ -1,9 +1,11 @@
 // The rule of log-replicated state: the state of a shard is the fold of replay over the records of its log, at the newest offset and at the
 // committed one, whatever was written, refused, lost, rolled back or loaded again in between.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng, type Prng } from '@odradek/base'
 import { decodeRecords, ErrorCode, iterateBatches } from '@odradek/protocol'
+import { testSeeds } from '@odradek/testkit'
 import {
   type CounterRuntime,
   type CounterShard,
@@ -165,7 +167,7 @@ class Run {
 
 test(`the state equals the replayed log over ${SEEDS} random runs of ${STEPS} steps`, async (t) => {
   const totals = { acknowledged: 0, refused: 0 }
-  for (let seed = 0; seed < SEEDS; seed++) {
+  for (const seed of testSeeds(SEEDS)) {
     const run = new Run(seed)
     try {
       await run.start()
@@ -192,5 +194,6 @@ test(`the state equals the replayed log over ${SEEDS} random runs of ${STEPS} st
     }
   }
   t.diagnostic(JSON.stringify(totals))
-  assert.ok(totals.acknowledged > SEEDS * 5 && totals.refused > SEEDS, 'the runs did something')
+  if (process.env.SEEDS === undefined)
+    assert.ok(totals.acknowledged > SEEDS * 5 && totals.refused > SEEDS, 'the runs did something')
 })

@@ -1,9 +1,11 @@
 // After each step, coordinators that load the logs have the state of the running ones: the share group in `__consumer_offsets`, and its
 // progress in `__share_group_state`, from which the deleted records are missing. Acknowledged progress is never lost (G3).
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng, type Prng } from '@odradek/base'
 import { ErrorCode, ShareGroupHeartbeatRequest } from '@odradek/protocol'
+import { testSeeds } from '@odradek/testkit'
 import { GroupBench } from '../support/group-bench.ts'
 
 const SEEDS = 25
@@ -127,12 +129,12 @@ async function play(seed: number): Promise<number> {
 
 test(`share groups and their progress equal their replayed logs over ${SEEDS} random runs of ${STEPS} steps`, async () => {
   let checks = 0
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (const seed of testSeeds(SEEDS)) {
     try {
       checks += await play(seed)
     } catch (error) {
       throw new Error(`seed ${seed}: ${error instanceof Error ? error.message : error}`, { cause: error })
     }
   }
-  assert.ok(checks > SEEDS * 10, `only ${checks} acknowledgements were checked`)
+  if (process.env.SEEDS === undefined) assert.ok(checks > SEEDS * 10, `only ${checks} acknowledgements were checked`)
 })

@@ -1,10 +1,12 @@
 // G1: two members never work on the same active task, and no process has the state of a task twice, whatever happens to members, topics,
 // the log and the coordinator. In the end every task has a member. A coordinator that loads the log describes the group like the previous
 // one. After each step the group equals a replay of the log.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
+import { testSeeds } from '@odradek/testkit'
 import { defaultConfig, GroupBench } from '../support/group-bench.ts'
 import { createReplayLaw, type ReplayLaw } from '../support/replay-law.ts'
 import { StreamsClient } from '../support/streams-member.ts'
@@ -125,7 +127,7 @@ async function play(seed: number, law: ReplayLaw): Promise<void> {
 
 test('a task never has two members, and in the end every task has one', async (t) => {
   const law = createReplayLaw(t)
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (const seed of testSeeds(SEEDS)) {
     try {
       await play(seed, law)
     } catch (error) {

@@ -1,10 +1,12 @@
 // The transaction coordinator under random requests of good, late and fenced producers, with a log that fails and loses records, markers
 // that take their time and coordinators that move. After each step its state is the fold of its log, no producer acts that another has
 // taken over from, an epoch ends one way only, and the markers contain the promised result.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng, type Prng } from '@odradek/base'
 import { decodeRecords, ErrorCode, iterateBatches } from '@odradek/protocol'
+import { testSeeds } from '@odradek/testkit'
 import { transactionRecordSerde } from '../../src/transaction/records.ts'
 import type { TransactionMetadata } from '../../src/transaction/transaction-metadata.ts'
 import { type Identity, TransactionBench } from '../support/transaction-bench.ts'
@@ -214,7 +216,7 @@ class Run {
 
 test(`the rules of transactions hold over ${SEEDS} random runs of ${STEPS} steps`, async (t) => {
   const totals = { producers: 0, ends: 0, markers: 0 }
-  for (let seed = 0; seed < SEEDS; seed++) {
+  for (const seed of testSeeds(SEEDS)) {
     const run = new Run(seed)
     try {
       await run.bench.elect()
@@ -231,5 +233,6 @@ test(`the rules of transactions hold over ${SEEDS} random runs of ${STEPS} steps
     }
   }
   t.diagnostic(JSON.stringify(totals))
-  assert.ok(totals.ends > SEEDS * 2 && totals.markers > SEEDS, 'the runs did something')
+  if (process.env.SEEDS === undefined)
+    assert.ok(totals.ends > SEEDS * 2 && totals.markers > SEEDS, 'the runs did something')
 })

@@ -1,8 +1,10 @@
 // Sends random valid and invalid requests to a controller whose brokers register, stop and miss heartbeats. The invariants are checked
 // after each request, and sometimes also that a replay of all records gives the same state.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng, type Prng } from '@odradek/base'
+import { testSeeds } from '@odradek/testkit'
 import { fenceStaleBroker } from '../../src/controller/cluster-control.ts'
 import { balanceLeaders, electUncleanLeaders } from '../../src/controller/elections.ts'
 import { isActive } from '../../src/image/cluster.ts'
@@ -29,14 +31,22 @@ const STEPS = 150
 
 test(`no sequence of requests breaks a rule of partitions, or makes the state differ from its replayed log (${SEEDS} × ${STEPS} requests)`, () => {
   const reached = new Set<string>()
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (const seed of testSeeds(SEEDS)) {
     try {
       runSeed(seed, reached)
     } catch (error) {
       throw new Error(`seed ${seed} failed`, { cause: error })
     }
   }
-  assert.deepEqual([...reached].sort(), ['eligible', 'growing', 'in recovery', 'last known', 'leaderless', 'shrinking'])
+  if (process.env.SEEDS === undefined)
+    assert.deepEqual([...reached].sort(), [
+      'eligible',
+      'growing',
+      'in recovery',
+      'last known',
+      'leaderless',
+      'shrinking'
+    ])
 })
 
 function runSeed(seed: number, reached: Set<string>): void {

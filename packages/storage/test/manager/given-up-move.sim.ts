@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { simulate } from '@odradek/testkit'
+import { simulate, testSeeds } from '@odradek/testkit'
 import type { Disk } from '@odradek/world'
 import { append, batchOf, createLog, logConfig, openManager, readAll, settle } from '../support.ts'
 
@@ -12,7 +12,7 @@ const RECORDS = 12
 
 test('a crash while an unwanted copy is removed loses nothing of the log', async () => {
   let parts = 0
-  for (let seed = 1; seed <= 60; seed++) {
+  for (const seed of testSeeds(60)) {
     await simulate({ seed: `given-up-${seed}` }, async (sim) => {
       const node = sim.node('a')
       // The log is compacted, so recovery cannot take gaps for a loss.
@@ -49,7 +49,7 @@ test('a crash while an unwanted copy is removed loses nothing of the log', async
       await sim.complete(again.shutdown({ clean: true }))
     })
   }
-  assert.ok(parts > 5, 'some crashes left a part')
+  if (process.env.SEEDS === undefined) assert.ok(parts > 5, 'some crashes left a part')
 })
 
 /** A disk that reports when it begins to remove a tree. */

@@ -97,6 +97,14 @@ function* countSeeds({ seeds, seedsOnAnySystem = 0 }: SweepOptions): Generator<n
   }
 }
 
+/**
+ * The seeds of a test with a loop of its own: those of SEEDS, or `count` and more in a long run. A loop that only
+ * declares a test for each seed takes no time, so its count `isFixed`.
+ */
+export function* testSeeds(count: number, { isFixed = false } = {}): Generator<number> {
+  yield* parseSeeds(process.env.SEEDS) ?? countSeeds({ seeds: count }).take(isFixed ? count : Infinity)
+}
+
 /** Undefined without a value. Throws for anything but a list of numbers and ranges. */
 export function parseSeeds(text: string | undefined): number[] | undefined {
   if (text === undefined || text.trim() === '') return undefined
