@@ -37,7 +37,7 @@ process.env.NODE_COMPILE_CACHE ??= join(root, 'node_modules/.cache/odradek')
 const quickEndToEnd = /(house\/readme|odradek\/test\/(odradek|node-clients))\.e2e\.ts$/
 /** Unit tests that take ten seconds or more each, or four seconds of CPU time. */
 const slowUnits =
-  /\/(every-version|stalled-disk|test-controls|doctor|kafkajs-types|waiting-room|mirror|distributed|standalone|exactly-once|recreated|kept-state|first-start|console\/test\/(changes|broker-metrics)|streams\/(streams|queries)|broker\/test\/disks\/damaged-files)\.test\.ts$/
+  /\/(operations\/failure-paths|every-version|stalled-disk|test-controls|doctor|kafkajs-types|waiting-room|mirror|distributed|standalone|exactly-once|recreated|kept-state|first-start|console\/test\/(changes|broker-metrics)|streams\/(streams|queries)|broker\/test\/disks\/damaged-files)\.test\.ts$/
 
 const { isAll, kinds, parts } = readArguments(process.argv.slice(2))
 const isWhole = kinds === undefined && parts.length === 0
