@@ -9,10 +9,10 @@ export const tieredMutants: MutantsBySimulation = {
       edits: [['log.config.tier === undefined || log.logStartOffset < log.logEndOffset', 'true']]
     },
     {
-      name: 'tiered: local segments go before their copy',
+      name: 'tiered: local segments go before their copy is read back',
       breaks: 'S1',
       file: 'packages/storage/src/log/retention.ts',
-      edits: [['isCopyKept ? log.state.copiedEndOffset : Infinity', 'Infinity']]
+      edits: [['withoutUnproven(log, dueCount(), evidence)', 'dueCount()']]
     },
     {
       name: 'tiered: local retention moves the start offset',
@@ -39,12 +39,6 @@ export const tieredMutants: MutantsBySimulation = {
       edits: [['log.config.tier?.isCopying && log.isWritable', 'false']]
     },
     {
-      name: 'tiered: a failed copy counts as finished',
-      breaks: 'S1',
-      file: 'packages/broker/src/remote/segment-copier.ts',
-      edits: [['await services.abandoned.delete(services, segment)\n      throw error', '']]
-    },
-    {
       name: 'tiered: a copy claims to have no aborted transactions',
       breaks: 'R1',
       file: 'packages/broker/src/remote/segment-copier.ts',
@@ -52,7 +46,7 @@ export const tieredMutants: MutantsBySimulation = {
     },
     {
       name: 'tiered: the custom metadata of a copy is dropped',
-      breaks: 'S1',
+      breaks: 'X2',
       file: 'packages/broker/src/remote/segment-copier.ts',
       edits: [['segment = { ...segment, customMetadata }', '']]
     },
@@ -66,7 +60,7 @@ export const tieredMutants: MutantsBySimulation = {
       name: 'tiered: the segment that holds the start offset is deleted',
       breaks: 'S1',
       file: 'packages/broker/src/remote/expiry.ts',
-      edits: [['return segment.endOffset < state.logStartOffset', 'return segment.startOffset < state.logStartOffset']]
+      edits: [['segment.endOffset < log.logStartOffset', 'segment.startOffset < log.logStartOffset']]
     },
     {
       name: 'tiered: an interrupted deletion is never completed',
@@ -95,14 +89,14 @@ export const tieredMutants: MutantsBySimulation = {
     {
       name: 'tiered: remote batches are served without their CRC',
       breaks: 'S3',
-      file: 'packages/broker/src/remote/segment-chunks.ts',
+      file: 'packages/broker/src/remote/chunk-layout.ts',
       edits: [['batch?.isValid() ? batch : undefined', 'batch']]
     },
     {
       name: 'tiered: markers in later segments are not looked for',
       breaks: 'R1',
       file: 'packages/broker/src/remote/remote-reader.ts',
-      edits: [['(await this.#chunks.firstOpenOffset(segment)) >= to', 'true']]
+      edits: [['(await this.#watch(span, this.#chunks.firstOpenOffset(segment))) >= to', 'true']]
     },
     {
       name: 'tiered: markers in the local log are not looked for',

@@ -209,3 +209,16 @@ test('a cached manifest hides no loss from a check', async () => {
   storage.forget(small.segment)
   await assert.rejects(storage.fetchSegment(small.segment, all, signal), { code: 'REMOTE_NOT_FOUND' })
 })
+
+test('reads that run at the same time download a compressed chunk once', async () => {
+  const bucket = new MemoryBucket()
+  const storage = await bucket.open({ 'compression.enabled': 'true', 'chunk.size': '400' })
+  await storage.copySegment(small.segment, small.data, signal)
+  await storage.fetchIndex(small.segment, 'offset', signal)
+  bucket.requests.length = 0
+  const read = await Promise.all(
+    [0, 500].map((position) => storage.fetchSegment(small.segment, { position, length: 500 }, signal))
+  )
+  const ranges = bucket.requests.map(({ headers }) => headers.range)
+  assert.deepEqual([Buffer.concat(read), ranges], [small.log, [...new Set(ranges)]])
+})

@@ -16,6 +16,7 @@ interface Call {
 
 export class WatchedStorage implements RemoteStorage {
   readonly location: string
+  readonly mayCompress: boolean
   readonly #clock: World['clock']
   readonly #storage: RemoteStorage
   readonly #abortable = new Set<Call>()
@@ -24,6 +25,7 @@ export class WatchedStorage implements RemoteStorage {
 
   constructor({ clock }: World, storage: RemoteStorage) {
     this.location = storage.location
+    this.mayCompress = storage.mayCompress === true
     this.#clock = clock
     this.#storage = storage
   }

@@ -1,6 +1,6 @@
 // The layout of Aiven's plug-in, which is also the built-in one. A segment is three objects: its records, in chunks that may be
 // compressed one by one; its indexes, one after the other; and a manifest, which is written last and deleted first.
-import { crc32c, Lru, OdradekError, type Uuid } from '@odradek/base'
+import { crc32c, Lru, OdradekError, SerialQueue, type Uuid } from '@odradek/base'
 import type { ChunkedLayoutSettings } from '@odradek/config'
 import { COMPRESSION_LEVELS, compress, decompress } from '@odradek/protocol'
 import { sleep, type World } from '@odradek/world'
@@ -35,17 +35,21 @@ type LoadedManifest = Manifest & { readonly serial: number }
 
 export class ChunkedLayout implements RemoteStorage {
   readonly location: string
+  readonly mayCompress: boolean
   readonly #world: World
   readonly #store: ObjectStore
   readonly #settings: ChunkedLayoutSettings
   readonly #manifests = new Lru<string, LoadedManifest>(MANIFEST_CACHE_BYTES)
   readonly #chunks = new Lru<string, Buffer>(CHUNK_CACHE_BYTES)
+  /** Reads that run at the same time often need the same compressed chunk. */
+  readonly #downloads = new SerialQueue()
   #loadCount = 0
   #nextUploadMs = 0
 
   constructor(world: World, store: ObjectStore, settings: ChunkedLayoutSettings) {
     const prefix = settings.masksKeyPrefix ? '<prefix>' : settings.keyPrefix.replace(/\/$/, '')
     this.location = prefix === '' ? store.location : `${store.location}/${prefix}`
+    this.mayCompress = settings.compression !== 'never'
     this.#world = world
     this.#store = store
     this.#settings = settings
@@ -251,20 +255,24 @@ export class ChunkedLayout implements RemoteStorage {
     const result = Buffer.allocUnsafe(length)
     let download: { position: number; bytes: Buffer } | undefined
     for (let index = Math.floor(position / chunkBytes); index < end; index++) {
-      let chunk = this.#chunks.get(`${manifest.serial} ${index}`)
-      if (chunk === undefined) {
+      const chunkKey = `${manifest.serial} ${index}`
+      const load = async (): Promise<Buffer> => {
         const [from, to] = [chunkPositions[index], chunkPositions[index + 1]]
-        const rest = { position: from, length: chunkPositions[end] - from }
+        // The last chunk is fetched in its own turn, because the next read may have it by then.
+        const rest = { position: from, length: Math.max(to, chunkPositions[end - 1]) - from }
+        if (index === end - 1) download = undefined
         download ??= { position: from, bytes: await this.#store.getRange(`${key}.log`, rest, signal) }
         const stored = download.bytes.subarray(from - download.position, to - download.position)
         const size = Math.min(chunkBytes, segment.sizeInBytes - index * chunkBytes)
-        chunk = await this.#decompress(stored, size)
+        const chunk = await this.#decompress(stored, size)
         if (chunk?.length !== size)
           throw remoteCorrupt(
             `Chunk ${index} of ${segmentName(segment)}.log in ${this.location} cannot be decompressed`
           )
-        this.#chunks.set(`${manifest.serial} ${index}`, chunk, size)
+        this.#chunks.set(chunkKey, chunk, size)
+        return chunk
       }
+      const chunk = await this.#downloads.run(async () => this.#chunks.get(chunkKey) ?? load(), chunkKey)
       const offset = index * chunkBytes - position
       chunk.copy(result, Math.max(0, offset), Math.max(0, -offset))
     }
