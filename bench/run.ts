@@ -17,6 +17,7 @@ import { newGroupScenarios } from './scenarios/new-groups.ts'
 import { emptyNodeSeconds, nodeScenarios } from './scenarios/node.ts'
 import { rewriteScenario } from './scenarios/rewrites.ts'
 import { saturationScenario } from './scenarios/saturation.ts'
+import { scrubberScenario } from './scenarios/scrubber.ts'
 import { securityScenarios } from './scenarios/security.ts'
 import { transactionScenarios } from './scenarios/transactions.ts'
 import type { Figures, Scenario } from './support.ts'
@@ -27,6 +28,7 @@ const allScenarios = [
   coldReadScenario,
   rewriteScenario,
   saturationScenario,
+  scrubberScenario,
   ...connectionScenarios,
   ...loadScenarios,
   ...nodeScenarios,

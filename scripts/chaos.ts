@@ -1,5 +1,5 @@
 // npm run chaos [-- --seconds N --seed N --threads --zero-copy] runs a cluster of three processes. In each round it kills, suspends, disconnects or slows down
-// nodes, or fills, freezes or wipes their disks. Real clients run the loads of the simulation (test/cluster/loads) and check their guarantees at the end of
+// nodes, or fills, freezes, wipes or damages their disks. Real clients run the loads of the simulation (test/cluster/loads) and check their guarantees at the end of
 // the round. The last line lists the checks. It needs Linux, because each machine of the cluster is a set of namespaces.
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
@@ -10,6 +10,7 @@ import { Kafka } from '@odradek/client'
 import { TestNetwork } from '@odradek/testkit/hosts'
 import { type LoadName, loadSettings, loads } from '../test/cluster/loads/all.ts'
 import type { Load } from '../test/cluster/loads/clients.ts'
+import { flipBits } from './chaos/flipped-bits.ts'
 import { hostName, Machine } from './chaos/machines.ts'
 import { RealClients } from './chaos/real-clients.ts'
 import { Rereading } from './chaos/rereading.ts'
@@ -142,6 +143,16 @@ async function upset(random: Prng, untilMs: number): Promise<void> {
     const chosen = random.pick(machines)
     if (random.chance(0.15)) {
       await wipe(chosen, random)
+      continue
+    }
+    if (random.chance(0.1) || !counts.has('flipped bits')) {
+      await whenInSync()
+      count('flipped bits')
+      await flipBits(
+        brokers,
+        machines.map(({ disks }) => disks.map(({ data }) => data)),
+        random
+      )
       continue
     }
     const victims = random.chance(0.2) ? machines.filter((machine) => machine !== chosen) : [chosen]

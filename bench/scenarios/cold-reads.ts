@@ -13,7 +13,7 @@ const ROWS = [
 ]
 
 /** GNU dd drops the pages of one file without special rights. Pages that are not written yet would stay. */
-function dropFromPageCache({ dataDir }: BrokerProcess, topic: string): void {
+export function dropFromPageCache({ dataDir }: BrokerProcess, topic: string): void {
   execFileSync('sync')
   execFileSync('find', [
     dataDir,

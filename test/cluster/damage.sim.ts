@@ -106,6 +106,32 @@ incident('a voter that has lost committed metadata does not vote', { brokers: 3,
   await steps.until(() => brokers.every(({ server }) => server?.image.topic(ORDERS) !== undefined))
 })
 
+incident(
+  'a voter whose metadata folder is gone votes only when it has copied the log',
+  { brokers: 3, isCombined: true },
+  async (steps) => {
+    const { sim, brokers } = steps.cluster
+    await steps.stop(3)
+    await steps.create([[1, 2]])
+    await sim.advance(1_000)
+    for (const { node } of brokers.slice(0, 2)) node.kill()
+    steps.storage(2).image.removeTree(METADATA)
+    const elections = () => steps.logged(/Became leader of the metadata quorum/).length
+    const before = elections()
+    brokers[2].boot(brokers[2].node.restart())
+    for (let starts = 0; starts < 2; starts++) {
+      if (starts > 0) brokers[1].node.kill()
+      brokers[1].boot(brokers[1].node.restart())
+      await sim.advance(8_000)
+    }
+    assert.equal(elections(), before)
+    await steps.start(1)
+    await steps.until(() => brokers.every(({ server }) => server?.image.topic(ORDERS) !== undefined))
+    brokers[0].node.kill()
+    await steps.until(() => elections() > before + 1)
+  }
+)
+
 incident('the only replica reports a folder that is gone after a crash', { brokers: 1 }, async (steps) => {
   await steps.create([[1]])
   await steps.commit(['a', 'b'])
@@ -144,6 +170,7 @@ for (const [what, path] of Object.entries(losses))
         await assertNoLeader(steps)
         assert.equal(steps.logged(/WARN.*replicas of orders-0 here have lost committed records/).length, 1)
         await steps.start(2)
+        await steps.until(() => steps.batches(1).length === 4)
         await steps.assertInSync([1, 2], 4)
         assert.equal(steps.batches(1).length, 4)
       }

@@ -28,6 +28,8 @@ sweepSeeds('the scrubber repairs both places of a misdirected write', { seeds: 1
   const places = Array.from({ length: BATCHES - count + 1 }, (_, index) => index * size)
   const from = random.pick(places)
   const to = Math.max(0, random.pick(places.filter((place) => place !== from)) - random.pick([0, 0, 17]))
+  // The oracle reads the files, and would report the damage itself.
+  cluster.oracles.length = 0
   node.storage.misdirect(path, { from, to, length: count * size })
   assert.ok(!node.storage.peek(path).equals(whole))
   await sim.complete(server?.scrubber?.scrub() ?? assert.fail('the broker has no scrubber'))

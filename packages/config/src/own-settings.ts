@@ -2,7 +2,7 @@
 // out of DescribeConfigs unless set, and keep Kafka's behaviour by default. An entry here is all that a setting needs.
 import type { ConfigRow, ConfigValue, Importance } from './definition.ts'
 
-interface Entry<T extends ConfigValue> extends Pick<ConfigRow, 'type' | 'valid'> {
+interface Entry<T extends ConfigValue> extends Pick<ConfigRow, 'type' | 'valid' | 'dynamic'> {
   readonly default: T
   readonly doc: string
   readonly importance?: Importance
@@ -82,6 +82,12 @@ const ofBrokers = {
   'odradek.lost.directory.ids': list(
     'Ids of log directories that are lost for good. Their logs start again empty, even when no other replica has the records.'
   ),
+  'odradek.lost.records': {
+    ...list(
+      'Damaged records that are given up unless a copy has them, as TOPIC-PARTITION:FIRST-LAST. odradek doctor --give-up sets it for a moment.'
+    ),
+    dynamic: 'cluster-wide' as const
+  },
   'odradek.metrics.listener': text(
     'HOST:PORT that serves GET /metrics in the text format of Prometheus; disabled unless set.'
   ),
@@ -113,12 +119,16 @@ const ofBrokers = {
   ),
   'odradek.scrub.bytes.per.second': long(
     { default: MIB, min: 0 },
-    'Bytes a second at which the scrubber rereads closed segments; 0 disables it. Unless it is set, the scrubber reads faster where odradek.scrub.interval.ms needs that.'
+    'Bytes a second at which the scrubber rereads the logs; 0 disables it. Unless it is set, the scrubber reads faster where odradek.scrub.interval.ms needs that.'
   ),
   'odradek.scrub.interval.ms': long(
     { default: 604800000, min: 1000 },
-    'Time within which the scrubber rereads all closed segments. It replaces damaged records from another replica or from tiered storage.'
+    'Time within which the scrubber rereads all logs. It replaces damaged records from another replica or from tiered storage.'
   ),
+  'odradek.scrub.request': {
+    ...text('Each new value makes the brokers check all their logs at full speed. odradek doctor --scrub sets it.'),
+    dynamic: 'cluster-wide' as const
+  },
   'odradek.unclean.recovery.timeout.ms': int(
     { default: 30000, min: 0 },
     'Time that the controller waits for replicas that were out of sync, after all others have stopped uncleanly, before it elects the most complete log without them.'

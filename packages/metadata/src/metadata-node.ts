@@ -32,6 +32,7 @@ import { supportedFeatures } from './features.ts'
 import { ForeignCluster } from './foreign-cluster.ts'
 import { MetadataDelta } from './image/metadata-delta.ts'
 import type { MetadataImage } from './image/metadata-image.ts'
+import { hasLostLog, onLogCopied } from './lost-log.ts'
 import { MetadataImages, type MetadataPublisher } from './metadata-images.ts'
 import { type LoadedMetadata, loadMetadata, readDeletedTopics } from './metadata-loader.ts'
 import { MetadataStats } from './metadata-stats.ts'
@@ -132,6 +133,10 @@ export class MetadataNode {
       bootstrapServers: config.quorumBootstrapServers,
       listenerName: config.controllerListenerNames[0],
       endpoints: config.isController ? options.controllerEndpoints : undefined,
+      hasLostLog: await hasLostLog(options.log, config, {
+        isEmpty: options.log.logEndOffset === 0 && !store.latest?.offset,
+        isMigrated: bootstrapRecords.some(({ type }) => type === 'TopicRecord')
+      }),
       joinsQuorum: config.get('controller.quorum.auto.join.enable')
     })
     const node = new MetadataNode(options, { log, store, load, loaded, bootstrapRecords, member })
@@ -150,7 +155,7 @@ export class MetadataNode {
     this.#nodeId = nodeId
     this.#log = log
     if (config.isController) this.#committedOffset = new CommittedOffsetFile(options.log)
-    const quorum = new RaftNode(member, this.#createQuorumListener())
+    const quorum = new RaftNode(member, this.#createQuorumListener(options.log))
     this.#quorum = quorum
     const { published, newest } = loaded.chain
     const formatted = new MetadataDelta(newest)
@@ -380,9 +385,10 @@ export class MetadataNode {
 
   // ---- events of the quorum
 
-  #createQuorumListener(): QuorumListener {
+  #createQuorumListener(log: MetadataNodeOptions['log']): QuorumListener {
     return {
       onLeader: (_, epochStartOffset) => this.#onLeader(epochStartOffset),
+      onLogCopied: () => void onLogCopied(log),
       onResigned: () => this.#onResigned(),
       onLeaderChanged: (leader) => {
         this.stats.onLeaderChanged(leader, this.#world.clock.monotonicMs())

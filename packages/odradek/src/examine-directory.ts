@@ -1,35 +1,36 @@
 // Examines data directories of Odradek or Apache Kafka without changing them: whether the last process stopped cleanly, whether every
 // segment is intact, and whether there is free space. The node may be running.
-import { OdradekError } from '@odradek/base'
+import { OdradekError, type OffsetSpan } from '@odradek/base'
 import { type Checkup, counted, createFinding, type Finding, isLow, sizeText } from '@odradek/operations/checkup'
 import {
-  findDamage,
+  isHole,
   META_PROPERTIES,
   METADATA_TOPIC,
+  parseOffsetCheckpoint,
   parsePartitionDirectory,
-  readMetaProperties
+  partitionName,
+  readMetaProperties,
+  readSegmentNotes,
+  surveySegment
 } from '@odradek/storage'
 import type { Disk } from '@odradek/world'
 
 const CLEAN_SHUTDOWN = '.kafka_cleanshutdown'
-/** A batch begins with its offset and the length of its rest. */
-const LENGTH_AT = 8
-const PREFIX_BYTES = 12
 const SEGMENT = /^(\d{20})\.log$/
 
 interface Segment {
   readonly path: string
   readonly baseOffset: number
-  /** True for the last segment of a log. */
-  readonly isLast: boolean
+  /** The base offset of the next segment; infinity for the last one. */
+  readonly endOffset: number
+  /** The gaps that compaction has left between the segments of its log; undefined where nobody has noted them. */
+  readonly gaps: readonly OffsetSpan[] | undefined
+  readonly isCompacted: boolean
 }
 
 /** The damaged place of a segment. */
-interface Damage {
+interface Damage extends OffsetSpan {
   readonly segment: Segment
-  readonly offset: number
-  /** An incomplete write has no intact batch after it. */
-  readonly isFollowed: boolean
 }
 
 export async function examineDirectories(
@@ -110,26 +111,20 @@ async function examineDirectory(
   const isUnclean = lock === 'free' && !hasMark && partitions.some(({ topic }) => topic !== METADATA_TOPIC)
   const why = 'without the permission to write .lock, a running node looks like a killed one'
   const unknown = lock === 'unknown' && !hasMark ? [{ part: `the last stop of ${path}`, why }] : []
-  const segments = (
-    await Promise.all(
-      partitions.filter(({ kind }) => kind === 'live').map(({ name }) => listSegments(disk, `${path}/${name}`))
-    )
-  ).flat()
+  const cleanerOffsets = await readCleanerOffsets(disk, path)
   const damages: Damage[] = []
-  for (const segment of segments) {
-    const damage = await checkSegment(disk, segment, onRead)
-    // The last write of a running or killed node may be incomplete.
-    if (
-      damage !== undefined &&
-      (damage.isFollowed || !(segment.isLast && (lock === 'held' || isUnclean || unknown.length > 0)))
+  for (const { name, topic, partition } of partitions.filter(({ kind }) => kind === 'live'))
+    damages.push(
+      ...(await checkLog(disk, `${path}/${name}`, cleanerOffsets.get(partitionName(topic, partition)), onRead))
     )
-      damages.push(damage)
-  }
+  // The last write of a running or killed node may be incomplete.
+  const mayBeTorn = lock === 'held' || isUnclean || unknown.length > 0
+  const certain = damages.filter(({ endOffset }) => endOffset < Infinity || !mayBeTorn)
   const stray = partitions.filter(({ kind }) => kind === 'stray').map(({ name }) => `${path}/${name}`)
   return {
     clusterId,
     unknown,
-    findings: [...damaged(damages), ...unclean(isUnclean, path), ...(await room(disk, path)), ...strays(stray)]
+    findings: [...damaged(certain), ...unclean(isUnclean, path), ...(await room(disk, path)), ...strays(stray)]
   }
 }
 
@@ -142,12 +137,40 @@ async function lockState(disk: Disk, path: string): Promise<'free' | 'held' | 'u
   }
 }
 
-async function listSegments(disk: Disk, folder: string): Promise<Segment[]> {
+async function readCleanerOffsets(disk: Disk, directory: string): Promise<Map<string, number>> {
+  const path = `${directory}/cleaner-offset-checkpoint`
+  const entries = await disk
+    .readFile(path)
+    .then((bytes) => parseOffsetCheckpoint(bytes, path))
+    .catch(() => [])
+  return new Map(entries.map(({ topic, partition, offset }) => [partitionName(topic, partition), offset]))
+}
+
+async function checkLog(
+  disk: Disk,
+  folder: string,
+  cleanerOffset: number | undefined,
+  onRead: (bytes: number) => void
+): Promise<Damage[]> {
+  const damages: Damage[] = []
+  for (const segment of await listSegments(disk, folder, cleanerOffset)) {
+    if ((await checkSegment(disk, segment, onRead)).length === 0) continue
+    // A running node may have completed a batch or merged segments since the listing.
+    const again = (await listSegments(disk, folder, cleanerOffset)).find(({ path }) => path === segment.path)
+    if (again !== undefined) damages.push(...(await checkSegment(disk, again, onRead)))
+  }
+  return damages
+}
+
+async function listSegments(disk: Disk, folder: string, cleanerOffset: number | undefined): Promise<Segment[]> {
   const files = (await disk.readdir(folder).catch(unlessGone)).filter((name) => SEGMENT.test(name)).sort()
+  const notes = await readSegmentNotes(disk, folder, cleanerOffset ?? 0)
   return files.map((name, index) => ({
     path: `${folder}/${name}`,
     baseOffset: Number.parseInt(name, 10),
-    isLast: index === files.length - 1
+    endOffset: index + 1 < files.length ? Number.parseInt(files[index + 1], 10) : Infinity,
+    gaps: notes?.gaps,
+    isCompacted: cleanerOffset !== undefined
   }))
 }
 
@@ -157,28 +180,17 @@ function unlessGone(error: { readonly code?: string }): never[] {
   throw error
 }
 
-/** The first damage of a segment. */
-async function checkSegment(
-  disk: Disk,
-  segment: Segment,
-  onRead: (bytes: number) => void
-): Promise<Damage | undefined> {
-  const { path, baseOffset } = segment
+async function checkSegment(disk: Disk, segment: Segment, onRead: (bytes: number) => void): Promise<Damage[]> {
+  const { path, baseOffset, endOffset, gaps, isCompacted } = segment
   const [file] = await disk.open(path, 'read').then((opened) => [opened], unlessGone)
-  if (file === undefined) return undefined
+  if (file === undefined) return []
   try {
     const { size } = await file.stat()
-    const intactUntil = (position: number, offset: number) =>
-      findDamage({ size, isRemoved: false, file }, { position, offset }, async (bytes) => onRead(bytes))
-    const damage = await intactUntil(0, baseOffset)
-    if (damage === undefined) return undefined
-    const { position, offset } = damage
-    const prefix = Buffer.alloc(PREFIX_BYTES)
-    await file.read(position, prefix, 0, PREFIX_BYTES).catch(() => 0)
-    const next = position + PREFIX_BYTES + prefix.readUInt32BE(LENGTH_AT)
-    const hasNext = segment.isLast && next < size && (await intactUntil(next, offset))?.position !== next
-    // A running node may have completed the batch since the first read.
-    return { segment, offset, isFollowed: hasNext && (await intactUntil(position, offset))?.position === position }
+    const { ranges, nextOffset, showsCompaction } = await surveySegment({ ...segment, file, size })
+    onRead(size)
+    const missing = { startOffset: nextOffset, endOffset }
+    const hasHole = (gaps !== undefined || !(isCompacted || showsCompaction)) && isHole(baseOffset, missing, gaps ?? [])
+    return [...ranges, ...(hasHole ? [missing] : [])].map((range) => ({ ...range, segment }))
   } finally {
     await file.close()
   }
@@ -188,11 +200,14 @@ const damaged = (damages: readonly Damage[]): Finding[] =>
   createFinding(
     'segments-damaged',
     'error',
-    damages.map(({ segment, offset }) => `${segment.path} from offset ${offset}`),
+    damages.map(
+      ({ segment, startOffset, endOffset }) =>
+        `${segment.path} from offset ${startOffset}${startOffset < endOffset && endOffset < Infinity ? ` to ${endOffset - 1}` : ''}`
+    ),
     () => ({
-      what: `${counted(damages.length, 'segment is', 'segments are')} damaged: records there cannot be read`,
+      what: `${counted(new Set(damages.map(({ segment }) => segment)).size, 'segment is', 'segments are')} damaged: records there cannot be read`,
       advice:
-        'Check the disk. If other brokers have the partition, stop this one and delete the folder of the partition and the file .kafka_cleanshutdown beside it: it is copied again. Odradek repairs single batches from other replicas while it runs.'
+        'Check the disk, and delete nothing. With the node running, odradek doctor --scrub repairs the records from other replicas, and names those that have no copy.'
     })
   )
 

@@ -287,7 +287,7 @@ describe('a data directory', () => {
     const { text } = await doctor(data)
     const { check, examples } = JSON.parse(text)
     assert.equal(check, 'segments-damaged')
-    assert.match(examples[0], /0{20}\.log from offset 1$/)
+    assert.match(examples[0], /0{20}\.log from offset 1( to 1)?$/)
     assert.deepEqual(readFileSync(path), bytes)
   })
 

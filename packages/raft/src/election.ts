@@ -92,3 +92,11 @@ export class Election {
     return ballot
   }
 }
+
+/**
+ * A voter that has lost its log could complete a majority that lacks committed records. With one or two voters every
+ * majority has all that are left.
+ */
+export function abstains(hasLostLog: boolean, voters: readonly Voter[]): boolean {
+  return hasLostLog && voters.length !== 1 && voters.length !== 2
+}

@@ -1,5 +1,6 @@
 // Finds the offset where the logs of a leader and a follower diverge (KIP-595, KIP-630): the leader's response to a fetch, and the offset
 // where the follower truncates. Logs agree up to the end of the last epoch that both have.
+import { assert, deletableEnd } from '@odradek/base'
 import type { FetchPosition } from './raft-events.ts'
 import type { EpochEnd, RaftLog } from './raft-log.ts'
 import { BOOTSTRAP_SNAPSHOT_ID, type SnapshotId } from './snapshot-file.ts'
@@ -56,4 +57,13 @@ export function isReplacedBy(log: Epochs, snapshot: SnapshotId): boolean {
 function epochEnd(log: Epochs, epoch: number): EpochEnd {
   const end = log.endOffsetForEpoch(epoch)
   return end.epoch < 0 ? { epoch: log.lastEpoch, endOffset: log.logEndOffset } : end
+}
+
+/** A truncation at `offset` may drop only records that were never committed. */
+export function assertUncommitted(offset: number, highWatermark: number): void {
+  const unwanted = [{ startOffset: highWatermark, endOffset: Infinity }]
+  assert(
+    deletableEnd({ startOffset: offset, endOffset: Infinity }, { unwanted }) === Infinity,
+    `the log is to be truncated at ${offset}, but everything below ${highWatermark} is committed`
+  )
 }

@@ -11,9 +11,10 @@
 import { assert } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import { Delays } from './delays.ts'
-import { Election, hasAsMuch, isPossible, successionMs } from './election.ts'
+import { abstains, Election, hasAsMuch, isPossible, successionMs } from './election.ts'
 import { LeaderSearch, toDestination } from './leader-search.ts'
 import { Leadership, type WaitingFetch } from './leadership.ts'
+import { assertUncommitted } from './log-position.ts'
 import { Outbox } from './outbox.ts'
 import { INITIAL_QUORUM_STATE, NO_NODE, type QuorumState } from './quorum-state.ts'
 import {
@@ -64,6 +65,8 @@ export class RaftCore {
   #wantedSnapshot: SnapshotId | undefined
   #lifecycle: 'created' | 'started' | 'left' = 'created'
   #now = 0
+  /** Stays true until a leader's committed records are synced here again. */
+  hasLostLog: boolean
   readonly #outbox = new Outbox()
   #wakeAtMs = Infinity
   #announced: { leaderId: number; epoch: number }
@@ -78,6 +81,7 @@ export class RaftCore {
   constructor(options: RaftCoreOptions) {
     this.#endpoints = options.endpoints
     this.#node = options.node
+    this.hasLostLog = options.hasLostLog === true
     this.#timeouts = options.timeouts ?? DEFAULT_QUORUM_TIMEOUTS
     this.#delays = new Delays(this.#timeouts, options.randomBelow)
     this.#membership = options.membership
@@ -112,6 +116,7 @@ export class RaftCore {
   /** A voter, or one that an uncommitted record removes: it may be the only node that has this record. */
   get #mayLead(): boolean {
     const { offset, votersBefore = [] } = this.#membership
+    if (abstains(this.hasLostLog, this.#voters)) return false
     return this.isVoter || (offset >= this.#highWatermark && isVoter(votersBefore, this.#node))
   }
 
@@ -473,6 +478,7 @@ export class RaftCore {
     if (role.name !== 'leader') return
     const offset = role.leadership.majorityOffset(this.#voters, this.#syncedOffset)
     if (offset <= role.leadership.epochStartOffset || offset <= this.#highWatermark) return
+    this.hasLostLog = false
     this.#commit(offset)
   }
 
@@ -484,13 +490,8 @@ export class RaftCore {
   // ---- requests from other nodes
 
   #respond(token: number, errorCode: number, isGranted?: boolean): void {
-    this.#outbox.show({
-      type: 'respond',
-      token,
-      errorCode,
-      leader: this.leader,
-      ...(isGranted === undefined ? {} : { isGranted })
-    })
+    const vote = isGranted === undefined ? {} : { isGranted }
+    this.#outbox.show({ type: 'respond', token, errorCode, leader: this.leader, ...vote })
   }
 
   /** Whether the vote is granted, or the code of an error. */
@@ -500,6 +501,7 @@ export class RaftCore {
     if (epoch < this.#state.epoch) return ErrorCode.FENCED_LEADER_EPOCH
     if (epoch > this.#state.epoch) this.#unattach(epoch)
     if (!isAddressedTo(this.#node, event.voter)) return ErrorCode.INVALID_VOTER_KEY
+    if (abstains(this.hasLostLog, this.#voters)) return false
     const isUpToDate = hasAsMuch(event, { lastEpoch: this.#lastEpoch, lastOffset: this.#logEndOffset })
     if (event.isPreVote) return isUpToDate && wantsElection(this.#role, this.#now)
     const { votedId, votedDirectoryId, leaderId } = this.#state
@@ -646,10 +648,7 @@ export class RaftCore {
     role.leaderUntilMs = this.#now + this.#timeouts.fetchTimeoutMs
     if (fetched.type === 'diverged') {
       const { offset } = fetched
-      assert(
-        offset >= this.#highWatermark,
-        `the log is to be truncated at ${offset}, but everything below ${this.#highWatermark} is committed`
-      )
+      assertUncommitted(offset, this.#highWatermark)
       this.#logState = 'truncating'
       this.#outbox.push({ type: 'truncateLog', offset })
     } else if (fetched.type === 'snapshot') {
@@ -662,6 +661,7 @@ export class RaftCore {
         this.#lastEpoch = fetched.lastEpoch
         this.#outbox.push({ type: 'appendFetched' })
       }
+      if (fetched.highWatermark > 0 && fetched.highWatermark <= this.#syncedOffset) this.hasLostLog = false
       const highWatermark = Math.min(fetched.highWatermark, this.#logEndOffset)
       if (highWatermark > this.#highWatermark) this.#commit(highWatermark)
     }

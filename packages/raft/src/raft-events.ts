@@ -204,6 +204,8 @@ export interface RaftCoreOptions {
   readonly quorumState: QuorumState | undefined
   readonly membership: MembershipEntry
   readonly logEndOffset: number
+  /** The node has acknowledged records that it no longer has. Default: false. */
+  readonly hasLostLog?: boolean | undefined
   /** Default: all of the log. */
   readonly syncedOffset?: number
   /** Everything below this offset is in a snapshot, and therefore committed. Default: nothing. */

@@ -65,6 +65,8 @@ export interface RaftListener {
   onTruncated?(endOffset: number): void | Promise<void>
   /** The log restarts after a snapshot of the leader. A returned promise is awaited too. */
   onSnapshotInstalled?(id: SnapshotId): void | Promise<void>
+  /** A node that had lost its log has all committed records again. */
+  onLogCopied?(): void
   /** The member has failed and does nothing more. */
   onFailed(error: unknown): void
 }
@@ -93,6 +95,8 @@ export interface RaftNodeOptions {
   readonly endpoints?: readonly VoterEndpoint[]
   /** controller.quorum.auto.join.enable: this controller makes itself a voter. */
   readonly joinsQuorum?: boolean
+  /** The node has lost its log, and takes no part in elections until it has copied it. */
+  readonly hasLostLog?: boolean
 }
 
 /** The options of a member with its stored vote. */
@@ -141,6 +145,7 @@ export class RaftNode {
     this.#memberships = memberships
     this.#core = new RaftCore({
       node,
+      hasLostLog: options.hasLostLog,
       quorumState,
       membership: memberships.latest,
       logEndOffset: log.logEndOffset,
@@ -348,8 +353,9 @@ export class RaftNode {
     if (this.#failure !== undefined || this.#isLeaving) return
     try {
       const now = this.#world.clock.monotonicMs()
-      const { leadership } = this.#core
+      const { leadership, hasLostLog } = this.#core
       this.#effects.push(...this.#core.step(event, now))
+      if (hasLostLog && !this.#core.hasLostLog) this.#listener.onLogCopied?.()
       if (leadership?.isSyncOverdue(now) && !this.isLeader) this.#world.logger.log('ERROR', LOGGER, DISK_HANGS)
       if (this.#isPerforming) return
       this.#isPerforming = true

@@ -1,4 +1,9 @@
 export type { AppendOrigin } from '@odradek/protocol'
+export type { ReadCopy } from './damage/copies.ts'
+export { inspect, scrubSegment } from './damage/inspection.ts'
+export { patchRange, repairLog } from './damage/repair.ts'
+export { isHole, readSegmentNotes } from './damage/segment-notes.ts'
+export { surveySegment } from './damage/survey.ts'
 export type { EpochEntry, MetaProperties, OffsetEntry } from './directory/checkpoints.ts'
 export {
   formatEpochCheckpoint,
@@ -46,14 +51,6 @@ export type { AppendOptions, AppendResult, LogListener } from './log/log-types.t
 export { PartitionLog } from './log/partition-log.ts'
 export { RecordsLoan } from './log/records-loan.ts'
 export { deleteOldSegments } from './log/retention.ts'
-export {
-  type Damage,
-  findDamage,
-  mendSegment,
-  type SegmentPosition,
-  scrubbable,
-  segmentEndOffset
-} from './log/scrub.ts'
 export type { DirectoryInfo, LogManagerOptions } from './manager/log-manager.ts'
 export { LogManager } from './manager/log-manager.ts'
 export type { CleanerSettings, LogManagerSettings } from './manager/log-settings.ts'
@@ -62,7 +59,7 @@ export type { FindOwner, LostRecords } from './manager/lost-records.ts'
 export type { ProducerStateEntry } from './producers/producer-snapshot.ts'
 export { parseProducerSnapshot } from './producers/producer-snapshot.ts'
 export type { VerificationState } from './producers/producer-state.ts'
-export type { Segment } from './segment/segment.ts'
+export type { DamagedRange, Segment } from './segment/segment.ts'
 export type { RequiredRecords } from './segment/segment-recovery.ts'
 export { TimeIndex } from './segment/time-index.ts'
 export { type AbortedTxn, collectAbortedTxns, parseAbortedTxns } from './segment/txn-index.ts'

@@ -64,6 +64,8 @@ export interface PageCache {
    * its pages until the peer has them. The file may be closed, renamed and removed.
    */
   lend(position: number, length: number): FileRegion | undefined
+  /** Call it before a read of cold bytes, and its result afterwards: that drops the pages which the read has brought in. */
+  spare?(position: number, length: number): (() => void) | undefined
 }
 
 /** Bytes of a file that a socket sends without reading them into the process. */

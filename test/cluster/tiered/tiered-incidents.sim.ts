@@ -325,12 +325,22 @@ tieredIncident('a damaged segment is copied only after its repair', { brokers: 2
   await steps.write(10)
   steps.storage(1).flipBit(SEGMENT_FILE, 100)
   await steps.write(5)
-  await steps.advance(8_000)
-  assert.deepEqual([steps.stored(), steps.log(2).localLogStartOffset], [[], 0])
-  assert.equal(steps.logged(/Copying orders-0 .* is held up .*0\.log is damaged/).length, 1)
-  await steps.cluster.sim.complete(steps.server(1).scrubber?.scrub() ?? assert.fail())
   await steps.offloaded(1, 2)
+  assert.equal(steps.logged(/orders-0 was damaged at offsets 0 to 0, and is repaired/).length, 1)
   await steps.assertServes(2)
+})
+
+tieredIncident('the only replica repairs a local segment from the store', {}, async (steps) => {
+  await steps.createTiered([1], { 'local.retention.bytes': '-1' })
+  await steps.write(15)
+  await steps.until(() => steps.stored().length === 1)
+  // The metadata of the copy follows its objects.
+  await steps.advance(2_000)
+  const intact = steps.logBytes(1)
+  await steps.stop(1)
+  steps.storage(1).truncate(SEGMENT_FILE, 0)
+  await steps.start(1)
+  await steps.until(() => steps.logBytes(1).equals(intact))
 })
 
 tieredIncident('the metrics compare the sizes with their retention', {}, async (steps) => {

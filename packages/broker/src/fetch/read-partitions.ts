@@ -296,7 +296,7 @@ function readLog(
       return readLog(partition, entry, { ...options, endOffset: Math.min(options.endOffset, log.lastStableOffset) })
     },
     (error: unknown) => {
-      if (!log.isClosed && partition.readFailure !== String(error)) {
+      if (!log.isClosed && !log.damage.explains(error) && partition.readFailure !== String(error)) {
         partition.readFailure = String(error)
         const message = `${log.path} cannot be read at offset ${entry.fetchOffset}. Check the disk; if another replica is in sync, ${COPY_AGAIN}`
         log.node.world.logger.log('ERROR', 'kafka.server.ReplicaManager', message, error)
@@ -308,7 +308,14 @@ function readLog(
 
 /** A partition that was deleted or moved during the read has closed its log, which is no failure of the disk. */
 function failedInLog(partition: Partition, entry: FetchPartition, errorCode: number): PartitionRead {
-  return failed(entry, partition.checkLeaderEpoch(-1) || errorCode, partition)
+  // Clients retry KAFKA_STORAGE_ERROR with new metadata, and pass CORRUPT_MESSAGE on to the application.
+  const mayPass =
+    errorCode === ErrorCode.CORRUPT_MESSAGE && partition.replicas.length > 1 && !partition.log.damage.hasNoCopy
+  return failed(
+    entry,
+    partition.checkLeaderEpoch(-1) || (mayPass ? ErrorCode.KAFKA_STORAGE_ERROR : errorCode),
+    partition
+  )
 }
 
 /** Adds the aborted transactions, which a read_committed reader must skip. */

@@ -40,7 +40,7 @@ export class ReplicatedLog implements CoordinatorLog {
   read(partition: number, offset: number, maxBytes: number): CoordinatorReadResult | Promise<CoordinatorReadResult> {
     const replica = this.#replicas.get(this.#topic, partition)
     if (replica?.isLeader !== true) return { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, buffers: NOTHING }
-    return replica.log.read(offset, { maxBytes, minOneBatch: true })
+    return replica.log.read(offset, { maxBytes, minOneBatch: true, checksCrcs: true })
   }
 
   offsets(partition: number): CoordinatorLogOffsets | undefined {

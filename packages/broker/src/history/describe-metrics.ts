@@ -9,6 +9,7 @@ import type { World } from '@odradek/world'
 import { DESCRIBE, GROUP, TOPIC } from '../access/access.ts'
 import type { Gate } from '../access/gate.ts'
 import type { StoreStatus, TieredStatus } from '../remote/remote-metrics.ts'
+import type { Scrubber } from '../replica/scrubber.ts'
 import type { History } from './history.ts'
 import { HISTORY_KINDS } from './history.ts'
 import { clusterOverview, listTopicPage } from './topic-counts.ts'
@@ -17,12 +18,15 @@ interface HistorySources {
   readonly world: Pick<World, 'clock'>
   readonly image: MetadataImage
   readonly history?: History
+  readonly scrubber?: Scrubber | undefined
   readonly remote?: { status(): TieredStatus[]; storeStatus(): StoreStatus } | undefined
 }
 
 /** The name of a figure and its argument, as in `odradek.figures.records:orders`. */
 const METRIC_NAME = /^odradek\.figures\.(\w+)(?::(.*))?$/s
 const METRICS_MAX = 4
+/** The value of a setting has at most 32 KiB. */
+const DAMAGED_MAX = 80
 const BUSIEST_MAX = 50
 /** Elections and the start of a broker hold up tiered storage for a shorter time. */
 const HELD_UP_MS_MIN = 5000
@@ -70,6 +74,11 @@ function tieredPartitions({ world, remote }: HistorySources, topic: string | und
     .filter((status) => gate?.shows(DESCRIBE, TOPIC, status.topic) !== false)
 }
 
+function damageReport({ request, served, repairs }: Scrubber, gate: Gate | undefined): object {
+  const shown = repairs.damaged.filter(({ topic }) => gate?.shows(DESCRIBE, TOPIC, topic) !== false)
+  return { request, served, damaged: shown.slice(0, DAMAGED_MAX) }
+}
+
 function readClusterMetric(node: HistorySources, key: string, gate: Gate | undefined): object | undefined {
   const { history, image } = node
   const [, named, name]: readonly (string | undefined)[] = METRIC_NAME.exec(key) ?? []
@@ -77,6 +86,7 @@ function readClusterMetric(node: HistorySources, key: string, gate: Gate | undef
   if (named === 'topics') return listTopicPage(image, gate, name ?? '')
   if (named === 'tiered') return tieredPartitions(node, name, gate)
   if (named === 'store') return node.remote?.storeStatus() ?? {}
+  if (named === 'damage') return node.scrubber && damageReport(node.scrubber, gate)
   if (named === 'busiest')
     return [...(history?.rates() ?? [])]
       .filter(([topic]) => !topic.startsWith('__') && gate?.shows(DESCRIBE, TOPIC, topic) !== false)

@@ -1,4 +1,4 @@
-// Tells the cluster about log directories that are full or hang. A replica in such a directory is withdrawn: assigned to the reserved
+// Tells the cluster about log directories that are full or hang, and about damaged logs. Such a replica is withdrawn: assigned to the reserved
 // directory LOST (KIP-858), so that the controller takes it out of the ISR and elects another leader. Unlike the report of an offline
 // directory this can be taken back, and it is made for each partition, so that a replica without a substitute stays readable. Apache
 // Kafka's controller does the same with these requests.
@@ -59,6 +59,47 @@ interface AssignmentRequest {
   readonly directoryId: Uuid
   readonly dueMs: number
   isSent: boolean
+}
+
+interface ReplicaState {
+  readonly isOpen: boolean
+  readonly hasFailed: boolean
+  readonly isInSync: boolean
+  /** Another in-sync replica can lead. */
+  readonly hasSubstitute: boolean
+  readonly hasLeader: boolean
+  readonly isWithdrawn: boolean
+  /** The metadata has the directory of its log. */
+  readonly isInPlace: boolean
+  readonly isUnwritable: boolean
+  readonly isDamaged: boolean
+  /** It holds back the next records. */
+  readonly isBehind: boolean
+}
+
+const mustStepAside = (it: ReplicaState): boolean => (it.isUnwritable || it.isDamaged) && it.hasSubstitute
+
+/** The directory to report for a replica. The first case that applies decides. */
+const CASES: Record<string, readonly ['lost' | 'own' | 'nothing', (it: ReplicaState) => boolean]> = {
+  'its log could not be opened': ['lost', (it) => !it.isOpen && it.hasFailed && it.isInSync && it.hasSubstitute],
+  'it has no log yet': ['nothing', (it) => !it.isOpen],
+  // Heartbeats report offline directories, and the controller has to know the replicas in them.
+  'it has failed in a directory that the controller does not expect': ['own', (it) => it.hasFailed && !it.isInPlace],
+  'it has failed': ['nothing', (it) => it.hasFailed],
+  'it must step aside': ['lost', (it) => mustStepAside(it) && !it.isWithdrawn],
+  // A withdrawn follower joins the ISR again while it fetches at the end of the log.
+  'it is back in the ISR too early': [
+    'lost',
+    (it) => mustStepAside(it) && it.isInSync && (it.isBehind || it.isDamaged)
+  ],
+  'it stays aside': ['nothing', mustStepAside],
+  'it has moved or returns': ['own', (it) => !it.isInPlace],
+  // Apache Kafka's controller elects by the directory from before the request, so it needs a second one.
+  'its partition has no leader': ['own', (it) => !it.hasLeader]
+}
+
+function hasUnwritten({ ackOffset, logEndOffset, status }: Partition['log']): boolean {
+  return ackOffset < logEndOffset || status === 'truncating'
 }
 
 const REVIEW_MS = 500
@@ -156,6 +197,7 @@ export class DiskFailover {
       const { partitionEpoch, leader } = registration
       const key = `${topic.id}-${index}`
       const directoryId = this.#directoryToReport(replica, refused)
+      if (partition?.log.damage.awaitsRepair) isSettled = false
       let request = before.get(key)
       if (request?.partitionEpoch !== partitionEpoch) request = undefined
       if (directoryId !== undefined && directoryId !== request?.directoryId) {
@@ -179,23 +221,25 @@ export class DiskFailover {
     const { config, replicas } = this.#options
     const { topic, index, registration, partition } = replica
     const { isr, leader } = registration
-    const isInSync = isr.includes(config.nodeId)
-    if (partition === undefined) {
-      const hasFailed = replicas.missingCode(topic.name, index) === ErrorCode.KAFKA_STORAGE_ERROR
-      return hasFailed && isInSync && this.#canAnotherLead(registration) ? DIRECTORY_LOST : undefined
-    }
-    const { log } = partition
+    const log = partition?.log
     const assigned = replicaDirectory(registration, config.nodeId)
-    // Heartbeats report offline directories, and the controller has to know the replicas in them.
-    if (partition.errorCode !== ErrorCode.NONE)
-      return assigned === log.directory.directoryId ? undefined : log.directory.directoryId
-    if (!log.directory.isWritable && this.#canAnotherLead(registration)) {
-      // A withdrawn follower joins the ISR again while it lacks nothing, and has to leave it when it holds back the next records.
-      const isBehind = refused.has(partition) || log.ackOffset < log.logEndOffset || log.status === 'truncating'
-      return assigned !== DIRECTORY_LOST || (isInSync && isBehind) ? DIRECTORY_LOST : undefined
+    const state: ReplicaState = {
+      isOpen: log !== undefined,
+      hasFailed:
+        partition === undefined
+          ? replicas.missingCode(topic.name, index) === ErrorCode.KAFKA_STORAGE_ERROR
+          : partition.errorCode !== ErrorCode.NONE,
+      isInSync: isr.includes(config.nodeId),
+      hasSubstitute: this.#canAnotherLead(registration),
+      hasLeader: leader !== NO_LEADER,
+      isWithdrawn: assigned === DIRECTORY_LOST,
+      isInPlace: assigned === log?.directory.directoryId,
+      isUnwritable: log?.directory.isWritable === false,
+      isDamaged: log?.damage.awaitsRepair === true,
+      isBehind: partition !== undefined && (refused.has(partition) || hasUnwritten(partition.log))
     }
-    // Apache Kafka's controller elects by the directory from before the request, so a partition without a leader needs a second one.
-    return assigned !== log.directory.directoryId || leader === NO_LEADER ? log.directory.directoryId : undefined
+    const [report] = Object.values(CASES).find(([, applies]) => applies(state)) ?? ['nothing']
+    return { nothing: undefined, lost: DIRECTORY_LOST, own: log?.directory.directoryId }[report]
   }
 
   #canAnotherLead(registration: PartitionRegistration): boolean {

@@ -46,6 +46,7 @@ interface MeasuredParts extends ClusterView {
   readonly quotas: ClientQuotas
   readonly replicas: ReplicaManager
   readonly fetchSessions: FetchSessionCache
+  readonly scrubber: { metrics(): Iterable<Family> } | undefined
   readonly remote: { metrics(): Iterable<Family> } | undefined
   readonly groups: GroupCoordinator
   readonly transactions: Transactions
@@ -161,6 +162,7 @@ export class NodeMetrics {
     yield { name: 'kafka_sharegroup_lag', type: 'gauge', samples: shareLags }
     yield* shareFamilies(broker.sharing)
     yield* transactionFamilies(broker, transactionStates)
+    yield* broker.scrubber?.metrics() ?? []
     yield* broker.remote?.metrics() ?? []
     if (telemetry !== undefined) yield* telemetryFamilies(telemetry)
     yield* partitionFamilies(replicas, image)

@@ -105,7 +105,7 @@ export class Membership {
       logEnds: () => this.replication.leaderlessLogEnds(),
       appliedOffset: () => this.applier.appliedOffset
     })
-    this.scrubber = new Scrubber(cluster, replicas)
+    this.scrubber = new Scrubber(cluster, replicas, logs, onMisplaced)
   }
 
   /** -1 before the registration. */

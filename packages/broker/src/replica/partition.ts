@@ -6,7 +6,7 @@
 // fetches of its followers; a follower gets it from its leader. Waiting requests are called in the same turn. The class owns no timer, and
 // no promise except that of a truncation; the log reports progress and failures.
 
-import { assert, type Uuid } from '@odradek/base'
+import { assert, deletableEnd, type Uuid } from '@odradek/base'
 import { DIRECTORY_LOST } from '@odradek/metadata'
 import { ErrorCode, errorByCode } from '@odradek/protocol'
 import {
@@ -391,9 +391,13 @@ export class Partition implements RestingSource {
     return this.#leader?.replicaProgress(replicaId)
   }
 
-  /** True when the replica gets no data for now, because its replication is throttled. In-sync replicas are never throttled. */
+  /** True when a replica outside the ISR gets no data for now, mostly because its replication is throttled. */
   isHeldBack(replicaId: number): boolean {
-    return this.throttles.asLeader && !this.isr.includes(replicaId) && this.#host.leaderQuota.isExceeded
+    if (this.isr.includes(replicaId)) return false
+    const { damage } = this.log
+    // Gaps can make it drop its log (missed-removals.ts), which may have the last copy of what is damaged here.
+    if (damage.isCompacted && damage.ranges.length > 0 && !damage.askedReplicas.includes(replicaId)) return true
+    return this.throttles.asLeader && this.#host.leaderQuota.isExceeded
   }
 
   /** Counts bytes that were sent to the replica. */
@@ -416,6 +420,11 @@ export class Partition implements RestingSource {
   /** True while this replica fetches nothing, because it is throttled and not in sync. */
   get isWaitingForQuota(): boolean {
     return this.isThrottledAsFollower && this.#host.followerQuota.isExceeded
+  }
+
+  /** A damaged replica outside the ISR fetches nothing, because its leader would take it back in. */
+  get isWaitingForRepair(): boolean {
+    return !this.isr.includes(this.#host.nodeId) && this.log.damage.awaitsRepair
   }
 
   /** True when the fetched records must not continue this log: see missed-removals.ts. */
@@ -471,7 +480,9 @@ export class Partition implements RestingSource {
     const { name, highWatermark, logStartOffset, logEndOffset } = this.log
     const leader = `broker ${this.leaderId}, the leader in epoch ${this.leaderEpoch}, does not have them`
     const lostFrom = Math.max(offset, logStartOffset)
-    if (lostFrom < highWatermark)
+    const dropped = { startOffset: Math.min(lostFrom, logEndOffset), endOffset: logEndOffset }
+    // Beyond uncommitted records, only an unclean election gives any up.
+    if (deletableEnd(dropped, { unwanted: [{ startOffset: highWatermark, endOffset: Infinity }] }) < logEndOffset)
       this.#host.events.write(
         'committedLost',
         `Truncating ${name} to offset ${offset}, below its high watermark ${highWatermark}: the committed records at offsets ${lostFrom} to ${highWatermark - 1} are lost, because ${leader}`

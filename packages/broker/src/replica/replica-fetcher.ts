@@ -204,7 +204,7 @@ export class ReplicaFetcher {
       }
       const { partition, retryAtMs, isBusy } = copied
       const { log, topic, topicId, leaderEpoch } = partition
-      if (partition.isWaitingForQuota) continue
+      if (partition.isWaitingForQuota || partition.isWaitingForRepair) continue
       // Records would be fetched in vain, and the leader might take this replica back into the ISR.
       if (copied.isRefused && !log.directory.isWritable) {
         if (nowMs >= (copied.logStartAtMs ?? 0)) void this.#followLogStart(copied)

@@ -1,163 +1,223 @@
-// Reads the data on disk again at a low rate, and replaces damaged records by those of an in-sync replica
-// (odradek.scrub.bytes.per.second). Without it a flipped bit in an old segment is only noticed by a consumer, when the other replicas may
-// be gone.
+// Rereads all logs of the broker within odradek.scrub.interval.ms. Without it a flipped bit in an old segment is only
+// noticed by a consumer, when the other replicas may be gone. What it finds goes to `Repairs`.
 //
-// Logs are checked one after the other, each at most once a day. Damage that no other replica can repair is logged and left unchanged.
+// A pass takes the logs in the order of their names and notes its position in a file, so that a broker which restarts
+// every day still reaches the last one.
 
-import { errorText } from '@odradek/base'
-import { FetchRequest, FetchResponse } from '@odradek/protocol'
-import {
-  type Damage,
-  findDamage,
-  mendSegment,
-  type SegmentPosition,
-  scrubbable,
-  segmentEndOffset
-} from '@odradek/storage'
-import type { TimerHandle } from '@odradek/world'
-import { BrokerPeers } from '../cluster/broker-peers.ts'
+import { errorText, SerialQueue } from '@odradek/base'
+import { type LogManager, scrubSegment } from '@odradek/storage'
+import { sleep, type TimerHandle } from '@odradek/world'
 import type { ClusterView } from '../cluster/cluster-view.ts'
-import { nodeClientId } from '../cluster/node-client-id.ts'
-import { COPY_AGAIN } from './fetch-failures.ts'
+import { counter, type Family, gauge } from '../metrics/prometheus-text.ts'
 import type { Partition } from './partition.ts'
+import { Repairs, SCRUB_LOGGER } from './repairs.ts'
 import type { ReplicaManager } from './replica-manager.ts'
 
-const LOGGER = 'kafka.log.LogScrubber'
 /** The delay after the start, when a node has more important work. */
 const FIRST_MS = 600_000
-const FETCH_BYTES = 1024 * 1024
-/** The first version with topic ids, which any replica answers. */
-const FETCH_VERSION_MIN = 13
+const SAMPLES_MAX = 100
+const SAVE_MS = 60_000
+/** Timers are too coarse for shorter pauses. */
+const PAUSE_MS_MIN = 10
+/** Apache Kafka ignores files in a log directory. */
+const PROGRESS_FILE = '.odradek_scrub'
 
-type Segment = ReturnType<typeof scrubbable>[number]
+interface Progress {
+  /** The start of the pass, in ms since 1970. */
+  readonly startedMs: number
+  /** The next segment; undefined when the pass is complete. */
+  readonly next?: { readonly name: string; readonly offset: number }
+}
 
 export class Scrubber {
+  readonly repairs: Repairs
+  #scrubbedBytes = 0
+  /** The last value of odradek.scrub.request whose pass has ended, with the logs that it could not check. */
+  served: { readonly request: string; readonly failures: number } | undefined
   readonly #cluster: ClusterView
   readonly #replicas: ReplicaManager
-  readonly #peers: BrokerPeers
+  readonly #logs: LogManager
+  readonly #closing = new AbortController()
+  readonly #requested = new SerialQueue()
   #timer: TimerHandle | undefined
-  #wake: (() => void) | undefined
-  #isClosed = false
+  #unsubscribe: (() => void) | undefined
 
-  constructor(cluster: ClusterView, replicas: ReplicaManager) {
-    this.#replicas = replicas
+  constructor(cluster: ClusterView, replicas: ReplicaManager, logs: LogManager, onChanged: () => void) {
     this.#cluster = cluster
-    this.#peers = new BrokerPeers(cluster, nodeClientId(cluster.nodeId, 'scrubber'))
+    this.#replicas = replicas
+    this.#logs = logs
+    this.repairs = new Repairs(cluster, replicas, onChanged)
+  }
+
+  get request(): string | null {
+    return this.#cluster.config.get('odradek.scrub.request')
   }
 
   start(): void {
-    this.#schedule(FIRST_MS)
+    const { config } = this.#cluster
+    this.#logs.node.onSuspect = (topicPartition) => {
+      const log = this.#logs.get(topicPartition)
+      if (log !== undefined) this.repairs.add(log)
+    }
+    for (const log of this.#logs.logs()) if (log.damage.segments.length > 0) this.repairs.add(log)
+    // A request from before the start has nobody who waits for it.
+    let { request } = this
+    if (request !== null) this.served = { request, failures: [...this.#logs.logs()].length }
+    this.#unsubscribe = config.subscribe(() => {
+      this.repairs.retryNow()
+      if (request === this.request) return
+      request = this.request
+      void this.#requested.run(() => this.#serveRequest())
+    })
+    if (config.get('odradek.scrub.bytes.per.second') > 0) this.#schedule(Math.min(FIRST_MS, this.#intervalMs / 4))
   }
 
   close(): void {
-    this.#isClosed = true
+    this.#closing.abort()
     this.#timer?.cancel()
-    this.#wake?.()
-    this.#peers.close()
+    this.#unsubscribe?.()
+    this.repairs.close()
+  }
+
+  /** Checks all logs at full speed, and tries to repair them. Returns the number of logs that could not be checked. */
+  async scrub(): Promise<number> {
+    let failures = 0
+    for (const partition of this.#partitions())
+      if (!(await this.#scrubLog(partition, { offset: 0, pace: this.#pacer(Infinity) }))) failures++
+    await this.repairs.runNow()
+    return failures
+  }
+
+  *metrics(): Generator<Family> {
+    const { damaged, repairedCount } = this.repairs
+    yield counter('odradek_scrubbed_bytes_total', this.#scrubbedBytes)
+    yield counter('odradek_log_repairs_total', repairedCount)
+    yield gauge('odradek_damaged_ranges', damaged.length)
+    const samples = damaged
+      .filter(({ hasNoCopy }) => hasNoCopy)
+      .slice(0, SAMPLES_MAX)
+      .map(({ topic, partition, startOffset, endOffset }) => ({
+        labels: { topic, partition: String(partition), offsets: `${startOffset}-${endOffset - 1}` },
+        value: endOffset - startOffset
+      }))
+    yield { name: 'odradek_offsets_without_copy', type: 'gauge', samples }
+  }
+
+  async #serveRequest(): Promise<void> {
+    const { request } = this
+    if (request !== null && request !== this.served?.request) this.served = { request, failures: await this.scrub() }
+  }
+
+  get #intervalMs(): number {
+    return this.#cluster.config.get('odradek.scrub.interval.ms')
+  }
+
+  #partitions(): Partition[] {
+    return [...this.#replicas.partitions()].sort((a, b) => (a.log.name < b.log.name ? -1 : 1))
   }
 
   #schedule(delayMs: number): void {
-    const { timers, clock, logger } = this.#cluster.world
+    if (this.#closing.signal.aborted) return
+    const { timers, clock } = this.#cluster.world
     this.#timer = timers.schedule(delayMs, async () => {
-      const sinceMs = clock.monotonicMs()
-      try {
-        await this.scrub()
-      } catch (error) {
-        if (!this.#isClosed)
-          logger.log('WARN', LOGGER, 'Some logs could not be checked; the next check is tomorrow', error)
-      }
-      if (!this.#isClosed)
-        this.#schedule(
-          Math.max(this.#cluster.config.get('odradek.scrub.interval.ms') - (clock.monotonicMs() - sinceMs), FIRST_MS)
-        )
+      let progress = await this.#readProgress()
+      // A clock that was set back must not put off the next pass.
+      const isDue = Math.abs(clock.now() - progress.startedMs) >= this.#intervalMs
+      if (progress.next === undefined && isDue) progress = { startedMs: clock.now(), next: { name: '', offset: 0 } }
+      await this.#continuePass(progress)
+      const restMs = Math.min(progress.startedMs - clock.now(), 0) + this.#intervalMs
+      this.#schedule(Math.max(restMs, Math.min(SAVE_MS, this.#intervalMs / 4)))
     })
   }
 
-  /** Checks all logs once, at the rate of the settings; 0 turns it off. */
-  async scrub(): Promise<void> {
-    for (const partition of [...this.#replicas.partitions()])
-      for (const segment of scrubbable(partition.log))
-        if (this.#rate > 0 && !this.#isClosed) await this.#scrubSegment(partition, segment)
-  }
-
-  get #rate(): number {
-    return this.#cluster.config.get('odradek.scrub.bytes.per.second')
-  }
-
-  async #scrubSegment(partition: Partition, segment: Segment): Promise<void> {
-    const endOffset = segmentEndOffset(partition.log, segment)
-    let next: SegmentPosition | undefined = { position: 0, offset: segment.baseOffset }
-    while (next !== undefined) {
-      const damage: Damage | undefined = await findDamage(segment, next, (bytes) => this.#pace(bytes), endOffset)
-      if (damage === undefined || this.#isClosed) return
-      next = await this.#repair(partition, segment, damage)
-    }
-  }
-
-  /** The position after the damage; undefined when it could not be repaired. */
-  async #repair(partition: Partition, segment: Segment, damage: Damage): Promise<SegmentPosition | undefined> {
-    const { logger } = this.#cluster.world
-    const where = ({ position, offset }: SegmentPosition) =>
-      `${segment.file.path} is damaged at byte ${position}, offset ${offset}`
-    const starts = damage.gap === undefined ? [damage] : [damage.gap, damage]
-    // Gaps are normal in a compacted log.
-    if (partition.log.config.isCompact) starts.reverse()
-    for (const start of starts) {
-      for (const id of partition.isr.filter((replica) => replica !== this.#cluster.nodeId)) {
-        const next = await mendSegment(partition.log, segment, start, (offset) => this.#fetch(id, partition, offset))
-        if (next === undefined) continue
-        const bytes = next.position - start.position
-        logger.log(
-          'WARN',
-          LOGGER,
-          `${where(start)}: ${bytes} bytes were replaced with the records of broker ${id}. Check the disk`
-        )
-        return next
+  async #continuePass({ startedMs, next }: Progress): Promise<void> {
+    if (next === undefined) return
+    const { clock } = this.#cluster.world
+    const partitions = this.#partitions()
+    const pace = this.#pacer(this.#bytesPerSecond(partitions))
+    let savedMs = clock.monotonicMs()
+    for (const partition of partitions.filter(({ log }) => log.name >= next.name)) {
+      const { name } = partition.log
+      const onSegment = async (offset: number): Promise<void> => {
+        if (clock.monotonicMs() - savedMs < SAVE_MS) return
+        savedMs = clock.monotonicMs()
+        await this.#saveProgress({ startedMs, next: { name, offset } })
       }
+      await this.#scrubLog(partition, { offset: name === next.name ? next.offset : 0, pace, onSegment })
     }
-    const advice = `Check the disk; if other brokers have the partition, ${COPY_AGAIN}`
-    logger.log('ERROR', LOGGER, `${where(damage)}, and no in-sync replica has matching records there. ${advice}`)
-    return undefined
+    await this.#saveProgress({ startedMs })
   }
 
-  async #fetch(
-    nodeId: number,
-    { topic, topicId, partition }: Partition,
-    fetchOffset: number
-  ): Promise<Buffer | undefined> {
-    const wanted = { partition, fetchOffset, partitionMaxBytes: FETCH_BYTES }
-    const request = {
-      maxWaitMs: 0,
-      minBytes: 1,
-      maxBytes: FETCH_BYTES,
-      topics: [{ topic, topicId, partitions: [wanted] }]
+  /** A pass aims at half of the interval, which leaves time for the reads themselves and for restarts. */
+  #bytesPerSecond(partitions: readonly Partition[]): number {
+    const { config, world } = this.#cluster
+    const needed = (1000 * partitions.reduce((sum, { log }) => sum + log.sizeInBytes, 0)) / this.#intervalMs
+    const rate = config.get('odradek.scrub.bytes.per.second')
+    if (!config.isSet('odradek.scrub.bytes.per.second')) return Math.max(rate, 2 * needed)
+    const advice = `Raise odradek.scrub.bytes.per.second to ${Math.ceil(needed)}, or remove it`
+    if (rate < needed)
+      world.logger.log('WARN', SCRUB_LOGGER, `The logs cannot be checked within odradek.scrub.interval.ms. ${advice}`)
+    return rate
+  }
+
+  #pacer(bytesPerSecond: number): (bytes: number) => Promise<void> {
+    const { signal } = this.#closing
+    let owedMs = 0
+    return async (bytes) => {
+      signal.throwIfAborted()
+      this.#scrubbedBytes += bytes
+      owedMs += (1000 * bytes) / bytesPerSecond
+      if (owedMs < PAUSE_MS_MIN) return
+      await sleep(this.#cluster.world, owedMs, signal)
+      owedMs = 0
     }
+  }
+
+  /** False when the log could not be checked. */
+  async #scrubLog(
+    partition: Partition,
+    pass: { offset: number; pace: (bytes: number) => Promise<void>; onSegment?: (offset: number) => Promise<void> }
+  ): Promise<boolean> {
+    const { log } = partition
+    const { signal } = this.#closing
     try {
-      const response = await this.#peers
-        .get(nodeId)
-        ?.request(FetchRequest, FetchResponse, request, { minVersion: FETCH_VERSION_MIN })
-      return response?.responses[0]?.partitions[0]?.records ?? undefined
+      for (const segment of log.state.segments.slice(Math.max(log.state.segmentIndexFor(pass.offset), 0))) {
+        if (signal.aborted || log.directory.isStalled || log.directory.isOffline) return false
+        if (segment.isRemoved || log.isClosed) continue
+        await pass.onSegment?.(segment.baseOffset)
+        await this.repairs.correctEpochs(partition, segment, await scrubSegment(log, segment, pass.pace))
+      }
+      await log.remote?.scrub()
+      return true
     } catch (error) {
-      this.#cluster.world.logger.log(
-        'INFO',
-        LOGGER,
-        `Broker ${nodeId} returned no records of ${topic}-${partition}: ${errorText(error)}`
-      )
-      return undefined
+      if (!signal.aborted && !log.isClosed)
+        this.#cluster.world.logger.log(
+          'WARN',
+          SCRUB_LOGGER,
+          `${log.name} could not be checked in this pass: ${errorText(error)}`
+        )
+      return log.isClosed
     }
   }
 
-  /** Waits as long as the rate requires for this number of bytes. */
-  #pace(bytes: number): Promise<void> {
-    if (this.#isClosed) return Promise.resolve()
-    return new Promise((resolve) => {
-      const done = (): void => {
-        timer.cancel()
-        this.#wake = undefined
-        resolve()
-      }
-      const timer = this.#cluster.world.timers.schedule((bytes / Math.max(this.#rate, 1)) * 1000, done)
-      this.#wake = done
-    })
+  get #progressPath(): string {
+    const directory = this.#logs.liveDirectories.find(({ isStalled }) => !isStalled)
+    return `${directory?.path ?? this.#cluster.config.logDirs[0]}/${PROGRESS_FILE}`
+  }
+
+  /** Without a readable file a new pass is due. */
+  async #readProgress(): Promise<Progress> {
+    const text = String(await this.#logs.node.world.disk.readFile(this.#progressPath).catch(() => ''))
+    const [, startedMs = -Infinity, name, offset] = /^(\d+)(?: (\S+) (\d+))?\n$/.exec(text) ?? []
+    return { startedMs: Number(startedMs), next: name === undefined ? undefined : { name, offset: Number(offset) } }
+  }
+
+  /** A disk that refuses the file only makes the next start repeat some work. */
+  async #saveProgress({ startedMs, next }: Progress): Promise<void> {
+    if (this.#closing.signal.aborted) return
+    const line = `${Math.floor(startedMs)}${next === undefined ? '' : ` ${next.name} ${next.offset}`}\n`
+    await this.#logs.node.world.disk
+      .writeFileAtomic(this.#progressPath, Buffer.from(line), { sync: false })
+      .catch(() => undefined)
   }
 }

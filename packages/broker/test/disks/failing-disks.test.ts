@@ -64,10 +64,7 @@ test('damaged records are replaced with those of another replica, on followers a
       await cluster.nodes.get(id)?.server.scrubber?.scrub()
       assert.equal((await disk.readFile(path)).equals(whole), true, `broker ${id}, ${damage}`)
     }
-    assert.match(
-      cluster.nodes.get(id)?.lines.join('') ?? '',
-      /0\.log is damaged at byte \d+, offset 1: \d+ bytes were replaced with the records of/
-    )
+    assert.match(cluster.nodes.get(id)?.lines.join('') ?? '', /cold-0 was damaged at offsets 1 to 1, and is repaired/)
   }
 })
 

@@ -1,5 +1,8 @@
 // odradek doctor: the problems of a cluster or a data directory, with advice.
+import { randomUUID } from 'node:crypto'
 import { resolve } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { OdradekError } from '@odradek/base'
 import type { Checkup, Finding } from '@odradek/operations/checkup'
 import { type Arguments, type CommandSpec, readArguments } from './support/arguments.ts'
 import { adminSettings, withKafka } from './support/connect.ts'
@@ -12,8 +15,10 @@ const FORMS = ['text', 'table', 'wide', 'json', 'yaml'] as const
 export const spec: CommandSpec = {
   usage: 'doctor [DIR...]',
   about:
-    'Finds problems of a cluster, or of the data directories DIR, with advice. It changes nothing.\nExit code: 0 no problems, 2 problems found, 1 the check failed.',
+    'Finds problems of a cluster, or of the data directories DIR, with advice. Without options it changes nothing.\nExit code: 0 no problems, 2 problems found, 1 the check failed.',
   options: {
+    scrub: { help: 'first has the brokers reread all their logs and repair them, and waits for that' },
+    'give-up': { value: 'RANGES', help: 'continues without damaged records that have no copy, as orders-0:100-199' },
     output: {
       short: 'o',
       value: 'FORM',
@@ -25,12 +30,15 @@ export const spec: CommandSpec = {
 }
 
 const WRONG = 2
+const POLL_MS = 500
 
 export async function doctor(argv: readonly string[], io: CommandIo): Promise<number> {
   const args = readArguments(spec, argv, io)
   if (args === undefined) return 0
   const chosen = args.choice('output', FORMS) ?? (io.isOutputTerminal ? 'text' : 'json')
   const form = chosen === 'json' || chosen === 'yaml' ? chosen : 'text'
+  if (args.rest.length > 0 && (args.has('scrub') || args.has('give-up')))
+    throw new OdradekError('USAGE', '--scrub and --give-up need a running cluster, and take no DIR')
   const found = args.rest.length === 0 ? await examineTheCluster(args, io) : await examineFolders(args.rest, io)
   if (form === 'text') io.out(await formatCheckup(found, io))
   else print({ rows: found.findings.map((one) => ({ ...one })), columns: [] }, form satisfies Form, io)
@@ -40,11 +48,17 @@ export async function doctor(argv: readonly string[], io: CommandIo): Promise<nu
 
 async function examineTheCluster(args: Arguments, io: CommandIo): Promise<Checkup> {
   const { clientsOf } = await import('@odradek/server/console')
-  const { examineCluster } = await import('@odradek/operations/checkup')
+  const { examineCluster, giveUpRecords, scrubCluster } = await import('@odradek/operations/checkup')
   let found: Checkup = { findings: [], unknown: [] }
   await withKafka(args, io, async (kafka, settings) => {
-    await kafka.admin(await adminSettings(settings)).describeCluster()
+    const admin = kafka.admin(await adminSettings(settings))
+    await admin.describeCluster()
+    const pause = () => sleep(POLL_MS)
+    const givenUp = args.text('give-up')
+    if (givenUp !== undefined) await giveUpRecords(admin, givenUp.split(','), pause)
+    const unchecked = args.has('scrub') ? await scrubCluster(admin, randomUUID(), pause) : []
     found = await examineCluster(clientsOf(kafka, settings))
+    found = { ...found, unknown: [...unchecked, ...found.unknown] }
     return 0
   })
   return found

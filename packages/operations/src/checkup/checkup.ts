@@ -4,6 +4,7 @@ import type { Clients } from '../cluster/clients.ts'
 import { describeGroup, firstCause } from '../cluster/groups.ts'
 import { addressFindings } from './addresses.ts'
 import { brokerFindings, silentFindings, unreachableBrokers } from './brokers.ts'
+import { damageFindings } from './damage.ts'
 import type { Finding } from './finding.ts'
 import { groupFindings } from './groups.ts'
 import { partitionFindings, silentLeaderFindings } from './partitions.ts'
@@ -36,6 +37,7 @@ export async function examineCluster(clients: Clients): Promise<Checkup> {
     brokers: brokerFindings(clients, nodes, unreachable),
     'the metadata quorum': quorumFindings(clients),
     partitions: partitionFindings(clients, partitions),
+    'damaged records': damageFindings(clients, reachable),
     'tiered storage': tierFindings(clients, reachable),
     transactions: transactionFindings(clients, partitions.filter(isServed), survey),
     groups: groupFindings(clients, undefined, survey),

@@ -2,25 +2,23 @@
 // these are swapped in. Reads continue meanwhile; truncation, retention or deletion of the log makes the swap void. A crash at any point
 // leaves either the old segments or the new ones (log-loader.ts finishes the swap).
 
+import { deletableEnd } from '@odradek/base'
 import type { RecordBatch } from '@odradek/protocol'
-import { openRecords, readBatchHeader } from '@odradek/protocol'
-import { CLEANED_SUFFIX, LOG_SUFFIX, SEGMENT_SUFFIXES } from '../directory/layout.ts'
+import { openRecords } from '@odradek/protocol'
 import { decompressedBytesMax, defaultLogConfig } from '../log/log-config.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
-import { LogFile } from '../segment/file-pool.ts'
-import { Segment } from '../segment/segment.ts'
-import { unlinkIfThere } from '../segment/segment-files.ts'
+import type { Segment } from '../segment/segment.ts'
 import { scanBatches } from '../segment/segment-scan.ts'
 import type { FilterContext, LastRecord } from './batch-filter.ts'
 import { filterBatch } from './batch-filter.ts'
 import type { CleanableRange } from './cleanable.ts'
 import { CleanedTransactions } from './cleaned-transactions.ts'
 import { KeyMap } from './key-map.ts'
-import { dropCleaned, swapSegments } from './segment-swap.ts'
+import { NoRoom, SegmentOutput } from './segment-output.ts'
+import { swapSegments } from './segment-swap.ts'
 import type { Slicer } from './slicer.ts'
 import { Stopped } from './slicer.ts'
 
-const OUTPUT_BYTES = 1024 * 1024
 /** Clients write batches of up to 1 MB before compression by default. */
 const ROOM_BYTES = 1024 * 1024
 const INT32_MAX = 2147483647
@@ -38,7 +36,7 @@ export async function cleanLog(range: CleanableRange, options: CleanOptions): Pr
   const { buffers } = range.log.node
   const room = buffers.take(ROOM_BYTES)
   try {
-    return await cleanRange(range, options, room)
+    return await range.log.damage.rewrites.run(() => cleanRange(range, options, room))
   } finally {
     buffers.release(room)
   }
@@ -66,11 +64,25 @@ async function cleanRange(range: CleanableRange, options: CleanOptions, room: Bu
     room
   }
   if (generation !== log.state.generation) return undefined
+  await log.runTask(() => log.damage.note({ cleanedOffset: endOffset }, false))
+  let lacksRoom = false
   for (const group of groupSegments(log, cleanable)) {
-    const cleaned = await cleanGroup(log, group, context, options.slicer)
-    if (!(await swapSegments(log, cleaned, group))) return undefined
+    const output = await cleanGroup(log, group, context, options.slicer)
+    if (output.lacksRoom) {
+      // Later segments may shrink enough to fit. The skipped ones keep records that need their tombstones and markers.
+      lacksRoom = true
+      context.removalHoldMs = Infinity
+    } else if (!(await swapSegments(log, output, group, () => isSuperseded(log, group[0].baseOffset, endOffset))))
+      return undefined
   }
+  if (lacksRoom) throw new NoRoom(log)
   return endOffset
+}
+
+/** Old values are unwanted only as far as the newer ones are still committed and intact. */
+function isSuperseded({ highWatermark, damage }: PartitionLog, startOffset: number, endOffset: number): boolean {
+  const unwanted = [{ startOffset: 0, endOffset: Math.min(highWatermark, damage.segments[0]?.baseOffset ?? Infinity) }]
+  return deletableEnd({ startOffset, endOffset }, { unwanted }) === endOffset
 }
 
 /** Existing batches were accepted under earlier settings, so a batch of up to twice the limit is valid and a larger one is damaged. */
@@ -117,15 +129,22 @@ async function latestOffsets(
 /** The batches of a sealed segment. Offsets are not covered by the CRC, so this checks that they ascend and belong to this segment. */
 async function* batchesIn(log: PartitionLog, segment: Segment): AsyncGenerator<RecordBatch, void> {
   let next = segment.baseOffset
+  const { generation } = log.state
   const index = log.state.segments.indexOf(segment)
   if (index < 0) throw new Stopped()
   const end = log.state.segmentEnd(index)
-  for await (const batch of scanBatches(segment.file, log.node.buffers, { from: 0, to: segment.writtenSize })) {
-    if (batch.baseOffset < next || batch.lastOffset < batch.baseOffset || batch.lastOffset >= end) {
-      throw new Error(`a batch of ${segment.file.path} has offsets ${batch.baseOffset} to ${batch.lastOffset}`)
+  try {
+    for await (const batch of scanBatches(segment.file, log.node.buffers, { from: 0, to: segment.writtenSize })) {
+      if (batch.baseOffset < next || batch.lastOffset < batch.baseOffset || batch.lastOffset >= end)
+        throw new Error(`a batch of ${segment.file.path} has offsets ${batch.baseOffset} to ${batch.lastOffset}`)
+      // A damaged key would remove the values of another, and a cleaned batch gets a new CRC, which would hide damage.
+      if (!batch.isValid()) throw new Error(`the batch at offset ${batch.baseOffset} is damaged`)
+      next = batch.nextOffset
+      yield batch
     }
-    next = batch.nextOffset
-    yield batch
+  } catch (error) {
+    if (generation === log.state.generation) log.damage.suspect(segment)
+    throw error
   }
 }
 
@@ -156,7 +175,8 @@ function lastRecordsByProducer(log: PartitionLog): Map<number, LastRecord> {
 
 /** Neighbouring segments are merged while the result stays within the limits. */
 function groupSegments(log: PartitionLog, segments: readonly Segment[]): Segment[][] {
-  const { segmentBytes, segmentIndexBytes } = log.config
+  const { segmentIndexBytes } = log.config
+  const segmentBytes = Math.min(log.config.segmentBytes, log.directory.backgroundRoomBytes)
   const groups: Segment[][] = []
   let bytes = 0
   let entries = 0
@@ -181,73 +201,26 @@ async function cleanGroup(
   group: readonly Segment[],
   context: FilterContext,
   slicer: Slicer
-): Promise<Segment> {
-  const { baseOffset } = group[0]
-  for (const suffix of SEGMENT_SUFFIXES) await unlinkIfThere(log.node, group[0].path(log.path, suffix + CLEANED_SUFFIX))
-  const file = new LogFile(log.node.files, group[0].path(log.path, LOG_SUFFIX + CLEANED_SUFFIX), false)
-  const cleaned = new Segment(baseOffset, file, log.node.world.clock.now())
-  const output = new SegmentOutput(cleaned, log.config.indexIntervalBytes)
+): Promise<SegmentOutput> {
+  const output = await SegmentOutput.open(log, group[0].baseOffset)
   try {
-    await file.truncate(0)
     for (const segment of group) {
       context.transactions.add(
         await log.abortedTransactions(segment.baseOffset, log.state.segmentEnd(log.state.segments.indexOf(segment)))
       )
       for await (const batch of batchesIn(log, segment)) {
         await slicer.pause(batch.sizeInBytes)
-        // Checks the old CRC first, because the new batch gets a new one, which would hide damage.
-        if (!batch.isValid()) throw new Error(`the batch at offset ${batch.baseOffset} is damaged`)
         const kept = filterBatch(batch, context)
-        if (kept !== undefined && output.add(kept, batch)) await output.write()
+        if (kept !== undefined && !output.lacksRoom && output.add(kept, batch)) await output.tryWrite()
       }
     }
-    await output.write()
-    cleaned.abortedTxns = context.transactions.kept
-    context.transactions.kept = []
-    cleaned.lastModifiedMs = group[group.length - 1].lastModifiedMs
-    cleaned.seal()
-    await cleaned.saveIndexes(log.node.world.disk, log.path, { sync: true, suffix: CLEANED_SUFFIX })
-    await file.sync()
+    output.segment.abortedTxns = context.transactions.kept.splice(0)
+    if (await output.tryWrite()) await output.finish(group[group.length - 1].lastModifiedMs)
+    else await output.drop()
   } catch (error) {
     // the partial files must not keep a full disk full
-    await dropCleaned(log, cleaned).catch(() => undefined)
+    await output.drop().catch(() => undefined)
     throw error
   }
-  return cleaned
-}
-
-class SegmentOutput {
-  readonly #segment: Segment
-  readonly #indexIntervalBytes: number
-  #pending: Buffer[] = []
-  #pendingBytes = 0
-
-  constructor(segment: Segment, indexIntervalBytes: number) {
-    this.#segment = segment
-    this.#indexIntervalBytes = indexIntervalBytes
-  }
-
-  /** Adds the bytes of one batch, and copies them if they are borrowed. Returns true when enough bytes are collected for a write. */
-  add(bytes: Buffer, source: RecordBatch): boolean {
-    const owned = bytes.buffer === source.buffer.buffer ? Buffer.from(bytes) : bytes
-    this.#segment.addBatch(
-      source.lastOffset,
-      readBatchHeader(owned).maxTimestamp,
-      owned.length,
-      this.#indexIntervalBytes
-    )
-    this.#pending.push(owned)
-    this.#pendingBytes += owned.length
-    return this.#pendingBytes >= OUTPUT_BYTES
-  }
-
-  async write(): Promise<void> {
-    const segment = this.#segment
-    const pending = this.#pending
-    this.#pending = []
-    this.#pendingBytes = 0
-    if (pending.length > 0) await segment.file.write(segment.writtenSize, pending)
-    segment.writtenSize = segment.size
-    segment.syncedSize = segment.size
-  }
+  return output
 }

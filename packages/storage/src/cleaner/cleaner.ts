@@ -1,15 +1,20 @@
 // Log compaction over all compacted logs of a node: one log at a time, the dirtiest first, in slices of a few ms.
 
 import { writeCleanerOffsets } from '../directory/directory-files.ts'
+import { isDiskFull } from '../directory/log-directory.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { deleteOldSegments } from '../log/retention.ts'
 import type { LogManager } from '../manager/log-manager.ts'
 import { cleanLog } from './clean-log.ts'
 import type { CleanableRange } from './cleanable.ts'
 import { cleanableRange, countDirtyBytes, isDue } from './cleanable.ts'
+import { NoRoom } from './segment-output.ts'
 import { Slicer, Stopped } from './slicer.ts'
 
 const LOGGER = 'org.apache.kafka.storage.internals.log.LogCleaner'
+
+const POSTPONE_MS = 300_000
+const ROOM_GROWTH = 1.25
 
 export interface CleanerStats {
   /** The last pass over a log; `recopied` is the share of the cleaned segments that it kept. */
@@ -39,13 +44,15 @@ export class Cleaner {
     lastRunMs: 0,
     uncleanable: () =>
       [...this.#manager.logs()]
-        .filter((log) => this.#uncleanable.has(log))
+        .filter((log) => this.#isUncleanable(log) || this.#postponed.has(log))
         .map((log) => ({ directory: log.directory.path, dirtyBytes: countDirtyBytes(log) }))
   }
   readonly #manager: LogManager
   #isStopped = false
-  /** Logs that cannot be cleaned because of damaged records, until the node starts again. */
-  readonly #uncleanable = new WeakSet<PartitionLog>()
+  /** Logs with unreadable records, and their number of repairs at that time. */
+  readonly #uncleanable = new WeakMap<PartitionLog, number>()
+  /** Logs whose last pass lacked room. They are tried again when there is more, or after a time. */
+  readonly #postponed = new WeakMap<PartitionLog, { untilMs: number; roomBytes: number }>()
 
   constructor(manager: LogManager) {
     this.#manager = manager
@@ -72,8 +79,31 @@ export class Cleaner {
   #compactedLogs(): PartitionLog[] {
     // Logs that are being moved are skipped: the copy could get a key's value before one pass and miss its tombstone after another.
     return [...this.#manager.logs()].filter(
-      (log) => log.config.isCompact && log.isWritable && !this.#manager.isMoving(log)
+      (log) => log.config.isCompact && log.status === 'open' && !this.#manager.isMoving(log)
     )
+  }
+
+  #isUncleanable(log: PartitionLog): boolean {
+    return this.#uncleanable.get(log) === log.damage.repairCount || log.damage.segments.length > 0
+  }
+
+  #waitsForRoom(log: PartitionLog): boolean {
+    const postponed = this.#postponed.get(log)
+    if (postponed === undefined || log.node.world.clock.monotonicMs() >= postponed.untilMs) return false
+    return log.directory.backgroundRoomBytes <= ROOM_GROWTH * postponed.roomBytes
+  }
+
+  #postpone(log: PartitionLog, roomBytes: number): void {
+    const { clock, logger } = log.node.world
+    const remedy =
+      'Free some space, move logs away, or lower segment.bytes for the future; the cleaner tries again by itself'
+    if (!this.#postponed.has(log))
+      logger.log(
+        'WARN',
+        LOGGER,
+        `${log.name} cannot be compacted, because ${log.directory.path} has no room for a cleaned segment beside the old one. ${remedy}`
+      )
+    this.#postponed.set(log, { untilMs: clock.monotonicMs() + POSTPONE_MS, roomBytes: Math.max(roomBytes, 0) })
   }
 
   async #cleanDirtiest(): Promise<boolean> {
@@ -82,7 +112,7 @@ export class Cleaner {
     let dirtiest: CleanableRange | undefined
     let dirtyRatioMax = 0
     for (const log of this.#compactedLogs()) {
-      if (this.#uncleanable.has(log)) continue
+      if (this.#isUncleanable(log) || this.#waitsForRoom(log)) continue
       await this.#guarded(log, async () => {
         const range = await cleanableRange(log, now)
         if (range === undefined) return
@@ -101,7 +131,7 @@ export class Cleaner {
     const { cleaner } = settings
     const slicer = new Slicer(node.world, {
       maxBytesPerSecond: () => settings.cleaner.maxBytesPerSecond,
-      isStopped: () => this.#isStopped || log.isClosed || log.directory.isOffline
+      isStopped: () => this.#isStopped || log.isClosed || log.directory.isOffline || log.damage.segments.length > 0
     })
     const before = log.sizeInBytes
     const startMs = node.world.clock.monotonicMs()
@@ -119,6 +149,7 @@ export class Cleaner {
       })
       if (cleanedOffset === undefined) return
       log.state.cleaned(cleanedOffset)
+      this.#postponed.delete(log)
       await writeCleanerOffsets(log.directory)
     })
     const { stats } = this
@@ -142,9 +173,12 @@ export class Cleaner {
 
   async #guarded(log: PartitionLog, work: () => Promise<void>): Promise<void> {
     const { generation } = log.state
+    const roomBytes = log.directory.backgroundRoomBytes
     try {
       await work()
     } catch (error) {
+      if (error instanceof NoRoom || isDiskFull(error)) this.#postpone(log, Number.isFinite(roomBytes) ? roomBytes : 0)
+      if (error instanceof NoRoom || log.damage.explains(error)) return
       if (error instanceof Stopped || log.isClosed || log.directory.isOffline || generation !== log.state.generation)
         return
       if (
@@ -154,11 +188,11 @@ export class Cleaner {
         log.directory.failUnlessFull(error, `cleaning ${log.path}`)
         return
       }
-      this.#uncleanable.add(log)
+      if (log.damage.segments.length === 0) this.#uncleanable.set(log, log.damage.repairCount)
       this.#manager.node.world.logger.log(
         'ERROR',
         LOGGER,
-        `${log.path} cannot be cleaned and is left as it is until the node starts again`,
+        `${log.path} cannot be cleaned and is left as it is until it is repaired or the node starts again`,
         error
       )
     }

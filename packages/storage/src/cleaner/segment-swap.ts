@@ -4,32 +4,46 @@
 // A node never continues beside a `.swap` file, because the next start would put it in the place of segments that later passes have
 // written. A swap that fails is undone while the old segments exist; afterwards the directory goes offline, and the next start completes it.
 
+import { sleep } from '@odradek/world'
 import { CLEANED_SUFFIX, LOG_SUFFIX, SEGMENT_SUFFIXES, SWAP_SUFFIX } from '../directory/layout.ts'
 import { isDiskFull } from '../directory/log-directory.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { deleteSegment } from '../log/retention.ts'
 import type { Segment } from '../segment/segment.ts'
 import { unlinkIfThere } from '../segment/segment-files.ts'
+import type { SegmentOutput } from './segment-output.ts'
 
-/** False when some of the old segments no longer exist: the cleaned one is dropped. */
-export async function swapSegments(log: PartitionLog, cleaned: Segment, old: readonly Segment[]): Promise<boolean> {
+const RENAME_ATTEMPTS_MAX = 20
+const RENAME_RETRY_MS = 500
+
+/** False when the old segments are gone or `isWanted` objects: the output is dropped. Without old ones it fills a hole. */
+export async function swapSegments(
+  log: PartitionLog,
+  output: SegmentOutput,
+  old: readonly Segment[],
+  isWanted: () => boolean
+): Promise<boolean> {
+  const { segment: cleaned, nextOffset } = output
   let isSwapped = false
   await cleaned.file.create()
   const renamed = Promise.withResolvers<void>()
   cleaned.renaming = renamed.promise
   try {
     await log.runTask(async () => {
-      const index = log.state.segments.indexOf(old[0])
+      const index =
+        old.length === 0 ? log.state.segmentIndexFor(cleaned.baseOffset) + 1 : log.state.segments.indexOf(old[0])
       const isThere = index >= 0 && old.every((segment, i) => log.state.segments[index + i] === segment)
-      if (!isThere) {
-        await dropCleaned(log, cleaned)
+      if (!isThere || !isWanted()) {
+        await output.drop()
         return
       }
       isSwapped = true
       try {
+        const endOffset = log.state.segmentEnd(index + old.length - 1)
+        if (nextOffset < endOffset) await log.damage.note({ gaps: [{ startOffset: nextOffset, endOffset }] })
         await renameSegment(log, cleaned, CLEANED_SUFFIX, SWAP_SUFFIX)
       } catch (error) {
-        if (isDiskFull(error)) await orOffline(log, undoSwap(log, cleaned))
+        if (isDiskFull(error)) await orOffline(log, undoSwap(log, output))
         throw error
       }
       log.state.replaceFiles(index, old.length, cleaned)
@@ -44,18 +58,36 @@ export async function swapSegments(log: PartitionLog, cleaned: Segment, old: rea
 }
 
 async function completeSwap(log: PartitionLog, cleaned: Segment, old: readonly Segment[]): Promise<void> {
-  for (const segment of old)
-    await deleteSegment(log, segment, { keepSnapshot: segment.baseOffset === cleaned.baseOffset })
-  await renameSegment(log, cleaned, SWAP_SUFFIX, '')
+  // Old files that wait for file.delete.delay.ms would take the room of the next segments.
+  const needsSpace = log.directory.backgroundRoomBytes < log.sizeInBytes || log.directory.state !== 'online'
+  for (const segment of old) {
+    await deleteSegment(log, segment, { keepSnapshot: segment.baseOffset === cleaned.baseOffset, needsSpace })
+    if (needsSpace) log.directory.refund(segment.size)
+  }
+  await takeFinalNames(log, cleaned, old)
   await log.node.world.disk.syncDir(log.path)
   cleaned.isNameSynced = true
 }
 
+/** The swap can no longer be undone, so a full disk gets the space of the old segments at once, and time to free it. */
+async function takeFinalNames(log: PartitionLog, cleaned: Segment, old: readonly Segment[]): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await renameSegment(log, cleaned, SWAP_SUFFIX, '')
+    } catch (error) {
+      if (!isDiskFull(error) || attempt === RENAME_ATTEMPTS_MAX) throw error
+      for (const { file } of old) await file.remove()
+      await sleep(log.node.world, RENAME_RETRY_MS)
+    }
+  }
+}
+
 /** The `.cleaned` files go last, because without them a start would take the remaining `.swap` files for valid. */
-async function undoSwap(log: PartitionLog, cleaned: Segment): Promise<void> {
+async function undoSwap(log: PartitionLog, output: SegmentOutput): Promise<void> {
+  const cleaned = output.segment
   for (const suffix of SEGMENT_SUFFIXES) await unlinkIfThere(log.node, cleaned.path(log.path, suffix + SWAP_SUFFIX))
   await log.node.world.disk.syncDir(log.path)
-  await dropCleaned(log, cleaned)
+  await output.drop()
 }
 
 async function orOffline(log: PartitionLog, step: Promise<void>): Promise<void> {
@@ -75,11 +107,4 @@ async function renameSegment(log: PartitionLog, segment: Segment, from: string, 
     const path = segment.path(log.path, suffix)
     if (await disk.exists(path + from)) await disk.rename(path + from, path + to)
   }
-}
-
-/** The folder may have been removed with its log and the cleaned files. */
-export async function dropCleaned(log: PartitionLog, cleaned: Segment): Promise<void> {
-  await cleaned.file.close()
-  await unlinkIfThere(log.node, cleaned.file.path)
-  for (const suffix of SEGMENT_SUFFIXES) await unlinkIfThere(log.node, cleaned.path(log.path, suffix + CLEANED_SUFFIX))
 }

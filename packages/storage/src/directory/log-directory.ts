@@ -62,6 +62,8 @@ export class StorageNode {
   producerMemory: ProducerMemory | undefined
   /** Refused appends by their cause; records without a key count singly, as in Apache Kafka. */
   readonly invalidAppends = { magic: 0, crc: 0, 'offset-or-sequence': 0, 'no-key': 0 }
+  /** Set by the broker, which inspects and repairs the suspect segments of the log. */
+  onSuspect: ((topicPartition: TopicPartition) => void) | undefined
   /** Gets the duration of each flush that had something to sync. */
   flushTimes: { record(durationMs: number, nowMs: number): void } | undefined
 
@@ -110,6 +112,7 @@ export class LogDirectory {
   haveHighWatermarksMoved = false
   /** Bytes that can be appended before the disk's reserve is touched; unlimited until the space was first measured. */
   #roomBytes = Number.POSITIVE_INFINITY
+  #reserveBytes = 0
   /** Partitions whose logs were removed from here, with the checkpoint files that may still contain them. */
   readonly departed = new Map<string, Set<string>>()
   forgetting: Promise<void> | undefined
@@ -216,7 +219,21 @@ export class LogDirectory {
     return bytes
   }
 
-  setRoom(bytes: number): void {
+  /**
+   * What the cleaner, a repair or a move may still write. They stop short of the reserve, so that they never make the
+   * directory full. One that is full already lends them half of its reserve, because only they can free it.
+   */
+  get backgroundRoomBytes(): number {
+    return this.#roomBytes + (this.state === 'online' ? -this.#reserveBytes : this.#reserveBytes) / 2
+  }
+
+  /** Counts bytes that were removed since the last measurement. */
+  refund(bytes: number): void {
+    this.#roomBytes += bytes
+  }
+
+  setRoom(bytes: number, reserveBytes = 0): void {
+    this.#reserveBytes = reserveBytes
     this.#roomBytes = bytes
     if (bytes < 0) this.setReadOnly(BELOW_RESERVE)
   }

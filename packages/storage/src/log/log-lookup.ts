@@ -20,8 +20,8 @@ export interface TimestampAndOffset {
 export function abortedTransactions(log: PartitionLog, from: number, to: number): AbortedTxn[] | Promise<AbortedTxn[]> {
   const found: AbortedTxn[] = []
   for (let i = Math.max(log.state.segmentIndexFor(from), 0); i < log.state.segments.length; i++) {
-    const { abortedTxns } = log.state.segments[i]
-    if (abortedTxns === undefined) return settled(log, () => loadAndCollect(log, from, to))
+    const { abortedTxns, damage } = log.state.segments[i]
+    if (abortedTxns === undefined || damage.length > 0) return settled(log, () => loadAndCollect(log, from, to))
     if (collectAbortedTxns(abortedTxns, from, to, found)) break
   }
   return found
@@ -46,6 +46,8 @@ async function loadAndCollect(log: PartitionLog, from: number, to: number): Prom
     const { txns, isComplete } = await abortedTxnsIn(log, log.state, segment, { from, to })
     for (const txn of txns) found.push(txn)
     if (isComplete) break
+    if (segment.undecidedOffset < to && segment.intactAround(from).next !== undefined)
+      throw new Error(`the outcome of the transaction at offset ${segment.undecidedOffset} is in a missing segment`)
   }
   return found
 }
@@ -57,11 +59,17 @@ export function findOffsetForTimestamp(log: PartitionLog, timestamp: number): Pr
 async function searchForTimestamp(log: PartitionLog, timestamp: number): Promise<TimestampAndOffset | undefined> {
   await log.writer.whenWritten(log.logEndOffset)
   for (const segment of [...log.state.segments]) {
-    if (segment.size === 0) continue
+    if (segment.size === 0 && segment.damage.length === 0) continue
     await ensureMaxTimestamp(log, segment)
     if (segment.largestTimestamp < timestamp) continue
     // The segment's records with that time may be below the log start offset.
     const found = await findInSegment(log, segment, timestamp)
+    // The wanted record may be a damaged one, and a later offset would skip it.
+    const damaged = segment.damage.find(
+      ({ startOffset, endOffset }) => endOffset > Math.max(startOffset, log.logStartOffset)
+    )
+    if (damaged !== undefined && damaged.startOffset < (found?.offset ?? Infinity))
+      return { timestamp, offset: Math.max(damaged.startOffset, log.logStartOffset), leaderEpoch: -1 }
     if (found !== undefined) return found
   }
   return undefined

@@ -3,9 +3,9 @@
 // ended needs no index lookup, and its next range is already being read. A large batch is read with just the header of the next one, and a
 // range that turns out too short is extended, so that such batches are read once.
 
-import { ErrorCode } from '@odradek/protocol'
+import { ErrorCode, iterateBatches } from '@odradek/protocol'
 import type { FileRegion } from '@odradek/world'
-import { batchNextOffset, batchSize, WALK_BYTES } from '../segment/batch-walk.ts'
+import { batchNextOffset, batchSize, readInt64, WALK_BYTES } from '../segment/batch-walk.ts'
 import type { Segment } from '../segment/segment.ts'
 import { withIndexes } from '../segment/segment-files.ts'
 import { lendRegion, mayLend, REGION_BYTES_MIN } from './log-region.ts'
@@ -21,6 +21,8 @@ export interface ReadOptions {
   minOneBatch?: boolean
   /** The batches only go to a socket, so they may be returned as a `region`. */
   takesRegion?: boolean
+  /** Verifies batches that come from a file. Clients do that themselves. */
+  checksCrcs?: boolean
 }
 
 export interface ReadResult {
@@ -72,12 +74,15 @@ interface FileRange {
 }
 
 const POSITIONS_MAX = 16
+const REPEATS_MAX = 3
 /** Larger ranges are not read ahead. */
 const AHEAD_BYTES_MAX = 4 * 1024 * 1024
 
 export class LogReader {
   readonly #log: PartitionLog
   readonly #positions: ReadPosition[] = []
+  /** The offsets of the last reads that continued no other one. */
+  #seeks: number[] = []
 
   constructor(log: PartitionLog) {
     this.#log = log
@@ -90,6 +95,7 @@ export class LogReader {
     const endOffset = Math.min(options.endOffset ?? log.state.writtenOffset, log.state.writtenOffset)
     if (offset >= endOffset) return emptyRead(offset)
     const isInTail = offset >= log.tail.firstOffset
+    if (!isInTail && this.#isStuckAt(offset)) return this.#readFile(offset, endOffset, { ...options, checksCrcs: true })
     const lent = !isInTail && options.takesRegion === true ? this.#lend(offset, endOffset, options) : undefined
     if (lent !== undefined) return lent
     log.tail.onRead(log.node.world.clock.monotonicMs())
@@ -98,6 +104,15 @@ export class LogReader {
       errorCode: ErrorCode.NONE,
       ...log.tail.collect(offset, options.maxBytes, endOffset, options.minOneBatch ?? false)
     }
+  }
+
+  /** The protocol has no way to report a bad CRC, but a reader that has met one asks for the same offset again. */
+  #isStuckAt(offset: number): boolean {
+    if (this.#log.node.onSuspect === undefined || this.#positions.some((known) => known.offset === offset)) return false
+    const others = this.#seeks.filter((seek) => seek !== offset)
+    const isStuck = this.#seeks.length - others.length >= REPEATS_MAX
+    this.#seeks = isStuck ? others : [...this.#seeks.slice(-POSITIONS_MAX), offset]
+    return isStuck
   }
 
   #notLocal(offset: number): ReadResult {
@@ -158,14 +173,8 @@ export class LogReader {
   #failedRead(offset: number, error: unknown): ReadResult {
     const log = this.#log
     if (log.isClosed) return emptyRead(offset, ErrorCode.KAFKA_STORAGE_ERROR)
-    if (error instanceof CorruptLogError) {
-      log.node.world.logger.log(
-        'ERROR',
-        'kafka.log.UnifiedLog',
-        `${log.path} holds damaged bytes at or after offset ${offset}: ${error.message}`
-      )
+    if (error instanceof CorruptLogError || log.damage.explains(error))
       return emptyRead(offset, ErrorCode.CORRUPT_MESSAGE)
-    }
     log.directory.fail(error, `read of ${log.path}`)
     return emptyRead(offset, ErrorCode.KAFKA_STORAGE_ERROR)
   }
@@ -173,13 +182,35 @@ export class LogReader {
   /** Reads from the segment of `offset`, or from the next one with data (compaction leaves gaps). */
   async #readSegments(offset: number, endOffset: number, options: ReadOptions): Promise<ReadResult> {
     const log = this.#log
+    const { generation } = log.state
     for (let i = Math.max(log.state.segmentIndexFor(offset), 0); i < log.state.segments.length; i++) {
       const segment = log.state.segments[i]
       if (segment.baseOffset >= endOffset) break
-      const found = await this.#readSegment(segment, offset, endOffset, options)
-      if (found !== undefined) return found
+      const { next: damaged } = segment.intactAround(offset)
+      if (damaged !== undefined && damaged.startOffset <= offset) return emptyRead(offset, ErrorCode.CORRUPT_MESSAGE)
+      try {
+        const found = await this.#readSegment(segment, offset, endOffset, options)
+        if (options.checksCrcs && found?.buffers.some(hasBadCrc)) throw new CorruptLogError('a CRC does not match')
+        if (found !== undefined) return found
+      } catch (error) {
+        if (error instanceof CorruptLogError && generation === log.state.generation)
+          this.#suspect(segment, offset, error)
+        throw error
+      }
+      if (damaged !== undefined) return this.#readSegments(damaged.startOffset, endOffset, options)
     }
     return emptyRead(offset)
+  }
+
+  #suspect(segment: Segment, offset: number, { message }: Error): void {
+    const { node, path, damage } = this.#log
+    if (!segment.isSuspect)
+      node.world.logger.log(
+        'ERROR',
+        'kafka.log.UnifiedLog',
+        `${path} holds damaged bytes at or after offset ${offset}: ${message}`
+      )
+    damage.suspect(segment)
   }
 
   /** Undefined when the segment has no batch at or after `offset`. */
@@ -201,17 +232,22 @@ export class LogReader {
     if (known !== undefined && known.batchBytes > maxBytes && !minOneBatch) return emptyRead(offset)
     if (known !== undefined) this.#positions.splice(this.#positions.indexOf(known), 1)
     let position = known?.position ?? (await this.#lookup(segment, offset))
+    const intact = segment.intactAround(offset)
+    if (segment.damage.length > 0 && (position < intact.from || position > intact.to)) position = intact.from
     const room = Math.max(0, Math.min(maxBytes, 1 << 30))
     // The wanted batch starts up to one batch and one interval after its index entry. Only a large batch there costs a second read.
     let want = known
       ? bytesToRead(known, room)
       : Math.max(room + log.config.indexIntervalBytes + (room >> 4), READ_BYTES_MIN)
     let ahead = known?.ahead
+    const segmentEnd = (): number => log.state.segmentEnd(log.state.segmentIndexFor(segment.baseOffset))
     for (;;) {
-      const available = segment.writtenSize - position
-      if (available < WALK_BYTES) return undefined
+      const available = intact.to - position
+      if (available === 0) return undefined
+      if (available < WALK_BYTES) throw new CorruptLogError(`no batch begins at ${position}`)
       let range = await this.#readRange(segment, position, Math.min(want, available), ahead)
       ahead = undefined
+      checkOrder(range.buffer.subarray(0, range.read), segment.baseOffset, segmentEnd())
       let { at, passed } = findBatchStart(range.buffer.subarray(0, range.read), offset)
       if (at >= 0) {
         const first = batchSize(range.buffer, at)
@@ -230,7 +266,7 @@ export class LogReader {
         }
       }
       log.node.buffers.release(range.buffer)
-      if (range.isShort) return undefined
+      if (range.isShort) throw new CorruptLogError('the file has lost its end')
       position += passed
       if (passed === 0) want *= 2
     }
@@ -283,7 +319,8 @@ export class LogReader {
     const remembered = this.#positions[this.#positions.length - 1]
     const log = this.#log
     const want = bytesToRead(remembered, room)
-    if (want > AHEAD_BYTES_MAX || remembered.offset >= log.tail.firstOffset) return
+    if (want > AHEAD_BYTES_MAX || remembered.segment.damage.length > 0 || remembered.offset >= log.tail.firstOffset)
+      return
     if (remembered.offset < log.highWatermark && this.#isLendable(remembered.segment, remembered.position, options))
       return
     log.node.ahead.schedule(() => {
@@ -372,6 +409,27 @@ function neededBytes(bytes: Buffer, room: number, minOneBatch: boolean): number 
     at += size
   }
   return room
+}
+
+function hasBadCrc(bytes: Buffer): boolean {
+  try {
+    return iterateBatches(bytes).some((batch) => !batch.isValid())
+  } catch {
+    return true
+  }
+}
+
+/** No CRC covers the base offset, so a reader would believe a wrong one, and skip records. */
+function checkOrder(bytes: Buffer, baseOffset: number, endOffset: number): void {
+  for (let at = 0, offset = baseOffset; at + WALK_BYTES <= bytes.length && bytes[at + 16] === 2; ) {
+    const size = batchSize(bytes, at)
+    if (size < WALK_BYTES) return
+    const nextOffset = batchNextOffset(bytes, at)
+    if (readInt64(bytes, at) < offset || nextOffset <= offset || nextOffset > endOffset)
+      throw new CorruptLogError('a batch is out of order')
+    offset = nextOffset
+    at += size
+  }
 }
 
 /** The position of the batch that contains `offset`; without one, -1 and the number of skipped bytes. */

@@ -33,7 +33,7 @@ interface Boundary {
 }
 
 export function mayLend(segment: Segment): boolean {
-  return segment.isIndexLoaded && !segment.offsets.needsLoad
+  return segment.isIndexLoaded && !segment.offsets.needsLoad && segment.damage.length === 0
 }
 
 /** `knownPosition` is where the last read of a sequential reader has ended. */

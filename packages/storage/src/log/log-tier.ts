@@ -141,6 +141,7 @@ export async function prepareCopy(
 ): Promise<{ indexes: SegmentIndexes; maxTimestamp: number }> {
   const { state } = log
   const endOffset = state.segmentEnd(state.segments.indexOf(segment))
+  if (segment.damage.length > 0) throw new Error(`${segment.file.path} is damaged, and waits for its repair`)
   const rebuilt = new Segment(segment.baseOffset, segment.file, segment.lastModifiedMs)
   let nextOffset = segment.baseOffset
   const range = { from: 0, to: segment.size, checkCrc: true, inBackground: log.node.world.timers }
@@ -154,7 +155,10 @@ export async function prepareCopy(
     )
     nextOffset = batch.nextOffset
   })
-  if (problem !== undefined) throw new Error(`${segment.file.path} is damaged: ${problem}`)
+  if (problem !== undefined) {
+    log.damage.suspect(segment)
+    throw new Error(`${segment.file.path} is damaged: ${problem}`)
+  }
   rebuilt.seal()
   const { txns } = await settled(log, () => abortedTxnsIn(log, state, segment, { from: 0, to: Infinity }))
   const indexes = {

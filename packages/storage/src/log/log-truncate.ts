@@ -24,7 +24,12 @@ export async function truncateLog(log: PartitionLog, wanted: number): Promise<vo
   await log.writer.whenWritten(Math.min(wanted, log.logEndOffset)).catch(() => undefined)
   if (log.directory.isOffline) throw new Error(`${log.directory.path} is offline`)
   const { state } = log
-  const offset = Math.min(wanted, state.writtenOffset)
+  const end = Math.min(wanted, state.writtenOffset)
+  // The log cannot continue after batches that it lacks.
+  const offset = log.damage.ranges.reduceRight(
+    (at, { startOffset, endOffset }) => (startOffset < at && at <= endOffset ? startOffset : at),
+    end
+  )
   const { baseOffset } = state.segments[0]
   const hasRemoteRecords = state.logStartOffset < state.localLogStartOffset
   if (offset < baseOffset || (offset === baseOffset && !hasRemoteRecords)) {
@@ -125,5 +130,10 @@ async function truncateSegment(log: PartitionLog, segment: Segment, offset: numb
   segment.abortedTxns = aborted
   segment.writtenSize = position
   segment.syncedSize = position
-  await resumeSegment(log, segment, position)
+  segment.damage = segment.damage.filter(({ startOffset }) => startOffset < offset)
+  const nextOffset = await resumeSegment(log, segment, position)
+  if (nextOffset === undefined) {
+    segment.resumeAt(position, 0)
+    log.damage.suspect(segment)
+  } else if (nextOffset < offset) await log.damage.note({ gaps: [{ startOffset: nextOffset, endOffset: offset }] })
 }

@@ -8,6 +8,7 @@
 import { OdradekError, SerialQueue, type Uuid } from '@odradek/base'
 import type { RecordBatch, RecordError, RecordsConfig, ValidatedRecords } from '@odradek/protocol'
 import { ErrorCode } from '@odradek/protocol'
+import { LogDamage } from '../damage/log-damage.ts'
 import type { EpochEntry } from '../directory/checkpoints.ts'
 import type { TopicPartition } from '../directory/layout.ts'
 import { LOG_SUFFIX, offsetName, partitionName } from '../directory/layout.ts'
@@ -61,6 +62,7 @@ export class PartitionLog {
   /** The last written content of the small files beside the segments. */
   readonly files: SmallFiles
   readonly tail: LogTail
+  readonly damage: LogDamage = new LogDamage(this)
   writer: LogWriter
   /** True while a copy receives its last records before it replaces the log's files. No task may begin then. */
   isAboutToMove = false
@@ -315,6 +317,7 @@ export class PartitionLog {
     this.#inBackground(async () => {
       if (snapshot) await saveProducerSnapshot(this, baseOffset, snapshot)
       await flushLog(this, offset)
+      if (this.config.isCompact && !this.damage.hasNotes) await this.damage.note({}, false)
     })
   }
 
@@ -497,6 +500,7 @@ export class PartitionLog {
   #truncate(truncate: () => Promise<void>): Promise<void> {
     if (this.status !== 'open') return Promise.reject(this.#unusable())
     this.status = 'truncating'
+    this.damage.truncationCount++
     let before: CheckpointedOffsets | undefined
     const task = async (): Promise<void> => {
       const { recoveryPoint, logStartOffset, cleanedOffset } = this.state

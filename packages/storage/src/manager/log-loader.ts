@@ -4,6 +4,7 @@
 import { atMost } from '@odradek/base'
 
 import type { FileStat } from '@odradek/world'
+import { findHoles } from '../damage/holes.ts'
 import { parseEpochCheckpoint, parsePartitionMetadata } from '../directory/checkpoints.ts'
 import type { TopicPartition } from '../directory/layout.ts'
 import {
@@ -31,9 +32,8 @@ import { loadProducers } from '../producers/producer-rebuild.ts'
 import { ProducerState } from '../producers/producer-state.ts'
 import { LogFile } from '../segment/file-pool.ts'
 import { Segment } from '../segment/segment.ts'
-import { readEndOffset } from '../segment/segment-damage.ts'
 import { loadIndexes, rebuildIndexes, removeFiles, resumeSegment, unlinkIfThere } from '../segment/segment-files.ts'
-import { isShort, metadataIsDamaged, type RequiredRecords, recoverSegments } from '../segment/segment-recovery.ts'
+import { metadataIsDamaged, type RequiredRecords, recoverSegments } from '../segment/segment-recovery.ts'
 import { loadAbortedTxns } from '../segment/txn-index-files.ts'
 
 /** Segments of one log that are examined at a time: on a network disk each waits for a round trip. */
@@ -62,6 +62,8 @@ export interface OpenLogOptions {
   highWatermark: number
   /** The log was or may have been cleaned, so a gap between segments does not mean a loss. */
   mayHaveGaps?: boolean
+  /** Given for the log of a known topic, whose segments are then checked for holes. */
+  holes?: { readonly cleanerOffset: number | undefined } | undefined
 }
 
 export async function openLog(options: OpenLogOptions): Promise<PartitionLog> {
@@ -86,7 +88,7 @@ class Loader {
   snapshots: number[] = []
   logStartOffset: number
   #topicId: string | undefined
-  /** Index files without a segment. They show a missing one, so they stay until it is handled. */
+  /** Index files without a segment. */
   readonly #orphans: string[] = []
 
   constructor(options: OpenLogOptions) {
@@ -108,6 +110,8 @@ class Loader {
     const { node } = this
     const now = node.world.clock.now()
     let names = this.options.isNew ? [] : await node.world.disk.readdir(this.path)
+    // A crash during retention can leave the leader epochs of deleted segments.
+    const wasDeleting = !this.options.wasCleanlyShutDown && names.some((name) => name.endsWith(DELETED_SUFFIX))
     if (names.some((name) => isGarbage(name) || name.endsWith(SWAP_SUFFIX))) {
       names = await this.#finishInterrupted(names)
     }
@@ -129,6 +133,9 @@ class Loader {
       // the next start reads the offset from the name of this file
       if (logEndOffset > 0) await segment.file.create()
     }
+    const { holes } = this.options
+    if (holes !== undefined && !wasDeleting && this.recoveryPoint >= this.segments[0].baseOffset)
+      await this.#standInForFirstSegments()
     if (this.options.config.tier === undefined)
       this.logStartOffset = Math.max(this.logStartOffset, this.segments[0].baseOffset)
     const { version } = this.epochs
@@ -142,6 +149,7 @@ class Loader {
       log.files.epochsVersion = NOT_SAVED
       await saveEpochs(log, false)
     }
+    if (holes !== undefined) await findHoles(log, holes.cleanerOffset)
     return log
   }
 
@@ -189,9 +197,6 @@ class Loader {
       warn(
         `${this.path} ends at offset ${logEndOffset}, but was committed up to ${highWatermark}: the records in between are lost`
       )
-    if (this.mayHaveGaps) return
-    for (const { size, file } of this.segments.slice(0, -1))
-      if (size === 0) warn(`${file.path} is empty, and segments come after it: its records are lost`)
   }
 
   #newSegment(baseOffset: number, now: number): Segment {
@@ -310,8 +315,7 @@ class Loader {
     const first = options.wasCleanlyShutDown
       ? segments.length - 1
       : Math.max(this.#segmentIndexFor(options.recoveryPoint), 0)
-    const beforeHole = await this.#findHole(first)
-    if (options.wasCleanlyShutDown && withLostEpochs < 0 && beforeHole === undefined) {
+    if (options.wasCleanlyShutDown && withLostEpochs < 0) {
       const active = segments[segments.length - 1]
       const logEndOffset = await this.#resumeActive(active)
       for (const segment of segments) segment.isNameSynced = true
@@ -325,45 +329,29 @@ class Loader {
       )
     }
     const { version } = this.epochs
-    const from = Math.min(beforeHole ?? first, withLostEpochs < 0 ? first : withLostEpochs)
+    const from = Math.min(first, withLostEpochs < 0 ? first : withLostEpochs)
     const logEndOffset = await recoverSegments(this, from)
     return { logEndOffset, isClean: false, epochsChanged: this.epochs.version !== version }
   }
 
   /**
-   * Looks for missing segments among the first `count`, which recovery trusts. Returns the index of the segment before a hole if the log
-   * has to end there, so that it is copied from another replica. Reading the end of every segment would slow the start, so only suspects
-   * are read: those before a leftover file, and after a crash the one with the most offsets for its size.
+   * A log whose first segments are gone would start later, and as a leader make the other replicas delete theirs. Its
+   * leader epochs still begin at the true start, so an empty segment stands in for them, which is then found as a hole.
    */
-  async #findHole(count: number): Promise<number | undefined> {
-    if (this.mayHaveGaps || count === 0) return undefined
-    const { segments } = this
-    const leftovers = new Set([...this.#orphans.map((name) => parseSegmentFile(name)!.baseOffset), ...this.snapshots])
-    const suspects = new Set<number>()
-    for (const offset of leftovers) {
-      const index = this.#segmentIndexFor(offset)
-      if (index >= 0 && index < count && segments[index].baseOffset < offset) suspects.add(index)
-    }
-    if (!this.options.wasCleanlyShutDown) {
-      const density = (index: number) =>
-        (segments[index + 1].baseOffset - segments[index].baseOffset) / segments[index].size
-      let densest = 0
-      for (let index = 1; index < count; index++) if (density(index) > density(densest)) densest = index
-      suspects.add(densest)
-    }
-    for (const index of [...suspects].sort((a, b) => a - b)) {
-      const [segment, next] = [segments[index], segments[index + 1]]
-      const endOffset = next.baseOffset > this.logStartOffset ? await readEndOffset(this, segment) : undefined
-      if (endOffset === undefined || !isShort(segment, endOffset, next)) continue
-      // Without a file of the missing segment the gap may be one of a topic that was compacted in the past.
-      if (!this.isOnlyReplica && leftovers.has(endOffset)) return index
-      const remedy = this.isOnlyReplica
-        ? 'If you have that file, stop the node and put it back'
-        : `Unless the topic was once compacted, stop the broker and delete ${this.path}, which is then copied from another replica`
-      const message = `${this.path} lacks the records at offsets ${endOffset} to ${next.baseOffset - 1}, and consumers skip them: ${offsetName(endOffset)}${LOG_SUFFIX} is missing. ${remedy}`
-      this.node.world.logger.log('ERROR', 'kafka.log.UnifiedLog', message)
-    }
-    return undefined
+  async #standInForFirstSegments(): Promise<void> {
+    const [first] = this.segments
+    const startOffset = Math.max(this.logStartOffset, this.epochs.entries[0]?.startOffset ?? Infinity)
+    if (
+      first === undefined ||
+      first.baseOffset <= startOffset ||
+      this.isOnlyReplica ||
+      this.options.config.isRemoteStorageEnabled
+    )
+      return
+    const segment = this.#newSegment(startOffset, first.lastModifiedMs)
+    await segment.file.create()
+    segment.seal()
+    this.segments.unshift(segment)
   }
 
   #segmentIndexFor(offset: number): number {

@@ -2,8 +2,8 @@
 // checkpoints, retention, flushing, producer expiry, cleaning. The metadata log is in one of the directories, but its owner opens it
 // through `openMetadataLog`.
 
-import { atMost, OdradekError, randomUuid, type Uuid } from '@odradek/base'
-import { isFileInUse, systemErrorCode, type World } from '@odradek/world'
+import { atMost, OdradekError, type Uuid } from '@odradek/base'
+import { systemErrorCode, type World } from '@odradek/world'
 import type { CleanerStats } from '../cleaner/cleaner.ts'
 import type { DirectoryCheckpoints } from '../directory/directory-files.ts'
 import {
@@ -25,17 +25,16 @@ import {
   METADATA_TOPIC,
   parsePartitionDirectory,
   partitionName,
-  RECOVERY_POINT_CHECKPOINT,
-  renamedDirectory
+  RECOVERY_POINT_CHECKPOINT
 } from '../directory/layout.ts'
 import type { StorageLimits } from '../directory/log-directory.ts'
-import { isDiskFull, LogDirectory, StorageNode } from '../directory/log-directory.ts'
+import { LogDirectory, StorageNode } from '../directory/log-directory.ts'
 import type { LogConfig } from '../log/log-config.ts'
 import { savePartitionMetadata } from '../log/log-flush.ts'
-import { removeEnd } from '../log/log-truncate.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { ProducerMemory } from '../producers/producer-memory.ts'
 import type { RequiredRecords } from '../segment/segment-recovery.ts'
+import { removeInPlace, renameAway } from './log-folders.ts'
 import { openLog } from './log-loader.ts'
 import { LogMoves } from './log-moves.ts'
 import { LogScheduler } from './log-scheduler.ts'
@@ -118,6 +117,8 @@ export class LogManager {
   #findOwner: FindOwner | undefined
   /** Unused duplicates: logs of partitions for which another log is in use. */
   readonly #duplicated = new Set<PartitionLog>()
+  /** Stray logs that still have their old name, because their disk is full. The next start finds them again. */
+  readonly #unrenamed = new Set<PartitionLog>()
   #loading: 'before' | 'begun' | 'done' = 'before'
   #isLoadingStopped = false
   #metadataLock: { release(): Promise<void> } | undefined
@@ -320,6 +321,7 @@ export class LogManager {
           copiedStartOffset: copiedStarts?.get(name),
           highWatermark: checkpoints.highWatermarks.get(name) ?? 0,
           hasOtherReplicas: (this.#findOwner?.(topicPartition)?.replicaCount ?? 0) > 1,
+          holes: this.#knownConfigFor(folder.topic) && { cleanerOffset: checkpoints.cleanerOffsets.get(name) },
           mayHaveGaps: this.#knownConfigFor(folder.topic) === undefined || checkpoints.cleanerOffsets.has(name)
         })
         restoreCleanedOffset(log, checkpoints)
@@ -349,7 +351,11 @@ export class LogManager {
     for (const found of this.#foundFutures.splice(0)) {
       const { directory, path, topicPartition } = found
       const log = this.get(topicPartition)
-      if (log !== undefined && log.directory !== directory) await this.#moves.resume(log, directory, path)
+      if (log !== undefined && (await this.#moves.hasReplaced(log, path))) {
+        this.#logsByName.delete(log.name)
+        await this.#renameAway(log, 'delete')
+        await this.#promoteFuture(found)
+      } else if (log !== undefined && log.directory !== directory) await this.#moves.resume(log, directory, path)
       else if (log !== undefined) await this.node.world.disk.removeTree(path)
       else if (this.#mayHaveOriginal(topicPartition)) directory.keepCheckpointsOfCopy(topicPartition, found.checkpoints)
       else await this.#promoteFuture(found)
@@ -421,6 +427,11 @@ export class LogManager {
     let log: PartitionLog | undefined
     directory.logsInMaking++
     try {
+      const stray = this.#unrenamed.values().find((one) => one.name === name && one.directory === directory)
+      if (stray !== undefined && (await this.#renameAway(stray, 'stray')) === stray.path) {
+        directory.setReadOnly(`${stray.path} cannot be renamed`)
+        throw new OdradekError('STORAGE_NO_DIRECTORY', `the stray log ${stray.path} is in the way`)
+      }
       await forgetDeparted(directory, name)
       const { path, isNew } = await directory.folders.create(name)
       log = await openLog({
@@ -499,26 +510,16 @@ export class LogManager {
 
   async #renameAway(log: PartitionLog, kind: 'delete' | 'stray'): Promise<string> {
     const { directory } = log
-    const { disk, random } = this.node.world
-    const { topic, partition } = log.topicPartition
     await log.abandon()
     directory.onDeparted(log.name)
-    const target = `${directory.path}/${renamedDirectory(
-      topic,
-      partition,
-      randomUuid((size) => random.bytes(size)),
-      kind
-    )}`
     try {
-      await this.node.files.rename(log.path, target).catch(async (error) => {
-        // The longer name may need a new block, and a deletion is what gives a full disk room again.
-        // A reader that stays in the folder prevents its rename on Windows, but often not its removal.
-        if (kind !== 'delete' || !(isDiskFull(error) || isFileInUse(error))) throw error
-        await removeEnd(log, log.state.segments)
-        await disk.removeTree(log.path)
-      })
-      if (kind === 'delete') this.#scheduler.removeLater(directory, target, log.config.fileDeleteDelayMs)
-      return target
+      const target = await renameAway(log, kind)
+      if (kind === 'stray') {
+        if (target === undefined) this.#unrenamed.add(log)
+        else this.#unrenamed.delete(log)
+      } else if (target === undefined) await removeInPlace(log)
+      else this.#scheduler.removeLater(directory, target, log.config.fileDeleteDelayMs)
+      return target ?? log.path
     } catch (error) {
       directory.fail(error, `renaming ${log.path}`)
       throw error

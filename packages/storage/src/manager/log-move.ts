@@ -1,6 +1,7 @@
 // Moves a log to another directory (AlterReplicaLogDirs): a copy grows in `<topic>-<partition>.<uuid>-future`, and when it is complete, the
 // log takes over its files between two appends. After an interruption the next start continues with the `-future` folder.
 
+import { assertDeletable } from '@odradek/base'
 import { ErrorCode, iterateBatches } from '@odradek/protocol'
 import { Slicer, Stopped } from '../cleaner/slicer.ts'
 import { writeLogStartOffsets } from '../directory/directory-files.ts'
@@ -85,12 +86,15 @@ export class LogMove {
       Math.max(future.logEndOffset, log.logStartOffset),
       {
         maxBytes: READ_BYTES,
-        minOneBatch: true
+        minOneBatch: true,
+        checksCrcs: true
       }
     )
     if (errorCode === ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE) return 0
     if (errorCode !== ErrorCode.NONE)
       throw new Error(`read of ${log.name} at ${future.logEndOffset} failed with error ${errorCode}`)
+    if (sizeInBytes > Math.max(future.directory.backgroundRoomBytes, 0))
+      throw new Error(`${future.directory.path} has no room for the copy`)
     for (const buffer of buffers) this.#append(buffer)
     // The append has copied the buffers.
     release?.()
@@ -193,6 +197,18 @@ export class LogMove {
     } finally {
       future.isAboutToMove = false
     }
+    const nowMs = log.node.world.clock.monotonicMs()
+    const copy = {
+      startOffset: future.state.segments[0].baseOffset,
+      endOffset: future.state.writtenOffset,
+      seenMs: nowMs
+    }
+    // The copy of a compacted log may begin after a gap.
+    const unwanted = [
+      { startOffset: 0, endOffset: log.damage.isCompacted ? copy.startOffset : 0 },
+      { startOffset: 0, endOffset: log.localLogStartOffset }
+    ]
+    assertDeletable({ startOffset: 0, endOffset: log.state.writtenOffset }, { unwanted, copies: [copy], nowMs })
     log.adopt(future, this.#cleanedOffset)
     outcome.isSwapped = true
     for (const segment of oldSegments) {

@@ -8,9 +8,13 @@ import { PARTITION_METADATA, parsePartitionDirectory, partitionName, renamedDire
 import type { LogDirectory, StorageNode } from '../directory/log-directory.ts'
 import { savePartitionMetadata } from '../log/log-flush.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
+import { removeInPlace, renameAway } from './log-folders.ts'
 import { openLog } from './log-loader.ts'
 import { LogMove } from './log-move.ts'
 import type { LogScheduler } from './log-scheduler.ts'
+
+/** In a complete copy whose original is removed without a rename. It has the topic id and the end offset. */
+const MOVED_FILE = 'odradek-moved'
 
 export class LogMoves {
   readonly #node: StorageNode
@@ -40,7 +44,7 @@ export class LogMoves {
     if (current?.future.directory === directory) return
     await this.cancel(log.name)
     if (log.directory === directory) return
-    const name = this.#renamed(log.topicPartition, 'future')
+    const name = this.#futureName(log.topicPartition)
     if (parsePartitionDirectory(name)?.topic !== log.topicPartition.topic)
       throw new OdradekError(
         'STORAGE_NO_DIRECTORY',
@@ -52,6 +56,17 @@ export class LogMoves {
       await this.#node.world.disk.mkdir(path)
       await this.#grow(log, directory, path)
     })
+  }
+
+  /** True when `log` is what a crash has left of a folder that was being removed in favour of the copy in `path`. */
+  async hasReplaced(log: PartitionLog, path: string): Promise<boolean> {
+    const { disk } = this.#node.world
+    const marker = `${path}/${MOVED_FILE}`
+    if (!(await disk.exists(marker))) return false
+    const [topicId, endOffset] = String(await disk.readFile(marker)).split(' ')
+    if ((log.topicId ?? topicId) === topicId && log.logEndOffset < Number(endOffset)) return true
+    await disk.unlink(marker)
+    return false
   }
 
   /** Continues with the copy in `path`, unless it belongs to an earlier topic with the same name. */
@@ -110,12 +125,16 @@ export class LogMoves {
     await Promise.all([writeLogStartOffsets(log.directory), writeCleanerOffsets(log.directory)]).catch(
       (error: unknown) => log.directory.failUnlessFull(error, 'writing the checkpoints')
     )
-    const target = `${left.directory.path}/${this.#renamed(log.topicPartition, 'delete')}`
+    const old = { ...left, topicPartition: log.topicPartition }
     try {
-      await this.#node.files.rename(left.path, target)
+      const target = await renameAway(old, 'delete')
+      if (target === undefined) {
+        await disk.writeFileAtomic(`${log.path}/${MOVED_FILE}`, Buffer.from(`${log.topicId} ${log.state.syncedOffset}`))
+        await removeInPlace(old)
+      }
       // Makes the removal durable before the new folder gets the name, because the name must never exist twice.
       await disk.syncDir(left.directory.path)
-      this.#scheduler.removeLater(left.directory, target, log.config.fileDeleteDelayMs)
+      if (target !== undefined) this.#scheduler.removeLater(left.directory, target, log.config.fileDeleteDelayMs)
     } catch (error) {
       left.directory.fail(error, `renaming ${left.path}`)
     }
@@ -146,8 +165,8 @@ export class LogMoves {
     const { disk } = this.#node.world
     const { directory } = future
     await future.abandon()
-    const target = `${directory.path}/${this.#renamed(future.topicPartition, 'delete')}`
-    await this.#node.files.rename(future.path, target)
+    const target = await renameAway(future, 'delete')
+    if (target === undefined) return removeInPlace(future)
     await directory.syncNames()
     await disk.removeTree(target)
   }
@@ -161,12 +180,12 @@ export class LogMoves {
     this.#moves.clear()
   }
 
-  #renamed({ topic, partition }: TopicPartition, kind: 'delete' | 'future'): string {
+  #futureName({ topic, partition }: TopicPartition): string {
     return renamedDirectory(
       topic,
       partition,
       randomUuid((size) => this.#node.world.random.bytes(size)),
-      kind
+      'future'
     )
   }
 }

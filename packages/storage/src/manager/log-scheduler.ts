@@ -160,7 +160,7 @@ export class LogScheduler {
           await job(log)
         } catch (error) {
           // the files were removed during the job: the disk has not failed, and the log has already reported real failures
-          if (!log.isClosed && generation === log.state.generation) throw error
+          if (!log.isClosed && generation === log.state.generation && !log.damage.explains(error)) throw error
         }
       })
     }
@@ -212,7 +212,7 @@ export class LogScheduler {
     const { freeBytes, totalBytes } = await this.#manager.space(directory.path)
     const reserve = Math.min(this.#manager.settings.diskReserveBytes, totalBytes * RESERVE_SHARE_MAX)
     const room = freeBytes - directory.unwrittenBytes() - reserve
-    directory.setRoom(room)
+    directory.setRoom(room, reserve)
     if (directory.state !== 'readOnly' || room <= reserve * 0.1) return
     // A file system reports free space also when a quota or its inodes are used up. A failed write leaves the directory read-only.
     const { disk } = this.#manager.node.world

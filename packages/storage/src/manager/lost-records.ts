@@ -37,27 +37,58 @@ interface LoadedDirectory {
 
 const NAMED_MAX = 10
 
+/** What is known of a partition that the checkpoints name. */
+interface Evidence {
+  readonly log: PartitionLog | undefined
+  /** The log is in this directory, and belongs to the topic that now has its name. */
+  readonly isCurrent: boolean
+  readonly wasClean: boolean
+  /** The metadata has a replica in this directory. */
+  readonly isExpected: boolean
+  readonly endOffset: number
+  /** A crash takes records above the recovery point, and an interrupted truncation those above the high watermark. */
+  readonly safeOffset: number
+}
+
+/** The first case that applies decides. */
+const CASES: Record<string, { applies(evidence: Evidence): boolean; isLost?: true; isMissing?: true }> = {
+  'an empty log is gone': { applies: ({ log, endOffset }) => !log && endOffset === 0 },
+  'the folder of a replica is gone': {
+    applies: ({ log, isExpected }) => !log && isExpected,
+    isLost: true,
+    isMissing: true
+  },
+  'a folder without an owner is gone since a clean stop': {
+    applies: ({ log, wasClean }) => !log && wasClean,
+    isMissing: true
+  },
+  'the node had deleted, moved or replaced the log': { applies: ({ isCurrent }) => !isCurrent },
+  'the log has lost its end': {
+    applies: ({ log, safeOffset }) => log !== undefined && log.logEndOffset < safeOffset,
+    isLost: true
+  },
+  'the log has a new hole': { applies: ({ log }) => log?.damage.isNewAtStart === true, isLost: true }
+}
+
 /** Also logs the folders that are gone. The loader has logged the logs that are too short. */
 export function findLostRecords({ directory, wasClean, checkpoints, logs, findOwner }: LoadedDirectory): LostRecords[] {
   const { recoveryPoints, highWatermarks } = checkpoints
+  const { directoryId } = directory
   const lost: LostRecords[] = []
   const missing: string[] = []
   for (const name of new Set([...recoveryPoints.keys(), ...highWatermarks.keys()])) {
-    const log = logs.get(name)
-    const recoveryPoint = recoveryPoints.get(name) ?? 0
-    const endOffset = Math.max(recoveryPoint, highWatermarks.get(name) ?? 0)
-    // A crash takes records above the recovery point, and an interrupted truncation those above the high watermark.
-    const safeOffset = Math.min(recoveryPoint, highWatermarks.get(name) ?? recoveryPoint)
-    if (log === undefined ? endOffset === 0 : log.directory !== directory || log.logEndOffset >= safeOffset) continue
     const folder = parsePartitionDirectory(name)
     const owner = folder && findOwner?.(folder)
-    const { directoryId } = directory
-    // After a crash a checkpoint may still name a log that the node has deleted or moved.
-    const isAssigned = owner?.isWithdrawn === true || (owner?.directoryId ?? directoryId) === directoryId
-    const isExpected = Boolean(owner?.replicaCount) && isAssigned
-    if (log === undefined && (wasClean || isExpected)) missing.push(`${name} (up to offset ${endOffset})`)
-    if (folder === undefined || owner === undefined || (owner.replicaCount ?? 0) < 2) continue
-    if (log === undefined ? isExpected : (log.topicId ?? owner.topicId) === owner.topicId)
+    const offsets = [recoveryPoints.get(name) ?? 0, highWatermarks.get(name) ?? []].flat()
+    const evidence = {
+      ...relate(logs.get(name), owner, directory),
+      wasClean,
+      endOffset: Math.max(...offsets),
+      safeOffset: Math.min(...offsets)
+    }
+    const found = Object.values(CASES).find(({ applies }) => applies(evidence))
+    if (found?.isMissing) missing.push(`${name} (up to offset ${evidence.endOffset})`)
+    if (found?.isLost && folder && owner && (owner.replicaCount ?? 0) > 1)
       lost.push({ topicId: owner.topicId, partition: folder.partition, name, directoryId })
   }
   if (missing.length === 0) return lost
@@ -70,4 +101,11 @@ export function findLostRecords({ directory, wasClean, checkpoints, logs, findOw
       'If you have its folder, stop the node and put it in place of the new one'
   )
   return lost
+}
+
+function relate(log: PartitionLog | undefined, owner: ReturnType<FindOwner>, directory: LogDirectory) {
+  const { directoryId } = directory
+  const isAssigned = owner?.isWithdrawn === true || (owner?.directoryId ?? directoryId) === directoryId
+  const isCurrent = log?.directory === directory && (log.topicId === undefined || log.topicId === owner?.topicId)
+  return { log, isCurrent, isExpected: Boolean(owner?.replicaCount) && isAssigned }
 }

@@ -3,7 +3,7 @@
 import { offsetName, SNAPSHOT_SUFFIX } from '../directory/layout.ts'
 import type { Segment } from '../segment/segment.ts'
 import type { SegmentHome } from '../segment/segment-files.ts'
-import { locate, unlinkIfThere } from '../segment/segment-files.ts'
+import { locate, readIfThere, unlinkIfThere } from '../segment/segment-files.ts'
 import { scanSegment } from '../segment/segment-scan.ts'
 import { type ProducerStateEntry, parseProducerSnapshot } from './producer-snapshot.ts'
 import { ProducerState } from './producer-state.ts'
@@ -41,7 +41,9 @@ async function readSnapshot(
   offset: number
 ): Promise<ProducerStateEntry[] | undefined> {
   const path = `${home.path}/${offsetName(offset)}${SNAPSHOT_SUFFIX}`
-  const entries = parseProducerSnapshot(await home.node.world.disk.readFile(path))
+  const bytes = await readIfThere(home, path)
+  if (bytes === undefined) return undefined
+  const entries = parseProducerSnapshot(bytes)
   if (entries !== undefined) return entries
   home.node.world.logger.log(
     'WARN',

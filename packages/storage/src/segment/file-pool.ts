@@ -133,7 +133,7 @@ export class LogFile {
   }
 
   read(position: number, target: Buffer, offset: number, length: number): Promise<number> {
-    return this.#withHandle((file) => file.read(position, target, offset, length))
+    return this.#withHandle((file) => file.read(position, target, offset, length), 'write')
   }
 
   write(position: number, buffers: readonly Buffer[]): Promise<void> {
@@ -193,7 +193,7 @@ export class LogFile {
   }
 
   size(): Promise<number> {
-    return this.#withHandle(async (file) => (await file.stat()).size)
+    return this.#withHandle(async (file) => (await file.stat()).size, 'write')
   }
 
   /** Reads the whole file. */
@@ -207,14 +207,21 @@ export class LogFile {
   async rename(path: string): Promise<void> {
     const from = this.path
     this.path = path
-    if (this.isCreated) await this.#pool.rename(from, path)
+    if (!this.isCreated || from === path) return
+    await this.#pool.rename(from, path).catch((error: unknown) => {
+      this.path = from
+      throw error
+    })
   }
 
   /** Removes the file, if it exists; it is never opened again. */
   async remove(): Promise<void> {
     this.#isRemoved = true
     await this.close()
-    if (this.isCreated) await this.#pool.disk.unlink(this.path)
+    if (this.isCreated)
+      await this.#pool.disk.unlink(this.path).catch((error: unknown) => {
+        if (systemErrorCode(error) !== 'ENOENT') throw error
+      })
   }
 
   /** Closes the descriptor; the next use opens it again. */
@@ -235,20 +242,23 @@ export class LogFile {
     return handle
   }
 
-  /** `operation` must make its only call of the file at once, because a rename closes files that are in use. */
-  #withHandle<T>(operation: (file: DiskFile) => Promise<T>): Promise<T> {
+  /**
+   * `operation` must make its only call of the file at once, because a rename closes files that are in use. A change
+   * creates a file again that somebody has deleted: its records are then damage of one log, and no failure of the disk.
+   */
+  #withHandle<T>(operation: (file: DiskFile) => Promise<T>, mode: 'write' | 'create' = 'create'): Promise<T> {
     const handle = this.#handle
     const renamed = handle ? undefined : this.#pool.whenRenamed(this)
-    if (renamed) return renamed.then(() => this.#withHandle(operation))
+    if (renamed) return renamed.then(() => this.#withHandle(operation, mode))
     this.#users++
-    return (handle ? operation(this.#ready(handle)) : this.#opened().then(operation)).finally(this.#done)
+    return (handle ? operation(this.#ready(handle)) : this.#opened(mode).then(operation)).finally(this.#done)
   }
 
-  #opened(): Promise<DiskFile> {
+  #opened(mode: 'write' | 'create'): Promise<DiskFile> {
     if (this.#isRemoved)
       return Promise.reject(Object.assign(new Error(`${this.path} was removed`), { code: 'ENOENT', path: this.path }))
     if (this.#opening) return this.#opening
-    const opening = this.#pool.disk.open(this.path, this.isCreated ? 'write' : 'create').then(
+    const opening = this.#pool.disk.open(this.path, this.isCreated ? mode : 'create').then(
       (handle) => {
         this.isCreated = true
         if (this.#opening === opening) {

@@ -1,11 +1,11 @@
-// What recovery does about damage that a crash cannot have caused: it corrects a base offset that its neighbours prove, finds the end of
-// a sealed segment, and keeps the bytes that it removes from a log. Apache Kafka ignores the files with those bytes.
+// What recovery does about damage that a crash cannot have caused: it corrects a base offset that its neighbours prove, and
+// keeps the bytes that it removes from a log. Apache Kafka ignores the files with those bytes.
 
 import { DAMAGED_SUFFIX, offsetName } from '../directory/layout.ts'
 import { isDiskFull } from '../directory/log-directory.ts'
 import { writeInt64 } from './batch-walk.ts'
-import { Segment } from './segment.ts'
-import { loadIndexes, resumeSegment, type SegmentHome, unlinkIfThere } from './segment-files.ts'
+import type { Segment } from './segment.ts'
+import { type SegmentHome, unlinkIfThere } from './segment-files.ts'
 import { scanSegment } from './segment-scan.ts'
 
 const CHUNK_BYTES = 1024 * 1024
@@ -43,19 +43,6 @@ export async function repairBaseOffsets(
     home.node.world.logger.log('WARN', 'kafka.log.UnifiedLog', message)
   }
   return repairs.length > 0
-}
-
-/** The offset after the last batch, from the data after the last index entry. Undefined when that data is damaged. */
-export async function readEndOffset(
-  home: SegmentHome,
-  { baseOffset, file, size }: Segment
-): Promise<number | undefined> {
-  if (size === 0) return baseOffset
-  // The segment itself gets its indexes through the cache.
-  const copy = new Segment(baseOffset, file, 0)
-  copy.resumeAt(size, 0)
-  await loadIndexes(home, copy)
-  return resumeSegment(home, copy, size)
 }
 
 /** The time in the name keeps the files of an earlier recovery. */

@@ -94,7 +94,11 @@ export async function rebuildIndexes(home: SegmentHome, segment: Segment): Promi
   )
   await removeFiles(home, segment, [INDEX_SUFFIX, TIME_INDEX_SUFFIX])
   const rebuilt = new Segment(segment.baseOffset, segment.file, segment.createdMs)
+  let nextOffset = segment.baseOffset
   await scanSegment(segment.file, node.buffers, { from: 0, to: segment.size, checkCrc: false }, (batch) => {
+    // An index cannot hold a damaged offset.
+    if (batch.lastOffset < nextOffset || batch.lastOffset - segment.baseOffset >= 2 ** 31) return false
+    nextOffset = batch.nextOffset
     rebuilt.addBatch(batch.lastOffset, batch.maxTimestamp, batch.sizeInBytes, indexIntervalBytes)
   })
   if (segment.isSealed) rebuilt.addLastTimestamp()
@@ -159,7 +163,9 @@ export async function locate(
 ): Promise<{ position: number; size: number }> {
   let from = segment.isIndexLoaded ? segment.offsets.lookup(offset) : -1
   if (from < 0) from = await withIndexes(home, segment, () => segment.offsets.lookup(offset))
-  return findBatch(segment.file, home.node.buffers, { from, to: segment.writtenSize }, offset)
+  const intact = segment.intactAround(offset)
+  if (from < intact.from || from > intact.to) from = intact.from
+  return findBatch(segment.file, home.node.buffers, { from, to: intact.to }, offset)
 }
 
 export async function removeFiles(

@@ -91,7 +91,7 @@ export async function recoverSegments(home: RecoveryHome, first: number): Promis
 }
 
 /** True when offsets are missing before the next segment. A gap that is too large for one segment comes from compaction on some node. */
-export function isShort(segment: Segment, endOffset: number, next: Segment | undefined): boolean {
+function isShort(segment: Segment, endOffset: number, next: Segment | undefined): boolean {
   return next !== undefined && next.baseOffset > endOffset && next.baseOffset - segment.baseOffset <= INT32_MAX
 }
 

@@ -3,6 +3,7 @@
 // ones change only by deletion, cleaning or truncation.
 // In Apache Kafka: LogSegment.
 
+import type { OffsetSpan } from '@odradek/base'
 import type { Disk } from '@odradek/world'
 import { INDEX_SUFFIX, offsetName, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX } from '../directory/layout.ts'
 import type { LogFile } from './file-pool.ts'
@@ -27,6 +28,14 @@ interface SaveOptions {
   /** Keeps saved entries in memory, so that lookups in the active segment need not read the file. */
   keepInMemory?: boolean
 }
+
+/** Bytes of a segment that are no valid batches, and the offsets that they stand for. A hole has no bytes. */
+export interface DamagedRange extends OffsetSpan {
+  readonly position: number
+  readonly endPosition: number
+}
+
+const INTACT: readonly DamagedRange[] = []
 
 export class Segment {
   readonly baseOffset: number
@@ -64,6 +73,14 @@ export class Segment {
   loading: Promise<void> | undefined
   /** Resolves when the index files of a cleaned segment have their names. Until then the names belong to the old segment, or to no file. */
   renaming: Promise<void> | undefined
+  /** In ascending order; see damage/log-damage.ts. */
+  damage = INTACT
+  /** It waits for an inspection. */
+  isSuspect = false
+  /** While it is damaged: no missing record was appended later. */
+  damagedUntilMs = -1
+  /** While it is damaged: the start of the first transaction whose outcome may be missing. */
+  undecidedOffset = Infinity
   #bytesSinceEntry = 0
 
   constructor(baseOffset: number, file: LogFile, now: number) {
@@ -166,7 +183,15 @@ export class Segment {
 
   /** The greatest timestamp of the segment, which time-based retention uses. */
   get largestTimestamp(): number {
-    return this.maxTimestamp >= 0 ? this.maxTimestamp : this.lastModifiedMs
+    const known = this.maxTimestamp >= 0 ? this.maxTimestamp : this.lastModifiedMs
+    return this.damage.length > 0 ? Math.max(known, this.damagedUntilMs) : known
+  }
+
+  /** The positions of the intact batches around `offset`, and the damage after them. */
+  intactAround(offset: number): { from: number; to: number; next: DamagedRange | undefined } {
+    const next = this.damage.find(({ endOffset }) => endOffset > offset)
+    const before = this.damage.findLast(({ endOffset }) => endOffset <= offset)
+    return { from: before?.endPosition ?? 0, to: next?.position ?? this.writtenSize, next }
   }
 
   /** The path of one of its files: `directory/<base><suffix>`. */

@@ -82,8 +82,9 @@ async function readAbortedTxns(
   if (segment.abortedTxns !== undefined) return segment.abortedTxns
   if (segment.renaming !== undefined) await segment.renaming
   const bytes = await readIfThere(home, segment.path(home.path, TXN_INDEX_SUFFIX))
-  const txns =
-    bytes === undefined ? [] : (parseAbortedTxns(bytes, segment.baseOffset) ?? (await rebuild(home, log, segment)))
+  if (bytes === undefined && (segment.isRemoved || home.isClosed === true)) return []
+  // The file was there at the start, and without it aborted records would count as committed.
+  const txns = (bytes && parseAbortedTxns(bytes, segment.baseOffset)) ?? (await rebuild(home, log, segment))
   if (txns.length <= RESIDENT_TXNS_MAX) segment.keepAbortedTxns(txns)
   else segment.txnBlocks ??= toTxnBlocks(txns)
   return txns

@@ -391,11 +391,11 @@ test('a log that lost its end, or a whole segment, while the node was down is re
   lines.length = 0
   await world.disk.writeFileAtomic(last, Buffer.alloc(0))
   await world.disk.writeFileAtomic('/data/.kafka_cleanshutdown', Buffer.alloc(0))
-  await (await openManager(world, { config })).shutdown({ clean: false })
-  assert.match(
-    lines.join(''),
-    /WARN \/data\/topic-0\/0+1.log is empty, and segments come after it: its records are lost/
-  )
+  const third = await openManager(world, { config })
+  assert.deepEqual(third.get(log.topicPartition)?.damage.ranges, [
+    { position: 0, endPosition: 0, startOffset: 1, endOffset: 2 }
+  ])
+  await third.shutdown({ clean: false })
 })
 
 test('a directory without its id is reported as a new directory', async () => {

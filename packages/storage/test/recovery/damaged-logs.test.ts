@@ -138,15 +138,15 @@ test('a torn tail leaves no file behind', async () => {
 
 test('the only replica reports a missing segment, keeps the later ones, and takes the file back', async () => {
   for (const suffixes of [['.log'], ['.log', '.index', '.timeindex', '.snapshot']]) {
-    const { disk, lines, crash, open } = await stoppedLog(TWO_BATCHES)
+    const { disk, open } = await stoppedLog(TWO_BATCHES)
     const segment = await disk.readFile(segmentPath(2))
     for (const suffix of suffixes) await disk.unlink(segmentPath(2, suffix))
-    if (suffixes.length > 1) await crash()
     {
       await using opened = await open()
-      assert.deepEqual(await values(opened.log), ['a', 'b', 'e', 'f'])
+      await assert.rejects(values(opened.log), /read of 2 failed: 2/)
+      assert.deepEqual(await values(opened.log, { from: 4 }), ['e', 'f'])
+      assert.partialDeepStrictEqual(opened.log.damage.ranges, [{ startOffset: 2, endOffset: 4 }])
     }
-    assert.match(lines.join('\n'), /ERROR \/data\/topic-0 lacks the records at offsets 2 to 3.*put it back/)
     await disk.writeFileAtomic(segmentPath(2), segment)
     await using opened = await open()
     assert.deepEqual(await values(opened.log), VALUES)
@@ -208,17 +208,17 @@ test('records that a crash or a truncation may have taken are not reported as lo
   }
 })
 
-test('a replica keeps its later segments after a gap that may be harmless', async () => {
+test('a replica keeps its later segments after a gap, and reports it unless it may be harmless', async () => {
   const gaps = [
     { config: { isCompact: true }, logStartOffset: 0, suffixes: ['.log'] },
     { config: {}, logStartOffset: 4, suffixes: ['.log'] },
-    { config: {}, logStartOffset: 0, suffixes: ['.log', '.index', '.timeindex', '.snapshot'] }
+    { config: {}, logStartOffset: 0, suffixes: ['.log', '.index', '.timeindex', '.snapshot'], lost: ['topic-0'] }
   ]
-  for (const { config, logStartOffset, suffixes } of gaps) {
+  for (const { config, logStartOffset, suffixes, lost = [] } of gaps) {
     const { disk, crash, loadReplica } = await stoppedLog({ ...TWO_BATCHES, ...config }, logStartOffset)
     for (const suffix of suffixes) await disk.unlink(segmentPath(2, suffix))
     await crash()
-    assert.deepEqual(await loadReplica(), { lost: [], logEndOffset: 6 })
+    assert.deepEqual(await loadReplica(), { lost, logEndOffset: 6 })
   }
 })
 

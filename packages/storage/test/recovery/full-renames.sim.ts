@@ -39,12 +39,12 @@ async function filled(sim: Simulation) {
   return { node, manager, log, files }
 }
 
-/** The new name of each rename, and the state of the directory when it fails. Only a start can complete a swap without old segments. */
+/** The new name of each rename, and the state of the directory when it fails. */
 const RENAMES = [
   ...SEGMENT_SUFFIXES.flatMap((suffix) => [
     [`0${suffix}.swap`, 'readOnly'],
     [`0${suffix}.deleted`, 'online'],
-    [`0${suffix}`, 'offline']
+    [`0${suffix}`, 'online']
   ]),
   ['4.log.deleted', 'online']
 ]
@@ -135,5 +135,56 @@ test('retention frees a disk that is too full for renames', async () => {
     await sim.advance(1_000)
     assert.deepEqual(files(/0[04]\./), [])
     assert.deepEqual(await sim.complete(values(log)), ['d1'])
+  })
+})
+
+test('a log moves off a disk that is too full for renames, and a crash at any step loses nothing', async () => {
+  for (let operation = 1, isDone = false; !isDone; operation++) {
+    assert.ok(operation < 400)
+    await simulate({ seed: `move-${operation}` }, async (sim) => {
+      const { node, manager, log, files } = await sim.complete(filled(sim))
+      const before = await sim.complete(values(log))
+      node.storage.failNext({ operation: 'rename', path: /-delete$/, code: 'ENOSPC', times: 100 })
+      node.crashAtEffect(operation, operation % 2 === 0 ? 'kill' : 'power-loss')
+      void manager.move(TP, '/b').then(async () => {
+        await manager.whenMoved(TP)
+        isDone = true
+      })
+      await sim.run({ until: () => isDone || !node.isAlive })
+      if (isDone) assert.deepEqual([manager.liveDirectories.length, log.path, files(/./)], [2, '/b/topic-0', []])
+      node.crash('kill')
+      const again = (await sim.complete(openManager(node.restart(), OPTIONS))).get(TP)!
+      assert.deepEqual(await sim.complete(values(again)), before)
+    })
+  }
+})
+
+test('a stray log on a full disk stays where it is, and never becomes the log of a new topic', async () => {
+  await simulate({ seed: 'stray' }, async (sim) => {
+    const { node, manager, log, files } = await sim.complete(filled(sim))
+    node.storage.failNext({ operation: 'rename', path: /-stray$/, code: 'ENOSPC', times: 2 })
+    assert.equal(await sim.complete(manager.retire(log, 'stray')), FOLDER)
+    await sim.complete(assert.rejects(createLog(manager, config), /is in the way/))
+    log.directory.setWritable()
+    assert.equal((await sim.complete(createLog(manager, config))).logEndOffset, 0)
+    assert.equal(files(/-stray\/.*\.log$/).length, 3)
+  })
+})
+
+test('the cleaner stops short of the reserve, and frees a full disk with the segments that fit', async () => {
+  await simulate({ seed: 'reserve' }, async (sim) => {
+    const { manager, log, files } = await sim.complete(filled(sim))
+    const { directory, sizeInBytes } = log
+    const cleaner = new Cleaner(manager)
+    directory.setRoom(510, 1000)
+    await sim.complete(cleaner.runOnce())
+    assert.deepEqual([directory.state, log.sizeInBytes, cleaner.stats.uncleanable().length], ['online', sizeInBytes, 1])
+    const { ioBytes } = cleaner.stats
+    await sim.complete(cleaner.runOnce())
+    assert.equal(cleaner.stats.ioBytes, ioBytes)
+    directory.setRoom(-300, 1000)
+    await sim.complete(cleaner.runOnce())
+    assert.deepEqual(await sim.complete(values(log)), ['a2', 'c1', 'b2', 'd1'])
+    assert.deepEqual(files(/\.(deleted|cleaned)$/), [])
   })
 })

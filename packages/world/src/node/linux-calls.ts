@@ -4,6 +4,8 @@ import { zeroCopyBytes } from './zero-copy-bytes.ts'
 export interface LinuxCalls {
   /** True when all of these bytes are in the page cache, so that reading them needs no disk. */
   isCached(file: number, position: number, length: number): boolean
+  /** `random` turns off reading ahead for this descriptor, and `dontNeed` drops the whole pages of the range. */
+  advise(file: number, position: number, length: number, advice: keyof typeof ADVICE): void
   /** Returns the number of bytes that the socket has taken: 0 when it is full or has failed, and at the end of the file. */
   sendfile(socket: number, file: number, position: number, length: number): number
   /** Like `sendfile` for bytes in memory. The kernel keeps them back for what follows, which saves the peer a wake-up. */
@@ -29,6 +31,7 @@ interface Libc {
   mmap(address: bigint, length: bigint, protection: number, flags: number, file: number, position: bigint): bigint
   mincore(address: bigint, length: bigint, pages: Buffer): number
   munmap(address: bigint, length: bigint): number
+  posix_fadvise(file: number, position: bigint, length: bigint, advice: number): number
   send(socket: number, bytes: Buffer, length: bigint, flags: number): bigint
   sendfile(socket: number, file: number, position: Buffer, length: bigint): bigint
   setsockopt(socket: number, level: number, name: number, value: Buffer, length: number): number
@@ -42,11 +45,13 @@ const SIGNATURES = {
   mmap: { arguments: ['u64', 'u64', 'i32', 'i32', 'i32', 'i64'], return: 'i64' },
   mincore: { arguments: ['u64', 'u64', 'pointer'], return: 'i32' },
   munmap: { arguments: ['u64', 'u64'], return: 'i32' },
+  posix_fadvise: { arguments: ['i32', 'i64', 'i64', 'i32'], return: 'i32' },
   send: { arguments: ['i32', 'pointer', 'u64', 'i32'], return: 'i64' },
   sendfile: { arguments: ['i32', 'i32', 'pointer', 'u64'], return: 'i64' },
   setsockopt: { arguments: ['i32', 'i32', 'i32', 'pointer', 'i32'], return: 'i32' },
   syscall: { arguments: ['i64', 'i64', 'pointer', 'i64', 'i64', 'i64', 'i64'], return: 'i64' }
 }
+const ADVICE = { random: 1, dontNeed: 4 }
 const F_DUPFD_CLOEXEC = 1030
 const SOL_SOCKET = 1
 /** SO_SNDBUF and SO_RCVBUF. */
@@ -141,6 +146,10 @@ function wrap(ffi: Ffi): LinuxCalls {
       vector.writeBigUInt64LE(ffi.getRawPointer(target), 0)
       vector.writeBigUInt64LE(BigInt(target.length), 8)
       return Number(libc.syscall(SYS_PREADV2, BigInt(file), vector, 1n, BigInt(position), 0n, RWF_NOWAIT))
+    },
+    advise(file, position, length, advice) {
+      const start = position - (position % pageBytes)
+      libc.posix_fadvise(file, BigInt(start), BigInt(position + length - start), ADVICE[advice])
     },
     duplicate: (descriptor) => libc.fcntl(descriptor, F_DUPFD_CLOEXEC, DESCRIPTOR_MIN),
     setBufferBytes: (socket, buffer, bytes) =>

@@ -63,6 +63,15 @@ export class NodePageCache implements PageCache {
     return new NodeFileRegion(this, position, length)
   }
 
+  spare(position: number, length: number): (() => void) | undefined {
+    if (this.#isClosed || length === 0 || this.calls.isCached(this.fd, position, length)) return undefined
+    // Pages that were read ahead would look like those of a consumer.
+    this.calls.advise(this.fd, 0, 0, 'random')
+    return () => {
+      if (!this.#isClosed) this.calls.advise(this.fd, position, length, 'dontNeed')
+    }
+  }
+
   /** Reads on one of libuv's threads. `done` gets false unless `target` was filled. */
   read(position: number, target: Buffer, done: (isFilled: boolean) => void): void {
     this.#reads++

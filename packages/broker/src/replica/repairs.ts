@@ -1,0 +1,233 @@
+// Mends the logs in which the start, the scrubber, the cleaner or a reader has met damage, one at a time. The records
+// come from tiered storage or by a consumer's Fetch from any other replica, so also from brokers of Apache Kafka.
+//
+// While a log awaits its repair, `DiskFailover` withdraws the replica. When no in-sync replica has the records either,
+// it takes part again, so that the rest of the partition stays available. The attempts go on until a copy appears or
+// the owner gives the records up (odradek.lost.records).
+
+import { errorText, type OffsetSpan, SerialQueue } from '@odradek/base'
+import { ErrorCode, errorByCode, FetchRequest, FetchResponse } from '@odradek/protocol'
+import {
+  type DamagedRange,
+  inspect,
+  type PartitionLog,
+  patchRange,
+  type ReadCopy,
+  repairLog,
+  type Segment
+} from '@odradek/storage'
+import type { TimerHandle } from '@odradek/world'
+import { BrokerPeers } from '../cluster/broker-peers.ts'
+import type { ClusterView } from '../cluster/cluster-view.ts'
+import { nodeClientId } from '../cluster/node-client-id.ts'
+import type { Partition } from './partition.ts'
+import type { ReplicaManager } from './replica-manager.ts'
+
+export const SCRUB_LOGGER = 'kafka.log.LogScrubber'
+const FETCH_BYTES = 1024 * 1024
+/** The first version with topic ids, which any replica answers. */
+const FETCH_VERSION_MIN = 13
+const RETRY_MS_MIN = 250
+const RETRY_MS_MAX = 30_000
+const NAMED_MAX = 10
+/** The responses of a replica that has looked into its log. */
+const VERDICTS: readonly number[] = [
+  ErrorCode.NONE,
+  ErrorCode.CORRUPT_MESSAGE,
+  ErrorCode.KAFKA_STORAGE_ERROR,
+  ErrorCode.OFFSET_OUT_OF_RANGE
+]
+
+export interface DamagedRecords extends OffsetSpan {
+  readonly topic: string
+  readonly partition: number
+  readonly hasNoCopy: boolean
+}
+
+/** The replicas that gave no verdict during one attempt, with the reason. They are not asked again in it. */
+type Silent = Map<number, string>
+
+export class Repairs {
+  repairedCount = 0
+  readonly #cluster: ClusterView
+  readonly #replicas: ReplicaManager
+  readonly #onChanged: () => void
+  readonly #peers: BrokerPeers
+  readonly #rounds = new SerialQueue()
+  /** The logs that need work, with the last complaint about each. */
+  readonly #logs = new Map<PartitionLog, string>()
+  #timer: TimerHandle | undefined
+  #delayMs = RETRY_MS_MIN
+  #isClosed = false
+
+  constructor(cluster: ClusterView, replicas: ReplicaManager, onChanged: () => void) {
+    this.#cluster = cluster
+    this.#replicas = replicas
+    this.#onChanged = onChanged
+    this.#peers = new BrokerPeers(cluster, nodeClientId(cluster.nodeId, 'scrubber'))
+  }
+
+  get damaged(): DamagedRecords[] {
+    return [...this.#logs.keys()]
+      .filter(({ isClosed }) => !isClosed)
+      .flatMap((log) =>
+        damagedSpans(log).map((span) => ({ ...log.topicPartition, ...span, hasNoCopy: log.damage.hasNoCopy }))
+      )
+  }
+
+  add(log: PartitionLog): void {
+    if (this.#logs.has(log)) return
+    this.#logs.set(log, '')
+    this.retryNow()
+  }
+
+  retryNow(): void {
+    this.#delayMs = RETRY_MS_MIN
+    this.#schedule()
+  }
+
+  /** Resolves after an attempt at each log. */
+  runNow(): Promise<void> {
+    return this.#rounds.run(async () => {
+      for (const log of [...this.#logs.keys()]) if (!this.#isClosed) await log.directory.untilStalled(this.#attend(log))
+      this.#delayMs = Math.min(2 * this.#delayMs, RETRY_MS_MAX)
+      this.#schedule()
+    })
+  }
+
+  /** Replaces batches whose leader epoch is wrong according to both the log's own list and another copy. */
+  async correctEpochs(partition: Partition, segment: Segment, doubts: readonly DamagedRange[]): Promise<void> {
+    for (const range of doubts) {
+      if (!(await patchRange(partition.log, segment, range, this.#copies(partition, new Map())))) return
+      this.#onRepaired(`${segment.file.path} had a damaged leader epoch at offset ${range.startOffset}`)
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#timer?.cancel()
+    this.#peers.close()
+  }
+
+  #schedule(): void {
+    this.#timer?.cancel()
+    if (!this.#isClosed && this.#logs.size > 0)
+      this.#timer = this.#cluster.world.timers.schedule(this.#delayMs, () => void this.runNow())
+  }
+
+  async #attend(log: PartitionLog): Promise<void> {
+    const partition = this.#replicas.get(log.topicPartition.topic, log.topicPartition.partition)
+    try {
+      if (partition?.log === log && log.status === 'open' && !log.directory.isStalled) await this.#repair(partition)
+    } catch (error) {
+      if (log.status === 'open')
+        this.#complain(log, `${log.path} is damaged, and its repair is tried again: ${errorText(error)}`)
+    }
+    if (log.damage.ranges.length === 0) log.damage.hasNoCopy = false
+    if (log.isClosed || log.directory.isOffline || log.damage.segments.length === 0) this.#logs.delete(log)
+    this.#onChanged()
+  }
+
+  async #repair(partition: Partition): Promise<void> {
+    const { log } = partition
+    const { damage } = log
+    for (const segment of damage.segments) if (segment.isSuspect) await inspect(log, segment)
+    if (damage.segments.length === 0) return
+    const before = damagedSpans(log)
+    const silent: Silent = new Map()
+    const givenUp = this.#givenUp(log)
+    this.#onChanged()
+    await repairLog(log, { copies: this.#copies(partition, silent), givenUp })
+    const what = `${log.path} ${before.length === 0 ? 'had damaged files' : `was damaged at offsets ${spansText(before)}`}`
+    if (damage.segments.length === 0)
+      this.#onRepaired(
+        givenUp.length === 0 ? what : `${what}, of which odradek.lost.records has given up ${spansText(givenUp)}`
+      )
+    else if (damage.ranges.length > 0) this.#onUnrepaired(partition, silent)
+  }
+
+  #onRepaired(what: string): void {
+    this.repairedCount++
+    this.#cluster.world.logger.log('WARN', SCRUB_LOGGER, `${what}, and is repaired. Check the disk`)
+  }
+
+  #onUnrepaired({ log, isr, replicas }: Partition, silent: Silent): void {
+    const spans = damagedSpans(log)
+    const what = `${log.path} is damaged at offsets ${spansText(spans)}, which cannot be read here`
+    const reasons = Array.from(silent, ([id, reason]) => ` Broker ${id} may have them, but ${reason}.`).join('')
+    log.damage.askedReplicas = replicas.filter((id) => !silent.has(id))
+    log.damage.hasNoCopy ||= !isr.some((id) => silent.has(id))
+    if (!log.damage.hasNoCopy) {
+      this.#complain(log, `${what} until they are repaired.${reasons}`)
+      return
+    }
+    const names = spans
+      .slice(0, NAMED_MAX)
+      .map(({ startOffset, endOffset }) => `${log.name}:${startOffset}-${endOffset - 1}`)
+    const remedy = `If you have the segment, stop the node and put it back. To continue without them: odradek doctor --give-up ${names.join(',')}`
+    this.#complain(log, `${what}, and no in-sync replica has them.${reasons} ${remedy}`)
+  }
+
+  #complain(log: PartitionLog, message: string): void {
+    if (this.#isClosed || this.#logs.get(log) === message) return
+    this.#logs.set(log, message)
+    this.#cluster.world.logger.log('ERROR', SCRUB_LOGGER, message)
+  }
+
+  #givenUp(log: PartitionLog): OffsetSpan[] {
+    return this.#cluster.config.get('odradek.lost.records').flatMap((entry) => {
+      const [, name, first, last] = /^(.+):(\d+)-(\d+)$/.exec(entry) ?? []
+      return name === log.name ? [{ startOffset: Number(first), endOffset: Number(last) + 1 }] : []
+    })
+  }
+
+  /** In-sync replicas come first. The leader epochs show whether another one has the same records. */
+  #copies(partition: Partition, silent: Silent): ReadCopy[] {
+    const { isr, replicas, log } = partition
+    const others = [...new Set([...isr, ...replicas])].filter((id) => id !== this.#cluster.nodeId)
+    const remote: ReadCopy = async (offset) => log.remote?.readCopy(offset).catch(() => undefined)
+    return [
+      ...others.map(
+        (id): ReadCopy =>
+          (offset) =>
+            this.#fetch(id, partition, offset, silent)
+      ),
+      remote
+    ]
+  }
+
+  async #fetch(
+    nodeId: number,
+    { topic, topicId, partition }: Partition,
+    fetchOffset: number,
+    silent: Silent
+  ): Promise<Buffer | undefined> {
+    if (this.#isClosed) throw new Error('the broker stops')
+    if (silent.has(nodeId)) return undefined
+    const partitions = [{ partition, fetchOffset, partitionMaxBytes: FETCH_BYTES }]
+    const request = { maxWaitMs: 0, minBytes: 1, maxBytes: FETCH_BYTES, topics: [{ topic, topicId, partitions }] }
+    try {
+      const response = await this.#peers
+        .get(nodeId)
+        ?.request(FetchRequest, FetchResponse, request, { minVersion: FETCH_VERSION_MIN })
+      const found = response?.responses[0]?.partitions[0]
+      if (found !== undefined && VERDICTS.includes(found.errorCode)) return found.records ?? undefined
+      silent.set(nodeId, found === undefined ? 'is not running' : `responds with ${errorByCode(found.errorCode).name}`)
+    } catch {
+      silent.set(nodeId, 'does not respond')
+    }
+    return undefined
+  }
+}
+
+function damagedSpans({ damage, logStartOffset }: PartitionLog): OffsetSpan[] {
+  return damage.ranges.map(({ startOffset, endOffset }) => ({
+    startOffset: Math.max(startOffset, logStartOffset),
+    endOffset
+  }))
+}
+
+function spansText(spans: readonly OffsetSpan[]): string {
+  const named = spans.slice(0, NAMED_MAX).map(({ startOffset, endOffset }) => `${startOffset} to ${endOffset - 1}`)
+  return named.join(', ') + (spans.length > NAMED_MAX ? ` and in ${spans.length - NAMED_MAX} more places` : '')
+}

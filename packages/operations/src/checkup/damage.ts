@@ -1,0 +1,132 @@
+// Damaged records that the brokers know of, and the two requests to their scrubbers. Both are dynamic settings of all
+// brokers that are set for a moment, so they need AlterConfigs on the cluster and appear in the audit log.
+
+import { OdradekError } from '@odradek/base'
+import type { Admin } from '@odradek/client'
+import { readClusterMetric } from '../cluster/broker-metrics.ts'
+import type { Clients } from '../cluster/clients.ts'
+import { counted, createFinding, type Finding } from './finding.ts'
+
+interface DamagedRecords {
+  readonly topic: string
+  readonly partition: number
+  readonly startOffset: number
+  readonly endOffset: number
+  readonly hasNoCopy: boolean
+}
+
+interface DamageReport {
+  readonly request: string | null
+  readonly served?: { readonly request: string; readonly failures: number }
+  readonly damaged: readonly DamagedRecords[]
+}
+
+/** Waits a moment before the brokers are asked again. */
+type Pause = () => Promise<void>
+
+const GIVE_UP_POLLS_MAX = 600
+const SILENT_POLLS_MAX = 20
+
+const rangeName = ({ topic, partition, startOffset, endOffset }: DamagedRecords): string =>
+  `${topic}-${partition}:${startOffset}-${endOffset - 1}`
+
+async function readDamage(admin: Admin, brokers: readonly number[]) {
+  const reports = await readClusterMetric<DamageReport>(admin, brokers, 'damage')
+  return [...reports].flatMap(([id, report]) => report?.damaged.map((range) => ({ id, ...range })) ?? [])
+}
+
+export async function damageFindings({ admin }: Clients, brokers: readonly number[]): Promise<Finding[]> {
+  const damaged = await readDamage(admin, brokers)
+  const lost = damaged.filter(({ hasNoCopy }) => hasNoCopy)
+  const waiting = damaged.filter(({ hasNoCopy }) => !hasNoCopy)
+  const examples = (some: typeof damaged) => some.map((range) => `${rangeName(range)} on broker ${range.id}`)
+  const names = [...new Set(lost.map(rangeName))]
+  return [
+    ...createFinding('records-without-copy', 'error', examples(lost), () => ({
+      what: `${counted(names.length, 'range of offsets is', 'ranges of offsets are')} damaged, and no in-sync replica has the records: consumers stop there`,
+      advice: `Start any stopped replica, or put the segment back from a backup. To continue without the records: odradek doctor --give-up ${names.join(',')}`
+    })),
+    ...createFinding('replicas-damaged', 'warning', examples(waiting), () => ({
+      what: `${counted(waiting.length, 'damaged range of offsets is', 'damaged ranges of offsets are')} being repaired from other replicas`,
+      advice: "Check the disk. If this lasts, the broker's log says what the repair waits for."
+    }))
+  ]
+}
+
+/** Has every broker check all its logs now. Returns what was not checked. `request` must differ from earlier ones. */
+export async function scrubCluster(
+  admin: Admin,
+  request: string,
+  pause: Pause
+): Promise<{ part: string; why: string }[]> {
+  const scrubbed = async (id: number): Promise<string | undefined> => {
+    for (let silentPolls = 0; silentPolls < SILENT_POLLS_MAX; await pause()) {
+      const reports = await readClusterMetric<DamageReport>(admin, [id], 'damage')
+      const report = reports.get(id)
+      if (reports.has(id) && report === undefined) return 'it has no scrubber'
+      if (report?.served?.request === request)
+        return report.served.failures === 0
+          ? undefined
+          : `${counted(report.served.failures, 'log was', 'logs were')} left out; see its log`
+      silentPolls = report?.request === request ? 0 : silentPolls + 1
+    }
+    return 'it does not respond, or another request has replaced this one'
+  }
+  const brokers = await brokerIds(admin)
+  const reasons = await withSetting(admin, { name: 'odradek.scrub.request', value: request }, () =>
+    Promise.all(brokers.map(scrubbed))
+  )
+  return reasons.flatMap((why, index) =>
+    why === undefined ? [] : [{ part: `the segments of broker ${brokers[index]}`, why }]
+  )
+}
+
+/** Refuses ranges that no broker reports as having no copy, so that a typing error gives up nothing. */
+export async function giveUpRecords(admin: Admin, ranges: readonly string[], pause: Pause): Promise<void> {
+  const brokers = await brokerIds(admin)
+  const lost = (await readDamage(admin, brokers)).filter(({ hasNoCopy }) => hasNoCopy)
+  const unknown = ranges.find((range) => !lost.map(rangeName).includes(range))
+  if (unknown !== undefined)
+    throw new OdradekError(
+      'USAGE',
+      `No broker reports ${unknown} as damaged and without a copy. odradek doctor names the ranges that can be given up`
+    )
+  // Each replica gives up the same offsets, and learns from a shorter range of another where that one has records again.
+  const overlaps = lost
+    .filter((range) => ranges.includes(rangeName(range)))
+    .flatMap((named) =>
+      lost
+        .filter(({ topic, partition }) => topic === named.topic && partition === named.partition)
+        .map((other) => ({
+          ...named,
+          startOffset: Math.max(named.startOffset, other.startOffset),
+          endOffset: Math.min(named.endOffset, other.endOffset)
+        }))
+    )
+  const value = [
+    ...new Set(overlaps.filter(({ startOffset, endOffset }) => startOffset < endOffset).map(rangeName))
+  ].join(',')
+  await withSetting(admin, { name: 'odradek.lost.records', value }, async () => {
+    for (let polls = 0; polls < GIVE_UP_POLLS_MAX; polls++) {
+      await pause()
+      if (!(await readDamage(admin, brokers)).some((range) => ranges.includes(rangeName(range)))) return
+    }
+  })
+}
+
+async function brokerIds(admin: Admin): Promise<number[]> {
+  return (await admin.describeCluster()).nodes.map(({ id }) => id)
+}
+
+async function withSetting<T>(
+  admin: Admin,
+  { name, value }: { name: string; value: string },
+  work: () => Promise<T>
+): Promise<T> {
+  await admin.incrementalAlterConfigs([{ type: 'BROKER', name: '', ops: [{ name, value }] }])
+  try {
+    return await work()
+  } finally {
+    await admin.incrementalAlterConfigs([{ type: 'BROKER', name: '', ops: [{ name, op: 'DELETE' }] }])
+  }
+}

@@ -1,0 +1,69 @@
+// The batches of a range of offsets, put together from other copies of the log. Their segments differ from those here,
+// and they may be damaged too, so each batch is checked: its CRC, its offsets and its leader epoch.
+
+import type { OffsetSpan } from '@odradek/base'
+import { nextBatch, type RecordBatch, RecordDecodeError } from '@odradek/protocol'
+import type { PartitionLog } from '../log/partition-log.ts'
+import { hasEpochOf } from './inspection.ts'
+
+/** Reads committed batches from `offset` on; undefined when this copy cannot. */
+export type ReadCopy = (offset: number) => Promise<Buffer | undefined>
+
+/** No copy has the next offset of a range. */
+export class NoCopy extends Error {}
+
+export interface CopyOptions {
+  /** In the order of preference. */
+  readonly copies: readonly ReadCopy[]
+  /** Otherwise a gap is a hole of that copy, which a broker of Apache Kafka skips without an error. */
+  readonly acceptsGaps: boolean
+}
+
+/** Leaves out what is below the log start offset. Throws {@link NoCopy}. */
+export async function* copiedBatches(
+  log: PartitionLog,
+  span: OffsetSpan,
+  options: CopyOptions
+): AsyncGenerator<RecordBatch> {
+  for (let { startOffset } = span; Math.max(startOffset, log.logStartOffset) < span.endOffset; ) {
+    const rest = { startOffset, endOffset: span.endOffset }
+    let batches: RecordBatch[] = []
+    for (const read of options.copies) {
+      const bytes = await read(Math.max(startOffset, log.logStartOffset))
+      batches = bytes === undefined ? [] : usableBatches(log, bytes, rest, options)
+      if (batches.length > 0) break
+    }
+    if (batches.length === 0) throw new NoCopy()
+    yield* batches.filter(({ baseOffset }) => baseOffset < span.endOffset)
+    startOffset = batches[batches.length - 1].nextOffset
+  }
+}
+
+/** A last batch beyond `span` shows that compaction has removed the rest of it. */
+function usableBatches(
+  log: PartitionLog,
+  bytes: Buffer,
+  span: OffsetSpan,
+  { acceptsGaps }: CopyOptions
+): RecordBatch[] {
+  const batches: RecordBatch[] = []
+  let offset = span.startOffset
+  try {
+    for (
+      let batch = nextBatch(bytes, 0);
+      batch !== undefined && offset < span.endOffset;
+      batch = nextBatch(bytes, batch.end)
+    ) {
+      // One of two batches that overlap has a wrong offset.
+      if (batch.baseOffset < offset) return batches.slice(0, -1)
+      const follows = acceptsGaps || batch.magic < 2 || batch.baseOffset <= Math.max(offset, log.logStartOffset)
+      const fits = batch.baseOffset >= span.endOffset || (batch.nextOffset <= span.endOffset && hasEpochOf(log, batch))
+      if (!follows || !fits || !batch.isValid()) break
+      batches.push(batch)
+      offset = batch.nextOffset
+    }
+  } catch (error) {
+    if (!(error instanceof RecordDecodeError)) throw error
+  }
+  return batches
+}

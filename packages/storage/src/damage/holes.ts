@@ -1,0 +1,79 @@
+// Finds missing, emptied and shortened segments at the start: each sealed segment must end where the next one begins,
+// unless the notes of the log name that gap. Only the last batches of each segment are read.
+
+import { atMost, type OffsetSpan } from '@odradek/base'
+import { systemErrorCode } from '@odradek/world'
+import { INDEX_SUFFIX } from '../directory/layout.ts'
+import type { PartitionLog } from '../log/partition-log.ts'
+import { OFFSET_ENTRY_BYTES } from '../segment/offset-index.ts'
+import type { Segment } from '../segment/segment.ts'
+import { scanSegment } from '../segment/segment-scan.ts'
+import { inspect } from './inspection.ts'
+import { isHole, readSegmentNotes } from './segment-notes.ts'
+import { surveySegment } from './survey.ts'
+
+const READS_MAX = 4
+
+/** `cleanerOffset` is that of the directory's checkpoint, if it has one. */
+export async function findHoles(log: PartitionLog, cleanerOffset: number | undefined): Promise<void> {
+  const { state, damage, node, config } = log
+  if (state.segments.length === 1) return
+  const notes = await readSegmentNotes(node.world.disk, log.path, cleanerOffset ?? 0)
+  if (notes !== undefined) damage.restore(notes)
+  const wasCompacted = config.isCompact || cleanerOffset !== undefined
+  const gaps: OffsetSpan[] = []
+  await atMost(READS_MAX, [...state.segments.slice(0, -1).entries()], async ([index, segment]) => {
+    const { baseOffset, file, size } = segment
+    const endOffset = state.segmentEnd(index)
+    if (endOffset <= state.logStartOffset) return
+    const lastEnd = await readEndOffset(log, segment).catch(() => undefined)
+    const isReadable = lastEnd !== undefined && lastEnd <= endOffset
+    const missing = { startOffset: isReadable ? lastEnd : baseOffset, endOffset }
+    if (isReadable && !isHole(baseOffset, missing, damage.gaps)) return
+    if (notes !== undefined) segment.isSuspect = true
+    // Without notes the log is taken as it is. A follower has no cleaner offset for what its leader once compacted.
+    else if (wasCompacted && isReadable) gaps.push(missing)
+    else {
+      const survey = await surveySegment({ file, size, baseOffset, endOffset, isCompacted: true })
+      if (survey.ranges.length === 0 && (wasCompacted || survey.showsCompaction))
+        gaps.push({ startOffset: survey.nextOffset, endOffset })
+      else segment.isSuspect = true
+    }
+  })
+  if (notes === undefined && (wasCompacted || gaps.length > 0))
+    await log.runTask(() => damage.note({ gaps, cleanedOffset: cleanerOffset }, false)).catch(() => undefined)
+  for (const segment of state.segments) {
+    const wasKnown = notes?.damaged.includes(segment.baseOffset) === true
+    if (wasKnown || segment.isSuspect) await inspect(log, segment)
+    if (!wasKnown && segment.damage.some(({ startOffset, endOffset }) => startOffset < endOffset))
+      damage.isNewAtStart = true
+  }
+}
+
+/** Undefined when the batches after the last index entry are damaged, or that entry is. */
+async function readEndOffset(log: PartitionLog, segment: Segment): Promise<number | undefined> {
+  const { file, size, baseOffset, offsets } = segment
+  if (size === 0) return baseOffset
+  const from = segment.isIndexLoaded ? offsets.lastPosition : await readLastPosition(log, segment)
+  let endOffset: number | undefined
+  const { problem } = await scanSegment(file, log.node.buffers, { from, to: size, checkCrc: false }, (batch) => {
+    endOffset = batch.nextOffset
+  }).finally(() => file.close())
+  return problem === undefined ? endOffset : undefined
+}
+
+async function readLastPosition({ node, path }: PartitionLog, segment: Segment): Promise<number> {
+  const index = await node.world.disk.open(segment.path(path, INDEX_SUFFIX), 'read').catch((error: unknown) => {
+    if (systemErrorCode(error) !== 'ENOENT') throw error
+  })
+  if (index === undefined) return 0
+  try {
+    const entry = Buffer.alloc(OFFSET_ENTRY_BYTES)
+    const { size } = await index.stat()
+    if (size >= entry.length) await index.read(size - entry.length, entry, 0, entry.length)
+    const position = entry.readUInt32BE(4)
+    return position < segment.size ? position : 0
+  } finally {
+    await index.close()
+  }
+}

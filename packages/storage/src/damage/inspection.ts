@@ -1,0 +1,121 @@
+// Decides whether a segment of an open log is damaged. `scrubSegment` reads slowly beside the other work of the log and
+// only raises a suspicion. `inspect` reads again at once, so that a bit which flipped on its way from the disk is no
+// finding, and records the result in the segment.
+
+import { producersAt } from '../log/log-tier.ts'
+import type { PartitionLog } from '../log/partition-log.ts'
+import { LogFile } from '../segment/file-pool.ts'
+import type { DamagedRange, Segment } from '../segment/segment.ts'
+import { IndexCheck } from './index-check.ts'
+import { isHole } from './segment-notes.ts'
+import { type SurveyedFile, surveySegment } from './survey.ts'
+
+const DOUBTS_MAX = 16
+
+/** A range without offsets and bytes stands for intact batches whose files must be written again. */
+async function examine(log: PartitionLog, segment: Segment, file: SurveyedFile['file']) {
+  const { state, damage } = log
+  const { baseOffset, writtenSize: size } = segment
+  const segmentEnd = state.segmentEnd(state.segmentIndexFor(baseOffset))
+  const endOffset = Math.min(segmentEnd, state.writtenOffset)
+  const isWhole = segment.isSealed && endOffset === segmentEnd
+  const indexes =
+    isWhole && size > 0 && endOffset <= state.recoveryPoint && segment.areIndexesSynced
+      ? await IndexCheck.open(log, segment)
+      : undefined
+  const doubts: DamagedRange[] = []
+  const surveyed = { file, size, baseOffset, endOffset, isCompacted: damage.isCompacted }
+  const { ranges, nextOffset } = await surveySegment(surveyed, (batch, position) => {
+    indexes?.pass(batch, position)
+    if (doubts.length < DOUBTS_MAX && !hasEpochOf(log, batch))
+      doubts.push({
+        position,
+        endPosition: position + batch.sizeInBytes,
+        startOffset: batch.baseOffset,
+        endOffset: batch.nextOffset
+      })
+  })
+  const end = { position: size, endPosition: size, startOffset: nextOffset, endOffset }
+  if (isWhole && isHole(baseOffset, end, damage.gaps)) ranges.push(end)
+  // The records of a deleted file can be read as long as it is open.
+  const isUnlinked = size > 0 && !(await log.node.world.disk.exists(segment.file.path))
+  if (isUnlinked || (ranges.length === 0 && indexes?.isRight === false)) ranges.push({ ...end, startOffset: endOffset })
+  return { ranges, doubts }
+}
+
+/** The CRC does not cover the leader epoch of a batch. True also where the log knows no epoch. */
+export function hasEpochOf(log: PartitionLog, batch: { lastOffset: number; partitionLeaderEpoch: number }): boolean {
+  const epoch = log.state.epochs.epochForOffset(batch.lastOffset)
+  return epoch < 0 || epoch === batch.partitionLeaderEpoch
+}
+
+/** Returns a check that the segment still has the batches that it has now. */
+export function watchSegment(log: PartitionLog, segment: Segment): () => boolean {
+  const count = log.status === 'open' ? log.damage.truncationCount : -1
+  return () => log.status === 'open' && !segment.isRemoved && count === log.damage.truncationCount
+}
+
+/**
+ * `pace` gets the bytes of each read. Returns the batches whose leader epoch differs from leader-epoch-checkpoint. They
+ * stay readable, because only another replica can tell which of the two is wrong.
+ */
+export async function scrubSegment(
+  log: PartitionLog,
+  segment: Segment,
+  pace: (bytes: number) => Promise<void>
+): Promise<DamagedRange[]> {
+  const isUnchanged = watchSegment(log, segment)
+  // A descriptor of its own sees a file that was replaced, and its advice to the kernel affects no consumer.
+  const file = new LogFile(log.node.files, segment.file.path, true)
+  const read: LogFile['read'] = async (position, target, offset, length) => {
+    await pace(length)
+    if (!isUnchanged()) return 0
+    await file.size()
+    const restoreCache = file.pageCache?.spare?.(position, length)
+    return file.read(position, target, offset, length).finally(restoreCache)
+  }
+  try {
+    const { ranges, doubts } = await examine(log, segment, { read })
+    if (!isUnchanged()) return []
+    if (ranges.length > 0) log.damage.suspect(segment)
+    return doubts
+  } finally {
+    await file.close()
+  }
+}
+
+/** The segment stays suspect when the log has changed meanwhile. */
+export async function inspect(log: PartitionLog, segment: Segment): Promise<void> {
+  const { state, damage, node } = log
+  const isUnchanged = watchSegment(log, segment)
+  segment.isSuspect = true
+  await segment.renaming
+  if (segment.isSealed && (await node.world.disk.exists(segment.file.path)) && !segment.file.isBusy)
+    await segment.file.close()
+  const { ranges } = await examine(log, segment, {
+    read: async (...range) => (isUnchanged() ? segment.file.read(...range) : 0)
+  })
+  const undecidedOffset = await findUndecidedOffset(log, ranges)
+  if (!isUnchanged()) return
+  segment.isSuspect = false
+  if (JSON.stringify(ranges) === JSON.stringify(segment.damage)) return
+  segment.damage = ranges
+  segment.undecidedOffset = undecidedOffset
+  // The age of missing records is unknown, and retention must not give them up for all replicas too early.
+  segment.damagedUntilMs = (state.segments[state.segmentIndexFor(segment.baseOffset) + 1] ?? segment).lastModifiedMs
+  damage.hasNoCopy = false
+  damage.askedReplicas = []
+  state.filesMoved()
+  // The directory handles a failure. Without the notes the next start learns of the damage from the scrubber.
+  await log.runTask(() => damage.note()).catch(() => undefined)
+}
+
+/** A missing segment takes its transaction index along, and with it the outcome of the transactions that were open. */
+async function findUndecidedOffset(log: PartitionLog, ranges: readonly DamagedRange[]): Promise<number> {
+  const hole = ranges.find((range) => range.position === range.endPosition && range.startOffset < range.endOffset)
+  if (hole === undefined) return Infinity
+  const producers = await producersAt(log, hole.startOffset).catch(() => undefined)
+  if (producers === undefined) return 0
+  producers.onHighWatermark(hole.startOffset)
+  return producers.firstUnstableOffset ?? Infinity
+}

@@ -1,0 +1,116 @@
+// The known damage of one log. Whoever meets unreadable bytes only calls `suspect`; `inspect` (inspection.ts) decides,
+// and repair.ts mends. Until then reads of a damaged range fail, and the log is neither cleaned nor copied.
+
+import { type OffsetSpan, SerialQueue } from '@odradek/base'
+import { type DiskError, systemErrorCode, type World } from '@odradek/world'
+import { METADATA_TOPIC, parseSegmentFile, type TopicPartition } from '../directory/layout.ts'
+import type { LogStateView } from '../log/log-state.ts'
+import type { DamagedRange, Segment } from '../segment/segment.ts'
+import { formatSegmentNotes, SEGMENT_NOTES, type SegmentNotes } from './segment-notes.ts'
+
+interface DamagedLog {
+  readonly topicPartition: TopicPartition
+  readonly path: string
+  readonly state: LogStateView
+  readonly config: { readonly isCompact: boolean }
+  readonly node: { readonly world: World; readonly onSuspect: ((topicPartition: TopicPartition) => void) | undefined }
+}
+
+export class LogDamage {
+  /** The cleaner and a repair write files of the same names. */
+  readonly rewrites = new SerialQueue()
+  /** The last repair found that no in-sync replica is better off. */
+  hasNoCopy = false
+  /** The replicas that the last repair has asked in vain. */
+  askedReplicas: readonly number[] = []
+  /** The start has found records missing that the last process knew nothing about. */
+  isNewAtStart = false
+  repairCount = 0
+  /** A truncation voids what a running inspection or repair has read. */
+  truncationCount = 0
+  readonly #log: DamagedLog
+  #gaps: readonly OffsetSpan[] = []
+  #cleanedOffset = 0
+  /** The folder that has the notes. A move leaves them behind. */
+  #notedPath: string | undefined
+
+  constructor(log: DamagedLog) {
+    this.#log = log
+  }
+
+  /** Without those below the log start offset. */
+  get ranges(): DamagedRange[] {
+    const { segments, logStartOffset } = this.#log.state
+    return segments
+      .flatMap(({ damage }) => damage)
+      .filter(({ startOffset, endOffset }) => endOffset > Math.max(startOffset, logStartOffset))
+  }
+
+  /** The segments that wait for an inspection or a repair. */
+  get segments(): Segment[] {
+    return this.#log.state.segments.filter(({ isSuspect, damage }) => isSuspect || damage.length > 0)
+  }
+
+  /** The log lacks records that another replica may have. */
+  get awaitsRepair(): boolean {
+    return !this.hasNoCopy && this.ranges.length > 0
+  }
+
+  /** The offsets before the base of a segment that are known to have no records. */
+  get gaps(): readonly OffsetSpan[] {
+    return this.#gaps
+  }
+
+  get isCompacted(): boolean {
+    const { config, state } = this.#log
+    return config.isCompact || Math.max(state.cleanedOffset, this.#cleanedOffset) > 0
+  }
+
+  get hasNotes(): boolean {
+    return this.#notedPath === this.#log.path
+  }
+
+  suspect(segment: Segment): void {
+    if (segment.isSuspect || segment.isRemoved) return
+    segment.isSuspect = true
+    this.#log.node.onSuspect?.(this.#log.topicPartition)
+  }
+
+  /**
+   * True when a failed read concerns one segment, which is then inspected. A disk that has failed as a whole goes
+   * offline when the inspection writes its notes.
+   */
+  explains(error: unknown): boolean {
+    const { state, node, topicPartition, path: folder } = this.#log
+    const code = systemErrorCode(error)
+    if (node.onSuspect === undefined || topicPartition.topic === METADATA_TOPIC) return false
+    if (code !== 'ENOENT' && code !== 'EIO') return false
+    const { path = '' } = error as DiskError
+    const file = parseSegmentFile(path.slice(folder.length + 1))
+    const segment = state.segments.find(({ baseOffset }) => baseOffset === file?.baseOffset)
+    if (segment === undefined || (code === 'EIO' && path !== segment.file.path)) return false
+    this.suspect(segment)
+    return true
+  }
+
+  restore({ gaps, cleanedOffset }: SegmentNotes): void {
+    this.#gaps = gaps
+    this.#cleanedOffset = cleanedOffset
+    this.#notedPath = this.#log.path
+  }
+
+  /** Runs in a task of the log, before the gaps exist. */
+  async note({ gaps = [], cleanedOffset = 0 }: Partial<SegmentNotes> = {}, sync = true): Promise<void> {
+    const { state, node, path } = this.#log
+    const endsSegment = ({ startOffset, endOffset }: OffsetSpan): boolean =>
+      endOffset === state.logEndOffset || state.segmentIndexFor(startOffset) < state.segmentIndexFor(endOffset)
+    const isReplaced = (old: OffsetSpan): boolean =>
+      gaps.some(({ startOffset, endOffset }) => startOffset <= old.startOffset && old.endOffset <= endOffset)
+    this.#gaps = [...this.#gaps.filter((gap) => endsSegment(gap) && !isReplaced(gap)), ...gaps]
+    this.#cleanedOffset = Math.max(this.#cleanedOffset, state.cleanedOffset, cleanedOffset)
+    const damaged = state.segments.filter(({ damage }) => damage.length > 0).map(({ baseOffset }) => baseOffset)
+    const notes = formatSegmentNotes({ cleanedOffset: this.#cleanedOffset, gaps: this.#gaps, damaged })
+    await node.world.disk.writeFileAtomic(`${path}/${SEGMENT_NOTES}`, notes, { sync })
+    this.#notedPath = path
+  }
+}

@@ -1,0 +1,121 @@
+// Writes sealed segments again from given batches, with all their indexes, and swaps them in as the cleaner does.
+// Nothing is swapped before all are written. The damaged ones go last, so that a crash leaves the repair to be repeated.
+
+import type { OffsetSpan } from '@odradek/base'
+import type { RecordBatch } from '@odradek/protocol'
+import { SegmentOutput } from '../cleaner/segment-output.ts'
+import { swapSegments } from '../cleaner/segment-swap.ts'
+import { writeCleanerOffsets } from '../directory/directory-files.ts'
+import { CLEANED_SUFFIX, DELETED_SUFFIX, LOG_SUFFIX } from '../directory/layout.ts'
+import { producersAt } from '../log/log-tier.ts'
+import type { PartitionLog } from '../log/partition-log.ts'
+import type { ProducerState } from '../producers/producer-state.ts'
+import type { Segment } from '../segment/segment.ts'
+import { abortedTxnsIn } from '../segment/txn-index-files.ts'
+import { NoCopy } from './copies.ts'
+import { watchSegment } from './inspection.ts'
+
+/** A start removes such files, in Apache Kafka too. A waiting `.cleaned` file would void the swaps of later segments. */
+const REPAIR_SUFFIX = `.repair${DELETED_SUFFIX}`
+const SEGMENT_BYTES_MAX = 2147483647
+
+interface Rewrite {
+  batchesOf(segment: Segment, span: OffsetSpan): AsyncIterable<RecordBatch>
+  beforeSwap(segment: Segment): Promise<void>
+  /** The batches may be less compacted than the old ones. */
+  readonly isCleanedAgain?: boolean
+}
+
+interface Replacement {
+  readonly old: Segment
+  /** More than one where a hole had several segments. */
+  readonly outputs: SegmentOutput[]
+  readonly isWanted: () => boolean
+}
+
+/** `segments` are neighbours. */
+export async function rewriteSegments(
+  log: PartitionLog,
+  segments: readonly Segment[],
+  rewrite: Rewrite
+): Promise<void> {
+  const replacements = segments.map((old): Replacement => ({ old, outputs: [], isWanted: watchSegment(log, old) }))
+  try {
+    const producers = await producersAt(log, segments[0].baseOffset)
+    for (const replacement of replacements) await write(log, replacement, producers, rewrite)
+    if (rewrite.isCleanedAgain) {
+      // An offset above 0 keeps the entry of the checkpoint, which tells recovery to expect gaps.
+      log.state.cleaned(Math.min(log.state.cleanedOffset, 1))
+      await writeCleanerOffsets(log.directory)
+    }
+    for (const replacement of replacements.toSorted((a, b) => a.old.damage.length - b.old.damage.length)) {
+      await rewrite.beforeSwap(replacement.old)
+      await swap(log, replacement)
+    }
+    log.damage.repairCount++
+    await log.runTask(() => log.damage.note())
+  } finally {
+    for (const output of replacements.flatMap(({ outputs }) => outputs)) await output.drop()
+  }
+}
+
+async function write(
+  log: PartitionLog,
+  { old, outputs, isWanted }: Replacement,
+  producers: ProducerState,
+  rewrite: Rewrite
+): Promise<void> {
+  const span = {
+    startOffset: old.baseOffset,
+    endOffset: log.state.segmentEnd(log.state.segmentIndexFor(old.baseOffset))
+  }
+  // Further segments are put in place before the old one goes, so they must not overlap its batches.
+  const splitOffset = old.damage.find(({ endPosition }) => endPosition === old.size)?.startOffset ?? Infinity
+  let output = await SegmentOutput.open(log, old.baseOffset, REPAIR_SUFFIX)
+  outputs.push(output)
+  try {
+    for await (const batch of rewrite.batchesOf(old, span)) {
+      if (!isWanted()) throw new Error('the log has changed')
+      if (!batch.isValid() || batch.baseOffset < output.nextOffset || batch.nextOffset > span.endOffset)
+        throw new Error(`${old.file.path} has further damage`)
+      const { size } = output.segment
+      if (size > 0 && size + batch.sizeInBytes > log.config.segmentBytes && batch.baseOffset >= splitOffset) {
+        await output.write()
+        output = await SegmentOutput.open(log, batch.baseOffset, REPAIR_SUFFIX)
+        outputs.push(output)
+      } else if (size + batch.sizeInBytes > SEGMENT_BYTES_MAX) throw new NoCopy()
+      output.segment.abortedTxns?.push(...(await abortedBy(log, old, batch, producers)))
+      if (output.add(batch.bytes(), batch)) await output.write()
+    }
+    await output.write()
+  } catch (error) {
+    if (!(error instanceof NoCopy) && !output.lacksRoom) log.damage.suspect(old)
+    throw error
+  }
+}
+
+async function abortedBy(log: PartitionLog, old: Segment, batch: RecordBatch, producers: ProducerState) {
+  if (batch.producerId >= 0) {
+    const completed = producers.apply(batch)
+    if (completed !== undefined) producers.onHighWatermark(batch.nextOffset)
+    return completed?.isAborted ? [completed] : []
+  }
+  if (batch.count > 0) return []
+  // Only the old index knows the markers among offsets that were given up.
+  const range = { from: batch.baseOffset, to: Infinity }
+  const { txns } = await abortedTxnsIn(log, log.state, old, range).catch(() => ({ txns: [] }))
+  return txns.filter(({ lastOffset }) => lastOffset < batch.nextOffset)
+}
+
+async function swap(log: PartitionLog, { old, outputs, isWanted }: Replacement): Promise<void> {
+  for (const output of outputs.toReversed()) {
+    const { segment } = output
+    await segment.file.rename(segment.path(log.path, LOG_SUFFIX + CLEANED_SUFFIX))
+    await output.finish(old.lastModifiedMs)
+    outputs.pop()
+    // The range of the old segment shrinks, so an interrupted repair must look at it again.
+    old.isSuspect = true
+    if (!(await swapSegments(log, output, outputs.length === 0 ? [old] : [], isWanted)))
+      throw new Error('the log has changed')
+  }
+}

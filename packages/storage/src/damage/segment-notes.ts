@@ -1,0 +1,43 @@
+// What the segments of a log cannot tell about themselves: which gaps between them compaction has made, and which of
+// them are damaged. Only a log that was compacted or damaged has the file, and Apache Kafka ignores it.
+
+import type { OffsetSpan } from '@odradek/base'
+import type { Disk } from '@odradek/world'
+
+export const SEGMENT_NOTES = 'odradek-segments'
+const INT32_MAX = 2147483647
+
+export interface SegmentNotes {
+  /** A higher offset in cleaner-offset-checkpoint shows that a broker has cleaned the log without noting its gaps. */
+  readonly cleanedOffset: number
+  readonly gaps: readonly OffsetSpan[]
+  /** The base offsets of damaged segments. */
+  readonly damaged: readonly number[]
+}
+
+/** The second line shows damage of the first. */
+export function formatSegmentNotes(notes: SegmentNotes): Buffer {
+  return Buffer.from(`${JSON.stringify(notes)}\n`.repeat(2))
+}
+
+/** Undefined when the notes are missing, damaged or out of date. */
+export async function readSegmentNotes(
+  disk: Disk,
+  folder: string,
+  cleanerOffset: number
+): Promise<SegmentNotes | undefined> {
+  const path = `${folder}/${SEGMENT_NOTES}`
+  if (!(await disk.exists(path))) return undefined
+  const [line, copy] = String(await disk.readFile(path)).split('\n')
+  if (line !== copy || !line.startsWith('{"cleanedOffset":')) return undefined
+  const notes = JSON.parse(line) as SegmentNotes
+  return notes.cleanedOffset >= cleanerOffset ? notes : undefined
+}
+
+/** True when none of `gaps` explains why the segment at `baseOffset` lacks its last offsets, `missing`. */
+export function isHole(baseOffset: number, missing: OffsetSpan, gaps: readonly OffsetSpan[]): boolean {
+  const { startOffset, endOffset } = missing
+  // A copy of a compacted log begins a segment at a batch that is too far away for an index.
+  if (startOffset >= endOffset || endOffset - baseOffset > INT32_MAX) return false
+  return !gaps.some((gap) => gap.startOffset <= startOffset && endOffset <= gap.endOffset)
+}

@@ -1,0 +1,288 @@
+// While one good copy exists, no record is lost (D4). Segments are damaged, emptied and removed on running, stopped and
+// killed brokers, under compaction and transactions. A plain list of what was committed is the model.
+import assert from 'node:assert/strict'
+import type { Prng } from '@odradek/base'
+import { ErrorCode, encodeBatch, encodeEndTransactionMarker, forEachRecord, iterateBatches } from '@odradek/protocol'
+import type { PartitionLog } from '@odradek/storage'
+import { sweepSeeds } from '@odradek/testkit'
+import { Incident, incident } from './incident.ts'
+import { SimCluster } from './sim-cluster.ts'
+
+type Storage = ReturnType<Incident['storage']>
+interface Written {
+  readonly offset: number
+  readonly key: string
+  readonly value: string | null
+}
+
+const SETTINGS = {
+  'auto.leader.rebalance.enable': 'false',
+  'log.cleaner.backoff.ms': '700',
+  'log.flush.offset.checkpoint.interval.ms': '500',
+  'log.initial.task.delay.ms': '0'
+}
+const COMPACTED = { 'cleanup.policy': 'compact', 'delete.retention.ms': '1000', 'min.cleanable.dirty.ratio': '0.3' }
+const segment = (offset: number) => `/data/orders-0/${String(offset).padStart(20, '0')}.log`
+const siblings = (storage: Storage, path: string) => storage.list().filter((one) => one.startsWith(path.slice(0, -3)))
+
+const HARMS: Record<string, (storage: Storage, path: string, random: Prng, isCompacted: boolean) => void> = {
+  'flip a bit'(storage, path, random, isCompacted) {
+    const batch = random.pick(iterateBatches(storage.peek(path)))
+    // Nothing shows a base offset that has moved within a gap of compaction.
+    storage.flipBit(path, batch.end - 1 - random.below(batch.sizeInBytes - (isCompacted ? 8 : 0)), random.below(8))
+  },
+  'write zeros'(storage, path, random) {
+    const { length } = storage.peek(path)
+    const position = random.below(length - 30)
+    storage.image.write(storage.image.file(path), position, Buffer.alloc(Math.min(200, length - position)))
+  },
+  shorten: (storage, path, random) => storage.truncate(path, random.below(storage.peek(path).length)),
+  empty: (storage, path) => storage.truncate(path, 0),
+  'remove the log': (storage, path) => storage.image.removeTree(path),
+  'remove all files'(storage, path) {
+    for (const one of siblings(storage, path)) storage.image.removeTree(one)
+  }
+}
+
+/** Plain records around one transaction, which spans segments. Returns the committed ones. */
+async function write(steps: Incident, random: Prng, producerId: number): Promise<Written[]> {
+  const leader = await steps.leader()
+  const now = Math.floor(leader.log.node.world.clock.now())
+  const append = (batch: Buffer): number => {
+    const { errorCode, baseOffset } = leader.append(batch, { origin: 'coordinator', now })
+    assert.equal(errorCode, 0)
+    return baseOffset
+  }
+  const type = random.pick(['COMMIT', 'ABORT'] as const)
+  const producer = { producerId, producerEpoch: 0 }
+  const committed: Written[] = []
+  for (let baseSequence = 0; baseSequence < 6; baseSequence++) {
+    const isTransactional = random.chance(0.5)
+    const records = Array.from({ length: 1 + random.below(3) }, () => ({
+      key: `key-${random.below(30)}`,
+      value: random.chance(0.2) ? null : String(random.below(10 ** random.below(9)))
+    }))
+    const offset = append(
+      encodeBatch({ records, timestamp: now, ...(isTransactional && { ...producer, baseSequence, isTransactional }) })
+    )
+    if (!isTransactional || type === 'COMMIT')
+      committed.push(...records.map((one, index) => ({ ...one, offset: offset + index })))
+  }
+  append(encodeEndTransactionMarker({ baseOffset: 0, ...producer, type, coordinatorEpoch: 0, timestamp: now }))
+  await steps.until(() => leader.highWatermark === leader.log.logEndOffset)
+  return committed
+}
+
+/** As a read_committed consumer. Undefined when it gets an error, which is allowed while the log is damaged. */
+async function readCommitted(log: PartitionLog): Promise<Written[] | undefined> {
+  const { generation } = log.state
+  const found: Written[] = []
+  log.tail.forgetBelow(log.state.activeSegment.baseOffset)
+  for (let offset = 0; offset < log.logEndOffset; ) {
+    const { errorCode, buffers, nextOffset } = await log.read(offset, {
+      maxBytes: 1000,
+      minOneBatch: true,
+      checksCrcs: true
+    })
+    const aborted = await Promise.resolve(log.abortedTransactions(offset, nextOffset)).catch(() => undefined)
+    if (errorCode !== ErrorCode.NONE || aborted === undefined || nextOffset === offset) return undefined
+    for (const batch of iterateBatches(Buffer.concat(buffers))) {
+      if (
+        batch.isControl ||
+        aborted.some((txn) => txn.producerId === batch.producerId && txn.firstOffset <= batch.baseOffset)
+      )
+        continue
+      forEachRecord(
+        batch,
+        ({ offset, key, value }) => void found.push({ offset, key: String(key), value: value && String(value) })
+      )
+    }
+    offset = nextOffset
+  }
+  return generation === log.state.generation ? found : readCommitted(log)
+}
+
+const liveKeys = (records: readonly Written[]): Written[] =>
+  records.filter((one) => one.value !== null && records.findLast(({ key }) => key === one.key) === one)
+
+const logOf = (steps: Incident, id: number): PartitionLog =>
+  steps.replica(id)?.log ?? assert.fail(`broker ${id} has no log`)
+const scrub = (steps: Incident, id: number) =>
+  steps.cluster.sim.complete(steps.server(id).scrubber?.scrub() ?? assert.fail())
+const isWhole = (steps: Incident, ids: readonly number[]): boolean =>
+  steps.state().isr.length === ids.length && ids.every((id) => logOf(steps, id).damage.segments.length === 0)
+
+sweepSeeds('while one good copy exists, no record is lost', { seeds: 12 }, async (sim, seed) => {
+  const random = sim.prng.fork('damage')
+  const ids = [1, 2, 3]
+  const isCompacted = seed % 2 === 0
+  const view = (records: readonly Written[]) => (isCompacted ? liveKeys(records) : records)
+  const cluster = await SimCluster.start(sim, { brokers: 3, settings: SETTINGS })
+  await cluster.settle()
+  cluster.oracles.length = 0
+  const steps = new Incident(cluster)
+  await steps.create([ids], {
+    'internal.segment.bytes': '500',
+    'index.interval.bytes': '100',
+    ...(isCompacted && COMPACTED)
+  })
+  const model: Written[] = []
+  const story: string[] = []
+  for (let round = 0; round < 3; round++) {
+    for (let count = 0; count < 4; count++) model.push(...(await write(steps, random, 4 * round + count)))
+    await sim.advance(1_500)
+    // Without compaction the replicas have the same segments, so all can be damaged, each in another one.
+    const spared = isCompacted || random.chance(0.5) ? random.pick(ids) : undefined
+    const harmed = new Set<string>()
+    for (const id of ids.filter((one) => one !== spared)) {
+      const end = random.pick([undefined, undefined, 'stop', 'kill'] as const)
+      const storage = steps.storage(id)
+      if (end !== undefined) await steps[end](id)
+      const sealed = storage
+        .list()
+        .filter((path) => /orders-0\/\d+\.log$/.test(path))
+        .sort()
+        .slice(0, -1)
+      const path = random.pick(
+        sealed.filter((one) => storage.peek(one).length > 0 && (spared !== undefined || !harmed.has(one)))
+      )
+      const harm = random.pick(Object.keys(HARMS))
+      story.push(`${round}: ${end ?? 'run'} ${id}, ${harm} ${path}`)
+      harmed.add(path)
+      HARMS[harm](storage, path, random, isCompacted)
+      if (end !== undefined) await steps.start(id)
+      const early = random.chance(0.5) ? await sim.complete(readCommitted(logOf(steps, id))) : undefined
+      if (early !== undefined && steps.state().isr.includes(id))
+        assert.deepEqual(view(early), view(model), `D4: a reader is misled after ${story.join('; ')}`)
+    }
+    for (const id of ids) await scrub(steps, id)
+    await steps
+      .until(() => isWhole(steps, ids), 90_000)
+      .catch((cause) => assert.fail(new Error(`D4: no repair after ${story.join('; ')}`, { cause })))
+    await sim.advance(2_000)
+    for (const id of ids) {
+      const found = await sim.complete(readCommitted(logOf(steps, id)))
+      assert.deepEqual(view(found ?? []), view(model), `D4: broker ${id} after ${story.join('; ')}`)
+      const { repairCount } = logOf(steps, id).damage
+      assert.ok(round > 0 || id !== spared || repairCount === 0, 'an intact log was taken for damaged')
+    }
+  }
+})
+
+/** Six batches of one record, two in each segment. */
+async function fill(steps: Incident, ids: number[]): Promise<string[]> {
+  await steps.create([ids], { 'internal.segment.bytes': '400', 'index.interval.bytes': '1' })
+  for (const key of 'abcdef') await steps.commit([key])
+  await steps.assertInSync(ids, 6)
+  return steps.batches(1)
+}
+
+const readAt = (steps: Incident, id: number, offset: number) => {
+  logOf(steps, id).tail.clear()
+  return steps.cluster.sim.complete(
+    Promise.resolve(logOf(steps, id).read(offset, { maxBytes: 1000, minOneBatch: true }))
+  )
+}
+
+incident('two replicas that are damaged in one segment heal each other', { brokers: 2 }, async (steps) => {
+  await fill(steps, [1, 2])
+  const intact = steps.logBytes(1)
+  await steps.stop(1, 2)
+  steps.storage(1).flipBit(segment(2), 100)
+  steps.storage(2).truncate(segment(2), 200)
+  for (const id of [2, 1]) await steps.start(id)
+  await scrub(steps, 1)
+  await steps.until(() => isWhole(steps, [1, 2]))
+  await steps.until(() => [1, 2].every((id) => steps.logBytes(id).equals(intact)))
+})
+
+incident('a damaged leader leaves the ISR until it is repaired', { brokers: 2, settings: SETTINGS }, async (steps) => {
+  await fill(steps, [1, 2])
+  const { sim } = steps.cluster
+  steps.storage(1).truncate(segment(2), 0)
+  await steps.stop(1)
+  steps.storage(1).failNext({ operation: 'write', path: /repair/, code: 'ENOSPC', times: 5 })
+  await steps.start(1)
+  await sim.advance(3_000)
+  assert.deepEqual(steps.state().isr, [2])
+  await steps.until(() => isWhole(steps, [1, 2]), 60_000)
+  steps.storage(2).flipBit(segment(0), 100)
+  sim.network.partition(['broker1'], ['broker2'])
+  void steps.server(2).scrubber?.scrub()
+  await steps.until(() => steps.state().leader === 1 && steps.state().isr.length === 1, 5_000)
+})
+
+incident(
+  'a reader that is stuck at a flipped bit gets it repaired, also in the active segment',
+  { brokers: 2 },
+  async (steps) => {
+    await fill(steps, [1, 2])
+    steps.storage(1).flipBit(segment(4), 100)
+    for (let count = 0; count < 4; count++) await readAt(steps, 1, 4)
+    await steps.until(() => steps.logBytes(1).equals(steps.logBytes(2)))
+  }
+)
+
+incident('a hole of several segments at the start of a log is copied again', { brokers: 2 }, async (steps) => {
+  const batches = await fill(steps, [1, 2])
+  await steps.stop(2, 1)
+  for (const offset of [0, 2])
+    for (const path of siblings(steps.storage(1), segment(offset))) steps.storage(1).image.removeTree(path)
+  for (const id of [1, 2]) await steps.start(id)
+  await steps.until(() => isWhole(steps, [1, 2]))
+  assert.deepEqual(
+    [steps.batches(1), logOf(steps, 1).state.segments.length, logOf(steps, 2).logStartOffset],
+    [batches, 3, 0]
+  )
+})
+
+incident('the only replica mends its indexes, and a deleted file that is still open', { brokers: 1 }, async (steps) => {
+  await fill(steps, [1])
+  await steps.cluster.sim.advance(1_000)
+  const storage = steps.storage(1)
+  const paths = [segment(0).replace('.log', '.index'), segment(0).replace('.log', '.timeindex'), segment(2)]
+  for (const path of paths) {
+    const intact = Buffer.from(storage.peek(path))
+    if (path.endsWith('.log')) storage.image.removeTree(path)
+    else storage.flipBit(path, 7, 1)
+    await scrub(steps, 1)
+    assert.deepEqual(storage.peek(path), intact, path)
+  }
+})
+
+incident('records without a copy are refused until their owner gives them up', { brokers: 2 }, async (steps) => {
+  await fill(steps, [1, 2])
+  for (const id of [1, 2]) await steps.stop(id).then(() => steps.start(id))
+  steps.storage(1).image.removeTree(segment(2))
+  steps.storage(2).flipBit(segment(2), 100)
+  assert.equal((await readAt(steps, 1, 2)).errorCode, ErrorCode.CORRUPT_MESSAGE)
+  await scrub(steps, 2)
+  await steps.stop(2).then(() => steps.start(2))
+  await steps.until(() => logOf(steps, 2).damage.hasNoCopy && steps.state().isr.length === 2)
+  await steps.commit(['g'])
+  assert.equal((await readAt(steps, 2, 2)).errorCode, ErrorCode.CORRUPT_MESSAGE)
+  assert.equal((await readAt(steps, 2, 3)).nextOffset, 4)
+  assert.ok(steps.logged(/ERROR.*no in-sync replica has them.*odradek doctor --give-up orders-0:2-2/).length > 0)
+  const [, , , { samples }] = steps.server(2).scrubber?.metrics() ?? []
+  assert.deepEqual(samples, [{ labels: { topic: 'orders', partition: '0', offsets: '2-2' }, value: 1 }])
+  await steps.configure('odradek.lost.records', 'orders-0:2-3,orders-0:2-2', { resourceType: 4, resourceName: '' })
+  await steps.until(() => isWhole(steps, [1, 2]))
+  for (const id of [1, 2]) {
+    const found = await steps.cluster.sim.complete(readCommitted(logOf(steps, id)))
+    assert.equal(found?.map(({ key }) => key).join(''), 'abdefg')
+  }
+})
+
+incident(
+  'a pass continues after a restart',
+  { brokers: 1, settings: { 'odradek.scrub.bytes.per.second': '5', 'odradek.scrub.interval.ms': '4000' } },
+  async (steps) => {
+    await fill(steps, [1])
+    steps.storage(1).flipBit(segment(2), 100)
+    // Each segment takes 68 s, so no single process reaches the end of the second one.
+    await steps.cluster.sim.advance(85_000)
+    assert.deepEqual(logOf(steps, 1).damage.ranges, [])
+    await steps.stop(1).then(() => steps.start(1))
+    await steps.until(() => logOf(steps, 1).damage.ranges.length === 1, 85_000)
+  }
+)
