@@ -119,8 +119,8 @@ export class Kafka implements AsyncDisposable {
     const resolved = this.resolve<ConsumerSettings>('consumer', consumerConfigDefinitions, options, ownConsumerOptions)
     const { settings, given } = resolved
     const cluster = this.#cluster(settings, { given, kind: 'consumer', clientId: this.nextClientId('consumer') })
-    const { prefetchBytes, decompressedBytesMax, streamsApplication } = options
-    const own = { prefetchBytes, decompressedBytesMax, streamsApplication }
+    const { prefetchBytes, decompressedBytesMax, onOffsetReset, streamsApplication } = options
+    const own = { prefetchBytes, decompressedBytesMax, onOffsetReset, streamsApplication }
     return this.adopt(new Consumer<K, V>({ cluster, settings, given, ...own, deadLetters: () => this.#deadLetters() }))
   }
 

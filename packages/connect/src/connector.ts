@@ -68,11 +68,24 @@ export interface SourceContext {
   onCommitted(listener: (partition: ConnectObject, offset: ConnectObject) => void): void
   /** Called for each acknowledged record, with its position in the topic. Records of one partition are reported in order. */
   onDelivered(listener: (record: SourceRecord, position: DeliveredPlace) => void): void
+  /**
+   * Called for each record that Kafka refuses and `errors.tolerance` does not skip. With a listener the task goes on, unless
+   * that throws. Records and offsets of the source partition are dropped until `resume`, after which the source must read it
+   * again from its first refused record. Exactly-once tasks call it only with `transaction.boundary=poll`.
+   */
+  onRefused?(listener: (refusal: Refusal) => void): void
   log(message: string, level?: 'INFO' | 'WARN'): void
   /** True when records and offsets share transactions, so that the topics have no records beyond the stored offset. */
   readonly isExactlyOnce?: boolean
   /** Only with `transaction.boundary=connector` on a worker with exactly-once sources. */
   readonly transaction?: SourceTransaction | undefined
+}
+
+export interface Refusal {
+  readonly record: SourceRecord
+  /** Undefined for a record that was only aborted with a refused one. */
+  readonly error: Error | undefined
+  resume(): void
 }
 
 /** The open transaction, with all records since the last one. */

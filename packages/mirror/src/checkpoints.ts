@@ -2,7 +2,7 @@
 
 import { topicPartitionKey } from '@odradek/base'
 import type { Admin, CommittedOffset, ConsumerRecord } from '@odradek/client'
-import type { SourceConnector, SourceContext, SourceRecord } from '@odradek/connect'
+import { type SourceConnector, type SourceContext, type SourceRecord, sleep } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import {
   formatCheckpoint,
@@ -21,6 +21,8 @@ import { idInHeaders, isOtherTopic, knownId, topicIdHeaders, type WithTopicId } 
 const POLL_MS = 200
 /** A partition without a leader delays the checkpoints of the others by this much. */
 const END_OFFSETS_MS = 5000
+/** The source counts as lost when a translation has not succeeded for this long. */
+const SOURCE_LOST_MS = 5000
 
 type Checkpoint = PlainCheckpoint & WithTopicId
 
@@ -37,9 +39,12 @@ export function mirrorCheckpoints(world: World, version: string): SourceConnecto
       const groups = new Groups(world, pair, log)
       const schedule = new Schedule(world, { settings, log })
       const translate = async (): Promise<Checkpoint[]> => {
+        groups.waitingSinceMs ??= world.clock.monotonicMs()
         await schedule.runIfDue('refresh.groups', () => groups.find())
         return await groups.translate()
       }
+      const ended = new AbortController()
+      const standingBy = syncWithoutSource(world, groups, { settings, log, signal: ended.signal })
       try {
         await untilStarted(world, { signal, log }, () => groups.start())
         while (!signal.aborted) {
@@ -50,10 +55,26 @@ export function mirrorCheckpoints(world: World, version: string): SourceConnecto
           if (records.length > 0) yield records
         }
       } finally {
-        await pair.close()
+        ended.abort()
+        await Promise.all([pair.close(), standingBy])
       }
     }
   }
+}
+
+/** Applies the last checkpoints while the source is lost. It runs beside the task, whose requests wait for their timeouts then. */
+async function syncWithoutSource(
+  world: World,
+  groups: Groups,
+  { settings, log, signal }: Pick<SourceContext, 'settings' | 'log' | 'signal'>
+): Promise<void> {
+  if (!isScheduled(settings, 'sync.group.offsets')) return
+  // Requests fail when their clients are closed.
+  const warn = (message: string): void => (signal.aborted ? undefined : log(message, 'WARN'))
+  const schedule = new Schedule(world, { settings, log: warn })
+  for (; !signal.aborted; await sleep(world, POLL_MS, signal))
+    if (world.clock.monotonicMs() - (groups.waitingSinceMs ?? Number.POSITIVE_INFINITY) >= SOURCE_LOST_MS)
+      await schedule.runIfDue('sync.group.offsets', () => groups.syncLatest()).catch((error) => warn(String(error)))
 }
 
 function toRecord(pair: Pair, checkpoint: Checkpoint): SourceRecord {
@@ -71,6 +92,8 @@ function toRecord(pair: Pair, checkpoint: Checkpoint): SourceRecord {
 const checkpointKey = ({ group, topic, partition }: Checkpoint): string => JSON.stringify([group, topic, partition])
 
 export class Groups {
+  /** The time since which the task has been waiting for a translation. */
+  waitingSinceMs: number | undefined
   readonly #world: World
   readonly #pair: Pair
   readonly #log: SourceContext['log']
@@ -81,7 +104,9 @@ export class Groups {
   readonly #known = new Map<string, Checkpoint>()
   readonly #unmatched = new Set<string>()
   #poller: Poller | undefined
-  #groups: string[] = []
+  #groups: string[] | undefined
+  /** The last translation. Stored checkpoints stand in only before the first, because those of deleted groups stay. */
+  #latest: readonly Checkpoint[] | undefined
 
   constructor(world: World, pair: Pair, log: SourceContext['log']) {
     this.#world = world
@@ -96,7 +121,6 @@ export class Groups {
   async start(): Promise<void> {
     const { policy, source, syncs, targetKafka } = this.#pair
     const topic = policy.checkpointsTopic(source)
-    await this.#pair.createInternalTopic(syncs.kafka, syncs.topic, 'offset-syncs.topic.replication.factor')
     await this.#pair.createInternalTopic(targetKafka, topic, 'checkpoints.topic.replication.factor')
     const remember = (bytes: KeyAndValue, topicId: string | undefined): void => {
       const checkpoint = { ...parseCheckpoint(bytes), topicId }
@@ -109,6 +133,8 @@ export class Groups {
         (error: Error) =>
           this.#log(`${topic} cannot be read, so new checkpoints may be behind earlier ones: ${error.message}`, 'WARN')
       )
+    this.waitingSinceMs ??= this.#world.clock.monotonicMs()
+    await this.#pair.createInternalTopic(syncs.kafka, syncs.topic, 'offset-syncs.topic.replication.factor')
     const consumer = await this.#pair.readInternalTopic(syncs.kafka, syncs.topic, (record) => this.#addSync(record))
     this.#poller = new Poller(this.#world, consumer, this.#log)
   }
@@ -146,8 +172,25 @@ export class Groups {
 
   /** The translated offsets of each group. */
   async translate(): Promise<Checkpoint[]> {
-    if (this.#groups.length === 0) return []
-    const { values } = await this.#source.listConsumerGroupOffsets(this.#groups).outcomes()
+    if (this.#groups === undefined) return []
+    const checkpoints = this.#groups.length === 0 ? [] : await this.#translate(this.#groups)
+    this.#latest = checkpoints
+    this.waitingSinceMs = undefined
+    return checkpoints
+  }
+
+  /** Needs only the target. */
+  async syncLatest(): Promise<void> {
+    await this.syncGroupOffsets(await this.#withinCopies(this.#lastCheckpoints()))
+  }
+
+  #lastCheckpoints(): readonly Checkpoint[] {
+    const isWanted = this.#pair.groupFilter()
+    return this.#latest ?? [...this.#known.values()].filter(({ group }) => isWanted(group))
+  }
+
+  async #translate(groups: readonly string[]): Promise<Checkpoint[]> {
+    const { values, errors } = await this.#source.listConsumerGroupOffsets(groups).outcomes()
     // The ids are read after the offsets, so that an offset in a new topic never meets the id of the deleted one.
     const topics = await this.#source.listTopics()
     const checkpoints = [...values].flatMap(([group, { offsets }]) =>
@@ -155,7 +198,9 @@ export class Groups {
         committed === null ? [] : this.#toCheckpoint(group, committed, knownId(topics.get(committed.topic)?.topicId))
       )
     )
-    return await this.#withinCopies(checkpoints)
+    // The source may have lost only the coordinator of a group.
+    const kept = this.#lastCheckpoints().filter(({ group }) => errors.get(group)?.retriable)
+    return await this.#withinCopies([...checkpoints, ...kept])
   }
 
   /** The offset syncs of a copy that was deleted stay until its next record, and would move groups past the records of the new copy. */

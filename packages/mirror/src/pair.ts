@@ -1,7 +1,14 @@
 // The source and the target cluster of a route: their clients and names, and the selection of topics and groups.
 
 import { topicPartitionKey } from '@odradek/base'
-import { type Admin, type Consumer, type ConsumerRecord, Kafka, type Producer } from '@odradek/client'
+import {
+  type Admin,
+  type Consumer,
+  type ConsumerOptions,
+  type ConsumerRecord,
+  Kafka,
+  type Producer
+} from '@odradek/client'
 import { adminConfigDefinitions, consumerConfigDefinitions, producerConfigDefinitions } from '@odradek/config'
 import { ConfigError, flag, list, oneOf, required, type Settings, wholePattern } from '@odradek/connect'
 import type { World } from '@odradek/world'
@@ -76,7 +83,7 @@ export class Pair {
     return kafka.admin({ ...limits, ...this.#clientSettings(kafka, 'admin') })
   }
 
-  consumer(kafka: Kafka, fixed: Settings = {}): Consumer {
+  consumer(kafka: Kafka, fixed: ConsumerOptions = {}): Consumer {
     return kafka.consumer({
       'auto.offset.reset': 'earliest',
       // A deleted topic would return otherwise.

@@ -6,7 +6,9 @@ import { invalidValue } from '@odradek/connect'
 const SIDES = ['source', 'target'] as const
 const CONFIGS_EXCLUDED =
   'follower.replication.throttled.replicas,leader.replication.throttled.replicas,message.timestamp.difference.max.ms,' +
-  'log.message.timestamp.before.max.ms,log.message.timestamp.after.max.ms,message.timestamp.type,unclean.leader.election.enable,min.insync.replicas'
+  'log.message.timestamp.before.max.ms,log.message.timestamp.after.max.ms,message.timestamp.type,unclean.leader.election.enable,min.insync.replicas,' +
+  // The subjects of a topic are named after it, and are in the registry of its cluster.
+  '.*\\.schema\\.(id\\.)?validation,.*\\.subject\\.name\\.strategy'
 
 /** Stored connectors may have an empty value, which means 0. */
 function signedNumber(byDefault: number): Setting<number> {
@@ -32,6 +34,8 @@ export const mirrorSettings = defineSettings(
     'emit.offset-syncs.enabled': setting.boolean(true),
     'offset-syncs.topic.location': setting.oneOf(SIDES, 'source'),
     'use.defaults.from': setting.oneOf(SIDES, 'target'),
+    /** `odradek mirror status` leaves out the gaps that were found up to this time, in ms since 1970. */
+    'odradek.gaps.accepted.until': signedNumber(0),
     'offset.lag.max': setting.wholeNumber(100),
     /** 0 leaves the timeouts of the admin client as they are. */
     'admin.timeout.ms': setting.wholeNumber(0),

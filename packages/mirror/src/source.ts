@@ -4,6 +4,7 @@ import { topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord, Producer, TopicPartition } from '@odradek/client'
 import {
   type ConnectObject,
+  type Refusal,
   type SourceConnector,
   type SourceContext,
   type SourceRecord,
@@ -11,6 +12,8 @@ import {
 } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import { formatOffsetSync } from './formats.ts'
+import { HeldPartitions } from './held-partitions.ts'
+import { describeIncident, type Incident, incidentRecord } from './incidents.ts'
 import { SyncPlan } from './offset-syncs.ts'
 import { checkPair, Pair, settingsOfClient } from './pair.ts'
 import { Poller } from './poller.ts'
@@ -61,18 +64,19 @@ export function mirrorSource(world: World, version: string): SourceConnector {
         'odradek.task': String(index),
         'odradek.tasks': String(maxTasks)
       })),
-    async *read({ settings, signal, offsetOf, onDelivered, log }) {
+    async *read({ settings, signal, offsetOf, onDelivered, onRefused, log }) {
       if (!mirrorSettings.get(settings, 'enabled')) return
       const pair = new Pair(world, settings)
       const copier = new Copier(world, pair, log)
       onDelivered((record, { offset }) => copier.delivered(record, offset))
+      onRefused?.((refusal) => copier.refused(refusal))
       try {
         await untilStarted(world, { signal, log }, () => copier.start())
         while (!signal.aborted) {
           const completed = await copier.refresh(offsetOf)
           if (completed.length > 0) yield completed
-          const records = await copier.poll(signal)
-          if (records.length > 0) yield records
+          const batches = await copier.poll(signal)
+          if (batches.length > 0) yield* batches
           else copier.emitPendingSyncs()
         }
       } finally {
@@ -93,6 +97,9 @@ class Copier {
   readonly #poller: Poller
   readonly #consumer: Consumer
   readonly #syncs: Producer | undefined
+  readonly #held: HeldPartitions
+  /** Positions that the consumer has given up because their logs lack them, until the starts of those logs are known. */
+  readonly #resets = new Map<string, TopicPartition & { readonly offset: number }>()
   readonly #plans = new Map<string, SyncPlan>()
   #assigned = new Set<string>()
   /** By partition, the id of the topic that the consumer's position belongs to. */
@@ -101,6 +108,8 @@ class Copier {
   readonly #probes = new Map<string, { offset: number; timestamp: number }>()
   /** Records that were read and are not delivered yet. */
   #inFlight = 0
+  /** The partitions of all tasks. */
+  #partitionCount = 0
   #nextPendingSyncsMs = 0
   /** The partition of the last delivered record, which most often is that of the next one. */
   #last: { readonly sourcePartition: ConnectObject; readonly plan: SyncPlan } | undefined
@@ -110,7 +119,10 @@ class Copier {
     this.#pair = pair
     this.#log = log
     this.#refresher = new TopicRefresher(world, pair, log)
-    this.#consumer = pair.consumer(pair.sourceKafka)
+    this.#consumer = pair.consumer(pair.sourceKafka, {
+      onOffsetReset: (position) => this.#resets.set(topicPartitionKey(position), position)
+    })
+    this.#held = new HeldPartitions(world, this.#consumer)
     this.#poller = new Poller(world, this.#consumer, log)
     this.#syncs = mirrorSettings.get(pair.settings, 'emit.offset-syncs.enabled')
       ? pair.producer(pair.syncs.kafka)
@@ -137,6 +149,7 @@ class Copier {
     const all = [...topics].flatMap(([topic, partitions]) =>
       Array.from({ length: partitions }, (_, partition) => ({ topic, partition }))
     )
+    this.#partitionCount = all.length
     const tasks = taskSettings.get(this.#pair.settings, 'odradek.tasks')
     return all.filter(({ topic, partition }) => (hashName(topic) + partition) % tasks === this.#pair.task)
   }
@@ -169,6 +182,8 @@ class Copier {
 
   #seekToNewTopic({ topic, partition }: TopicPartition): void {
     this.#log(`${topic}-${partition} belongs to a new topic of the same name, and is copied from its start`, 'WARN')
+    this.#held.forget({ topic, partition })
+    this.#resets.delete(topicPartitionKey({ topic, partition }))
     this.#consumer.seekToBeginning([{ topic, partition }])
   }
 
@@ -198,9 +213,6 @@ class Copier {
     const offset = Number(stored.offset)
     const position = offset + 1
     const { start, end } = log ?? UNKNOWN_LOG
-    // The consumer silently follows `auto.offset.reset` when a position is outside its log.
-    if (position < start)
-      this.#log(`the offsets ${position} to ${start - 1} of ${name} were deleted before they were copied`, 'WARN')
     if (position > end)
       this.#log(`${name} ends before the stored position ${position}; its topic may have been created again`, 'WARN')
     // An operator may alter the offset and leave the other fields as they were.
@@ -219,20 +231,54 @@ class Copier {
     return { cluster: this.#pair.source, partition, topic }
   }
 
-  async poll(signal: AbortSignal): Promise<SourceRecord[]> {
+  async poll(signal: AbortSignal): Promise<SourceRecord[][]> {
     if (this.#assigned.size === 0) {
       await sleep(this.#world, POLL_MS, signal)
       return []
     }
     if (this.#world.clock.monotonicMs() >= this.#nextPendingSyncsMs) this.emitPendingSyncs()
+    const refusals = this.#held.update(this.#assigned).map((each) => this.#report(...each))
     const records = await this.#poller.poll({
       timeoutMs: mirrorSettings.get(this.#pair.settings, 'consumer.poll.timeout.ms'),
       signal
     })
-    const copies = this.#toCopies(records)
-    this.#inFlight += copies.length
-    this.#refresher.deliveries.onSent(copies)
-    return copies
+    const batches = this.#held.admit(this.#toCopies(records))
+    for (const copies of batches) {
+      this.#inFlight += copies.length
+      this.#refresher.deliveries.onSent(copies)
+    }
+    return [refusals, await this.#findGaps(), ...batches].filter((batch) => batch.length > 0)
+  }
+
+  /** Each gap is stored with the position after it, or a quiet partition would report it at every start. */
+  async #findGaps(): Promise<SourceRecord[]> {
+    const resets = [...this.#resets.values()]
+    this.#resets.clear()
+    const logs = await this.#readLogRanges(resets)
+    return resets.flatMap((reset) => {
+      const name = topicPartitionKey(reset)
+      const start = logs.get(reset)?.start
+      if (start === undefined && this.#assigned.has(name)) this.#resets.set(name, reset)
+      if (start === undefined || start <= reset.offset) return []
+      const topicId = this.#topicIds.get(name)
+      const offset = { offset: start - 1, ...(topicId !== undefined && { topicId }) }
+      return [
+        this.#report(reset, { kind: 'gap', from: reset.offset, offset: start - 1, atMs: this.#world.clock.now() }),
+        { partition: this.#sourcePartition(reset), offset, value: null, isOffsetOnly: true }
+      ]
+    })
+  }
+
+  #report(topicPartition: TopicPartition, incident: Incident): SourceRecord {
+    this.#log(describeIncident(topicPartitionKey(topicPartition), incident), 'WARN')
+    return incidentRecord(this.#sourcePartition(topicPartition), incident)
+  }
+
+  refused(refusal: Refusal): void {
+    // A flow with nothing else to copy fails, which is noticed sooner than a warning.
+    if (refusal.error !== undefined && this.#partitionCount === 1) throw refusal.error
+    this.#inFlight--
+    this.#held.onRefused(refusal)
   }
 
   /** A topic may be created again between the search for topics and a fetch, whose position is then one of the deleted topic. */
@@ -281,6 +327,7 @@ class Copier {
   delivered(record: SourceRecord, downstreamOffset: number): void {
     const { partition: sourcePartition, offset } = record
     this.#inFlight--
+    this.#held.onDelivered(record)
     this.#refresher.deliveries.onDelivered(record)
     if (this.#syncs === undefined || downstreamOffset < 0) return
     const topic = String(sourcePartition.topic)

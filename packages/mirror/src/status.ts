@@ -3,8 +3,10 @@
 import { topicPartitionKey } from '@odradek/base'
 import type { Settings } from '@odradek/connect'
 import type { World } from '@odradek/world'
+import { describeIncident, type Incident } from './incidents.ts'
 import { summarizeTrace, workerSettings } from './maker.ts'
 import { Pair } from './pair.ts'
+import { mirrorSettings } from './settings.ts'
 import { isOtherTopic, knownId } from './topic-ids.ts'
 import { Topics } from './topics.ts'
 
@@ -54,15 +56,9 @@ async function examine(pair: Pair, source: string, { topics, problems }: FlowSta
 
   const originals = new Topics(pair, (message) => problems.push(message))
   const wanted = await originals.find()
-  const positions = new Map<string, number>()
-  for (const [key, { offset, topicId }] of await readEntries<{ offset: number; topicId?: string }>(
-    worker['offset.storage.topic']
-  )) {
-    const [connector, { cluster, topic, partition }] = JSON.parse(key) as [string, Record<string, unknown>]
-    if (isOtherTopic(knownId(topicId), originals.ids.get(String(topic)))) continue
-    if (connector === 'MirrorSourceConnector' && cluster === pair.source)
-      positions.set(topicPartitionKey({ topic: String(topic), partition: Number(partition) }), offset + 1)
-  }
+  const offsets = await readEntries<StoredOffset>(worker['offset.storage.topic'])
+  const { positions, incidents } = readProgress(pair, offsets, originals.ids)
+  problems.push(...incidents)
   const topicPartitionsIn = (topic: string) =>
     Array.from({ length: wanted.get(topic) ?? 0 }, (_, partition) => ({ topic, partition }))
   const names = [...wanted.keys()].sort()
@@ -84,4 +80,27 @@ async function examine(pair: Pair, source: string, { topics, problems }: FlowSta
     }
     topics.push({ topic, copy, lag })
   }
+}
+
+type StoredOffset = (Incident | { readonly kind?: undefined; readonly offset: number }) & { readonly topicId?: unknown }
+
+/** The next offset of each partition of the topics in `ids`, and the incidents that are still open. */
+function readProgress(pair: Pair, offsets: ReadonlyMap<string, StoredOffset>, ids: Topics['ids']) {
+  const positions = new Map<string, number>()
+  const found: [name: string, Incident][] = []
+  for (const [key, stored] of offsets) {
+    const [connector, { cluster, topic, partition }] = JSON.parse(key) as [string, Record<string, unknown>]
+    if (connector !== 'MirrorSourceConnector' || cluster !== pair.source || !ids.has(String(topic))) continue
+    if (isOtherTopic(knownId(stored.topicId), ids.get(String(topic)))) continue
+    const name = topicPartitionKey({ topic: String(topic), partition: Number(partition) })
+    if (stored.kind === undefined) positions.set(name, stored.offset + 1)
+    else found.push([name, stored])
+  }
+  const acceptedMs = mirrorSettings.get(pair.settings, 'odradek.gaps.accepted.until')
+  const incidents = found.flatMap(([name, incident]) => {
+    const text = describeIncident(name, incident)
+    if (incident.kind === 'refusal') return (positions.get(name) ?? 0) > incident.offset ? [] : [text]
+    return incident.atMs > acceptedMs ? [`${text}; odradek.gaps.accepted.until=${incident.atMs} accepts that`] : []
+  })
+  return { positions, incidents }
 }

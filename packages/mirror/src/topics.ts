@@ -1,12 +1,16 @@
 // Keeps the copies of topics equal to their originals, with the same number of partitions and the same settings and readers.
 
-import type { Admin, KafkaError } from '@odradek/client'
+import type { Admin, KafkaError, NewTopic } from '@odradek/client'
 import type { SourceContext } from '@odradek/connect'
 import { type Pair, selection, unmatchedPatterns } from './pair.ts'
 import { mirrorSettings } from './settings.ts'
 import { knownId } from './topic-ids.ts'
 
 const REPLICAS = 2
+/** The errors with which brokers refuse all settings of a topic because of one. */
+const SETTING_ERRORS: ReadonlySet<string> = new Set(['INVALID_CONFIG', 'INVALID_REQUEST', 'POLICY_VIOLATION'])
+/** A broker may set this for new topics, and refuses to remove it. */
+const TIERED = 'remote.storage.enable'
 
 type Config = [name: string, value: string | null]
 
@@ -108,12 +112,59 @@ export class Topics {
           (configs.get(topic) ?? []).flatMap(([setting, value]) => (value === null ? [] : [[setting, value]]))
         )
       }))
-    const errors = wanted.length === 0 ? [] : (await this.#target.createTopics(wanted).outcomes()).errors
+    const errors = new Map(wanted.length === 0 ? [] : (await this.#target.createTopics(wanted).outcomes()).errors)
+    for (const topic of wanted)
+      if (SETTING_ERRORS.has(errors.get(topic.name)?.code ?? '') && (await this.#createWithAccepted(topic)))
+        errors.delete(topic.name)
     const failures = new Map([...errors].filter(([, { code }]) => code !== 'TOPIC_ALREADY_EXISTS'))
     this.#report('cannot be created, and is not copied', failures)
     return new Set(
       missing.filter(({ topic, name }) => isPostponed(topic) || failures.has(name)).map(({ topic }) => topic)
     )
+  }
+
+  /** Returns false when the topic cannot be created without its refused settings either. */
+  async #createWithAccepted(topic: NewTopic): Promise<boolean> {
+    const create = async (configs: readonly Config[], validateOnly: boolean) => {
+      const wanted = { ...topic, configs: Object.fromEntries(configs) as NewTopic['configs'] }
+      return (await this.#target.createTopics([wanted], { validateOnly }).outcomes()).errors.get(topic.name)
+    }
+    const all = Object.entries(topic.configs ?? {}) as Config[]
+    if (all.length === 0) return false
+    const accepted = await this.#findAccepted(topic.name, all, (configs) => create(configs, true))
+    if (accepted === undefined) return false
+    const error = await create(accepted, false)
+    if (error?.retriable) this.isIncomplete = true
+    return error === undefined || error.code === 'TOPIC_ALREADY_EXISTS'
+  }
+
+  /** Adds the settings one by one, and warns of those that `attempt` refuses. Undefined after an error of another kind. */
+  async #findAccepted(
+    copy: string,
+    configs: readonly Config[],
+    attempt: (configs: readonly Config[]) => Promise<KafkaError | undefined>
+  ): Promise<Config[] | undefined> {
+    const accepted: Config[] = []
+    const refused = new Map<Config, KafkaError>()
+    // A setting may be valid only together with a later one, so each gets a second try.
+    for (const config of [...configs, ...configs]) {
+      if (accepted.includes(config)) continue
+      const error = await attempt([...accepted, config])
+      if (error === undefined) {
+        accepted.push(config)
+        refused.delete(config)
+      } else if (SETTING_ERRORS.has(error.code)) refused.set(config, error)
+      else {
+        this.isIncomplete = true
+        return undefined
+      }
+    }
+    for (const [[name, value], { message }] of refused)
+      this.#log(
+        `${copy} does not get ${name}=${value ?? 'its default'} (config.properties.exclude ends this warning): ${message}`,
+        'WARN'
+      )
+    return accepted
   }
 
   /** Only MirrorMaker may write to a copy: permissions to write are left out, and ALL becomes READ. */
@@ -144,13 +195,32 @@ export class Topics {
     const existing = await this.#source.listTopics()
     const names = [...topics].filter((topic) => existing.has(topic))
     const settings = [...(await this.#readConfigs(names)).configs].filter(([, configs]) => configs.length > 0)
-    const changes = settings.map(([topic, configs]) => ({
+    const changes = new Map(settings.map(([topic, configs]) => [policy.remoteTopic(source, topic), configs]))
+    if (changes.size === 0) return
+    const errors = await this.#alter(changes)
+    for (const [copy, { code }] of errors)
+      if (SETTING_ERRORS.has(code) && (await this.#alterAccepted(copy, changes.get(copy) ?? []))) errors.delete(copy)
+    this.#report('keeps its settings', errors)
+  }
+
+  async #alter(changes: Iterable<[copy: string, readonly Config[]]>): Promise<Map<string, KafkaError>> {
+    const resources = Array.from(changes, ([copy, configs]) => ({
       type: 'TOPIC' as const,
-      name: policy.remoteTopic(source, topic),
+      name: copy,
       ops: configs.map(([name, value]) => ({ name, value }))
     }))
-    if (changes.length > 0)
-      this.#report('keeps its settings', (await this.#target.incrementalAlterConfigs(changes).outcomes()).errors)
+    return byTopic((await this.#target.incrementalAlterConfigs(resources).outcomes()).errors)
+  }
+
+  /** Only the settings that differ are tried, because a topic has dozens. */
+  async #alterAccepted(copy: string, configs: readonly Config[]): Promise<boolean> {
+    const [described] = (await this.#target.describeConfigs([{ type: 'TOPIC', name: copy }]).outcomes()).values.values()
+    const differing = configs.filter(([name, value]) => {
+      const entry = described?.entries.get(name)
+      return entry?.source === 'DYNAMIC_TOPIC_CONFIG' ? entry.value !== value : value !== null
+    })
+    const alter = async (some: readonly Config[]) => (await this.#alter([[copy, some]])).get(copy)
+    return (await this.#findAccepted(copy, differing, alter)) !== undefined
   }
 
   /** The settings of each topic, except for those that depend on the cluster. Null stands for the default of the target. */
@@ -161,14 +231,19 @@ export class Topics {
     const described = await this.#source
       .describeConfigs(topics.map((name) => ({ type: 'TOPIC' as const, name })))
       .outcomes()
-    const errors = new Map([...described.errors].map(([key, error]) => [key.replace(/^TOPIC:/, ''), error]))
+    const errors = byTopic(described.errors)
     this.#report('is copied without its settings', errors)
     const configs = [...described.values.values()].map(({ name: topic, entries }): [string, Config[]] => [
       topic,
       [...entries.values()]
         .filter(({ name, source }) => !isExcluded(name) && source !== 'STATIC_BROKER_CONFIG')
-        .map(({ name, value, source }) => [name, source === 'DEFAULT_CONFIG' && !withDefaults ? null : value])
+        .map(({ name, value, source }): Config => [name, source === 'DEFAULT_CONFIG' && !withDefaults ? null : value])
+        .filter(([name, value]) => name !== TIERED || value !== null)
     ])
     return { configs: new Map(configs), errors }
   }
+}
+
+function byTopic(errors: ReadonlyMap<string, KafkaError>): Map<string, KafkaError> {
+  return new Map([...errors].map(([key, error]) => [key.replace(/^TOPIC:/, ''), error]))
 }

@@ -92,3 +92,46 @@ test('an internal topic that another process has just created is no error', asyn
   await create('TOPIC_ALREADY_EXISTS')
   await assert.rejects(create('POLICY_VIOLATION'))
 })
+
+test('a copy gets all settings but the refused ones and those of schemas, and keeps its tier', async () => {
+  const own = { 'local.retention.ms': '9', 'message.format.version': '3.0', 'retention.ms': '10' }
+  const entries = () => [
+    ...Object.entries({ ...own, 'confluent.value.schema.validation': 'true' }).map(([name, value]) => ({
+      name,
+      value
+    })),
+    { name: 'remote.storage.enable', value: 'false', source: 'DEFAULT_CONFIG' }
+  ]
+  const source = { listTopics: topics('a'), describeConfigs: () => outcomes({ a: { name: 'a', entries: entries() } }) }
+  let stored: object = { 'remote.storage.enable': 'true' }
+  const store = (configs: object, validateOnly = false) => {
+    const next = { ...stored, ...configs }
+    if ('message.format.version' in next || ('local.retention.ms' in next && !('retention.ms' in next)))
+      return outcomes({}, { 'west.a': failure('INVALID_CONFIG', false) })
+    if (!validateOnly) stored = next
+    return outcomes()
+  }
+  const target = {
+    listTopics: topics(),
+    describeTopics: () => outcomes(),
+    describeConfigs: () => {
+      const found = Object.entries(stored).map(
+        ([name, value]) => [name, { value, source: 'DYNAMIC_TOPIC_CONFIG' }] as const
+      )
+      return outcomes({ copy: { entries: new Map(found) } })
+    },
+    createTopics: ([{ configs }]: { configs: object }[], options?: { validateOnly: boolean }) =>
+      store(configs, options?.validateOnly),
+    incrementalAlterConfigs: ([{ ops }]: { ops: { name: string; value: string }[] }[]) =>
+      store(Object.fromEntries(ops.map(({ name, value }) => [name, value])))
+  }
+  const warnings: string[] = []
+  const copies = new Topics(createPair({}, source, target), (message) => warnings.push(message.split(' (')[0]))
+  assert.equal((await copies.createRemoteTopics(new Map([['a', 1]]))).size, 1)
+  const expected = { 'remote.storage.enable': 'true', 'local.retention.ms': '9', 'retention.ms': '10' }
+  assert.deepEqual(stored, expected)
+  own['retention.ms'] = '-1'
+  await copies.syncConfigs(['a'])
+  assert.deepEqual(stored, { ...expected, 'retention.ms': '-1' })
+  assert.deepEqual(warnings, Array(2).fill('west.a does not get message.format.version=3.0'))
+})

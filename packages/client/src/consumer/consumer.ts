@@ -129,6 +129,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       cluster,
       offsets: this.#offsets,
       resetStrategyFor,
+      onReset: init.onOffsetReset,
       isReadCommitted,
       states,
       onReady,

@@ -1,4 +1,5 @@
 // The options of a consumer: all settings of Kafka, and better forms for some that are class names in Java.
+
 import type { ConsumerSettings } from '@odradek/config'
 import type { Cluster } from '../network/cluster.ts'
 import type { ClientOptions } from '../options.ts'
@@ -7,6 +8,7 @@ import type { ConsumerAssignor } from './assignors/types.ts'
 import type { ConsumerInterceptor } from './interceptors.ts'
 import type { StreamsApplication } from './membership/streams-group.ts'
 import type { DeadLetterSender } from './run-options.ts'
+import type { TopicPartitionOffset } from './types.ts'
 
 type Replaced =
   | 'key.deserializer'
@@ -42,11 +44,13 @@ export interface ConsumerOptions<K = Buffer, V = Buffer> extends Omit<ClientOpti
    * Default 256 MiB.
    */
   readonly decompressedBytesMax?: number
+  /** Called with a position that the log does not have, as after retention, before auto.offset.reset replaces it. It must not throw. */
+  readonly onOffsetReset?: (position: TopicPartitionOffset) => void
   /** Makes the consumer a member of a streams group (KIP-1071), for `@odradek/streams`: the group assigns the tasks of the application. */
   readonly streamsApplication?: StreamsApplication
 }
 
-export const ownConsumerOptions = ['prefetchBytes', 'decompressedBytesMax', 'streamsApplication']
+export const ownConsumerOptions = ['prefetchBytes', 'decompressedBytesMax', 'onOffsetReset', 'streamsApplication']
 
 /** Internal parts that a Kafka object passes to its consumers. */
 export interface ConsumerInit {
@@ -57,5 +61,6 @@ export interface ConsumerInit {
   readonly prefetchBytes?: number
   readonly decompressedBytesMax?: number
   readonly streamsApplication?: StreamsApplication
+  readonly onOffsetReset?: (position: TopicPartitionOffset) => void
   readonly deadLetters?: () => DeadLetterSender
 }

@@ -1,6 +1,7 @@
 // Finds the positions of assigned partitions from which fetching can start: committed offsets or auto.offset.reset, checked against the
 // leader's log after a change of leader (KIP-320). `update` starts the necessary requests and returns; their results go into the states,
 // unless the partition was moved or revoked meanwhile.
+
 import { ErrorCode, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse } from '@odradek/protocol'
 import { listOffsets, type OffsetSpec } from '../admin/offsets.ts'
 import { KafkaError, toKafkaError } from '../errors.ts'
@@ -10,6 +11,7 @@ import { addTo, partitionKey } from '../types.ts'
 import { Alarms } from './alarms.ts'
 import type { OffsetStore } from './offsets.ts'
 import type { PartitionState, ResetStrategy } from './partition-state.ts'
+import type { TopicPartitionOffset } from './types.ts'
 
 export interface PositionsOptions {
   readonly cluster: Cluster
@@ -20,6 +22,7 @@ export interface PositionsOptions {
   readonly states: () => Iterable<PartitionState>
   readonly onReady: () => void
   readonly refresh: (topic: string) => void
+  readonly onReset?: (position: TopicPartitionOffset) => void
   readonly onError: (error: KafkaError) => void
 }
 
@@ -95,6 +98,10 @@ export class Positions {
     const { resetStrategyFor, onError } = this.#options
     const strategy = resetStrategyFor(state.topic)
     if (strategy !== undefined) {
+      const { topic, partition, key, fetchOffset: offset } = state
+      const message = `${key} has no offset ${offset}, so its position is reset (auto.offset.reset is ${strategy.kind})`
+      this.#options.cluster.world.logger.log('INFO', 'odradek.client.Consumer', message)
+      this.#options.onReset?.({ topic, partition, offset })
       state.requestReset(strategy)
       // Limits repeated requests to a broker that finds every position out of range.
       this.#retryLater([state])

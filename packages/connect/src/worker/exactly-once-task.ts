@@ -13,6 +13,7 @@ import type { Settings } from '../settings.ts'
 import { caseless } from '../settings.ts'
 import { workerNumber } from '../worker-settings.ts'
 import { readSource } from './read-source.ts'
+import { Refusals } from './refusals.ts'
 import { committedObjects, noteOffsets, type SourceOffset, SourceRecords } from './source-records.ts'
 import type { RunningTask, TaskHost, TaskId } from './task.ts'
 import { clientSettings, Gate, SOURCE_BATCH_BYTES, taskName } from './task.ts'
@@ -37,6 +38,9 @@ export interface ExactlyOnce {
   verify(): Promise<void>
 }
 
+/** A failed send fails the commit, and must not be an unhandled rejection as well. */
+const reportedByCommit = (): void => undefined
+
 export class ExactlyOnceTask implements RunningTask {
   readonly #id: TaskId
   readonly #host: TaskHost
@@ -48,6 +52,7 @@ export class ExactlyOnceTask implements RunningTask {
   readonly #topics: TopicMaker
   readonly #boundary: (typeof BOUNDARIES)[number]
   readonly #intervalMs: number
+  readonly #refusals = new Refusals()
   readonly #gate = new Gate()
   readonly #abort = new AbortController()
   readonly #listeners: ((partition: ConnectObject, offset: ConnectObject) => void)[] = []
@@ -137,6 +142,9 @@ export class ExactlyOnceTask implements RunningTask {
         return offsets.get(this.#id.connector, partition)
       },
       onCommitted: (listener) => this.#listeners.push(listener),
+      onRefused: (listener) => {
+        this.#refusals.listener = listener
+      },
       onDelivered: (listener) => {
         this.#onDelivered = listener
       },
@@ -153,7 +161,8 @@ export class ExactlyOnceTask implements RunningTask {
       read: () => this.#connector.read(context),
       take: async (records) => {
         await this.#inTurn(() => this.#send(records))
-        if (this.#boundary === 'poll') await this.#commit()
+        if (this.#boundary === 'poll')
+          await this.#inTurn(() => this.#commitNow().catch((error) => this.#passRefusals(error)))
         if (this.#failure !== undefined) throw this.#failure
       },
       settle: async () => {
@@ -190,6 +199,7 @@ export class ExactlyOnceTask implements RunningTask {
     let lastTopic: string | undefined
     let last: Promise<DeliveredPlace> | undefined
     for (const record of records) {
+      if (this.#refusals.drops(record)) continue
       const converted = this.#records.convert(record, this.#abort.signal)
       const outgoing = converted instanceof Promise ? await converted : converted
       if (outgoing === undefined) continue
@@ -203,13 +213,32 @@ export class ExactlyOnceTask implements RunningTask {
       }
       this.#begin()
       if (this.#producer.isFull) await this.#producer.ready()
-      last = this.#producer.send(topic, outgoing)
-      if (this.#onDelivered !== undefined) this.#sent.push({ record, delivery: last })
+      last = this.#producer.send(topic, outgoing, reportedByCommit)
+      if (this.#onDelivered !== undefined || this.#passesRefusals) this.#sent.push({ record, delivery: last })
     }
     noteOffsets(this.#offsets, records)
+    for (const key of this.#refusals.partitions) this.#offsets.delete(key)
+    if (this.#passesRefusals) return
     // Detects a lost record immediately, so that a long transaction does not continue until its commit. Aborted records are ignored.
     const aborts = this.#aborts
     last?.catch((error) => aborts === this.#aborts && this.#fail(error))
+  }
+
+  get #passesRefusals(): boolean {
+    return this.#boundary === 'poll' && this.#refusals.listener !== undefined
+  }
+
+  /** Aborts a transaction that has a refused record, and returns all its records to the source. Throws other failures. */
+  async #passRefusals(failure: unknown): Promise<void> {
+    if (!this.#passesRefusals) throw failure
+    const [sent, offsets] = [this.#sent, this.#offsets]
+    await this.#rollBack().catch(() => Promise.reject(failure))
+    const errors = (await Promise.allSettled(sent.map(({ delivery }) => delivery))).map((outcome) =>
+      outcome.status === 'rejected' && this.#refusals.handles(outcome.reason) ? outcome.reason : undefined
+    )
+    if (errors.every((error) => error === undefined)) throw failure
+    for (const [at, { record }] of sent.entries()) offsets.delete(this.#refusals.add(record, errors[at]))
+    this.#offsets = offsets
   }
 
   #begin(): void {
@@ -227,7 +256,7 @@ export class ExactlyOnceTask implements RunningTask {
     if (!this.#isOpen && entries.length === 0) return
     this.#begin()
     for (const [key, value] of offsetRecords(this.#id.connector, entries))
-      void this.#producer.send(this.#duties.offsetsTopic, { key, value })
+      this.#producer.send(this.#duties.offsetsTopic, { key, value }, reportedByCommit)
     await this.#producer.commitTransaction()
     this.#isOpen = false
     this.#offsets = new Map()

@@ -81,7 +81,7 @@ export class Backoff {
 export class Failures {
   readonly #world: World
   readonly #task: string
-  readonly #isTolerant: boolean
+  readonly isTolerant: boolean
   readonly #isLogged: boolean
   readonly #withMessages: boolean
   readonly #timeoutMs: number
@@ -92,7 +92,7 @@ export class Failures {
     const timeoutMs = Number(commonSetting(settings, 'errors.retry.timeout'))
     this.#world = world
     this.#task = task
-    this.#isTolerant = commonSetting(settings, 'errors.tolerance').toLowerCase() === 'all'
+    this.isTolerant = commonSetting(settings, 'errors.tolerance').toLowerCase() === 'all'
     this.#isLogged = commonSetting(settings, 'errors.log.enable').toLowerCase() === 'true'
     this.#withMessages = commonSetting(settings, 'errors.log.include.messages').toLowerCase() === 'true'
     this.#timeoutMs = timeoutMs < 0 ? Infinity : timeoutMs
@@ -135,9 +135,9 @@ export class Failures {
   /** Resolves when the record is skipped, and its dead letter is on its way; rejects when errors end the task. */
   async report(stage: FailedStage, thrown: unknown, record: RawRecord | undefined): Promise<void> {
     const error = thrown instanceof Error ? thrown : new Error(String(thrown))
-    if (this.#isLogged || !this.#isTolerant) this.#log(stage, error, record)
+    if (this.#isLogged || !this.isTolerant) this.#log(stage, error, record)
     if (record !== undefined) await this.#deadLetters?.send(stage, error, record)
-    if (!this.#isTolerant) throw new ToleranceError('Tolerance exceeded in error handler', { cause: error })
+    if (!this.isTolerant) throw new ToleranceError('Tolerance exceeded in error handler', { cause: error })
   }
 
   #log({ name, type }: FailedStage, error: Error, record: RawRecord | undefined): void {

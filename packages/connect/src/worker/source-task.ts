@@ -10,6 +10,7 @@ import type { Settings } from '../settings.ts'
 import { workerNumber } from '../worker-settings.ts'
 import type { FailedStage } from './failures.ts'
 import { readSource } from './read-source.ts'
+import { Refusals } from './refusals.ts'
 import { committedObjects, noteOffsets, type SourceOffset, SourceRecords } from './source-records.ts'
 import type { RunningTask, TaskHost, TaskId } from './task.ts'
 import { clientSettings, Gate, SOURCE_BATCH_BYTES, taskName } from './task.ts'
@@ -45,6 +46,7 @@ export class SourceTask implements RunningTask {
   readonly #records: SourceRecords
   readonly #producer: Producer
   readonly #topics: TopicMaker
+  readonly #refusals = new Refusals()
   readonly #gate = new Gate()
   readonly #abort = new AbortController()
   readonly #listeners: ((partition: ConnectObject, offset: ConnectObject) => void)[] = []
@@ -143,6 +145,9 @@ export class SourceTask implements RunningTask {
         return offsets.get(this.#id.connector, partition)
       },
       onCommitted: (listener) => this.#listeners.push(listener),
+      onRefused: (listener) => {
+        this.#refusals.listener = listener
+      },
       onDelivered: (listener) => {
         this.#onDelivered = listener
       },
@@ -170,13 +175,15 @@ export class SourceTask implements RunningTask {
     const finish = (): void => {
       if (--group.open === 0) this.#progress()
     }
-    const onResult: SendCallback = (error) => {
+    const onResult = (error: Error | null, record?: SourceRecord): void => {
       if (error === null) finish()
-      else if (concernsAllRecords(error)) this.#fail(error)
-      else this.#records.failures.report(PRODUCE, error, undefined).then(finish, (failure) => this.#fail(failure))
+      else this.#onSendError(error, record, group).then(finish, (failure) => this.#fail(failure))
     }
+    const needsRecord = this.#onDelivered !== undefined || this.#refusals.listener !== undefined
+    const shared: SendCallback = (error) => onResult(error)
     let lastTopic: string | undefined
     for (const record of records) {
+      if (this.#refusals.drops(record)) continue
       const converted = this.#records.convert(record, this.#abort.signal)
       const outgoing = converted instanceof Promise ? await converted : converted
       if (outgoing === undefined) continue
@@ -188,24 +195,36 @@ export class SourceTask implements RunningTask {
       }
       if (this.#producer.isFull) await this.#producer.ready()
       group.open++
-      this.#producer.send(
-        topic,
-        outgoing,
-        this.#onDelivered === undefined ? onResult : this.#withCommitCallback(record, onResult)
-      )
+      this.#producer.send(topic, outgoing, needsRecord ? this.#withCommitCallback(record, onResult) : shared)
     }
     noteOffsets(group.offsets, records)
+    for (const key of this.#refusals.partitions) group.offsets.delete(key)
     this.#sent.push(group)
     this.#sentSize += group.size
     finish()
     await this.#settle(RECORDS_MAX)
   }
 
-  #withCommitCallback(record: SourceRecord, onResult: SendCallback): SendCallback {
+  /** Rejects unless the record is skipped, or its source will read it again. */
+  async #onSendError(error: Error, record: SourceRecord | undefined, group: Sent): Promise<void> {
+    const { failures } = this.#records
+    const canSkip = !concernsAllRecords(error)
+    if (record !== undefined && this.#refusals.handles(error) && !(canSkip && failures.isTolerant)) {
+      const key = this.#refusals.add(record, error)
+      const at = this.#sent.indexOf(group)
+      if (at >= 0) for (const { offsets } of this.#sent.slice(at)) offsets.delete(key)
+    } else if (canSkip) await failures.report(PRODUCE, error, undefined)
+    else throw error
+  }
+
+  #withCommitCallback(
+    record: SourceRecord,
+    onResult: (error: Error | null, record: SourceRecord) => void
+  ): SendCallback {
     return (...result) => {
       try {
         if (result[1] !== null) this.#onDelivered?.(record, result[1])
-        onResult(...result)
+        onResult(result[0], record)
       } catch (error) {
         this.#fail(error as Error)
       }

@@ -1,0 +1,114 @@
+// A partition with a refused record waits, and is read again from there, while the others are copied. A broker refuses a whole
+// batch, and later batches may pass, so each try begins with one record and doubles: repeated tries add no duplicates.
+
+import { topicPartitionKey } from '@odradek/base'
+import type { Consumer, TopicPartition } from '@odradek/client'
+import type { Refusal, SourceRecord } from '@odradek/connect'
+import type { World } from '@odradek/world'
+import type { Incident } from './incidents.ts'
+import { knownId } from './topic-ids.ts'
+
+const RETRY_MS = 2000
+/** A record that a transform drops is never delivered. */
+const DELIVERY_MS = 30_000
+
+interface Hold extends TopicPartition {
+  /** The offset that the next try begins with. */
+  next: number
+  /** The last refused offset. The hold ends after it. */
+  last: number
+  /** The number of records of the next try. */
+  count: number
+  /** Undefined while the partition is read. */
+  dueMs: number | undefined
+  isRefused: boolean
+  incident?: Incident
+  reportedOffset?: number
+  readonly resume: () => void
+}
+
+const sourceOf = ({ partition }: SourceRecord): TopicPartition => ({
+  topic: String(partition.topic),
+  partition: Number(partition.partition)
+})
+
+export class HeldPartitions {
+  readonly #clock: World['clock']
+  readonly #consumer: Consumer
+  readonly #holds = new Map<string, Hold>()
+
+  constructor({ clock }: World, consumer: Consumer) {
+    this.#clock = clock
+    this.#consumer = consumer
+  }
+
+  onRefused({ record, error, resume }: Refusal): void {
+    const offset = Number(record.offset.offset)
+    const fresh = { ...sourceOf(record), next: offset, last: -1, count: 1, dueMs: 0, isRefused: false, resume }
+    const hold: Hold = this.#find(record) ?? fresh
+    this.#holds.set(topicPartitionKey(hold), hold)
+    hold.next = Math.min(hold.next, offset)
+    if (!hold.isRefused) hold.dueMs = 0
+    if (error === undefined) return
+    if (!hold.isRefused || offset === hold.next)
+      hold.incident = {
+        kind: 'refusal',
+        offset,
+        reason: error.message,
+        topicId: knownId(record.offset.topicId) ?? null
+      }
+    hold.isRefused = true
+    hold.last = Math.max(hold.last, offset)
+    hold.count = 1
+    hold.dueMs = this.#clock.monotonicMs() + RETRY_MS
+  }
+
+  onDelivered(record: SourceRecord): void {
+    const hold = this.#find(record)
+    if (hold?.isRefused === false && record.offset.offset === hold.next - 1) hold.dueMs = 0
+  }
+
+  /** Pauses and resumes partitions before a poll. Returns the refusals that are new. */
+  update(assigned: ReadonlySet<string>): [TopicPartition, Incident][] {
+    const incidents: [TopicPartition, Incident][] = []
+    for (const [name, hold] of this.#holds) {
+      if (!assigned.has(name) || hold.dueMs === undefined) continue
+      if (hold.incident && hold.incident.offset !== hold.reportedOffset) incidents.push([hold, hold.incident])
+      hold.reportedOffset = hold.incident?.offset
+      this.#consumer.pause([hold])
+      if (this.#clock.monotonicMs() < hold.dueMs) continue
+      hold.dueMs = undefined
+      hold.isRefused = false
+      hold.resume()
+      this.#consumer.seek(hold, hold.next)
+      this.#consumer.resume([hold])
+      if (hold.next > hold.last) this.#holds.delete(name)
+    }
+    return incidents
+  }
+
+  /** The records of a poll that may be sent. Each try is a batch, because a refusal aborts the transaction of its batch. */
+  admit(records: SourceRecord[]): SourceRecord[][] {
+    if (this.#holds.size === 0) return [records]
+    return [...Map.groupBy(records, (record) => this.#find(record))].map(([hold, own]) => {
+      if (hold === undefined) return own
+      if (hold.dueMs !== undefined) return []
+      const tried = own.slice(0, hold.count).filter(({ offset }, at) => at === 0 || Number(offset.offset) <= hold.last)
+      hold.next = Number(tried[tried.length - 1].offset.offset) + 1
+      hold.count *= 2
+      hold.dueMs = this.#clock.monotonicMs() + DELIVERY_MS
+      return tried
+    })
+  }
+
+  /** The offsets of the partition belong to a deleted topic. */
+  forget(topicPartition: TopicPartition): void {
+    const name = topicPartitionKey(topicPartition)
+    this.#holds.get(name)?.resume()
+    if (this.#holds.delete(name)) this.#consumer.resume([topicPartition])
+  }
+
+  #find(record: SourceRecord): Hold | undefined {
+    return this.#holds.size === 0 ? undefined : this.#holds.get(topicPartitionKey(sourceOf(record)))
+  }
+}

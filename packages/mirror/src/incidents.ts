@@ -1,0 +1,19 @@
+// The last gap and the last refused record of each partition. They are stored as source offsets, under the key of the
+// position with one more field, so that `odradek mirror status` finds them. Java's MirrorMaker never looks such keys up.
+
+import type { ConnectObject, SourceRecord } from '@odradek/connect'
+
+export type Incident =
+  /** The offsets `from` to `offset` were deleted. `atMs` is the time at which that was found. */
+  | { readonly kind: 'gap'; readonly from: number; readonly offset: number; readonly atMs: number }
+  | { readonly kind: 'refusal'; readonly offset: number; readonly reason: string; readonly topicId: string | null }
+
+export function incidentRecord(partition: ConnectObject, incident: Incident): SourceRecord {
+  return { partition: { ...partition, incident: incident.kind }, offset: incident, value: null, isOffsetOnly: true }
+}
+
+export function describeIncident(name: string, incident: Incident): string {
+  return incident.kind === 'gap'
+    ? `the offsets ${incident.from} to ${incident.offset} of ${name} were deleted before they were copied`
+    : `${name} waits at offset ${incident.offset}, because the target refuses a record: ${incident.reason}`
+}
