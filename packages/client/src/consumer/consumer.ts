@@ -516,7 +516,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       this.#positions.update(true)
       this.#wait.throwPending()
       const typesFor = (topic: string): Deserializers<K, V> => this.#topics.get(topic) ?? this.#defaults
-      const found = max > 0 ? this.#fetcher.collect(max, typesFor, records) : []
+      const found = max > 0 ? this.#fetcher.collect(max, typesFor, records, options.maxOf) : []
       this.#fetcher.pump()
       const loading = warmUp(records, found, typesFor)
       if (loading !== undefined) await untilLoaded(loading, this.#waiting(signal))

@@ -17,6 +17,8 @@ export interface TakeOptions {
   readonly timeoutMs: number
   readonly signal?: AbortSignal
   readonly max: number
+  /** The limit for a partition. It is asked once, when the partition has records. */
+  readonly maxOf?: (state: PartitionState) => number
   /** Called after each event; true ends the wait. */
   readonly until?: () => boolean
 }

@@ -2,7 +2,7 @@
 //
 // `collect` returns records that have arrived, in order within a partition, and alternates between partitions; `pump` sends the requests
 // that are allowed. The states of the partitions decide what is fetched and delivered, so that pause, seek and revocation take effect at
-// once. `bufferedBytes` exceeds `bufferBytesMax` by at most one response of each broker, and by the data of paused partitions.
+// once. `bufferedBytes` exceeds `bufferBytesMax` by at most one response of each broker, and by the data of paused or blocked partitions.
 
 import type { Uuid } from '@odradek/base'
 import type { ConsumerSettings } from '@odradek/config'
@@ -159,9 +159,11 @@ export class Fetcher {
   collect<K, V>(
     max: number,
     deserializersOf: (topic: string) => Deserializers<K, V>,
-    out: ConsumerRecord<K, V>[]
+    out: ConsumerRecord<K, V>[],
+    maxOf?: (state: PartitionState) => number
   ): Taken[] {
     const taken: Taken[] = []
+    const left = maxOf && new Map<PartitionState, number>()
     let hasDrained = false
     for (const fetched of this.#arrived) {
       if (out.length >= max) break
@@ -173,12 +175,16 @@ export class Fetcher {
       // Later data of a partition waits for earlier data.
       if (!state.canDeliver) continue
       const from = out.length
+      const room = left?.get(state) ?? maxOf?.(state) ?? max
+      left?.set(state, room)
+      if (room <= 0) continue
       try {
-        fetched.take(max - from, deserializersOf(state.topic), out)
+        fetched.take(Math.min(room, max - from), deserializersOf(state.topic), out)
       } catch (error) {
         if (from > 0) break
         throw error
       }
+      left?.set(state, room - (out.length - from))
       if (out.length > from || fetched.isDrained) {
         if (out.length > from) state.skippedFrom = undefined
         else if (fetched.nextOffset > state.position.offset) state.skippedFrom ??= state.position.offset
@@ -236,7 +242,7 @@ export class Fetcher {
   #room(): number {
     const { bufferBytesMax, partitionMaxBytes } = this.#options
     let reserve = Math.min(bufferBytesMax, partitionMaxBytes)
-    for (const { state, sizeInBytes } of this.#arrived) if (!state.isPaused) reserve -= sizeInBytes
+    for (const { state, sizeInBytes } of this.#arrived) if (!state.isPaused && !state.isHeld && !state.isBlocked) reserve -= sizeInBytes
     return Math.max(bufferBytesMax - this.bufferedBytes, reserve)
   }
 

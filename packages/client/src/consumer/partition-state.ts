@@ -45,6 +45,8 @@ export class PartitionState {
   skippedFrom: number | undefined
   /** The partition waits until its next record is due (retry topics). */
   isHeld = false
+  /** Handlers are idle, and none may take the records of this partition. Like a paused one, it leaves room for others. */
+  isBlocked = false
   /** The partition is no longer assigned; code that still refers to it stops. */
   isGone = false
   /** True during a revocation: no more records are delivered. */

@@ -11,6 +11,7 @@ import type { PartitionState } from './partition-state.ts'
 import type { ConsumerRecord } from './record.ts'
 import { describeFailure, isRetryTopics, type RetryTopicsRun } from './retry-topics.ts'
 import type { DeadLetter, DeadLetterSender, HandlerFailure, RetryPolicy, RunOptions } from './run-options.ts'
+import { Shares } from './shares.ts'
 
 export interface HandlerContext {
   /** Aborts when the run ends or the partition was lost to another member. */
@@ -65,7 +66,7 @@ class Runner<K, V> {
   readonly #running = new Set<Work<K, V>>()
   /** One signal for all handlers of a partition, because one for each would cost more than the rest of a record. */
   readonly #aborts = new Map<PartitionState, AbortController>()
-  #queued = 0
+  readonly #shares: Shares
   #letters: DeadLetterSender | undefined
   #failure: { readonly error: unknown } | undefined
   #idle: (() => void)[] = []
@@ -82,6 +83,7 @@ class Runner<K, V> {
     this.#handler = handler
     this.#options = options
     this.#max = max
+    this.#shares = new Shares(Math.max(max, engine.maxPollRecords))
     this.#deadLetters = deadLetters
     this.#retries = retries
   }
@@ -136,12 +138,20 @@ class Runner<K, V> {
   }
 
   async #runOnce(): Promise<void> {
-    // The queue of waiting records is limited, and is refilled when half of it is done. Group requests continue while it is full.
-    const max = this.#hasRoom() ? this.#room() : 0
-    const until = (): boolean => (max === 0 && this.#hasRoom()) || [...this.#held].some((lane) => !this.#isHeld(lane))
+    const hadIdleHandler = this.#hasIdleHandler
+    this.#shares.markBlocked(hadIdleHandler)
     try {
-      const { records, taken } = await this.#engine.take({ timeoutMs: POLL_MS, signal: this.#stop.signal, max, until })
-      for (const { state, from, to } of taken) for (let at = from; at < to; at++) this.#enqueue(state, records[at])
+      const { records, taken } = await this.#engine.take({
+        timeoutMs: POLL_MS,
+        signal: this.#stop.signal,
+        max: Number.POSITIVE_INFINITY,
+        maxOf: this.#shares.rooms(),
+        until: () => (!hadIdleHandler && this.#hasIdleHandler) || [...this.#held].some((lane) => !this.#isHeld(lane))
+      })
+      for (const { state, from, to } of taken) {
+        this.#shares.add(state, to - from)
+        for (let at = from; at < to; at++) this.#enqueue(state, records[at])
+      }
       this.#abortLost()
       this.#dispatch()
     } catch (error) {
@@ -154,7 +164,6 @@ class Runner<K, V> {
     const key = this.#options.concurrency?.by === 'key' ? record.rawKey : null
     const lane = key === null ? state.key : `${state.key}/${key.toString('latin1')}`
     const work = { state, version: state.version, record, lane }
-    this.#queued++
     const lanes = this.#lanes.get(lane)
     if (lanes !== undefined) lanes.push(work)
     else {
@@ -186,23 +195,8 @@ class Runner<K, V> {
       }
   }
 
-  get #bound(): number {
-    return Math.max(this.#max, this.#engine.maxPollRecords)
-  }
-
-  #room(): number {
-    return this.#bound - this.#queued + this.#heldCount() - this.#running.size
-  }
-
-  #hasRoom(): boolean {
-    return this.#room() >= this.#bound / 2
-  }
-
-  /** Records of paused partitions, which do not count towards the limit. */
-  #heldCount(): number {
-    let count = 0
-    for (const lane of this.#held) count += this.#lanes.get(lane)?.length ?? 0
-    return count
+  get #hasIdleHandler(): boolean {
+    return this.#running.size < this.#max
   }
 
   #dispatch(): void {
@@ -218,7 +212,7 @@ class Runner<K, V> {
         this.#lanes.delete(lane)
         continue
       }
-      this.#queued--
+      if (this.#shares.add(work.state, -1) === 0) this.#engine.wake()
       if (work.state.isGone || work.state.version !== work.version) {
         this.#ready.unshift(lane)
         continue
@@ -239,6 +233,7 @@ class Runner<K, V> {
 
   #settled(work: Work<K, V>, isFinished: boolean): void {
     const { state, version, record, lane } = work
+    const hadIdleHandler = this.#hasIdleHandler
     this.#running.delete(work)
     if (isFinished && state.version === version) state.unfinished.finish(record.offset)
     // The handler stopped because of the signal: later records of its lane must not overtake it.
@@ -246,7 +241,7 @@ class Runner<K, V> {
     if ((this.#lanes.get(lane)?.length ?? 0) > 0) this.#ready.push(lane)
     else this.#lanes.delete(lane)
     this.#dispatch()
-    if (this.#hasRoom()) this.#engine.wake()
+    if (this.#hasIdleHandler && (!hadIdleHandler || this.#shares.isHalfEmpty(state))) this.#engine.wake()
     this.#checkIdle()
   }
 
@@ -366,7 +361,7 @@ class Runner<K, V> {
   #forgetQueued(goes: (work: Work<K, V>) => boolean): void {
     for (const [lane, works] of this.#lanes) {
       const left = works.filter((work) => !goes(work))
-      this.#queued -= works.length - left.length
+      for (const work of works) if (goes(work)) this.#shares.add(work.state, -1)
       works.length = 0
       works.push(...left)
       if (left.length === 0 && ![...this.#running].some((work) => work.lane === lane)) {
