@@ -11,6 +11,7 @@ import {
   shareConsumerConfigDefinitions
 } from '@odradek/config'
 import type { Logger, World } from '@odradek/world'
+import { type SocketFactory, withSocketFactory } from '@odradek/world/socket-factory'
 import { Admin } from './admin/admin.ts'
 import { type NamesOf, requireNames, withTimeouts } from './call-checks.ts'
 import { checkClients } from './checked-clients.ts'
@@ -23,6 +24,7 @@ import {
   TransactionalWork
 } from './consumer/transactional-work.ts'
 import type { LogMethods } from './logging.ts'
+import type { FindBrokers } from './network/bootstrap.ts'
 import { Cluster } from './network/cluster.ts'
 import { type ClusterIdentity, clusterOptions, type NetworkSettings } from './network/cluster-options.ts'
 import { END_TIMEOUT_MS, workBudgetMs } from './network/ending.ts'
@@ -56,6 +58,13 @@ export interface KafkaOptions extends ClientOptions<Omit<AdminSettings, 'bootstr
    * to standard error.
    */
   readonly logger?: Logger | LogMethods
+  /** Returns the addresses that replace `brokers`. It is called again whenever no broker responds. */
+  readonly findBrokers?: FindBrokers
+  /**
+   * Makes each connection, with its TLS, as through a proxy: `({ host, port, onConnect }) => net.connect(port, host, onConnect)`.
+   * No thread sends heartbeats then.
+   */
+  readonly socketFactory?: SocketFactory
   /** Clock, timers, network and random numbers. Default: the real ones. */
   readonly world?: World
 }
@@ -75,24 +84,29 @@ const transactionOptions: NamesOf<ConsumeTransactionOptions> = {
   retries: true
 }
 
-const ownOptions = ['brokers', 'logger', 'world']
+const ownOptions = ['brokers', 'findBrokers', 'socketFactory', 'logger', 'world']
 
 export class Kafka implements AsyncDisposable {
   readonly #world: World
   readonly #options: Record<string, unknown>
   readonly #security: TypedSecurity
+  readonly #findBrokers: FindBrokers | undefined
+  readonly #socketFactory: SocketFactory | undefined
   readonly #clients = new Set<Closeable>()
   readonly #works = new WeakMap<object, TransactionalWork<unknown, unknown>>()
   #made = 0
 
   /** Throws INVALID_CONFIG for unknown settings (with a suggestion) and for invalid values. */
   constructor(options: KafkaOptions) {
-    const { brokers, logger, world, tls, sasl, ...settings } = options
+    const { brokers, findBrokers, socketFactory, logger, world, tls, sasl, ...settings } = options
     // A null or false value counts as not set: `tls: process.env.TLS && { … }`, `sasl: user ? { … } : null`.
     this.#security = { tls: tls || undefined, sasl: sasl || undefined }
     this.#options = mergeOptions(adminConfigDefinitions, settings, { 'bootstrap.servers': brokers })
     resolveOptions('Kafka client', adminConfigDefinitions, this.#options, ownOptions)
-    this.#world = worldOf({ world, logger: logger ?? undefined })
+    const given = worldOf({ world, logger: logger ?? undefined })
+    this.#world = socketFactory ? withSocketFactory(given, socketFactory) : given
+    this.#socketFactory = socketFactory
+    this.#findBrokers = findBrokers
   }
 
   /** Creates an admin client, which connects with its first call. */
@@ -139,7 +153,12 @@ export class Kafka implements AsyncDisposable {
   }
 
   #cluster(settings: NetworkSettings & TelemetrySettings, identity: ClusterIdentity): Cluster {
-    const cluster = new Cluster(clusterOptions(this.#world, settings, { ...this.#security, ...identity, kafka: this }))
+    const options = clusterOptions(this.#world, settings, { ...this.#security, ...identity, kafka: this })
+    if (this.#socketFactory && options.security?.tls)
+      throw invalidConfig(
+        'socketFactory makes the whole connection: use tls.connect there, in place of the settings for TLS'
+      )
+    const cluster = new Cluster({ ...options, findBrokers: this.#findBrokers })
     startTelemetry(cluster, settings)
     return cluster
   }

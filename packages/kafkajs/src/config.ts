@@ -1,6 +1,8 @@
 // Converts kafkajs's configuration to settings of the native client. Options without a counterpart are refused here, before anything
 // connects.
-import type { KafkaOptions, TlsClientOptions } from '@odradek/client'
+import { isIP } from 'node:net'
+import { type ConnectionOptions, connect } from 'node:tls'
+import type { KafkaOptions, TlsClientOptions, TopicPartitionOffset } from '@odradek/client'
 import { KafkaJSNonRetriableError, KafkaJSNotImplemented } from './errors.ts'
 import { nativeLogger } from './logger.ts'
 import { nativeSasl } from './sasl.ts'
@@ -8,6 +10,9 @@ import type { KafkaConfig, Logger, RetryOptions } from './types.ts'
 
 const defaults = { initialRetryTime: 300, maxRetryTime: 30_000, factor: 0.2, multiplier: 2, retries: 5 }
 const CONNECTION_TIMEOUT_MS = 1000
+const KEEP_ALIVE_MS = 60_000
+/** The usual way to accept every name. Such a function need not be called, which keeps the thread for heartbeats. */
+const DOES_NOTHING = /^\([\w\s,]*\)\s*=>\s*(undefined|void 0|null|\{\s*\})$/
 export const REQUEST_TIMEOUT_MS = 30_000
 
 /** Ignores settings that are null, which applications use for "not set": `sasl: user ? { … } : null`. */
@@ -41,6 +46,8 @@ export interface ClientBase {
   readonly config: KafkaConfig
   readonly logger: Logger
   readonly retries: Retries
+  /** The running consumers, which learn of the offsets that transactions commit. */
+  readonly runners: Set<{ onCommitted(groupId: string, offsets: readonly TopicPartitionOffset[]): void }>
 }
 
 /** The settings of the native Kafka object, and the time in which a broker has to answer `connect`. */
@@ -52,6 +59,7 @@ export async function nativeOptions({
   const options = {
     ...kafkaOptions({ config, logger, retries }),
     brokers: await resolveBrokers(config),
+    findBrokers: typeof config.brokers === 'function' ? () => resolveBrokers(config) : undefined,
     logger: nativeLogger(logger)
   }
   return { options, timeoutMs: Math.min(LONGEST, connectTimeoutMs(config, retries)) }
@@ -100,23 +108,19 @@ export function warnUnused(logger: Logger, option: string, reason: string): void
 export function checkConfig(config: KafkaConfig, logger: Logger): void {
   if (config.brokers === undefined) throw new KafkaJSNonRetriableError('Failed to connect: "brokers" is missing')
   if (typeof config.brokers !== 'function') checkBrokers(config.brokers)
-  if (config.socketFactory !== undefined)
-    throw new KafkaJSNotImplemented(
-      'socketFactory is not available: connections are made by the native client (see tls, socket settings)'
-    )
   nativeSasl(config.sasl, logger)
   if (config.reauthenticationThreshold !== undefined)
     warnUnused(logger, 'reauthenticationThreshold', 'connections authenticate again after 85 to 95 % of a session')
-  toTlsOptions(config.ssl)
+  connectionOptions(config)
 }
 
-function kafkaOptions({ config, logger, retries }: ClientBase): KafkaOptions {
+function kafkaOptions({ config, logger, retries }: Omit<ClientBase, 'runners'>): KafkaOptions {
   const requestTimeoutMs =
     config.enforceRequestTimeout === false ? LONGEST : config.requestTimeout || REQUEST_TIMEOUT_MS
   const connectionMs = config.connectionTimeout ?? CONNECTION_TIMEOUT_MS
   return {
     clientId: config.clientId ?? 'kafkajs',
-    tls: toTlsOptions(config.ssl),
+    ...connectionOptions(config),
     sasl: nativeSasl(config.sasl, logger),
     requestTimeoutMs,
     defaultApiTimeoutMs: Math.min(LONGEST, waitsMs(retries) + requestTimeoutMs),
@@ -140,17 +144,31 @@ const tlsNames = [
   'rejectUnauthorized'
 ] as const
 
-function toTlsOptions(given: KafkaConfig['ssl']): TlsClientOptions | boolean | undefined {
-  if (!given) return undefined
-  if (typeof given !== 'object') return true
-  const ssl = withoutNull(given)
+/** Functions of the application take part in each connection, so the native client does not make those. */
+function connectionOptions({ ssl: given, socketFactory }: KafkaConfig): Pick<KafkaOptions, 'tls' | 'socketFactory'> {
+  if (socketFactory)
+    return { socketFactory: (target) => socketFactory({ ...target, ssl: (given ?? null) as ConnectionOptions }) }
+  if (!given) return {}
+  if (typeof given !== 'object') return { tls: true }
+  const { checkServerIdentity, ...ssl } = withoutNull(given)
   const known: readonly string[] = tlsNames
-  const other = Object.keys(ssl).find((name) => !known.includes(name) && name !== 'checkServerIdentity')
+  const other = Object.keys(ssl).find((name) => !known.includes(name))
   if (other !== undefined)
-    throw new KafkaJSNotImplemented(`ssl.${other} is not available; there are ${tlsNames.join(', ')}`)
-  if (ssl.checkServerIdentity === undefined) return ssl as TlsClientOptions
-  if (ssl.checkServerIdentity('host.invalid', {} as never) !== undefined)
-    throw new KafkaJSNotImplemented('ssl.checkServerIdentity is not available, except for one that accepts every name')
-  const { checkServerIdentity: _, ...rest } = ssl
-  return { ...(rest as TlsClientOptions), checksHostName: false }
+    throw new KafkaJSNotImplemented(
+      `ssl.${other} is not available without a socketFactory; there are ${tlsNames.join(', ')}`
+    )
+  if (checkServerIdentity === undefined) return { tls: ssl as TlsClientOptions }
+  if (DOES_NOTHING.test(String(checkServerIdentity)))
+    return { tls: { ...(ssl as TlsClientOptions), checksHostName: false } }
+  return {
+    socketFactory: ({ host, port, onConnect }) => {
+      const defaults = {
+        host,
+        port,
+        servername: isIP(host) === 0 ? host : undefined,
+        allowPartialTrustChain: ssl.ca !== undefined
+      }
+      return connect({ ...defaults, ...ssl, checkServerIdentity }, onConnect).setKeepAlive(true, KEEP_ALIVE_MS)
+    }
+  }
 }

@@ -178,12 +178,7 @@ export class ConsumerRunner {
     } catch (error) {
       throw toKafkaJSError(error)
     }
-    for (const { topic, partition, offset } of native) {
-      const work = this.#works.get(partitionKey(topic, partition))
-      if (work === undefined) continue
-      work.committed = offset
-      work.resolvedCount = 0
-    }
+    this.onCommitted(this.#init.groupId, native)
     const byTopic = Map.groupBy(offsets, ({ topic }) => topic)
     const topics = [...byTopic].map(([topic, list]) => ({
       topic,
@@ -194,6 +189,16 @@ export class ConsumerRunner {
       groupGenerationId: this.#generation(),
       topics
     })
+  }
+
+  onCommitted(groupId: string, offsets: readonly (TopicPartition & { readonly offset: number })[]): void {
+    if (groupId !== this.#init.groupId) return
+    for (const { topic, partition, offset } of offsets) {
+      const work = this.#works.get(partitionKey(topic, partition))
+      if (work === undefined) continue
+      work.committed = offset
+      work.resolvedCount = 0
+    }
   }
 
   // ---- the loop

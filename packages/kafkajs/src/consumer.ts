@@ -107,7 +107,7 @@ class ShimConsumer {
   async #endRunner(): Promise<void> {
     const runner = this.#runner
     if (runner === undefined) return
-    await runner.stop()
+    await runner.stop().finally(() => this.#base.runners.delete(runner))
     if (this.#runner !== runner) return
     this.#runner = undefined
     // As in kafkajs, the next run starts without paused partitions.
@@ -213,6 +213,7 @@ class ShimConsumer {
       onCrash: (error) => void this.#crashed(error, config)
     })
     this.#runner = runner
+    this.#base.runners.add(runner)
     this.#base.logger.namespace('Consumer').info('Starting', { groupId })
     await runner.start()
   }
@@ -258,7 +259,8 @@ class ShimConsumer {
       error.name === 'KafkaJSNumberOfRetriesExceeded' ||
       (rootCause(error) as { retriable?: boolean }).retriable === true
     const restartOnFailure = retry?.restartOnFailure ?? this.#base.config.retry?.restartOnFailure
-    const restart = mayHelp && (await (restartOnFailure?.(error) ?? Promise.resolve(true)).catch(() => true))
+    const ask = async (): Promise<boolean> => restartOnFailure?.(error) ?? true
+    const restart = mayHelp && (await ask().catch(() => true))
     this.#events.emit(consumerEvents.CRASH, { error, groupId, restart })
     if (!restart || run !== this.#run) return
     const waitMs = (error as { retryTime?: number }).retryTime || retries.initialRetryTime

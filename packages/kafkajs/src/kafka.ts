@@ -19,6 +19,7 @@ import type {
 export class Kafka {
   readonly #config: KafkaConfig
   readonly #logger: Logger
+  readonly #runners: ClientBase['runners'] = new Set()
 
   /** Throws KafkaJSNotImplemented for options that are not supported. */
   constructor(given: KafkaConfig) {
@@ -45,6 +46,11 @@ export class Kafka {
   }
 
   #base(retry: RetryOptions | null | undefined): ClientBase {
-    return { config: this.#config, logger: this.#logger, retries: mergeRetries(this.#config.retry, retry ?? undefined) }
+    return {
+      config: this.#config,
+      logger: this.#logger,
+      runners: this.#runners,
+      retries: mergeRetries(this.#config.retry, retry ?? undefined)
+    }
   }
 }

@@ -1,6 +1,11 @@
 // kafkajs's producer. acks and compression are settings of a native producer, so one is created for each combination in use.
 
-import type { RecordMetadata as NativeMetadata, Producer as NativeProducer, ProducerOptions } from '@odradek/client'
+import type {
+  RecordMetadata as NativeMetadata,
+  Producer as NativeProducer,
+  ProducerOptions,
+  TopicPartitionOffset
+} from '@odradek/client'
 import { ErrorCode } from '@odradek/protocol'
 import { type ClientBase, REQUEST_TIMEOUT_MS, warnUnused, withoutNull } from './config.ts'
 import { type Connected, Connection, endsWithin, WORK_MS } from './connection.ts'
@@ -342,6 +347,7 @@ class ShimProducer {
   }
 
   #transactionFace(native: NativeProducer, mark: TransactionSends): Transaction {
+    const sentOffsets: [groupId: string, offsets: TopicPartitionOffset[]][] = []
     const isActive = (): boolean => this.#transaction === mark
     const guarded = <T>(work: () => Promise<T>): Promise<T> =>
       isActive()
@@ -365,11 +371,14 @@ class ShimProducer {
               offset: parseOffset(offset)
             }))
           )
-          return native.sendOffsetsToTransaction(offsets, consumerGroupId)
+          return native
+            .sendOffsetsToTransaction(offsets, consumerGroupId)
+            .then(() => void sentOffsets.push([consumerGroupId, offsets]))
         }),
       commit: ending(async () => {
         await mark.endAfterSends()
         await native.commitTransaction()
+        for (const sent of sentOffsets) for (const runner of this.#base.runners) runner.onCommitted(...sent)
       }),
       abort: ending(() => {
         mark.isEnded = true

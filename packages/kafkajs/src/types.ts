@@ -1,4 +1,5 @@
 // The types of kafkajs's interface: arguments and results of an application that was written for it.
+import type { Socket } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
 import type {
   AclOperationTypes,
@@ -66,7 +67,14 @@ export interface Mechanism {
   authenticationProvider: (args: AuthenticationProviderArgs) => Authenticator
 }
 
-export type ISocketFactory = (args: never) => unknown
+export interface SocketFactoryArgs {
+  host: string
+  port: number
+  ssl: ConnectionOptions
+  onConnect: () => void
+}
+
+export type ISocketFactory = (args: SocketFactoryArgs) => Socket
 
 export interface RetryOptions {
   maxRetryTime?: number

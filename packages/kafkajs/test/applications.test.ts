@@ -113,11 +113,6 @@ test('a send fails when one of its messages fails', async () => {
   await assert.rejects((await producer()).send({ topic: 'partly', messages }), /there is no partition 5/)
 })
 
-test('a checkServerIdentity that refuses names is not taken for one that accepts all', () => {
-  const ssl = { checkServerIdentity: () => new Error('another host') }
-  assert.throws(() => new Kafka({ brokers: [broker.bootstrapServers], ssl }), /checkServerIdentity is not available/)
-})
-
 test('an ACL keeps its host', async () => {
   const created: unknown[] = []
   const rule = { resourceName: 'a', principal: 'User:bob', host: '192.0.2.7' }

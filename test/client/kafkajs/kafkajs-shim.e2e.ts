@@ -72,7 +72,6 @@ describe('odradek/kafkajs alone', { timeout: 180_000 }, () => {
   test('unsupported options are refused at once', async () => {
     const kafka = (config: object) => () => new shim.Kafka({ brokers: ['localhost:1'], ...config })
     const refused = { name: 'KafkaJSNotImplemented', retriable: false }
-    assert.throws(kafka({ socketFactory: () => {} }), refused)
     assert.throws(kafka({ sasl: { mechanism: 'mine' } }), refused)
     assert.throws(kafka({ ssl: { secureContext: {} } }), refused)
   })

@@ -242,7 +242,8 @@ export class Fetcher {
   #room(): number {
     const { bufferBytesMax, partitionMaxBytes } = this.#options
     let reserve = Math.min(bufferBytesMax, partitionMaxBytes)
-    for (const { state, sizeInBytes } of this.#arrived) if (!state.isPaused && !state.isHeld && !state.isBlocked) reserve -= sizeInBytes
+    for (const { state, sizeInBytes } of this.#arrived)
+      if (!state.isPaused && !state.isHeld && !state.isBlocked) reserve -= sizeInBytes
     return Math.max(bufferBytesMax - this.bufferedBytes, reserve)
   }
 

@@ -6,6 +6,8 @@ export interface Endpoint {
   readonly port: number
 }
 
+export type FindBrokers = () => readonly string[] | Promise<readonly string[]>
+
 /** The last colon precedes the port, as in Java's clients: an IPv6 address needs no brackets. */
 const ADDRESS = /^(?:[\w.-]+:\/\/)?(?:\[([^\]]+)\]|([^:/]+|[\da-f.]*:[\da-f.]*:[\da-f:.]*(?:%\w+)?)):(\d{1,5})$/i
 

@@ -13,7 +13,7 @@ import { ClientMetrics } from '../metrics/client-metrics.ts'
 import { NetworkMetrics } from '../metrics/network-metrics.ts'
 import type { SensorOptions } from '../metrics/sensor.ts'
 import type { CallOptions } from '../types.ts'
-import { type Endpoint, parseBrokers } from './bootstrap.ts'
+import { type Endpoint, type FindBrokers, parseBrokers } from './bootstrap.ts'
 import { ConnectionPool, type PoolOptions, type Purpose } from './connection-pool.ts'
 import { CoordinatorCache, type CoordinatorKind } from './coordinators.ts'
 import {
@@ -31,6 +31,7 @@ export interface ClusterOptions {
   readonly world: World
   /** bootstrap.servers */
   readonly brokers: string | readonly string[]
+  readonly findBrokers?: FindBrokers
   /** client.dns.lookup=resolve_canonical_bootstrap_servers_only */
   readonly usesCanonicalNames?: boolean
   /** The addresses belong to controllers (bootstrap.controllers), so only requests that controllers support work. */
@@ -180,6 +181,7 @@ export class Cluster {
       world,
       pool: this.#pool,
       bootstrap: this.#bootstrap,
+      findBrokers: options.findBrokers,
       usesCanonicalNames: options.usesCanonicalNames ?? false,
       usesControllers: this.usesControllers,
       rebootstraps: options.rebootstraps ?? true,

@@ -13,10 +13,10 @@ import type { ClientConnection } from '@odradek/transport'
 import type { World } from '@odradek/world'
 import { errorForCode, KafkaError, toKafkaError } from '../errors.ts'
 import { isSecurityFailure } from '../security/security.ts'
-import type { Endpoint } from './bootstrap.ts'
+import { type Endpoint, type FindBrokers, parseBrokers } from './bootstrap.ts'
 import type { ConnectionPool } from './connection-pool.ts'
 import { type ClusterMetadata, mergeMetadata } from './metadata.ts'
-import { type Backoff, retrying } from './retry.ts'
+import { type Backoff, retrying, unlessAborted } from './retry.ts'
 
 export interface Wants {
   readonly isAll: boolean
@@ -31,6 +31,7 @@ export interface LoaderOptions {
   readonly world: World
   readonly pool: ConnectionPool
   readonly bootstrap: readonly Endpoint[]
+  readonly findBrokers?: FindBrokers
   /** client.dns.lookup=resolve_canonical_bootstrap_servers_only: bootstrap servers are expanded to the canonical names of their addresses. */
   readonly usesCanonicalNames: boolean
   /** The bootstrap addresses belong to controllers (bootstrap.controllers, KIP-919). */
@@ -69,6 +70,7 @@ interface Load<W extends Wants = Wants> {
 
 export class MetadataLoader {
   readonly #options: LoaderOptions
+  #addresses: readonly Endpoint[]
   #running: Load | undefined
   #next: Load<Collected> | undefined
   /** The error of the last round without a broker. */
@@ -82,6 +84,7 @@ export class MetadataLoader {
 
   constructor(options: LoaderOptions) {
     this.#options = options
+    this.#addresses = options.bootstrap
   }
 
   load(wants: Wants): Promise<void> {
@@ -124,6 +127,8 @@ export class MetadataLoader {
   /** Throws a retriable error when the next round may do better. */
   async #round(wants: Wants, signal: AbortSignal): Promise<void> {
     const failures: KafkaError[] = []
+    if (this.#options.findBrokers && this.#askedSinceMs !== undefined)
+      await this.#findBrokers(this.#options.findBrokers, signal)
     this.#askedSinceMs ??= this.#options.world.clock.monotonicMs()
     const wasOverdue = this.#isOverdue()
     for (const endpoint of await this.#candidates(failures)) {
@@ -144,6 +149,16 @@ export class MetadataLoader {
     this.#failedRounds++
     this.#options.onSilence()
     throw this.lastFailure
+  }
+
+  async #findBrokers(find: FindBrokers, signal: AbortSignal): Promise<void> {
+    try {
+      this.#addresses = parseBrokers(await unlessAborted(Promise.resolve(find()), signal))
+    } catch (error) {
+      if (signal.aborted) throw error
+      const message = 'The function that finds brokers has failed, so their last addresses are tried'
+      this.#options.world.logger.log('WARN', 'odradek.client.Connection', message, error)
+    }
   }
 
   /** The time since a broker last responded; undefined when the last request was answered, or none is waiting. */
@@ -186,9 +201,9 @@ export class MetadataLoader {
   }
 
   async #bootstrap(failures: KafkaError[]): Promise<readonly Endpoint[]> {
-    const { bootstrap, usesCanonicalNames, world } = this.#options
-    if (!usesCanonicalNames) return bootstrap
-    const lookups = bootstrap.map(async ({ host, port }) => {
+    const { usesCanonicalNames, world } = this.#options
+    if (!usesCanonicalNames) return this.#addresses
+    const lookups = this.#addresses.map(async ({ host, port }) => {
       try {
         return (await world.network.canonicalNames(host)).map((name) => ({ host: name, port }))
       } catch (cause) {
@@ -242,9 +257,9 @@ export class MetadataLoader {
 
   /** Combines the errors of a round without a response. */
   #verdict(failures: readonly KafkaError[]): KafkaError {
-    const { bootstrap, known, world, resolveUntilMs } = this.#options
+    const { known, world, resolveUntilMs } = this.#options
     const isResolving = world.clock.monotonicMs() < resolveUntilMs
-    const addresses = bootstrap.map(({ host, port }) => `${host}:${port}`).join(',')
+    const addresses = this.#addresses.map(({ host, port }) => `${host}:${port}`).join(',')
     if (!isResolving && known().nodes.size === 0 && failures.length > 0 && failures.every(isUnknownHost)) {
       const message = `No host of bootstrap.servers=${addresses} has an address: correct the names`
       return new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, {

@@ -123,7 +123,7 @@ export class StreamThread {
       groupInstanceId: main.groupInstanceId ? `${main.groupInstanceId}-${index}` : undefined,
       ...this.#member.options
     })
-    const fetchWaitMs = Number(main['fetch.max.wait.ms'] ?? main.fetchMaxWaitMs ?? FETCH_WAIT_MS)
+    const fetchWaitMs = Number(main.fetchMaxWaitMs ?? FETCH_WAIT_MS)
     this.#executor = new TaskExecutor({
       settings,
       tasks: this.#tasks,

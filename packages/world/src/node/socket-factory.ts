@@ -1,0 +1,39 @@
+// Connections that a function of the application makes, as through a proxy or with its own checks of certificates.
+
+import type * as net from 'node:net'
+import type { ConnectOptions, Socket, World } from '../ports.ts'
+import { createTlsError } from '../tls-error.ts'
+import { NodeSocket, ReadBuffers } from './socket.ts'
+import { knownTlsError } from './tls/known-tls-error.ts'
+
+/** Calls `onConnect` when its socket can carry requests, which is after a TLS handshake. */
+export type SocketFactory = (target: { host: string; port: number; onConnect: () => void }) => net.Socket
+
+/** The world has no heartbeat thread, whose connections would bypass the function. */
+export function withSocketFactory(world: World, factory: SocketFactory): World {
+  const connect = async ({ host, port, timeoutMs }: ConnectOptions): Promise<Socket> => {
+    const { promise, resolve, reject } = Promise.withResolvers<void>()
+    const socket = factory({ host, port, onConnect: resolve })
+    const fail = (code: string) => () => reject(Object.assign(new Error(`connect ${code} ${host}:${port}`), { code }))
+    socket.on('error', (error) => {
+      // The error of an application's own check has no code of TLS.
+      if ('authorizationError' in socket && socket.authorizationError) reject(createTlsError(error))
+      else reject('encrypted' in socket ? knownTlsError(error) : error)
+    })
+    socket.once('close', fail('ECONNRESET'))
+    const timer = timeoutMs === undefined ? undefined : world.timers.schedule(timeoutMs, fail('ETIMEDOUT'))
+    try {
+      await promise
+    } catch (error) {
+      socket.destroy()
+      throw error
+    } finally {
+      timer?.cancel()
+    }
+    // A tunnel may be any duplex stream.
+    socket.setNoDelay?.(true)
+    const reads = new ReadBuffers(Buffer.alloc(0))
+    return new NodeSocket(socket.pause().on('data', reads.onData), reads)
+  }
+  return { ...world, network: { ...world.network, connect }, heartbeatThread: undefined }
+}
