@@ -78,9 +78,11 @@ async function createClient<C>(
 export const isHopeless = (error: unknown): boolean =>
   (error as { code?: string } | null)?.code === 'NO_RESOLVABLE_BOOTSTRAP'
 
-/** The caller closes the producer. Contradicting settings are a ToolError. */
+/** Batches always linger, as in Java. The caller closes the producer. Contradicting settings are a ToolError. */
 export const makeProducer = (settings: Settings, io: ToolIo): Promise<Producer> =>
-  createClient('producer', settings, io, (kafka, known) => kafka.producer(known as ProducerOptions))
+  createClient('producer', { 'linger.ms': '5', ...settings }, io, (kafka, known) =>
+    kafka.producer(known as ProducerOptions)
+  )
 
 /** Uses the classic protocol by default, like Kafka's tools. */
 export const makeConsumer = (settings: Settings, io: ToolIo): Promise<Consumer> =>

@@ -152,9 +152,9 @@ export interface ClientSettings {
   readonly keySerializer?: string
   /** Turns keys into bytes, for topics that are given by name. */
   readonly 'key.serializer'?: string
-  /** How long a batch waits for more records before it is sent, ms. Default 5. */
+  /** How long a batch waits for more records before it is sent, ms. Unless this is set, it waits only while a request is in flight. Default 5. */
   readonly lingerMs?: number | `${number}`
-  /** How long a batch waits for more records before it is sent, ms. Default 5. */
+  /** How long a batch waits for more records before it is sent, ms. Unless this is set, it waits only while a request is in flight. Default 5. */
   readonly 'linger.ms'?: number | `${number}`
   /** How long a send may wait for its topic or for memory, ms. Default 60000. */
   readonly maxBlockMs?: number | `${number}`

@@ -20,6 +20,8 @@ export interface AccumulatorOptions {
   /** batch.size */
   readonly batchBytes: number
   readonly lingerMs: number
+  /** linger.ms was not set, so batches wait only while a request is in flight. Nothing joins a batch whose sender awaits it. */
+  readonly sendsWhenIdle?: boolean
   /** buffer.memory */
   readonly memoryBytes: number
   /** max.request.size */
@@ -54,6 +56,8 @@ export class Accumulator {
   flushes = 0
   /** Senders wait for memory, so that batches are sent without lingering. */
   isShort = false
+  /** No request is in flight. */
+  isIdle = false
 
   constructor(options: AccumulatorOptions) {
     this.#options = options
@@ -89,6 +93,7 @@ export class Accumulator {
     if (first === undefined) return false
     if (first.attempts > 0) return now >= first.retryAtMs
     if (this.flushes > 0 || this.isShort || queue.batches.length > 1 || first.isSealed) return true
+    if (this.isIdle && this.#options.sendsWhenIdle) return true
     return now - first.createdMs >= this.#options.lingerMs || this.isFull(first)
   }
 

@@ -142,6 +142,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     this.#accumulator = new Accumulator({
       batchBytes,
       lingerMs,
+      sendsWhenIdle: !options.given.has('linger.ms'),
       memoryBytes,
       requestBytesMax,
       deliveryTimeoutMs,

@@ -168,6 +168,7 @@ export class Sender {
   #sendReady(now: number): void {
     const byNode = new Map<number, PartitionQueue[]>()
     const leaderless = new Set<string>()
+    this.#accumulator.isIdle = this.requestsInFlight === 0
     for (const queue of this.#accumulator.active) {
       if (!this.#accumulator.isReady(queue, now)) {
         this.#armAt(this.#accumulator.readyAtMs(queue))

@@ -38,6 +38,23 @@ describe('settings', () => {
 })
 
 describe('a record', () => {
+  test('lingers in an idle producer only when linger.ms is set, and shares its batch with those of its turn', async () => {
+    const tookMs: number[] = []
+    for (const options of [{ lingerMs: undefined }, { lingerMs: 5 }]) {
+      const cluster = await ProduceCluster.start(1)
+      const { sim } = cluster.fake
+      const producer = cluster.producer(options)
+      const sendTwo = () => sim.complete(Promise.all(['a', 'b'].map((value) => producer.send('t', { value }))))
+      await sendTwo()
+      const beginMs = sim.nowMs
+      for (let round = 0; round < 10; round++) await sendTwo()
+      tookMs.push((sim.nowMs - beginMs) / 10)
+      assert.equal(cluster.log(0).batches.length, 11)
+      await sim.complete(producer.close())
+    }
+    assert.ok(tookMs[0] < 3 && tookMs[1] >= 5, String(tookMs))
+  })
+
   test('is refused at once without a value or a topic, or with an invalid partition or timestamp', async () => {
     const cluster = await ProduceCluster.start(1)
     const producer = cluster.producer()

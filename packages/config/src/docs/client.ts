@@ -43,7 +43,8 @@ export const clientDocs: Readonly<Record<string, string>> = {
   'isolation.level': 'Whether records of open and aborted transactions are read.',
   'key.deserializer': 'Turns the bytes of keys into values, for topics that are given by name.',
   'key.serializer': 'Turns keys into bytes, for topics that are given by name.',
-  'linger.ms': 'How long a batch waits for more records before it is sent, ms.',
+  'linger.ms':
+    'How long a batch waits for more records before it is sent, ms. Unless this is set, it waits only while a request is in flight.',
   'max.block.ms': 'How long a send may wait for its topic or for memory, ms.',
   'max.in.flight.requests.per.connection': 'Most produce requests in flight to one broker.',
   'max.partition.fetch.bytes': 'Most bytes of one partition in a response to a fetch.',

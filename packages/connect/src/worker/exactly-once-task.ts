@@ -16,7 +16,7 @@ import { readSource } from './read-source.ts'
 import { Refusals } from './refusals.ts'
 import { committedObjects, noteOffsets, type SourceOffset, SourceRecords } from './source-records.ts'
 import type { RunningTask, TaskHost, TaskId } from './task.ts'
-import { clientSettings, Gate, SOURCE_BATCH_BYTES, taskName } from './task.ts'
+import { clientSettings, Gate, SOURCE_BATCHING, taskName } from './task.ts'
 import { TopicMaker } from './topic-maker.ts'
 import { sleep } from './waiting.ts'
 
@@ -82,7 +82,7 @@ export class ExactlyOnceTask implements RunningTask {
     this.#topics = new TopicMaker(host, settings)
     this.#producer = host.kafka.producer({
       'client.id': `connector-producer-${taskName(id)}`,
-      'batch.size': SOURCE_BATCH_BYTES,
+      ...SOURCE_BATCHING,
       'max.block.ms': Number.MAX_SAFE_INTEGER,
       ...clientSettings(host.worker, settings, 'producer'),
       'enable.idempotence': true,

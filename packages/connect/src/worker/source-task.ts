@@ -13,7 +13,7 @@ import { readSource } from './read-source.ts'
 import { Refusals } from './refusals.ts'
 import { committedObjects, noteOffsets, type SourceOffset, SourceRecords } from './source-records.ts'
 import type { RunningTask, TaskHost, TaskId } from './task.ts'
-import { clientSettings, Gate, SOURCE_BATCH_BYTES, taskName } from './task.ts'
+import { clientSettings, Gate, SOURCE_BATCHING, taskName } from './task.ts'
 import { TopicMaker } from './topic-maker.ts'
 import { endsWithin } from './waiting.ts'
 
@@ -70,7 +70,7 @@ export class SourceTask implements RunningTask {
     this.#topics = new TopicMaker(host, settings)
     this.#producer = host.kafka.producer({
       'client.id': `connector-producer-${taskName(id)}`,
-      'batch.size': SOURCE_BATCH_BYTES,
+      ...SOURCE_BATCHING,
       // A source waits for its brokers without a limit.
       'delivery.timeout.ms': 2147483647,
       'max.block.ms': Number.MAX_SAFE_INTEGER,

@@ -11,7 +11,7 @@ import { endsWithin } from './waiting.ts'
 
 const LOGGER = 'org.apache.kafka.connect.runtime.Worker'
 /** Sources yield many records at once. With the producer's usual 16 KiB, most of their time would go into requests. */
-export const SOURCE_BATCH_BYTES = 64 * 1024
+export const SOURCE_BATCHING = { 'batch.size': 64 * 1024, 'linger.ms': 5 }
 export const CLIENTS = {
   producer: producerConfigDefinitions,
   consumer: consumerConfigDefinitions,

@@ -65,14 +65,8 @@ export function joinByForeignKey(
   primary.operator.sendOldValues(true)
   const names = nameAll(graph, options.name)
   const materialized = materialize(graph, options, `${FK}OUTPUT-`, { key })
-  const join: ForeignKeyJoin = {
-    ...what,
-    key,
-    value,
-    foreignKey: foreign.key,
-    topic: names.subscriptionTopic,
-    subscriptionSink: names.subscriptionSink
-  }
+  const { subscriptionTopic: topic, subscriptionSink } = names
+  const join: ForeignKeyJoin = { ...what, key, value, foreignKey: foreign.key, topic, subscriptionSink }
   graph.topology.needingTransactions.add('a foreign-key join')
   const subscriptions = subscriptionSerdeSource(key, () => `${names.subscriptionTopic}-pk`)
   const store = timestampedKeyValueStore<Buffer, Subscription<unknown>>(names.store, {
@@ -86,16 +80,11 @@ export function joinByForeignKey(
   const subscriptionSource = addTopic(graph, [send], toForeign, {
     key: foreign.key,
     value: subscriptions as SerdeSource<unknown>,
-    partitioner:
-      options.otherPartitioner && ((topic, to, _, count) => options.otherPartitioner?.(topic, to, null, count))
+    partitioner: options.otherPartitioner && ((name, to, _, count) => options.otherPartitioner?.(name, to, null, count))
   })
   graph.topology.copartition([...foreign.sources, names.subscriptionSource])
-  const received = add(
-    graph,
-    subscriptionSource,
-    names.receive,
-    receive(join, store as StoreBuilder<SubscriptionStore>)
-  )
+  const receiver = receive(join, store as StoreBuilder<SubscriptionStore>)
+  const received = add(graph, subscriptionSource, names.receive, receiver)
   const response = add(
     graph,
     received,
@@ -117,7 +106,7 @@ export function joinByForeignKey(
     key,
     value: responseSerdeSource(foreign.value) as SerdeSource<unknown>,
     partitioner: options.partitioner
-      ? (topic, to, _, count) => options.partitioner?.(topic, to, null, count)
+      ? (name, to, _, count) => options.partitioner?.(name, to, null, count)
       : byPartition
   })
   const sources = new Set([...primary.sources, names.responseSource])

@@ -165,6 +165,8 @@ const replaced: readonly (readonly [name: RegExp, advice: string])[] = [
   [/^(rocksdbConfigSetter|builtInMetricsVersion|logSummaryIntervalMs)$/, 'remove it']
 ]
 
+/** Tasks do not await their records, so even an idle producer should wait for more. */
+const LINGER_MS = 5
 /** Fetched records wait in the consumer and again in their task, so a small buffer keeps a thread busy. */
 const PREFETCH_BYTES = 4 * 1024 * 1024
 const TRANSACTION_TIMEOUT_MS = 10_000
@@ -212,7 +214,12 @@ export function readOptions(options: StreamsOptions): ReadOptions {
       restore: { ...consumerOptions('restore'), ...alone },
       global: { ...consumerOptions('global'), ...alone }
     },
-    producer: merge({ transactionTimeoutMs: TRANSACTION_TIMEOUT_MS }, unprefixed.producer, prefixed.producer, producer),
+    producer: merge(
+      { transactionTimeoutMs: TRANSACTION_TIMEOUT_MS, lingerMs: LINGER_MS },
+      unprefixed.producer,
+      prefixed.producer,
+      producer
+    ),
     admin: prefixed.admin
   }
   requireConsistent(read)

@@ -1,10 +1,10 @@
 // Connections that a function of the application makes, as through a proxy or with its own checks of certificates.
 
 import type * as net from 'node:net'
-import type { ConnectOptions, Socket, World } from '../ports.ts'
-import { createTlsError } from '../tls-error.ts'
-import { NodeSocket, ReadBuffers } from './socket.ts'
-import { knownTlsError } from './tls/known-tls-error.ts'
+import type { ConnectOptions, Socket, World } from '../../ports.ts'
+import { createTlsError } from '../../tls-error.ts'
+import { NodeSocket, ReadBuffers } from '../socket.ts'
+import { knownTlsError } from './known-tls-error.ts'
 
 /** Calls `onConnect` when its socket can carry requests, which is after a TLS handshake. */
 export type SocketFactory = (target: { host: string; port: number; onConnect: () => void }) => net.Socket
