@@ -57,7 +57,7 @@ export async function openBench() {
   }
 
   return {
-    admin,
+    kafka,
     /** A new name of a topic with three records, of a group at its second record, and of a user with an ACL. */
     async prepare(): Promise<string> {
       const name = `n${++count}x`

@@ -42,6 +42,7 @@ for (const line of DRY_RUNS)
   })
 
 const REFUSALS: readonly (readonly [line: string, reason: RegExp])[] = [
+  ['POST /api/groups/NAME/reset {"topic":"NAME","to":"middle"}', /To must be/],
   [skip(0, 'NAME-new'), /^409/],
   [skip(2, 'NAME-new'), /^409/],
   [skip(1, 'NAME'), /^400/],
@@ -138,4 +139,37 @@ test('a second replay sends the dead letters that a failed one has not sent, and
     assert.equal(second.hasChanged, !first.isSuccess, `${first.refused} was refused`)
     if (first.refused === undefined) return
   }
+})
+
+test('an import with one wrong line sends none of its lines', async () => {
+  const name = await bench.prepare()
+  const wrongFields = [
+    { key: 'k', value: undefined },
+    { value: '\ud800' },
+    { valueBase64: 'YQ==' },
+    { keyBase64: '%' },
+    { topic: 1 },
+    { timestamp: true },
+    { timestamp: 1_790_000_000 },
+    { timestamp: 'soon' },
+    { partition: -1 },
+    { headers: 'a' },
+    { headers: [1] }
+  ]
+  for (const wrong of [[], ...wrongFields.map((fields) => ({ value: 'b', ...fields }))]) {
+    const lines = `{"value":"a"}\n${JSON.stringify(wrong)}`
+    const { text, hasChanged } = await bench.run(`POST /api/topics/NAME/import ${JSON.stringify({ lines })}`, name)
+    assert.match(text, /^400.*line 2/i, lines)
+    assert.equal(hasChanged, false, lines)
+  }
+})
+
+test('no dead letter is written for a group that has a member', async () => {
+  const name = await bench.prepare()
+  await using consumer = bench.kafka.consumer({ groupId: name, 'enable.auto.commit': false })
+  consumer.subscribe([name])
+  while ((await consumer.poll(100)).toArray().length === 0);
+  const { text, writes } = await bench.run(skip(1, 'NAME-new'), name)
+  assert.match(text, /^409.*Stop the members/)
+  assert.deepEqual(writes, [])
 })

@@ -287,3 +287,12 @@ test('an upsert that meets a conflict is repeated', async () => {
   await run.write([{ key: 'a', value: {} }])
   assert.deepEqual(statuses, [])
 })
+
+test('a record that can be no document is rejected alone, and deletes nothing', async () => {
+  const index = createIndex()
+  const run = await open({ 'errors.tolerance': 'all' }, index.respond)
+  await run.write(['', 'é'.repeat(257), 'a'].map((key) => ({ key, value: {} })))
+  const strict = await open({ 'behavior.on.null.values': 'fail' }, index.respond)
+  await assert.rejects(strict.write([{ key: 'a', value: null }]), /has no value/)
+  assert.deepEqual([run.rejected, [...index.documents()]], [[0, 1], [['a', '{}']]])
+})

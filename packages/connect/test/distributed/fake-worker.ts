@@ -15,7 +15,7 @@ export const TASK = toWork([{ connector: 'c', task: 0 }])
 
 type Topics = Record<string, ConfigRecord[]>
 
-function memoryKafka({ world }: FakeHost, topics: Topics): Kafka {
+export function memoryKafka({ world }: FakeHost, topics: Topics): Kafka {
   const done = async () => undefined
   const consumer = () => {
     let topic = ''

@@ -141,3 +141,20 @@ test('a temporary error ends the transaction before the source is read again, an
   assert.match(String(await fake.outcome(task.ended)), /own offsets topics/)
   assert.deepEqual(events.slice(3), ['begin', 'out', 'offsets', 'commit'])
 })
+
+test('a task that is not fenced or not current writes nothing', async () => {
+  for (const duty of ['fence', 'verify']) {
+    const { fake, task, events } = await start(oneRecord, {}, { [duty]: () => Promise.reject(new Error(duty)) })
+    assert.equal((await fake.outcome(task.ended))?.message, duty)
+    assert.deepEqual(events, duty === 'fence' ? [] : ['fence', 'init'])
+  }
+})
+
+test('a cancelled task fails, and does not commit its open transaction', async () => {
+  const settings = { 'transaction.boundary': 'interval', 'transaction.boundary.interval.ms': '60000' }
+  const { fake, task, events } = await start(oneRecord, settings)
+  await fake.until(() => events.includes('out'))
+  task.cancel()
+  assert.match(String(await fake.outcome(task.ended)), /did not end in time/)
+  assert.ok(!events.includes('commit'), String(events))
+})

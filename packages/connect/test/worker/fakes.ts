@@ -32,6 +32,9 @@ export class FakeHost {
   /** The values in the partition that a sink reads. */
   readonly log: string[] = []
   readonly commits: number[] = []
+  /** The calls of the consumer that reject: `poll` and `commit`. */
+  readonly failing = new Set<string>()
+  isConsumerClosed = false
   readonly sent: Sent[] = []
   readonly stored = new Map<string, Buffer>()
   readonly lines: string[] = []
@@ -104,10 +107,16 @@ export class FakeHost {
       pause: () => (isPaused = true),
       resume: () => (isPaused = false),
       seek: (_: unknown, offset: number) => (position = offset),
-      commitSync: async (offsets: readonly { offset: number }[]) =>
-        this.commits.push(...offsets.map(({ offset }) => offset)),
-      close: () => listener?.onRevoked([INPUT]),
+      commitSync: async (offsets: readonly { offset: number }[]) => {
+        if (this.failing.has('commit')) throw new Error('commit')
+        this.commits.push(...offsets.map(({ offset }) => offset))
+      },
+      close: () => {
+        this.isConsumerClosed = true
+        return listener?.onRevoked([INPUT])
+      },
       poll: async ({ timeoutMs, signal }: { timeoutMs: number; signal: AbortSignal }) => {
+        if (this.failing.has('poll')) throw new Error('poll')
         const values = isPaused ? [] : this.log.slice(position)
         const records = values.map((value) => {
           const offset = position++

@@ -174,3 +174,28 @@ test('a rejected copy of a record gets its dead letter, and an unknown record is
   )
   await assert.rejects(contexts[0].reject({ ...written[1], offset: 9 }, new Error('bad')), /no dead letter/)
 })
+
+test('a refused commit is repeated by the next flush, without further records', async () => {
+  const { fake, written } = await start(['1', '2'], {})
+  fake.failing.add('commit')
+  await fake.until(() => fake.lines.some((line) => line.includes('not committed')))
+  fake.failing.clear()
+  await fake.until(() => fake.commits.length > 0)
+  assert.deepEqual([written.length, fake.commits], [2, [2]])
+})
+
+test('a write that fails for good is neither repeated nor committed, and a failing close does not hide it', async () => {
+  const { fake, task } = await start(['1'], { write: fail(new Error('write')), close: fail(new Error('close')) })
+  assert.equal((await fake.outcome(task.ended))?.message, 'write')
+  assert.deepEqual([fake.commits, fake.isConsumerClosed], [[], true])
+})
+
+test('a failure of the consumer, of a tick or of the close is the failure of the task', async () => {
+  for (const call of ['poll', 'tick', 'close']) {
+    const { fake, task } = await start([], { [call]: fail(new Error(call)) })
+    fake.failing.add(call)
+    await fake.pass(3000)
+    await fake.outcome(task.stop())
+    assert.equal((await task.ended)?.message, call)
+  }
+})

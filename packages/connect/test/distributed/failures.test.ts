@@ -1,0 +1,198 @@
+// A worker whose config topic, leader or brokers fail.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { type ConfigRecord, configRecords } from '../../src/distributed/config-state.ts'
+import { ConfigStore } from '../../src/distributed/config-store.ts'
+import { Fencing, type FencingOptions } from '../../src/distributed/fencing.ts'
+import { REBALANCING, RequestQueue } from '../../src/distributed/request-queue.ts'
+import { TaskConfigs, type TaskConfigsOptions } from '../../src/distributed/task-configs.ts'
+import { unitKey } from '../../src/distributed/work.ts'
+import { ElsewhereError } from '../../src/herder/herder.ts'
+import { FakeHost } from '../worker/fakes.ts'
+import { CONFIG, memoryKafka } from './fake-worker.ts'
+
+const UNIT = { connector: 'c', task: 0 }
+const OTHER = configRecords.connector('d', CONFIG)
+const NEW_TASKS = [configRecords.task('c', 0, CONFIG), configRecords.commit('c', 1)]
+
+/** A leader with a connector that had two tasks and has one now. Each call in `failing` rejects. */
+async function start() {
+  const fake = new FakeHost()
+  const topic = [configRecords.connector('c', CONFIG), configRecords.fencing('c', 2), ...NEW_TASKS]
+  const failing = new Set<string>()
+  const calls: string[] = []
+  const call = async (name: string): Promise<void> => {
+    calls.push(name)
+    if (failing.has(name)) throw new Error(`${name} fails`)
+  }
+  const memory = memoryKafka(fake, { topic })
+  const consumer = memory.consumer()
+  const kafka = {
+    consumer: () => ({ ...consumer, poll: (options: object) => call('poll').then(() => consumer.poll(options)) }),
+    admin: () => ({ ...memory.admin(), fenceProducers: () => call('fence') }),
+    producer: () => ({
+      initTransactions: () => call('init'),
+      close: () => call('close'),
+      transaction: (work: (transaction: object) => void) =>
+        call('write').then(() => work({ send: (_: string, record: ConfigRecord) => topic.push(record) }))
+    })
+  } as never
+  const leaderStatuses: number[] = []
+  const request = async () => ({ status: leaderStatuses.shift(), headers: {}, body: Buffer.from('{}') })
+  const world = { ...fake.world, network: { request } as never }
+  const worker = { 'config.storage.topic': 'topic' }
+  const configs = new ConfigStore({
+    world,
+    kafka,
+    worker,
+    clientId: '',
+    transactionalId: 't',
+    isReadCommitted: true,
+    onChange() {}
+  })
+  await fake.outcome(configs.start())
+  await configs.claim()
+  const group = { isLeader: true, leaderUrl: 'http://127.0.0.1:1/', running: new Set([unitKey(UNIT)]) }
+  const requests: RequestQueue = new RequestQueue(world, () => void requests.runNext())
+  const access = { options: { world, kafka, worker }, configs, group, requests, signal: new AbortController().signal }
+  const fencing = (isByLeader = false) =>
+    new Fencing({
+      ...access,
+      isByLeader,
+      isEnabled: true,
+      groupId: 'g',
+      offsets: { of() {}, offsetsTopic() {} }
+    } as unknown as FencingOptions)
+  const duties = (isByLeader = false) => fencing(isByLeader).exactlyOnceDuties(UNIT, CONFIG) ?? assert.fail()
+  const taskConfigs = (tasks: () => object[]) => {
+    const work = { findConnector: () => ({ type: 'source', name: 'idle', tasks }), fail: () => call('fail') }
+    return new TaskConfigs({
+      ...access,
+      work,
+      checks: { resolved: (given: object) => given }
+    } as unknown as TaskConfigsOptions)
+  }
+  return { fake, topic, failing, calls, configs, group, fencing, duties, taskConfigs, leaderStatuses }
+}
+
+test('a leader whose write fails writes nothing more until it has claimed the topic again', async () => {
+  const { fake, configs, failing, calls, topic } = await start()
+  failing.add('write').add('init')
+  await assert.rejects(configs.write([OTHER]), { status: 500 })
+  failing.delete('write')
+  await assert.rejects(configs.claim(), /init fails/)
+  await assert.rejects(configs.write([OTHER]), { status: 500 })
+  assert.deepEqual(
+    calls.filter((name) => name !== 'poll'),
+    ['init', 'write', 'close', 'init', 'close']
+  )
+  assert.deepEqual([configs.canLead, topic.length], [false, 4])
+  failing.clear()
+  await configs.claim()
+  await fake.outcome(configs.write([OTHER]))
+  assert.ok(configs.view.connectors.has('d'))
+})
+
+test('a write that cannot be read back is no success, and the reader continues when the topic is back', async () => {
+  const { fake, configs, failing } = await start()
+  failing.add('poll')
+  await fake.pass(1000)
+  await assert.rejects(fake.outcome(configs.write([OTHER])), /could not be read to its end/)
+  failing.clear()
+  await fake.until(() => configs.view.connectors.has('d'))
+})
+
+test('a malformed config record changes nothing, and the records behind it are read', async () => {
+  const { fake, configs, topic } = await start()
+  const state = ({ view } = configs) => [
+    view.connectors.get('c'),
+    view.targetState('c'),
+    view.taskConfigs('c'),
+    view.taskCountRecord('c')
+  ]
+  const before = state()
+  for (const key of [...topic.map(({ key }) => key), 'target-state-c'])
+    for (const text of ['{', '7', '{"state":"ASLEEP"}']) topic.push({ key, value: Buffer.from(text) })
+  topic.push(OTHER)
+  await fake.until(() => configs.view.connectors.has('d'))
+  assert.deepEqual(state(), before)
+})
+
+test('a fencing that the brokers refuse is not recorded, and is repeated for a minute', async () => {
+  const { fake, configs, failing, duties } = await start()
+  const task = duties()
+  failing.add('fence')
+  await assert.rejects(fake.outcome(task.fence()), /zombie fencing: fence fails/)
+  assert.ok(fake.nowMs > 60_000 && configs.view.needsFencing('c'))
+  failing.clear()
+  await fake.outcome(task.fence())
+  assert.equal(configs.view.needsFencing('c'), false)
+})
+
+test('a follower repeats its request for a fencing after a temporary refusal only', async () => {
+  const { fake, group, duties, leaderStatuses } = await start()
+  group.isLeader = false
+  leaderStatuses.push(409, 403, 500, 204, 400, 204)
+  await fake.outcome(duties().fence())
+  await assert.rejects(fake.outcome(duties().fence()), /zombie fencing/)
+  assert.deepEqual(leaderStatuses, [204])
+})
+
+test('a follower that cannot ask its leader starts no task without the record of the fencing', async () => {
+  const { fake, group, duties, topic } = await start()
+  group.isLeader = false
+  await assert.rejects(fake.outcome(duties(true).fence()), /has not fenced/)
+  topic.push(configRecords.fencing('c', 1))
+  await fake.outcome(duties(true).fence())
+})
+
+test('a task does not start when it is revoked, outdated, or cannot know that', async () => {
+  const { fake, group, duties, topic, failing } = await start()
+  const { verify } = duties()
+  await fake.outcome(verify())
+  group.running.clear()
+  await assert.rejects(fake.outcome(verify()), /revoked/)
+  failing.add('poll')
+  await fake.pass(1000)
+  topic.push(...NEW_TASKS)
+  await assert.rejects(fake.outcome(verify()), /Failed to read to end/)
+  failing.clear()
+  await assert.rejects(fake.outcome(verify()), /new set of task configs/)
+})
+
+test('only the leader fences and writes task configs, and only for a connector that may have tasks', async () => {
+  const { fake, group, fencing, taskConfigs, topic, calls } = await start()
+  const writer = taskConfigs(() => [])
+  topic.push({ key: 'target-state-c', value: Buffer.from('{"state":"PAUSED","state.v2":"STOPPED"}') })
+  await fake.pass(1000)
+  await assert.rejects(writer.write('c', [CONFIG]), { status: 400 })
+  await assert.rejects(writer.write('d', []), { status: 404 })
+  await assert.rejects(fencing().fence('d'), { status: 404 })
+  group.isLeader = false
+  await assert.rejects(writer.write('c', []), ElsewhereError)
+  await assert.rejects(fencing().fence('c'), ElsewhereError)
+  assert.deepEqual(new Set(calls), new Set(['poll', 'init']))
+})
+
+test('task configs are offered until the leader takes them, and too many of them fail the connector', async () => {
+  const { fake, group, configs, taskConfigs, leaderStatuses, calls } = await start()
+  group.isLeader = false
+  leaderStatuses.push(409, 500, 204, 204)
+  taskConfigs(() => [{ part: 'new' }]).generate('c', configs.view)
+  taskConfigs(() => [{}, {}]).generate('c', configs.view)
+  await fake.pass(10_000)
+  assert.deepEqual([leaderStatuses, calls.filter((name) => name === 'fail')], [[204], ['fail']])
+})
+
+test('a request that has timed out or was refused at the stop never runs', async () => {
+  const fake = new FakeHost()
+  const requests = new RequestQueue(fake.world, () => {})
+  requests.stage = REBALANCING
+  await assert.rejects(fake.outcome(requests.run(assert.fail)), { status: 409 })
+  assert.ok(requests.isEmpty)
+  const waiting = requests.run(assert.fail)
+  requests.close()
+  await assert.rejects(waiting, { status: 503 })
+  await assert.rejects(requests.run(assert.fail), { status: 503 })
+  assert.ok(requests.isEmpty)
+})

@@ -1,0 +1,46 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { OdradekError } from '@odradek/base'
+import { checkExactlyOnce } from '../../src/herder/exactly-once-checks.ts'
+import { ConfigError, DataError, RetriableError } from '../../src/index.ts'
+import { createTopic } from '../../src/worker/topic-maker.ts'
+
+test('a source that requires exactly-once is refused unless both worker and connector can give it', () => {
+  const check = (support: string, isExactlyOnce?: () => boolean) => () => {
+    const worker = { 'exactly.once.source.support': support }
+    for (const [, run] of checkExactlyOnce({ isExactlyOnce } as never, { 'exactly.once.support': 'required' }, worker))
+      run()
+  }
+  assert.throws(
+    check('preparing', () => true),
+    /This worker does not/
+  )
+  assert.throws(check('enabled'), /does not declare/)
+  assert.throws(
+    check('enabled', () => false),
+    /does not support/
+  )
+  assert.doesNotThrow(check('enabled', () => true))
+})
+
+test('a topic that another worker has created is no failure, and any other refusal is one', async () => {
+  const create = (code: string) => {
+    const outcomes = async () => ({ errors: new Map([['t', { code }]]) })
+    return createTopic({ createTopics: () => ({ outcomes }) } as never, { name: 't' })
+  }
+  await create('TOPIC_ALREADY_EXISTS')
+  await assert.rejects(create('POLICY_VIOLATION'), { code: 'POLICY_VIOLATION' })
+})
+
+test("the errors of Connect have Java's names and Odradek's codes", () => {
+  const errors = [new ConfigError('a'), new DataError('a'), new RetriableError('a')]
+  assert.ok(errors.every((error) => error instanceof OdradekError))
+  assert.deepEqual(
+    errors.map(({ name, code, retriable }) => `${name} ${code} ${retriable}`),
+    [
+      'ConfigException CONFIG_INVALID false',
+      'DataException SERIALIZATION_FAILED false',
+      'RetriableException CONNECTOR_FAILED true'
+    ]
+  )
+})
