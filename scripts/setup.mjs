@@ -138,8 +138,10 @@ export function findNode() {
 /** Runs a program in the right Node with this process's terminal, forwards signals, and exits as the program does. */
 export function runInNode(args) {
   const child = spawn(findNode(), args, { cwd: process.cwd(), stdio: 'inherit' })
-  for (const signal of /** @type {const} */ (['SIGINT', 'SIGTERM', 'SIGHUP'])) {
+  for (const signal of /** @type {const} */ (['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGBREAK'])) {
     process.on(signal, () => {
+      // The console of Windows signals the child itself, and `kill` would end it at once.
+      if (process.platform === 'win32') return
       // A terminal sends SIGINT to the child directly. Forwarding it would deliver it twice, and a second signal forces an exit.
       if (signal !== 'SIGINT' || !process.stdin.isTTY) child.kill(signal)
     })

@@ -28,7 +28,8 @@ function run(program, args, cwd) {
   const { status, stdout, stderr, error } = spawnSync(program, args, {
     cwd,
     encoding: 'utf8',
-    shell: process.platform === 'win32'
+    // On Windows npm is a batch file, which only a shell runs. A shell splits paths at spaces, so npm gets none.
+    shell: program === 'npm' && process.platform === 'win32'
   })
   if (status === 0) return
   console.error(`${program} ${args.join(' ')} failed:\n${error?.message ?? ''}${stdout}${stderr}`)
@@ -240,11 +241,7 @@ async function buildAll(out, isPacked) {
   if (!isPacked) return
   const folders = readdirSync(out)
   mkdirSync(join(out, 'packs'))
-  run(
-    'npm',
-    ['pack', '--silent', '--pack-destination', join(out, 'packs'), ...folders.map((folder) => `./${folder}`)],
-    out
-  )
+  run('npm', ['pack', '--silent', '--pack-destination', 'packs', ...folders.map((folder) => `./${folder}`)], out)
   const [main] = readdirSync(join(out, 'packs')).filter(isMain)
   console.log(`In a project of yours: npm install ${join(out, 'packs', main)}`)
 }

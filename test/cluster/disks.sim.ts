@@ -328,34 +328,38 @@ const faults: Readonly<Record<string, Fault>> = {
   }
 }
 
-sweepSeeds('three replicas lose nothing through faults of their disks', { seeds: 6 }, async (sim) => {
-  const random = sim.prng.fork('disks')
-  const topicConfigs = { 'min.insync.replicas': '2' }
-  const cluster = await SimCluster.start(sim, { ...options, partitions: 3, topicConfigs })
-  await cluster.settle()
-  let isOver = false
-  const pairs = cluster.oracles.map((_, index) => [new Producer(cluster, index), new Reader(cluster, index)] as const)
-  for (const [producer, reader] of pairs)
-    for (const work of [
-      producer.run(() => isOver),
-      reader.run(() => producer.isDone && reader.hasRead(producer.acked))
-    ])
-      work.catch((error: unknown) => sim.fail(error))
-  for (let count = 0; count < 6; count++) {
-    await sim.advance(random.below(4_000))
-    await faults[random.pick(Object.keys(faults))](cluster, random.pick(cluster.brokers), random)
+sweepSeeds(
+  'three replicas lose nothing through faults of their disks',
+  { seeds: 6, seedsOnAnySystem: 2 },
+  async (sim) => {
+    const random = sim.prng.fork('disks')
+    const topicConfigs = { 'min.insync.replicas': '2' }
+    const cluster = await SimCluster.start(sim, { ...options, partitions: 3, topicConfigs })
+    await cluster.settle()
+    let isOver = false
+    const pairs = cluster.oracles.map((_, index) => [new Producer(cluster, index), new Reader(cluster, index)] as const)
+    for (const [producer, reader] of pairs)
+      for (const work of [
+        producer.run(() => isOver),
+        reader.run(() => producer.isDone && reader.hasRead(producer.acked))
+      ])
+        work.catch((error: unknown) => sim.fail(error))
+    for (let count = 0; count < 6; count++) {
+      await sim.advance(random.below(4_000))
+      await faults[random.pick(Object.keys(faults))](cluster, random.pick(cluster.brokers), random)
+    }
+    await sim.advance(15_000)
+    isOver = true
+    await sim.run({ until: () => pairs.every(([, reader]) => reader.isDone), maxVirtualMs: 120_000 })
+    await cluster.settle()
+    for (const [producer, reader] of pairs) assert.deepEqual(reader.values, producer.acked)
+    const isAssigned = ({ id }: SimServer, index: number): boolean =>
+      cluster.image.partition('events', index)?.directories[cluster.registration(index).replicas.indexOf(id)] ===
+      cluster.replica(id, index)?.log.directory.directoryId
+    const until = () => cluster.brokers.every((broker) => pairs.every((_, index) => isAssigned(broker, index)))
+    await sim.run({ until, maxVirtualMs: 10_000 })
   }
-  await sim.advance(15_000)
-  isOver = true
-  await sim.run({ until: () => pairs.every(([, reader]) => reader.isDone), maxVirtualMs: 120_000 })
-  await cluster.settle()
-  for (const [producer, reader] of pairs) assert.deepEqual(reader.values, producer.acked)
-  const isAssigned = ({ id }: SimServer, index: number): boolean =>
-    cluster.image.partition('events', index)?.directories[cluster.registration(index).replicas.indexOf(id)] ===
-    cluster.replica(id, index)?.log.directory.directoryId
-  const until = () => cluster.brokers.every((broker) => pairs.every((_, index) => isAssigned(broker, index)))
-  await sim.run({ until, maxVirtualMs: 10_000 })
-})
+)
 
 incident('a withdrawal that is applied after its disk has recovered is taken back', oneDisk, async (steps) => {
   await steps.create([[1, 2, 3]], { 'min.insync.replicas': '2' })

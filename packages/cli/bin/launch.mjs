@@ -102,8 +102,10 @@ async function handOver() {
     stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
     env
   })
-  for (const signal of /** @type {const} */ (['SIGINT', 'SIGTERM', 'SIGHUP'])) {
+  for (const signal of /** @type {const} */ (['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGBREAK'])) {
     process.on(signal, () => {
+      // The console of Windows signals the child itself, and `kill` would end it at once.
+      if (process.platform === 'win32') return
       if (signal !== 'SIGINT' || !process.stdin.isTTY) child.kill(signal)
     })
   }

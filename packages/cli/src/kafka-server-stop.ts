@@ -1,5 +1,5 @@
-// kafka-server-stop: asks the brokers of this machine to shut down in order (SIGTERM), as Kafka's script does.
-import { runningServers } from '@odradek/server/running-servers'
+// kafka-server-stop: asks the brokers of this machine to shut down in order, as Kafka's script does.
+import { runningServers, stopServer } from '@odradek/server/running-servers'
 
 const usage = 'usage: kafka-server-stop [--process-role broker|controller] [--node-id N]'
 
@@ -10,14 +10,14 @@ export async function main(argv: readonly string[]): Promise<number> {
     console.error(usage)
     return 1
   }
-  const servers = runningServers()
+  const servers = runningServers('kafka')
     .filter((server) => options.role === undefined || server.roles.includes(options.role))
     .filter((server) => options.nodeId === undefined || server.nodeId === options.nodeId)
   if (servers.length === 0) {
     console.log('No kafka server to stop')
     return 1
   }
-  for (const { pid } of servers) process.kill(pid, 'SIGTERM')
+  for (const server of servers) stopServer(server)
   return 0
 }
 

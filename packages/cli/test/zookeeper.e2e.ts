@@ -6,11 +6,10 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { test } from 'node:test'
-import { processes } from '@odradek/server/running-servers'
+import { isZooKeeper, processes } from '@odradek/server/running-servers'
 import { freePort } from '@odradek/testkit/ports'
 import { withoutOldOptions } from '../src/zookeeper/old-options.ts'
 import { pathProblem } from '../src/zookeeper/path-problem.ts'
-import { isService } from '../src/zookeeper/zookeeper-server-stop.ts'
 import { memoryIo } from './support/memory-io.ts'
 
 const root = join(import.meta.dirname, '../../..')
@@ -27,7 +26,7 @@ test('the guide starts a service and uses its shell', async (t) => {
     // it would stop the services of others on this machine
     .replace('zookeeper-server-stop\n', '')
   const own = (): number[] =>
-    processes().flatMap(({ pid, words, folder: cwd }) => (isService(words) && cwd === folder ? [pid] : []))
+    processes().flatMap(({ pid, words, folder: cwd }) => (isZooKeeper(words) && cwd === folder ? [pid] : []))
   t.after(() => {
     for (const pid of own()) process.kill(pid, 'SIGKILL')
     rmSync(folder, { recursive: true, force: true })
@@ -45,10 +44,10 @@ test('the guide starts a service and uses its shell', async (t) => {
 
 test('a server process is distinguished from shells and launchers with its name in their arguments', () => {
   const file = '/app/bin/zookeeper-server-start.mjs'
-  assert.equal(isService(['/usr/bin/node', '--max-semi-space-size=2', file, 'zookeeper.properties']), true)
-  assert.equal(isService(['/usr/bin/node', file, '-daemon', 'zookeeper.properties']), false)
-  assert.equal(isService(['/bin/sh', '-c', `node ${file}`]), false)
-  assert.equal(isService(['/usr/bin/node', '/app/bin/kafka-server-start.mjs', 'server.properties']), false)
+  assert.equal(isZooKeeper(['/usr/bin/node', '--max-semi-space-size=2', file, 'zookeeper.properties']), true)
+  assert.equal(isZooKeeper(['/usr/bin/node', file, '-daemon', 'zookeeper.properties']), false)
+  assert.equal(isZooKeeper(['/bin/sh', '-c', `node ${file}`]), false)
+  assert.equal(isZooKeeper(['/usr/bin/node', '/app/bin/kafka-server-start.mjs', 'server.properties']), false)
 })
 
 test('paths are refused in the words of ZooKeeper', () => {

@@ -5,7 +5,7 @@
 // again. Kafka leaves a reference unchanged when the key is missing or the path is not allowed; this is an error here, because the text of
 // a reference is never the intended password.
 
-import { posix } from 'node:path'
+import { isAbsolute, normalize, posix, sep } from 'node:path'
 import { closest, OdradekError } from '@odradek/base'
 import { Pattern } from '@odradek/java'
 import { configInvalid, invalidValue } from './config-error.ts'
@@ -168,7 +168,7 @@ function directoryProvider(allowedPaths: string | undefined, parameter: string, 
     if (typeof allowed !== 'string') return allowed
     if (sources.kindOf(allowed) !== 'directory') return { reason: `${path} is not a directory` }
     const file = posix.join(allowed, key)
-    const isNameOfFile = key !== '' && !key.includes('/') && sources.kindOf(file) === 'file'
+    const isNameOfFile = key !== '' && !withSlashes(key).includes('/') && sources.kindOf(file) === 'file'
     if (!isNameOfFile) return { reason: `${path} has no file "${key}"` }
     return { value: readText(sources, file, `Could not read file ${file} for property ${key}`) }
   }
@@ -186,7 +186,7 @@ function pathsAllowed(
   if (list === undefined || list === '') return (path) => path
   const roots = list.split(',').map(normalized)
   for (const root of roots) {
-    if (!root.startsWith('/'))
+    if (!isAbsolute(root))
       throw configInvalid(`Path ${root} is not absolute: ${parameter} takes absolute paths, with commas between them`)
     if (sources.kindOf(root) === undefined)
       throw configInvalid(`Path ${root} does not exist: create it, or remove it from ${parameter}`)
@@ -198,7 +198,10 @@ function pathsAllowed(
   }
 }
 
-const normalized = (path: string): string => posix.normalize(path).replace(/(.)\/+$/, '$1')
+/** On Windows `..\` leaves a folder too. */
+const withSlashes = (path: string): string => path.replaceAll(sep, '/')
+
+const normalized = (path: string): string => withSlashes(normalize(path)).replace(/(.)\/+$/, '$1')
 
 function readText(sources: ProviderSources, path: string, failure: string): string {
   try {

@@ -4,16 +4,15 @@ import { formatNewDirectories } from '@odradek/server/format'
 import { planConsole } from '@odradek/server/node-console'
 import { makePrivateFolder, runServer } from '@odradek/server/run-server'
 import type { NodeTask } from '@odradek/server/start-cluster'
-import { createMemoryDisk } from '@odradek/world/node'
+import { createMemoryDisk, signalStop } from '@odradek/world/node'
 
 const OF_THE_NODE = ['process.roles', 'node.id', 'listeners', 'controller.quorum.voters', 'log.dirs']
 
 /** `odradek __node TASK`, the task as JSON. */
 export async function runNode([text]: readonly string[]): Promise<number> {
   const { clusterId, properties, overrides, logLevel, isEphemeral, brokers } = JSON.parse(text) as NodeTask
-  // Stops this broker when its parent process ends.
-  const onOrphaned = (): boolean => process.kill(process.pid, 'SIGTERM')
-  process.once('disconnect', onOrphaned)
+  // Stops this broker when its parent process ends, or asks for it with its only message.
+  process.once('disconnect', signalStop).once('message', signalStop)
   try {
     return await runServer({
       properties,
@@ -32,7 +31,7 @@ export async function runNode([text]: readonly string[]): Promise<number> {
       onStarted: (server) => process.send?.(planConsole(server))
     })
   } finally {
-    process.off('disconnect', onOrphaned)
+    process.off('disconnect', signalStop).off('message', signalStop)
     if (process.connected) process.disconnect?.()
   }
 }

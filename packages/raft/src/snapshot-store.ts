@@ -97,8 +97,13 @@ export class SnapshotWriter {
   /** Resolves when the snapshot is on disk under its final name. */
   async finish(): Promise<void> {
     await this.#file.sync()
-    await this.#file.close()
-    await this.#publish()
+    try {
+      await this.#publish()
+      // Windows may be unable to sync the folder, and makes the new name durable with the file.
+      await this.#file.sync()
+    } finally {
+      await this.#file.close()
+    }
   }
 
   /** Stops writing. The next start removes the `.part` file. */

@@ -8,7 +8,7 @@ const FOLDER = '/data/__cluster_metadata-0'
 
 sweepSeeds(
   'the first vote, and its folder, survive a power loss from the first append on',
-  { seeds: 30 },
+  { seeds: 30, seedsOnAnySystem: 12 },
   async (sim) => {
     const node = sim.node('a')
     const { world } = node

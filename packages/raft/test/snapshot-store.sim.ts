@@ -4,7 +4,7 @@ import { SnapshotStore } from '../src/snapshot-store.ts'
 
 const ID = { offset: 7, epoch: 1 }
 
-sweepSeeds('a finished snapshot survives a power loss', { seeds: 10 }, async (sim) => {
+sweepSeeds('a finished snapshot survives a power loss', { seeds: 10, seedsOnAnySystem: 10 }, async (sim) => {
   const node = sim.node('controller')
   const { disk } = node.world
   await sim.complete(disk.mkdir('/meta').then(() => disk.syncDir('/')))

@@ -20,6 +20,7 @@ import {
 import { type ConsoleAddress, type NodeConsole, planConsole, serveNodeConsole } from './console/node-console.ts'
 import { createBatchChecker } from './registry/batch-checker.ts'
 import { type NodeRegistry, serveNodeRegistry } from './registry/node-registry.ts'
+import { announceServer } from './running-servers.ts'
 import { createServerWorld } from './server-world.ts'
 
 export interface RunServerOptions {
@@ -65,6 +66,7 @@ export async function runServer(options: RunServerOptions): Promise<number> {
   if (variables.length > 0) logger.log('INFO', LOGGER, `The environment has settings: ${variables.join(', ')}`)
   await options.prepare?.(world, config)
   const stopped = nextSignal()
+  announceServer()
   void stopped.then((signal) => {
     logger.log('INFO', LOGGER, `Terminating process due to signal ${signal}`)
     atNextSignal(() => process.exit(1))

@@ -1,41 +1,69 @@
-// The brokers and controllers of this machine, by the command lines of its processes.
-import { execFileSync } from 'node:child_process'
-import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
-import { basename, resolve } from 'node:path'
+// The servers of this machine: on Linux by the command lines of its processes, elsewhere by their notes.
+
+import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { homedir, hostname } from 'node:os'
+import { basename, join, resolve } from 'node:path'
 import { parseProperties, settingsFromEnvironment } from '@odradek/config'
+import { signalStop } from '@odradek/world/node'
+import { keepNote, readNotes, requestStop } from './server-notes.ts'
 
 export interface Process {
   readonly pid: number
   readonly words: readonly string[]
   /** The working folder, where the system reports it. */
   readonly folder?: string
-  readonly env?: Readonly<Record<string, string>>
+  readonly env?: NodeJS.ProcessEnv
 }
 
-export interface RunningServer {
-  readonly pid: number
+interface Identity {
   readonly roles: readonly string[]
   readonly nodeId: string
 }
 
-export function runningServers(): RunningServer[] {
-  return processes().flatMap((process) => {
-    const args = argumentsOfServer(process.words)
-    return args === undefined ? [] : [{ pid: process.pid, ...identity(args, process) }]
-  })
+export interface RunningServer extends Identity {
+  readonly pid: number
+  readonly kind: 'kafka' | 'zookeeper'
 }
 
-export function processes(): Process[] {
-  let pids: string[]
+const hasProc = (): boolean => process.platform === 'linux' && existsSync('/proc/self')
+
+/** Machines may share a home folder, but the name of a Mac changes with its network. */
+const notesFolder = (): string =>
+  join(homedir(), '.cache/odradek/servers', process.platform === 'darwin' ? '' : hostname())
+
+export function runningServers(kind: RunningServer['kind']): RunningServer[] {
+  const servers = hasProc()
+    ? processes().flatMap((each) => toServer(each) ?? [])
+    : readNotes<RunningServer>(notesFolder())
+  return servers.filter((server) => server.kind === kind)
+}
+
+/** Asks for a clean stop, and does not wait for it. */
+export function stopServer({ pid }: RunningServer): void {
+  if (hasProc()) process.kill(pid, 'SIGTERM')
+  else requestStop(notesFolder(), pid)
+}
+
+/** Lets the stop commands find this process, if its command line is that of a server. */
+export function announceServer(): void {
+  const server = hasProc() ? undefined : toServer({ pid: process.pid, words: process.argv, env: process.env })
   try {
-    pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name))
-  } catch {
-    const table = execFileSync('ps', ['-eo', 'pid=,args='], { encoding: 'utf8' })
-    return table.split('\n').map((line) => {
-      const [pid, ...words] = line.trim().split(/\s+/)
-      return { pid: Number(pid), words }
-    })
+    if (server !== undefined) keepNote(notesFolder(), server, signalStop)
+  } catch (error) {
+    console.error(`The stop command will not find this server: ${(error as Error).message}`)
   }
+}
+
+function toServer(found: Process): RunningServer | undefined {
+  const { pid, words } = found
+  if (isZooKeeper(words)) return { pid, kind: 'zookeeper', roles: [], nodeId: '' }
+  const args = argumentsOfServer(words)
+  return args && { pid, kind: 'kafka', ...identity(args, found) }
+}
+
+/** Needs /proc. */
+export function processes(): Process[] {
+  const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name))
   // Processes of other users, and processes that have ended, cannot be read or signalled.
   return pids.flatMap((pid) => {
     try {
@@ -55,14 +83,22 @@ export function processes(): Process[] {
 /** Parses the options of `odradek start`, whose command may be missing. */
 const startOption = /^--(config|override|data|port|ephemeral|secure|console|log-level)(=|$)/
 
-/**
- * The arguments after the program, if it is a Node that runs the file itself; a shell or npm with the name in its arguments does not count.
- */
-export function argumentsOfServer([node = '', ...rest]: readonly string[]): readonly string[] | undefined {
-  if (!/^node/.test(basename(node))) return undefined
+/** The program of a Node that runs the file itself; a shell or npm with the name in its arguments has none. */
+function parseCommand([node = '', ...rest]: readonly string[]): { program?: string; args: readonly string[] } {
+  if (!/^node/.test(basename(node))) return { args: [] }
   const at = rest.findIndex((word) => !word.startsWith('-'))
-  const program = basename(rest[at] ?? '').replace(/\.\w+$/, '')
-  const args = rest.slice(at + 1)
+  return { program: basename(rest[at] ?? '').replace(/\.\w+$/, ''), args: rest.slice(at + 1) }
+}
+
+/** True for the process of the service itself, false for one that only starts it in the background. */
+export function isZooKeeper(words: readonly string[]): boolean {
+  const { program, args } = parseCommand(words)
+  return program === 'zookeeper-server-start' && args[0] !== '-daemon'
+}
+
+/** The arguments after the program, if it is a broker or a controller. */
+export function argumentsOfServer(words: readonly string[]): readonly string[] | undefined {
+  const { program, args } = parseCommand(words)
   if (program === 'kafka-server-start') return args[0] === '-daemon' ? undefined : args
   if (program !== 'odradek') return undefined
   if (args[0] === 'start') return args.slice(1)
@@ -70,7 +106,7 @@ export function argumentsOfServer([node = '', ...rest]: readonly string[]): read
 }
 
 /** The node's id and roles from the properties file, the environment and the overrides; a server without a file is the development node. */
-function identity(args: readonly string[], { folder = '.', env = {} }: Process): Omit<RunningServer, 'pid'> {
+function identity(args: readonly string[], { folder = '.', env = {} }: Process): Identity {
   const words = args.flatMap((word) => /^(--[\w-]+)=(.*)$/s.exec(word)?.slice(1) ?? [word])
   const optionValues = (option: string): string[] => words.filter((_word, index) => words[index - 1] === option)
   const [file] = words[0]?.startsWith('-') === false ? words : optionValues('--config')

@@ -20,6 +20,7 @@ import {
 } from './console/node-console.ts'
 import { freePort } from './free-port.ts'
 import { type NodeRegistry, serveNodeRegistry } from './registry/node-registry.ts'
+import { announceServer } from './running-servers.ts'
 import { Child } from './services/supervisor.ts'
 import type { Started } from './start-options.ts'
 
@@ -68,6 +69,7 @@ export async function startCluster(options: ClusterOptions): Promise<number> {
     return new NodeProcess(nodeId, { clusterId, properties, overrides: [...own], logLevel, isEphemeral, brokers })
   })
   const stopped = nextSignal()
+  announceServer()
   const plans = await Promise.race([
     Promise.all(nodes.map((node) => node.start())),
     stopped.then(() => false as const),
@@ -148,7 +150,9 @@ class NodeProcess {
 
   async stop(): Promise<void> {
     this.#isStopping = true
-    await this.#child?.kill('SIGTERM')
+    // On Windows a signal would end the broker at once.
+    this.#child?.send('stop')
+    await this.#child?.ended
   }
 
   kill(): void {

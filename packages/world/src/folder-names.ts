@@ -16,12 +16,7 @@ export function isPortableName(name: string): boolean {
 
 /** The name for which a folder stands. */
 export function parseFolderName(folder: string): string {
-  const escaped = /^\+(.+)\+\d+$/.exec(folder)?.[1]
-  return escaped?.replace(/%([0-9a-f]{4})/g, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16))) ?? folder
-}
-
-function substituteName(name: string, number: number): string {
-  return `+${name.replace(/[^\w.-]/g, (unit) => `%${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)}+${number}`
+  return /^\+(.+)\+\d+$/.exec(folder)?.[1] ?? folder
 }
 
 /** The folders in one parent. Methods reject with ENAMETOOLONG when no substitute fits. */
@@ -43,11 +38,9 @@ export class NamedFolders {
     return folder === undefined ? undefined : `${this.#parent}/${folder}`
   }
 
-  /** `mustBePortable` is for folders that native libraries open: only Node's own calls reach every name on Windows. */
-  async create(name: string, { mustBePortable = false } = {}): Promise<{ path: string; isNew: boolean }> {
+  async create(name: string): Promise<{ path: string; isNew: boolean }> {
     let isNew = false
     const path = await this.#claim(name, async (folder) => {
-      if (mustBePortable && !isPortableName(folder)) return false
       isNew = await this.#disk.mkdir(`${this.#parent}/${folder}`)
       return isNew || (await this.#disk.readdir(this.#parent)).includes(folder)
     })
@@ -73,7 +66,7 @@ export class NamedFolders {
     }
     await this.#claims.run(async () => {
       for (let number = 1; !(await take(folder).catch(unlessRefused)); number++) {
-        folder = substituteName(name, number)
+        folder = `+${name}+${number}`
         if (folder.length > NAME_BYTES_MAX || number > SUBSTITUTES_MAX)
           throw createDiskError('ENAMETOOLONG', 'this disk needs a substitute for the name, and none fits', name)
       }

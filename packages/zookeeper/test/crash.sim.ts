@@ -27,26 +27,30 @@ const settings = serviceSettingsFrom(
   )
 )
 
-sweepSeeds('a service keeps every acknowledged change through any crash', { seeds: 40 }, async (sim, seed) => {
-  const random = createPrng(seed)
-  const service = sim.node('service')
-  const client = sim.node('client')
-  const model: Model = { counters: new Map(), deleted: new Set(), next: 0, isOver: false }
-  for (let life = 0; life < 6; life++) {
-    const world = life === 0 ? service.world : service.restart()
-    service.crashAtEffect(random.between(1, 250), random.pick(['kill', 'power-loss']))
-    serve(sim, service, world)
-    void work(client.world, model).catch((error: unknown) => {
-      if (!(error instanceof ZooKeeperError) && (error as { code?: string }).code !== 'CONNECTION_FAILED')
-        sim.fail(error)
-    })
-    await sim.run({ until: () => !service.isAlive, maxVirtualMs: 600_000 })
+sweepSeeds(
+  'a service keeps every acknowledged change through any crash',
+  { seeds: 40, seedsOnAnySystem: 6 },
+  async (sim, seed) => {
+    const random = createPrng(seed)
+    const service = sim.node('service')
+    const client = sim.node('client')
+    const model: Model = { counters: new Map(), deleted: new Set(), next: 0, isOver: false }
+    for (let life = 0; life < 6; life++) {
+      const world = life === 0 ? service.world : service.restart()
+      service.crashAtEffect(random.between(1, 250), random.pick(['kill', 'power-loss']))
+      serve(sim, service, world)
+      void work(client.world, model).catch((error: unknown) => {
+        if (!(error instanceof ZooKeeperError) && (error as { code?: string }).code !== 'CONNECTION_FAILED')
+          sim.fail(error)
+      })
+      await sim.run({ until: () => !service.isAlive, maxVirtualMs: 600_000 })
+    }
+    model.isOver = true
+    serve(sim, service, service.restart())
+    const reader = await sim.complete(connect(client.world))
+    await sim.complete(check(reader, model))
   }
-  model.isOver = true
-  serve(sim, service, service.restart())
-  const reader = await sim.complete(connect(client.world))
-  await sim.complete(check(reader, model))
-})
+)
 
 function serve(sim: Simulation, node: SimNode, world: World): void {
   ZooKeeperServer.start({ world, settings }).catch((error: unknown) => {

@@ -1,8 +1,5 @@
-// zookeeper-server-stop: asks the ZooKeeper services of this machine to shut down cleanly (SIGTERM), as Kafka's script does.
-import { basename } from 'node:path'
-import { processes } from '@odradek/server/running-servers'
-
-const START = 'zookeeper-server-start'
+// zookeeper-server-stop: asks the ZooKeeper services of this machine to shut down cleanly, as Kafka's script does.
+import { runningServers, stopServer } from '@odradek/server/running-servers'
 
 /** Exit code 0 when at least one process was signalled, 1 when none runs. */
 export async function main(argv: readonly string[]): Promise<number> {
@@ -10,18 +7,11 @@ export async function main(argv: readonly string[]): Promise<number> {
     console.error('usage: zookeeper-server-stop')
     return 1
   }
-  const running = processes().filter(({ words }) => isService(words))
+  const running = runningServers('zookeeper')
   if (running.length === 0) {
     console.log('No zookeeper server to stop')
     return 1
   }
-  for (const { pid } of running) process.kill(pid, 'SIGTERM')
+  for (const server of running) stopServer(server)
   return 0
-}
-
-/** True for the process of the service itself, false for one that only starts it in the background. */
-export function isService([node = '', ...rest]: readonly string[]): boolean {
-  const at = rest.findIndex((word) => !word.startsWith('-'))
-  const program = basename(rest[at] ?? '').replace(/\.\w+$/, '')
-  return /^node/.test(basename(node)) && program === START && rest[at + 1] !== '-daemon'
 }

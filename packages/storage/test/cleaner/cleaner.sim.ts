@@ -36,44 +36,48 @@ interface Run {
 
 const START = Date.UTC(2026, 0, 1)
 
-sweepSeeds('an interrupted cleaning loses no latest value and moves no record', { seeds: 60 }, async (sim, seed) => {
-  const random = sim.prng.fork('workload')
-  const config = logConfig({
-    isCompact: true,
-    isDelete: false,
-    segmentBytes: random.pick([700, 2000]),
-    indexIntervalBytes: random.pick([64, 400]),
-    minCleanableDirtyRatio: random.pick([0, 0.3]),
-    deleteRetentionMs: random.pick([0, 50, 100_000]),
-    fileDeleteDelayMs: random.pick([0, 20, 60_000]),
-    durability: 'sync'
-  })
-  const run: Run = {
-    sim,
-    node: sim.node(`disk-${seed}`),
-    random,
-    config,
-    written: new Map(),
-    acked: 0,
-    open: [],
-    epoch: 0,
-    sequence: 0,
-    passes: 0
-  }
-  let world = run.node.world
-  for (let life = 0; life < 5; life++) {
-    const kind = random.pick(['kill', 'power-loss'] as const)
-    run.node.crashAtEffect(random.between(50, 400), kind)
-    void live(run, world).catch((error: unknown) => {
-      if (run.node.isAlive) sim.fail(error)
+sweepSeeds(
+  'an interrupted cleaning loses no latest value and moves no record',
+  { seeds: 60, seedsOnAnySystem: 12 },
+  async (sim, seed) => {
+    const random = sim.prng.fork('workload')
+    const config = logConfig({
+      isCompact: true,
+      isDelete: false,
+      segmentBytes: random.pick([700, 2000]),
+      indexIntervalBytes: random.pick([64, 400]),
+      minCleanableDirtyRatio: random.pick([0, 0.3]),
+      deleteRetentionMs: random.pick([0, 50, 100_000]),
+      fileDeleteDelayMs: random.pick([0, 20, 60_000]),
+      durability: 'sync'
     })
-    await sim.run({ until: () => !run.node.isAlive, maxVirtualMs: 600_000 })
-    world = run.node.restart()
-    await check(run, world)
-    run.node.kill()
-    world = run.node.restart()
+    const run: Run = {
+      sim,
+      node: sim.node(`disk-${seed}`),
+      random,
+      config,
+      written: new Map(),
+      acked: 0,
+      open: [],
+      epoch: 0,
+      sequence: 0,
+      passes: 0
+    }
+    let world = run.node.world
+    for (let life = 0; life < 5; life++) {
+      const kind = random.pick(['kill', 'power-loss'] as const)
+      run.node.crashAtEffect(random.between(50, 400), kind)
+      void live(run, world).catch((error: unknown) => {
+        if (run.node.isAlive) sim.fail(error)
+      })
+      await sim.run({ until: () => !run.node.isAlive, maxVirtualMs: 600_000 })
+      world = run.node.restart()
+      await check(run, world)
+      run.node.kill()
+      world = run.node.restart()
+    }
   }
-})
+)
 
 async function live(run: Run, world: World): Promise<void> {
   const { node, random, config } = run

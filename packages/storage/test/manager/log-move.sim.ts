@@ -15,7 +15,7 @@ const openTwo = (world: World): Promise<LogManager> => openManager(world, { logD
 
 sweepSeeds(
   'a move interrupted by a crash continues after the next start, with every record',
-  { seeds: 40 },
+  { seeds: 40, seedsOnAnySystem: 12 },
   async (sim) => {
     const random = sim.prng.fork('workload')
     const node = sim.node('a')

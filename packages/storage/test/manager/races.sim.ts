@@ -53,24 +53,28 @@ async function retain(log: PartitionLog): Promise<void> {
 
 const areOnline = (manager: LogManager): boolean => manager.directories().every(({ isOffline }) => !isOffline)
 
-sweepSeeds('a topic deleted during retention and flushing leaves its directory online', { seeds: 60 }, async (sim) => {
-  const random = sim.prng.fork('workload')
-  const { manager } = await open(sim, logConfig({ retentionMs: 0, flushMs: 0, fileDeleteDelayMs: 0 }))
-  manager.start()
-  await sim.advance(random.float() * 4)
-  await sim.complete(manager.delete(TP))
-  const again = await sim.complete(createLog(manager))
-  append(again, batchOf(['new']))
-  await sim.advance(20)
-  await sim.complete(settle(again))
-  assert.ok(areOnline(manager))
-  assert.deepEqual(await sim.complete(values(again)), ['new'])
-  await sim.complete(manager.shutdown({ clean: true }))
-})
+sweepSeeds(
+  'a topic deleted during retention and flushing leaves its directory online',
+  { seeds: 60, seedsOnAnySystem: 12 },
+  async (sim) => {
+    const random = sim.prng.fork('workload')
+    const { manager } = await open(sim, logConfig({ retentionMs: 0, flushMs: 0, fileDeleteDelayMs: 0 }))
+    manager.start()
+    await sim.advance(random.float() * 4)
+    await sim.complete(manager.delete(TP))
+    const again = await sim.complete(createLog(manager))
+    append(again, batchOf(['new']))
+    await sim.advance(20)
+    await sim.complete(settle(again))
+    assert.ok(areOnline(manager))
+    assert.deepEqual(await sim.complete(values(again)), ['new'])
+    await sim.complete(manager.shutdown({ clean: true }))
+  }
+)
 
 sweepSeeds(
   'retention deletes no records that were appended, moved or truncated while it ran',
-  { seeds: 50 },
+  { seeds: 50, seedsOnAnySystem: 12 },
   async (sim) => {
     const random = sim.prng.fork('workload')
     const { node, manager, log } = await open(
@@ -111,75 +115,83 @@ sweepSeeds(
   }
 )
 
-sweepSeeds('a topic deleted while its log moves, and recreated, is empty at any time', { seeds: 50 }, async (sim) => {
-  const random = sim.prng.fork('workload')
-  const config = logConfig({ fileDeleteDelayMs: random.pick([0, 60_000]) })
-  const { node, manager, log } = await open(sim, config)
-  log.tail.clear()
-  const target = log.directory.path === DIRS[0] ? DIRS[1] : DIRS[0]
-  const moving = manager.move(TP, target).catch(() => undefined)
-  await sim.advance(random.float() * random.pick([0.1, 2, 30]))
-  const deletion = manager.delete(TP)
-  const again = await sim.complete(
-    deletion.then(() => manager.create(TP, { topicId: 'AAAAAAAAQACAAAAAAAAAAA', config }))
-  )
-  append(again, batchOf(['new']))
-  await sim.complete(moving)
-  await sim.complete(manager.whenMoved(TP))
-  await sim.complete(settle(again))
-  assert.ok(areOnline(manager))
-  node.crash('kill')
-  const last = await sim.complete(openManager(node.restart(), { logDirs: DIRS, config }))
-  await sim.complete(last.whenMoved(TP))
-  assert.deepEqual(await sim.complete(values(last.get(TP)!)), ['new'])
-  assert.equal(last.get(TP)!.topicId, 'AAAAAAAAQACAAAAAAAAAAA')
-  await sim.complete(last.shutdown({ clean: true }))
-})
-
-sweepSeeds('segments that retention deletes during the cleaning do not come back', { seeds: 80 }, async (sim) => {
-  const random = sim.prng.fork('workload')
-  const node = sim.node('a')
-  const config = logConfig({
-    isCompact: true,
-    isDelete: false,
-    minCleanableDirtyRatio: 0,
-    fileDeleteDelayMs: 0,
-    segmentBytes: random.pick([100, 20_000])
-  })
-  const manager = await sim.complete(openManager(node.world, { logDirs: DIRS, config }))
-  const log = await sim.complete(createLog(manager, config))
-  for (let i = 0; i < 24; i++) {
-    append(log, batchOf([{ key: `k${i % 5}`, value: `v${i}` }]))
-    if (i % 4 === 3) log.roll(node.world.clock.now())
-  }
-  await sim.complete(settle(log))
-  await sim.complete(log.flush())
-  const cleaning = new Cleaner(manager).runOnce()
-  await sim.advance(random.float() * random.pick([1, 10, 60]))
-  const start = random.between(1, 23)
-  log.advanceLogStartOffset(start)
-  await sim.complete(retain(log))
-  await sim.complete(cleaning)
-  const check = async (current: PartitionLog): Promise<void> => {
-    current.tail.clear()
-    const bases = current.state.segments.map(({ baseOffset }) => baseOffset)
-    assert.deepEqual(
-      bases,
-      [...new Set(bases)].sort((a, b) => a - b)
+sweepSeeds(
+  'a topic deleted while its log moves, and recreated, is empty at any time',
+  { seeds: 50, seedsOnAnySystem: 12 },
+  async (sim) => {
+    const random = sim.prng.fork('workload')
+    const config = logConfig({ fileDeleteDelayMs: random.pick([0, 60_000]) })
+    const { node, manager, log } = await open(sim, config)
+    log.tail.clear()
+    const target = log.directory.path === DIRS[0] ? DIRS[1] : DIRS[0]
+    const moving = manager.move(TP, target).catch(() => undefined)
+    await sim.advance(random.float() * random.pick([0.1, 2, 30]))
+    const deletion = manager.delete(TP)
+    const again = await sim.complete(
+      deletion.then(() => manager.create(TP, { topicId: 'AAAAAAAAQACAAAAAAAAAAA', config }))
     )
-    const found = await readAll(current)
-    for (const { offset, value } of found) assert.equal(String(value), `v${offset}`)
-    const offsets = found.map(({ offset }) => offset)
-    for (let last = 19; last < 24; last++)
-      if (last >= current.logStartOffset) assert.ok(offsets.includes(last), `${last} is there`)
-    assert.equal(current.logEndOffset, 24)
+    append(again, batchOf(['new']))
+    await sim.complete(moving)
+    await sim.complete(manager.whenMoved(TP))
+    await sim.complete(settle(again))
+    assert.ok(areOnline(manager))
+    node.crash('kill')
+    const last = await sim.complete(openManager(node.restart(), { logDirs: DIRS, config }))
+    await sim.complete(last.whenMoved(TP))
+    assert.deepEqual(await sim.complete(values(last.get(TP)!)), ['new'])
+    assert.equal(last.get(TP)!.topicId, 'AAAAAAAAQACAAAAAAAAAAA')
+    await sim.complete(last.shutdown({ clean: true }))
   }
-  assert.equal(log.logStartOffset, start)
-  assert.ok(areOnline(manager))
-  await sim.complete(check(log))
-  await sim.advance(10)
-  node.crash('kill')
-  const last = await sim.complete(openManager(node.restart(), { logDirs: DIRS, config }))
-  await sim.complete(check(last.get(TP)!))
-  await sim.complete(last.shutdown({ clean: true }))
-})
+)
+
+sweepSeeds(
+  'segments that retention deletes during the cleaning do not come back',
+  { seeds: 80, seedsOnAnySystem: 12 },
+  async (sim) => {
+    const random = sim.prng.fork('workload')
+    const node = sim.node('a')
+    const config = logConfig({
+      isCompact: true,
+      isDelete: false,
+      minCleanableDirtyRatio: 0,
+      fileDeleteDelayMs: 0,
+      segmentBytes: random.pick([100, 20_000])
+    })
+    const manager = await sim.complete(openManager(node.world, { logDirs: DIRS, config }))
+    const log = await sim.complete(createLog(manager, config))
+    for (let i = 0; i < 24; i++) {
+      append(log, batchOf([{ key: `k${i % 5}`, value: `v${i}` }]))
+      if (i % 4 === 3) log.roll(node.world.clock.now())
+    }
+    await sim.complete(settle(log))
+    await sim.complete(log.flush())
+    const cleaning = new Cleaner(manager).runOnce()
+    await sim.advance(random.float() * random.pick([1, 10, 60]))
+    const start = random.between(1, 23)
+    log.advanceLogStartOffset(start)
+    await sim.complete(retain(log))
+    await sim.complete(cleaning)
+    const check = async (current: PartitionLog): Promise<void> => {
+      current.tail.clear()
+      const bases = current.state.segments.map(({ baseOffset }) => baseOffset)
+      assert.deepEqual(
+        bases,
+        [...new Set(bases)].sort((a, b) => a - b)
+      )
+      const found = await readAll(current)
+      for (const { offset, value } of found) assert.equal(String(value), `v${offset}`)
+      const offsets = found.map(({ offset }) => offset)
+      for (let last = 19; last < 24; last++)
+        if (last >= current.logStartOffset) assert.ok(offsets.includes(last), `${last} is there`)
+      assert.equal(current.logEndOffset, 24)
+    }
+    assert.equal(log.logStartOffset, start)
+    assert.ok(areOnline(manager))
+    await sim.complete(check(log))
+    await sim.advance(10)
+    node.crash('kill')
+    const last = await sim.complete(openManager(node.restart(), { logDirs: DIRS, config }))
+    await sim.complete(check(last.get(TP)!))
+    await sim.complete(last.shutdown({ clean: true }))
+  }
+)

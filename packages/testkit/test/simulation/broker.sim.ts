@@ -187,14 +187,18 @@ async function checkAcked(sim: Simulation, producer: Producer): Promise<void> {
   assert.equal(values.length, producer.acked.length, found)
 }
 
-sweepSeeds('a broker killed at any effect loses and duplicates no acknowledged record', { seeds: 20 }, async (sim) => {
-  const producer = await produceUnderCrashes(sim, sim.node('broker'), ['kill'], {})
-  await checkAcked(sim, producer)
-})
+sweepSeeds(
+  'a broker killed at any effect loses and duplicates no acknowledged record',
+  { seeds: 20, seedsOnAnySystem: 4 },
+  async (sim) => {
+    const producer = await produceUnderCrashes(sim, sim.node('broker'), ['kill'], {})
+    await checkAcked(sim, producer)
+  }
+)
 
 sweepSeeds(
   'a broker that syncs before it answers loses nothing in a power failure either',
-  { seeds: 20 },
+  { seeds: 20, seedsOnAnySystem: 4 },
   async (sim) => {
     const producer = await produceUnderCrashes(sim, sim.node('broker'), ['kill', 'power-loss'], {
       'odradek.durability': 'sync'
@@ -213,17 +217,21 @@ sweepSeeds(
   }
 )
 
-sweepSeeds('a stopped broker loses nothing in a later power failure', { seeds: 10 }, async (sim) => {
-  const broker = sim.node('broker')
-  await sim.complete(formatSimDisk(broker.world))
-  const server = await sim.complete(startBroker(broker.world, {}))
-  const producer = new Producer(sim.node('producer').world, sim.prng.fork('values'))
-  await sim.complete(producer.run(20))
-  await sim.complete(server.shutdown())
-  broker.losePower()
-  await sim.complete(startBroker(broker.restart(), {}))
-  await checkAcked(sim, producer)
-})
+sweepSeeds(
+  'a stopped broker loses nothing in a later power failure',
+  { seeds: 10, seedsOnAnySystem: 4 },
+  async (sim) => {
+    const broker = sim.node('broker')
+    await sim.complete(formatSimDisk(broker.world))
+    const server = await sim.complete(startBroker(broker.world, {}))
+    const producer = new Producer(sim.node('producer').world, sim.prng.fork('values'))
+    await sim.complete(producer.run(20))
+    await sim.complete(server.shutdown())
+    broker.losePower()
+    await sim.complete(startBroker(broker.restart(), {}))
+    await checkAcked(sim, producer)
+  }
+)
 
 test('these checks detect the loss that the page cache allows', async () => {
   let losses = 0

@@ -232,9 +232,9 @@ async function replaceOnThreads(path: string, data: Buffer, sync: boolean): Prom
 }
 
 async function syncDir(path: string): Promise<void> {
-  // Windows has no sync of folders. Its journal keeps changes of names in order, and the next sync of a file writes it.
-  if (process.platform === 'win32') return
-  await withDescriptor(path, 'r', promisify(fs.fsync))
+  if (process.platform !== 'win32') return withDescriptor(path, 'r', promisify(fs.fsync))
+  // Windows does not promise this call. Its journal keeps names in order, and the next sync of a file writes it.
+  await withDescriptor(path, 'r+', promisify(fs.fsync)).catch(() => undefined)
 }
 
 /** A FileHandle is not used, because Yarn's Plug'n'Play replaces it by one that cannot sync. */

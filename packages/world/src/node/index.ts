@@ -18,7 +18,7 @@ export { type ConnectionTaker, listenLazily } from './lazy-listener.ts'
 export { createNodeLogger, type LoggerLevels, type NodeLoggerOptions } from './logger.ts'
 export { createNodeProviderSources } from './provider-sources.ts'
 export { createRuntimeMetrics } from './runtime-metrics.ts'
-export { atNextSignal, nextSignal } from './signals.ts'
+export { atNextSignal, nextSignal, signalStop } from './signals.ts'
 export { TestClock } from './test-clock.ts'
 
 /** The file systems of the machine, for tests and commands that need no whole world. */

@@ -1,5 +1,5 @@
 // The signals that stop a process.
-const STOP_SIGNALS: readonly NodeJS.Signals[] = ['SIGTERM', 'SIGINT', 'SIGHUP']
+const STOP_SIGNALS: readonly NodeJS.Signals[] = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGBREAK']
 
 const SAME_REQUEST_MS = 1000
 
@@ -12,6 +12,11 @@ export function nextSignal(): Promise<NodeJS.Signals> {
     }
     for (const name of STOP_SIGNALS) process.on(name, onSignal)
   })
+}
+
+/** Acts as a SIGTERM to this process. On Windows a real one would end it without calling its listeners. */
+export function signalStop(): void {
+  if (!process.emit('SIGTERM', 'SIGTERM')) process.kill(process.pid, 'SIGTERM')
 }
 
 /** One request may arrive as several signals: a process group receives it at once, and launchers forward theirs. */

@@ -16,5 +16,5 @@ test("a file and its folder are synced under Yarn's Plug'n'Play, whose FileHandl
   syncBuiltinESMExports()
   await nodeDisk.writeFileAtomic(join(folder, 'meta.properties'), Buffer.from('version=1'))
   assert.equal(fs.readFileSync(join(folder, 'meta.properties'), 'utf8'), 'version=1')
-  assert.equal(fsync.mock.callCount(), process.platform === 'win32' ? 1 : 2)
+  assert.equal(fsync.mock.callCount(), 2)
 })

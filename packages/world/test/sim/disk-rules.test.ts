@@ -8,12 +8,12 @@ function on(system: DiskConditions['system'], run: (disk: Disk, node: SimNode) =
   return sim.complete(run(sim.node('a').world.disk, sim.node('a')))
 }
 
-const NAMES = ['App', 'app', 'app.', '\u00e9', 'e\u0301', 'con', 'a:b']
+const NAMES = ['App', 'app', 'app.', '\u00e9', 'e\u0301', 'con']
 
 for (const [system, lacking] of [
   ['linux', []],
   ['macos', ['app', 'e\u0301']],
-  ['windows', ['app', 'app.', 'con', 'a:b']]
+  ['windows', ['app', 'app.', 'con']]
 ] as const)
   test(`${system}: exactly the names that the disk confuses or refuses get a substitute, and are found again`, () =>
     on(system, async (disk) => {
