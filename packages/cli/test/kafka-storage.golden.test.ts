@@ -28,7 +28,7 @@ async function run(args: readonly string[]): Promise<{ exitCode: number; stdout:
 
 test('kafka-storage answers as Apache Kafka 4.3 does', async (t) => {
   const goldens = openGoldens()
-  const folder = mkdtempSync(join(tmpdir(), 'kafka-storage-'))
+  const folder = mkdtempSync(join(tmpdir(), 'kafka-storage-')).replaceAll('\\', '/')
   t.after(() => rmSync(folder, { recursive: true }))
   const transcripts = goldens
     .lines<Transcript>('cli-transcripts.ndjson')

@@ -31,7 +31,8 @@ after(async () => {
   child.kill('SIGTERM')
   const [code] = await once(child, 'exit')
   rmSync(dataDir, { recursive: true })
-  assert.equal(code, 0, output)
+  // On Windows a signal ends a process at once.
+  if (process.platform !== 'win32') assert.equal(code, 0, output)
   assert.match(output, /Transitioning from RECOVERY to RUNNING/)
 })
 

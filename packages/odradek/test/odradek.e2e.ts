@@ -370,7 +370,7 @@ test('profiles are kept in a file that only its owner can read, and select the c
       .code,
     0
   )
-  assert.equal(statSync(join(folder, 'profiles.json')).mode & 0o777, 0o600)
+  if (process.platform !== 'win32') assert.equal(statSync(join(folder, 'profiles.json')).mode & 0o777, 0o600)
   assert.equal((await run(['profile', 'create', 'nowhere', '-b', 'localhost:1'], { env })).code, 0)
   assert.match(
     (await run(['profile', 'ls', '-o', 'table'], { env })).out,
@@ -433,7 +433,7 @@ test('completion offers options, their values, files, and topics of the cluster 
 })
 
 test('bash completes words that contain : and =', {
-  skip: spawnSync('bash', ['--version']).status !== 0 && 'there is no bash'
+  skip: (process.platform === 'win32' || spawnSync('bash', ['--version']).status !== 0) && 'there is no bash'
 }, async () => {
   const { out: script } = await run(['completion', 'bash'])
   const reply = (line: string, words: readonly string[]): string => {

@@ -23,8 +23,10 @@ export interface DiskObstacle {
  */
 export function isFileInUse(error: unknown): boolean {
   const code = systemErrorCode(error)
+  const syscall = (error as { syscall?: string } | undefined)?.syscall
+  // A removed file may keep its name until its last reader has closed it.
+  if (code === 'ENOTEMPTY') return syscall === 'rmdir'
   if (code !== 'EBUSY' && code !== 'EPERM' && code !== 'EACCES') return false
-  const { syscall } = error as { syscall?: string }
   if (syscall === 'rename') return true
   if (syscall === 'unlink' || syscall === 'rmdir') return code !== 'EACCES'
   return code === 'EBUSY' && (syscall === 'open' || syscall === 'stat' || syscall === 'lstat')

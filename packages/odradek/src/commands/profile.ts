@@ -39,7 +39,7 @@ const create: Verb = {
     if (brokers === undefined) throw usageError('A profile needs a cluster: --brokers HOST:PORT')
     const { profiles } = readProfiles(io)
     const { settings } = await connectionSettings(args, io)
-    writeProfiles({ current: name, profiles: { ...profiles, [name]: { brokers, settings } } }, io)
+    await writeProfiles({ current: name, profiles: { ...profiles, [name]: { brokers, settings } } }, io)
     io.out(`${name} is the current profile\n`)
     return 0
   }
@@ -59,7 +59,7 @@ const use: Verb = {
   spec: { usage: 'profile use NAME', about: 'Makes a profile the current one.', options: {}, least: 1, most: 1 },
   async run(args, io) {
     const [name] = args.rest
-    writeProfiles({ ...known(name, io), current: name }, io)
+    await writeProfiles({ ...known(name, io), current: name }, io)
     io.out(`${name} is the current profile\n`)
     return 0
   }
@@ -71,7 +71,7 @@ const remove: Verb = {
     const [name] = args.rest
     const { current, profiles } = known(name, io)
     const { [name]: _gone, ...left } = profiles
-    writeProfiles({ current: current === name ? undefined : current, profiles: left }, io)
+    await writeProfiles({ current: current === name ? undefined : current, profiles: left }, io)
     io.out(`deleted ${name}\n`)
     return 0
   }

@@ -389,13 +389,12 @@ export class KafkaStreams implements AsyncDisposable {
 
   /** Deletes the local data of this application. Call it before the start or after the end. */
   async cleanUp(): Promise<void> {
-    const { 'state.dir': folder, 'application.id': applicationId } = this.#options.settings
     if (this.#state !== 'CREATED' && this.#state !== 'NOT_RUNNING' && this.#state !== 'ERROR')
       throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, {
         code: 'ILLEGAL_STATE',
         message: `The application is ${this.#state}: close it before its state is deleted`
       })
-    if (folder !== '') await this.#world.disk.removeTree(`${folder}/${applicationId}`)
+    await this.#folder.deleteAll()
   }
 
   /**

@@ -18,8 +18,12 @@ export interface NameRules {
   allows?(name: string): boolean
 }
 
+/** On Windows, paths that node:path has joined have backslashes. */
 export function pathParts(path: string): string[] {
-  return path.split('/').filter((part) => part !== '' && part !== '.')
+  return path
+    .replaceAll('\\', '/')
+    .split('/')
+    .filter((part) => part !== '' && part !== '.')
 }
 
 export class FileTree<F extends object> {

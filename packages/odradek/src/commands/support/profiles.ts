@@ -1,9 +1,9 @@
 // Clusters by name, in a file that only its owner can read, because settings may contain passwords.
-import { chmodSync, existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { OdradekError } from '@odradek/base'
-import { makeFolder } from '@odradek/world/node'
+import { makeFolder, nodeDisk } from '@odradek/world/node'
 import type { CommandIo } from './io.ts'
 
 export interface Profile {
@@ -36,11 +36,11 @@ export function readProfiles(io: CommandIo): Profiles {
   }
 }
 
-export function writeProfiles(profiles: Profiles, io: CommandIo): void {
+export async function writeProfiles(profiles: Profiles, io: CommandIo): Promise<void> {
   const path = profilesPath(io)
   makeFolder(dirname(path), 0o700)
   const written = `${path}.${process.pid}.tmp`
   writeFileSync(written, `${JSON.stringify(profiles, null, 2)}\n`, { mode: 0o600 })
   chmodSync(written, 0o600)
-  renameSync(written, path)
+  await nodeDisk.rename(written, path)
 }

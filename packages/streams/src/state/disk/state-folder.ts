@@ -1,7 +1,11 @@
 // The folder of an application below `state.dir`: the id of its process, and the stores of tasks that no thread has open. The assignor
 // learns of these stores, so that a restarted instance gets its tasks back. They are deleted after `state.cleanup.delay.ms`.
+
+import { sep } from 'node:path'
 import type { Uuid } from '@odradek/base'
-import type { World } from '@odradek/world'
+import { KafkaError } from '@odradek/client'
+import { ErrorCode } from '@odradek/protocol'
+import { isPortableName, type World } from '@odradek/world'
 import type { TaskId } from '../../processor/types.ts'
 import type { StreamsSettings } from '../../runtime/settings.ts'
 import { MemoryStorage, type TaskStorage } from '../task-storage.ts'
@@ -31,6 +35,10 @@ export class StateFolder {
     if (this.#path === undefined) return fresh
     const { disk } = this.#world
     await disk.mkdir(this.#path)
+    if (!(await this.#isOwn())) {
+      const message = `This disk takes ${this.#path} for another name, such as one that differs in case: choose another applicationId or stateDir`
+      throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, { code: 'INVALID_CONFIG', message, retriable: false })
+    }
     this.#lock = await tryLock(this.#world, this.#path)
     if (this.#lock === undefined) return fresh
     for (const name of await disk.readdir(this.#path)) if (/^\d+_\d+$/.test(name)) await this.#inspect(name as TaskId)
@@ -86,6 +94,26 @@ export class StateFolder {
   async deleteUnused(): Promise<void> {
     for (const [id, { sinceMs }] of this.#unused)
       if (this.#world.clock.monotonicMs() - sinceMs >= this.#settings['state.cleanup.delay.ms']) await this.#delete(id)
+  }
+
+  async deleteAll(): Promise<void> {
+    const { disk } = this.#world
+    if (this.#path !== undefined && (await disk.exists(this.#path)) && (await this.#isOwn()))
+      await disk.removeTree(this.#path)
+  }
+
+  /** On macOS and Windows the path may lead to the folder of an application with a similar id. */
+  async #isOwn(): Promise<boolean> {
+    let parent = this.#settings['state.dir']
+    for (const name of this.#settings['application.id'].replaceAll(sep, '/').split('/')) {
+      // Node can create `app.` on Windows, but a native library would open `app`.
+      if (sep === '\\' && !isPortableName(name)) return false
+      // A folder that several users share may forbid listing.
+      const names = await this.#world.disk.readdir(parent).catch(() => [name])
+      if (!names.includes(name)) return false
+      parent += `/${name}`
+    }
+    return true
   }
 
   async close(): Promise<void> {
