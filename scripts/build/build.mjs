@@ -24,7 +24,7 @@ const childPrograms = [
 ]
 const readJson = (...path) => JSON.parse(readFileSync(join(...path), 'utf8'))
 
-function run(program, args, cwd) {
+export function run(program, args, cwd) {
   const { status, stdout, stderr, error } = spawnSync(program, args, {
     cwd,
     encoding: 'utf8',
