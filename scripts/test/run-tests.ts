@@ -15,6 +15,7 @@ import { pathToFileURL } from 'node:url'
 import { downloads, kafkaLibs, quickJava43, ToolchainMissing } from '../../test/interop/support/toolchains.ts'
 import { toBatches } from './batches.ts'
 import { runInLanes } from './lanes.ts'
+import { needsPosix } from './needs-posix.ts'
 
 type Kind = 'unit' | 'golden' | 'sim' | 'fuzz' | 'e2e'
 interface TestEvent {
@@ -49,11 +50,13 @@ const checks = [
   () => checkTypes('types of the .mjs files', 'tsconfig.mjs.json')
 ]
 const found = findFiles()
-const files = isQuick ? found.filter(isQuickFile) : found
+const chosen = isQuick ? found.filter(isQuickFile) : found
+const unfit = isQuick && process.platform === 'win32' ? chosen.filter(needsPosix) : []
+const files = chosen.filter((file) => !unfit.includes(file))
 const ofKind = (kind: Kind): string[] => files.filter((file) => kindOf(file) === kind)
 // Slow files come first: a long file at the end would leave a core idle.
 const units = files.filter((file) => file.endsWith('.test.ts'))
-const slow = [...ofKind('sim'), ...ofKind('fuzz'), ...units.filter((file) => slowUnits.test(file))]
+const slow = [...ofKind('sim'), ...ofKind('fuzz'), ...units.filter((file) => slowUnits.test(withSlashes(file)))]
 const batches = [...slow.map((file) => [file]), ...toBatches(units.filter((file) => !slow.includes(file)))]
 const endToEnd = ofKind('e2e').reverse()
 const needsToolchains = !isQuick && endToEnd.length > 0
@@ -71,6 +74,7 @@ if (process.env.TEST_TIMES !== undefined) {
 }
 for (const [reason, count] of skips) console.log(`skipped ${count}: ${reason}`)
 if (files.length === 0) console.log('No test file matches.')
+if (unfit.length > 0) console.log(`Left out on Windows: ${unfit.map((file) => relative(root, file)).join(', ')}`)
 if (isQuick) console.log(`Left out: ${leftOut()}. They run with \`npm test -- --all\`.`)
 console.log(`${totals.passed} passed, ${totals.failed} failed, ${totals.skipped} skipped`)
 process.exit(totals.failed > 0 || files.length === 0 ? 1 : 0)
@@ -99,8 +103,15 @@ function readArguments(given: string[]): { isAll: boolean; kinds: Set<string> | 
   return { isAll, kinds: new Set(args[at + 1]?.split(',')), parts: args.toSpliced(at, 2) }
 }
 
+function withSlashes(path: string): string {
+  return path.replaceAll('\\', '/')
+}
+
 function isQuickFile(file: string): boolean {
-  return (['unit', 'golden'].includes(kindOf(file)) && !slowUnits.test(file)) || quickEndToEnd.test(file)
+  return (
+    (['unit', 'golden'].includes(kindOf(file)) && !slowUnits.test(withSlashes(file))) ||
+    quickEndToEnd.test(withSlashes(file))
+  )
 }
 
 function leftOut(): string {
@@ -131,7 +142,11 @@ function findFiles(): string[] {
   const patterns = ['packages/*/test/**/*.{test,sim,fuzz,e2e}.ts', 'test/**/*.{test,sim,fuzz,e2e}.ts']
   return globSync(patterns, { cwd: root, exclude: ['**/node_modules/**'] })
     .filter((file) => kinds === undefined || kinds.has(kindOf(file)))
-    .filter((file) => parts.length === 0 || parts.some((part) => file.includes(part) || join(root, file) === part))
+    .filter(
+      (file) =>
+        parts.length === 0 ||
+        parts.some((part) => withSlashes(file).includes(withSlashes(part)) || join(root, file) === part)
+    )
     .sort()
     .map((file) => join(root, file))
 }
