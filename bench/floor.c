@@ -31,7 +31,7 @@ int main(int count, char **arguments) {
   struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
   socklen_t size = sizeof address;
   int listener = must(socket(AF_INET, SOCK_STREAM, 0));
-  // As Odradek does on loopback, where the pacing of BBR would triple the cost of sendfile.
+  // On loopback the pacing of BBR would triple the cost of sendfile.
   setsockopt(listener, IPPROTO_TCP, TCP_CONGESTION, "reno", 4);
   must(!bind(listener, (void *)&address, size) && !listen(listener, 1) && !getsockname(listener, (void *)&address, &size));
   if (fork() == 0) {

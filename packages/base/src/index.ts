@@ -1,5 +1,6 @@
 export * from './addresses.ts'
 export * from './assert.ts'
+export * from './budgets.ts'
 export { BufferPool, UNUSED_MEMORY_MS } from './buffer-pool.ts'
 export * from './crc32c.ts'
 export { DAY_MINUTES, DaySeries, MINUTE_MS, type MinuteMetrics } from './day-series.ts'

@@ -9,7 +9,6 @@ import { AssertionError, assert, type BufferPool, DecodeError } from '@odradek/b
 import type { Identity } from '@odradek/security'
 import type { FileRegion, Socket, TimerHandle, World } from '@odradek/world'
 import { FrameReader } from './frame-reader.ts'
-import type { LoopShares } from './loop-shares.ts'
 import type { BudgetHolder, MemoryBudget, MemoryShare } from './memory-budget.ts'
 import type { RateLimitedLog } from './rate-limited-log.ts'
 
@@ -71,7 +70,6 @@ export interface ConnectionOptions {
   readonly requestBytesMax: (connection: ServerConnection) => number
   readonly requestMemory: MemoryBudget
   readonly responseMemory: MemoryBudget
-  readonly loopShares: LoopShares
   /** The pool for buffers of large frames. */
   readonly buffers?: BufferPool
   readonly onClose: (connection: ServerConnection) => void
@@ -82,7 +80,6 @@ const SIZE_ADVICE = '; the limit is socket.request.max.bytes, and sasl.server.ma
 const PARKED_BYTES_MAX = 256 * 1024
 /** After this many bytes of responses in one turn, the connection writes them and yields to the event loop. */
 const OUTGOING_BYTES_PER_TURN = 512 * 1024
-const FRAMES_PER_TURN = 128
 const OVERLAPPING_MAX = 256
 /** A connection starts no request while so many of its stored bytes are unanswered, so that it stays close to the followers. */
 const STORED_BYTES_MAX = 16 * 1024 * 1024
@@ -277,7 +274,7 @@ export class ServerConnection implements BudgetHolder {
     this.#endIfDrained()
   }
 
-  onBudget(): void {
+  readonly onBudget = (): void => {
     if (this.isClosed) return
     this.#pump()
     this.#resumeIfRoom()
@@ -383,8 +380,8 @@ export class ServerConnection implements BudgetHolder {
         if (frame === undefined) break
         this.#next = frame
         if (!this.#mayStart(frame)) break
-        if (frames >= FRAMES_PER_TURN || this.#outgoingBytes >= OUTGOING_BYTES_PER_TURN) {
-          this.#options.world.timers.defer(() => this.onBudget())
+        if (this.#outgoingBytes >= OUTGOING_BYTES_PER_TURN) {
+          this.#options.world.timers.defer(this.onBudget)
           break
         }
         this.#next = undefined
@@ -416,7 +413,7 @@ export class ServerConnection implements BudgetHolder {
       !this.#draining &&
       this.#mute === undefined &&
       this.#isItsTurn(frame) &&
-      this.#options.loopShares.mayStart(this.identity?.owner ?? '', this) &&
+      this.#options.world.scheduler.mayRun(this.identity?.owner ?? '', this.onBudget) &&
       this.#responseShare.mayGrow(this)
     )
   }
@@ -431,13 +428,13 @@ export class ServerConnection implements BudgetHolder {
   }
 
   #startTimed(frame: Buffer): void {
-    const { world, loopShares } = this.#options
+    const { world } = this.#options
     const owner = this.identity?.owner ?? ''
     const beganMs = world.clock.monotonicMs()
     try {
       this.#start(frame)
     } finally {
-      loopShares.record(owner, world.clock.monotonicMs() - beganMs)
+      world.scheduler.charge(owner, world.clock.monotonicMs() - beganMs)
     }
   }
 

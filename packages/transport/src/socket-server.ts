@@ -4,7 +4,6 @@ import { BufferPool } from '@odradek/base'
 import { anonymous, type Identity } from '@odradek/security'
 import type { Listener, ListenOptions, Socket, TimerHandle, World } from '@odradek/world'
 import type { ConnectionQuotas } from './connection-quotas.ts'
-import { LoopShares } from './loop-shares.ts'
 import type { MemoryBudget } from './memory-budget.ts'
 import { RateLimitedLog } from './rate-limited-log.ts'
 import { type FrameHandler, ServerConnection } from './server-connection.ts'
@@ -54,7 +53,6 @@ export class SocketServer {
   readonly #log: RateLimitedLog
   readonly #connections = new Set<ServerConnection>()
   readonly #buffers = new BufferPool(FRAME_POOL_BYTES)
-  readonly #loopShares: LoopShares
   #listener: Listener | undefined
   #sweep: TimerHandle | undefined
   #onEmpty: (() => void) | undefined
@@ -90,7 +88,6 @@ export class SocketServer {
   private constructor(options: SocketServerOptions) {
     this.#options = options
     this.listenerName = options.listenerName
-    this.#loopShares = new LoopShares(options.world.timers)
     this.#log = new RateLimitedLog(options.world, 'kafka.network.SocketServer')
   }
 
@@ -194,7 +191,6 @@ export class SocketServer {
       requestBytesMax,
       requestMemory,
       responseMemory,
-      loopShares: this.#loopShares,
       buffers: this.#buffers,
       onClose: (closed) => {
         this.#connections.delete(closed)
@@ -219,7 +215,6 @@ export class SocketServer {
     this.#sweep = world.timers.schedule(everyMs, () => {
       this.#sweep = undefined
       this.#closeExpired()
-      this.#loopShares.trim()
       this.#buffers.trim(world.clock.monotonicMs())
       if (this.#connections.size > 0) this.#scheduleSweep()
       else this.#buffers.clear()

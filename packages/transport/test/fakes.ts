@@ -1,5 +1,13 @@
 // A world of hand-driven time and sockets for the tests of connections.
-import type { Listener, LogLevel, Socket, SocketHandlers, TimerHandle, World } from '@odradek/world'
+import {
+  LaneScheduler,
+  type Listener,
+  type LogLevel,
+  type Socket,
+  type SocketHandlers,
+  type TimerHandle,
+  type World
+} from '@odradek/world'
 
 export class FakeSocket implements Socket {
   readonly remoteAddress: string
@@ -78,10 +86,18 @@ export class FakeWorld {
   #timers: { atMs: number; callback: () => void; isCancelled: boolean }[] = []
   #deferred: (() => void)[] = []
   #accept: ((socket: Socket) => void) | undefined
+  readonly #scheduler = new LaneScheduler(
+    { monotonicMs: () => this.nowMs },
+    {
+      schedule: (delayMs, callback) => this.world.timers.schedule(delayMs, callback),
+      defer: (callback) => this.world.timers.defer(callback)
+    }
+  )
 
   get world(): World {
     const self = this
     return {
+      scheduler: this.#scheduler,
       clock: { now: () => self.nowMs, monotonicMs: () => self.nowMs },
       timers: {
         schedule(delayMs: number, callback: () => void): TimerHandle {

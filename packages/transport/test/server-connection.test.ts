@@ -10,7 +10,6 @@ import {
   type ReleaseFrame,
   ServerConnection
 } from '../src/index.ts'
-import { LoopShares } from '../src/loop-shares.ts'
 import { FakeSocket, FakeWorld, frame, sizePrefix } from './fakes.ts'
 
 /**
@@ -64,11 +63,9 @@ function setUp(options: { requestBytes?: number; responseBytes?: number } = {}) 
   const requestMemory = new MemoryBudget(options.requestBytes ?? 1 << 20)
   const responseMemory = new MemoryBudget(options.responseBytes ?? 1 << 20)
   const buffers = new BufferPool(1 << 20)
-  const loopShares = new LoopShares(fake.world.timers)
   const connect = (id = 'c1', identity: Identity | undefined = anonymous('10.0.0.1')) => {
     const socket = new FakeSocket()
     const connection = new ServerConnection({
-      loopShares,
       id,
       world: fake.world,
       socket,
@@ -129,7 +126,7 @@ describe('a connection', () => {
     assert.deepEqual(handler.started, ['echo1', 'echo2', 'echo of another'])
     await fake.turn()
     assert.deepEqual(socket.answers, words)
-    assert.equal(handler.started.indexOf('echo of the same client'), 5)
+    assert.equal(handler.started.indexOf('echo of the same client'), 4)
   })
 
   test('measures how long each answer waits for its write', async () => {

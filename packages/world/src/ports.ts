@@ -21,6 +21,25 @@ export interface Timers {
   defer(callback: () => void): void
 }
 
+/** Returns undefined while the work may continue, otherwise a promise to await first. */
+export type Pause = () => Promise<void> | undefined
+
+/** Shares the event loop among lanes. A lane is named after an owner, or after a kind of work. */
+export interface Scheduler {
+  /** Runs a short step as soon as its lane has time, which may be at once. */
+  run<T>(lane: string, step: () => T): Promise<T>
+  /** With `charge`, this is `run` without a promise. After false, `wake` is called once when the lane has time. */
+  mayRun(lane: string, wake: () => void): boolean
+  charge(lane: string, durationMs: number): void
+  /** For long work, which calls the result between its steps. Its first slice begins now. */
+  slices(lane: string): Pause
+  /**
+   * Waits for a turn in which nothing else of the lane follows. A lane that `rests` stays out for a while after a long
+   * turn, so that small requests get through all their steps.
+   */
+  turn(lane: string, options?: { readonly rests?: boolean }): Promise<void>
+}
+
 export interface Random {
   /** `size` random bytes; cryptographically strong in the Node world. */
   bytes(size: number): Buffer
@@ -442,6 +461,7 @@ export interface HeartbeatThread {
 export interface World {
   readonly clock: Clock
   readonly timers: Timers
+  readonly scheduler: Scheduler
   readonly random: Random
   readonly disk: Disk
   /** The disk with certificates, keys and the audit log, if `disk` keeps the data in memory. */

@@ -13,6 +13,10 @@ export class Semaphore {
     return this.#waiting.length
   }
 
+  get isIdle(): boolean {
+    return this.#running === 0
+  }
+
   async run<T>(task: () => Promise<T>): Promise<T> {
     if (this.#waiting.length === 0 && this.#running < this.#limit()) this.#running++
     else await new Promise<void>((resolve) => this.#waiting.push(resolve))

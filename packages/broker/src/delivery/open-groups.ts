@@ -1,7 +1,8 @@
 // Finds the waiting records in the log. A new leader does this once.
+
 import { ErrorCode, iterateBatches, type RecordBatch } from '@odradek/protocol'
 import { type PartitionLog, readAnyTier } from '@odradek/storage'
-import type { Slices } from '../request/slices.ts'
+import type { Pause } from '@odradek/world'
 import { type DeliveryRecord, decodeDelivery, type HeldGroup, WITHOUT_NEXT } from './delivery-records.ts'
 
 const READ_BYTES = 1024 * 1024
@@ -13,10 +14,10 @@ export type OpenGroups = Map<number, HeldGroup>
  * The waiting groups at `endOffset`. Each segment begins with a list of them (see PartitionDelivery), so that the last segment, or the last
  * two, are enough.
  */
-export async function readOpenGroups(log: PartitionLog, endOffset: number, slices: Slices): Promise<OpenGroups> {
+export async function readOpenGroups(log: PartitionLog, endOffset: number, pause: Pause): Promise<OpenGroups> {
   const open: OpenGroups = new Map()
   let waiting: DeliveryRecord[] = []
-  await walk(log, await findStartOffset(log, endOffset, slices), endOffset, slices, (batch) => {
+  await walk(log, await findStartOffset(log, endOffset, pause), endOffset, pause, (batch) => {
     for (const record of waiting) if (nextBatchCrc(record) === batch.crc) apply(open, record)
     waiting = []
     for (const record of decodeDelivery(batch)) {
@@ -41,11 +42,11 @@ function apply(open: OpenGroups, record: DeliveryRecord): void {
 }
 
 /** The position of the last list of open groups, or the start of the log. */
-async function findStartOffset(log: PartitionLog, endOffset: number, slices: Slices): Promise<number> {
+async function findStartOffset(log: PartitionLog, endOffset: number, pause: Pause): Promise<number> {
   let end = endOffset
   for (const { baseOffset } of log.state.segments.toReversed()) {
     let found: number | undefined
-    await walk(log, Math.max(baseOffset, log.logStartOffset), end, slices, (batch) => {
+    await walk(log, Math.max(baseOffset, log.logStartOffset), end, pause, (batch) => {
       if (decodeDelivery(batch).some(({ type }) => type === 'open')) found = batch.baseOffset
     })
     if (found !== undefined) return found
@@ -58,7 +59,7 @@ async function walk(
   log: PartitionLog,
   startOffset: number,
   endOffset: number,
-  slices: Slices,
+  pause: Pause,
   visit: (batch: RecordBatch) => void
 ): Promise<void> {
   for (let offset = startOffset; offset < endOffset; ) {
@@ -72,6 +73,6 @@ async function walk(
     read.release?.()
     if (read.nextOffset === offset) return
     offset = read.nextOffset
-    await slices.pause()
+    await pause()
   }
 }

@@ -14,7 +14,6 @@ import {
 } from '@odradek/storage'
 import type { TimerHandle, World } from '@odradek/world'
 import type { Partition } from '../replica/partition.ts'
-import { Slices } from '../request/slices.ts'
 import {
   type ControlPosition,
   decodeDelivery,
@@ -190,7 +189,7 @@ export class PartitionDelivery {
     const open = this.#open
     const endOffset = log.logEndOffset
     await log.writer.whenWritten(endOffset)
-    const found = await readOpenGroups(log, endOffset, new Slices(this.#world))
+    const found = await readOpenGroups(log, endOffset, this.#world.scheduler.slices('delivery'))
     // records were lost meanwhile, and `#forget` has reset the state
     if (open !== this.#open || this.#state === 'closed') return
     for (const group of found.values()) {

@@ -3,13 +3,12 @@
 
 import { ErrorCode } from '@odradek/protocol'
 import type { ReadResult, RemoteLoad } from '@odradek/storage'
-import type { FileRegion, World } from '@odradek/world'
+import type { FileRegion, Pause, World } from '@odradek/world'
 import type { LocalReplicas } from '../cluster/topic-lookup.ts'
 import { missingPartitionCode, missingTopicCode } from '../cluster/topic-lookup.ts'
 import { COPY_AGAIN } from '../replica/fetch-failures.ts'
 import type { Partition } from '../replica/partition.ts'
 import { closestReplica, type Reader } from '../replica/replica-selector.ts'
-import { Slices } from '../request/slices.ts'
 import type { ReadableEnd } from './delayed-fetch.ts'
 import type { FetchOutcome } from './fetch-session.ts'
 import type { FetchPartition } from './session-partitions.ts'
@@ -93,7 +92,7 @@ export function readPartitions(
     reads: [],
     remaining: limits.maxBytes,
     hasData: false,
-    slices: new Slices(broker.world)
+    betweenSlices: broker.world.scheduler.slices('fetches')
   })
 }
 
@@ -101,7 +100,7 @@ interface Progress {
   readonly entries: readonly FetchPartition[]
   readonly limits: ReadLimits
   readonly reads: PartitionRead[]
-  readonly slices: Slices
+  readonly betweenSlices: Pause
   remaining: number
   hasData: boolean
 }
@@ -118,7 +117,7 @@ function continueReads(broker: ReadSources, progress: Progress): PartitionRead[]
       })
     }
     take(broker, progress, read)
-    const pause = progress.slices.pause()
+    const pause = progress.betweenSlices()
     if (pause !== undefined) return pause.then(() => continueReads(broker, progress))
   }
   return reads

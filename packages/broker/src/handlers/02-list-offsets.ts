@@ -6,7 +6,6 @@ import { missingTopicCode } from '../cluster/topic-lookup.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import type { Partition } from '../replica/partition.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
-import { Slices } from '../request/slices.ts'
 
 type ListOffsetsRequestListOffsetsPartition = ListOffsetsRequest['topics'][number]['partitions'][number]
 type ListOffsetsResponseListOffsetsPartitionResponse = ListOffsetsResponse['topics'][number]['partitions'][number]
@@ -60,14 +59,14 @@ async function handleListOffsets(
   request: ListOffsetsRequest,
   context: RequestContext
 ): Promise<Response> {
-  const slices = new Slices(broker.world)
+  const pause = broker.world.scheduler.slices('offset lookups')
   const topics = request.topics.map(({ name }) => ({ name, partitions: [] as PartitionResponse[] }))
   const wanted = requestedPartitions(request)
   for (let begin = 0; begin < wanted.length; begin += PARTITIONS_AT_ONCE) {
     const group = wanted.slice(begin, begin + PARTITIONS_AT_ONCE)
     const responses = await Promise.all(group.map((each) => listOffset(broker, { request, context, ...each })))
     for (const [index, response] of responses.entries()) topics[group[index].topicIndex].partitions.push(response)
-    await slices.pause()
+    await pause()
   }
   return { topics }
 }

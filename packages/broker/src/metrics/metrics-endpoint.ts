@@ -1,6 +1,6 @@
 // GET /metrics. It only serves scrapers, with few connections, short requests and short timeouts.
 import type { HostPort } from '@odradek/config'
-import { type Listener, sleep, type World } from '@odradek/world'
+import type { Listener, World } from '@odradek/world'
 
 const DEADLINE_MS = 10_000
 const LIMITS = {
@@ -18,19 +18,13 @@ export function serveMetrics(
   address: HostPort,
   collect: () => Promise<Iterable<string>>
 ): Promise<Listener> {
-  let lastTurn: Promise<unknown> = Promise.resolve()
-  /** All scrapes together get one step in each turn of the event loop. */
-  const nextTurn = (): Promise<unknown> => {
-    lastTurn = lastTurn.then(() => sleep(world, 0))
-    return lastTurn
-  }
   async function* chunks(signal: AbortSignal): AsyncGenerator<string> {
     try {
-      await nextTurn()
+      await world.scheduler.turn('metrics')
       if (signal.aborted) return
       for (const chunk of await collect()) {
         yield chunk
-        await nextTurn()
+        await world.scheduler.turn('metrics')
       }
     } catch (error) {
       world.logger.log('ERROR', 'kafka.metrics', 'The metrics could not be collected', error)

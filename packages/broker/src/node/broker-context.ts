@@ -10,7 +10,6 @@ import type { ProducerIds } from '../produce/producer-ids.ts'
 import type { SchemaValidation } from '../produce/schema-validation.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
-import type { SharedTurns } from '../request/slices.ts'
 import type { Sharing } from '../share/sharing.ts'
 import type { ClientTelemetry } from '../telemetry/client-telemetry.ts'
 import type { Transactions } from '../transactions/transactions.ts'
@@ -29,8 +28,6 @@ export interface BrokerContext extends NodeContext {
   readonly fetchSessions: FetchSessionCache
   readonly producerIds: ProducerIds
   readonly schemaValidation: SchemaValidation
-  /** For Produce requests whose batches take long to validate. */
-  readonly validationTurns: SharedTurns
   readonly topicCreation: TopicCreation
   /** Receives the metrics of clients for /metrics; undefined when /metrics is off. */
   readonly telemetry: ClientTelemetry | undefined

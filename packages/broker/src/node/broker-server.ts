@@ -46,7 +46,6 @@ import type { Scrubber } from '../replica/scrubber.ts'
 import type { RequestContext } from '../request/handler.ts'
 import type { RequestInterceptor } from '../request/interceptor.ts'
 import { countPartitions } from '../request/request-limits.ts'
-import { SharedTurns } from '../request/slices.ts'
 import { Sharing } from '../share/sharing.ts'
 import { type ClientTelemetry, clientTelemetryFrom } from '../telemetry/client-telemetry.ts'
 import { Transactions } from '../transactions/transactions.ts'
@@ -86,7 +85,6 @@ export class BrokerServer implements BrokerContext {
   readonly fetchSessions: FetchSessionCache
   readonly producerIds: ProducerIds
   readonly schemaValidation: SchemaValidation
-  readonly validationTurns: SharedTurns
   readonly topicCreation: TopicCreation
   readonly streamsTopics: StreamsTopics
   readonly groups: GroupCoordinator
@@ -166,7 +164,6 @@ export class BrokerServer implements BrokerContext {
     this.producerIds = new ProducerIds(() => this.#allocateProducerIds())
     this.schemaValidation = new SchemaValidation(world, createBatchChecker?.(this))
     const createTopics = this.#createTopics.bind(this)
-    this.validationTurns = new SharedTurns(world)
     this.streamsTopics = new StreamsTopics({ world, createTopics })
     this.topicCreation = new TopicCreation({ world, config, createTopics })
     const { replicas, producerIds, topicCreation } = this

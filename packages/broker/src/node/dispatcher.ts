@@ -15,9 +15,8 @@ import {
   encodeResponseFrame
 } from '@odradek/protocol'
 import type { FrameHandler, FrameResult, ReleaseFrame, ServerConnection } from '@odradek/transport'
-import { type FileRegion, sleep, type World } from '@odradek/world'
+import { type FileRegion, type Pause, sleep, type World } from '@odradek/world'
 import { handleAdmitted } from '../access/access.ts'
-import { LoginQueue } from '../authentication/login-queue.ts'
 import type { SaslSession } from '../authentication/sasl-session.ts'
 import { clientSoftware } from '../handlers/18-api-versions.ts'
 import type { Histogram } from '../metrics/histogram.ts'
@@ -25,12 +24,11 @@ import type { ApiMetrics, RequestMetrics } from '../metrics/request-metrics.ts'
 import { countProduced, type Served, throttleMs } from '../quotas/throttle.ts'
 import { CLOSE_CONNECTION, type Handler, type HandlerTable, NO_RESPONSE } from '../request/handler.ts'
 import type { RequestInterceptor } from '../request/interceptor.ts'
-import { isCountedRequest, LargeRequests } from '../request/large-requests.ts'
+import { LargeRequests } from '../request/large-requests.ts'
 import { PARKED, Parking } from '../request/parking.ts'
 import { isSaslRequest, RequestContext } from '../request/request-context.ts'
 import { decodeLargeRequest, decodeWithin, isFromFollower, SMALL_REQUEST } from '../request/request-limits.ts'
 import { encodeInSlices, handleInSlices } from '../request/sliced-requests.ts'
-import type { Pause } from '../request/slices.ts'
 import type { NodeContext } from './node-context.ts'
 
 export interface DispatcherOptions<B extends NodeContext> {
@@ -55,7 +53,6 @@ interface Incoming<B> {
 export class Dispatcher<B extends NodeContext> implements FrameHandler {
   readonly #world: World
   readonly #broker: B
-  readonly #logins: LoginQueue
   readonly #largeRequests: LargeRequests
   readonly #handlers: HandlerTable<B>
   readonly #metrics: RequestMetrics | undefined
@@ -67,7 +64,6 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
 
   constructor(options: DispatcherOptions<B>) {
     this.#world = options.world
-    this.#logins = new LoginQueue(options.world.timers)
     this.#largeRequests = new LargeRequests(options.world)
     this.#broker = options.broker
     this.#handlers = options.handlers
@@ -114,12 +110,6 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
   }
 
   onFrame(frame: Buffer, connection: ServerConnection, release: ReleaseFrame): FrameResult | Promise<FrameResult> {
-    const turn = connection.identity === undefined ? this.#logins.take() : undefined
-    if (turn === undefined) return this.#dispatch(frame, connection, release)
-    return turn.then(() => (connection.isClosed ? 'close' : this.#dispatch(frame, connection, release)))
-  }
-
-  #dispatch(frame: Buffer, connection: ServerConnection, release: ReleaseFrame): FrameResult | Promise<FrameResult> {
     const { identity } = connection
     if (identity === undefined || identity.sessionEndMs !== Number.POSITIVE_INFINITY) {
       const response = this.#screen(frame, connection)
@@ -141,8 +131,7 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
       throw new DecodeError(`${handler.api.name} is too large for a client that has not authenticated`)
     const decode = () => decodeLargeRequest(this.#broker, identity, handler, encoded)
     if (isFromFollower(this.#broker, identity, header)) return this.#serve(incoming, decode())
-    const pause = isCountedRequest(apiKey) ? () => this.#largeRequests.pause(identity.owner) : undefined
-    return this.#largeRequests.run(identity.owner, apiKey, () =>
+    return this.#largeRequests.run(identity.owner, apiKey, (pause) =>
       connection.isClosed ? 'close' : this.#serve(incoming, decode(), pause)
     )
   }

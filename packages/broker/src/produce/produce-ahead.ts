@@ -15,7 +15,6 @@ import {
 } from '@odradek/protocol'
 import type { Inspection, World } from '@odradek/world'
 import type { RequestContext } from '../request/handler.ts'
-import { type SharedTurns, Slices } from '../request/slices.ts'
 import type { ProducedBatch } from '../transactions/produce-verification.ts'
 import { checkProduceRecords } from './produce-records.ts'
 import type { CheckedBatch, SchemaValidation } from './schema-validation.ts'
@@ -26,7 +25,6 @@ export type ValidatedBatches = ReadonlyMap<ProducedBatch['data'], CheckedBatch>
 interface Validating {
   readonly world: World
   readonly schemaValidation: SchemaValidation
-  readonly validationTurns: SharedTurns
 }
 
 /** A batch that may take long on the event loop. */
@@ -104,7 +102,7 @@ function validateCostly(
   if (costly.length === 0 || (costly.length === 1 && costly[0].partition.log.config.schemaRules === undefined))
     return undefined
   const { clock } = broker.world
-  const slices = new Slices(broker.world, broker.validationTurns)
+  const betweenSlices = broker.world.scheduler.slices('validation')
   const validateFrom = (first: number): Promise<unknown> | undefined => {
     const startMs = clock.monotonicMs()
     let pause: Promise<void> | undefined
@@ -112,7 +110,7 @@ function validateCostly(
     for (; next < costly.length && pause === undefined; next++) {
       if (results.has(costly[next].data)) continue
       const validated = validateNow(broker, costly[next], progress)
-      pause = slices.pause()
+      pause = betweenSlices()
       // An invalid batch is validated again at its append, whose error names the right offsets, unless that would take long.
       if (validated !== undefined && (validated.errorCode === ErrorCode.NONE || first > 0 || pause !== undefined))
         results.set(costly[next].data, { partition: costly[next].partition, validated })

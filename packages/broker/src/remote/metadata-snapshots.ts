@@ -6,7 +6,6 @@ import { errorText, REMOTE_LOG_METADATA_TOPIC } from '@odradek/base'
 import { decodeRecords, encodeBatch, forEachRecord, iterateBatches } from '@odradek/protocol'
 import { decodeRemoteLogMetadata, encodeRemoteLogMetadata, type RemoteSegment } from '@odradek/remote'
 import { sleep, systemErrorCode, type World } from '@odradek/world'
-import { Slices } from '../request/slices.ts'
 import { partitionKey, RemoteSegments } from './remote-segments.ts'
 
 export interface ReplayedMetadata {
@@ -79,13 +78,13 @@ export class MetadataSnapshots {
     }))
     const header: Header = { version: VERSION, nextOffset, lastBatch, segmentCount: segments.length, partitions }
     const batches = [encodeBatch({ records: [{ value: Buffer.from(JSON.stringify(header)) }], timestamp: 0 })]
-    const slices = new Slices(this.#world)
+    const pause = this.#world.scheduler.slices('remote metadata')
     for (let first = 0; first < segments.length; first += SEGMENTS_IN_BATCH) {
       const some = segments.slice(first, first + SEGMENTS_IN_BATCH)
       batches.push(
         encodeBatch({ records: some.map((segment) => ({ value: encodeRemoteLogMetadata(segment) })), timestamp: 0 })
       )
-      await slices.pause()
+      await pause()
     }
     return Buffer.concat(batches)
   }
@@ -98,13 +97,13 @@ export class MetadataSnapshots {
     const byPartition = new Map(
       header.partitions.map(({ topicIdPartition: id }) => [partitionKey(id), new RemoteSegments(id)])
     )
-    const slices = new Slices(this.#world)
+    const pause = this.#world.scheduler.slices('remote metadata')
     for (const batch of batches) {
       forEachRecord(batch, ({ value }) => {
         const segment = decodeRemoteLogMetadata(value as Buffer) as RemoteSegment
         byPartition.get(partitionKey(segment.topicIdPartition))?.restore(segment)
       })
-      await slices.pause()
+      await pause()
     }
     for (const { topicIdPartition, deletedEndOffset, newest } of header.partitions)
       Object.assign(byPartition.get(partitionKey(topicIdPartition)) as RemoteSegments, { deletedEndOffset, newest })

@@ -11,7 +11,6 @@ import {
 } from '@odradek/remote'
 import { backoffMs, RateLimitedLog } from '@odradek/transport'
 import { sleep, type World } from '@odradek/world'
-import { Slices } from '../request/slices.ts'
 import { MetadataSnapshots, type ReplayedMetadata } from './metadata-snapshots.ts'
 import type { MetadataTopic } from './metadata-topic.ts'
 import { partitionKey, RemoteSegments } from './remote-segments.ts'
@@ -152,7 +151,7 @@ export class RemoteLogMetadataManager {
     const { index } = consumed
     const name = `${REMOTE_LOG_METADATA_TOPIC}-${index}`
     const startMs = this.#world.clock.monotonicMs()
-    const slices = new Slices(this.#world)
+    const betweenSlices = this.#world.scheduler.slices('remote metadata')
     const endOffset = await this.#topic.endOffset(index)
     consumed.snapshotOffset ??= await this.#loadSnapshot(consumed, endOffset)
     if (endOffset < consumed.nextOffset) {
@@ -172,7 +171,7 @@ export class RemoteLogMetadataManager {
         }
         consumed.nextOffset = Math.max(consumed.nextOffset, batch.nextOffset)
         consumed.lastBatch = { baseOffset: batch.baseOffset, crc: batch.crc }
-        const pause = slices.pause()
+        const pause = betweenSlices()
         if (pause !== undefined) await pause
       }
       if (consumed.nextOffset === nextOffset) throw new Error(`${name} returns no records at offset ${nextOffset}`)

@@ -3,10 +3,9 @@
 import { ApiKey } from '@odradek/protocol'
 import { anonymous, type Identity } from '@odradek/security'
 import type { ReleaseFrame, ServerConnection } from '@odradek/transport'
-import type { Socket } from '@odradek/world'
+import type { Pause, Socket } from '@odradek/world'
 import type { SaslSession } from '../authentication/sasl-session.ts'
 import type { Parking } from './parking.ts'
-import type { Pause } from './slices.ts'
 
 export interface RequestFacts {
   readonly apiKey: number

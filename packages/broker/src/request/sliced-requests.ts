@@ -1,5 +1,6 @@
 // Handles and encodes a large request in slices, so that other connections are served in between. Only requests that name independent
 // resources are handled in slices; every response is encoded in slices of its longest list.
+
 import {
   ApiKey,
   ConfigResourceType,
@@ -8,8 +9,8 @@ import {
   type MessageCodec,
   type OffsetFetchRequest
 } from '@odradek/protocol'
+import type { Pause } from '@odradek/world'
 import { limitRepeats, SLICED_LISTS } from './request-limits.ts'
-import type { Pause } from './slices.ts'
 
 type Message = Readonly<Record<string, unknown>>
 

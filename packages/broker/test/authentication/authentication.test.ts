@@ -15,7 +15,6 @@ import {
 import { plainMechanism, type SaslMechanism, scramMechanism } from '@odradek/security'
 import { ClientConnection, unsecuredJwt } from '@odradek/transport'
 import { createMemoryDisk } from '@odradek/world/node'
-import { LoginQueue } from '../../src/authentication/login-queue.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { startBroker, type TestBroker } from '../support/test-broker.ts'
 
@@ -300,17 +299,7 @@ test('ends the session of a deleted user at its next authentication', async () =
   assert.equal(await client.isEndedByBroker(), true)
 })
 
-test('a crowd of logins takes several turns of the event loop, and each one succeeds', async () => {
-  const deferred: (() => void)[] = []
-  const turns = new LoginQueue({ defer: (callback) => deferred.push(callback) })
-  let steps = 0
-  for (let login = 0; login < 40; login++) void Promise.resolve(turns.take()).then(() => steps++)
-  for (const expected of [16, 32, 40]) {
-    await Promise.resolve()
-    assert.equal(steps, expected)
-    deferred.shift()?.()
-  }
-  assert.deepEqual(deferred, [])
+test('each login of a crowd succeeds', async () => {
   const clients = await Promise.all(Array.from({ length: 100 }, () => RawClient.connect(port)))
   const responses = await Promise.all(clients.map((client) => loginPlain(client, 'alice', secret)))
   for (const client of clients) client.close()

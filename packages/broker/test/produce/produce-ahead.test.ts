@@ -231,15 +231,8 @@ describe('a Produce request that waits for a thread', { timeout: 30_000 }, () =>
   })
 })
 
-test('the compressed batches of one request are validated in slices, and appended together', async () => {
-  // Each reading of this clock ends a slice.
-  let extraMs = 0
-  let stepMs = 0
-  const monotonicMs = () => {
-    extraMs += stepMs
-    return performance.now() + extraMs
-  }
-  await using broker = await startBroker({ clock: { now: Date.now, monotonicMs } })
+test('the compressed batches of one request are validated in slices, and appended together', async (t) => {
+  await using broker = await startBroker()
   const client = await broker.connect()
   await createTopic(client, 't', { partitions: 4, configs: { 'cleanup.policy': 'compact' } })
   const partitionData = ['a', 'b', null, 'd'].map((key, index) => ({
@@ -252,10 +245,11 @@ test('the compressed batches of one request are validated in slices, and appende
     return responses[0].partitionResponses
   }
   const usual = await send()
-  const turns = mock.method(broker.server.validationTurns, 'next')
-  stepMs = 9
+  const turns = mock.fn(() => setImmediate())
+  t.mock.method(broker.server.world.scheduler, 'slices', (lane: string) =>
+    lane === 'validation' ? turns : () => undefined
+  )
   const sliced = await send()
-  stepMs = 0
   assert.equal(turns.mock.callCount(), 4)
   assert.deepEqual(
     sliced.map(({ errorCode, baseOffset }) => errorCode || baseOffset),

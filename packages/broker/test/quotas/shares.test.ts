@@ -4,6 +4,7 @@ import { setImmediate } from 'node:timers/promises'
 import { ZERO_UUID } from '@odradek/base'
 import { ApiKey, ErrorCode, PushTelemetryRequest } from '@odradek/protocol'
 import { anonymous } from '@odradek/security'
+import { LaneScheduler } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
 import { FetchSessionCache } from '../../src/fetch/fetch-session.ts'
 import type { FetchPartition } from '../../src/fetch/session-partitions.ts'
@@ -57,8 +58,8 @@ test('share sessions count the bytes of their group ids, and give them back', ()
 
 test('one large request starts in a turn, owners take turns, and waiting requests never block fetches', async () => {
   const deferred: (() => void)[] = []
-  const timers = { defer: (callback: () => void) => void deferred.push(callback), schedule: assert.fail }
-  const queue = new LargeRequests({ clock, timers } as never)
+  const timers = { defer: (callback: () => void) => void deferred.push(callback), schedule: () => assert.fail() }
+  const queue = new LargeRequests({ clock, scheduler: new LaneScheduler(clock, timers) })
   const started: string[] = []
   const never = Promise.withResolvers<void>()
   const run = (owner: string, apiKey: number = ApiKey.OFFSET_COMMIT) =>
@@ -67,13 +68,16 @@ test('one large request starts in a turn, owners take turns, and waiting request
       return never.promise
     })
   const all = [...Array.from({ length: 5 }, () => run('a')), run('b'), run('a', ApiKey.FETCH)]
-  assert.deepEqual(started, ['a'])
-  while (deferred.length > 0) deferred.shift()?.()
-  assert.deepEqual(started, ['a', 'a', 'b', 'fetch', 'a', 'a'])
+  const turn = async () => {
+    await setImmediate()
+    for (const callback of deferred.splice(0)) callback()
+    await setImmediate()
+    return started.splice(0).join()
+  }
+  for (const expected of ['a', 'b', 'a', 'a', 'a', 'fetch', '']) assert.equal(await turn(), expected)
   never.resolve()
-  await setImmediate()
+  assert.equal(await turn(), 'a')
   await Promise.all(all)
-  assert.equal(started.length, 7)
 })
 
 test('pushed metrics never give Prometheus a series twice or a long line, and belong to their sender', () => {

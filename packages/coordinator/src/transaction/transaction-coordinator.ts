@@ -81,8 +81,6 @@ export class TransactionCoordinator {
   readonly #options: TransactionCoordinatorOptions
   readonly #runtime: CoordinatorRuntime<TransactionShard, TransactionRecord>
   readonly #memory: NodeMemory
-  /** The end of the newest slice of pattern matching. All listings together get one slice in a turn of the event loop. */
-  #lastSlice = Promise.resolve()
 
   constructor(options: TransactionCoordinatorOptions) {
     this.#options = options
@@ -246,7 +244,7 @@ export class TransactionCoordinator {
 
   async list(request: ListTransactionsRequest): Promise<Input<ListTransactionsResponse>> {
     const listed: { transactionalId: string; producerId: number; transactionState: string }[] = []
-    const { clock, timers } = this.#options.world
+    const { clock, scheduler } = this.#options.world
     const isListed = listingFilter(request, clock.now())
     const pattern = request.transactionalIdPattern ?? ''
     if (pattern !== '' && regexProblem(pattern) !== undefined)
@@ -265,10 +263,7 @@ export class TransactionCoordinator {
         () => undefined
       )
     }
-    const pause = () => {
-      this.#lastSlice = this.#lastSlice.then(() => new Promise<void>((resolve) => timers.defer(resolve)))
-      return this.#lastSlice
-    }
+    const pause = () => scheduler.turn('transaction listings')
     const transactionStates = pattern === '' ? listed : await matchIds(listed, pattern, pause)
     if (transactionStates === undefined) return { errorCode: ErrorCode.INVALID_REGULAR_EXPRESSION }
     return { errorCode: ErrorCode.NONE, unknownStateFilters: unknownStates(request.stateFilters), transactionStates }

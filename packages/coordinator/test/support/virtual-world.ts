@@ -1,6 +1,6 @@
 // A world in virtual time: only `advance` and `settle` cause events, in a fixed order.
 import { createPrng } from '@odradek/base'
-import type { LogLevel, TimerHandle } from '@odradek/world'
+import { LaneScheduler, type LogLevel, type TimerHandle } from '@odradek/world'
 import type { CoordinatorWorld } from '../../src/index.ts'
 
 const START_MS = Date.UTC(2026, 0, 1)
@@ -43,6 +43,8 @@ export class VirtualWorld implements CoordinatorWorld {
       this.#deferred.push(callback)
     }
   }
+
+  readonly scheduler = new LaneScheduler(this.clock, this.timers)
 
   readonly random = {
     bytes: (size: number): Buffer => this.#prng.bytes(size),

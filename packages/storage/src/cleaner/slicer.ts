@@ -1,8 +1,6 @@
-// Splits long work into slices: `pause` lets the event loop run when a slice is over, and limits the byte rate.
+// Limits the byte rate of work that rewrites a log, and runs it in the scheduler's slices. In Apache Kafka: Throttler.
 
-import type { World } from '@odradek/world'
-
-const SLICE_MS = 8
+import { type Pause, sleep, type World } from '@odradek/world'
 
 export class Slicer {
   readonly #world: World
@@ -10,7 +8,7 @@ export class Slicer {
   readonly #isStopped: () => boolean
   /** The bytes of all slices. */
   totalBytes = 0
-  #sliceStart: number
+  readonly #pause: Pause
   #bytes = 0
   #bytesSince: number
 
@@ -18,8 +16,8 @@ export class Slicer {
     this.#world = world
     this.#maxBytesPerSecond = options.maxBytesPerSecond
     this.#isStopped = options.isStopped
-    this.#sliceStart = world.clock.monotonicMs()
-    this.#bytesSince = this.#sliceStart
+    this.#pause = world.scheduler.slices('log rewrites')
+    this.#bytesSince = world.clock.monotonicMs()
   }
 
   /** Undefined while the slice continues. Rejects with {@link Stopped} when the work has to end. */
@@ -28,20 +26,16 @@ export class Slicer {
     this.totalBytes += bytes
     const now = this.#world.clock.monotonicMs()
     const owedMs = (this.#bytes / this.#maxBytesPerSecond()) * 1000 - (now - this.#bytesSince)
-    if (owedMs > 100) return this.#sleep(Math.min(owedMs, 1000))
-    if (now - this.#sliceStart < SLICE_MS) return undefined
-    return this.#sleep(0)
+    const waiting = owedMs > 100 ? sleep(this.#world, Math.min(owedMs, 1000)) : this.#pause()
+    return waiting?.then(() => this.#onResumed())
   }
 
-  async #sleep(ms: number): Promise<void> {
-    const { timers, clock } = this.#world
-    await new Promise<void>((resolve) => (ms > 0 ? timers.schedule(ms, resolve) : timers.defer(resolve)))
+  #onResumed(): void {
     if (this.#isStopped()) throw new Stopped()
-    this.#sliceStart = clock.monotonicMs()
-    if (this.#sliceStart - this.#bytesSince > 10_000) {
-      this.#bytes = 0
-      this.#bytesSince = this.#sliceStart
-    }
+    const now = this.#world.clock.monotonicMs()
+    if (now - this.#bytesSince <= 10_000) return
+    this.#bytes = 0
+    this.#bytesSince = now
   }
 }
 

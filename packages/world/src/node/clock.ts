@@ -1,5 +1,6 @@
 import { randomFillSync, randomInt } from 'node:crypto'
 import type { Clock, Random, TimerHandle, Timers } from '../ports.ts'
+import { LaneScheduler } from '../scheduler.ts'
 
 /** The longest delay of setTimeout; with a longer one Node fires immediately. */
 const MAX_TIMEOUT_MS = 2 ** 31 - 1
@@ -69,6 +70,9 @@ export const nodeTimers: Timers = {
     setImmediate(callback)
   }
 }
+
+/** Shared by all nodes of the process, because it has one event loop. */
+export const nodeScheduler = new LaneScheduler(nodeClock, nodeTimers)
 
 export const nodeRandom: Random = {
   bytes: (size) => randomFillSync(Buffer.allocUnsafe(size)),

@@ -5,11 +5,10 @@ import { promisify } from 'node:util'
 import { systemErrorCode } from '../disk-error.ts'
 import { FILE_IN_USE, patientDisk } from '../patient-disk.ts'
 import type { Disk, DiskFile, Logger, OpenMode } from '../ports.ts'
-import { nodeClock, nodeTimers } from './clock.ts'
+import { nodeClock, nodeScheduler, nodeTimers } from './clock.ts'
 import { NodeFile, type NodeFileOptions, SMALL_BYTES_MAX, toFileStat } from './file.ts'
 import { isolateDirectories } from './isolated-disk.ts'
 import { type LinuxCalls, loadLinuxCalls } from './linux-calls.ts'
-import { LoopShare } from './loop-share.ts'
 import type { LoopWatch } from './loop-watch.ts'
 
 const { O_CREAT, O_EXCL, O_RDONLY, O_RDWR } = fs.constants
@@ -19,9 +18,6 @@ const FLAGS: Record<OpenMode, number> = {
   create: O_RDWR | O_CREAT,
   exclusive: O_RDWR | O_CREAT | O_EXCL
 }
-
-/** Shared by all disks of the process, because it has one event loop. */
-const inLoop = new LoopShare()
 
 /** A write that holds up the event loop for longer than this is logged. */
 const BLOCKED_MS_MAX = 3_000
@@ -79,7 +75,7 @@ export function createNodeDisk(logger?: Logger, { zeroCopy = false, watch }: Nod
 }
 
 function runInLoop<T>(watch: LoopWatch | undefined, operation: () => T): Promise<T> {
-  return inLoop.run(watch === undefined ? operation : () => watch.run(operation))
+  return nodeScheduler.run('disk', watch === undefined ? operation : () => watch.run(operation))
 }
 
 const stateless: Omit<Disk, 'open' | 'mkdir' | 'writeFileAtomic'> = {

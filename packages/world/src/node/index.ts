@@ -3,7 +3,7 @@
 import { systemMessage } from '../disk-error.ts'
 import { MemoryDisk, type MemoryDiskOptions } from '../memory/memory-disk.ts'
 import type { Clock, Disk, Logger, LogLevel, Timers, World } from '../ports.ts'
-import { nodeClock, nodeRandom, nodeTimers } from './clock.ts'
+import { nodeClock, nodeRandom, nodeScheduler, nodeTimers } from './clock.ts'
 import { NodeCodecThreads } from './codec-threads.ts'
 import { createNodeDisk } from './disk.ts'
 import { NodeHeartbeatThread } from './heartbeat-thread.ts'
@@ -56,6 +56,7 @@ export function createNodeWorld(options: NodeWorldOptions = {}): World {
   return {
     clock: options.clock ?? nodeClock,
     timers: options.clock ?? nodeTimers,
+    scheduler: nodeScheduler,
     random: nodeRandom,
     disk: options.disk ?? createNodeDisk(logger, { zeroCopy: options.zeroCopy, watch }),
     machineDisk: options.usesMachineFiles === true ? createNodeDisk() : undefined,

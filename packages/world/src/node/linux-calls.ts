@@ -15,8 +15,6 @@ export interface LinuxCalls {
   /** A second descriptor for the same socket, which child processes do not inherit; -1 when there is none. */
   duplicate(descriptor: number): number
   setBufferBytes(socket: number, buffer: 'send' | 'receive', bytes: number): void
-  /** Changes the congestion control of a socket. Returns false when the system refuses. */
-  useReno(socket: number): boolean
   readonly descriptorsMax: number
   /** Valid as long as `bytes` are referred to. */
   addressOf(bytes: Buffer): bigint
@@ -63,8 +61,6 @@ const SYS_PREADV2 = process.arch === 'x64' ? 327n : 286n
 const RWF_NOWAIT = 8n
 const MSG_NOSIGNAL = 0x4000
 const MSG_MORE = 0x8000
-const IPPROTO_TCP = 6
-const TCP_CONGESTION = 13
 const PROT_READ = 1
 const MAP_SHARED = 1
 const MAP_FAILED = -1n
@@ -154,7 +150,6 @@ function wrap(ffi: Ffi): LinuxCalls {
     duplicate: (descriptor) => libc.fcntl(descriptor, F_DUPFD_CLOEXEC, DESCRIPTOR_MIN),
     setBufferBytes: (socket, buffer, bytes) =>
       void libc.setsockopt(socket, SOL_SOCKET, BUFFER_OPTIONS[buffer], Buffer.from(Int32Array.of(bytes).buffer), 4),
-    useReno: (socket) => libc.setsockopt(socket, IPPROTO_TCP, TCP_CONGESTION, Buffer.from('reno'), 4) === 0,
     descriptorsMax: libc.getdtablesize(),
     addressOf: (bytes) => ffi.getRawPointer(bytes),
     bytesAt: (address, length) => ffi.toBuffer(address, length, false),

@@ -4,8 +4,7 @@ import type { ConnectOptions, Listener, ListenOptions, Logger, Network, Socket }
 import { nodeTimers } from './clock.ts'
 import { addresses, canonicalNames, describeMachine, Resolver } from './dns.ts'
 import { hostToBind, listenLazily } from './lazy-listener.ts'
-import { endLocalPacing } from './local-pacing.ts'
-import { adopt, EndTurns, NodeSocket, ReadBuffers, SCRATCH_BYTES, SOCKET_OPTIONS, securedSocket } from './socket.ts'
+import { adopt, NodeSocket, ReadBuffers, SCRATCH_BYTES, SOCKET_OPTIONS, securedSocket } from './socket.ts'
 import { MovableSocket } from './threads/movable-socket.ts'
 import { NetworkThreads, type NetworkThreadsOptions } from './threads/network-threads.ts'
 import { type Handshake, secureOnThread, shakeHandsOnThread } from './threads/thread-handshake.ts'
@@ -47,14 +46,9 @@ async function listen(
 ): Promise<Listener> {
   const { tls, whenOpen, onTlsRefused, threadLimits } = options
   if (threadLimits !== undefined) threads?.setLimits(threadLimits)
-  const ends = new EndTurns()
   const onSocket = (socket: NodeSocket): void =>
-    onConnection(
-      threads === undefined
-        ? socket
-        : new MovableSocket(socket, threads, { onLargeWrite: () => endLocalPacing(socket, server) })
-    )
-  const onSecure = (secured: TLSSocket): void => onSocket(securedSocket(secured, scratch, ends))
+    onConnection(threads === undefined ? socket : new MovableSocket(socket, threads))
+  const onSecure = (secured: TLSSocket): void => onSocket(securedSocket(secured, scratch))
   const elsewhere = threads && ((handshake: Handshake) => shakeHandsOnThread(threads, handshake, onConnection))
   // The module needs megabytes, so it is loaded only for listeners with TLS.
   const acceptor =
@@ -67,7 +61,7 @@ async function listen(
       return
     }
     const reads = new ReadBuffers(scratch)
-    onSocket(new NodeSocket(adopt(accepted, { ...SOCKET_OPTIONS, allowHalfOpen: true }, reads), reads, ends))
+    onSocket(new NodeSocket(adopt(accepted, { ...SOCKET_OPTIONS, allowHalfOpen: true }, reads), reads))
   })
   return new Promise((resolve, reject) => {
     server.once('error', reject)
@@ -150,7 +144,7 @@ function open(
       timer?.cancel()
       socket.removeListener('error', onError)
       const plain = new NodeSocket(socket, reads)
-      resolve(threads === undefined ? plain : new MovableSocket(plain, threads, { reads: 'responses' }))
+      resolve(threads === undefined ? plain : new MovableSocket(plain, threads, 'responses'))
     })
   })
 }

@@ -5,6 +5,7 @@
 import * as net from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import type { FileRegion, Socket, SocketHandlers } from '../ports.ts'
+import { nodeScheduler } from './clock.ts'
 import { isRegion, RegionSender } from './region-sender.ts'
 import { knownTlsError } from './tls/known-tls-error.ts'
 import { readInto, writeInSlices } from './tls/tls-streams.ts'
@@ -63,18 +64,18 @@ export function adopt(accepted: net.Socket, options: net.SocketConstructorOpts, 
 }
 
 /** The socket of an accepted connection, or of one on a network thread, after its TLS handshake. */
-export function securedSocket(secured: TLSSocket, scratch: Buffer, ends?: EndTurns): NodeSocket {
+export function securedSocket(secured: TLSSocket, scratch: Buffer): NodeSocket {
   const reads = new ReadBuffers(scratch)
   // Only from here on, because nothing else would close a handshake whose peer has ended.
   secured.allowHalfOpen = true
   secured.pause()
   readInto(secured, reads)
   writeInSlices(secured)
-  return new NodeSocket(secured, reads, ends)
+  return new NodeSocket(secured, reads)
 }
 
 /** -1 after the close. */
-export function socketDescriptor(socket: net.Socket | net.Server): number {
+export function socketDescriptor(socket: net.Socket): number {
   return (socket as unknown as { _handle: { fd: number } | null })._handle?.fd ?? -1
 }
 
@@ -89,31 +90,6 @@ export function socketAddresses(socket: net.Socket): Addresses {
   }
 }
 
-const ENDS_PER_TURN = 64
-
-/**
- * Spreads the ends of connections over turns of the event loop, because closing a thousand sockets at once takes tens of ms. A socket
- * ends once, so the number of connections bounds the queue.
- */
-export class EndTurns {
-  readonly #waiting: (() => void)[] = []
-  #ends = 0
-
-  run(end: () => void): void {
-    if (this.#ends >= ENDS_PER_TURN) {
-      this.#waiting.push(end)
-      return
-    }
-    if (this.#ends++ === 0) setImmediate(() => this.#nextTurn())
-    end()
-  }
-
-  #nextTurn(): void {
-    this.#ends = 0
-    for (const end of this.#waiting.splice(0, ENDS_PER_TURN)) this.run(end)
-  }
-}
-
 export class NodeSocket implements Socket {
   readonly remoteAddress: string
   readonly remotePort: number
@@ -123,7 +99,6 @@ export class NodeSocket implements Socket {
   readonly sendsFiles: boolean
   readonly #socket: net.Socket
   readonly #reads: ReadBuffers
-  readonly #ends: EndTurns | undefined
   #handlers: SocketHandlers | undefined
   #error: Error | undefined
   #isClosed = false
@@ -132,9 +107,8 @@ export class NodeSocket implements Socket {
   #sender: RegionSender | undefined
   #endsAfterSender = false
 
-  constructor(socket: net.Socket, reads: ReadBuffers, ends?: EndTurns) {
+  constructor(socket: net.Socket, reads: ReadBuffers) {
     this.#socket = socket
-    this.#ends = ends
     this.#reads = reads
     this.remoteAddress = plainAddress(socket.remoteAddress)
     this.remotePort = socket.remotePort ?? 0
@@ -158,11 +132,6 @@ export class NodeSocket implements Socket {
     return this.#socket.writableLength + (this.#sender?.queuedBytes ?? 0)
   }
 
-  /** -1 after the close. */
-  get descriptor(): number {
-    return socketDescriptor(this.#socket)
-  }
-
   /** The descriptor of an open socket without TLS that has nothing queued, which another thread could therefore take over. */
   get idleDescriptor(): number | undefined {
     const socket = this.#socket
@@ -180,7 +149,11 @@ export class NodeSocket implements Socket {
       return
     }
     this.#socket.on('drain', () => this.#onDrain())
-    this.#socket.on('end', () => (this.#ends === undefined ? this.#onEnd() : this.#ends.run(() => this.#onEnd())))
+    this.#socket.on('end', () => {
+      // A server's sockets wait for the scheduler, because closing a thousand of them at once takes tens of ms.
+      if (this.#socket.allowHalfOpen) void nodeScheduler.run('ends of connections', () => this.#onEnd())
+      else this.#onEnd()
+    })
     // Reading starts in the next tick, because a server may still pause the connection in this one.
     process.nextTick(() => {
       if (!this.#reads.isPaused) this.#socket.resume()

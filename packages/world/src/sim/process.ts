@@ -3,7 +3,8 @@
 
 import type { Prng } from '@odradek/base'
 import { FILE_IN_USE, patientDisk } from '../patient-disk.ts'
-import type { Logger, LogLevel, TimerHandle, World } from '../ports.ts'
+import type { Logger, LogLevel, TimerHandle, Timers, World } from '../ports.ts'
+import { LaneScheduler } from '../scheduler.ts'
 import type { SimEvent } from './event-queue.ts'
 import type { SimNode } from './node.ts'
 import type { Simulation } from './simulation.ts'
@@ -42,15 +43,18 @@ export class SimProcess {
 
   #createWorld(random: Prng): World {
     const { simulation, node } = this
+    const clock = {
+      now: () => Math.floor(simulation.startMs + node.monotonicMs + node.clockOffsetMs),
+      monotonicMs: () => node.monotonicMs
+    }
+    const timers: Timers = {
+      schedule: (delayMs, callback) => this.#schedule(delayMs, callback),
+      defer: (callback) => void this.after(0, 'defer', callback)
+    }
     return {
-      clock: {
-        now: () => Math.floor(simulation.startMs + node.monotonicMs + node.clockOffsetMs),
-        monotonicMs: () => node.monotonicMs
-      },
-      timers: {
-        schedule: (delayMs, callback) => this.#schedule(delayMs, callback),
-        defer: (callback) => void this.after(0, 'defer', callback)
-      },
+      clock,
+      timers,
+      scheduler: new LaneScheduler(clock, timers),
       random: { bytes: (size) => random.bytes(size), below: (bound) => random.below(bound) },
       disk: node.storage.createPort(this),
       network: simulation.network.createPort(this),

@@ -41,7 +41,6 @@ for (const [name, findFfi] of [
     await once(server, 'listening')
     const received = text(connect((server.address() as AddressInfo).port, '127.0.0.1'))
     const [socket] = await once(server, 'connection')
-    assert.deepEqual([calls.useReno(socketDescriptor(socket)), calls.useReno(file)], [true, false])
     assert.equal(calls.sendMore(socketDescriptor(socket), Buffer.from('of ')), 3)
     assert.equal(calls.sendfile(socketDescriptor(socket), file, 5, 8), 8)
     socket.end()

@@ -1,7 +1,6 @@
 // A socket that measures its traffic and, without TLS, moves between the event loop and a network thread. Only one side reads
 // and writes at a time: it leaves the event loop inside a read, with nothing queued, and returns when the thread has handed over all.
 import type { FileRegion, Socket, SocketHandlers } from '../../ports.ts'
-import { PACED_BYTES_MIN } from '../local-pacing.ts'
 import { NodeSocket } from '../socket.ts'
 import type { FrameKind } from './messages.ts'
 import type { NetworkThreads } from './network-threads.ts'
@@ -12,13 +11,6 @@ const SAMPLE_BYTES = 256 * 1024
 const SAMPLE_MS_MAX = 2_000
 const AVERAGE_BYTES_MIN = 4096
 const SIZE_BYTES = 4
-
-interface MovableOptions {
-  /** Default: requests. */
-  readonly reads?: FrameKind
-  /** Called once, before the first write that the kernel may pace. */
-  readonly onLargeWrite?: () => void
-}
 
 export class MovableSocket implements Socket {
   readonly remoteAddress: string
@@ -34,17 +26,11 @@ export class MovableSocket implements Socket {
   #current: NodeSocket | ThreadSocket
   #handlers: SocketHandlers | undefined
   #isPaused = false
-  #onLargeWrite: (() => void) | undefined
   #wantsThread: boolean
   #sample = { startMs: performance.now(), bytes: 0, count: 0 }
 
-  constructor(
-    home: NodeSocket | ThreadSocket,
-    threads: NetworkThreads,
-    { reads = 'requests', onLargeWrite }: MovableOptions = {}
-  ) {
+  constructor(home: NodeSocket | ThreadSocket, threads: NetworkThreads, reads: FrameKind = 'requests') {
     this.#reads = reads
-    this.#onLargeWrite = onLargeWrite
     this.#home = home
     this.#current = home
     this.#threads = threads
@@ -71,10 +57,6 @@ export class MovableSocket implements Socket {
     let bytes = 0
     for (const chunk of chunks) bytes += chunk.length
     this.#count(bytes)
-    if (bytes >= PACED_BYTES_MIN) {
-      this.#onLargeWrite?.()
-      this.#onLargeWrite = undefined
-    }
     return this.#current.write(chunks)
   }
 

@@ -1,0 +1,133 @@
+// Shares the event loop. All work that could hold it up runs in a lane: that of its owner, or one for its kind.
+//
+// A lane runs at once while it has time left. After that it is busy: its work waits for the next turn, in its order.
+// The busy lanes divide the budget of a turn evenly, so that an owner gains nothing from more connections, and a lane
+// with little work never waits behind them. No step is interrupted, so a lane may exceed its part by one step.
+// A connection or a task waits once at a time, so their limits bound the lanes.
+import { LOOP } from '@odradek/base'
+import type { Clock, Pause, Scheduler, Timers } from './ports.ts'
+
+const IDLE_LANES_MAX = 10_000
+
+interface Lane {
+  readonly name: string
+  readonly waiting: Set<() => void>
+  /** Counts down across turns, so that a lane with time left needs no callback in each of them. */
+  leftMs: number
+  /** The end of its part of the current turn. */
+  endMs: number
+  rests: boolean
+}
+
+export class LaneScheduler implements Scheduler {
+  readonly #clock: Pick<Clock, 'monotonicMs'>
+  readonly #timers: Timers
+  readonly #busy = new Map<string, Lane>()
+  #lanes = new Map<string, Lane>()
+
+  constructor(clock: Pick<Clock, 'monotonicMs'>, timers: Timers) {
+    this.#clock = clock
+    this.#timers = timers
+  }
+
+  mayRun(name: string, wake: () => void): boolean {
+    const lane = this.#lane(name)
+    if (lane.leftMs > 0) return true
+    this.#wait(lane, wake)
+    return false
+  }
+
+  charge(name: string, durationMs: number): void {
+    const lane = this.#lane(name)
+    lane.leftMs -= durationMs
+    if (lane.leftMs <= 0) this.#makeBusy(lane)
+  }
+
+  run<T>(name: string, step: () => T): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const start = (): void => {
+        const beganMs = this.#clock.monotonicMs()
+        try {
+          resolve(step())
+        } catch (error) {
+          reject(error)
+        }
+        this.charge(name, this.#clock.monotonicMs() - beganMs)
+      }
+      if (this.mayRun(name, start)) start()
+    })
+  }
+
+  slices(name: string): Pause {
+    let endMs = this.#clock.monotonicMs() + LOOP.turnMs
+    return () => {
+      if (this.#clock.monotonicMs() < endMs) return undefined
+      const lane = this.#lane(name)
+      return new Promise((resolve) =>
+        this.#wait(lane, () => {
+          endMs = this.#clock.monotonicMs() + lane.leftMs
+          resolve()
+        })
+      )
+    }
+  }
+
+  turn(name: string, { rests = false } = {}): Promise<void> {
+    const lane = this.#lane(name)
+    lane.rests = rests
+    return new Promise((resolve) =>
+      this.#wait(lane, () => {
+        lane.endMs = -Infinity
+        resolve()
+      })
+    )
+  }
+
+  #lane(name: string): Lane {
+    let lane = this.#lanes.get(name)
+    if (lane !== undefined) return lane
+    if (this.#lanes.size - this.#busy.size >= IDLE_LANES_MAX) this.#lanes = new Map(this.#busy)
+    lane = { name, waiting: new Set(), leftMs: LOOP.turnMs / (this.#busy.size + 1), endMs: 0, rests: false }
+    this.#lanes.set(name, lane)
+    return lane
+  }
+
+  #wait(lane: Lane, wake: () => void): void {
+    lane.waiting.add(wake)
+    this.#makeBusy(lane)
+  }
+
+  #makeBusy(lane: Lane): void {
+    if (this.#busy.has(lane.name)) return
+    this.#busy.set(lane.name, lane)
+    this.#serveAfter(1, lane)
+  }
+
+  #serveAfter(turns: number, lane: Lane): void {
+    if (turns === 0) void this.#serve(lane)
+    else this.#timers.defer(() => this.#serveAfter(turns - 1, lane))
+  }
+
+  async #serve(lane: Lane): Promise<void> {
+    const beganMs = this.#clock.monotonicMs()
+    lane.leftMs = LOOP.turnMs / this.#busy.size
+    lane.endMs = beganMs + lane.leftMs
+    for (const wake of lane.waiting) {
+      lane.waiting.delete(wake)
+      if (lane.waiting.size > 0) lane.leftMs = Math.min(lane.leftMs, LOOP.waiterMs)
+      wake()
+      // Work that has awaited its turn runs here, and so counts for the lane.
+      await undefined
+      lane.leftMs = lane.endMs - this.#clock.monotonicMs()
+      if (lane.leftMs > 0) continue
+      this.#timers.defer(() => this.#serveAgain(lane, this.#clock.monotonicMs() - beganMs))
+      return
+    }
+    this.#busy.delete(lane.name)
+  }
+
+  #serveAgain(lane: Lane, turnMs: number): void {
+    if (!lane.rests || turnMs < LOOP.longTurnMs) void this.#serve(lane)
+    else this.#timers.schedule(Math.min(turnMs / 2, LOOP.restMsMax), () => this.#serveAfter(LOOP.restTurns, lane))
+  }
+}
