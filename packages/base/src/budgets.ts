@@ -1,6 +1,9 @@
-// The budgets of a node: the time of its event loop, and its memory. They stand together because they depend on each
-// other; the asserts at the end say how. docs/limits.md describes what a client sees of them.
+// The budgets of a node: the time of its event loop, its memory and its descriptors. They depend on each other, and
+// the asserts at the end say how. docs/limits.md describes what a client sees of them.
 import { assert } from './assert.ts'
+
+const KIB = 1024
+const MIB = 1024 * KIB
 
 export const LOOP = {
   /** The time that the busy lanes of the scheduler divide in a turn of the event loop. */
@@ -17,6 +20,77 @@ export const LOOP = {
 /** The large requests in progress. A decoded request needs far more memory than its bytes. */
 export const LARGE_REQUESTS = { runningMax: 32, runningPerOwnerMax: 4 } as const
 
+/** The memory for requests until their responses. */
+export const REQUESTS = {
+  /** About as much as a disk writes in a tenth of a second. More would add no throughput, and cost page faults. */
+  bytesMax: 32 * MIB,
+  machineShare: 0.25
+} as const
+
+/** The memory for responses that peers have not read yet. */
+export const RESPONSES = {
+  bytesMax: 128 * MIB,
+  machineShare: 0.25,
+  /** The most of one owner that counts against the others. */
+  countedShare: 5 / 8,
+  /** Beyond this share fetches get small responses, and peers that do not read are closed. */
+  ampleShare: 3 / 4,
+  /** Beyond this share the fetches of consumers wait, which leaves the rest to all other responses. */
+  patientShare: 15 / 16,
+  /** One response takes at most this share, but may always have the bytes of a client's usual fetch. */
+  singleShare: 1 / 8,
+  singleBytesMin: MIB
+} as const
+
+export const CONNECTION = {
+  /** The socket is paused when more received bytes wait for their turn. */
+  unhandledBytesMax: 256 * KIB,
+  /** So many bytes of responses are written before the next request starts. */
+  writeBytes: 512 * KIB,
+  overlappingMax: 256,
+  /** No request starts while so many stored bytes are unanswered, so that a producer stays close to the followers. */
+  storedBytesMax: 16 * MIB,
+  /** A request up to this share of the memory for requests (16 KiB of 32 MiB) is small. */
+  smallRequestShare: 1 / 2048
+} as const
+
+/** What a network thread reads ahead of the event loop. */
+export const THREAD_READS = {
+  bytesMax: 16 * MIB,
+  socketBytesMax: MIB,
+  /** Larger frames pass in pieces. A response has room for the default of replica.fetch.response.max.bytes. */
+  frameBytesMax: { requests: 4 * MIB, responses: 12 * MIB }
+} as const
+
+/** State whose size clients choose. */
+export const HEAP_SHARES = {
+  groups: 0.4,
+  transactions: 0.1,
+  producers: 0.25,
+  fetchSessions: 0.1,
+  shareSessions: 0.05,
+  clientMetrics: 0.05
+} as const
+
+export const DESCRIPTOR_SHARES = { connections: 0.8, logFiles: 0.1, networkThreads: 0.05 } as const
+
+const sum = (shares: Record<string, number>): number => Object.values(shares).reduce((all, share) => all + share)
+
+assert(sum(HEAP_SHARES) < 1, 'clients cannot fill the heap')
+assert(sum(DESCRIPTOR_SHARES) < 1, 'descriptors remain for files in use')
+assert(REQUESTS.machineShare + RESPONSES.machineShare <= 0.5, 'half of the memory remains for the heap and for caches')
+assert(
+  RESPONSES.countedShare + RESPONSES.singleShare <= RESPONSES.ampleShare,
+  'one owner shrinks no response of another'
+)
+assert(RESPONSES.ampleShare < RESPONSES.patientShare, 'peers that do not read are closed before consumers wait')
+assert(
+  RESPONSES.singleBytesMin < RESPONSES.bytesMax * (1 - RESPONSES.patientShare),
+  'consumers leave room for followers'
+)
+assert(CONNECTION.unhandledBytesMax < REQUESTS.bytesMax, 'a waiting connection does not fill the memory for requests')
+assert(Math.max(...Object.values(THREAD_READS.frameBytesMax)) < THREAD_READS.bytesMax, 'a thread has room for a frame')
+assert(THREAD_READS.socketBytesMax < THREAD_READS.bytesMax, 'a paused socket leaves room on its thread')
 assert(LOOP.waiterMs < LOOP.turnMs, 'several connections of an owner are served in a turn')
 assert(LOOP.turnMs < LOOP.longTurnMs, 'a turn within its budget causes no rest')
 assert(LARGE_REQUESTS.runningPerOwnerMax < LARGE_REQUESTS.runningMax, 'an owner leaves large requests to others')

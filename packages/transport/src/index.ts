@@ -26,16 +26,15 @@ export { FrameReader } from './frame-reader.ts'
 export { MemoryBudget } from './memory-budget.ts'
 export { PeerConnection, type PeerConnectionOptions } from './peer-connection.ts'
 export { printable, RateLimitedLog } from './rate-limited-log.ts'
+export type { ReleasableResponse, TimeRecorder } from './response-writer.ts'
 export { CachedToken, tokenInTime } from './sasl/cached-token.ts'
 export { unsecuredJwt } from './sasl/jwt.ts'
 export { readTlsSettings, tokenFetcher } from './sasl/token-fetchers.ts'
 export {
   type FrameHandler,
   type FrameResult,
-  type ReleasableResponse,
   type ReleaseFrame,
-  ServerConnection,
-  type TimeRecorder
+  ServerConnection
 } from './server-connection.ts'
 export { SocketServer, type SocketServerOptions } from './socket-server.ts'
 export { checkListenerTls, loadTls, type TlsSettings, tlsLoader } from './tls/load-tls.ts'

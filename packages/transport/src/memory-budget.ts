@@ -4,17 +4,12 @@
 //
 // Each principal has a share as large as the budget, of which at most `countedShare` counts for the others: a principal that uses all of it
 // leaves them the rest. The total can therefore exceed the limit by that rest, and by one frame more.
-import { COUNTED_SHARE } from '@odradek/base'
+import { COUNTED_SHARE, RESPONSES } from '@odradek/base'
 
 export interface BudgetHolder {
   /** Called when there is room again. */
   onBudget(): void
 }
-
-/** Patient holders, which are the fetches of consumers, leave the rest of a budget to all other answers. */
-const PATIENT_SHARE = 15 / 16
-/** Beyond this share fetches get small responses and peers that do not read are closed, so that those which read need not wait. */
-const AMPLE_SHARE = 0.75
 
 export class MemoryBudget {
   readonly limitBytes: number
@@ -42,7 +37,7 @@ export class MemoryBudget {
 
   /** The bytes that may be taken before the budget is scarce. */
   get roomBytes(): number {
-    return this.limitBytes * AMPLE_SHARE - this.#usedBytes
+    return this.limitBytes * RESPONSES.ampleShare - this.#usedBytes
   }
 
   get isScarce(): boolean {
@@ -56,7 +51,7 @@ export class MemoryBudget {
 
   /** True when patient holders wait. */
   get isNearlyFull(): boolean {
-    return this.#usedBytes >= this.limitBytes * PATIENT_SHARE
+    return this.#usedBytes >= this.limitBytes * RESPONSES.patientShare
   }
 
   /** Adds a connection to the share of a principal; call `part` when it closes. */

@@ -1,37 +1,31 @@
-// One connection from a client: bytes are cut into frames, handlers answer them, and responses leave in the order of the requests.
+// One connection from a client: it decides when each request starts, and keeps the responses in their order.
 //
-// A frame is handled only after the previous one was answered (Kafka mutes the connection). Frames for which `mayOverlap` returns true
-// (Produce) are handled as soon as the handler has released the previous frame; their responses still leave in order. The buffer of a frame
-// is reused after its release, never before. Responses of one turn of the event loop are sent as one vectored write. Nothing is dropped and
-// memory is bounded: while the peer does not read, no request is handled; while none is handled, at most PARKED_BYTES_MAX plus one frame
-// is kept and the socket is paused. An error while decoding or handling closes only this connection; an AssertionError stops the node.
-import { AssertionError, assert, type BufferPool, DecodeError } from '@odradek/base'
+// A frame is handled only after the previous one was answered (Kafka mutes the connection). Frames that `mayOverlap`
+// (Produce) are handled as soon as the handler has released the previous frame. The buffer of a frame is reused after
+// its release, never before. Nothing is dropped and memory is bounded: while the peer does not read, no request is
+// handled, and while none is handled, the socket is soon paused. An error while decoding or handling closes only this
+// connection; an AssertionError stops the node.
+import { AssertionError, assert, type BufferPool, CONNECTION, DecodeError } from '@odradek/base'
 import type { Identity } from '@odradek/security'
-import type { FileRegion, Socket, TimerHandle, World } from '@odradek/world'
+import type { Socket, World } from '@odradek/world'
+import { ConnectionMemory, type MemoryBudgets } from './connection-memory.ts'
+import { ConnectionTimes } from './connection-times.ts'
 import { FrameReader } from './frame-reader.ts'
-import type { BudgetHolder, MemoryBudget, MemoryShare } from './memory-budget.ts'
+import type { BudgetHolder } from './memory-budget.ts'
 import type { RateLimitedLog } from './rate-limited-log.ts'
-
-type Chunk = Buffer | FileRegion
-
-/** A response whose buffers can be reused after the kernel has accepted them. */
-export interface ReleasableResponse {
-  readonly buffers: readonly Chunk[]
-  /** Called once when the bytes are sent; not at all when the connection closes first. */
-  readonly onSent?: () => void
-  /** The connection closes after this response. */
-  readonly isLast?: boolean
-}
+import {
+  type Chunk,
+  type ReleasableResponse,
+  type ResponseTimes,
+  ResponseWriter,
+  type TimeRecorder
+} from './response-writer.ts'
 
 /**
  * Bytes of a response (frames with their size), `none` when the request has no response, `close` when the connection must be closed. With
- * `later`, a request that may not overlap gets its response from {@link ServerConnection.answer}.
+ * `later`, a request that may not overlap gets its response from {@link ServerConnection.respond}.
  */
 export type FrameResult = readonly Chunk[] | ReleasableResponse | 'none' | 'close' | 'later'
-
-export interface TimeRecorder {
-  record(durationMs: number, nowMs: number): void
-}
 
 /**
  * Tells that nothing refers to the bytes of a frame any more. They count as memory for requests until the response, because a copy may wait
@@ -59,7 +53,7 @@ export interface FrameHandler {
   onClosed(connection: ServerConnection): void
 }
 
-export interface ConnectionOptions {
+export interface ConnectionOptions extends MemoryBudgets {
   readonly id: string
   readonly world: World
   readonly socket: Socket
@@ -68,25 +62,12 @@ export interface ConnectionOptions {
   readonly log: RateLimitedLog
   readonly identity: Identity | undefined
   readonly requestBytesMax: (connection: ServerConnection) => number
-  readonly requestMemory: MemoryBudget
-  readonly responseMemory: MemoryBudget
   /** The pool for buffers of large frames. */
   readonly buffers?: BufferPool
   readonly onClose: (connection: ServerConnection) => void
 }
 
 const SIZE_ADVICE = '; the limit is socket.request.max.bytes, and sasl.server.max.receive.size before a login'
-/** The socket is paused when more than this number of received bytes is unhandled. */
-const PARKED_BYTES_MAX = 256 * 1024
-/** After this many bytes of responses in one turn, the connection writes them and yields to the event loop. */
-const OUTGOING_BYTES_PER_TURN = 512 * 1024
-const OVERLAPPING_MAX = 256
-/** A connection starts no request while so many of its stored bytes are unanswered, so that it stays close to the followers. */
-const STORED_BYTES_MAX = 16 * 1024 * 1024
-/** A request up to this part of the memory for requests (16 KiB of 32 MiB) is small. */
-const SMALL_REQUEST_SHARE = 1 / 2048
-/** How long a peer may take to read the last responses of a closing connection. */
-const LINGER_MS = 5_000
 
 /**
  * The states in the only order in which they can follow each other. `peerDone`: the peer sends no more data, and its earlier requests are
@@ -95,12 +76,9 @@ const LINGER_MS = 5_000
 const STATES = ['open', 'peerDone', 'closing', 'closed'] as const
 type ConnectionState = (typeof STATES)[number]
 
-interface Slot {
+interface Slot extends ResponseTimes {
   readonly overlaps: boolean
   readonly frameBytes: number
-  readonly queueTimes: TimeRecorder | undefined
-  readonly sendTimes: TimeRecorder | undefined
-  respondedAtMs: number
   /** Undefined after its release, so that a request that waits does not keep its buffer. */
   frame: Buffer | undefined
   isReleased: boolean
@@ -121,40 +99,20 @@ export class ServerConnection implements BudgetHolder {
   requests = 0
   responses = 0
   receivedBytes = 0
-  sentBytes = 0
   readonly #options: ConnectionOptions
   readonly #reader: FrameReader
+  readonly #writer: ResponseWriter
+  readonly #memory: ConnectionMemory
+  readonly #times: ConnectionTimes
   #slots: Slot[] = []
   /** The slots while a request is answered `later`. They are reused, because new ones would live long enough to need a full collection. */
   #laterSlots: [Slot] | undefined
   #next: Buffer | undefined
-  #outgoing: Chunk[] = []
-  #outgoingBytes = 0
-  /** The requests with a recorder whose responses are in #outgoing. */
-  #timed: Slot[] = []
-  /** Responds with a recorder that the socket has not taken yet. No request starts meanwhile, which limits their number. */
-  #sending: { readonly sendTimes: TimeRecorder; readonly writtenAtMs: number }[] = []
-  #sent: (() => void)[] = []
-  #unwrittenBytes = 0
-  #reservedBytes = 0
   /** The bytes of unanswered requests that no longer count as memory. */
   #storedBytes = 0
-  /** The connection has sent a request that may overlap. */
-  #isProducer = false
-  /** The principal's share of the memory for requests. */
-  #share: MemoryShare
-  /** The owner's share of the memory for responses. */
-  #responseShare: MemoryShare
   #paused = false
-  #draining = false
   #pumping = false
   #state: ConnectionState = 'open'
-  #lastActiveMs: number
-  #frameStartedMs = -1
-  #bufferedAtCheck = 0
-  #linger: TimerHandle | undefined
-  #mute: TimerHandle | undefined
-  #muteEndMs = 0
 
   constructor(options: ConnectionOptions) {
     this.#options = options
@@ -162,10 +120,10 @@ export class ServerConnection implements BudgetHolder {
     this.listenerName = options.listenerName
     this.socket = options.socket
     this.identity = options.identity
-    this.#share = options.requestMemory.join(this.#principal)
-    this.#responseShare = options.responseMemory.join(this.identity?.owner ?? '')
+    this.#memory = new ConnectionMemory(options, this)
+    this.#times = new ConnectionTimes(options.world)
+    this.#writer = new ResponseWriter(options.socket, options.world.clock, this.#memory)
     this.#reader = new FrameReader(() => options.requestBytesMax(this), options.buffers, SIZE_ADVICE)
-    this.#lastActiveMs = options.world.clock.monotonicMs()
     options.socket.setHandlers({
       onData: (chunk) => this.#onData(chunk),
       onFrame: (frame) => this.#onData(frame, true),
@@ -177,7 +135,7 @@ export class ServerConnection implements BudgetHolder {
         return true
       },
       onClose: () => {
-        this.#linger?.cancel()
+        this.#times.cancel()
         this.#onClosed()
       }
     })
@@ -185,6 +143,14 @@ export class ServerConnection implements BudgetHolder {
 
   get isClosed(): boolean {
     return this.#state === 'closed'
+  }
+
+  get sentBytes(): number {
+    return this.#writer.sentBytes
+  }
+
+  get #hasUnhandledBytes(): boolean {
+    return this.#next !== undefined || this.#reader.isMidFrame
   }
 
   get #takesRequests(): boolean {
@@ -203,33 +169,23 @@ export class ServerConnection implements BudgetHolder {
 
   /** The time since the last activity on this connection; 0 while a request is being handled. Called periodically, not on each event. */
   idleMs(now: number): number {
-    const buffered = this.socket.bufferedBytes
-    if (buffered < this.#bufferedAtCheck) this.#lastActiveMs = now
-    this.#bufferedAtCheck = buffered
-    return this.#slots.length > 0 ? 0 : now - this.#lastActiveMs
+    const idleMs = this.#times.idleMs(now, this.socket.bufferedBytes)
+    return this.#slots.length > 0 ? 0 : idleMs
   }
 
   /** True when the peer does not read its responses, and memory for them is scarce. */
   get isStalled(): boolean {
-    return this.#draining && this.#responseShare.isScarce
+    return this.#writer.state === 'draining' && this.#memory.isScarceForResponses
   }
 
   /** The time since the first byte of an incomplete frame, ms; 0 without one. */
   frameAgeMs(now: number): number {
-    return this.#frameStartedMs < 0 ? 0 : now - this.#frameStartedMs
+    return this.#takesRequests ? this.#times.frameAgeMs(now) : 0
   }
 
-  /** Handles no requests for this time, because the client is throttled. A longer pause that has begun stays. */
+  /** Handles no requests for this time, because the client is throttled. */
   muteFor(ms: number): void {
-    if (this.isClosed || ms <= 0) return
-    const endMs = this.#options.world.clock.monotonicMs() + ms
-    if (this.#mute !== undefined && endMs <= this.#muteEndMs) return
-    this.#muteEndMs = endMs
-    this.#mute?.cancel()
-    this.#mute = this.#options.world.timers.schedule(ms, () => {
-      this.#mute = undefined
-      this.onBudget()
-    })
+    if (!this.isClosed && ms > 0) this.#times.mute(ms, this.onBudget)
   }
 
   /** Answers the request for which the handler has returned `later`. */
@@ -259,7 +215,7 @@ export class ServerConnection implements BudgetHolder {
   /** Closes the connection immediately. */
   destroy(): void {
     if (this.isClosed) return
-    this.#linger?.cancel()
+    this.#times.cancel()
     this.socket.destroy()
     this.#onClosed()
   }
@@ -282,39 +238,33 @@ export class ServerConnection implements BudgetHolder {
 
   #onData(chunk: Buffer, mayKeep = false): void {
     if (!this.#takesRequests) return
-    const now = this.#options.world.clock.monotonicMs()
-    this.#lastActiveMs = now
-    this.#releaseSent()
-    if (!this.#reader.isMidFrame && this.#next === undefined) this.#frameStartedMs = now
-    this.#reserve(chunk.length)
+    this.#times.onActive()
+    this.#writer.releaseSent()
+    this.#memory.reserve(chunk.length)
     this.receivedBytes += chunk.length
     if (mayKeep) this.#reader.adopt(chunk)
     else this.#reader.push(chunk)
     this.#pump()
-    if (this.isClosed) return
-    const parked = this.#reader.bufferedBytes
-    const isMuted = this.#next !== undefined
-    if ((isMuted && parked > PARKED_BYTES_MAX) || !this.#mayRead()) this.#pause()
+    if (this.isClosed || this.#mayRead() || this.#paused) return
+    this.#paused = true
+    this.socket.pause()
   }
 
   #onDrain(): void {
     if (this.isClosed) return
-    this.#draining = false
-    if (this.#sending.length > 0) this.#recordSendTimes()
-    this.#lastActiveMs = this.#options.world.clock.monotonicMs()
-    this.#settleResponseMemory()
-    this.#releaseSent()
-    if (this.#state === 'closing') {
-      this.#endIfDrained()
-      return
-    }
-    this.#pump()
-    this.#resumeIfRoom()
+    this.#writer.onDrain()
+    this.#onProgress()
+  }
+
+  #onProgress(): void {
+    this.#times.onActive()
+    if (this.#state === 'closing') this.#endIfDrained()
+    else this.onBudget()
   }
 
   /**
    * After sending its requests, a client may disconnect (acks=0), or only read its responses. Neither can be distinguished from a client that
-   * has crashed: waiting requests are dropped, and everything ends LINGER_MS after the last request.
+   * has crashed: waiting requests are dropped, and everything ends a few seconds after the last request.
    */
   #onEnd(): void {
     if (this.isClosed) return
@@ -331,39 +281,30 @@ export class ServerConnection implements BudgetHolder {
 
   /** The requests of a producer with acks=0 are still handled after it has disconnected. */
   #lingerAnew(): void {
-    this.#linger?.cancel()
-    this.#linger = this.#options.world.timers.schedule(LINGER_MS, () =>
-      this.#isHeldUp ? this.#lingerAnew() : this.destroy()
-    )
+    this.#times.linger(() => (this.#isHeldUp ? this.#lingerAnew() : this.destroy()))
   }
 
   /** True while the peer is throttled, or the handler still works on the bytes of a request that may overlap. */
   get #isHeldUp(): boolean {
     const last = this.#slots.at(-1)
-    return this.#mute !== undefined || (last?.overlaps === true && !last.isReleased && last.result === undefined)
+    return this.#times.isMuted || (last?.overlaps === true && !last.isReleased && last.result === undefined)
   }
 
   #end(): void {
-    this.#flush()
+    this.#writer.flush()
     this.socket.end()
-    this.#linger?.cancel()
-    this.#linger = this.#options.world.timers.schedule(LINGER_MS, () => this.socket.destroy())
+    this.#times.cancel()
+    this.#times.linger(() => this.socket.destroy())
     this.#onClosed()
   }
 
   #onClosed(): void {
     if (this.isClosed) return
     this.#enter('closed')
-    this.#mute?.cancel()
-    this.#share.part(this, this.#reservedBytes)
-    this.#responseShare.part(this, this.#unwrittenBytes)
-    this.#reservedBytes = 0
-    this.#unwrittenBytes = 0
+    this.#writer.close()
+    this.#memory.close()
     this.#reader.clear()
     this.#next = undefined
-    this.#outgoing = []
-    this.#timed = []
-    this.#sending = []
     this.#slots = []
     this.#options.onClose(this)
     this.#options.handler.onClosed(this)
@@ -379,8 +320,9 @@ export class ServerConnection implements BudgetHolder {
         const frame = this.#next ?? this.#reader.next()
         if (frame === undefined) break
         this.#next = frame
+        this.#times.endFrame()
         if (!this.#mayStart(frame)) break
-        if (this.#outgoingBytes >= OUTGOING_BYTES_PER_TURN) {
+        if (this.#writer.queuedBytes >= CONNECTION.writeBytes) {
           this.#options.world.timers.defer(this.onBudget)
           break
         }
@@ -389,7 +331,7 @@ export class ServerConnection implements BudgetHolder {
         this.requests++
         this.#startTimed(frame)
       }
-      this.#frameStartedMs = this.#next === undefined && this.#reader.isMidFrame ? this.#frameStart(frames) : -1
+      if (this.#next === undefined && this.#reader.isMidFrame) this.#times.onIncompleteFrame()
     } catch (error) {
       this.#fail(error)
     } finally {
@@ -401,20 +343,13 @@ export class ServerConnection implements BudgetHolder {
     }
   }
 
-  /** The time at which the incomplete frame began: now, unless it is the same frame as in the previous turn. */
-  #frameStart(framesTaken: number): number {
-    return framesTaken === 0 && this.#frameStartedMs >= 0
-      ? this.#frameStartedMs
-      : this.#options.world.clock.monotonicMs()
-  }
-
   #mayStart(frame: Buffer): boolean {
     return (
-      !this.#draining &&
-      this.#mute === undefined &&
+      this.#writer.state === 'open' &&
+      !this.#times.isMuted &&
       this.#isItsTurn(frame) &&
       this.#options.world.scheduler.mayRun(this.identity?.owner ?? '', this.onBudget) &&
-      this.#responseShare.mayGrow(this)
+      this.#memory.mayRespond()
     )
   }
 
@@ -423,7 +358,7 @@ export class ServerConnection implements BudgetHolder {
     if (inFlight === 0) return true
     const last = this.#slots[inFlight - 1]
     const isPassable = last.overlaps && (last.isReleased || last.result !== undefined)
-    const hasRoom = inFlight < OVERLAPPING_MAX && this.#storedBytes < STORED_BYTES_MAX
+    const hasRoom = inFlight < CONNECTION.overlappingMax && this.#storedBytes < CONNECTION.storedBytesMax
     return isPassable && hasRoom && this.#options.handler.mayOverlap(frame)
   }
 
@@ -447,13 +382,13 @@ export class ServerConnection implements BudgetHolder {
       frameBytes: frame.length + 4,
       queueTimes,
       sendTimes: queueTimes && handler.responseSendTimes?.(frame),
-      respondedAtMs: 0,
+      sinceMs: 0,
       frame,
       isReleased: false,
       isCounted: true,
       result: undefined
     }
-    if (slot.overlaps) this.#isProducer = true
+    if (slot.overlaps) this.#memory.isProducer = true
     const result = handler.onFrame(frame, this, (state) =>
       state === 'stored' ? this.#onStored(slot) : this.#onReleased(slot, state === 'lent')
     )
@@ -479,18 +414,16 @@ export class ServerConnection implements BudgetHolder {
     if (frame !== undefined && !isLent && this.socket.recycle?.(frame) !== true) this.#reader.recycle(frame)
     if (!isLent) slot.frame = undefined
     slot.isReleased = true
-    if (isReleased || this.isClosed || this.#pumping) return
-    this.#pump()
-    this.#resumeIfRoom()
+    if (!isReleased && !this.#pumping) this.onBudget()
   }
 
   #onStored(slot: Slot): void {
     if (this.isClosed || !slot.isCounted) return
     slot.isCounted = false
     this.#storedBytes += slot.frameBytes
-    this.#release(slot.frameBytes)
+    this.#memory.release(slot.frameBytes)
     // The exemption from a full budget goes to others, because this connection may now be waiting for them.
-    this.#share.leave(this)
+    this.#memory.leave()
     this.#resumeIfRoom()
   }
 
@@ -513,28 +446,27 @@ export class ServerConnection implements BudgetHolder {
       done++
     }
     slots.splice(0, done)
-    this.#lastActiveMs = this.#options.world.clock.monotonicMs()
-    if (this.#state === 'closing') {
-      this.#endIfDrained()
-      return
-    }
-    this.#pump()
-    this.#resumeIfRoom()
+    this.#onProgress()
   }
 
   #setResult(slot: Slot, result: FrameResult): void {
     slot.result = result
-    if (slot.queueTimes !== undefined) slot.respondedAtMs = this.#options.world.clock.monotonicMs()
+    if (slot.queueTimes !== undefined) slot.sinceMs = this.#options.world.clock.monotonicMs()
   }
 
   #emit(slot: Slot): void {
+    // The handler may have closed the connection, which has released all its memory.
+    if (this.isClosed) return
     const result = slot.result as Exclude<FrameResult, 'later'>
     const { isCounted, frameBytes } = slot
     slot.isCounted = false
-    if (isCounted) this.#release(frameBytes)
+    if (isCounted) this.#memory.release(frameBytes)
     else this.#storedBytes -= frameBytes
+    if (isCounted && !this.#hasUnhandledBytes) this.#memory.leave()
+    // The release wakes other connections, whose requests may close this one.
+    if (this.isClosed) return
     if (result === 'none') {
-      this.#settleResponseMemory()
+      this.#writer.settle()
       return
     }
     if (result === 'close') {
@@ -542,71 +474,18 @@ export class ServerConnection implements BudgetHolder {
       return
     }
     this.responses++
-    if (slot.queueTimes !== undefined) this.#timed.push(slot)
-    const isFlushDue = this.#outgoing.length > 0
-    for (const chunk of this.#responseBuffers(result)) {
-      this.#outgoing.push(chunk)
-      this.#outgoingBytes += chunk.length
-    }
+    const isFlushDue = !this.#writer.isEmpty
+    this.#writer.add(result, slot)
     if ('isLast' in result && result.isLast === true) this.closeAfterResponses()
     if (this.isClosed) return
     // No other response can share the write, and the end of a busy turn is milliseconds away.
-    const isAlone = (this.#slots.at(-1) ?? slot) === slot && this.#next === undefined && !this.#reader.isMidFrame
-    if (isAlone && this.#takesRequests) this.#flush()
-    if (isFlushDue || this.#outgoing.length === 0) return
+    const isAlone = (this.#slots.at(-1) ?? slot) === slot && !this.#hasUnhandledBytes
+    if (isAlone && this.#takesRequests) this.#writer.flush()
+    if (isFlushDue || this.#writer.isEmpty) return
     this.#options.world.timers.defer(() => {
-      this.#flush()
+      this.#writer.flush()
       this.#endIfDrained()
     })
-  }
-
-  #responseBuffers(response: readonly Chunk[] | ReleasableResponse): readonly Chunk[] {
-    if (!('buffers' in response)) return response
-    if (response.onSent !== undefined) this.#sent.push(response.onSent)
-    return response.buffers
-  }
-
-  #releaseSent(): void {
-    if (this.#sent.length === 0 || this.#outgoing.length > 0 || this.socket.bufferedBytes > 0) return
-    for (const onSent of this.#sent.splice(0)) onSent()
-  }
-
-  #flush(): void {
-    if (this.isClosed || this.#outgoing.length === 0) return
-    // The list itself is old, and would keep the responses alive until a full collection if it were handed over.
-    const buffers = this.#outgoing.splice(0)
-    const writtenBytes = this.#outgoingBytes
-    this.sentBytes += writtenBytes
-    this.#outgoingBytes = 0
-    if (this.#timed.length > 0) {
-      const nowMs = this.#options.world.clock.monotonicMs()
-      for (const { queueTimes, sendTimes, respondedAtMs } of this.#timed.splice(0)) {
-        queueTimes?.record(nowMs - respondedAtMs, nowMs)
-        if (sendTimes !== undefined) this.#sending.push({ sendTimes, writtenAtMs: nowMs })
-      }
-    }
-    const hasRoom = this.socket.write(buffers)
-    if (!hasRoom) this.#draining = true
-    else if (this.#sending.length > 0) this.#recordSendTimes()
-    this.#settleResponseMemory(writtenBytes)
-    this.#releaseSent()
-  }
-
-  #recordSendTimes(): void {
-    const nowMs = this.#options.world.clock.monotonicMs()
-    for (const { sendTimes, writtenAtMs } of this.#sending) sendTimes.record(nowMs - writtenAtMs, nowMs)
-    this.#sending.length = 0
-  }
-
-  /** Counts the bytes of responses that the kernel has not taken. */
-  #settleResponseMemory(writtenBytes = 0): void {
-    if (this.isClosed) return
-    const unwritten = this.#draining ? Math.min(this.socket.bufferedBytes, this.#unwrittenBytes + writtenBytes) : 0
-    const change = unwritten - this.#unwrittenBytes
-    this.#unwrittenBytes = unwritten
-    if (change > 0) this.#responseShare.reserve(change)
-    else if (change < 0) this.#responseShare.release(-change)
-    if (unwritten === 0) this.#responseShare.endExemption(this)
   }
 
   #endIfDrained(): void {
@@ -628,58 +507,13 @@ export class ServerConnection implements BudgetHolder {
     this.close('request failed')
   }
 
-  /**
-   * A connection with running requests needs no exemption from a full budget, because their responses wake it. Small requests of
-   * connections that do not produce never wait: heartbeats and the fetches of followers must not depend on producers or on the disk.
-   */
   #mayRead(): boolean {
-    if (!this.#share.isFull) return true
-    // A connection whose request waits without memory is read, so that its end is noticed.
-    if (this.#slots.length > 0) return this.#reservedBytes === 0 && !this.#isProducer
-    const isSmall = this.#reservedBytes <= this.#options.requestMemory.limitBytes * SMALL_REQUEST_SHARE
-    return (isSmall && !this.#isProducer) || this.#share.mayGrow(this)
-  }
-
-  #reserve(bytes: number): void {
-    if (this.#share.principal !== this.#principal) this.#changeShare()
-    this.#reservedBytes += bytes
-    this.#share.reserve(bytes)
-  }
-
-  /** All clients that have not authenticated share one principal. */
-  get #principal(): string {
-    return this.identity?.name ?? ''
-  }
-
-  /** The client has authenticated, or has changed its identity. */
-  #changeShare(): void {
-    const [requests, responses] = [this.#share, this.#responseShare]
-    this.#share = this.#options.requestMemory.join(this.#principal)
-    this.#responseShare = this.#options.responseMemory.join(this.identity?.owner ?? '')
-    this.#share.reserve(this.#reservedBytes)
-    this.#responseShare.reserve(this.#unwrittenBytes)
-    // A release may wake this connection, which changes its bytes.
-    const unwrittenBytes = this.#unwrittenBytes
-    requests.part(this, this.#reservedBytes)
-    responses.part(this, unwrittenBytes)
-  }
-
-  #release(bytes: number): void {
-    this.#reservedBytes -= bytes
-    this.#share.release(bytes)
-    if (!this.#reader.isMidFrame && this.#next === undefined) this.#share.leave(this)
-  }
-
-  #pause(): void {
-    if (this.#paused) return
-    this.#paused = true
-    this.socket.pause()
+    if (this.#next !== undefined && this.#reader.bufferedBytes > CONNECTION.unhandledBytesMax) return false
+    return this.#memory.mayRead(this.inFlight)
   }
 
   #resumeIfRoom(): void {
-    if (!this.#paused || !this.#takesRequests) return
-    if (this.#next !== undefined && this.#reader.bufferedBytes > PARKED_BYTES_MAX) return
-    if (!this.#mayRead()) return
+    if (!this.#paused || !this.#takesRequests || !this.#mayRead()) return
     this.#paused = false
     this.socket.resume()
   }

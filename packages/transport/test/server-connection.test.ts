@@ -129,6 +129,16 @@ describe('a connection', () => {
     assert.equal(handler.started.indexOf('echo of the same client'), 4)
   })
 
+  test('releases the memory of a request once when its handler closes the connection', () => {
+    const { fake, handler, socket, connection, requestMemory } = setUp()
+    handler.onFrame = () => {
+      connection.close()
+      return 'none'
+    }
+    socket.receive(frame('last'))
+    assert.deepEqual([requestMemory.usedBytes, fake.halted], [0, undefined])
+  })
+
   test('measures how long each answer waits for its write', async () => {
     const { fake, handler, socket } = setUp()
     const waits: string[] = []

@@ -4,7 +4,7 @@
 // catches up with the metadata, is unfenced, and finally reads requests. Stop: leave the cluster, answer the requests in progress, close
 // groups, metadata and logs, and mark the clean shutdown.
 
-import { OdradekError } from '@odradek/base'
+import { OdradekError, RESPONSES } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import { GroupCoordinator } from '@odradek/coordinator'
 import type {
@@ -72,9 +72,6 @@ export interface BrokerServerOptions extends NodeOptions {
 }
 
 const SESSION_ID_BOUND = 0x7fffffff
-/** A response may take this part of the memory for responses at most, but never less than a client's usual fetch. */
-const RESPONSE_SHARE = 0.125
-const RESPONSE_BYTES_MIN = 1024 * 1024
 
 export class BrokerServer implements BrokerContext {
   readonly world: World
@@ -264,7 +261,10 @@ export class BrokerServer implements BrokerContext {
   fetchBytesMax({ owner }: Pick<RequestContext['identity'], 'owner'>): number {
     const all = this.#node.listeners.responseMemory
     const { roomBytes } = all.isInDemand ? all.seenBy(owner) : all
-    const share = Math.max(RESPONSE_BYTES_MIN, Math.floor(Math.min(all.limitBytes * RESPONSE_SHARE, roomBytes)))
+    const share = Math.max(
+      RESPONSES.singleBytesMin,
+      Math.floor(Math.min(all.limitBytes * RESPONSES.singleShare, roomBytes))
+    )
     return Math.min(this.config.get('fetch.max.bytes'), share)
   }
 

@@ -1,6 +1,6 @@
 // The limits of a node for connections and memory: Kafka's settings, and limits of Odradek where Kafka has none by default.
 
-import { isLoopback } from '@odradek/base'
+import { DESCRIPTOR_SHARES, isLoopback, REQUESTS, RESPONSES } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import type { ConnectionLimits, ListenerLimits } from '@odradek/transport'
 
@@ -11,18 +11,9 @@ const ONE_ADDRESS_SHARE = 0.8
 const CREATION_RATE = 200
 const CREATION_RATE_PER_IP = 100
 const INT_MAX = 2147483647
-/** The share of open files that connections may use; the rest is for logs. */
-const OPEN_FILES_SHARE = 0.8
-const LOG_FILES_SHARE = 0.1
 const LOG_FILES_MAX = 512
 /** The assumed memory when that of the machine is unknown; requests and responses get shares of it. */
 const MEMORY_BYTES = 2 * 1024 ** 3
-const MEMORY_SHARE = 0.25
-/** About as much as a disk writes in a tenth of a second. More requests in flight would add no throughput and cost page faults. */
-const REQUEST_BYTES_MAX = 32 * 1024 ** 2
-const RESPONSE_BYTES_MAX = 128 * 1024 ** 2
-/** An owner that reads nothing leaves the others room for responses of the full size. */
-export const COUNTED_RESPONSE_SHARE = 5 / 8
 
 /** `openFilesMax`: the number of files and sockets that the process may open, if it is known. */
 export function connectionLimitsFrom(
@@ -33,7 +24,7 @@ export function connectionLimitsFrom(
   const maxSet = config.get('max.connections')
   const rateSet = config.get('max.connection.creation.rate')
   const connectionsMax =
-    maxSet === INT_MAX ? Math.min(CONNECTIONS_MAX, Math.floor(openFilesMax * OPEN_FILES_SHARE)) : maxSet
+    maxSet === INT_MAX ? Math.min(CONNECTIONS_MAX, Math.floor(openFilesMax * DESCRIPTOR_SHARES.connections)) : maxSet
   return {
     connectionsMax,
     connectionsPerIpMax: perIpSet === INT_MAX ? Math.ceil(connectionsMax * ONE_ADDRESS_SHARE) : perIpSet,
@@ -48,7 +39,7 @@ export function connectionLimitsFrom(
 
 /** The number of log files that stay open for their next use. Files in use are not included. */
 export function openLogFilesFrom(openFilesMax = Number.POSITIVE_INFINITY): number {
-  return Math.min(LOG_FILES_MAX, Math.floor(openFilesMax * LOG_FILES_SHARE))
+  return Math.min(LOG_FILES_MAX, Math.floor(openFilesMax * DESCRIPTOR_SHARES.logFiles))
 }
 
 function listenerLimitsFrom(config: BrokerConfig, listenerName: string): ListenerLimits {
@@ -63,10 +54,10 @@ function listenerLimitsFrom(config: BrokerConfig, listenerName: string): Listene
 /** Bytes that requests may take until they are answered: queued.max.request.bytes, or 32 MiB where the memory allows it. */
 export function requestMemoryFrom(config: BrokerConfig, memoryBytes = MEMORY_BYTES): number {
   const bytes = config.get('queued.max.request.bytes')
-  return bytes > 0 ? bytes : Math.min(REQUEST_BYTES_MAX, Math.floor(memoryBytes * MEMORY_SHARE))
+  return bytes > 0 ? bytes : Math.min(REQUESTS.bytesMax, Math.floor(memoryBytes * REQUESTS.machineShare))
 }
 
 /** Bytes of responses that peers have not read yet. */
 export function responseMemoryFrom(memoryBytes = MEMORY_BYTES): number {
-  return Math.min(RESPONSE_BYTES_MAX, Math.floor(memoryBytes * MEMORY_SHARE))
+  return Math.min(RESPONSES.bytesMax, Math.floor(memoryBytes * RESPONSES.machineShare))
 }

@@ -1,5 +1,5 @@
 // The sockets of a node: one server for each listener, broker and controller ones, with shared quotas and memory bounds.
-import { isLocalOnly, isLoopback, isWildcard, OdradekError } from '@odradek/base'
+import { isLocalOnly, isLoopback, isWildcard, OdradekError, RESPONSES } from '@odradek/base'
 import type { BrokerConfig, Endpoint, HostPort } from '@odradek/config'
 import { isSingleNode } from '@odradek/metadata'
 import { SecurityProtocol } from '@odradek/protocol'
@@ -10,7 +10,7 @@ import type { ClientQuotas } from '../quotas/client-quotas.ts'
 import type { RequestFacts } from '../request/request-context.ts'
 import { type DefaultHosts, findDefaultHosts, warnOfUnreachableListeners } from './advertised-hosts.ts'
 import { HandlerSlot } from './handler-slot.ts'
-import { COUNTED_RESPONSE_SHARE, connectionLimitsFrom, requestMemoryFrom, responseMemoryFrom } from './limits.ts'
+import { connectionLimitsFrom, requestMemoryFrom, responseMemoryFrom } from './limits.ts'
 
 export interface ListenersOptions {
   readonly authentication: Authentication
@@ -67,7 +67,7 @@ export class Listeners {
       }))
     this.#quotas = { broker: newQuotas(), controller: newQuotas() }
     this.requestMemory = new MemoryBudget(requestMemoryFrom(config, memoryBytes))
-    this.responseMemory = new MemoryBudget(responseMemoryFrom(memoryBytes), COUNTED_RESPONSE_SHARE)
+    this.responseMemory = new MemoryBudget(responseMemoryFrom(memoryBytes), RESPONSES.countedShare)
     this.#controllerMemory = {
       requestMemory: new MemoryBudget(this.requestMemory.limitBytes),
       responseMemory: new MemoryBudget(this.responseMemory.limitBytes)

@@ -1,13 +1,6 @@
 // The limits for state whose size clients choose, as parts of the heap.
+import { HEAP_SHARES } from '@odradek/base'
 
-const HEAP_SHARES = {
-  groups: 0.4,
-  transactions: 0.1,
-  producers: 0.25,
-  fetchSessions: 0.1,
-  shareSessions: 0.05,
-  clientMetrics: 0.05
-}
 /** V8 includes the young generation in its limit, which holds nothing for long. */
 const YOUNG_GENERATION_BYTES = 96 * 1024 ** 2
 

@@ -1,24 +1,21 @@
 // Cuts the bytes of one connection on a network thread into whole frames of a usual size, and pieces of everything else. Joined, they are
 // always the received bytes: the limits for frames are checked by the owner of the socket alone.
-import { BufferPool } from '@odradek/base'
+import { BufferPool, THREAD_READS } from '@odradek/base'
 import { type FrameStream, POOLED_BYTES_MIN } from './messages.ts'
 
 const SIZE_BYTES = 4
 const FRAME_BYTES_MIN = 8 * 1024
-/** A response has room for the default of replica.fetch.response.max.bytes. */
-const FRAME_BYTES_MAX = { requests: 4 * 1024 * 1024, responses: 12 * 1024 * 1024 }
 /** A shorter rest of a frame is read together with the start of the next one. */
 const TARGET_BYTES_MIN = 16 * 1024
-const HELD_BYTES_MAX = 16 * 1024 * 1024
 
 /** The memory of one thread for received bytes. */
 export class ReadMemory {
-  readonly pool = new BufferPool(HELD_BYTES_MAX, HELD_BYTES_MAX)
+  readonly pool = new BufferPool(THREAD_READS.bytesMax, THREAD_READS.bytesMax)
   /** The incomplete frames, and all bytes that the owners of their sockets have not received yet. */
   heldBytes = 0
 
   hasRoomFor(bytes: number): boolean {
-    return this.heldBytes + bytes <= HELD_BYTES_MAX
+    return this.heldBytes + bytes <= THREAD_READS.bytesMax
   }
 }
 
@@ -39,7 +36,7 @@ export class FrameAssembler {
   #isOld = false
 
   constructor(memory: ReadMemory, { kind, frameRestBytes }: FrameStream, onBytes: OnBytes) {
-    this.#frameBytesMax = FRAME_BYTES_MAX[kind]
+    this.#frameBytesMax = THREAD_READS.frameBytesMax[kind]
     this.#memory = memory
     this.#passedBytes = frameRestBytes
     this.#onBytes = onBytes

@@ -1,5 +1,6 @@
 // Decides which connections of a node use threads, and starts and ends these. A thread costs memory, and a request that passes two threads
 // takes longer, so only connections with many large requests or responses move, and only while the node has a load. TLS is the exception.
+import { DESCRIPTOR_SHARES } from '@odradek/base'
 import type { Inspection, Logger, NetworkThreadLimits, TlsListenerOptions } from '../../ports.ts'
 import { type LinuxCalls, loadLinuxCalls } from '../linux-calls.ts'
 import { AMPLE_CORES, idleCpuMs, type LoadSample, loopCpuMs, needsThreads } from './load-sample.ts'
@@ -14,8 +15,6 @@ const QUIET_MS = 10_000
 /** Threads wait longer for the next load, because a new one must compile its code again. */
 const QUIET_TIMES_TO_END = 4
 const RETRY_MS = 30_000
-/** Connections and log files may take 90 % of the descriptors. */
-const DESCRIPTOR_SHARE = 0.05
 /** A thread above this utilization gets help, from another one with at least UTILIZATION_GAP less. */
 const BUSY_UTILIZATION = 0.8
 const UTILIZATION_GAP = 0.35
@@ -117,7 +116,7 @@ export class NetworkThreads {
   /** A connection without TLS keeps two descriptors while it is on a thread. */
   get hasSpareDescriptor(): boolean {
     const used = this.#threads.reduce((sum, { sockets }) => sum + sockets.size, 0)
-    return typeof this.#calls !== 'object' || used < this.#calls.descriptorsMax * DESCRIPTOR_SHARE
+    return typeof this.#calls !== 'object' || used < this.#calls.descriptorsMax * DESCRIPTOR_SHARES.networkThreads
   }
 
   inspection(part: Buffer): Inspection | undefined {

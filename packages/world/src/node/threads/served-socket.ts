@@ -1,6 +1,6 @@
 // A socket as its network thread sees it. It reads ahead of the event loop by a window, like a larger buffer of the kernel, and writes
 // what the event loop lends it.
-import { assert } from '@odradek/base'
+import { assert, THREAD_READS } from '@odradek/base'
 import type { FileRegion, Socket } from '../../ports.ts'
 import type { LinuxCalls } from '../linux-calls.ts'
 import { NodeFileRegion, NodePageCache } from '../page-cache.ts'
@@ -15,8 +15,6 @@ import {
   type WritePart
 } from './messages.ts'
 
-/** Reading pauses when the owner has not received this many bytes yet. */
-const WINDOW_BYTES = 1024 * 1024
 const NO_FINDINGS: readonly number[] = []
 
 /** Looks at a frame without its size, and never changes it. The findings reach the event loop with the frame. */
@@ -112,7 +110,10 @@ export class ServedSocket {
 
   /** A socket whose owner has all its bytes may always read, so that it never waits for another one. */
   get #mayRead(): boolean {
-    return this.#unconsumedBytes === 0 || (this.#unconsumedBytes < WINDOW_BYTES && this.#thread.memory.hasRoomFor(0))
+    return (
+      this.#unconsumedBytes === 0 ||
+      (this.#unconsumedBytes < THREAD_READS.socketBytesMax && this.#thread.memory.hasRoomFor(0))
+    )
   }
 
   #send(bytes: Buffer<ArrayBuffer>, isFrame: boolean): void {
