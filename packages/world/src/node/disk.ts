@@ -6,10 +6,11 @@ import { systemErrorCode } from '../disk-error.ts'
 import { FILE_IN_USE, patientDisk } from '../patient-disk.ts'
 import type { Disk, DiskFile, Logger, OpenMode } from '../ports.ts'
 import { nodeClock, nodeScheduler, nodeTimers } from './clock.ts'
-import { NodeFile, type NodeFileOptions, SMALL_BYTES_MAX, toFileStat } from './file.ts'
+import { NodeFile, type NodeFileOptions, runInLoop, toFileStat } from './file.ts'
 import { isolateDirectories } from './isolated-disk.ts'
 import { type LinuxCalls, loadLinuxCalls } from './linux-calls.ts'
 import type { LoopWatch } from './loop-watch.ts'
+import { writesInLoop } from './write-placement.ts'
 
 const { O_CREAT, O_EXCL, O_RDONLY, O_RDWR } = fs.constants
 const FLAGS: Record<OpenMode, number> = {
@@ -55,9 +56,9 @@ export function createNodeDisk(logger?: Logger, { zeroCopy = false, watch }: Nod
     ...stateless,
     open: (path, mode) => openFile(path, mode, { watch, onBlocked, linuxCalls }),
     mkdir: (path) =>
-      watch?.isBusy === false
-        ? makeFolderOnThreads(path).finally(() => watch.onCompleted())
-        : runInLoop(watch, () => makeFolder(path)),
+      writesInLoop(0, { watch })
+        ? runInLane(path, { watch, onBlocked }, () => makeFolder(path))
+        : makeFolderOnThreads(path).finally(() => watch?.onCompleted()),
     writeFileAtomic: (path, data, options) => writeFileAtomic(path, data, { ...options, watch, onBlocked }),
     isolate: (directories) =>
       isolateDirectories(
@@ -66,7 +67,7 @@ export function createNodeDisk(logger?: Logger, { zeroCopy = false, watch }: Nod
           open: (path, mode) => openIsolated(path, mode, linuxCalls),
           mkdir: makeFolderOnThreads,
           removeTree: removeTreeInOrder,
-          writeFileAtomic: (path, data, options) => replaceOnThreads(path, data, options?.sync ?? true)
+          writeFileAtomic: (path, data, options) => writeFileAtomic(path, data, { ...options, mayBlock: false })
         },
         directories
       )
@@ -74,8 +75,8 @@ export function createNodeDisk(logger?: Logger, { zeroCopy = false, watch }: Nod
   return patientDisk(disk, { clock: nodeClock, timers: nodeTimers, logger }, FILE_IN_USE)
 }
 
-function runInLoop<T>(watch: LoopWatch | undefined, operation: () => T): Promise<T> {
-  return nodeScheduler.run('disk', watch === undefined ? operation : () => watch.run(operation))
+function runInLane<T>(path: string, options: NodeFileOptions, operation: () => T): Promise<T> {
+  return nodeScheduler.run('disk', () => runInLoop(path, options, operation))
 }
 
 const stateless: Omit<Disk, 'open' | 'mkdir' | 'writeFileAtomic'> = {
@@ -202,12 +203,10 @@ async function writeFileAtomic(
     await fsp.rm(temporary, { force: true })
     await promisify(fs.writeFile)(temporary, '', { mode: 0o600 })
   }
-  if (!sync && data.length <= SMALL_BYTES_MAX && options.watch?.isBusy !== false) {
-    await runInLoop(options.watch, () => {
-      const beganMs = performance.now()
+  if (!sync && writesInLoop(data.length, options)) {
+    await runInLane(path, options, () => {
       fs.writeFileSync(temporary, data, { mode: 0o644 })
       fs.renameSync(temporary, path)
-      options.onBlocked?.(path, performance.now() - beganMs)
     })
     return
   }

@@ -7,28 +7,22 @@ import { createDiskError } from '../disk-error.ts'
 import type { DiskError, DiskFile, FileStat, PageCache } from '../ports.ts'
 import type { LinuxCalls } from './linux-calls.ts'
 import type { LoopWatch } from './loop-watch.ts'
-import { type LoopWrites, loopWrites as sharedLoopWrites } from './loop-writes.ts'
 import { NodePageCache } from './page-cache.ts'
+import { type DiskUse, writesInLoop } from './write-placement.ts'
 
 type Callback<T> = (error: NodeJS.ErrnoException | null, value?: T) => void
 
 /** The largest number of buffers in one system call (IOV_MAX). */
 const BUFFERS_MAX = 1024
-/** Writes up to this size are synchronous, larger ones when {@link LoopWrites} allows it. */
-export const SMALL_BYTES_MAX = 64 * 1024
 const BEYOND_ANY_END = 2 ** 40
 const WRITTEN = Promise.resolve()
 /** Node accepts only an int32 as length. */
 const LENGTH_MAX = 1 << 30
 
-export interface NodeFileOptions {
-  /** False keeps small writes out of the event loop. */
-  readonly mayBlock?: boolean
-  /** Keeps small writes out of the event loop while the node is quiet. */
+export interface NodeFileOptions extends DiskUse {
   readonly watch?: LoopWatch
   /** Gets the duration of each write in the event loop. */
   readonly onBlocked?: (path: string, durationMs: number) => void
-  readonly loopWrites?: LoopWrites
   /** Without it, or when it returns nothing, the file has no `pageCache`. */
   readonly linuxCalls?: () => LinuxCalls | undefined
 }
@@ -36,26 +30,14 @@ export interface NodeFileOptions {
 export class NodeFile implements DiskFile {
   readonly path: string
   readonly #fd: number
-  readonly #mayBlock: boolean
-  readonly #watch: LoopWatch | undefined
-  readonly #onBlocked: NodeFileOptions['onBlocked']
-  readonly #linuxCalls: NodeFileOptions['linuxCalls']
-  readonly #loopWrites: LoopWrites
+  readonly #options: NodeFileOptions
   #pageCache: NodePageCache | undefined
   #inFlight = 0
   #closing: Promise<void> | undefined
   #onIdle: (() => void) | undefined
 
-  constructor(
-    path: string,
-    fd: number,
-    { mayBlock = true, watch, onBlocked, linuxCalls, loopWrites }: NodeFileOptions = {}
-  ) {
-    this.#loopWrites = loopWrites ?? sharedLoopWrites
-    this.#linuxCalls = linuxCalls
-    this.#mayBlock = mayBlock
-    this.#watch = watch
-    this.#onBlocked = onBlocked
+  constructor(path: string, fd: number, options: NodeFileOptions = {}) {
+    this.#options = options
     this.path = path
     this.#fd = fd
   }
@@ -64,45 +46,24 @@ export class NodeFile implements DiskFile {
     return this.#run((done) => readFully(this.#fd, { position, target, offset, length }, 0, done))
   }
 
-  /**
-   * A write is a copy into the page cache. In the event loop it takes microseconds and avoids two thread switches. Bytes that the
-   * kernel does not accept at once are written on libuv's threads.
-   */
+  /** Bytes that the kernel does not accept at once in the event loop are written on libuv's threads. */
   write(position: number, buffers: readonly Buffer[]): Promise<void> {
-    let left = buffers
-    let done = 0
-    const beganMs = performance.now()
-    if (this.#writesInLoop(buffers, beganMs)) {
+    let bytes = 0
+    for (const buffer of buffers) bytes += buffer.length
+    let written = 0
+    if (this.#closing === undefined && buffers.length <= BUFFERS_MAX && writesInLoop(bytes, this.#options)) {
       try {
-        const write = (): number =>
+        written = runInLoop(this.path, this.#options, () =>
           buffers.length === 1
-            ? fs.writeSync(this.#fd, buffers[0], 0, buffers[0].length, position)
+            ? fs.writeSync(this.#fd, buffers[0], 0, bytes, position)
             : fs.writevSync(this.#fd, buffers, position)
-        done = this.#watch === undefined ? write() : this.#watch.run(write)
+        )
       } catch (error) {
         return Promise.reject(withPath(error as NodeJS.ErrnoException, this.path))
       }
-      const nowMs = performance.now()
-      this.#loopWrites.onWritten('loop', nowMs - beganMs, nowMs)
-      this.#onBlocked?.(this.path, nowMs - beganMs)
-      left = dropBytes(buffers, done)
-      if (left.length === 0) return WRITTEN
+      if (written === bytes) return WRITTEN
     }
-    return this.#run((whenDone) =>
-      writeFully(this.#fd, left, position + done, (error) => {
-        const nowMs = performance.now()
-        this.#loopWrites.onWritten('thread', nowMs - beganMs, nowMs)
-        whenDone(error)
-      })
-    )
-  }
-
-  #writesInLoop(buffers: readonly Buffer[], nowMs: number): boolean {
-    if (!this.#mayBlock || this.#closing !== undefined || buffers.length > BUFFERS_MAX) return false
-    if (this.#watch?.isBusy === false) return false
-    let bytes = 0
-    for (const buffer of buffers) bytes += buffer.length
-    return bytes <= SMALL_BYTES_MAX || this.#loopWrites.allows(bytes, nowMs)
+    return this.#run((done) => writeFully(this.#fd, dropBytes(buffers, written), position + written, done))
   }
 
   sync(): Promise<void> {
@@ -118,16 +79,13 @@ export class NodeFile implements DiskFile {
   }
 
   pageCache(): PageCache | undefined {
-    const calls = this.#closing === undefined ? this.#linuxCalls?.() : undefined
+    const { linuxCalls, mayBlock = true } = this.#options
+    const calls = this.#closing === undefined ? linuxCalls?.() : undefined
     if (calls === undefined) return undefined
     // Network file systems cannot read without waiting, and may ask their server even for cached pages.
-    if (
-      this.#pageCache === undefined &&
-      !this.#mayBlock &&
-      calls.readAtOnce(this.#fd, BEYOND_ANY_END, Buffer.alloc(1)) < 0
-    )
+    if (this.#pageCache === undefined && !mayBlock && calls.readAtOnce(this.#fd, BEYOND_ANY_END, Buffer.alloc(1)) < 0)
       return undefined
-    this.#pageCache ??= new NodePageCache(calls, this.#fd, this.#mayBlock)
+    this.#pageCache ??= new NodePageCache(calls, this.#fd, mayBlock)
     return this.#pageCache
   }
 
@@ -149,13 +107,21 @@ export class NodeFile implements DiskFile {
       this.#inFlight++
       start((error, value) => {
         this.#inFlight--
-        this.#watch?.onCompleted()
+        this.#options.watch?.onCompleted()
         if (error) reject(withPath(error, this.path))
         else resolve(value as T)
         if (this.#inFlight === 0) this.#onIdle?.()
       })
     })
   }
+}
+
+/** Runs a synchronous operation on `path`, so that a disk that holds it up is logged. */
+export function runInLoop<T>(path: string, { watch, onBlocked }: NodeFileOptions, operation: () => T): T {
+  const beganMs = performance.now()
+  const result = watch === undefined ? operation() : watch.run(operation)
+  onBlocked?.(path, performance.now() - beganMs)
+  return result
 }
 
 export function toFileStat(stats: fs.Stats): FileStat {

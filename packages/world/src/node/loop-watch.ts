@@ -1,6 +1,5 @@
-// Decides whether small file operations run in the event loop. There they save two thread switches, and a hanging disk stops the whole
-// process. So the disk of a quiet node is used only from libuv's threads, where the saving is too small to matter. A busy node uses the
-// event loop, and has a thread that logs when such an operation does not return. A load on network threads keeps them all out of it.
+// Tells whether a node is busy enough for file operations in its event loop (write-placement.ts). A busy node has a
+// thread that logs when such an operation does not return. A node whose load is on network threads counts as quiet.
 import type { Worker } from 'node:worker_threads'
 import type { Logger } from '../ports.ts'
 

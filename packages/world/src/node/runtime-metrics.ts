@@ -2,7 +2,7 @@
 // Apache Kafka read.
 import { readdirSync, readFileSync } from 'node:fs'
 import { monitorEventLoopDelay, PerformanceObserver, performance } from 'node:perf_hooks'
-import { loopWrites } from './loop-writes.ts'
+import { NetworkThread } from './threads/network-thread.ts'
 import { zeroCopyBytes } from './zero-copy-bytes.ts'
 
 const NANOS_PER_SECOND = 1e9
@@ -36,7 +36,7 @@ export function createRuntimeMetrics(): () => Record<string, number> {
       jvm_memory_used_bytes: heapUsed + external,
       jvm_gc_collection_seconds_count: collections.count,
       jvm_gc_collection_seconds_sum: collections.ms / 1000,
-      odradek_network_threads: loopWrites.networkThreadCount,
+      odradek_network_threads: NetworkThread.count,
       odradek_zero_copy_bytes_total: Number(Atomics.load(zeroCopyBytes(), 0)),
       ...linuxMetrics()
     }

@@ -47,6 +47,27 @@ test('only a busy node has small file operations in its event loop, and all of t
   await file.close()
 })
 
+test('a busy node keeps large writes, synced files and isolated directories out of its event loop', async (t) => {
+  const { folder, watch, complete } = setUp(t, 'OFF')
+  const disk = createNodeDisk(undefined, { watch })
+  const isolated = disk.isolate?.([folder]) ?? assert.fail()
+  const run = t.mock.method(watch, 'run')
+  complete(BUSY_OPERATIONS)
+  for (const [used, bytes] of [
+    [disk, 65_537],
+    [isolated, 1]
+  ] as const) {
+    const file = await used.open(`${folder}/log`, 'create')
+    await file.write(0, [Buffer.alloc(bytes - 1), Buffer.alloc(1)])
+    await file.close()
+    await used.writeFileAtomic(`${folder}/${bytes}`, Buffer.alloc(bytes), { sync: false, isPrivate: true })
+    if (process.platform !== 'win32') assert.equal(fs.statSync(`${folder}/${bytes}`).mode & 0o077, 0)
+  }
+  await disk.writeFileAtomic(`${folder}/synced`, Buffer.alloc(1))
+  await isolated.mkdir(`${folder}/new`)
+  assert.equal(run.mock.callCount(), 0)
+})
+
 test('a node is quiet during a load on network threads, and after it until its disk completes operations', (t) => {
   const { watch, complete } = setUp(t, 'OFF')
   complete(BUSY_OPERATIONS)

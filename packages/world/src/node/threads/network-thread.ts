@@ -1,9 +1,10 @@
 // One network thread, as the event loop sees it. The thread gets a copy of each descriptor, so either side may close its own at any time.
+
 import * as fs from 'node:fs'
 import type { EventLoopUtilization } from 'node:perf_hooks'
 import type { Worker } from 'node:worker_threads'
+import { assert } from '@odradek/base'
 import type { LinuxCalls } from '../linux-calls.ts'
-import { loopWrites } from '../loop-writes.ts'
 import type { Addresses } from '../socket.ts'
 import { type Command, Outbox, POOLED_BYTES_MIN, type ThreadData, type ThreadEvent } from './messages.ts'
 import type { NetworkThreads } from './network-threads.ts'
@@ -13,6 +14,8 @@ import { ThreadSocket } from './thread-socket.ts'
 const YOUNG_GENERATION_MB = 6
 
 export class NetworkThread {
+  /** The threads of the process, for its metrics. */
+  static count = 0
   readonly threads: NetworkThreads
   readonly calls: LinuxCalls
   readonly outbox: Outbox<Command>
@@ -38,7 +41,7 @@ export class NetworkThread {
       resourceLimits,
       trackUnmanagedFds: false
     })
-    loopWrites.networkThreadCount++
+    NetworkThread.count++
     this.outbox = new Outbox(this.#worker)
     let failure: unknown
     this.#worker.on('message', (events: readonly ThreadEvent[]) => {
@@ -81,6 +84,7 @@ export class NetworkThread {
   }
 
   end(): void {
+    assert(this.sockets.size === 0, 'a thread ends only when it has no socket, and so no loan')
     this.state = 'ended'
     void this.#worker.terminate()
   }
@@ -101,7 +105,7 @@ export class NetworkThread {
   }
 
   #onExit(failure: unknown): void {
-    loopWrites.networkThreadCount--
+    NetworkThread.count--
     const { state } = this
     this.state = 'ended'
     if (state !== 'ended') this.threads.onDied(this, failure)

@@ -1,0 +1,16 @@
+// Decides where a write runs. In the event loop it is a copy into the page cache that saves two thread switches, but a
+// hanging disk then stops the whole process. All other writes run on libuv's threads.
+
+/** A longer copy would delay other requests. */
+const LOOP_BYTES_MAX = 64 * 1024
+
+export interface DiskUse {
+  /** False when the node must go on while this disk hangs. */
+  readonly mayBlock?: boolean
+  /** The saving matters only to a busy node. Without a watch, a node counts as busy. */
+  readonly watch?: { readonly isBusy: boolean }
+}
+
+export function writesInLoop(bytes: number, { mayBlock = true, watch }: DiskUse): boolean {
+  return mayBlock && (watch?.isBusy ?? true) && bytes <= LOOP_BYTES_MAX
+}
