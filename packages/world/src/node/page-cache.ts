@@ -2,6 +2,7 @@
 // number could otherwise be given to another file.
 
 import * as fs from 'node:fs'
+import { assert } from '@odradek/base'
 import type { FileRegion, PageCache } from '../ports.ts'
 import type { LinuxCalls } from './linux-calls.ts'
 
@@ -58,7 +59,11 @@ export class NodePageCache implements PageCache {
   }
 
   lend(position: number, length: number): FileRegion | undefined {
-    if (!this.has(position, length)) return undefined
+    return this.has(position, length) ? this.region(position, length) : undefined
+  }
+
+  /** Like `lend`, without asking whether the bytes are cached. */
+  region(position: number, length: number): FileRegion {
     this.#users++
     return new NodeFileRegion(this, position, length)
   }
@@ -74,7 +79,7 @@ export class NodePageCache implements PageCache {
 
   /** Reads on one of libuv's threads. `done` gets false unless `target` was filled. */
   read(position: number, target: Buffer, done: (isFilled: boolean) => void): void {
-    this.#reads++
+    this.#beginRead()
     fs.read(this.fd, target, 0, target.length, position, (error, bytes) => {
       this.#endRead()
       done(error === null && bytes === target.length)
@@ -83,12 +88,18 @@ export class NodePageCache implements PageCache {
 
   /** Keeps the descriptor for another thread until the result is called, once. `onClosed` asks for that call. */
   pin(onClosed: () => void): () => void {
-    this.#reads++
+    this.#beginRead()
     this.#pins.add(onClosed)
     return () => {
-      this.#pins.delete(onClosed)
+      const wasPinned = this.#pins.delete(onClosed)
+      assert(wasPinned, 'a pin ends once')
       this.#endRead()
     }
+  }
+
+  #beginRead(): void {
+    assert(this.isOpen, 'no thread gets a descriptor that may belong to another file')
+    this.#reads++
   }
 
   #endRead(): void {
@@ -96,11 +107,13 @@ export class NodePageCache implements PageCache {
   }
 
   giveBack(): void {
+    assert(this.#users > 0, 'only a region that was lent is given back')
     if (--this.#users === 0 && this.#grace !== undefined) this.#closeDescriptor()
   }
 
   /** The file is being closed. Returns true when regions still need the descriptor; it is then closed here. */
   keepsDescriptor(): boolean {
+    assert(this.isOpen && this.#grace === undefined, 'a file is closed once')
     if (this.#users === 0 && this.#reads === 0) {
       this.#isClosed = true
       return false

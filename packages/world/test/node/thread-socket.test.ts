@@ -1,10 +1,13 @@
 // Both ends of a socket on a network thread, joined without a thread.
 import assert from 'node:assert/strict'
+import fs from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import * as net from 'node:net'
-import { test } from 'node:test'
+import { type TestContext, test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
+import { NodePageCache, REGION_GRACE_MS } from '../../src/node/page-cache.ts'
 import { ReadMemory } from '../../src/node/threads/frame-assembler.ts'
 import type { Command, ThreadEvent } from '../../src/node/threads/messages.ts'
 import type { NetworkThread } from '../../src/node/threads/network-thread.ts'
@@ -12,7 +15,7 @@ import type { NetworkThreads } from '../../src/node/threads/network-threads.ts'
 import { ServedSocket, type ThreadContext } from '../../src/node/threads/served-socket.ts'
 import { secureOnThread } from '../../src/node/threads/thread-handshake.ts'
 import { ThreadSocket } from '../../src/node/threads/thread-socket.ts'
-import type { Socket, SocketHandlers } from '../../src/ports.ts'
+import type { FileRegion, Socket, SocketHandlers } from '../../src/ports.ts'
 
 const ADDRESSES = { remoteAddress: '', remotePort: 0, localAddress: '', localPort: 0 }
 
@@ -131,4 +134,49 @@ test("a follower's handshake that succeeds in the turn of its timeout is closed"
   owned.onEvent(['secured', 1, undefined])
   await assert.rejects(securing, /ended during its TLS handshake/)
   assert.deepEqual(commands.at(-1), ['destroy', 1])
+})
+
+/** A region of a file that its log has closed. `closes` counts the closes of its descriptor. */
+function lendRegion(t: TestContext) {
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  const close = t.mock.method(fs, 'close', () => {})
+  syncBuiltinESMExports()
+  t.after(() => {
+    close.mock.restore()
+    syncBuiltinESMExports()
+  })
+  const commands: string[] = []
+  const thread = { outbox: { send: ([kind]: Command) => commands.push(kind) } }
+  const owned = new ThreadSocket(thread as unknown as NetworkThread, 1, ADDRESSES)
+  const file = new NodePageCache({ isCached: () => true } as never, -1)
+  const region = file.lend(0, 100) as FileRegion
+  file.keepsDescriptor()
+  return { commands, owned, region, closes: () => close.mock.callCount() }
+}
+
+for (const cause of ['released', 'too old'])
+  test(`a region that is ${cause} never reaches a thread, because its descriptor may be another file's`, (t) => {
+    const { commands, owned, region, closes } = lendRegion(t)
+    if (cause === 'released') region.release()
+    else t.mock.timers.tick(REGION_GRACE_MS)
+    assert.equal(owned.write([region]), false)
+    assert.deepEqual([commands, closes()], [['destroy'], 1])
+  })
+
+test('a lent descriptor stays open until the thread has taken its last byte', (t) => {
+  const { owned, region, closes } = lendRegion(t)
+  owned.write([region])
+  owned.onEvent(['taken', 1, 99])
+  assert.equal(closes(), 0)
+  owned.onEvent(['taken', 1, 100])
+  assert.equal(closes(), 1)
+})
+
+test('a peer that never reads loses its connection, and the descriptor stays open until the thread confirms that', (t) => {
+  const { commands, owned, region, closes } = lendRegion(t)
+  owned.write([region])
+  t.mock.timers.tick(REGION_GRACE_MS)
+  assert.deepEqual([commands, closes()], [['write', 'destroy'], 0])
+  owned.onEvent(['closed', 1, undefined])
+  assert.equal(closes(), 1)
 })

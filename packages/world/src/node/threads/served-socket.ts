@@ -3,7 +3,7 @@
 import { assert, THREAD_READS } from '@odradek/base'
 import type { FileRegion, Socket } from '../../ports.ts'
 import type { LinuxCalls } from '../linux-calls.ts'
-import { NodeFileRegion, NodePageCache } from '../page-cache.ts'
+import { NodePageCache } from '../page-cache.ts'
 import { FrameAssembler, type ReadMemory } from './frame-assembler.ts'
 import {
   type Command,
@@ -119,6 +119,7 @@ export class ServedSocket {
   #send(bytes: Buffer<ArrayBuffer>, isFrame: boolean): void {
     const { outbox, memory, inspect } = this.#thread
     const { buffer, length } = bytes
+    assert(bytes.byteOffset === 0, 'transferred bytes begin at the start of their memory')
     this.#unconsumedBytes += countedBytes(length)
     memory.heldBytes += countedBytes(length)
     if (!isFrame) {
@@ -131,6 +132,7 @@ export class ServedSocket {
   }
 
   #onConsumed(bytes: number): void {
+    assert(bytes <= this.#unconsumedBytes, 'the owner receives only bytes that the thread has read')
     this.#unconsumedBytes -= bytes
     this.#thread.memory.heldBytes -= bytes
     if (this.#reading !== 'full' || !this.#mayRead) return
@@ -142,9 +144,7 @@ export class ServedSocket {
     const { calls } = this.#thread
     // The descriptor of a file belongs to the event loop: this view of it is never closed.
     const chunks = parts.map((part): Buffer | FileRegion =>
-      part.length === 2
-        ? calls.bytesAt(part[0], part[1])
-        : new NodeFileRegion(new NodePageCache(calls, part[0]), part[1], part[2])
+      part.length === 2 ? calls.bytesAt(part[0], part[1]) : new NodePageCache(calls, part[0]).region(part[1], part[2])
     )
     for (const chunk of chunks) this.#writtenBytes += chunk.length
     if (this.#socket.write(chunks)) this.#report(isAwaited || this.#reading === 'stopped')

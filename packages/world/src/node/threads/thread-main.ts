@@ -1,7 +1,9 @@
 // The program of a network thread. It owns copies of descriptors and no state of the node, so its end costs only its connections.
+
 import * as net from 'node:net'
 import type * as tls from 'node:tls'
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads'
+import { Lru } from '@odradek/base'
 import type { TlsListenerOptions, TlsOptions } from '../../ports.ts'
 import { loadLinuxCalls } from '../linux-calls.ts'
 import { NodeSocket, ReadBuffers, SCRATCH_BYTES, SOCKET_OPTIONS, securedSocket } from '../socket.ts'
@@ -44,7 +46,7 @@ class ServingThread implements ThreadContext {
   readonly #sockets = new Map<number, ServedSocket>()
   readonly #handshakes = new Map<number, net.Socket>()
   readonly #ids = new WeakMap<net.Socket, number>()
-  readonly #tlsServers = new Map<number, tls.Server>()
+  readonly #tlsServers = new Lru<number, tls.Server>(TLS_SERVERS_MAX)
 
   constructor(port: MessagePort, inspect: Inspector) {
     const calls = loadLinuxCalls()
@@ -121,8 +123,6 @@ class ServingThread implements ThreadContext {
         this.outbox.send(['refused', (socket && this.#ids.get(socket)) ?? 0, address, reason]),
       (secured) => this.#onSecure(this.#ids.get(underlyingSocket(secured) as net.Socket) as number, secured, 'requests')
     )
-    const [oldest] = this.#tlsServers.keys()
-    if (this.#tlsServers.size >= TLS_SERVERS_MAX) this.#tlsServers.delete(oldest)
     this.#tlsServers.set(optionsId, server)
     return server
   }

@@ -1,6 +1,7 @@
 // A socket of a network thread, as the event loop sees it. Its owner notices no difference: data waits here while it is paused, and
 // `bufferedBytes` includes all that the thread has not reported as taken. Until that report, or that of the close, this object keeps the
 // lent memory alive and the lent files open.
+import { assert } from '@odradek/base'
 import type { FileRegion, Inspection, Socket, SocketHandlers } from '../../ports.ts'
 import type { NodeFileRegion } from '../page-cache.ts'
 import { isRegion } from '../region-sender.ts'
@@ -146,6 +147,7 @@ export class ThreadSocket implements Socket {
   }
 
   #lend(chunk: Buffer | NodeFileRegion, loan: Loan): WritePart {
+    assert(this.#closed === undefined, 'nothing is lent after the last report of the thread')
     this.#writtenBytes += chunk.length
     if (!isRegion(chunk)) {
       loan.buffers.push(chunk)
@@ -168,6 +170,7 @@ export class ThreadSocket implements Socket {
   }
 
   #onTaken(takenBytes: number): void {
+    assert(takenBytes > this.#takenBytes && takenBytes <= this.#writtenBytes, 'a thread takes each lent byte once')
     this.#takenBytes = takenBytes
     this.#endLoans(takenBytes)
     if (this.#needsDrain && this.bufferedBytes < HIGH_WATER_MARK && this.#state !== 'closed') {
@@ -220,6 +223,10 @@ export class ThreadSocket implements Socket {
 
   #leaveIfDone(): void {
     if (this.#state !== 'stopped' || this.bufferedBytes > 0) return
+    assert(
+      this.#loans.every(({ buffers }) => buffers.length === 0),
+      'a socket returns with no memory on loan'
+    )
     this.#giveUp()
     this.onLeft?.()
   }
