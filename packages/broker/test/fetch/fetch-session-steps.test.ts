@@ -88,7 +88,11 @@ class Run {
     this.below = (bound) => random.below(bound)
     this.host = host
     host.requestIsr = (partition, change) => void this.isrChanges.push([partition, change])
-    const world = { clock: { monotonicMs: () => 0 }, timers: { schedule: () => ({ cancel() {} }) } }
+    const world = {
+      clock: { monotonicMs: () => 0 },
+      timers: { schedule: () => ({ cancel() {} }) },
+      scheduler: { slices: () => () => undefined }
+    }
     const replicas = new ReplicaManager(world as never, undefined as never)
     const parkFetch = replicas.parkFetch.bind(replicas)
     replicas.parkFetch = (wait) => (this.#parked = parkFetch(wait))
