@@ -58,9 +58,9 @@ export const optionsPage = (): string =>
       ),
       'Registry serdes': options(
         'schema-registry/src/schema-serde.ts SerdeOptions',
-        'schema-registry/src/avro.ts AvroOptions',
-        'schema-registry/src/protobuf.ts ProtobufOptions',
-        'schema-registry/src/json-schema.ts JsonSchemaOptions'
+        'schema-registry/src/avro/serde.ts AvroOptions',
+        'schema-registry/src/protobuf/serde.ts ProtobufOptions',
+        'schema-registry/src/json-schema/serde.ts JsonSchemaOptions'
       ),
       KafkaStreams: options(
         'streams/src/runtime/settings.ts StreamsSettings',

@@ -67,9 +67,15 @@ test('records wait in their order for a registry elsewhere, and no pattern holds
     [0, 1, 2]
   )
   assert.deepEqual(new Set(requests), new Set([`Basic ${btoa('ann:a:b')}`]))
-  await assert.rejects(
-    producer.send({ topic: 't', value: framed(1, `"${'a'.repeat(60)}!"`) }),
-    /takes too long to decode/
-  )
+  await new SchemaRegistry({ url }).register('u-value', { schemaType: 'JSON', schema })
+  await kafka
+    .admin()
+    .createTopics([{ name: 'u', numPartitions: 1, configs: { 'odradek.value.schema.validation': 'decode' } }])
+  const other = kafka.producer({ 'linger.ms': 0 })
+  const sendOther = () => other.send({ topic: 'u', value: framed(1, '"a"') })
+  await sendOther()
+  const slow = producer.send({ topic: 't', value: framed(1, `"${'a'.repeat(60)}!"`) })
+  for (let count = 0; count < 10; count++) await Promise.race([slow, sendOther()])
+  await assert.rejects(slow, /takes too long to decode/)
   assert.equal((await producer.send({ topic: 't', value: framed(1, '"a"') })).offset, 3)
 })

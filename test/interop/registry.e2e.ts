@@ -53,13 +53,13 @@ test("franz-go's client registers, configures and deletes", async (t) => {
   assert.deepEqual(stdout.trimEnd().split('\n'), lines, stderr)
 })
 
-/** The same seed gives the same schema, except at the choice with the number `changed`. */
-function generate(seed: number, changed: number): string {
+/** The same seed gives the same schema, except at the choices with the numbers in `changed`. */
+function generate(seed: number, ...changed: number[]): string {
   let choices = 0
   let names = 0
   const pick = <T>(...items: T[]): T => {
     const mixed = Math.abs(Math.sin(seed * 1000 + ++choices)) * 1e6
-    return items[(Math.floor(mixed) + (choices === changed ? 1 + (seed % 3) : 0)) % items.length]
+    return items[(Math.floor(mixed) + (changed.includes(choices) ? 1 + (seed % 3) : 0)) % items.length]
   }
   const named = (type: string) => {
     const name = `N${names++}`
@@ -105,9 +105,13 @@ test('the verdicts and the texts of generated Avro schemas are those of Java', a
     )
   })
   if (classPath === undefined) return
-  const pairs = Array.from({ length: 1500 }, (_, seed) => [generate(seed, 0), generate(seed, 1 + (seed % 11))]).flatMap(
-    (pair) => [pair, pair.toReversed()]
-  )
+  // Some rules show only when two neighbouring choices change, such as the symbols and the default of an enum.
+  const pairs = Array.from({ length: 1500 }, (_, seed) => {
+    const at = 1 + (seed % 11)
+    return [[at], [at, at + 1]].map((changed) => [generate(seed), generate(seed, ...changed)])
+  })
+    .flat()
+    .flatMap((pair) => [pair, pair.toReversed()])
   const stdin = pairs.map((pair) => `${pair.join('\t')}\n`).join('')
   const { stdout, stderr } = await runProcess('java', ['-cp', classPath, 'AvroVerdicts'], { stdin })
   const lines = stdout.trimEnd().split('\n')
@@ -120,5 +124,5 @@ test('the verdicts and the texts of generated Avro schemas are those of Java', a
   })
   const compatible = lines.filter((line) => line.startsWith('COMPATIBLE')).length
   t.diagnostic(`${compatible} of ${pairs.length} pairs are compatible`)
-  assert.ok(compatible > 500 && compatible < 2500)
+  assert.ok(compatible > 1000 && compatible < 5000)
 })

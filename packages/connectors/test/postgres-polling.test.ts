@@ -86,7 +86,7 @@ test('columns have the types and values of the JDBC sources', () => {
   const prague = { 'db.timezone': 'Europe/Prague' }
   const cases: [string, number, Given, string, string, unknown][] = [
     ['numeric', numeric(5, 2), {}, '1.50', 'BYTES', new Decimal(150n, 2)],
-    ['numeric', -1, {}, '7.00', 'BYTES', new Decimal(7n, 0)],
+    ['numeric', -1, {}, '19.99', 'BYTES', new Decimal(1999n * 10n ** 125n, 127)],
     ['numeric', numeric(18, 0), bestFit, '9007199254740993', 'INT64', 9007199254740993n],
     ['numeric', numeric(4, 0), { 'numeric.precision.mapping': 'true' }, '12', 'INT16', 12],
     ['numeric', numeric(18, 2), bestFit, '1.50', 'FLOAT64', 1.5],
@@ -122,7 +122,7 @@ test('columns have the types and values of the JDBC sources', () => {
   assert.deepEqual(parameters({}), { scale: '2', 'connect.decimal.precision': '5' })
   assert.deepEqual(parameters({ 'connector.class': AIVEN_CLASS }), { scale: '2' })
   for (const [type, given, text] of [
-    ['numeric', {}, '1.5'],
+    ['numeric', {}, `0.${'1'.repeat(128)}`],
     ['numeric', bestFit, '128'],
     ['timestamp', {}, 'infinity']
   ] as const)

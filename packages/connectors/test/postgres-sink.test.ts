@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { ConnectValue, Schema, SinkRecord } from '@odradek/connect'
+import { type ConnectValue, RetriableError, type Schema, type SinkRecord } from '@odradek/connect'
+import { createNodeWorld } from '@odradek/world/node'
+import { Database, type Driver } from '../src/postgres/database.ts'
 import { SINK_CLASSES } from '../src/postgres/sink/sink-dialect.ts'
 import { toRow } from '../src/postgres/sink/sink-rows.ts'
 import { readSinkSettings } from '../src/postgres/sink/sink-settings.ts'
@@ -116,4 +118,30 @@ test('new columns have the types, defaults and constraints of the original', () 
   assert.equal(column('confluent', MICROS), '"c" bigint NOT NULL')
   assert.equal(column('debezium', MICROS, false), '"c" timestamp(6)')
   assert.equal(column('debezium', { type: 'STRING', default: "\\'" }, false), `"c" text DEFAULT E'\\\\''' NOT NULL`)
+})
+
+test('of several hosts the first with the wanted role is used, and the others are closed', async () => {
+  const connected = async (hosts: string, type: string) => {
+    const open = new Set<string>()
+    function Client({ host }: { host: string }) {
+      return {
+        connection: { stream: { destroy() {} } },
+        on() {},
+        connect: async () => (host === 'down' ? Promise.reject(new Error('refused')) : open.add(host)),
+        query: async () => ({ rows: [[host === 'standby' ? 'on' : 'off']] }),
+        end: async () => open.delete(host)
+      }
+    }
+    const { address } = readSinkSettings({
+      'connection.url': `jdbc:postgresql://${hosts}/shop?user=u&targetServerType=${type}`
+    })
+    const driver = { Client } as unknown as Driver
+    await Database.open({ world: createNodeWorld(), driver, address, signal: new AbortController().signal })
+    return [...open].join()
+  }
+  assert.equal(await connected('down:1,standby,[::1]:2', 'primary'), '::1')
+  assert.equal(await connected('down,standby,main', 'any'), 'standby')
+  assert.equal(await connected('main,standby', 'preferSecondary'), 'standby')
+  assert.equal(await connected('down,main', 'preferSecondary'), 'main')
+  await assert.rejects(connected('down,standby', 'primary'), RetriableError)
 })

@@ -19,6 +19,11 @@ export class Pattern {
     this.whole = new RegExp(`^(?:${this.#translation.source})$`, 'u')
   }
 
+  /** Tests parts of texts, like Matcher.find. */
+  get anywhere(): RegExp {
+    return new RegExp(this.#translation.source, 'u')
+  }
+
   /** String.split with the limit -1, which keeps empty parts at the end. */
   split(text: string): string[] {
     const parts: string[] = []

@@ -47,4 +47,12 @@ test('odradek schema works with the registry of odradek start and with one of it
   assert.equal(run(first, 'show', 's'), '0 "long"')
   assert.match(run(first, 'types', 's'), /^0 .*export type S = number/s)
   assert.match(run(second, 'list'), /"version": ?2/)
+  const city = '{"type":"string","city":"München"}'
+  writeFileSync(join(cwd, 'old.avsc'), city, 'latin1')
+  writeFileSync(join(cwd, 'wide.avsc'), `\ufeff${city}`, 'utf16le')
+  assert.match(run(first, 'register', 'c', 'old.avsc'), /^[12] .*Windows-1252/)
+  assert.equal(run(first, 'register', 'c', 'wide.avsc'), '0 3')
+  assert.equal(run(first, 'show', 'c'), `0 ${city}`)
+  const { stderr } = spawnSync(process.execPath, [odradek, 'schema', 'list'], { env: { ODRADEK_BROKERS: brokers } })
+  assert.match(String(stderr), /does not choose a schema registry/)
 })

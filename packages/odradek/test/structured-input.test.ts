@@ -68,6 +68,8 @@ test('indented JSON gives a record for each object, with its digits', async () =
   assert.deepEqual(await read('[\n9007199254740993, 1.10, 1\n2]'), ['9007199254740993', '1.10', '1 2'])
   assert.deepEqual(await read('[1, 2]\n{"a": \n'), ['[1, 2]', '{"a": '])
   await assert.rejects(read('[\n{"a":1},\n{"a":'), /ends within record 2/)
+  assert.deepEqual(await read(`[${lines}]\n\n`), lines)
+  assert.deepEqual(await read('[{}]\n[{}]\n'), ['[{}]', '[{}]'])
   const told: string[] = []
   objectReader(undefined, (message) => told.push(message))(Buffer.from(`[${lines}]`), 1)
   assert.match(told.join(), /one record/)

@@ -1,5 +1,5 @@
 // The lines that differ between two versions of a schema.
-import { rawJson } from '@odradek/base'
+import { parseExactJson } from '@odradek/base'
 export interface ShownSchema {
   readonly schemaType: string
   readonly schema: string
@@ -15,15 +15,11 @@ export interface DifferenceLine {
 const CELLS_MAX = 4_000_000
 const INLINE_LENGTH_MAX = 100
 
-type Reviver = Parameters<typeof JSON.parse>[1]
-const keepDigits = (_: string, value: unknown, { source }: { source: string }): unknown =>
-  typeof value === 'number' ? rawJson(source) : value
-
 /** A registry stores JSON in one line. Here each field gets a line of its own. */
 export function schemaLines({ schemaType, schema, references }: ShownSchema): string[] {
   let text = schema.trimEnd()
   try {
-    if (schemaType !== 'PROTOBUF') text = layOut(JSON.parse(schema, keepDigits as Reviver), '')
+    if (schemaType !== 'PROTOBUF') text = layOut(parseExactJson(schema), '')
   } catch {
     // Another registry may have stored any text.
   }

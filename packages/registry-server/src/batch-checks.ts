@@ -19,7 +19,7 @@ export interface BatchChecksOptions {
   readonly registry: SchemaRegistry
   readonly monotonicMs: () => number
   /** Runs work on schemas, which may never end. Returns false if it had to be stopped. */
-  readonly runLimited: (work: () => void) => boolean
+  readonly runLimited: (work: () => void, topic: string) => boolean
 }
 
 export interface BatchToCheck {
@@ -85,7 +85,7 @@ export class BatchChecks {
       const accepted = await this.#checkIds(topic, rule, parts[index], report)
       acceptedIds.push([...new Set(accepted.values())].map(({ id }) => id))
       const startMs = this.#options.monotonicMs()
-      if (rule.decodes) this.#decode(accepted, report)
+      if (rule.decodes) this.#decode(topic, accepted, report)
       workMs += this.#options.monotonicMs() - startMs
     }
     const recordErrors = [...errors].map(([batchIndex, message]): RecordError => ({ batchIndex, message }))
@@ -104,7 +104,7 @@ export class BatchChecks {
         let subject = `${topic}-${rule.part}`
         if (verdicts.size + schemas.size > IDS_PER_BATCH_MAX) throw new InvalidRecord('has one of too many schema ids')
         if (rule.strategy !== 'TopicName') {
-          const schema = schemas.get(id) ?? (await this.#compile(id).catch(reasonOfRefusal))
+          const schema = schemas.get(id) ?? (await this.#compile(id, { topic }).catch(reasonOfRefusal))
           schemas.set(id, schema)
           if (typeof schema === 'string') throw new InvalidRecord(schema)
           const { name, length } = nameRecord(schema, payload)
@@ -114,7 +114,7 @@ export class BatchChecks {
         const key = `${rule.decodes} ${part.bytes.toString('hex', 0, idLength)} ${subject}`
         verdict =
           verdicts.get(key) ??
-          (await this.#accept(key, { id, subject, rule, bytes: part.bytes.subarray(0, idLength) }).catch(
+          (await this.#accept(key, { id, topic, subject, rule, bytes: part.bytes.subarray(0, idLength) }).catch(
             reasonOfRefusal
           ))
         verdicts.set(key, verdict)
@@ -127,11 +127,14 @@ export class BatchChecks {
     return accepted
   }
 
-  async #accept(key: string, wanted: { id: SchemaId; subject: string; rule: SchemaRule; bytes: Buffer }) {
+  async #accept(
+    key: string,
+    wanted: { id: SchemaId; topic: string; subject: string; rule: SchemaRule; bytes: Buffer }
+  ) {
     const { registry, monotonicMs } = this.#options
     const known = this.#accepted.get(key)
     if (known !== undefined && monotonicMs() - known.atMs < ACCEPTED_MS) return known.accepted
-    const { id } = wanted
+    const { id, topic } = wanted
     let { subject } = wanted
     if (!(await this.#isRegistered(id, subject))) {
       const alias = await registry.alias(subject)
@@ -139,7 +142,7 @@ export class BatchChecks {
         throw new InvalidRecord(`has the schema id ${id}, which is not registered under the subject ${subject}`)
       subject = alias
     }
-    const schema = wanted.rule.decodes ? await this.#compile(id, subject) : undefined
+    const schema = wanted.rule.decodes ? await this.#compile(id, { topic, subject }) : undefined
     const accepted: Accepted = { id: Buffer.from(wanted.bytes), schema }
     this.#accepted.set(key, { accepted, atMs: monotonicMs() })
     return accepted
@@ -152,7 +155,7 @@ export class BatchChecks {
     return number !== undefined && (await registry.subjectsById(number, { subject })).includes(subject)
   }
 
-  async #compile(id: SchemaId, subject?: string): Promise<CompiledSchema> {
+  async #compile(id: SchemaId, { topic, subject }: { topic: string; subject?: string }): Promise<CompiledSchema> {
     const { registry, runLimited } = this.#options
     const key = `${id} ${subject === undefined ? '.' : splitSubject(subject).context}`
     const found = await registry.getById(id, { subject }).catch((error) => {
@@ -166,7 +169,7 @@ export class BatchChecks {
     try {
       runLimited(() => {
         schema = compileSchema(resolved)
-      })
+      }, topic)
     } catch (error) {
       if ((error as { code?: string }).code !== 'SCHEMA_INVALID') throw error
       throw new InvalidRecord(`has the schema ${id}, which cannot be used: ${errorText(error)}`)
@@ -176,7 +179,7 @@ export class BatchChecks {
     return schema
   }
 
-  #decode(accepted: ReadonlyMap<Part, Accepted>, report: Report): void {
+  #decode(topic: string, accepted: ReadonlyMap<Part, Accepted>, report: Report): void {
     let current = 0
     const isDone = this.#options.runLimited(() => {
       for (const [{ batchIndex, bytes }, { schema }] of accepted) {
@@ -188,7 +191,7 @@ export class BatchChecks {
           if (!report(batchIndex, `does not decode by its schema ${id}: ${errorText(error)}`)) return
         }
       }
-    })
+    }, topic)
     if (!isDone) report(current, 'takes too long to decode: simplify its schema, or send smaller batches')
   }
 }

@@ -1,4 +1,6 @@
-// The bodies of requests, checked and in the form in which they are stored. An unknown field is refused.
+// The bodies of requests, checked and in the form in which they are stored. An unknown field is left out, as
+// Confluent's registry does, unless it is a misspelling of one that is missing.
+import { closest } from '@odradek/base'
 import { isObject, type JsonObject, sortKeys, withoutNulls } from './json.ts'
 import {
   type Config,
@@ -40,8 +42,11 @@ function fields(value: unknown, checks: Record<string, Check>, errorCode: number
   if (!isObject(value)) return refuse(errorCode, `Expected an object with the fields ${Object.keys(checks).join(', ')}`)
   const given = withoutNulls(value)
   for (const [name, child] of Object.entries(given)) {
-    if (!Object.hasOwn(checks, name)) refuse(errorCode, `The field ${name} is not supported`)
-    if (!checks[name](child)) refuse(errorCode, `The value of the field ${name} is not supported`)
+    const meant = Object.hasOwn(checks, name) ? name : closest(name.slice(0, 100), Object.keys(checks))
+    if (meant !== undefined && !(meant in value))
+      refuse(errorCode, `The field ${name} is not supported: did you mean ${meant}?`)
+    if (meant !== name) delete given[name]
+    else if (!checks[name](child)) refuse(errorCode, `The value of the field ${name} is not supported`)
   }
   return given
 }

@@ -12,6 +12,7 @@ import {
   RULE_LISTS,
   type RuleSet,
   schemaKey,
+  schemaTypeName,
   type Version
 } from './records.ts'
 import { Code, refuse } from './refusal.ts'
@@ -96,7 +97,11 @@ const isWanted = ({ id, version = -1 }: SchemaRequest, stored: Version): boolean
 function imported({ state, schemas, subject, request, normalize }: Candidate, content: Located): Located {
   const [owner] = state.byId(splitSubject(subject).context, request.id ?? 0)
   if (owner === undefined) return normalize || !request.schema.trim() ? content : { ...content, schema: request.schema }
-  if (!isSameContent({ ...owner, schema: schemas.canonicalText(state, owner) }, content))
+  const [stored, given] = [owner, content].map((each) => ({
+    ...each,
+    schema: schemas.identity(state, each, { normalize })
+  }))
+  if (!isSameContent(stored, given))
     refuse(Code.OPERATION_NOT_PERMITTED, `Overwrite new schema with id ${request.id} is not permitted.`)
   return { ...content, schema: owner.schema }
 }
@@ -143,7 +148,15 @@ function prepare({ state, schemas, subject, request, normalize: isAsked }: Candi
   })
   if (normalize) references?.sort((a, b) => compareTexts(a.name, b.name))
   const content = { ...pickContent({ ...request, references }), subject }
-  return { ...content, schema: schemas.withParsed(state, content, (parsed) => parsed.canonical({ normalize })) }
+  try {
+    return { ...content, schema: schemas.withParsed(state, content, (parsed) => parsed.canonical({ normalize })) }
+  } catch (error) {
+    // Another registry may have stored a text that this one cannot parse.
+    const isStored = (each: Version) =>
+      each.schema === content.schema && isSameJson(each.references ?? [], references ?? [])
+    if (state.versions(subject, { deleted: true }).some(isStored)) return content
+    throw error
+  }
 }
 
 /** Metadata and rules that are not given are those of the latest version, between the defaults and the overrides of the config. */
@@ -179,11 +192,19 @@ function mergeRuleSets(layers: (RuleSet | undefined)[]): RuleSet | undefined {
   return Object.assign({}, ...given, Object.fromEntries(lists))
 }
 
-function findMatch({ state, schemas }: Candidate, content: Content, versions: readonly Version[]): Version | undefined {
+function findMatch(candidate: Candidate, content: Located, versions: readonly Version[]): Version | undefined {
+  const { state, schemas, subject } = candidate
+  const normalize = candidate.normalize || state.config(subject).normalize === true
+  const identity = (each: Located) => schemas.identity(state, each, { normalize })
+  // A class that Java generates has its schema in one piece.
+  const isWhole = schemaTypeName(content) === 'AVRO' && !content.references?.length
   // The registry itself sets the property with the version, so it does not tell schemas apart.
   const attributes = (each: Content) => ({
     ...pickContent(each),
     schema: undefined,
+    references: isWhole
+      ? []
+      : (each.references ?? []).toSorted((a, b) => (normalize ? compareTexts(a.name, b.name) : 0)),
     metadata: [
       each.metadata?.tags ?? {},
       { ...each.metadata?.properties, [VERSION_PROPERTY]: undefined },
@@ -195,6 +216,6 @@ function findMatch({ state, schemas }: Candidate, content: Content, versions: re
   const isAlike = (each: Version) => isSameJson(attributes(each), wanted)
   return (
     versions.findLast((each) => each.schema === content.schema && isAlike(each)) ??
-    versions.findLast((each) => isAlike(each) && schemas.canonicalText(state, each) === content.schema)
+    versions.findLast((each) => isAlike(each) && identity(each) === identity(content))
   )
 }

@@ -33,6 +33,8 @@ export interface HttpResponse {
 const CONTENT_TYPE = 'application/vnd.schemaregistry.v1+json'
 const BODY_TYPES = /^application\/(json|octet-stream|vnd\.schemaregistry(\.v1)?\+json)\s*(;|,|$)/i
 const LOCAL_HOSTS = /^([^.]*|[\d.]+|\[.*\]|.*\.(localhost|internal))(:\d+)?$/i
+/** These would change a result. Other parameters that a route lacks are ignored, as Confluent's registry does. */
+const UNBUILT = /^(force|recursive|aliases|ruleType|findTags|referenceFormat)$/
 const router = new Router(routes.map(([method, path, parameters, handle]) => ({ method, path, parameters, handle })))
 
 export class Registry {
@@ -90,9 +92,9 @@ export class Registry {
     const parts = hasContext ? all.slice(2) : all
     const { route, wildcards } = router.require(method, parts)
     const { parameters, handle } = route
-    // Clients send parameters of newer registries with the values that turn them off.
+    // Clients send them with the values that turn them off.
     for (const [name, value] of query)
-      if (!parameters.split(' ').includes(name) && !/^(false)?$/i.test(value))
+      if (UNBUILT.test(name) && !parameters.split(' ').includes(name) && !/^(false)?$/i.test(value))
         refuse(Code.BAD_REQUEST, `The parameter ${name} is not supported here`)
     if (parts[0] === 'mode' && method !== 'GET' && this.#options.canChangeMode === false)
       refuse(Code.OPERATION_NOT_PERMITTED, 'Mode changes are not allowed')

@@ -31,7 +31,7 @@ export const routes: readonly Route[] = [
   ['GET', 'schemas/ids/*/schema', 'subject format', async (call) => new PlainText((await getById(call)).schema)],
   ['GET', 'schemas/ids/*/subjects', `subject deleted ${PAGED}`, listSubjectsOfId],
   ['GET', 'schemas/ids/*/versions', `subject deleted ${PAGED}`, async (call) => page(call, await listUses(call))],
-  ['GET', 'schemas/guids/*', 'format', async (call) => await presentContent(call, (await findByGuid(call))[0])],
+  ['GET', 'schemas/guids/*', 'format', getByGuid],
   ['GET', 'schemas/guids/*/ids', '', listIdsOfGuid],
   ['GET', 'schemas/types', '', () => SCHEMA_TYPES],
   ['GET', 'schemas', `subjectPrefix deleted latestOnly ${PAGED}`, listSchemas],
@@ -85,15 +85,24 @@ async function present(call: Call, stored: Version) {
 /** The versions with the id. A subject without a context is also looked for in the other contexts. */
 async function findAllById(call: Call, { mayBeStale = false } = {}): Promise<readonly Version[]> {
   const id = /^\d+$/.test(call.segments[0]) ? Number(call.segments[0]) : -1
-  const { context, name } = splitSubject(qualify(call.query.get('subject') ?? '', { parent: call.parent }))
-  const isUsed = (versions: readonly Version[]) =>
+  const locate = (state: State) =>
+    splitSubject(resolveAlias({ ...call, segments: [call.query.get('subject') ?? ''] }, state))
+  const uses = (name: string) => (versions: readonly Version[]) =>
     versions.some((each) => name === '' || splitSubject(each.subject).name === name)
+  const stale = locate(call.store.state)
+  const known = call.store.state.byId(stale.context, id)
   // The schema of an id never changes, so consumers get it also while Kafka is away.
-  if (mayBeStale && !call.store.isReplaced && isUsed(call.store.state.byId(context, id))) {
+  const mayServe = mayBeStale && !call.store.isReplaced && known.length > 0
+  if (mayServe && uses(stale.name)(known)) {
     call.store.refresh()
-    return call.store.state.byId(context, id)
+    return known
   }
-  const state = await currentState(call)
+  const state = await currentState(call).catch((error) => {
+    if (mayServe && !call.store.isReplaced && call.store.state.contexts().length === 1) return call.store.state
+    throw error
+  })
+  const { context, name } = locate(state)
+  const isUsed = uses(name)
   const own = state.byId(context, id)
   if (isUsed(own)) return own
   const others = context === DEFAULT_CONTEXT && name !== '' ? state.contexts() : []
@@ -109,9 +118,10 @@ function readable({ rights, store }: Call, versions: readonly Version[]): readon
 
 async function getById(call: Call) {
   const hasMaxId = flag(call, 'fetchMaxId')
-  const [stored] = readable(call, await findAllById(call, { mayBeStale: !hasMaxId }))
+  const versions = readable(call, await findAllById(call, { mayBeStale: !hasMaxId }))
+  const stored = versions.findLast(({ subject }) => subject === call.query.get('subject')) ?? versions[0]
   const maxId = hasMaxId ? call.store.state.maxId(splitSubject(stored.subject).context) : undefined
-  return { ...(await presentContent(call, stored)), maxId }
+  return { subject: stored.subject, version: stored.version, ...(await presentContent(call, stored)), maxId }
 }
 
 async function listUses(call: Call) {
@@ -127,6 +137,12 @@ async function findByGuid(call: Call): Promise<readonly Version[]> {
   const found = (await currentState(call)).byGuid(call.segments[0].toLowerCase())
   if (found.length === 0) refuse(Code.SCHEMA_NOT_FOUND, `Schema ${call.segments[0]} not found`)
   return readable(call, found)
+}
+
+/** The subject names the context of the references. */
+async function getByGuid(call: Call) {
+  const [stored] = await findByGuid(call)
+  return { subject: stored.subject, ...(await presentContent(call, stored)) }
 }
 
 async function listIdsOfGuid(call: Call) {

@@ -1,5 +1,8 @@
 // Parses schemas with their references, and compares them. A format's library is loaded at its first schema. A reference is always a
 // version in the registry: nothing is read from the network or the disk.
+
+import { hash } from 'node:crypto'
+import { isDeepStrictEqual } from 'node:util'
 import { type Import, type Parse, type Parsed, REASONS_MAX, type Reason } from './formats/format.ts'
 import { type Content, type Level, schemaTypeName, type Version } from './records.ts'
 import { Code, errorText, Refusal, refuse } from './refusal.ts'
@@ -11,6 +14,7 @@ const LOADERS: Readonly<Record<string, () => Promise<{ parse: Parse }>>> = {
   JSON: () => import('./formats/json-schema.ts'),
   PROTOBUF: () => import('./formats/protobuf.ts')
 }
+const RECENT_MAX = 3
 const IMPORTS_MAX = 1000
 const IMPORT_DEPTH_MAX = 100
 const IMPORTED_CHARACTERS_MAX = 8_000_000
@@ -19,7 +23,9 @@ export type Located = Content & { readonly subject: string; readonly version?: n
 
 export class Schemas {
   readonly #parsers = new Map<string, Parse>()
-  readonly #canonicalTexts = new WeakMap<Version, string>()
+  readonly #identities = { plain: new WeakMap<Located, string>(), normal: new WeakMap<Located, string>() }
+  /** The steps of a registration follow each other, and need the same few schemas. */
+  #recent: { readonly texts: unknown; readonly parsed: Parsed }[] = []
 
   async load(schemaType: string): Promise<void> {
     if (this.#parsers.has(schemaType)) return
@@ -37,16 +43,16 @@ export class Schemas {
     }
   }
 
-  /** Another registry may have stored a schema in another spelling. */
-  canonicalText(state: State, stored: Version): string {
-    let text = this.#canonicalTexts.get(stored)
+  /** The same for all spellings of a schema. One that another registry stored may have only its text. */
+  identity(state: State, schema: Located, { normalize }: { normalize: boolean }): string {
+    const known = this.#identities[normalize ? 'normal' : 'plain']
     try {
-      text ??= this.#parse(state, stored).canonical({ normalize: false })
+      const identity = known.get(schema) ?? hash('sha256', this.#parse(state, schema).identity({ normalize }))
+      known.set(schema, identity)
+      return identity
     } catch {
-      return stored.schema
+      return schema.schema
     }
-    this.#canonicalTexts.set(stored, text === stored.schema ? stored.schema : text)
-    return text
   }
 
   /** The reasons against the newest of `previous` that has any. */
@@ -77,7 +83,12 @@ export class Schemas {
   #parse(state: State, schema: Located): Parsed {
     const parse = this.#parsers.get(schemaTypeName(schema))
     if (parse === undefined) throw new Error('its format is not loaded: try again')
-    return parse(schema.schema, collectImports(state, schema))
+    const imports = collectImports(state, schema)
+    const texts = [schemaTypeName(schema), schema.schema, imports]
+    const known = this.#recent.find((each) => isDeepStrictEqual(each.texts, texts))
+    if (known === undefined)
+      this.#recent = [{ texts, parsed: parse(schema.schema, imports) }, ...this.#recent].slice(0, RECENT_MAX)
+    return (known ?? this.#recent[0]).parsed
   }
 }
 

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { addWellKnown } from '@odradek/schema-registry/protobuf-files'
+import protobufjs from 'protobufjs'
 import * as avro from '../src/formats/avro.ts'
 import type { Parse } from '../src/formats/format.ts'
 import * as json from '../src/formats/json-schema.ts'
@@ -43,8 +45,8 @@ test('a .proto file and its descriptor have one normal form, and custom options 
   assert.match(normal(text), /map<string, \.M\.E> e = 1 \[deprecated = true\];\n {2}optional \.M m = 2;/)
   assert.equal(normal(protobuf.parse(text, []).formatted('serialized') ?? ''), normal(text))
   const tagged = proto('string a = 1 [(confluent.field_meta).tags = "PII"];')
-  assert.equal(normal(tagged), tagged)
-  assert.throws(() => normal('import "other.proto";'), /not among its references/)
+  assert.ok(normal(tagged).includes('a = 1 [(confluent.field_meta).tags = "PII"];'))
+  assert.throws(() => protobuf.parse('import "other.proto";', []).validate(), /not among its references/)
 })
 
 test('changes of JSON Schemas', () => {
@@ -93,4 +95,68 @@ test('a JSON Schema of draft-04 may require nothing', () => {
     json.parse(JSON.stringify({ $schema: 'http://json-schema.org/draft-04/schema#', items: { required } }), [])
   parse([]).validate()
   assert.throws(() => parse([1]).validate(), /must be/)
+})
+
+test("an Avro enum that lacks a symbol needs a default of its own, and not the writer's", () => {
+  const states = (symbols: string, given?: string) =>
+    JSON.stringify({ type: 'enum', name: 'E', symbols: [...symbols], default: given })
+  assert.equal(verdict(avro.parse, [states('AB'), states('A', 'A')]), undefined)
+  assert.equal(verdict(avro.parse, [states('AB', 'A'), states('A')]), 'MISSING_ENUM_SYMBOLS')
+})
+
+test('a pattern with a lookahead matters only for a property that the writer does not name', () => {
+  const schema = (properties: object) =>
+    JSON.stringify({ properties, patternProperties: { '^(?!id$)': { type: 'integer' } }, additionalProperties: false })
+  const [old, next] = ['integer', 'number'].map((type) => schema({ id: { type } }))
+  assert.equal(verdict(json.parse, [old, next]), undefined)
+  assert.equal(verdict(json.parse, [next, old]), 'TYPE_CHANGED')
+  assert.throws(() => verdict(json.parse, [schema({}), schema({ name: { type: 'string' } })]))
+})
+
+test('a .proto file keeps all of its parts in its stored text and in its descriptor', () => {
+  const identity = (text: string) => protobuf.parse(text, []).identity({ normalize: true })
+  const old = `package a.b; import public "google/protobuf/descriptor.proto"; option optimize_for = SPEED;
+    extend google.protobuf.FieldOptions { optional M rule = 5000; repeated sint64 steps = 5001; }
+    message M { option (confluent.message_meta) = { doc: 'ž"' "\\n" params { key: "k" value: "v" } };
+      required bytes a = 1 [default = "\\377\\0", (rule).e = B, (rule).n = -inf, (steps) = -9007199254740993, (steps) = 1];
+      oneof o { E e = 2 [json_name = "E"]; double n = 3; } extensions 100 to max; reserved 9; reserved "x"; }
+    enum E { A = 0 [(confluent.enum_value_meta).tags = "x"]; B = -1; reserved 5 to max; }
+    service S { rpc Get (stream M) returns (M) { option deprecated = true; } }`
+  const edition = 'edition = "2023"; option features.field_presence = IMPLICIT; message M { reserved x; int32 a = 1; }'
+  for (const text of [old, edition]) {
+    const parsed = protobuf.parse(text, [])
+    parsed.validate()
+    assert.equal(identity(parsed.canonical({ normalize: false })), identity(text))
+    assert.equal(identity(parsed.formatted('serialized') ?? ''), identity(text))
+  }
+  for (const part of ['public ', 'stream ', '993', 'ž', '\\377', ' to max', 'option deprecated = true;'])
+    assert.notEqual(identity(old.replace(part, '')), identity(old), part)
+})
+
+test('a client finds the tags of a field in the descriptor', () => {
+  const text = proto('string a = 1 [(confluent.field_meta).tags = "PII", (confluent.field_meta).tags = "B"];')
+  const { root } = protobufjs.parse(
+    'message Meta { repeated string tags = 3; } extend google.protobuf.FieldOptions { optional Meta meta = 1088; }'
+  )
+  addWellKnown(root, 'google/protobuf/descriptor.proto')
+  const bytes = Buffer.from(protobuf.parse(text, []).formatted('serialized') ?? '', 'base64')
+  const file = root.resolveAll().lookupType('FileDescriptorProto').decode(bytes).toJSON()
+  assert.deepEqual(file.messageType[0].field[0].options, { '.meta': { tags: ['PII', 'B'] } })
+})
+
+test('an invalid .proto file is refused with its reason, and a wide one takes little time', () => {
+  for (const [body, reason] of [
+    ['int32 a = 1; int32 b = 1;', /duplicate number 1/],
+    ['int32 a = 1; int32 a = 2;', /duplicate name a/],
+    ['int32 a = 2; reserved 1 to 2;', /reserved/],
+    ['enum E { A = 0; B = 0; }', /duplicate number 0/],
+    ['map<double, int32> a = 1;', /type of a key/],
+    ['required int32 a = 1;', /line 1/],
+    ['\nint32 a = 1', /line 2 has '}', and needs ';'/],
+    ['message N {'.repeat(99), /nested deeper/]
+  ] as const)
+    assert.throws(() => protobuf.parse(proto(body), []).validate(), reason)
+  const before = process.cpuUsage()
+  protobuf.parse(proto(Array.from({ length: 15_000 }, (_, at) => `int32 f${at} = ${at + 1};`).join('')), []).validate()
+  assert.ok(process.cpuUsage(before).user < 3_000_000)
 })

@@ -21,9 +21,14 @@ function openInstance({ kafka: connect, now, sleep }: SimulatedKafka, below: (li
   const openProducer = kafka.producer.bind(kafka)
   kafka.producer = (options) => {
     const producer = openProducer(options)
+    // A producer keeps the order of its calls.
+    let paused: Promise<unknown> = Promise.resolve()
     for (const name of ['send', 'commitTransaction']) {
       const method = Reflect.get(producer, name).bind(producer)
-      Reflect.set(producer, name, (...args: unknown[]) => pause().then(() => method(...args)))
+      Reflect.set(producer, name, (...args: unknown[]) => {
+        paused = Promise.all([paused, pause()])
+        return paused.then(() => method(...args))
+      })
     }
     return producer
   }

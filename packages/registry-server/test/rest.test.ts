@@ -61,7 +61,9 @@ test('versions are registered, found, checked and deleted', async () => {
     ['PUT /config/s', { compatibility: 'BACKWARD_TRANSITIVE' }, { compatibility: 'backward_transitive' }],
     ['POST /subjects/s/versions', 40901, three],
     ['POST /subjects/s/versions', 42201, { schema: '{"type":"nope"}' }],
-    ['POST /subjects/s/versions', 42201, { ...one, surprise: 1 }],
+    ['POST /subjects/s/versions?_=1', { id: 1 }, { ...one, surprise: 1 }],
+    ['POST /subjects/s/versions', 42201, { ...one, ruleset: {} }],
+    ['GET /subjects/s/versions/1?normalize=true', { id: 1 }],
     ['POST /subjects/s/versions?force=true', 400, three],
     ['POST /subjects/s', { version: 2 }, two],
     ['POST /subjects/s', 40403, three],
@@ -269,4 +271,24 @@ test('a huge schema and circular references are refused', async () => {
   await eventually(async () =>
     assert.match((await call(registry, 'POST /subjects/s/versions', using('c'))).message, /circular at c/)
   )
+})
+
+test('a write whose commit is reported as failed, but has happened, is not decided again', async () => {
+  await expect(
+    open('commits'),
+    [one, two].map((each, at) => ['POST /subjects/s/versions', { version: at + 1 }, each])
+  )
+  await using unlucky = new Kafka({ brokers: broker.bootstrapServers })
+  const openProducer = unlucky.producer.bind(unlucky)
+  unlucky.producer = (options) => {
+    unlucky.producer = openProducer
+    const producer = openProducer(options)
+    const commit = producer.commitTransaction.bind(producer)
+    producer.commitTransaction = () => commit().then(() => Promise.reject(new Error('the response is lost')))
+    return producer
+  }
+  await expect(new Registry({ kafka: unlucky, topic: 'commits', world: createNodeWorld({ logLevel: 'OFF' }) }), [
+    ['DELETE /subjects/s/versions/latest', 2],
+    ['GET /subjects/s/versions', [1]]
+  ])
 })

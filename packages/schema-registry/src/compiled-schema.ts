@@ -1,7 +1,7 @@
 // A schema of any format, for programs that learn the format from the registry.
-import { AvroFormat } from './avro.ts'
-import { JsonSchemaFormat } from './json-schema.ts'
-import { ProtobufFormat, parseProtobufFile } from './protobuf.ts'
+import { AvroFormat } from './avro/serde.ts'
+import { createValidator, JsonSchemaFormat, jsonReader } from './json-schema/serde.ts'
+import { ProtobufFormat, parseProtobufFile } from './protobuf/serde.ts'
 import type { ResolvedSchema, SchemaType } from './types.ts'
 
 export interface CompiledSchema {
@@ -29,5 +29,6 @@ export function compileSchema(schema: ResolvedSchema): CompiledSchema {
     named ??= { name: format.recordName(schema), length: 0 }
     return named
   }
-  return { schemaType, recordName, decode: format.createReader(schema, undefined) }
+  const decode = schemaType === 'AVRO' ? format.createReader(schema, undefined) : jsonReader(createValidator(schema))
+  return { schemaType, recordName, decode }
 }

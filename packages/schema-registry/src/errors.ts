@@ -31,6 +31,26 @@ export function schemaInvalid(message: string, cause?: unknown): OdradekError {
   return new OdradekError('SCHEMA_INVALID', message, { cause })
 }
 
+/** `format` is such as `an Avro schema`. */
+export function parsing<T>(format: string, parse: () => T): T {
+  try {
+    return parse()
+  } catch (error) {
+    throw error instanceof OdradekError
+      ? error
+      : schemaInvalid(`The schema is not ${format}: ${errorText(error)}`, error)
+  }
+}
+
+/** Names the reference in which a model finds a mistake. The schema itself has no name. */
+export function inReference<T>(name: string, parse: () => T): T {
+  try {
+    return parse()
+  } catch (error) {
+    throw name === '' ? error : new Error(`its reference ${name}: ${errorText(error)}`)
+  }
+}
+
 export function schemaNotLoaded(id: number | string): OdradekError {
   const message = `The schema with id ${id} is being fetched: await loadSchemas(topic, record) before the record is read, or try again`
   return new OdradekError('SCHEMA_NOT_LOADED', message, { retriable: true })

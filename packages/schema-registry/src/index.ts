@@ -1,10 +1,10 @@
 export { Lru as BoundedMap } from '@odradek/base'
-export { type AvroOptions, avro } from './avro.ts'
+export { type AvroOptions, avro } from './avro/serde.ts'
 export { type CompiledSchema, compileSchema } from './compiled-schema.ts'
 export { RegistryError } from './errors.ts'
-export { type JsonSchemaOptions, jsonSchema } from './json-schema.ts'
+export { type JsonSchemaOptions, jsonSchema } from './json-schema/serde.ts'
 export { loadSchemas, type Serdes, withSchemas } from './load-schemas.ts'
-export { type ProtobufFile, type ProtobufOptions, parseProtobufFile, protobuf } from './protobuf.ts'
+export { type ProtobufFile, type ProtobufOptions, parseProtobufFile, protobuf } from './protobuf/serde.ts'
 export type { RegistryAuth } from './registry-connection.ts'
 export {
   type Compatibility,

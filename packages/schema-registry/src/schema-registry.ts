@@ -53,7 +53,7 @@ export class SchemaRegistry {
     return parseId(await this.#connection.request('POST', path, requestBody(schema), options))
   }
 
-  /** A text is a GUID. An id that the default context lacks is looked for in the other contexts that have the subject. */
+  /** A text is a GUID. Each context has its own ids, so the registry looks first where the subject has this one. */
   async getById(id: number | string, options: SubjectOptions = {}): Promise<Schema> {
     if (typeof id === 'string') {
       const path = `/schemas/guids/${encodeURIComponent(id)}`
@@ -73,12 +73,12 @@ export class SchemaRegistry {
       )
     const bySubject = `?subject=${encodeURIComponent(subject ?? '')}`
     if (context !== '') return await load(context, bySubject)
-    try {
-      return await load('', '')
-    } catch (error) {
-      if (subject === undefined || !(error instanceof RegistryError && isAbsence(error.errorCode))) throw error
-      return await load(subject, bySubject)
-    }
+    if (!subject) return await load('', '')
+    return await load(subject, bySubject).catch((error) => {
+      // A copied topic has ids that its subject lacks, which some registries refuse.
+      if (!(error instanceof RegistryError) || error.retriable) throw error
+      return load('', '')
+    })
   }
 
   /** The subjects that have the id, also in soft-deleted versions. */
@@ -138,11 +138,15 @@ export class SchemaRegistry {
     return this.getVersion(subject, 'latest', options)
   }
 
-  async getVersion(subject: string, version: number | 'latest', options?: RequestOptions): Promise<RegisteredSchema> {
-    const path = `/subjects/${encodeURIComponent(subject)}/versions/${version}`
+  async getVersion(
+    subject: string,
+    version: number | 'latest',
+    options?: RequestOptions & { readonly deleted?: boolean }
+  ): Promise<RegisteredSchema> {
+    const path = `/subjects/${encodeURIComponent(subject)}/versions/${version}${query({ deleted: options?.deleted })}`
     const { id, ...found } = parseRegistered(await this.#connection.request('GET', path, undefined, options))
-    const { schemaType, schema, references } = found
-    this.#schemas.set(`id ${id} ${contextPrefix(found.subject)}`, Promise.resolve({ schemaType, schema, references }))
+    for (const scope of [contextPrefix(found.subject), subject])
+      this.#schemas.set(`id ${id} ${scope}`, Promise.resolve(parseSchema(found)))
     return { id, ...found }
   }
 
@@ -197,7 +201,10 @@ export class SchemaRegistry {
   }
 
   /** The schema with all its references. */
-  async resolve({ schemaType, schema, references }: Schema, options: SubjectOptions = {}): Promise<ResolvedSchema> {
+  async resolve(
+    { schemaType, schema, references, subject: owner }: Schema,
+    options: SubjectOptions = {}
+  ): Promise<ResolvedSchema> {
     const imports = new Map<string, string>()
     const seen = new Set<string>()
     const visit = async (each: readonly SchemaReference[], context: string): Promise<void> => {
@@ -208,15 +215,23 @@ export class SchemaRegistry {
         if (seen.size > importsMax) throw schemaInvalid(`A schema refers to more than ${importsMax} others`)
         const found = await this.#kept(
           `version ${version} ${subject}`,
-          () => this.getVersion(subject, version),
+          () => this.#getReference(subject, version),
           options
         )
         await visit(found.references, contextPrefix(subject))
         imports.set(name, found.schema)
       }
     }
-    await visit(references, contextPrefix(options.subject))
+    await visit(references, contextPrefix(owner ?? options.subject))
     return { schemaType, schema, imports: [...imports].map(([name, text]) => ({ name, schema: text })) }
+  }
+
+  /** Old records need a reference also after its soft deletion. */
+  #getReference(subject: string, version: number): Promise<Schema> {
+    return this.getVersion(subject, version).catch((error) => {
+      if (!(error instanceof RegistryError && isAbsence(error.errorCode))) throw error
+      return this.getVersion(subject, version, { deleted: true })
+    })
   }
 
   /** Several callers may wait for one request: each signal ends only its own wait, and the request continues. */
@@ -264,11 +279,7 @@ function requestBody({ schemaType = 'AVRO', schema, references = [] }: SchemaToR
 const schemaTypes: readonly unknown[] = ['AVRO', 'PROTOBUF', 'JSON'] satisfies SchemaType[]
 
 function parseSchema(response: unknown): Schema {
-  const {
-    schema,
-    schemaType = 'AVRO',
-    references
-  } = (response ?? {}) as { schema?: unknown; schemaType?: unknown; references?: unknown }
+  const { schema, schemaType = 'AVRO', references, subject } = (response ?? {}) as Record<string, unknown>
   if (typeof schema !== 'string') throw schemaInvalid('The response of the schema registry has no schema')
   if (!schemaTypes.includes(schemaType))
     throw schemaInvalid(
@@ -278,7 +289,12 @@ function parseSchema(response: unknown): Schema {
     const { name, subject, version } = (each ?? {}) as Record<string, unknown>
     return typeof name === 'string' && typeof subject === 'string' && Number.isSafeInteger(version)
   }
-  return { schema, schemaType: schemaType as SchemaType, references: parseList(references ?? [], isReference) }
+  return {
+    schema,
+    schemaType: schemaType as SchemaType,
+    references: parseList(references ?? [], isReference),
+    ...(typeof subject === 'string' && contextPrefix(subject) !== '' && { subject })
+  }
 }
 
 function parseRegistered(response: unknown): RegisteredSchema {

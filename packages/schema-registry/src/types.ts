@@ -11,6 +11,8 @@ export interface Schema {
   readonly schemaType: SchemaType
   readonly schema: string
   readonly references: readonly SchemaReference[]
+  /** A subject that has the schema. Its references are in the context of this subject. */
+  readonly subject?: string
 }
 
 export interface RegisteredSchema extends Schema {
@@ -25,6 +27,8 @@ export interface ResolvedSchema {
   readonly schema: string
   readonly imports: readonly { readonly name: string; readonly schema: string }[]
 }
+
+export type SchemaTexts = Pick<ResolvedSchema, 'schema' | 'imports'>
 
 export interface RequestOptions {
   readonly signal?: AbortSignal

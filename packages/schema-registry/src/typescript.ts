@@ -1,8 +1,11 @@
 // Writes the TypeScript types of the values that the serdes read. Texts of a schema reach the source only as quoted literals.
+
 import type avsc from 'avsc'
 import protobufjs from 'protobufjs'
-import { parseAvro } from './avro.ts'
-import { parseMessage } from './protobuf.ts'
+import { restoreName } from './avro/names.ts'
+import { parseAvro } from './avro/serde.ts'
+import { JsonSchemaModel } from './json-schema/model.ts'
+import { CompiledFile } from './protobuf/serde.ts'
 import type { ResolvedSchema } from './types.ts'
 
 type Json = Record<string, unknown>
@@ -23,11 +26,10 @@ export class TypeScriptFile {
   /** Declares the type of a schema under a name that is made from `subject`. */
   add(subject: string, schema: ResolvedSchema, message?: string): void {
     this.#declare(Symbol(), subject, () => {
-      if (schema.schemaType === 'AVRO') return this.#avro(parseAvro(schema, 'reader', 'number'))
-      if (schema.schemaType === 'PROTOBUF') return this.#message(parseMessage(schema, message))
-      const documents = new Map(schema.imports.map(({ name, schema }) => [name, JSON.parse(schema)]))
-      const root = JSON.parse(schema.schema)
-      return this.#json(root, { root, documents })
+      if (schema.schemaType === 'AVRO') return this.#avro(parseAvro(schema, 'reader', 'number').type)
+      if (schema.schemaType === 'PROTOBUF') return this.#message(new CompiledFile(schema).writer(message).type)
+      const model = new JsonSchemaModel(schema)
+      return this.#json(model.root, model)
     })
   }
 
@@ -64,10 +66,10 @@ export class TypeScriptFile {
       case 'record':
       case 'error':
         return this.#declare(type, name, () =>
-          members(fields.map((field) => `${property(field.name)}: ${this.#avro(field.type)}`))
+          members(fields.map((field) => `${property(restoreName(field.name))}: ${this.#avro(field.type)}`))
         )
       case 'enum':
-        return this.#declare(type, name, () => union(symbols.map(quoted)))
+        return this.#declare(type, name, () => union(symbols.map(restoreName).map(quoted)))
       case 'array':
         return list(this.#avro(itemsType))
       case 'map':
@@ -115,49 +117,42 @@ export class TypeScriptFile {
   }
 
   /** What TypeScript cannot express, such as `not` or a pattern, is left to the serde's validation. */
-  #json(schema: unknown, scope: JsonScope): string {
+  #json(schema: unknown, model: JsonSchemaModel): string {
     if (!(schema instanceof Object)) return schema === false ? 'never' : 'unknown'
     const { $ref, anyOf, oneOf, allOf, enum: values, type, properties, items } = schema as Json
     if ('const' in schema) return quoted(schema.const)
     if (Array.isArray(values)) return union(values.map(quoted))
-    const inner = (each: unknown) => this.#json(each, scope)
+    const inner = (each: unknown) => this.#json(each, model)
     const kinds = type === undefined ? (properties ? ['object'] : items ? ['array'] : []) : [type].flat()
     const parts = [
-      ...(typeof $ref === 'string' ? [this.#reference($ref, scope)] : []),
-      ...(kinds.length > 0 ? [union(kinds.map((kind) => this.#jsonKind(kind, schema as Json, scope)))] : []),
+      ...(typeof $ref === 'string' ? [this.#reference(schema as Json, model)] : []),
+      ...(kinds.length > 0 ? [union(kinds.map((kind) => this.#jsonKind(kind, schema as Json, model)))] : []),
       ...[anyOf, oneOf].filter(Array.isArray).map((each) => union(each.map(inner))),
       ...(Array.isArray(allOf) ? allOf.map(inner) : [])
     ]
     return parts.length === 1 ? parts[0] : parts.map((part) => `(${part})`).join(' & ') || 'unknown'
   }
 
-  #jsonKind(kind: unknown, schema: Json, scope: JsonScope): string {
+  #jsonKind(kind: unknown, schema: Json, model: JsonSchemaModel): string {
     const { properties = {}, required, additionalProperties, patternProperties, items, prefixItems } = schema
-    if (kind === 'array') return list(Array.isArray(items) || prefixItems ? 'unknown' : this.#json(items, scope))
+    if (kind === 'array') return list(Array.isArray(items) || prefixItems ? 'unknown' : this.#json(items, model))
     if (kind === 'integer') return 'number'
     if (kind !== 'object')
       return ['null', 'boolean', 'string', 'number'].includes(String(kind)) ? String(kind) : 'unknown'
     const lines = Object.entries(properties as Json).map(([name, each]) => {
       const isRequired = Array.isArray(required) && required.includes(name)
-      return `${property(name)}${isRequired ? '' : '?'}: ${this.#json(each, scope)}`
+      return `${property(name)}${isRequired ? '' : '?'}: ${this.#json(each, model)}`
     })
     if (lines.length > 0 || (additionalProperties === false && !patternProperties)) return members(lines)
-    return `{ [key: string]: ${patternProperties ? 'unknown' : this.#json(additionalProperties, scope)} }`
+    return `{ [key: string]: ${patternProperties ? 'unknown' : this.#json(additionalProperties, model)} }`
   }
 
-  #reference(reference: string, { root: own, documents }: JsonScope): string {
-    const [document, pointer = ''] = reference.split('#')
-    const root = document === '' ? own : documents.get(document)
-    const steps = decodeURIComponent(pointer).split('/').slice(1)
-    let target = pointer === '' || pointer.startsWith('/') ? root : undefined
-    for (const step of steps) target = (target as Json | undefined)?.[step.replaceAll('~1', '/').replaceAll('~0', '~')]
-    if (!(target instanceof Object)) return this.#json(target, { root, documents })
-    const name = steps.at(-1) ?? String((target as Json).title ?? (document.replace(/^.*\/|\..*$/g, '') || 'Root'))
-    return this.#declare(target, name, () => this.#json(target, { root, documents }))
+  #reference(schema: Json, model: JsonSchemaModel): string {
+    const target = model.resolve(schema)
+    if (!(target instanceof Object)) return this.#json(target, model)
+    const [document, pointer = ''] = String(schema.$ref).split('#')
+    const step = decodeURIComponent(pointer).split('/').at(-1)
+    const name = step || String((target as Json).title ?? (document.replace(/^.*\/|\..*$/g, '') || 'Root'))
+    return this.#declare(target, name, () => this.#json(target, model))
   }
-}
-
-interface JsonScope {
-  readonly root: unknown
-  readonly documents: ReadonlyMap<string, unknown>
 }

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { compileSchema, type ResolvedSchema, unframe } from '../src/index.ts'
+import { type ResolvedSchema, unframe } from '../src/index.ts'
 import { jsonEncoder, TypeScriptFile } from '../src/json.ts'
-import { valueToJson } from '../src/json-values.ts'
+import { jsonMapping } from '../src/json-records.ts'
 
 const resolved = (schemaType: ResolvedSchema['schemaType'], schema: unknown): ResolvedSchema => ({
   schemaType,
@@ -31,8 +31,7 @@ const json = resolved('JSON', {
 })
 
 function roundTrip(schema: ResolvedSchema, text: string): string {
-  const read = (input: string) =>
-    valueToJson(compileSchema(schema).decode(unframe(jsonEncoder(schema, { id: 1 })(input)).payload))
+  const read = (input: string) => jsonMapping(schema).print(unframe(jsonEncoder(schema, { id: 1 })(input)).payload)
   assert.equal(read(read(text)), read(text))
   return read(text)
 }
@@ -47,9 +46,7 @@ test('JSON is written by a schema without a loss, and what was read can be writt
     {
       orderId: '18446744073709551615',
       data: { k: 'AP8=' },
-      next: null,
-      cash: 'NaN',
-      pay: 'cash'
+      cash: 'NaN'
     }
   )
   const large = '{"id":9007199254740993}'
@@ -86,4 +83,79 @@ test('the TypeScript types are those of the values that the serdes read', () => 
       'Kind = "x" | null'
     ]
   )
+})
+
+test('logical types of Avro are shown and taken by their meaning, and never rounded', () => {
+  const money = { type: 'bytes', logicalType: 'decimal', precision: 10, scale: 2 }
+  const logical = (type: string, logicalType: string) => ({ type, logicalType })
+  const mapping = (type: unknown) =>
+    jsonMapping(resolved('AVRO', { type: 'record', name: 'R', fields: [{ name: 'a', type }] }))
+  for (const [type, hex, shown, ...others] of [
+    [money, '0404e2', '12.50', '"12.5"', '1.25e1', '"BOI="'],
+    [money, '0601e848', '1250.00', '"1250"'],
+    [{ ...money, type: 'fixed', name: 'F', size: 5 }, 'fffffffffb', '-0.05'],
+    [logical('int', 'date'), '01', '"1969-12-31"', '-1'],
+    [logical('int', 'time-millis'), 'd00f', '"00:00:01"'],
+    [logical('long', 'timestamp-micros'), '01', '"1969-12-31T23:59:59.999999Z"', '"1970-01-01T01:59:59.999999+02:00"'],
+    [logical('long', 'local-timestamp-millis'), '02', '"1970-01-01T00:00:00.001"']
+  ] as const) {
+    const { print, encode } = mapping(type)
+    assert.equal(print(Buffer.from(hex, 'hex')), `{"a":${shown}}`)
+    for (const text of [shown, ...others]) assert.equal(Buffer.concat(encode(`{"a":${text}}`)).toString('hex'), hex)
+  }
+  for (const [type, ...texts] of [
+    [money, '12.505', '"free"', '1e8'],
+    [logical('int', 'date'), '"2024-02-30"', '"20240813"'],
+    [logical('long', 'timestamp-millis'), '"2024-08-13T09:42:00"', '"2024-08-13T09:42:00.0001Z"'],
+    ['float', '1e39']
+  ] as const)
+    for (const text of texts) assert.throws(() => mapping(type).encode(`{"a":${text}}`), /a is not a valid/, text)
+  const events = ['Paid', 'Refunded'].map((name) => ({ type: 'record', name, fields: [{ name: 'n', type: 'int' }] }))
+  assert.throws(() => mapping(events).encode('{"a":{"n":7}}'), /a fits several types.*Paid.*Refunded/)
+})
+
+test('Protobuf has its standard JSON, and also takes well-known types by their fields', () => {
+  const imports = ['timestamp', 'wrappers', 'struct', 'any'].map((name) => `import "google/protobuf/${name}.proto";`)
+  const fields = ['Timestamp at', 'StringValue note', 'Struct more', 'Any any', 'Value v'].map(
+    (field, at) => `google.protobuf.${field} = ${at + 2};`
+  )
+  const schema = resolved(
+    'PROTOBUF',
+    `syntax = "proto3"; ${imports.join('')} message M { string line_1 = 1; ${fields.join('')} }`
+  )
+  const text =
+    '{"line1":"a","at":"2024-08-13T09:42:00Z","note":"","more":{"a":[1.5,null]},"any":{"@type":"t/M","line1":"b"},"v":null}'
+  assert.equal(roundTrip(schema, text), text)
+  assert.equal(
+    roundTrip(schema, '{"line_1":"a","at":{"seconds":1},"note":{"value":"b"}}'),
+    '{"line1":"a","at":"1970-01-01T00:00:01Z","note":"b"}'
+  )
+  assert.throws(() => roundTrip(schema, '{"at":"today"}'), /at is not a valid Timestamp/)
+  assert.throws(() => roundTrip(schema, '{"line1":"a","line_1":"b"}'), /given twice/)
+})
+
+test('the cells of a row get their types from the schema', () => {
+  const types = { id: 'long', zip: 'string', paid: 'boolean', tip: ['null', 'double'] }
+  const properties = {
+    id: { type: 'integer' },
+    zip: { type: 'string' },
+    paid: { type: 'boolean' },
+    tip: { type: 'number' }
+  }
+  for (const schema of [
+    resolved('AVRO', {
+      type: 'record',
+      name: 'R',
+      fields: Object.entries(types).map(([name, type]) => ({ name, type }))
+    }),
+    resolved(
+      'PROTOBUF',
+      'syntax="proto3"; message R { int64 id=1; string zip=2; bool paid=3; optional double tip=4; }'
+    ),
+    resolved('JSON', { properties })
+  ]) {
+    const bytes = jsonEncoder(schema, { id: 1, isRow: true })('{"id":"7","zip":"1.0","paid":"TRUE","tip":""}')
+    const read = JSON.parse(jsonMapping(schema).print(unframe(bytes).payload))
+    assert.deepEqual({ tip: null, ...read }, { id: 7, zip: '1.0', paid: true, tip: null })
+  }
 })

@@ -137,7 +137,7 @@ test('a schema registered later is fetched before the record is read', async () 
     loadSchemas({ key: { serialize() {} } }, { rawKey: Buffer.of(0, 0, 0, 0, 1), rawValue: null }),
     undefined
   )
-  assert.equal(fake.requests.filter((each) => each === 'GET /schemas/ids/1').length, 1)
+  assert.equal(fake.requests.filter((each) => each === 'GET /schemas/ids/1?subject=orders-value').length, 1)
 })
 
 test('a record that is read too early fails once, and its schema is being fetched', async () => {
@@ -149,7 +149,7 @@ test('a record that is read too early fails once, and its schema is being fetche
   assert.throws(() => serde.deserialize(bytes, 'orders'), { code: 'SCHEMA_NOT_LOADED' })
   await serde.load(bytes)
   assert.deepEqual({ ...serde.deserialize(bytes, 'orders') }, { later: 1 })
-  assert.equal(fake.requests.filter((each) => each === 'GET /schemas/ids/1').length, 1)
+  assert.equal(fake.requests.filter((each) => each === 'GET /schemas/ids/1?subject=orders-value').length, 1)
 })
 
 test('an unknown id is an error of the registry, for callers that wait and for those that retry', async () => {

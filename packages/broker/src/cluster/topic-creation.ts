@@ -120,6 +120,13 @@ export class TopicCreation {
   }
 }
 
+/** A node's registry writes in transactions, and many files of one broker lower only the replicas of the offsets. */
+function transactionReplicasMax(config: BrokerConfig): number {
+  const hasRegistry = (config.get('odradek.schema.registry.listener') || 'off') !== 'off'
+  const isChosen = config.isSet('transaction.state.log.replication.factor')
+  return hasRegistry && !isChosen ? config.get('offsets.topic.replication.factor') : Infinity
+}
+
 function newTopic(name: string, config: BrokerConfig): NewTopic {
   switch (name) {
     case GROUP_METADATA_TOPIC:
@@ -135,12 +142,17 @@ function newTopic(name: string, config: BrokerConfig): NewTopic {
     case TRANSACTION_STATE_TOPIC:
       return internalTopic(name, {
         numPartitions: config.get('transaction.state.log.num.partitions'),
-        replicationFactor: config.get('transaction.state.log.replication.factor'),
+        replicationFactor: Math.min(
+          config.get('transaction.state.log.replication.factor'),
+          transactionReplicasMax(config)
+        ),
         configs: {
           'cleanup.policy': 'compact',
           'compression.type': 'uncompressed',
           'unclean.leader.election.enable': 'false',
-          'min.insync.replicas': String(config.get('transaction.state.log.min.isr')),
+          'min.insync.replicas': String(
+            Math.min(config.get('transaction.state.log.min.isr'), transactionReplicasMax(config))
+          ),
           'segment.bytes': String(config.get('transaction.state.log.segment.bytes'))
         }
       })

@@ -1,5 +1,6 @@
 // JSON for the JsonConverter of Connect, with all digits of numbers that JavaScript would round.
 
+import { parseExactJson } from '@odradek/base'
 import { floatMark, setMark } from '../data/floats.ts'
 import { DataError, DECIMAL, type Schema } from '../data/schema.ts'
 import { type ConnectValue, integer } from '../data/value.ts'
@@ -24,19 +25,11 @@ const INEXACT_NUMBER = /\d[\d.]{15}|\d(?:\.0+|[eE][+-]?\d+)(?:[\s,\]}]|$)/
 /** The decoder throws, because JSON must be valid UTF-8. */
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: false })
 
-type Reviver = (this: unknown, key: string, value: unknown, context: { source?: string }) => unknown
-
-const keepNumbers: Reviver = (_, value, { source }) =>
-  typeof value === 'number' && source !== undefined ? new NumberText(source) : value
-
 export function parseJson(bytes: Uint8Array, isExact = false): Json {
   try {
     const text = decoder.decode(bytes)
-    const reviver =
-      isExact || text.includes(DECIMAL) || INEXACT_NUMBER.test(text)
-        ? (keepNumbers as (key: string, value: unknown) => unknown)
-        : undefined
-    return JSON.parse(text, reviver)
+    const keepsDigits = isExact || text.includes(DECIMAL) || INEXACT_NUMBER.test(text)
+    return keepsDigits ? (parseExactJson(text, (digits) => new NumberText(digits)) as Json) : JSON.parse(text)
   } catch (error) {
     throw new DataError('Converting byte[] to Kafka Connect data failed due to serialization error: ', { cause: error })
   }

@@ -26,7 +26,7 @@ export interface Registry {
     options: { normalize?: boolean; deleted?: boolean }
   ): Promise<{ readonly id: number; readonly version?: number }>
   getLatest(subject: string): Promise<Registered>
-  getById(id: number): Promise<Omit<Registered, 'id'>>
+  getById(id: number, options: { subject?: string | undefined }): Promise<Omit<Registered, 'id'>>
 }
 
 const NOT_FOUND = 404

@@ -7,32 +7,25 @@ import {
   DATE,
   DataError,
   Decimal,
-  integer,
   isObject,
   objectFromEntries,
   type Schema,
   toTicks
 } from '@odradek/connect'
+import { AvroInput, type AvroType, encodeFloat, encodeLong } from '@odradek/schema-registry/avro-model'
 import { type AvroOptions, avroName } from './avro-from-connect.ts'
 import { defaultValue, logicalSchema, soleBranch } from './avro-to-connect.ts'
-import { type AvroType, branchName, isMapEntries } from './avro-types.ts'
+import { branchName, isMapEntries } from './avro-types.ts'
 import { DAY_MS, fieldValue, invalid, mapEntries } from './format.ts'
 
-/** Items without bytes, such as empty records, cost memory that the size of their record does not limit. */
-const EMPTY_ITEMS_MAX = 100_000
 const DEPTH_MAX = 200
-const SAFE_BYTES = 7
 
-export class AvroReader {
-  readonly #bytes: Buffer
+export class AvroReader extends AvroInput {
   readonly #options: AvroOptions
-  #at = 0
-  #itemsLeft: number
 
   constructor(bytes: Buffer, options: AvroOptions) {
-    this.#bytes = bytes
+    super(bytes, DataError)
     this.#options = options
-    this.#itemsLeft = bytes.length + EMPTY_ITEMS_MAX
   }
 
   read(type: AvroType, depth = 0): ConnectValue {
@@ -42,27 +35,25 @@ export class AvroReader {
       case 'null':
         return null
       case 'boolean':
-        return this.#take(1)[0] !== 0
+        return this.take(1)[0] !== 0
       case 'float':
-        return this.#take(4).readFloatLE()
+        return this.take(4).readFloatLE()
       case 'double':
-        return this.#take(8).readDoubleLE()
+        return this.take(8).readDoubleLE()
       case 'string':
-        return this.#take(Number(this.#long())).toString()
+        return this.take().toString()
       case 'enum':
-        return this.#choice(properties.symbols as string[])
+        return this.choice(properties.symbols as string[])
       case 'record':
         return objectFromEntries(type.fields.map((field) => [field.name, this.read(field.type, depth + 1)]))
       case 'map':
-        return objectFromEntries(
-          this.#items(() => [this.#take(Number(this.#long())).toString(), this.read(inner[0], depth + 1)] as const)
-        )
+        return objectFromEntries(this.items(() => [this.take().toString(), this.read(inner[0], depth + 1)] as const))
       case 'array': {
-        const items = this.#items(() => this.read(inner[0], depth + 1))
+        const items = this.items(() => this.read(inner[0], depth + 1))
         return isMapEntries(type) ? new Map((items as ConnectObject[]).map(({ key, value }) => [key, value])) : items
       }
       case 'union': {
-        const branch = this.#choice(inner)
+        const branch = this.choice(inner)
         const value = this.read(branch, depth + 1)
         if (value === null || soleBranch(type) !== undefined) return value
         const others = inner.filter((one) => one.kind !== 'null')
@@ -78,51 +69,14 @@ export class AvroReader {
   #logical(type: AvroType): ConnectValue {
     const logical = logicalSchema(type)
     if (type.kind === 'bytes' || type.kind === 'fixed') {
-      const bytes = this.#take(Number(type.kind === 'fixed' ? type.properties.size : this.#long()))
+      const bytes = this.take(Number(type.kind === 'fixed' ? type.properties.size : this.long()))
       return logical === undefined ? bytes : Decimal.fromBytes(bytes, Number(logical.parameters?.scale))
     }
-    const number = this.#long()
+    const number = this.long()
     if (logical === undefined) return number
     const date = new Date(Number(number) * (logical.name === DATE ? DAY_MS : 1))
     if (Number.isNaN(date.getTime())) throw new DataError(`The time ${number} is beyond the year 275760`)
     return date
-  }
-
-  #choice<T>(choices: readonly T[]): T {
-    const index = Number(this.#long())
-    if (choices[index] === undefined)
-      throw new DataError(`Avro data has the index ${index} in ${choices.length} choices`)
-    return choices[index]
-  }
-
-  #items<T>(read: () => T): T[] {
-    const items: T[] = []
-    for (let count = Number(this.#long()); count !== 0; count = Number(this.#long())) {
-      // A negative count is followed by the size of its block.
-      if (count < 0) this.#long()
-      this.#itemsLeft -= Math.abs(count)
-      if (this.#itemsLeft < 0) throw new DataError('Avro data has more items than bytes')
-      for (let left = Math.abs(count); left > 0; left--) items.push(read())
-    }
-    return items
-  }
-
-  #take(size: number): Buffer {
-    if (!(size >= 0 && this.#at + size <= this.#bytes.length)) throw new DataError('Avro data ends too early')
-    this.#at += size
-    return this.#bytes.subarray(this.#at - size, this.#at)
-  }
-
-  #long(): number | bigint {
-    let end = this.#at
-    while (this.#bytes[end] >= 0x80 && end - this.#at < 9) end++
-    const bytes = this.#take(end - this.#at + 1)
-    if (bytes.length > SAFE_BYTES) {
-      const zigzag = bytes.reduceRight((sum, byte) => (sum << 7n) | BigInt(byte & 0x7f), 0n)
-      return integer(BigInt.asIntN(64, (zigzag >> 1n) ^ -(zigzag & 1n)))
-    }
-    const zigzag = bytes.reduceRight((sum, byte) => sum * 128 + (byte & 0x7f), 0)
-    return zigzag % 2 === 0 ? zigzag / 2 : -(zigzag + 1) / 2
   }
 }
 
@@ -172,11 +126,9 @@ export class AvroWriter {
     const value = logical === undefined ? given : toTicks(logical, given)
     if (kind === 'string' && typeof value === 'string') this.#sized(Buffer.from(value))
     else if (kind === 'boolean' && typeof value === 'boolean') this.#parts.push(Buffer.of(Number(value)))
-    else if ((kind === 'float' || kind === 'double') && typeof value === 'number') {
-      const bytes = Buffer.allocUnsafe(kind === 'float' ? 4 : 8)
-      bytes[kind === 'float' ? 'writeFloatLE' : 'writeDoubleLE'](value)
-      this.#parts.push(bytes)
-    } else if ((kind === 'int' || kind === 'long') && (typeof value === 'bigint' || Number.isInteger(value))) {
+    else if ((kind === 'float' || kind === 'double') && typeof value === 'number')
+      this.#parts.push(encodeFloat(value, kind))
+    else if ((kind === 'int' || kind === 'long') && (typeof value === 'bigint' || Number.isInteger(value))) {
       const whole = BigInt(value as number)
       if (BigInt.asIntN(kind === 'int' ? 32 : 64, whole) !== whole)
         throw new DataError(`${whole} is too large for Avro's ${kind}`)
@@ -236,7 +188,7 @@ export class AvroWriter {
       found += Number(source !== undefined)
       const item =
         own !== undefined && source === undefined
-          ? defaultValue(field.type, field.default)
+          ? defaultValue(field.type, field.properties.default)
           : fieldValue(value, source?.name ?? field.name, source?.schema, this.#options.usesDefaults)
       this.write(field.type, source?.schema, item)
     }
@@ -256,9 +208,6 @@ export class AvroWriter {
   }
 
   #long(value: number | bigint): void {
-    const bytes: number[] = []
-    let zigzag = (BigInt(value) << 1n) ^ (BigInt(value) >> 63n)
-    for (; zigzag >= 0x80n; zigzag >>= 7n) bytes.push(Number(zigzag & 0x7fn) | 0x80)
-    this.#parts.push(Buffer.from([...bytes, Number(zigzag)]))
+    this.#parts.push(encodeLong(value))
   }
 }

@@ -13,6 +13,7 @@ import {
   TIMESTAMP,
   toTicks
 } from '@odradek/connect'
+import { shortName } from '@odradek/schema-registry/avro-model'
 import {
   ANYTHING,
   type AvroJson,
@@ -23,7 +24,6 @@ import {
   MAP_ENTRY,
   NAMESPACE,
   PRECISION_DEFAULT,
-  shortName,
   UNION
 } from './avro-types.ts'
 import {
@@ -42,6 +42,12 @@ export interface AvroOptions {
   readonly isEnhanced: boolean
   readonly scrubsNames: boolean
   readonly usesDefaults: boolean
+  /** A second, different type with the same name gets a number. Otherwise it is refused. */
+  readonly renamesTypes?: boolean
+  /** A map with optional texts as keys is a map too, and no list of entries. */
+  readonly hasNoNullKeys?: boolean
+  /** Of a decimal that names none. */
+  readonly precision?: number
 }
 
 type Properties = Record<string, unknown>
@@ -122,7 +128,7 @@ export class AvroSchemaBuilder {
       ...base,
       ...(name === DECIMAL && {
         scale: Number(schema.parameters?.scale),
-        precision: Number(schema.parameters?.[PRECISION] ?? PRECISION_DEFAULT)
+        precision: Number(schema.parameters?.[PRECISION] ?? this.#options.precision ?? PRECISION_DEFAULT)
       }),
       ...(this.#options.hasMetadata && metadata),
       logicalType: LOGICAL[name ?? ''],
@@ -134,6 +140,8 @@ export class AvroSchemaBuilder {
   /** A text refers to a type that is defined already. */
   #base(schema: Schema): Properties | string {
     const { type, name, parameters = {} } = schema
+    if (new Set(schema.fields?.map((field) => avroName(field.name, this.#options))).size < (schema.fields?.length ?? 0))
+      throw unsupported('A struct with two fields that have the same name in Avro')
     if (type === 'STRUCT')
       return this.#named(name, schema, 'record', () => ({
         doc: parameters[`${NAMESPACE}.record.doc`],
@@ -142,7 +150,8 @@ export class AvroSchemaBuilder {
         )
       }))
     if (type === 'ARRAY') return { type: 'array', items: this.type(itemSchema(schema.values)) }
-    if (type === 'MAP' && hasTextKeys(schema)) return { type: 'map', values: this.type(itemSchema(schema.values)) }
+    if (type === 'MAP' && this.#hasTextKeys(schema))
+      return { type: 'map', values: this.type(itemSchema(schema.values)) }
     if (type === 'MAP') {
       const fields = [
         { name: 'key', schema: itemSchema(schema.keys) },
@@ -165,6 +174,10 @@ export class AvroSchemaBuilder {
     return { type: PRIMITIVES[type] }
   }
 
+  #hasTextKeys(schema: Schema): boolean {
+    return this.#options.hasNoNullKeys ? schema.keys?.type === 'STRING' : hasTextKeys(schema)
+  }
+
   #named(given: string | undefined, schema: Schema, type: string, rest: () => Properties): Properties | string {
     const shape = type === 'record' ? schema.fields : [schema.parameters?.[FIXED_SIZE], schema.parameters?.scale]
     const text = JSON.stringify(shape ?? [], (_, value) => (typeof value === 'bigint' ? String(value) : value))
@@ -175,6 +188,8 @@ export class AvroSchemaBuilder {
     for (const [at, part] of parts.entries()) if (at === parts.length - 1 || !/^[\w-]+$/.test(part)) checkName(part)
     const fullName = parts.join('.')
     if (this.#defined.get(fullName) === text) return fullName
+    if (this.#defined.has(fullName) && this.#options.renamesTypes)
+      return this.#named(`${fullName}_${this.#defined.size}`, schema, type, rest)
     if (this.#defined.has(fullName)) throw unsupported(`A second, different type with the name ${fullName}`)
     this.#defined.set(fullName, text)
     return { type, name: parts.at(-1), namespace: parts.slice(0, -1).join('.'), ...rest() }
@@ -207,7 +222,9 @@ export class AvroSchemaBuilder {
       this.#default(itemSchema(schema.keys), key),
       this.#default(itemSchema(schema.values), item)
     ])
-    return hasTextKeys(schema) ? Object.fromEntries(entries) : entries.map(([key, item]) => ({ key, value: item }))
+    return this.#hasTextKeys(schema)
+      ? Object.fromEntries(entries)
+      : entries.map(([key, item]) => ({ key, value: item }))
   }
 }
 

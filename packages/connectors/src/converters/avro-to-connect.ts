@@ -1,20 +1,22 @@
 // The schema of Connect that Confluent's and Apicurio's converters derive from an Avro schema.
 
+import { numberDigits } from '@odradek/base'
 import {
   type ConnectValue,
   DATE_SCHEMA,
   DECIMAL,
   Decimal,
   decimalSchema,
+  integer,
   objectFromEntries,
   type Schema,
   type SchemaType,
   TIME_SCHEMA,
   TIMESTAMP_SCHEMA
 } from '@odradek/connect'
+import { type AvroType, shortName } from '@odradek/schema-registry/avro-model'
 import type { AvroOptions } from './avro-from-connect.ts'
 import {
-  type AvroType,
   branchName,
   DEFAULT_NAME,
   ENUM,
@@ -23,7 +25,6 @@ import {
   isMapEntries,
   NAMESPACE,
   PRECISION_DEFAULT,
-  shortName,
   UNION
 } from './avro-types.ts'
 import { DAY_MS, PRECISION, unsupported } from './format.ts'
@@ -61,7 +62,10 @@ export function logicalSchema({ kind, properties }: AvroType): Schema | undefine
 }
 
 /** The value of a default in an Avro schema. */
-export function defaultValue(type: AvroType, json: unknown): ConnectValue {
+export function defaultValue(type: AvroType, given: unknown): ConnectValue {
+  const digits = type.kind === 'union' ? undefined : numberDigits(given)
+  const isLong = type.kind === 'long' && /^-?\d+$/.test(digits ?? '')
+  const json = digits === undefined ? given : isLong ? integer(BigInt(digits)) : Number(digits)
   if (json === null || json === undefined) return null
   if (type.kind === 'union')
     return soleBranch(type) === undefined ? null : defaultValue(soleBranch(type) as AvroType, json)
@@ -107,7 +111,9 @@ export class ConnectSchemaBuilder {
       ...base.parameters,
       ...(hasMetadata && (properties['connect.parameters'] as Schema['parameters'])),
       ...Object.fromEntries(
-        Object.entries(properties).flatMap(([key, value]) => (key.startsWith('avro') ? [[key, String(value)]] : []))
+        Object.entries(properties).flatMap(([key, value]) =>
+          key.startsWith('avro') ? [[key, numberDigits(value) ?? String(value)]] : []
+        )
       ),
       ...(hasMetadata &&
         given !== undefined &&
@@ -157,10 +163,13 @@ export class ConnectSchemaBuilder {
     if (kind === 'record')
       return {
         type: 'STRUCT',
-        fields: fields.map((field) => ({ name: field.name, schema: this.schema(field.type, field.default) })),
+        fields: fields.map((field) => ({
+          name: field.name,
+          schema: this.schema(field.type, field.properties.default)
+        })),
         parameters: docs([
           ['record.doc', properties.doc],
-          ...fields.map(({ name, doc }): [string, unknown] => [`field.doc.${name}`, doc])
+          ...fields.map(({ name, properties: { doc } }): [string, unknown] => [`field.doc.${name}`, doc])
         ])
       }
     if (isMapEntries(type))

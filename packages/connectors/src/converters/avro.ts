@@ -14,10 +14,11 @@ import {
   setMark,
   withoutMark
 } from '@odradek/connect'
+import { AvroModel, type AvroType } from '@odradek/schema-registry/avro-model'
 import { AvroReader, AvroWriter } from './avro-binary.ts'
 import { type AvroOptions, AvroSchemaBuilder, anythingSchema } from './avro-from-connect.ts'
 import { ConnectSchemaBuilder } from './avro-to-connect.ts'
-import { ANYTHING, type AvroType, parseAvro } from './avro-types.ts'
+import { ANYTHING } from './avro-types.ts'
 import { type Format, invalid, mapEntries } from './format.ts'
 import { avroSettings } from './settings.ts'
 
@@ -35,11 +36,11 @@ export function avroFormat(settings: Settings): Format {
     describe(schema) {
       const given = withoutMark(schema)
       const text = JSON.stringify(given === null ? anythingSchema() : new AvroSchemaBuilder(options).type(given))
-      const type = parseAvro({ schemaType: 'AVRO', schema: text, imports: [] })
+      const type = new AvroModel({ schema: text, imports: [] }).root
       return { text, name: type.fullName ?? type.inner.find(({ kind }) => kind === 'record')?.fullName }
     },
     writer(schema, registered) {
-      const type = parseAvro(registered)
+      const type = new AvroModel(registered).root
       return (value) => {
         if (isBare(type)) return value instanceof Uint8Array ? value : invalid('BYTES', value)
         const writer = new AvroWriter(options)
@@ -49,7 +50,7 @@ export function avroFormat(settings: Settings): Format {
       }
     },
     reader(registered, version) {
-      const type = parseAvro(registered)
+      const type = new AvroModel(registered).root
       const read = (payload: Buffer): ConnectValue =>
         isBare(type) ? payload : new AvroReader(payload, options).read(type)
       if (type.fullName === ANYTHING) return (payload) => fromAnything(read(payload) as ConnectObject)

@@ -1,5 +1,5 @@
-// Converters whose schemas are in a registry, under the class names of Confluent and Apicurio. The formats and the optional package
-// @odradek/schema-registry are loaded with the first record. A converter returns a promise only while it asks the registry.
+// Converters whose schemas are in a registry, under the class names of Confluent and Apicurio. The formats
+// are loaded with the first record. A converter returns a promise only while it asks the registry.
 
 import {
   ConfigError,
@@ -17,7 +17,6 @@ import {
 import type { SchemaRegistry } from '@odradek/schema-registry'
 import { createNodeWorld } from '@odradek/world/node'
 import { loadHttpsOptions } from '../http-client.ts'
-import { importOptional } from '../optional-package.ts'
 import { ApicurioRegistry, type Registry } from './apicurio-registry.ts'
 import type { Format } from './format.ts'
 import { framer, unframe } from './framing.ts'
@@ -53,7 +52,7 @@ export function registryConverters(version: string): ConverterPlugin[] {
       )
       const own = kind === 'apicurio' ? apicurioSettings(settings, isKey) : confluentSettings(settings, isKey)
       return new RegistryConverter(own, isKey, async () => {
-        const loaded = await importOptional<RegistryPackage>('@odradek/schema-registry', { neededBy: name })
+        const loaded = await import('@odradek/schema-registry')
         const prefix = 'schema.registry.'
         const stores = Object.entries(settings).filter(([setting]) => setting.startsWith(`${prefix}ssl.`))
         const ssl = Object.fromEntries(stores.map(([setting, value]) => [setting.slice(prefix.length), value]))
@@ -176,15 +175,17 @@ class RegistryConverter implements RecordConverter {
 
   async #reader({ registry, resolve, format }: Loaded, id: number, topic: string): Promise<Reader> {
     const { hasVersions, strategy } = this.#settings
-    const registered = await registry.getById(id).catch((error) => {
+    // The subject decides the context of the id. Apicurio has no contexts.
+    const subject = hasVersions && strategy === 'TopicName' ? this.#subject(topic, undefined) : undefined
+    const registered = await registry.getById(id, { subject }).catch((error) => {
       throw error.errorCode === SCHEMA_NOT_FOUND ? new DataError(`The registry has no schema with the id ${id}`) : error
     })
     if (registered.schemaType !== format.schemaType)
       throw new DataError(`The schema ${id} has the type ${registered.schemaType}, not ${format.schemaType}`)
     // The schema of a copied topic has no version in the subject of the copy.
     const found =
-      hasVersions && strategy === 'TopicName'
-        ? await registry.lookup(this.#subject(topic, undefined), registered, { deleted: true }).catch((error) => {
+      subject !== undefined
+        ? await registry.lookup(subject, registered, { deleted: true }).catch((error) => {
             if (error.retriable) throw error
           })
         : undefined

@@ -17,6 +17,7 @@ import {
   withoutMark
 } from '@odradek/connect'
 import type { ResolvedSchema } from '@odradek/schema-registry'
+import { JsonSchemaModel } from '@odradek/schema-registry/json-schema-model'
 import {
   enumSymbols,
   type Format,
@@ -127,27 +128,27 @@ function describeNode(schema: Schema, options: { isNumeric: boolean; isOpen: boo
 
 /** One instance for each schema. */
 class SchemaReader {
-  readonly #documents: ReadonlyMap<string, Node>
+  readonly #model: JsonSchemaModel
   readonly #values: JsonValues
   readonly #hasOptionals: boolean
   readonly #open = new Set<Node>()
   #count = 0
 
-  constructor({ schema, imports }: ResolvedSchema, values: JsonValues, hasOptionals: boolean) {
-    this.#documents = new Map([{ name: '', schema }, ...imports].map((one) => [one.name, JSON.parse(one.schema)]))
+  constructor(schema: ResolvedSchema, values: JsonValues, hasOptionals: boolean) {
+    this.#model = new JsonSchemaModel(schema)
     this.#values = values
     this.#hasOptionals = hasOptionals
   }
 
   root(): Schema {
-    return this.#schema({ $ref: '#' }, '')
+    return this.#schema(this.#model.root as Node)
   }
 
-  #schema(node: Node, document: string): Schema {
+  #schema(node: Node): Schema {
     if (this.#open.has(node)) throw unsupported('A recursive JSON Schema')
     if (++this.#count > TYPES_MAX) throw unsupported(`A schema of more than ${TYPES_MAX} types`)
     this.#open.add(node)
-    const base = this.#base(node, document)
+    const base = this.#base(node)
     this.#open.delete(node)
     const { title, description, 'connect.version': version, 'connect.parameters': parameters } = node
     const schema: Schema = {
@@ -157,21 +158,23 @@ class SchemaReader {
       ...(typeof description === 'string' && { doc: description }),
       ...(parameters !== undefined && { parameters: { ...base.parameters, ...parameters } })
     }
-    return node.default === undefined || node.default === null
+    // Connect takes a null for the default, so Confluent's converter drops a default beside the choice of null.
+    return node.default === undefined || node.default === null || base.optional === true
       ? schema
       : { ...schema, default: this.#values.read(schema, node.default as Json) }
   }
 
-  #base(node: Node, document: string): Schema {
+  #base(node: Node): Schema {
     const { $ref, type, properties = {}, required = [], 'connect.type': own } = node
-    const inner = (one: unknown): Schema => this.#schema((one ?? {}) as Node, document)
-    if (typeof $ref === 'string') return this.#referred($ref, document)
+    const inner = (one: unknown): Schema => this.#schema((one ?? {}) as Node)
+    if (typeof $ref === 'string') return inner(this.#model.resolve(node))
+    if (Array.isArray(node.allOf)) return this.#merged(node, node.allOf)
     const { title: _, default: __, ...rest } = node
     const choices = (Array.isArray(type) ? type.map((one) => ({ ...rest, type: one })) : (node.oneOf ?? node.anyOf)) as
       | Node[]
       | undefined
-    if (node.allOf !== undefined || (choices !== undefined && !Array.isArray(type) && node.properties !== undefined))
-      throw unsupported('allOf, and properties beside oneOf or anyOf,')
+    if (choices !== undefined && !Array.isArray(type) && node.properties !== undefined)
+      throw unsupported('A JSON Schema with properties beside oneOf or anyOf')
     if (choices !== undefined) {
       const others = choices.filter((one) => one.type !== 'null')
       const optional = others.length < choices.length
@@ -217,16 +220,30 @@ class SchemaReader {
     return { type: found.toUpperCase() as SchemaType }
   }
 
-  #referred(reference: string, from: string): Schema {
-    const [name, pointer = ''] = reference.split('#')
-    const document = name === '' ? from : name
-    let node: unknown = this.#documents.get(document)
-    for (const step of pointer.split('/').slice(1))
-      node = (node as Node | undefined)?.[decodeURIComponent(step).replaceAll('~1', '/').replaceAll('~0', '~')]
-    if (node === undefined || (pointer !== '' && !pointer.startsWith('/')))
-      throw unsupported(`The reference ${reference}`)
-    return this.#schema(node as Node, document)
+  /** The fields of all parts, or the first part that has another type. */
+  #merged({ allOf: _, default: __, ...own }: Node, parts: readonly Node[]): Schema {
+    const hasType = (part: Node) =>
+      this.#model.parts(part).some((one) => one.type ?? one.properties ?? one.enum ?? one.const)
+    const schemas = [...parts, own].filter(hasType).map((part) => this.#schema(part))
+    if (schemas.length === 0) throw unsupported('A part of a JSON Schema without a type')
+    const optional = schemas.every((one) => one.optional)
+    if (schemas.length === 1 || schemas[0].type !== 'STRUCT') return { ...schemas[0], optional }
+    if (schemas.some(({ type, name }) => type !== 'STRUCT' || name === ONE_OF))
+      throw unsupported('allOf with oneOf or anyOf')
+    return { type: 'STRUCT', optional, fields: mergeFields(schemas) }
   }
+}
+
+function mergeFields(structs: readonly Schema[]): Schema['fields'] {
+  return [
+    ...Map.groupBy(
+      structs.flatMap(({ fields = [] }) => fields),
+      ({ name }) => name
+    )
+  ].map(([name, same]) => {
+    const schemas = same.map(({ schema }) => schema)
+    return { name, schema: schemas[0].type === 'STRUCT' ? { ...schemas[0], fields: mergeFields(schemas) } : schemas[0] }
+  })
 }
 
 /** Differs from the JsonConverter in unions, in maps with other keys than texts, and in absent fields. */
@@ -269,6 +286,7 @@ class JsonValues {
   read(schema: Schema, json: Json | undefined): ConnectValue {
     const { type, fields = [] } = schema
     const item = (one: Json | undefined): ConnectValue => this.read(itemSchema(schema.values), one)
+    if (json === null && schema.optional === true && !this.#usesDefaults) return null
     if (json === undefined || json === null)
       return schema.default ?? (json === undefined ? null : this.#leaves.readValue(schema, null))
     if (schema.name === ONE_OF) {

@@ -73,12 +73,7 @@ export function protobufOptions(settings: Settings): ProtobufOptions {
   }
 }
 
-export function protobufFormat(options: ProtobufOptions, parseFile: (schema: ResolvedSchema) => ProtobufFile): Format {
-  const parse = (registered: ResolvedSchema): ProtobufFile => {
-    const texts = [registered.schema, ...registered.imports.map(({ schema }) => schema)]
-    if (texts.some((text) => !text.includes(';'))) throw unsupported('A Protobuf schema in the form of a descriptor')
-    return parseFile(registered)
-  }
+export function protobufFormat(options: ProtobufOptions, parse: (schema: ResolvedSchema) => ProtobufFile): Format {
   return {
     schemaType: 'PROTOBUF',
     describe(schema) {
@@ -97,7 +92,7 @@ export function protobufFormat(options: ProtobufOptions, parseFile: (schema: Res
       return (payload): SchemaAndValue => {
         const { type, bytes } = file.message(payload)
         if (!readers.has(type)) {
-          const { schema, read } = new ReaderBuilder(options).message(type, WRAPPER.test(type.fullName))
+          const { schema, read } = new ReaderBuilder(options).message(type)
           readers.set(type, { schema: { ...schema, ...(version !== undefined && { version }) }, read })
         }
         const { schema, read } = readers.get(type) as Reader
@@ -188,8 +183,8 @@ class ReaderBuilder {
     this.#options = options
   }
 
-  message(type: Type, isUnwrapped: boolean): Reader {
-    if (isUnwrapped) {
+  message(type: Type): Reader {
+    if (WRAPPER.test(type.fullName)) {
       const { schema, read } = scalarReader(type.fields.value.type, type.fields.value)
       return { schema: { type: schema.type }, read: (message) => read((message as Message).value) }
     }
@@ -290,11 +285,7 @@ class ReaderBuilder {
   #single(field: ProtoField): Reader {
     const { resolvedType: type } = field
     if (type === null) return scalarReader(field.type, field)
-    if ('fields' in type)
-      return (
-        logicalReader(type.fullName.slice(1), field) ??
-        this.message(type, this.#options.nullables === 'wrapper' && WRAPPER.test(type.fullName))
-      )
+    if ('fields' in type) return logicalReader(type.fullName.slice(1), field) ?? this.message(type)
     const symbols = Object.entries(type.values).map(([symbol, tag]) => [`${ENUM}.${symbol}`, String(tag)])
     return {
       schema: {

@@ -1,6 +1,6 @@
 // Turns a record into an operation of a bulk request: its index, id, version and document.
 
-import { rawJson } from '@odradek/base'
+import { parseExactJson } from '@odradek/base'
 import { DataError, formatValue, isObject, JsonConverter, type SinkRecord } from '@odradek/connect'
 import { hasEntryLists, withEntryLists } from './mapping.ts'
 import type { DataStream, Options } from './settings.ts'
@@ -74,7 +74,7 @@ function toDocument(record: SinkRecord, { usesSchema, compactsMaps, dataStream }
   const text = String(converter.fromConnect(valueSchema, value))
   const listsEntries = usesSchema(topic) && hasEntryLists(valueSchema, compactsMaps)
   if (!listsEntries && dataStream === undefined) return text
-  const parsed = parseExactly(text)
+  const parsed = parseExactJson(text)
   const document = (listsEntries ? withEntryLists(valueSchema, parsed, compactsMaps) : parsed) as Record<
     string,
     unknown
@@ -92,11 +92,4 @@ function addTimestamp(document: Record<string, unknown>, record: SinkRecord, str
     const field = timestampFields.find((name) => Object.hasOwn(document, name))
     if (field !== undefined) document[TIMESTAMP_FIELD] = document[field]
   }
-}
-
-/** Numbers keep their text, so that `10.0` stays a float and a large integer keeps its digits. */
-function parseExactly(text: string): unknown {
-  return JSON.parse(text, (_, value, context?: { source: string }) =>
-    typeof value === 'number' && context !== undefined ? rawJson(context.source) : value
-  )
 }

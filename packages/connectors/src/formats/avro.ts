@@ -1,20 +1,16 @@
-// Avro container files. avsc encodes each record when it arrives; its own writer of containers would need the values until the file ends.
+// Avro container files, with the schemas and the bytes of the AvroConverter.
 
 import { hash } from 'node:crypto'
-import { isDeepStrictEqual, promisify } from 'node:util'
+import { promisify } from 'node:util'
 import { crc32, deflateRaw, zstdCompress } from 'node:zlib'
-import type { Settings } from '@odradek/connect'
-import { DATE, DECIMAL, type Schema, TIME, TIMESTAMP } from '@odradek/connect'
+import type { ConnectValue, Schema, Settings } from '@odradek/connect'
 import { compress } from '@odradek/protocol'
-import { importOptional } from '../optional-package.ts'
+import { AvroModel, encodeItems, encodeLong, encodeSized } from '@odradek/schema-registry/avro-model'
+import { AvroWriter } from '../converters/avro-binary.ts'
+import { AvroSchemaBuilder } from '../converters/avro-from-connect.ts'
 import { s3Settings } from '../s3/settings.ts'
 import { type Encoder, type Format, rowOfBytes } from './format.ts'
-import { type Dialect, decimalDigits, encodersBySchema, known, mapKeySchema, plainValue } from './typed-values.ts'
-
-interface Avsc {
-  readonly Type: { forSchema(schema: unknown, options?: object): { toBuffer(value: unknown): Buffer } }
-  readonly types: { readonly LongType: { __with(methods: object): unknown } }
-}
+import { DEFAULT_PRECISION, type Dialect, encodersBySchema, plainValue } from './typed-values.ts'
 
 const MAGIC = Buffer.from('Obj\x01')
 const BLOCK_BYTES = 64 * 1024
@@ -25,60 +21,37 @@ const CODECS: Readonly<Record<string, (block: Buffer) => Buffer | Promise<Buffer
   snappy: snappyBlock,
   zstandard: promisify(zstdCompress)
 }
-const PRIMITIVES = {
-  INT8: 'int',
-  INT16: 'int',
-  INT32: 'int',
-  INT64: 'long',
-  FLOAT32: 'float',
-  FLOAT64: 'double',
-  BOOLEAN: 'boolean',
-  STRING: 'string',
-  BYTES: 'bytes'
-}
-const LOGICAL_TYPES = new Map([
-  [DATE, 'date'],
-  [TIME, 'time-millis'],
-  [TIMESTAMP, 'timestamp-millis']
-])
 
+/** The values stay those of Connect. */
 const dialect: Dialect = {
-  decimal: (value) => value.toBytes(),
-  bytes: (value) => Buffer.from(value),
-  map: (entries, { keys }) =>
-    keys?.type === 'STRING' ? Object.fromEntries(entries.map(({ key, value }) => [key, value])) : entries
+  keepsDates: true,
+  decimal: (value) => value,
+  bytes: (value) => value,
+  map: (entries) => new Map(entries.map(({ key, value }) => [key, value]))
 }
 
-/** The `long` of avsc ends at 2^53. */
-const bigLong = {
-  toBuffer: (value: bigint) => {
-    const bytes = Buffer.alloc(8)
-    bytes.writeBigInt64LE(value)
-    return bytes
-  },
-  fromBuffer: (bytes: Buffer) => bytes.readBigInt64LE(),
-  toJSON: Number,
-  fromJSON: BigInt,
-  isValid: (value: unknown) => typeof value === 'bigint',
-  compare: (a: bigint, b: bigint) => Math.sign(Number(a - b))
-}
-
-export async function avroFormat(settings: Settings): Promise<Format> {
-  const { default: avsc } = await importOptional<{ default: Avsc }>('avsc', { neededBy: 'AvroFormat' })
-  const long = avsc.types.LongType.__with(bigLong)
-  const typeHook = (schema: { type?: unknown } | string): unknown =>
-    (typeof schema === 'string' ? schema : schema.type) === 'long' ? long : undefined
-  const create = (schema: Schema): Encoder<string> => {
-    const avro = requiredType(schema, new Map())
-    const type = avsc.Type.forSchema(avro, { typeHook, omitRecordMethods: true })
+export function avroFormat(settings: Settings): Format {
+  const options = {
+    hasMetadata: s3Settings.get(settings, 'connect.meta.data'),
+    isEnhanced: s3Settings.get(settings, 'enhanced.avro.schema.support'),
+    scrubsNames: true,
+    renamesTypes: true,
+    hasNoNullKeys: true,
+    usesDefaults: false,
+    precision: DEFAULT_PRECISION
+  }
+  const create = (given: Schema): Encoder<string> => {
+    // A record without a value has no row.
+    const schema = { ...given, optional: false }
+    const text = JSON.stringify(new AvroSchemaBuilder(options).type(schema))
+    const { root } = new AvroModel({ schema: text, imports: [] })
     return {
-      row: (value) => rowOfBytes(type.toBuffer(plainValue(schema, value, dialect))),
-      file: (rows) =>
-        container(
-          avsc,
-          { 'avro.schema': JSON.stringify(avro), 'avro.codec': s3Settings.get(settings, 'avro.codec') },
-          rows
-        )
+      row(value) {
+        const writer = new AvroWriter(options)
+        writer.write(root, schema, plainValue(schema, value, dialect) as ConnectValue)
+        return rowOfBytes(writer.finish())
+      },
+      file: (rows) => container({ 'avro.schema': text, 'avro.codec': s3Settings.get(settings, 'avro.codec') }, rows)
     }
   }
   return { extension: '.avro', encoderFor: encodersBySchema(create) }
@@ -101,53 +74,18 @@ function snappyBlock(block: Buffer): Buffer {
   return Buffer.concat([...parts, checksum])
 }
 
-async function container({ Type }: Avsc, metadata: Settings, rows: readonly string[]): Promise<Buffer> {
-  const long = Type.forSchema('long')
+async function container(metadata: Settings, rows: readonly string[]): Promise<Buffer> {
+  const entries = Object.entries(metadata).map((entry) =>
+    Buffer.concat(entry.map((text) => encodeSized(Buffer.from(text))))
+  )
   const marker = hash('md5', `${rows.length} ${rows[0]}`, 'buffer')
-  const parts = [MAGIC, Type.forSchema({ type: 'map', values: 'string' }).toBuffer(metadata), marker]
+  const parts = [MAGIC, encodeItems(entries), marker]
   for (let at = 0; at < rows.length; ) {
     const first = at
     let text = ''
     while (at < rows.length && text.length < BLOCK_BYTES) text += rows[at++]
     const block = await CODECS[metadata['avro.codec']](Buffer.from(text, 'latin1'))
-    parts.push(long.toBuffer(at - first), long.toBuffer(block.length), block, marker)
+    parts.push(encodeLong(at - first), encodeLong(block.length), block, marker)
   }
   return Buffer.concat(parts)
-}
-
-/** The fields of the records that are defined so far, by full name: Avro defines a name once, and refers to it afterwards. */
-type Defined = Map<string, Schema['fields']>
-
-function toAvroType(schema: Schema, defined: Defined): unknown {
-  return schema.optional ? ['null', requiredType(schema, defined)] : requiredType(schema, defined)
-}
-
-function requiredType(schema: Schema, defined: Defined): unknown {
-  if (schema.name === DECIMAL) return { type: 'bytes', logicalType: 'decimal', ...decimalDigits(schema) }
-  if (schema.type === 'STRUCT') return recordType(schema, defined)
-  if (schema.type === 'ARRAY') return { type: 'array', items: toAvroType(known(schema.values), defined) }
-  if (schema.type === 'MAP') {
-    if (schema.keys?.type === 'STRING') return { type: 'map', values: toAvroType(known(schema.values), defined) }
-    const fields = [
-      { name: 'key', schema: mapKeySchema(schema) },
-      { name: 'value', schema: known(schema.values) }
-    ]
-    return { type: 'array', items: recordType({ type: 'STRUCT', name: 'MapEntry', fields }, defined) }
-  }
-  const logicalType = LOGICAL_TYPES.get(schema.name ?? '')
-  return logicalType === undefined ? PRIMITIVES[schema.type] : { type: PRIMITIVES[schema.type], logicalType }
-}
-
-function recordType({ name: given = 'ConnectDefault', fields = [], doc }: Schema, defined: Defined): unknown {
-  // A name without a namespace would inherit that of the record around it.
-  const wanted = (given.includes('.') ? given : `connect.${given}`).replace(/[^\w.]|(?<=^|\.)(?=\d)/g, '_')
-  if (isDeepStrictEqual(defined.get(wanted), fields)) return wanted
-  const name = defined.has(wanted) ? `${wanted}_${defined.size}` : wanted
-  defined.set(name, fields)
-  const typed = fields.map(({ name, schema }) => ({
-    name,
-    type: toAvroType(schema, defined),
-    ...(schema.optional && { default: null })
-  }))
-  return { type: 'record', name, doc, fields: typed }
 }

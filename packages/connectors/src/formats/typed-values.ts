@@ -16,13 +16,14 @@ import type { Encoder, Format } from './format.ts'
 
 const SCHEMAS_MAX = 16
 /** The most digits that Spark, Trino and Athena read. */
-const DEFAULT_PRECISION = 38
+export const DEFAULT_PRECISION = 38
 
 /** The values that the libraries want in different forms. */
 export interface Dialect {
+  readonly keepsDates?: boolean
   decimal(value: Decimal): unknown
   bytes(value: Uint8Array): unknown
-  map(entries: { key: unknown; value: unknown }[], schema: Schema): unknown
+  map(entries: { key: unknown; value: unknown }[]): unknown
 }
 
 /** Equal schemas get the same encoder, and thus share files. */
@@ -54,7 +55,7 @@ export function decimalDigits({ parameters }: Schema): { precision: number; scal
   return { precision, scale }
 }
 
-/** INT64 becomes a bigint, and dates become numbers of days or milliseconds. */
+/** Without `keepsDates`, INT64 becomes a bigint, and dates become numbers of days or milliseconds. */
 export function plainValue(schema: Schema, given: ConnectValue, dialect: Dialect): unknown {
   const value = given ?? (schema.optional ? null : (schema.default ?? null))
   if (value === null && schema.optional) return null
@@ -79,7 +80,7 @@ export function plainValue(schema: Schema, given: ConnectValue, dialect: Dialect
         key: inner(mapKeySchema(schema), key),
         value: inner(schema.values, item)
       }))
-      return dialect.map(entries, schema)
+      return dialect.map(entries)
     }
     case 'BYTES':
       if (value instanceof Uint8Array) return dialect.bytes(value)
@@ -92,8 +93,10 @@ export function plainValue(schema: Schema, given: ConnectValue, dialect: Dialect
     case 'FLOAT64':
       if (typeof value === 'number') return value
       break
-    default:
-      return wholeValue(schema, isTemporal(schema) ? toTicks(schema, value) : value)
+    default: {
+      const whole = wholeValue(schema, isTemporal(schema) ? toTicks(schema, value) : value)
+      return dialect.keepsDates ? value : whole
+    }
   }
   throw new DataError(`Invalid type for ${schema.type}: ${describeKind(value)}`)
 }

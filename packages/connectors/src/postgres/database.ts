@@ -10,6 +10,8 @@ export const SSL_MODES = ['disable', 'allow', 'prefer', 'require', 'verify-ca', 
 export interface Address {
   readonly host: string
   readonly port: number
+  /** The hosts of a JDBC URL that has several, and its `targetServerType`. */
+  readonly choice?: { readonly servers: readonly Pick<Address, 'host' | 'port'>[]; readonly serverType: string }
   readonly database: string
   readonly user: string
   readonly password: string
@@ -95,7 +97,8 @@ export class Database {
   readonly #destroy = (): void => this.#client.connection.stream.destroy()
 
   static async open(access: Access, options: { readonly replication?: 'database' } = {}): Promise<Database> {
-    const { sslMode } = access.address
+    const { sslMode, choice } = access.address
+    if (choice !== undefined) return await openFirstFitting(access, choice)
     const ssl = sslMode !== 'disable' && (await tlsOptions(access))
     try {
       return await new Database(access, { ...options, ssl }).#connect()
@@ -188,6 +191,31 @@ export class Database {
       ? new RetriableError(message)
       : new SqlError(message, code)
   }
+}
+
+/** Tries the hosts in turn. During a failover none may have the wanted role. */
+async function openFirstFitting(
+  access: Access,
+  { servers, serverType }: NonNullable<Address['choice']>
+): Promise<Database> {
+  const wanted = /secondary|slave/i.test(serverType) ? 'on' : 'off'
+  const failures: Error[] = []
+  for (const server of servers) {
+    let database: Database | undefined
+    try {
+      database = await Database.open({ ...access, address: { ...access.address, ...server, choice: undefined } })
+      if (serverType === 'any' || (await database.query('SHOW transaction_read_only'))[0][0] === wanted) return database
+      failures.push(new RetriableError(`PostgreSQL at ${server.host}:${server.port} is no ${serverType}`))
+    } catch (error) {
+      failures.push(error as Error)
+    }
+    await database?.close()
+  }
+  if (serverType.startsWith('prefer')) return await openFirstFitting(access, { servers, serverType: 'any' })
+  throw (
+    failures.find((error) => !(error instanceof RetriableError)) ??
+    new RetriableError(failures.map(({ message }) => message).join('; '))
+  )
 }
 
 async function tlsOptions({ world, address: { sslMode, sslFiles } }: Access): Promise<object> {

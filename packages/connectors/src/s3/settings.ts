@@ -94,6 +94,8 @@ export const s3Settings = definePluginSettings({
     ...setting.oneOf(['null', 'deflate', 'snappy', 'zstandard'], 'null'),
     doc: 'The compression of AvroFormat.'
   },
+  'enhanced.avro.schema.support': { ...setting.boolean(true), doc: 'Whether AvroFormat keeps enums.' },
+  'connect.meta.data': { ...setting.boolean(true), doc: "Whether AvroFormat stores Connect's names and parameters." },
   'parquet.codec': {
     ...setting.oneOf(['none', 'uncompressed', 'snappy', 'gzip', 'zstd', 'brotli'], 'snappy'),
     doc: 'The compression of ParquetFormat.'
@@ -172,8 +174,6 @@ const common = {
     'schemas.cache.config',
     'schema.cache.size',
     'schema.generator.class',
-    'enhanced.avro.schema.support',
-    'connect.meta.data',
     'allow.optional.map.keys',
     'locale'
   ],

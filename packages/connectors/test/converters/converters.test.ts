@@ -13,7 +13,7 @@ import {
   ServiceError,
   type Settings
 } from '@odradek/connect'
-import { parseAvro } from '../../src/converters/avro-types.ts'
+import { AvroModel } from '@odradek/schema-registry/avro-model'
 import { apicurioSettings, confluentSettings } from '../../src/converters/settings.ts'
 import { registryConverters } from '../../src/index.ts'
 import { ALL_TYPES, AVRO_SAMPLES, RECORDED } from './samples.ts'
@@ -63,8 +63,9 @@ function framed(schemaType: string, schema: string, bytes: Buffer): Buffer {
 const resolved = (schema: string): unknown => {
   const seen = new Set<unknown>()
   return JSON.parse(
-    JSON.stringify(parseAvro({ schemaType: 'AVRO', schema, imports: [] }), function (key, value) {
+    JSON.stringify(new AvroModel({ schema, imports: [] }).root, function (key, value) {
       if (typeof this.type === 'string' && ['namespace', 'fields', 'items', 'values'].includes(key)) return undefined
+      if (key === 'properties') return { ...value, type: '' }
       if (value?.fullName === undefined) return value
       return seen.has(value) ? value.fullName : seen.add(value) && value
     })
@@ -267,4 +268,47 @@ test('each topic registers its own subject, and nothing is registered with auto.
   }
   assert.deepEqual(await registered({}), ['a-value', 'b-value'])
   assert.deepEqual(await registered({ 'auto.register.schemas': 'false' }), [])
+})
+
+const readValue = async (type: string, schema: string, bytes: Buffer, settings = {}) => {
+  const reader = converter(type === 'JSON' ? 'JsonSchema' : 'Protobuf', { 'schema.registry.url': url, ...settings })
+  return (await reader.toConnect(framed(type, schema, bytes), 't')).value
+}
+
+test('a null of a JSON Schema stays null, unless its other branch has a default that is not ignored', async () => {
+  const beside = { type: ['integer', 'null'], default: 10 }
+  const inside = { oneOf: [{ type: 'null' }, { type: 'integer', default: 10 }] }
+  const read = (settings = {}) =>
+    readValue(
+      'JSON',
+      JSON.stringify({ properties: { beside, inside } }),
+      Buffer.from('{"beside":null,"inside":null}'),
+      settings
+    )
+  assert.deepEqual(await read(), { beside: null, inside: 10 })
+  assert.deepEqual(await read({ 'ignore.default.for.nullables': 'true' }), { beside: null, inside: null })
+  assert.match(requests.at(-2) ?? '', /ids\/\d+\?subject=t-value$/)
+})
+
+test('the parts of allOf are merged', async () => {
+  const part = (name: string) => ({
+    properties: { [name]: { type: 'integer' }, both: { properties: { [name]: { allOf: [{ type: 'string' }] } } } }
+  })
+  const schema = {
+    $defs: { a: part('a') },
+    allOf: [{ $ref: '#/$defs/a' }, part('b'), { required: ['a'] }],
+    ...part('c')
+  }
+  const value = { a: 1, b: 2, c: 3, both: { a: 'x', b: 'y', c: 'z' } }
+  assert.deepEqual(await readValue('JSON', JSON.stringify(schema), Buffer.from(JSON.stringify(value))), value)
+})
+
+test("Protobuf's wrappers are plain values at every depth", async () => {
+  const file = `syntax = "proto3"; import "google/protobuf/wrappers.proto"; message M {
+    google.protobuf.StringValue a = 1; repeated google.protobuf.Int32Value b = 2; google.protobuf.BoolValue c = 3; }`
+  assert.deepEqual(await readValue('PROTOBUF', file, Buffer.from('000a030a01781200', 'hex')), {
+    a: 'x',
+    b: [0],
+    c: null
+  })
 })

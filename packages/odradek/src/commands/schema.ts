@@ -1,5 +1,7 @@
 // odradek schema: the subjects of a schema registry, Odradek's or another.
+
 import { extname } from 'node:path'
+import { fileText } from '@odradek/base'
 import type { SchemaToRegister, SchemaType } from '@odradek/schema-registry'
 import { type Arguments, outputOption, runVerb, usageError, type Verb } from './support/arguments.ts'
 import { readBytes } from './support/connect.ts'
@@ -37,7 +39,8 @@ function readSchema(args: Arguments, io: CommandIo): SchemaToRegister {
     if (subject === undefined) throw usageError(`--reference must be NAME=SUBJECT:VERSION, not ${name}=${target}`)
     return { name, subject, version: Number(version) }
   })
-  const schema = new TextDecoder().decode(readBytes(file, io))
+  const schema = fileText(readBytes(file, io))
+  if (schema === undefined) throw usageError(`${file} is not UTF-8 (but Windows-1252, perhaps): save it as UTF-8`)
   if (schema.trim() === '') throw usageError(`${file} is empty`)
   return { schema, schemaType, references }
 }

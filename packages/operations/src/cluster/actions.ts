@@ -1,5 +1,5 @@
 // Changes of the cluster, for the pages and the HTTP interface.
-import { murmur2, toPositive } from '@odradek/base'
+import { errorText, murmur2, toPositive } from '@odradek/base'
 import type { Content, RecordView } from '../records/contents.ts'
 import type { StartPosition } from '../records/read.ts'
 import { Refusal } from '../refusal.ts'
@@ -13,6 +13,8 @@ export interface RecordToSend {
   readonly value: string | Buffer | null
   readonly headers: readonly { readonly key: string; readonly value: string | Buffer | null }[]
   readonly partition?: number
+  /** A text is JSON where the topic has a subject, and is written by its schema. */
+  readonly usesSchemas?: boolean
 }
 
 export interface SentRecord {
@@ -21,12 +23,14 @@ export interface SentRecord {
 }
 
 export async function sendRecord(
-  { admin, producer }: Clients,
+  clients: Clients,
   topic: string,
-  record: RecordToSend
+  { usesSchemas, ...given }: RecordToSend
 ): Promise<SentRecord> {
+  const { admin, producer } = clients
   // A producer would wait for a missing topic or partition until its timeout.
   const { length: count } = await readPartitions(admin, topic)
+  const record = usesSchemas ? await encodeRecord(clients, topic, given) : given
   if (record.partition !== undefined && record.partition >= count)
     throw noPartition({ topic, partition: record.partition }, count)
   // The producer learns a new number of partitions only after minutes, and would put a key into the wrong one until then.
@@ -36,6 +40,25 @@ export async function sendRecord(
     isOutdated ? { ...record, partition: partitionForKey(record, count) } : record
   )
   return { partition, offset }
+}
+
+async function encodeRecord({ findEncoder }: Clients, topic: string, given: RecordToSend): Promise<RecordToSend> {
+  const record = { ...given }
+  for (const part of ['key', 'value'] as const) {
+    const text = record[part]
+    if (typeof text !== 'string') continue
+    try {
+      const encode = await findEncoder?.(`${topic}-${part}`)
+      if (encode === undefined) continue
+      record[part] = encode(text)
+    } catch (error) {
+      const reason = `The ${part} cannot be written by the schema of ${topic}-${part}: ${errorText(error)}`
+      throw new Refusal('USAGE', `${reason}. "Without a schema" sends it as it is`)
+    }
+    // The header of a copied record names its old schema, and would win over the new id.
+    record.headers = record.headers.filter(({ key }) => key !== `__${part}_schema_id`)
+  }
+  return record
 }
 
 const partitionForKey = ({ key }: RecordToSend, count: number): number =>

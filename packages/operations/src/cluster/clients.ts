@@ -17,6 +17,8 @@ export interface Clients {
   openConsumer(settings?: ConsumerOptions): Consumer
   readonly producer: Producer
   readonly decoder?: Decoder
+  /** From JSON to the bytes of the latest schema of a subject; undefined if there is no such subject. */
+  readonly findEncoder?: (subject: string) => Promise<((text: string) => Buffer) | undefined>
   /** The pages about schemas need it. */
   readonly schemaRegistry?: () => Promise<SchemaSource>
   /** The data for the charts of brokers that keep none. */

@@ -52,7 +52,7 @@ export function toContent(bytes: Uint8Array | null, bytesMax = Number.POSITIVE_I
 }
 
 /** Decodes bytes that begin as a serializer of a schema registry writes them. It rejects with the reason when it cannot. */
-export type Decoder = (bytes: Buffer, topic: string) => Promise<Decoded | undefined>
+export type Decoder = (bytes: Buffer, subject: string) => Promise<Decoded | undefined>
 
 type AnyRecord = ConsumerRecord<unknown, unknown>
 
@@ -85,17 +85,18 @@ export function createViewer(
     if (decoder === undefined || (keyWithId === undefined && valueWithId === undefined))
       return { ...view, key: guessed(view.key, key), value: guessed(view.value, value) }
     const open = async (
-      content: Content | null,
+      part: 'key' | 'value',
       bytes: Buffer | null,
       withId: Buffer | undefined
     ): Promise<Content | null> => {
+      const content = view[part]
       if (content === null || withId === undefined) return guessed(content, bytes)
-      return await decoder(withId, topic).then(
+      return await decoder(withId, `${topic}-${part}`).then(
         (decoded) => ({ ...content, decoded }),
         (error: Error) => guessed(content, bytes, error.message)
       )
     }
-    return Promise.all([open(view.key, key, keyWithId), open(view.value, value, valueWithId)]).then(([key, value]) => ({
+    return Promise.all([open('key', key, keyWithId), open('value', value, valueWithId)]).then(([key, value]) => ({
       ...view,
       key,
       value

@@ -17,7 +17,11 @@ export type Finder = (record: ConsumerRecord) => RecordView | undefined | Promis
 export function createFinder({ topic, search }: LiveQuery, decoder: Decoder | undefined): Finder {
   const isWanted = compileFilter(search)
   const toRecordView = createViewer(topic, decoder)
-  const decoded = (content: Content | null): Buffer | undefined => content?.decoded && Buffer.from(content.decoded.text)
+  const decoded = (content: Content | null): Buffer | undefined => {
+    const text = content?.decoded?.text
+    // The quotes of a string belong to its JSON, and not to its value.
+    return text === undefined ? undefined : Buffer.from(text.startsWith('"') ? JSON.parse(text) : text)
+  }
   const findDecoded = async (record: ConsumerRecord): Promise<RecordView | undefined> => {
     const view = await toRecordView(record, PREVIEW_BYTES)
     const rawKey = decoded(view.key) ?? record.rawKey

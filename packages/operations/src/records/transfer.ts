@@ -10,6 +10,11 @@ import { createFinder } from './finder.ts'
 import { type LiveQuery, readAll } from './read.ts'
 import { createJsonReader, toJson } from './record-json.ts'
 
+/**
+ * A spreadsheet would run a cell that begins like a formula. In a region with another separator it does not see the
+ * quotes, and so begins a cell after each semicolon, tab and line end.
+ */
+const FORMULA_START = /^(?=\s*[=+\-@]|[\t\r])|(?<=[;\t\r\n])(?="* *[=+\-@])/g
 const PIECE_LENGTH = 65_536
 
 /** JSON lines keep every byte. CSV has the records as the pages show them. The first piece comes before any record is read. */
@@ -43,8 +48,7 @@ function csvRow({ timestamp, partition, offset, key, value, headers }: RecordVie
   const shown = (content: Content | null): string => content?.decoded?.text ?? content?.text ?? content?.base64 ?? ''
   const time = timestamp < 0 || timestamp > 8.64e15 ? '' : new Date(timestamp).toISOString()
   const texts = [shown(key), shown(value), headers.map((one) => `${one.key}: ${shown(one.value)}`).join('\n')]
-  // A spreadsheet would run a cell that begins like a formula.
-  const cells = texts.map((text) => `"${text.replace(/^(?=\s*[=+\-@]|[\t\r])/, "'").replaceAll('"', '""')}"`)
+  const cells = texts.map((text) => `"${text.replace(FORMULA_START, "'").replaceAll('"', '""')}"`)
   return `${[time, partition, offset, ...cells].join()}\r\n`
 }
 

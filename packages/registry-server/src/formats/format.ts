@@ -13,6 +13,8 @@ export interface Reason {
 export interface Parsed {
   /** The text that is stored. */
   canonical(options: { normalize: boolean }): string
+  /** A text that two spellings of one schema share. */
+  identity(options: { normalize: boolean }): string
   /** Throws if a new schema may not be like this. Stored schemas are not validated, because another registry may have accepted them. */
   validate(options?: { isLenient: boolean }): void
   /** The writer has the same format. */

@@ -5,12 +5,8 @@ import { RE2JS } from 're2js'
 import { isObject, isSameJson, type JsonObject, sortKeys } from '../json.ts'
 import { Pairs, type Reason } from './format.ts'
 
-const SINGLE =
-  'additionalProperties additionalItems unevaluatedProperties unevaluatedItems items contains not if then else propertyNames'.split(
-    ' '
-  )
-const LISTS = ['allOf', 'anyOf', 'oneOf', 'items', 'prefixItems']
-const MAPS = ['properties', 'patternProperties', 'definitions', '$defs', 'dependencies', 'dependentSchemas']
+/** Lookarounds, atomic groups, backreferences and possessive loops. */
+const BEYOND_RE2 = /\(\?(<?[=!]|>)|\\[1-9k]|[*+?]\+/
 const TYPES = ['null', 'boolean', 'string', 'number', 'integer', 'array', 'object']
 /** A reader may drop these keywords, or keep them as they are. */
 const UNCHANGEABLE: Readonly<Record<string, readonly string[]>> = {
@@ -28,14 +24,6 @@ const COUNTS: Readonly<Record<string, readonly string[]>> = {
 const asList = (value: unknown): unknown[] => (Array.isArray(value) ? value : [])
 const asMap = (value: unknown): Map<string, unknown> => new Map(Object.entries(isObject(value) ? value : {}))
 const upper = (keyword: string): string => keyword.replace('$', '').replace(/[A-Z]/g, '_$&').toUpperCase()
-
-export function subschemas(schema: JsonObject): unknown[] {
-  return [
-    ...SINGLE.map((keyword) => schema[keyword]),
-    ...LISTS.flatMap((keyword) => asList(schema[keyword])),
-    ...MAPS.flatMap((keyword) => [...asMap(schema[keyword]).values()])
-  ].filter(isObject)
-}
 
 type Pair<T> = { readonly reader: T; readonly writer: T }
 /** A value fits a schema if it fits all of its parts: the schema's own keywords, and one branch of each list. */
@@ -199,7 +187,10 @@ class Comparison {
       rest: schema.additionalProperties ?? schema.unevaluatedProperties ?? true
     }))
     const schemasFor = ({ named, patterns, rest }: typeof reader, name: string): unknown[] => {
-      const matching = [...patterns].filter(([pattern]) => this.#matches(pattern, { name })).map(([, schema]) => schema)
+      // Where the writer has both the name and the pattern, each is compared by itself, whether or not they match.
+      const matches = (pattern: string) =>
+        this.#matches(pattern, { name, isNeeded: !writer.named.has(name) || !writer.patterns.has(pattern) })
+      const matching = [...patterns].filter(([pattern]) => matches(pattern)).map(([, schema]) => schema)
       return named.has(name) ? [named.get(name), ...matching] : matching.length > 0 ? matching : [rest]
     }
     const reasons: Reason[] = []
@@ -258,8 +249,9 @@ class Comparison {
   }
 
   /** RE2 takes linear time. It throws for a pattern that needs more, which makes the schemas incompatible. */
-  #matches(pattern: string, { name }: { name: string }): boolean {
+  #matches(pattern: string, { name, isNeeded }: { name: string; isNeeded: boolean }): boolean {
     this.#pairs.step(1 + (pattern.length * name.length) / 100)
+    if (!isNeeded && BEYOND_RE2.test(pattern)) return false
     const compiled = this.#patterns.get(pattern) ?? RE2JS.compile(pattern)
     this.#patterns.set(pattern, compiled)
     return compiled.matcher(name).find()

@@ -1,100 +1,73 @@
 // Protobuf schemas, and Confluent's rules for their changes: fields are matched by number, and messages by name.
-import { addWellKnown, knownText } from '@odradek/schema-registry/protobuf-files'
-import protobufjs from 'protobufjs'
-import { type Import, Pairs, type Parsed, type Reason } from './format.ts'
 import {
-  decodeFile,
-  describeScope,
   type Enum,
   encodeFile,
+  FIELD_NUMBER_MAX,
   type Field,
-  type File,
-  isBase64,
+  hasFlag,
+  isDescriptor,
+  isMessage,
   listSymbols,
   type Message,
+  ProtobufModel,
   packagePrefix,
   parseFile,
-  resolveNames,
-  type Symbols,
-  tokens
-} from './protobuf-model.ts'
-import { printFile } from './protobuf-text.ts'
+  printFile
+} from '@odradek/schema-registry/protobuf-model'
+import { type Import, Pairs, type Parsed, type Reason } from './format.ts'
 
-const FIELD_NUMBER_MAX = 2 ** 29 - 1
 /** The types in one group have the same encoding. */
 const SCALAR_GROUPS = [/^(U?INT..|BOOL|ENUM)$/, /^SINT/, /^(STRING|BYTES)$/, /FIXED32/, /FIXED64/, /FLOAT/, /DOUBLE/]
 
 export const parse = (schema: string, imports: readonly Import[]): Parsed => new ProtobufSchema(schema, imports)
 
-const readFile = (schema: string): File => (isBase64(schema) ? decodeFile(schema).file : parseFile(schema))
-
-function knownFile(name: string): File {
-  const text = knownText(name)
-  if (text !== undefined) return parseFile(text)
-  const root = new protobufjs.Root()
-  if (!addWellKnown(root, name)) throw new Error(`its import ${name} is not among its references`)
-  return { ...describeScope(root.define('google.protobuf')), package: 'google.protobuf' }
-}
-
-class ProtobufSchema implements Parsed {
+class ProtobufSchema extends ProtobufModel implements Parsed {
   readonly #text: string
-  /** With full names. */
-  readonly #file: File
-  readonly #symbols: Symbols = new Map()
   /** The names of types without their packages. */
   readonly #localNames = new Map<string, string>()
 
   constructor(schema: string, imports: readonly Import[]) {
+    super({ schema, imports })
     this.#text = schema
-    this.#file = readFile(schema)
-    const files = new Map(imports.map(({ name, schema }) => [name, readFile(schema)])).set('', this.#file)
-    // The loop also visits the files that it adds.
-    for (const file of files.values()) {
-      for (const name of file.dependency) if (!files.has(name)) files.set(name, knownFile(name))
-      for (const [name, declaration] of listSymbols(file)) {
-        this.#symbols.set(name, declaration)
-        this.#localNames.set(name, name.slice(packagePrefix(file).length + 1))
-      }
-    }
-    for (const file of files.values()) resolveNames(file, this.#symbols)
+    for (const file of this.files.values())
+      for (const [name] of listSymbols(file)) this.#localNames.set(name, name.slice(packagePrefix(file).length + 1))
   }
 
-  /** A schema that cannot be printed without a loss, such as one with custom options, stays as it was given. */
+  /** A serializer that asks for the normal form counts messages without the entries of maps. */
   canonical({ normalize }: { normalize: boolean }): string {
-    const text = this.#text
-    if (isBase64(text)) return decodeFile(text).isComplete ? printFile(this.#file, { isSorted: normalize }) : text
-    const printed = printFile(parseFile(text), { isSorted: false })
-    const words = (each: string) =>
-      tokens(each)
-        .filter((word) => !/^([;,]|reserved)$/.test(word))
-        .sort()
-        .join(' ')
-    if (words(printed) !== words(text)) return text
-    return normalize ? printFile(this.#file, { isSorted: true }) : printed
+    if (!this.isPrintable) return this.#text
+    const file = normalize || isDescriptor(this.#text) ? this.file : parseFile(this.#text)
+    return printFile(file, { isSorted: normalize, foldsAllMaps: normalize })
+  }
+
+  /** Files whose messages have other indexes are never the same. */
+  identity({ normalize }: { normalize: boolean }): string {
+    const file = { ...this.file, syntax: this.file.syntax || 'proto2' }
+    return this.isPrintable ? printFile(file, { isSorted: normalize, mergesOptions: true }) : this.#text
   }
 
   formatted(format: string): string | undefined {
-    if (format !== 'serialized' || isBase64(this.#text)) return undefined
-    if (this.#file.syntax === 'editions') throw new Error('a text with an edition cannot be serialized')
-    return encodeFile({ ...this.#file, name: 'default' })
+    return format !== 'serialized' || isDescriptor(this.#text) ? undefined : encodeFile(this.file, this)
   }
 
   validate(): void {
-    for (const [name, declaration] of listSymbols(this.#file))
-      for (const { number } of 'field' in declaration ? declaration.field : [])
-        if (number < 1 || number > FIELD_NUMBER_MAX || (number >= 19000 && number <= 19999))
-          throw new Error(`${name.slice(1)} has a field with the invalid number ${number}`)
+    const [missing] = this.missingImports
+    if (missing !== undefined) throw new Error(`its import ${missing} is not among its references`)
+    const { messageType, enumType, service, extension } = this.file
+    requireUnique('the file', [...messageType, ...enumType, ...service, ...extension], 'name')
+    const budget = new Pairs()
+    for (const [name, declaration] of listSymbols(this.file)) validateDeclaration(name.slice(1), declaration, budget)
   }
 
   reasonsNotToRead(writer: this): Reason[] {
-    const read = this.#file.package ?? ''
-    const written = writer.#file.package ?? ''
+    const read = this.file.package ?? ''
+    const written = writer.file.package ?? ''
     if (read !== written)
       return [{ errorType: 'PACKAGE_CHANGED', description: `The package '${written}' is now '${read}'` }]
     const pairs = new Pairs<Message>()
-    return [...listSymbols(writer.#file)].flatMap(([name, old]) => {
-      if (!isMessage(old) || old.options?.mapEntry) return []
-      const next = this.#symbols.get(name)
+    return [...listSymbols(writer.file)].flatMap(([name, old]) => {
+      if (!isMessage(old) || hasFlag(old, 'map_entry')) return []
+      const next = this.symbols.get(name)
       if (isMessage(next)) return this.#compare({ reader: next, writer: old }, writer, pairs)
       return { errorType: 'MESSAGE_REMOVED', description: `The reader lacks the message ${name.slice(1)}` }
     })
@@ -134,8 +107,8 @@ class ProtobufSchema implements Parsed {
         if (oneof !== undefined) origins.set(oneof, origin)
         const change = this.#typeChange(field, old, other)
         if (change !== undefined) add(change, field, `is ${describe(field)}, and the writer's is ${describe(old)}`)
-        const next = this.#symbols.get(field.typeName ?? '')
-        const previous = other.#symbols.get(old.typeName ?? '')
+        const next = this.symbols.get(field.typeName ?? '')
+        const previous = other.symbols.get(old.typeName ?? '')
         if (change === undefined && isMessage(next) && isMessage(previous))
           reasons.push(...this.#compare({ reader: next, writer: previous }, other, pairs))
       }
@@ -150,7 +123,7 @@ class ProtobufSchema implements Parsed {
     if (group === -1 || oldGroup === -1) {
       if (field.type !== old.type) return 'FIELD_KIND_CHANGED'
       const name = (schema: this, { typeName = '' }: Field) =>
-        schema.#symbols.get(typeName)?.options?.mapEntry ? 'a map' : schema.#localNames.get(typeName)
+        hasFlag(schema.symbols.get(typeName), 'map_entry') ? 'a map' : schema.#localNames.get(typeName)
       return name(this, field) === name(other, old) ? undefined : 'FIELD_NAMED_TYPE_CHANGED'
     }
     if (group !== oldGroup) return 'FIELD_SCALAR_KIND_CHANGED'
@@ -160,7 +133,27 @@ class ProtobufSchema implements Parsed {
   }
 }
 
-const isMessage = (declaration: Message | Enum | undefined): declaration is Message => 'field' in (declaration ?? {})
+function validateDeclaration(owner: string, declaration: Message | Enum, budget: Pairs<unknown>): void {
+  const hasFields = isMessage(declaration)
+  const members = hasFields ? declaration.field : declaration.value
+  const others = hasFields ? [...declaration.nestedType, ...declaration.enumType, ...declaration.oneofDecl] : []
+  requireUnique(owner, [...members, ...others], 'name')
+  if (hasFields || !hasFlag(declaration, 'allow_alias')) requireUnique(owner, members, 'number')
+  const { reservedRange } = declaration
+  const reservedNames = new Set(declaration.reservedName)
+  budget.step((members.length * reservedRange.length) / 10)
+  for (const { name, number } of members) {
+    if (hasFields && (number < 1 || number > FIELD_NUMBER_MAX || (number >= 19000 && number <= 19999)))
+      throw new Error(`${owner} has a field with the invalid number ${number}`)
+    const isReserved = reservedRange.some(({ start, end }) => number >= start && number <= end - Number(hasFields))
+    if (isReserved || reservedNames.has(name)) throw new Error(`${name} = ${number} is reserved in ${owner}`)
+  }
+}
+
+function requireUnique<T>(owner: string, members: readonly T[], key: keyof T & string): void {
+  for (const [value, same] of Map.groupBy(members, (each) => each[key]))
+    if (same.length > 1) throw new Error(`${owner} has the duplicate ${key} ${value}`)
+}
 
 const oneofName = ({ oneofDecl }: Message, { oneofIndex, proto3Optional }: Field): string | undefined =>
   oneofIndex === undefined || proto3Optional ? undefined : oneofDecl[oneofIndex]?.name

@@ -90,7 +90,12 @@ export function findPluginEntries(item: string): string[] {
   const path = resolve(item)
   if (!existsSync(path)) {
     try {
-      return [createRequire(join(process.cwd(), 'worker.js')).resolve(item)]
+      const { resolve: find } = createRequire(join(process.cwd(), 'worker.js'))
+      const installed = find
+        .paths(item)
+        ?.map((modules) => join(modules, item))
+        .find(existsSync)
+      return [(installed && packageEntry(installed)) ?? find(item)]
     } catch {
       throw new ConfigError(`plugin.path: there is neither a folder nor an installed package ${item}`)
     }
@@ -108,6 +113,15 @@ export function findPluginEntries(item: string): string[] {
 function packageEntry(folder: string): string | undefined {
   const file = join(folder, 'package.json')
   if (!existsSync(file)) return undefined
-  const { odradek } = JSON.parse(readFileSync(file, 'utf8')) as { odradek?: unknown }
-  return odradek === 'connector' ? createRequire(file).resolve(folder) : undefined
+  const { odradek, exports } = JSON.parse(readFileSync(file, 'utf8')) as { odradek?: unknown; exports?: unknown }
+  return odradek === 'connector' ? createRequire(file).resolve(join(folder, importedFile(exports) ?? '')) : undefined
+}
+
+/** The file of `exports` that an import of the package loads. Node's own resolution of a folder reads only `main`. */
+function importedFile(exports: unknown): string | undefined {
+  if (typeof exports === 'string') return exports
+  return Object.entries(exports ?? {})
+    .filter(([key]) => /^(\.|\d+|node|import|module-sync|default)$/.test(key))
+    .map(([, target]) => importedFile(target))
+    .find(Boolean)
 }

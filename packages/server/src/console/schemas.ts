@@ -16,17 +16,17 @@ const TIMEOUT_MS = 10_000
 export function schemaClients(
   access: RegistryAccess | undefined,
   visitor?: Credentials
-): Pick<Clients, 'decoder' | 'schemaRegistry'> {
+): Pick<Clients, 'decoder' | 'findEncoder' | 'schemaRegistry'> {
   if (access === undefined) return {}
   const open = async () => {
-    const [{ SchemaRegistry }, { jsonDecoder }] = await Promise.all([
+    const [{ SchemaRegistry }, { jsonDecoder, jsonEncoder }] = await Promise.all([
       import('@odradek/schema-registry'),
       import('@odradek/schema-registry/json')
     ])
     const { url, tls, inheritsLogin } = access
     const auth = inheritsLogin && visitor !== undefined ? visitor : access.auth
     const registry = new SchemaRegistry({ url, tls, auth, timeoutMs: TIMEOUT_MS, retries: 0 })
-    return { registry, decode: jsonDecoder(registry, () => performance.now()) }
+    return { registry, jsonEncoder, decode: jsonDecoder(registry, () => performance.now()) }
   }
   let opened: ReturnType<typeof open> | undefined
   const once = () => {
@@ -34,7 +34,15 @@ export function schemaClients(
     return opened
   }
   return {
-    decoder: async (bytes) => await (await once()).decode(bytes),
+    decoder: async (bytes, subject) => await (await once()).decode(bytes, subject),
+    async findEncoder(subject) {
+      const { registry, jsonEncoder } = await once()
+      const latest = await registry.getLatest(subject).catch((error) => {
+        if (error.status !== 404) throw error
+        return undefined
+      })
+      return latest && jsonEncoder(await registry.resolve(latest), { id: latest.id, isKey: subject.endsWith('-key') })
+    },
     schemaRegistry: async () => (await once()).registry
   }
 }

@@ -1,5 +1,6 @@
 // Checks batches against their schemas in a child process, so that no schema can delay the node or fill its memory. The process starts
-// with the first batch, and again after a crash.
+// with the first batch, and again after a crash. A topic whose batch takes long moves to a second process for a while, so
+// that it does not delay the others.
 
 import type { BatchCheck, BatchChecker, BatchVerdict, BrokerServer } from '@odradek/broker'
 import { Child, programPath, SERVICE_HEAP_BYTES_MAX, Supervisor } from '../services/supervisor.ts'
@@ -10,19 +11,36 @@ export interface CheckerOptions {
   readonly client: NodeClient | undefined
   readonly url: string | null
   readonly userInfo: string | null
+  /** The process gives up a batch that takes long, and leaves its topic to the other one. */
+  readonly isQuick: boolean
 }
 
 export type ToChecker = { readonly options: CheckerOptions } | { readonly id: number; readonly request: BatchCheck }
-export type FromChecker = { readonly id: number } & ({ readonly verdict: BatchVerdict } | { readonly failure: string })
+export type FromChecker = { readonly id: number } & (
+  | { readonly verdict: BatchVerdict }
+  | { readonly failure: string; readonly isSlow?: boolean }
+)
 
 /** Less than the request timeout of producers, and more than the process allows itself. */
 const CHECK_MS = 20_000
 const WAITING_MAX = 10_000
 const RESTART_MS = 1000
 
-export const createBatchChecker = (server: BrokerServer): BatchChecker => new ChildBatchChecker(server)
+export function createBatchChecker(server: BrokerServer): BatchChecker {
+  const [quick, patient] = [true, false].map((isQuick) => new ChildBatchChecker(server, isQuick))
+  return {
+    async check(request) {
+      let response = await quick.check(request)
+      if ('failure' in response && response.isSlow) response = await patient.check(request)
+      if ('failure' in response) throw new Error(response.failure)
+      return response.verdict
+    },
+    close: async () => void (await Promise.all([quick.close(), patient.close()]))
+  }
+}
 
-class ChildBatchChecker implements BatchChecker {
+class ChildBatchChecker {
+  readonly #isQuick: boolean
   readonly #server: BrokerServer
   readonly #waiting = new Map<number, (response: FromChecker) => void>()
   readonly #supervisor = new Supervisor({ start: () => this.#start(), onLost: (reason) => this.#onLost(reason) })
@@ -30,11 +48,12 @@ class ChildBatchChecker implements BatchChecker {
   #endedAtMs = -Infinity
   #isClosed = false
 
-  constructor(server: BrokerServer) {
+  constructor(server: BrokerServer, isQuick: boolean) {
+    this.#isQuick = isQuick
     this.#server = server
   }
 
-  async check(request: BatchCheck): Promise<BatchVerdict> {
+  async check(request: BatchCheck): Promise<FromChecker> {
     const { clock, timers } = this.#server.world
     if (this.#isClosed) throw new Error('the broker is stopping')
     if (this.#waiting.size >= WAITING_MAX) throw new Error('too many batches are waiting')
@@ -48,8 +67,7 @@ class ChildBatchChecker implements BatchChecker {
     })
     timer.cancel()
     this.#waiting.delete(id)
-    if ('failure' in response) throw new Error(response.failure)
-    return response.verdict
+    return response
   }
 
   async close(): Promise<void> {
@@ -66,6 +84,7 @@ class ChildBatchChecker implements BatchChecker {
     })
     child.on('message', (response: FromChecker) => this.#waiting.get(response.id)?.(response))
     const options = {
+      isQuick: this.#isQuick,
       client: nodeClient(this.#server),
       url: config.get('confluent.schema.registry.url'),
       userInfo: config.get('confluent.basic.auth.user.info')

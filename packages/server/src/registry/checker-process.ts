@@ -1,6 +1,7 @@
 // The process of batch-checker.ts. It ends with the node.
 
 import { Script } from 'node:vm'
+import { Lru } from '@odradek/base'
 import type { BatchCheck, BatchVerdict } from '@odradek/broker'
 import { BatchChecks } from '@odradek/registry-server/batch-checks'
 import { SchemaRegistry } from '@odradek/schema-registry'
@@ -11,12 +12,28 @@ import { openRegistry } from './open-registry.ts'
 const LOOK_UP_MS = 8000
 const CHECK_MS = 15_000
 const WORK_MS = 3000
+const QUICK_WORK_MS = 200
+const SLOW_TOPIC_MS = 60_000
+const SLOW_TOPICS_MAX = 1000
 const CALL_WORK = new Script('globalThis[Symbol.for("odradek.work")]()')
 
+class TooSlow extends Error {}
+
+/** The times until which topics belong to the other process. */
+const slowTopics = new Lru<string, number>(SLOW_TOPICS_MAX)
+
+function runLimited(work: () => void, topic: string): boolean {
+  if (!options.isQuick) return runWithin(WORK_MS, work)
+  if ((slowTopics.get(topic) ?? 0) > performance.now()) throw new TooSlow()
+  if (runWithin(QUICK_WORK_MS, work)) return true
+  slowTopics.set(topic, performance.now() + SLOW_TOPIC_MS)
+  throw new TooSlow()
+}
+
 /** Stops even a regular expression. Only CPU time counts against a record, because the machine may be starved. */
-function runLimited(work: () => void): boolean {
+function runWithin(workMs: number, work: () => void): boolean {
   Object.assign(globalThis, { [Symbol.for('odradek.work')]: work })
-  for (const timeout of [WORK_MS, 3 * WORK_MS]) {
+  for (const timeout of [workMs, 3 * workMs]) {
     const before = process.cpuUsage()
     try {
       CALL_WORK.runInThisContext({ timeout, displayErrors: false })
@@ -24,10 +41,10 @@ function runLimited(work: () => void): boolean {
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw error
       const { user, system } = process.cpuUsage(before)
-      if ((user + system) / 1000 >= WORK_MS / 3) return false
+      if ((user + system) / 1000 >= workMs / 3) return false
     }
   }
-  throw new Error('the machine is too busy')
+  throw new TooSlow('the machine is too busy')
 }
 
 function connect({ client, url, userInfo }: CheckerOptions): SchemaRegistry {
@@ -69,7 +86,7 @@ process.on('message', (message: ToChecker) => {
   const respond = (response: FromChecker) => process.send?.(response)
   check(request).then(
     (verdict) => respond({ id, verdict }),
-    (error: Error) => respond({ id, failure: error.message })
+    (error: Error) => respond({ id, failure: error.message, isSlow: error instanceof TooSlow })
   )
 })
 endWithParent()

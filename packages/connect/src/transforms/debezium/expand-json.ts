@@ -1,5 +1,6 @@
 // Turns the JSON text of an outbox event into a struct, with the schema that Debezium infers for it.
 
+import { parseExactJson } from '@odradek/base'
 import type { Schema, SchemaAndValue } from '../../data/schema.ts'
 import { type ConnectValue, integer, objectFromEntries } from '../../data/value.ts'
 import { adjustName, type NameAdjustment } from './names.ts'
@@ -19,13 +20,12 @@ const isStruct = (node: Node): node is { [name: string]: Node } =>
   typeof node === 'object' && node !== null && !Array.isArray(node)
 
 /** Whole numbers become bigints, so that 2 and 2.0 stay apart. */
-const keepWholeNumbers = (_: string, value: unknown, context?: { source?: string }): unknown =>
-  typeof value === 'number' && /^-?\d+$/.test(context?.source ?? '') ? BigInt(String(context?.source)) : value
+const keepWholeNumbers = (digits: string, value: number): unknown => (/^-?\d+$/.test(digits) ? BigInt(digits) : value)
 
 /** Undefined for a text that is no JSON object, or that no schema describes: the event then keeps its text. */
 export function expandJson(text: string, name: string, options: Expansion): SchemaAndValue | undefined {
   try {
-    const node: Node = JSON.parse(text, keepWholeNumbers)
+    const node = parseExactJson(text, keepWholeNumbers) as Node
     const schema = isStruct(node) ? infer([node], name, options) : undefined
     return schema && { schema, value: toValue(node, options) }
   } catch (error) {

@@ -26,6 +26,8 @@ export interface Column {
   readonly isSerial: boolean
 }
 
+/** The scale that Confluent's connector gives a numeric without one. */
+const UNDECLARED_SCALE = 127
 const DAY_MS = 86_400_000
 const DATE_MS_MAX = 8.6e15
 /** 15 October 1582. */
@@ -144,16 +146,21 @@ function numericMapping(modifier: number, { numericMapping: mode, isAiven }: Pol
   }
   if (scale > 0 && (mode === 'best_fit_eager_double' || (mode === 'best_fit' && precision <= 18)))
     return { schema: { type: 'FLOAT64' }, parse: Number }
-  const schema = decimalSchema(scale)
+  const kept = modifier < 0 && !isAiven ? UNDECLARED_SCALE : scale
+  const schema = decimalSchema(kept)
   return {
     schema: isAiven
       ? schema
       : { ...schema, parameters: { ...schema.parameters, 'connect.decimal.precision': String(precision) } },
     parse: (text) => {
       const value = Decimal.parse(text)
-      const unscaled = value && new Decimal(value.unscaled, value.scale - scale).toWhole()
-      if (unscaled === undefined) throw new DataError(`the value is no decimal with the scale ${scale}`)
-      return new Decimal(unscaled, scale)
+      const unscaled =
+        value &&
+        (value.scale <= kept
+          ? value.unscaled * 10n ** BigInt(kept - value.scale)
+          : new Decimal(value.unscaled, value.scale - kept).toWhole())
+      if (unscaled === undefined) throw new DataError(`the value is no decimal with the scale ${kept}`)
+      return new Decimal(unscaled, kept)
     }
   }
 }

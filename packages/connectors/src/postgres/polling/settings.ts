@@ -12,7 +12,7 @@ import {
   wholePattern
 } from '@odradek/connect'
 import { refuse } from '../../sink-class.ts'
-import { parseAddress, parseUrl } from '../sink/sink-settings.ts'
+import { parseAddress, parseUrls } from '../sink/sink-settings.ts'
 import { anyName, GivenSettings, INT_MAX, invalidSetting, type Vocabulary, workerDefinitions } from '../vocabulary.ts'
 
 export const AIVEN_CLASS = 'io.aiven.connect.jdbc.JdbcSourceConnector'
@@ -167,7 +167,7 @@ export function readPollingSettings(given: Settings) {
     'quote.sql.identifiers': flag(given, 'sql.quote.identifiers', true) ? 'always' : 'never'
   }
   const read = new GivenSettings(pollingSettings, VOCABULARY, { settings: given, defaults })
-  const url = parseUrl(read.get('connection.url'))
+  const urls = parseUrls(read.get('connection.url'))
   const mode = read.get('mode')
   const query = fromJdbc(read.get('query') || read.get('query.masked'))
   const hasIds = mode.endsWith('incrementing')
@@ -178,8 +178,8 @@ export function readPollingSettings(given: Settings) {
   return {
     isAiven,
     unknown: read.unknown,
-    address: parseAddress(url, { user: read.get('connection.user'), password: read.get('connection.password') }),
-    searchPath: url.searchParams.get('currentSchema'),
+    address: parseAddress(urls, { user: read.get('connection.user'), password: read.get('connection.password') }),
+    searchPath: urls[0].searchParams.get('currentSchema'),
     connectionAttempts: read.get('connection.attempts'),
     backoffMs: read.get('connection.backoff.ms'),
     queryAttempts: read.get('query.retry.attempts'),

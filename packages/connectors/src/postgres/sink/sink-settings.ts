@@ -159,7 +159,7 @@ export function readSinkSettings(given: Settings, { isStored = false }: Settings
     'replace.null.with.default': String(dialect === 'confluent' || dialect === 'aiven')
   }
   const read = new GivenSettings(sinkSettings, VOCABULARY, { settings: given, defaults, mayHaveRun: isStored })
-  const url = parseUrl(read.get('connection.url'))
+  const urls = parseUrls(read.get('connection.url'))
   const chosen = read.get('insert.mode')
   const mode = chosen === 'multi' ? 'insert' : chosen
   const keyMode = read.get('pk.mode')
@@ -175,9 +175,9 @@ export function readSinkSettings(given: Settings, { isStored = false }: Settings
   return {
     dialect,
     unknown: read.unknown,
-    address: parseAddress(url, { user: read.get('connection.user'), password: read.get('connection.password') }),
+    address: parseAddress(urls, { user: read.get('connection.user'), password: read.get('connection.password') }),
     zone: readZone(read, dialect === 'debezium'),
-    searchPath: url.searchParams.get('currentSchema'),
+    searchPath: urls[0].searchParams.get('currentSchema'),
     nameParts: read.get('table.name.format').split(/\.(?!\w+\})/),
     mode,
     keyMode,
@@ -228,26 +228,41 @@ function fieldFilter(read: GivenSettings<typeof sinkSettings.defaults>): (topic:
 const invalidUrl = (why: string): Error =>
   new ConfigError(`Invalid value [hidden] for configuration connection.url: ${why}`)
 
-export function parseUrl(text: string): URL {
-  const url = URL.parse(text.replace(/^jdbc:/, ''))
-  if (url === null || !/^postgres(?:ql)?:$/.test(url.protocol) || !/^[^,]+$/.test(url.hostname))
-    throw invalidUrl('Expected jdbc:postgresql://HOST:PORT/DATABASE, with one host')
+/** One URL for each host. */
+export function parseUrls(text: string): URL[] {
+  const [, before = '', hosts = '', after = ''] =
+    /^(?:jdbc:)?(\w+:\/\/(?:[^/?#]*@)?)([^/?#]*)(.*)$/s.exec(text.trim()) ?? []
+  return hosts.split(',').map((host) => parseUrl(before + host + after))
+}
+
+function parseUrl(text: string): URL {
+  const url = URL.parse(text)
+  if (url === null || !/^postgres(?:ql)?:$/.test(url.protocol) || url.hostname === '')
+    throw invalidUrl('Expected jdbc:postgresql://HOST:PORT/DATABASE')
   if (url.hash !== '' || /%(?![0-9a-f]{2})/i.test(text)) throw invalidUrl('Write # as %23 and % as %25')
   for (const name of ['options', 'sslpassword', 'socketFactory', 'readOnly'])
     if (url.searchParams.has(name)) throw invalidUrl(`This connector does not support the parameter ${name}`)
   return url
 }
 
-export function parseAddress(url: URL, login: { user: string; password: string }): Address {
+export function parseAddress(urls: readonly URL[], login: { user: string; password: string }): Address {
+  const [url] = urls
+  const servers = urls.map(({ hostname, port }) => ({
+    host: hostname.replace(/^\[|\]$/g, ''),
+    port: Number(port || 5432)
+  }))
   const option = (name: string): string | undefined => url.searchParams.get(name) ?? undefined
   const wanted = option('sslmode') ?? (option('ssl') === 'true' || option('ssl') === '' ? 'verify-full' : 'prefer')
   const sslMode = SSL_MODES.find((mode) => mode === wanted)
   if (sslMode === undefined) throw invalidUrl(`sslmode must be one of: ${SSL_MODES.join(', ')}`)
   const user = login.user || option('user') || decodeURIComponent(url.username)
   if (user === '') throw missingSetting('connection.user')
+  const serverType = option('targetServerType') ?? 'any'
+  if (servers.length > 1 && !/^(any|primary|master|secondary|slave|prefer(Primary|Secondary|Slave))$/.test(serverType))
+    throw invalidUrl('targetServerType must be one of: any, primary, secondary, preferPrimary, preferSecondary')
   return {
-    host: url.hostname.replace(/^\[|\]$/g, ''),
-    port: Number(url.port || 5432),
+    ...servers[0],
+    ...(servers.length > 1 && { choice: { servers, serverType } }),
     database: decodeURIComponent(url.pathname.slice(1)) || user,
     user,
     password: login.password || option('password') || decodeURIComponent(url.password),

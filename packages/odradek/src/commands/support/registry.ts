@@ -25,12 +25,13 @@ export const inheritsLogin = (settings: Settings): boolean =>
   setting(settings, 'basic.auth.credentials.source') === 'SASL_INHERIT'
 
 export async function openRegistry(args: Arguments, io: CommandIo): Promise<SchemaRegistry> {
-  const { settings } = await lookedUp(await connectionSettings(args, io), io)
+  const { brokers, settings } = await lookedUp(await connectionSettings(args, io), io)
   const url = args.text('registry') ?? settings['schema.registry.url'] ?? io.env.ODRADEK_SCHEMA_REGISTRY
   // The default address is no registry of a cluster that is named.
-  const cluster = ['brokers', 'profile', 'command-config'].find((name) => args.has(name))
+  const option = ['--brokers', '--profile', '--command-config'].find((name) => args.has(name.slice(2)))
+  const cluster = option ?? (/^(localhost|127\.0\.0\.1):9092$/.test(brokers) ? undefined : `The cluster at ${brokers}`)
   if (!url && cluster !== undefined)
-    throw usageError(`--${cluster} does not choose a schema registry: use --registry, or set schema.registry.url`)
+    throw usageError(`${cluster} does not choose a schema registry: use --registry, or set schema.registry.url`)
   const { SchemaRegistry } = await import('@odradek/schema-registry')
   const options = await registryOptions(url || 'http://127.0.0.1:8081', settings, io)
   return new SchemaRegistry({ ...options, requestTimeoutMs: 45_000, timeoutMs: 45_000, retries: 0 })

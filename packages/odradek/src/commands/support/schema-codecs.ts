@@ -51,7 +51,9 @@ export async function recordEncoder(
       const subject = named ?? `${topic}-${part}`
       const latest = await registry.getLatest(subject)
       if (message !== undefined && latest.schemaType !== 'PROTOBUF') throw usageError(`${subject} has no messages`)
-      const encode = jsonEncoder(await registry.resolve(latest, { subject }), { id: latest.id, message })
+      const isKey = part === 'key'
+      const isRow = !isKey && args.text('input') === 'csv'
+      const encode = jsonEncoder(await registry.resolve(latest, { subject }), { id: latest.id, message, isKey, isRow })
       return { part, subject, encode }
     })
   )
@@ -96,7 +98,8 @@ export async function recordDecoder(args: Arguments, io: CommandIo): Promise<Rec
         const bytes = record[name]
         if (bytes === null) continue
         try {
-          decoded[name] = { value: Buffer.from((await toJson(withSchemaIdHeader(bytes, record.headers, part))).text) }
+          const { text } = await toJson(withSchemaIdHeader(bytes, record.headers, part), `${record.topic}-${part}`)
+          decoded[name] = { value: Buffer.from(text) }
         } catch (error) {
           decoder.hasFailed = true
           const where = `${record.topic}-${record.partition}, offset ${record.offset}`

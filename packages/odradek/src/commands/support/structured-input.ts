@@ -1,7 +1,7 @@
 // The input of `odradek produce` that has fields: JSON values, and CSV as spreadsheets save it.
 import { isUtf8 } from 'node:buffer'
 import { Readable } from 'node:stream'
-import { closest, counted, OdradekError } from '@odradek/base'
+import { closest, counted, OdradekError, parseExactJson } from '@odradek/base'
 import type { InputRecord } from '@odradek/operations/record-json'
 
 const ROW_BYTES_MAX = 16 << 20
@@ -9,10 +9,6 @@ const DELIMITERS = [',', ';', '\t', '|']
 const NOT_UTF8 = 'it is not UTF-8 (but Windows-1252, perhaps): save the file as UTF-8, or pipe it through iconv'
 
 const invalid = (message: string, cause?: unknown) => new OdradekError('INPUT_INVALID', message, { cause })
-
-type Reviver = (name: string, value: unknown, context: { readonly source: string }) => unknown
-/** A number that is the key keeps its digits. */
-const numbersAsText: Reviver = (_, value, { source }) => (typeof value === 'number' ? source : value)
 
 /** Each line is checked, and sent unchanged. */
 export function objectReader(
@@ -23,10 +19,9 @@ export function objectReader(
     if (!isUtf8(line)) throw invalid(`Line ${lineNumber}: ${NOT_UTF8}`)
     let fields: Record<string, unknown> | null
     try {
-      fields = JSON.parse(
-        line.toString(),
-        keyField === undefined ? undefined : (numbersAsText as Parameters<typeof JSON.parse>[1])
-      )
+      // A number that is the key keeps its digits.
+      fields =
+        keyField === undefined ? JSON.parse(line.toString()) : parseExactJson(line.toString(), (digits) => digits)
     } catch (error) {
       throw invalid(`Line ${lineNumber}: not JSON: ${(error as Error).message}`)
     }
@@ -48,19 +43,27 @@ export function objectReader(
 
 /**
  * Passes JSON lines on. If the first line only opens an object or an array, the input is indented JSON: each of its values, or each element of
- * its arrays, becomes a line.
+ * its arrays, becomes a line. So does each object of an array that is the only line.
  */
 export async function* objectLines(input: AsyncIterable<readonly Buffer[]>): AsyncGenerator<readonly Buffer[]> {
   let splitter: JsonSplitter | undefined
   let hasBegun = false
-  for await (const lines of input) {
-    const first = hasBegun ? undefined : lines.find((line) => line.toString().trim() !== '')
+  let held: readonly Buffer[] = []
+  for await (const next of input) {
+    const lines = held.length === 0 ? next : [...held, ...next]
+    const [first, second] = hasBegun ? [] : lines.filter((line) => line.toString().trim() !== '')
+    held = second === undefined && /^\s*\[\s*\{.*\]\s*$/s.test(first?.toString() ?? '') ? [first] : []
+    if (held.length > 0) continue
     if (first !== undefined) {
       hasBegun = true
       if (/^\s*(\[|\{|\[\s*\{|\[\s*\{.*\}\s*,)\s*$/s.test(first.toString())) splitter = new JsonSplitter()
     }
     if (splitter === undefined) yield lines
     else for (const line of lines) yield splitter.read(line)
+  }
+  for (const line of held) {
+    splitter = new JsonSplitter()
+    yield splitter.read(line)
   }
   splitter?.end()
 }

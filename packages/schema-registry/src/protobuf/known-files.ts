@@ -1,6 +1,9 @@
 // The files that Confluent's registry knows by itself. Its serializers leave them out of a schema's references.
-import { createRequire } from 'node:module'
 import protobufjs from 'protobufjs'
+import apiFile from 'protobufjs/google/protobuf/api.json' with { type: 'json' }
+import descriptorFile from 'protobufjs/google/protobuf/descriptor.json' with { type: 'json' }
+import contextFile from 'protobufjs/google/protobuf/source_context.json' with { type: 'json' }
+import typeFile from 'protobufjs/google/protobuf/type.json' with { type: 'json' }
 
 /** Fields are numbered in their order, from 1. */
 const fields = (list: string): string =>
@@ -59,14 +62,20 @@ const GOOGLE_TYPES: Readonly<Record<string, string>> = {
   timeofday: message('TimeOfDay', 'int32 hours, int32 minutes, int32 seconds, int32 nanos')
 }
 
+const snakeCase = (name: string): string => name.replace(/\B[A-Z]/g, '_$&').toLowerCase()
+const META_OPTIONS = ['File', 'Message', 'Field', 'Enum', 'EnumValue'].map(
+  (kind) => `extend google.protobuf.${kind}Options { Meta ${snakeCase(kind)}_meta = 1088; }`
+)
+
 const TEXTS = new Map([
   ...Object.entries(GOOGLE_TYPES).map(
     ([name, text]) => [`google/type/${name}.proto`, `package google.type; ${text}`] as const
   ),
-  // The options that this file declares change no bytes, and protobufjs accepts undeclared ones.
   [
     'confluent/meta.proto',
-    `package confluent; ${message('Meta', 'string doc, map<string,string> params, repeated string tags')}`
+    `package confluent; ${META_OPTIONS.join(' ')}
+    ${message('Meta', 'string doc, map<string,string> params, repeated string tags, repeated Rule rules')}
+    ${message('Rule', 'string name, string doc, string expr, string sql')}`
   ],
   [
     'confluent/type/decimal.proto',
@@ -75,7 +84,11 @@ const TEXTS = new Map([
   ['confluent/type/variant.proto', `package confluent.type; ${message('Variant', 'bytes metadata, bytes value')}`]
 ])
 /** protobufjs has these in files of their own. */
-const SEPARATE = /^google\/protobuf\/(api|descriptor|source_context|type)\.proto$/
+const SEPARATE = new Map(
+  Object.entries({ api: apiFile, descriptor: descriptorFile, source_context: contextFile, type: typeFile }).map(
+    ([name, file]) => [`google/protobuf/${name}.proto`, file as protobufjs.INamespace]
+  )
+)
 
 /** The text of a file that is not part of Protobuf itself. */
 export function knownText(name: string): string | undefined {
@@ -83,13 +96,37 @@ export function knownText(name: string): string | undefined {
   return text === undefined ? undefined : `syntax = "proto3"; ${text}`
 }
 
-/** Adds a file of `google/protobuf`; false when there is none of this name. */
-export function addWellKnown(root: protobufjs.Root, name: string): boolean {
-  const file: protobufjs.INamespace | null = SEPARATE.test(name)
-    ? createRequire(import.meta.url)(`protobufjs/${name.replace(/proto$/, 'json')}`)
-    : protobufjs.common.get(name)
+type Types = Record<string, protobufjs.AnyNestedObject>
+
+function wellKnownTypes(name: string): Types | undefined {
+  if (!name.startsWith('google/protobuf/')) return undefined
+  const file = SEPARATE.get(name) ?? protobufjs.common.get(name)
   const { nested: types } =
     ((file?.nested?.google as protobufjs.INamespace | undefined)?.nested?.protobuf as protobufjs.INamespace) ?? {}
+  // The file of protobufjs lacks an import of this one.
+  return name.endsWith('/api.proto') ? { ...types, ...wellKnownTypes('google/protobuf/type.proto') } : types
+}
+
+/** A text with the names, numbers and types in a file of `google/protobuf`. */
+export function wellKnownOutline(name: string): string | undefined {
+  const outline = (types: Types = {}): string[] =>
+    Object.entries(types).flatMap(([own, json]) => {
+      const { values, fields = {}, nested } = json as Partial<protobufjs.IType & protobufjs.IEnum>
+      if (values) return [`enum ${own} {`, ...Object.entries(values).map(([key, id]) => `${key} = ${id};`), '}']
+      const lines = Object.entries(fields).map(([key, field]) => {
+        const type =
+          'keyType' in field ? `map<${field.keyType}, ${field.type}>` : `${field.rule ?? 'optional'} ${field.type}`
+        return `${type} ${snakeCase(key)} = ${field.id};`
+      })
+      return [`message ${own} {`, ...lines, ...outline(nested), '}']
+    })
+  const types = wellKnownTypes(name)
+  return types && `package google.protobuf; ${outline(types).join(' ')}`
+}
+
+/** Adds a file of `google/protobuf`; false when there is none of this name. */
+export function addWellKnown(root: protobufjs.Root, name: string): boolean {
+  const types = wellKnownTypes(name)
   if (types === undefined) return false
   // The separate files include their imports.
   const scope = root.define('google.protobuf')

@@ -1,7 +1,7 @@
 // Checks and converts a value for protobufjs, which is less strict: it would drop unknown names, wrap numbers that are too large, and
 // write 0 for texts that are not numbers.
 import protobuf from 'protobufjs'
-import { isFields } from './fields.ts'
+import { isFields } from '../fields.ts'
 
 type Message = Record<string, unknown>
 

@@ -1,12 +1,13 @@
 import avsc from 'avsc'
-import { createCountsChecker } from './avro-counts.ts'
-import { NameEscaper, translateNames } from './avro-names.ts'
-import { repairSchema, type SchemaRole } from './avro-repair.ts'
-import { createConverter } from './avro-resolution.ts'
-import { createTypeHook } from './avro-values.ts'
-import { configInvalid, messageOf, schemaInvalid } from './errors.ts'
-import { createSerde, type SchemaFormat, type SchemaSerde, type SerdeOptions } from './schema-serde.ts'
-import type { ResolvedSchema } from './types.ts'
+import { configInvalid, messageOf, parsing, schemaInvalid } from '../errors.ts'
+import { createSerde, type SchemaFormat, type SchemaSerde, type SerdeOptions } from '../schema-serde.ts'
+import type { ResolvedSchema } from '../types.ts'
+import { createCountsChecker } from './counts.ts'
+import { LibrarySchema, type SchemaRole } from './library-schema.ts'
+import { AvroModel } from './model.ts'
+import { translateNames } from './names.ts'
+import { createConverter } from './resolution.ts'
+import { createTypeHook } from './values.ts'
 
 export interface AvroOptions extends SerdeOptions {
   /**
@@ -33,63 +34,46 @@ export class AvroFormat<T, In> implements SchemaFormat<T, In> {
   }
 
   recordName(schema: ResolvedSchema): string {
-    const { name } = parseAvro(schema, 'writer', this.#longs, new NameEscaper())
+    const name = parsing('an Avro schema', () => new AvroModel(schema)).root.fullName
     if (name === undefined) throw configInvalid('Only a named Avro schema (a record) can name a subject')
-    // The parsed name may have been repaired.
-    const { name: own = name, namespace } = JSON.parse(schema.schema)
-    return namespace && !own.includes('.') ? `${namespace}.${own}` : own
+    return name
   }
 
   createWriter(schema: ResolvedSchema): (value: In) => readonly Uint8Array[] {
-    const names = new NameEscaper()
-    const type = parseAvro(schema, 'writer', this.#longs, names)
+    const { type, hasEscaped } = parseAvro(schema, 'writer', this.#longs)
     if (isBytes(type)) return (value) => [requireBytes(value)]
-    if (names.hasEscaped) return (value) => [type.toBuffer(translateNames(type, value, 'escaped'))]
+    if (hasEscaped) return (value) => [type.toBuffer(translateNames(type, value, 'escaped'))]
     return (value) => [type.toBuffer(value)]
   }
 
   createReader(written: ResolvedSchema, own: ResolvedSchema | undefined): (payload: Buffer) => T {
-    const names = new NameEscaper()
-    const writer = parseAvro(written, 'written', this.#longs, names)
+    const source = parseAvro(written, 'written', this.#longs)
+    const writer = source.type
     // Java's serializer writes bare bytes without their length.
     if (isBytes(writer)) return (payload) => payload as T
     const check = hasCounts(written) ? createCountsChecker(writer) : undefined
-    const reader = own && parseAvro(own, 'reader', this.#longs, names)
-    const read = reader ? createResolvedReader<T>(writer, reader) : (payload: Buffer): T => writer.fromBuffer(payload)
-    const { hasEscaped } = names
+    const { type: reader, hasEscaped } = own ? parseAvro(own, 'reader', this.#longs) : source
+    const read = own ? createResolvedReader<T>(writer, reader) : (payload: Buffer): T => writer.fromBuffer(payload)
     return (payload) => {
       check?.(payload)
-      return hasEscaped ? (translateNames(reader ?? writer, read(payload), 'original') as T) : read(payload)
+      return hasEscaped ? (translateNames(reader, read(payload), 'original') as T) : read(payload)
     }
   }
 }
 
-/** Without `names`, fields and symbols must be identifiers. */
 export function parseAvro(
-  { schema, imports }: ResolvedSchema,
+  schema: ResolvedSchema,
   role: SchemaRole,
-  longs: 'number' | 'bigint',
-  names?: NameEscaper
-): avsc.Type {
+  longs: 'number' | 'bigint'
+): { type: avsc.Type; hasEscaped: boolean } {
   const registry: Record<string, avsc.Type> = longs === 'bigint' ? { long: bigintLong } : {}
   const options = { registry, omitRecordMethods: true, wrapUnions: 'auto' as const, typeHook: createTypeHook(longs) }
-  const parse = (text: string) => {
-    const repaired = repairSchema(JSON.parse(text), role)
-    return avsc.Type.forSchema((names?.escape(repaired) ?? repaired) as avsc.Schema, options)
-  }
-  let at = 'The schema'
-  try {
-    for (const each of imports) {
-      at = `The schema ${each.name}, which is referred to,`
-      parse(each.schema)
-    }
-    at = 'The schema'
-    const type = parse(schema)
+  return parsing('an Avro schema', () => {
+    const { json, hasEscaped } = new LibrarySchema(new AvroModel(schema).root, role)
+    const type = avsc.Type.forSchema(json as avsc.Schema, options)
     makePlain(type, new Set())
-    return type
-  } catch (error) {
-    throw schemaInvalid(`${at} is not an Avro schema: ${messageOf(error)}`, error)
-  }
+    return { type, hasEscaped }
+  })
 }
 
 /** Makes avsc decode records to plain objects. Instances of its own classes would fail deep-equality assertions. */

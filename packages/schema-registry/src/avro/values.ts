@@ -1,7 +1,7 @@
 // Mends types of avsc that would change a value without an error. Its floating arithmetic turns a long below -2^52 into a positive one, and
 // it writes any object without own fields, such as a Map, as an empty map or as a record of defaults.
 import avsc from 'avsc'
-import { isFields } from './fields.ts'
+import { isFields } from '../fields.ts'
 
 /** avsc's position in a buffer. */
 interface Tap {

@@ -1,0 +1,213 @@
+// Avro records as JSON. A union is its plain value, or `{"branch": value}` where that value would not name its branch.
+import { isJsonObject, type JsonObject, parseExactJson } from '@odradek/base'
+import { type JsonMapping, parseCell, readFloat, showScalar } from '../json-values.ts'
+import type { SchemaTexts } from '../types.ts'
+import { AvroInput, encodeFloat, encodeItems, encodeLong, encodeSized } from './binary.ts'
+import { bytesMeaning, integerMeaning } from './logical-types.ts'
+import { AvroModel, type AvroType } from './model.ts'
+
+/** Empty records, defaults and nested unions cost work that the size of their input does not limit. */
+const STEPS = { least: 200_000, perByte: 10 }
+const FAMILIES = [/int|long|float|double/, /string|enum/, /bytes|fixed/, /record|map/]
+
+const branchName = ({ fullName, kind }: AvroType): string => fullName ?? kind
+const nonNull = (type: AvroType): AvroType[] =>
+  type.kind === 'union' ? type.inner.filter(({ kind }) => kind !== 'null') : [type]
+
+export function avroMapping(schema: SchemaTexts): JsonMapping {
+  const { root } = new AvroModel(schema)
+  // Java's serializer writes bare bytes without their length.
+  const isBare = root.kind === 'bytes'
+  const columns = new Map(nonNull(root)[0]?.fields.map(({ name, type }) => [name, nonNull(type)]))
+  return {
+    print(payload) {
+      const input = new AvroInput(isBare ? encodeSized(payload) : payload)
+      const value = new Conversion(payload.length).show(root, input)
+      if (!input.isAtEnd) throw new Error('trailing data')
+      return JSON.stringify(value)
+    },
+    encode(text) {
+      const bytes = new Conversion(text.length).encode(root, parseExactJson(text), { path: '' })
+      return [isBare ? new AvroInput(bytes).take() : bytes]
+    },
+    readCell(field, cell) {
+      const types = columns.get(field)
+      if (types?.some(({ kind }) => kind === 'string') ?? true) return cell
+      const isWord = types?.every(({ kind, properties }) => /enum|bytes|fixed/.test(kind) || properties.logicalType)
+      return isWord && cell !== '' ? cell : parseCell(cell)
+    }
+  }
+}
+
+interface Origin {
+  readonly path: string
+  /** A default has bytes as Latin-1, and belongs to the first branch that fits. */
+  readonly isDefault?: boolean
+}
+
+class Misfit extends Error {}
+
+/** One instance for each record. */
+class Conversion {
+  #stepsLeft: number
+
+  constructor(size: number) {
+    this.#stepsLeft = STEPS.least + STEPS.perByte * size
+  }
+
+  show(type: AvroType, input: AvroInput): unknown {
+    this.#step()
+    const { kind, inner, properties } = type
+    switch (kind) {
+      case 'null':
+        return null
+      case 'boolean':
+        return input.take(1)[0] !== 0
+      case 'int':
+      case 'long':
+        return integerMeaning(type).show(BigInt(input.long()))
+      case 'float':
+        return showScalar(input.take(4).readFloatLE())
+      case 'double':
+        return showScalar(input.take(8).readDoubleLE())
+      case 'string':
+        return input.take().toString()
+      case 'enum':
+        return input.choice(properties.symbols as string[])
+      case 'record':
+        return Object.fromEntries(type.fields.map((field) => [field.name, this.show(field.type, input)]))
+      case 'map':
+        return Object.fromEntries(input.items(() => [input.take().toString(), this.show(inner[0], input)]))
+      case 'array':
+        return input.items(() => this.show(inner[0], input))
+      case 'union': {
+        const branch = input.choice(inner)
+        const value = this.show(branch, input)
+        return needsName(type, branch, value) ? { [branchName(branch)]: value } : value
+      }
+      default:
+        return bytesMeaning(type).show(input.take(kind === 'fixed' ? Number(properties.size) : undefined))
+    }
+  }
+
+  encode(type: AvroType, value: unknown, origin: Origin): Buffer {
+    this.#step()
+    const { kind, inner } = type
+    const path = origin.path || 'the value'
+    const item = (each: unknown, step: string) => this.encode(inner[0], each, { ...origin, path: path + step })
+    if (kind === 'union') return this.#union(type, value, origin)
+    if (kind === 'record' && isJsonObject(value)) return this.#record(type, value, origin)
+    if (kind === 'array' && Array.isArray(value)) return encodeItems(value.map((each, at) => item(each, `[${at}]`)))
+    if (kind === 'map' && isJsonObject(value))
+      return encodeItems(
+        Object.entries(value).map(([key, each]) =>
+          Buffer.concat([encodeSized(Buffer.from(key)), item(each, `.${key}`)])
+        )
+      )
+    const bytes = encodeScalar(type, value, origin.isDefault)
+    if (bytes !== undefined) return bytes
+    throw new Misfit(`${path} is not a valid ${(/int|long/.test(kind) ? integerMeaning : bytesMeaning)(type).name}`)
+  }
+
+  #record({ fields, fullName }: AvroType, value: JsonObject, origin: Origin): Buffer {
+    const prefix = origin.path && `${origin.path}.`
+    const names = new Set(fields.map(({ name }) => name))
+    const unknown = Object.keys(value).find((key) => !names.has(key))
+    if (unknown !== undefined && !origin.isDefault)
+      throw new Misfit(`${prefix}${unknown} is not a field of ${fullName}`)
+    return Buffer.concat(
+      fields.map(({ name, type, properties }) => {
+        const path = prefix + name
+        if (Object.hasOwn(value, name)) return this.encode(type, value[name], { ...origin, path })
+        if (!('default' in properties)) throw new Misfit(`${path} is missing`)
+        return this.encode(type, properties.default, { path, isDefault: true })
+      })
+    )
+  }
+
+  #union(union: AvroType, value: unknown, origin: Origin): Buffer {
+    let failure: unknown
+    const attempt = (branch: AvroType | undefined, given: unknown): Buffer | undefined => {
+      try {
+        return branch && Buffer.concat([encodeLong(union.inner.indexOf(branch)), this.encode(branch, given, origin)])
+      } catch (error) {
+        if (!(error instanceof Misfit)) throw error
+        failure ??= error
+        return undefined
+      }
+    }
+    const others = nonNull(union)
+    const asNamed = () => attempt(namedBranch(union, value), Object.values(isJsonObject(value) ? value : {})[0])
+    const asPlain = () => {
+      if (!(value instanceof Object)) return attempt(scalarBranch(union, value, origin.isDefault) ?? others[0], value)
+      const kinds = Array.isArray(value) ? /array/ : /record|map/
+      const fitting = others.flatMap((each) => (kinds.test(each.kind) && attempt(each, value)) || [])
+      if (fitting.length < 2 || origin.isDefault) return fitting.at(0)
+      const forms = fitting.map((bytes) => `{"${branchName(new AvroInput(bytes).choice(union.inner))}": …}`)
+      throw new Error(`${origin.path || 'the value'} fits several types: write ${forms.join(' or ')}`)
+    }
+    const bytes = others.length > 1 && !origin.isDefault ? (asNamed() ?? asPlain()) : (asPlain() ?? asNamed())
+    if (bytes !== undefined) return bytes
+    throw (
+      failure ?? new Misfit(`${origin.path || 'the value'} is not a valid ${union.inner.map(branchName).join(' or ')}`)
+    )
+  }
+
+  #step(): void {
+    if (--this.#stepsLeft < 0) throw new Error('its schema makes it too complex')
+  }
+}
+
+function needsName(union: AvroType, branch: AvroType, value: unknown): boolean {
+  if (value === null || nonNull(union).length === 1) return false
+  if (FAMILIES.some((family) => union.inner.filter(({ kind }) => family.test(kind)).length > 1)) return true
+  return value instanceof Object ? namedBranch(union, value) !== undefined : scalarBranch(union, value) !== branch
+}
+
+function namedBranch({ inner }: AvroType, value: unknown): AvroType | undefined {
+  const keys = isJsonObject(value) ? Object.keys(value) : []
+  return keys.length === 1 ? inner.find((each) => branchName(each) === keys[0]) : undefined
+}
+
+/** A text stays a string where the union has one. */
+function scalarBranch({ inner }: AvroType, value: unknown, isDefault = false): AvroType | undefined {
+  const fitting = inner.filter((each) => encodeScalar(each, value, isDefault) !== undefined)
+  return fitting.find(({ kind }) => kind === 'string' && !isDefault) ?? fitting[0]
+}
+
+function encodeScalar(type: AvroType, value: unknown, isDefault = false): Buffer | undefined {
+  const { kind, properties } = type
+  switch (kind) {
+    case 'null':
+      return value === null ? Buffer.of() : undefined
+    case 'boolean':
+      return typeof value === 'boolean' ? Buffer.of(Number(value)) : undefined
+    case 'string':
+      return typeof value === 'string' && value.isWellFormed() ? encodeSized(Buffer.from(value)) : undefined
+    case 'enum': {
+      const index = (properties.symbols as unknown[]).indexOf(value)
+      return index < 0 ? undefined : encodeLong(index)
+    }
+    case 'float':
+    case 'double': {
+      const number = readFloat(value, kind)
+      return number === undefined ? undefined : encodeFloat(number, kind)
+    }
+    case 'int':
+    case 'long': {
+      const whole = integerMeaning(type).read(value)
+      return whole !== undefined && BigInt.asIntN(kind === 'int' ? 32 : 64, whole) === whole
+        ? encodeLong(whole)
+        : undefined
+    }
+    case 'bytes':
+    case 'fixed': {
+      const bytes =
+        isDefault && typeof value === 'string' ? Buffer.from(value, 'latin1') : bytesMeaning(type).read(value)
+      if (kind === 'bytes') return bytes && encodeSized(bytes)
+      return bytes?.length === properties.size ? bytes : undefined
+    }
+    default:
+      return undefined
+  }
+}

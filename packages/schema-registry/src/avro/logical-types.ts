@@ -1,0 +1,114 @@
+// Avro's logical types in JSON. No digit is dropped: a value that its type cannot hold is not read.
+import { rawJson } from '@odradek/base'
+import { readBase64, readScaled, showScalar } from '../json-values.ts'
+import type { AvroType } from './model.ts'
+
+export interface Meaning<Raw> {
+  /** For messages. */
+  readonly name: string
+  show(raw: Raw): unknown
+  read(json: unknown): Raw | undefined
+}
+
+const PRECISION_MAX = 1000
+/** A double holds every decimal of 15 digits. */
+const EXACT_LIMIT = 10n ** 15n
+const DAY_SECONDS = 86_400n
+const TEMPORAL =
+  /^(?:int (date|time(?=-millis))|long (time(?=-micros)|(?:local-)?timestamp(?=-)))(?:-(millis|micros|nanos))?$/
+const INSTANT = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(?:(:\d\d)(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/
+/** The texts before and after a value that make an instant of it, and an example. */
+const FORMS: Readonly<Record<string, readonly [string, string, string]>> = {
+  date: ['', 'T00:00:00Z', '2024-08-13'],
+  time: ['1970-01-01T', 'Z', '09:42:00'],
+  timestamp: ['', '', '2024-08-13T09:42:00Z'],
+  'local-timestamp': ['', 'Z', '2024-08-13T09:42:00']
+}
+
+/** For an int or a long. A number is the count of days or ticks, also for a time that has no text. */
+export function integerMeaning({ kind, properties: { logicalType } }: AvroType): Meaning<bigint> {
+  const readPlain = (json: unknown) => (kind === 'int' && typeof json === 'string' ? undefined : readScaled(json))
+  const [, ofInt, form = ofInt, unit] = TEMPORAL.exec(`${kind} ${logicalType}`) ?? []
+  if (form === undefined) return { name: kind, show: showScalar, read: readPlain }
+  const [before, after, example] = FORMS[form]
+  const digits = 3 * [undefined, 'millis', 'micros', 'nanos'].indexOf(unit)
+  const perSecond = 10n ** BigInt(digits)
+  const step = form === 'date' ? DAY_SECONDS : 1n
+  return {
+    name: `${logicalType}, such as "${example}"`,
+    show(ticks) {
+      const fraction = ((ticks % perSecond) + perSecond) % perSecond
+      const second: string | null = new Date(Number(((ticks - fraction) / perSecond) * step) * 1000).toJSON()
+      const text = second?.replace('.000', fraction === 0n ? '' : `.${String(fraction).padStart(digits, '0')}`) ?? ''
+      const hasText = INSTANT.test(text) && text.startsWith(before)
+      return hasText ? text.slice(before.length, text.length - after.length) : showScalar(ticks)
+    },
+    read(json) {
+      const found = typeof json === 'string' ? INSTANT.exec(before + json + after) : null
+      if (found === null) return readPlain(json)
+      const [, day, minute, second = ':00', rest = '', zone] = found
+      const local = `${day}T${minute}${second}`
+      const ms = Date.parse(local + zone)
+      const fraction = readScaled(`0${rest}`, digits)
+      // Date takes the 30th of February for a day of March.
+      if (Number.isNaN(ms) || fraction === undefined || !new Date(`${local}Z`).toJSON().startsWith(local))
+        return undefined
+      return (BigInt(ms / 1000) / step) * perSecond + fraction
+    }
+  }
+}
+
+/** For bytes or a fixed. The specification ignores an invalid logical type. */
+export function bytesMeaning({ kind, fullName, properties }: AvroType): Meaning<Buffer> {
+  const size = kind === 'fixed' ? Number(properties.size) : undefined
+  const [precision, scale] = [properties.precision ?? PRECISION_MAX, properties.scale ?? 0].map((each) =>
+    Number(readScaled(each))
+  )
+  if (properties.logicalType === 'decimal' && precision > 0 && Math.abs(scale) <= PRECISION_MAX)
+    return decimalMeaning({ precision, scale, size })
+  if (properties.logicalType !== 'uuid' || size !== 16)
+    return { name: fullName ?? kind, show: showScalar, read: readBase64 }
+  return {
+    name: 'uuid',
+    show: (bytes) => bytes.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-'),
+    read: (json) =>
+      typeof json === 'string' && /^[\da-f]{8}(-[\da-f]{4}){4}[\da-f]{8}$/i.test(json)
+        ? Buffer.from(json.replaceAll('-', ''), 'hex')
+        : readBase64(json)
+  }
+}
+
+function decimalMeaning({
+  precision,
+  scale,
+  size
+}: {
+  precision: number
+  scale: number
+  size?: number
+}): Meaning<Buffer> {
+  return {
+    name: `decimal(${precision},${scale})`,
+    show(bytes) {
+      const unscaled = BigInt.asIntN(bytes.length * 8, BigInt(`0x0${bytes.toString('hex')}`))
+      const magnitude = (unscaled < 0n ? -unscaled : unscaled) * 10n ** BigInt(Math.max(0, -scale))
+      const digits = (unscaled < 0n ? '-' : '') + String(magnitude).padStart(scale + 1, '0')
+      const text = scale > 0 ? `${digits.slice(0, -scale)}.${digits.slice(-scale)}` : digits
+      return magnitude < EXACT_LIMIT ? rawJson(text) : text
+    },
+    read(json) {
+      // Only base64 with padding cannot be a number or a word.
+      if (typeof json === 'string' && json.endsWith('=')) return readBase64(json)
+      const unscaled = readScaled(json, scale)
+      if (unscaled === undefined || String(unscaled).replace('-', '').length > precision) return undefined
+      const needed = ((unscaled < 0n ? ~unscaled : unscaled).toString(2).length >> 3) + 1
+      const length = Math.max(needed, Math.min(size ?? 0, PRECISION_MAX))
+      return Buffer.from(
+        BigInt.asUintN(length * 8, unscaled)
+          .toString(16)
+          .padStart(length * 2, '0'),
+        'hex'
+      )
+    }
+  }
+}

@@ -1,0 +1,44 @@
+// Confluent's readers accept any text as the name of a field or as a symbol, and avsc only identifiers, because it generates code with
+// them. Such names are escaped in the schema, and values are translated between both spellings.
+import type { Type, types } from 'avsc'
+import { isFields } from '../fields.ts'
+
+const PREFIX = '_0x'
+
+export function escapeName<T>(name: T): T | string {
+  if (typeof name !== 'string' || (/^[A-Za-z_]\w*$/.test(name) && !name.startsWith(PREFIX))) return name
+  return PREFIX + Buffer.from(name, 'utf16le').toString('hex')
+}
+
+export function restoreName(name: string): string {
+  return name.startsWith(PREFIX) ? Buffer.from(name.slice(PREFIX.length), 'hex').toString('utf16le') : name
+}
+
+/** `type` has escaped names. A value that does not fit is left as it is, for avsc to refuse. */
+export function translateNames(type: Type, value: unknown, to: 'escaped' | 'original'): unknown {
+  const { typeName, fields, types: branches, itemsType, valuesType } = type as Composite
+  const translate = (inner: unknown, innerValue: unknown) => translateNames(inner as Type, innerValue, to)
+  if (typeName === 'enum' && typeof value === 'string') return to === 'escaped' ? escapeName(value) : restoreName(value)
+  if (typeName === 'union:unwrapped') {
+    const kinds = Array.isArray(value) ? ['array'] : isFields(value) ? ['record', 'error', 'map'] : ['enum']
+    const branch = branches.find((each) => kinds.includes(each.typeName))
+    return branch === undefined ? value : translate(branch, value)
+  }
+  if (typeName === 'array' && Array.isArray(value)) return value.map((item) => translate(itemsType, item))
+  if (!isFields(value)) return value
+  if (typeName === 'record' || typeName === 'error') {
+    const entries = fields.map(({ name, type: inner }) => {
+      const [from, into] = to === 'escaped' ? [restoreName(name), name] : [name, restoreName(name)]
+      return [into, translate(inner, value[from])]
+    })
+    return Object.fromEntries(entries)
+  }
+  if (typeName !== 'map' && typeName !== 'union:wrapped') return value
+  const entries = Object.entries(value).map(([key, inner]) => {
+    const innerType = typeName === 'map' ? valuesType : branches.find((each) => each.branchName === key)
+    return [key, innerType === undefined ? inner : translate(innerType, inner)]
+  })
+  return Object.fromEntries(entries)
+}
+
+type Composite = types.RecordType & types.WrappedUnionType & types.ArrayType & types.MapType

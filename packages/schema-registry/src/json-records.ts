@@ -1,0 +1,89 @@
+// Keys and values of any format to and from JSON, for people.
+import { Lru, type OdradekError } from '@odradek/base'
+import { avroMapping } from './avro/json.ts'
+import { parsing } from './errors.ts'
+import { jsonSchemaMapping } from './json-schema/json.ts'
+import type { JsonMapping } from './json-values.ts'
+import { protobufMapping } from './protobuf/json.ts'
+import type { SchemaRegistry } from './schema-registry.ts'
+import type { ResolvedSchema } from './types.ts'
+import { frame, type SchemaId, unframe } from './wire-format.ts'
+
+const FORMATS = { AVRO: 'Avro', PROTOBUF: 'Protobuf', JSON: 'JSON Schema' }
+const FAILURE_MS = 10_000
+const CACHED_MAX = 1000
+/** Stands for the schemas of a registry that does not respond. */
+const EVERY_ID = ''
+
+const MAPPINGS = { AVRO: avroMapping, PROTOBUF: protobufMapping, JSON: jsonSchemaMapping }
+
+type NamedMapping = JsonMapping & { readonly format: string }
+
+export function jsonMapping(schema: ResolvedSchema, message?: string): NamedMapping {
+  const format = FORMATS[schema.schemaType]
+  return { format, ...parsing(`valid ${format}`, () => MAPPINGS[schema.schemaType](schema, message)) }
+}
+
+interface EncoderOptions {
+  readonly id: number
+  readonly message?: string | undefined
+  /** Each text is an object with the cells of a table's row, which get their types from the schema. */
+  readonly isRow?: boolean
+  /** A string needs no quotes. */
+  readonly isKey?: boolean
+}
+
+/** Returns a function from a JSON text to the bytes of a record, which throws for a text that does not fit. */
+export function jsonEncoder(
+  schema: ResolvedSchema,
+  { id, message, isRow, isKey }: EncoderOptions
+): (text: string) => Buffer {
+  const { encode, readCell } = jsonMapping(schema, message)
+  const typed = (row: Record<string, string>) =>
+    Object.fromEntries(Object.entries(row).map(([field, cell]) => [field, readCell(field, cell)]))
+  return (text) => {
+    try {
+      return frame(id, encode(isRow ? JSON.stringify(typed(JSON.parse(text))) : text))
+    } catch (error) {
+      if (!isKey || /^\s*[[{"]/.test(text)) throw error
+      return frame(id, encode(JSON.stringify(text)))
+    }
+  }
+}
+
+/** The function rejects with the reason why the bytes are not decoded. The subject decides the context of their id. */
+export function jsonDecoder(
+  registry: SchemaRegistry,
+  monotonicMs: () => number
+): (bytes: Buffer, subject?: string) => Promise<{ readonly format: string; readonly text: string }> {
+  const schemas = new Lru<string, NamedMapping>(CACHED_MAX)
+  const failures = new Lru<string, { readonly error: Error; readonly untilMs: number }>(CACHED_MAX)
+  // Without this memory each record of a list would cost a request or a timeout.
+  const load = async (id: SchemaId, subject?: string): Promise<NamedMapping> => {
+    const key = `${id} ${subject}`
+    const known = schemas.get(key)
+    if (known !== undefined) return known
+    const failure = [failures.get(key), failures.get(EVERY_ID)].find((one) => one && one.untilMs > monotonicMs())
+    if (failure !== undefined) throw failure.error
+    try {
+      const resolved = await registry.resolve(await registry.getById(id, { subject }), { subject })
+      const schema = schemas.get(key) ?? jsonMapping(resolved)
+      schemas.set(key, schema)
+      return schema
+    } catch (cause) {
+      const { code, message } = cause as OdradekError
+      const error = new Error(`the registry does not provide it: ${message}`)
+      failures.set(code === 'REGISTRY_UNREACHABLE' ? EVERY_ID : key, { error, untilMs: monotonicMs() + FAILURE_MS })
+      throw error
+    }
+  }
+  return async (bytes, subject) => {
+    const { id, payload } = unframe(bytes)
+    const { format, print } = await load(id, subject)
+    try {
+      return { format: `${format}, schema ${id}`, text: print(payload) }
+    } catch (error) {
+      throw new Error(`they do not fit it: ${(error as Error).message}`)
+    }
+  }
+}

@@ -1,0 +1,85 @@
+import { type JsonObject, parseExactJson, rawJson } from '@odradek/base'
+import { configInvalid, parsing } from '../errors.ts'
+import { createSerde, type SchemaFormat, type SchemaSerde, type SerdeOptions } from '../schema-serde.ts'
+import type { ResolvedSchema } from '../types.ts'
+import { JsonSchemaModel } from './model.ts'
+import { compileValidator } from './validator.ts'
+
+export interface JsonSchemaOptions extends SerdeOptions {
+  /** False reads records that do not fit their schema, which Confluent's serializers write by default. Default true. */
+  readonly validateOnRead?: boolean
+}
+
+/**
+ * Values are JSON, with a bigint for an integer whose digits a number would change. They are validated when written and
+ * when read, with the given schema or the one of the writer.
+ */
+export function jsonSchema<T, In = T>(options: JsonSchemaOptions): Promise<SchemaSerde<T, In>> {
+  return createSerde(new JsonSchemaFormat<T, In>(options.validateOnRead ?? true), options)
+}
+
+export class JsonSchemaFormat<T, In> implements SchemaFormat<T, In> {
+  readonly schemaType = 'JSON'
+  readonly #validatesOnRead: boolean
+
+  constructor(validatesOnRead: boolean) {
+    this.#validatesOnRead = validatesOnRead
+  }
+
+  recordName(schema: ResolvedSchema): string {
+    const { title } = parsing('a JSON Schema', () => new JsonSchemaModel(schema)).root as JsonObject
+    if (typeof title !== 'string') throw configInvalid('Only a JSON Schema with a title can name a subject')
+    return title
+  }
+
+  createWriter(schema: ResolvedSchema): (value: In) => readonly Uint8Array[] {
+    const validate = createValidator(schema)
+    return (value) => {
+      const text = stringify(value)
+      if (text === undefined) throw new Error(`${typeof value} is not JSON`)
+      // The serialized form is checked, in which a Date is already a string.
+      validate(JSON.parse(text))
+      return [Buffer.from(text)]
+    }
+  }
+
+  createReader(written: ResolvedSchema): (payload: Buffer) => T {
+    return this.createOwnReader(written)
+  }
+
+  createOwnReader(own: ResolvedSchema): (payload: Buffer) => T {
+    // Topics have nulls that only `nullable` allowed when they were written.
+    return jsonReader(this.#validatesOnRead ? createValidator(own, { followsNullable: true }) : undefined)
+  }
+}
+
+export function jsonReader<T>(validate: ((value: unknown) => void) | undefined): (payload: Buffer) => T {
+  return (payload) => {
+    const text = payload.toString('utf8')
+    const value = JSON.parse(text)
+    validate?.(value)
+    return hasUnsafeNumber(value) ? parseExactJson(text, keepInteger) : value
+  }
+}
+
+export const createValidator = (schema: ResolvedSchema, options?: { followsNullable: boolean }) =>
+  parsing('a JSON Schema', () => compileValidator(new JsonSchemaModel(schema), options))
+
+const keepInteger = (digits: string, value: number): unknown =>
+  digits !== String(value) && /^-?\d{16,}$/.test(digits) ? BigInt(digits) : value
+
+function hasUnsafeNumber(value: unknown): boolean {
+  if (typeof value !== 'object') return typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER
+  if (Array.isArray(value)) return value.some(hasUnsafeNumber)
+  for (const key in value) if (hasUnsafeNumber((value as JsonObject)[key])) return true
+  return false
+}
+
+/** A replacer is slow, so only a value with a bigint gets one. */
+function stringify(value: unknown): string | undefined {
+  try {
+    return JSON.stringify(value)
+  } catch {
+    return JSON.stringify(value, (_, part) => (typeof part === 'bigint' ? rawJson(String(part)) : part))
+  }
+}

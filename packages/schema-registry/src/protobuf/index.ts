@@ -1,0 +1,15 @@
+// Protobuf for the registry.
+export { encodeFile, isDescriptor } from './descriptor.ts'
+export {
+  type Enum,
+  FIELD_NUMBER_MAX,
+  type Field,
+  hasFlag,
+  isMessage,
+  listSymbols,
+  type Message,
+  packagePrefix
+} from './file.ts'
+export { ProtobufModel } from './model.ts'
+export { parseFile } from './parser.ts'
+export { printFile } from './printer.ts'

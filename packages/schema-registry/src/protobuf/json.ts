@@ -1,0 +1,119 @@
+// Protobuf records in ProtoJSON. protobufjs maps the well-known types. Other messages are mapped here, because people
+// search for fields that have their default, and a refusal must name its path.
+import { isJsonObject, type JsonObject, parseExactJson } from '@odradek/base'
+import protobufjs from 'protobufjs'
+import protojson from 'protobufjs/ext/protojson.js'
+import { messageOf } from '../errors.ts'
+import { type JsonMapping, parseCell, readBase64, readFloat, readScaled, showScalar } from '../json-values.ts'
+import type { SchemaTexts } from '../types.ts'
+import { CompiledFile } from './serde.ts'
+
+/** Any JSON is a value of these. */
+const FREE_FORM = /^\.google\.protobuf\.(Struct|Value|ListValue)$/
+const WRAPPER = /^\.google\.protobuf\.(Double|Float|U?Int(32|64)|Bool|String|Bytes)Value$/
+const SPECIAL = /^\.google\.protobuf\.(Timestamp|Duration|FieldMask|Any)$/
+const NULLABLE = /^\.google\.protobuf\.(Null)?Value$/
+const EXACT = { longs: BigInt }
+
+const mapValues = (value: JsonObject, convert: (each: unknown, key: string) => unknown): JsonObject =>
+  Object.fromEntries(Object.entries(value).map(([key, each]) => [key, convert(each, key)]))
+const printedName = ({ declaringField: extension, jsonName }: protobufjs.Field): string =>
+  extension ? `[${extension.fullName.slice(1).replace(/\w+$/, extension.protoName ?? '$&')}]` : String(jsonName)
+const findField = ({ fieldsArray }: protobufjs.Type, key: string): protobufjs.Field | undefined =>
+  fieldsArray.find((field) => printedName(field) === key) ??
+  fieldsArray.find(({ name, protoName }) => name === key || protoName === key)
+
+export function protobufMapping(schema: SchemaTexts, message: string | undefined): JsonMapping {
+  const file = new CompiledFile(schema)
+  const { type: written, write } = file.writer(message)
+  return {
+    print(payload) {
+      const { type, bytes } = file.message(payload)
+      return JSON.stringify(showMessage(type, type.toObject(type.decode(bytes), EXACT)))
+    },
+    encode: (text) => write(readMessage(written, parseExactJson(text), '')),
+    readCell(name, cell) {
+      const field = findField(written, name)
+      if (field === undefined || field.repeated || field.map) return parseCell(cell)
+      if (/^(string|bytes)$/.test(field.type)) return cell === '' && field.partOf ? null : cell
+      return /\.(String|Bytes)Value$/.test(field.type) ? cell || null : parseCell(cell)
+    }
+  }
+}
+
+function showMessage(type: protobufjs.Type, message: JsonObject): unknown {
+  if (FREE_FORM.test(type.fullName)) return protojson.toJson(type, message)
+  try {
+    if (SPECIAL.test(type.fullName)) return protojson.toJson(type, message)
+  } catch {
+    // An Any of an unknown type and a time beyond the year 9999 are shown by their fields.
+  }
+  const entries = type.fieldsArray.flatMap((field): [string, unknown][] => {
+    const value = Object.hasOwn(message, field.name) ? message[field.name] : undefined
+    const show = (each: unknown) => showField(field, each)
+    if (field.map) return [[printedName(field), mapValues((value ?? {}) as JsonObject, show)]]
+    if (field.repeated) return [[printedName(field), ((value ?? []) as unknown[]).map(show)]]
+    const hasPresence = field.hasPresence || field.resolvedType instanceof protobufjs.Type
+    if (value === undefined && hasPresence && !WRAPPER.test(type.fullName)) return []
+    return [[printedName(field), show(value ?? (field.long ? 0 : field.bytes ? '' : field.typeDefault))]]
+  })
+  return WRAPPER.test(type.fullName) ? entries[0][1] : Object.fromEntries(entries)
+}
+
+function showField({ resolvedType }: protobufjs.Field, value: unknown): unknown {
+  if (resolvedType instanceof protobufjs.Type) return showMessage(resolvedType, (value ?? {}) as JsonObject)
+  if (resolvedType === null) return showScalar(value)
+  return NULLABLE.test(resolvedType.fullName) ? null : (resolvedType.valuesById[value as number] ?? value)
+}
+
+/** Only converts: the writer refuses what does not fit. A time and a wrapper may also be given by their fields. */
+function readMessage(type: protobufjs.Type, value: unknown, path: string): unknown {
+  const isFreeForm = FREE_FORM.test(type.fullName)
+  if (isFreeForm || (SPECIAL.test(type.fullName) && (!isJsonObject(value) || '@type' in value))) {
+    const keepLong = (digits: string, number: number) =>
+      isFreeForm || digits === String(number) || !/^-?\d{16,}$/.test(digits) ? number : digits
+    try {
+      return type.toObject(protojson.fromJson(type, parseExactJson(JSON.stringify(value), keepLong)), EXACT)
+    } catch (error) {
+      throw new Error(`${path || 'the value'} is not a valid ${type.name}: ${messageOf(error)}`)
+    }
+  }
+  if (!isJsonObject(value))
+    return WRAPPER.test(type.fullName) && value !== null ? readMessage(type, { value }, path) : false
+  const message = new Map<string, unknown>()
+  for (const [key, each] of Object.entries(value)) {
+    const field = findField(type, key)
+    const at = path === '' ? key : `${path}.${key}`
+    if (field === undefined) {
+      // The name of a oneof may only repeat which of its fields is set.
+      if (type.oneofs?.[key]?.oneof?.includes(each as string)) continue
+      throw new Error(`${at} is not a field of ${type.name}`)
+    }
+    if (message.has(field.name)) throw new Error(`${at} is given twice`)
+    const read = (one: unknown, step: string | number) => readField(field, one, `${at}[${step}]`)
+    const isList = field.map || field.repeated
+    if (each === null && (isList || !NULLABLE.test(field.resolvedType?.fullName ?? ''))) continue
+    // The serde would write a long of 0, which other writers leave out. A key must keep its bytes.
+    if (field.long && !isList && !field.hasPresence && readScaled(each) === 0n) continue
+    if (field.map) message.set(field.name, isJsonObject(each) && mapValues(each, read))
+    else message.set(field.name, isList ? Array.isArray(each) && each.map(read) : readField(field, each, at))
+  }
+  return Object.fromEntries(message)
+}
+
+function readField({ resolvedType, type }: protobufjs.Field, value: unknown, path: string): unknown {
+  if (resolvedType instanceof protobufjs.Type) return readMessage(resolvedType, value, path)
+  if (resolvedType !== null) return value === null && NULLABLE.test(resolvedType.fullName) ? 0 : value
+  if (type.endsWith('64')) return readScaled(value) ?? value
+  if (type.endsWith('32')) return Number(readScaled(value))
+  if (type === 'float' || type === 'double') return readFloat(value, type) ?? false
+  if (type !== 'bytes' || typeof value !== 'string') return value
+  return (
+    readBase64(
+      value
+        .replaceAll('-', '+')
+        .replaceAll('_', '/')
+        .padEnd(Math.ceil(value.length / 4) * 4, '=')
+    ) ?? value
+  )
+}

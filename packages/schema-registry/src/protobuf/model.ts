@@ -1,0 +1,132 @@
+// A Protobuf schema with its imports and with full names, from texts or descriptors. The registry, the serdes, the
+// commands and Connect all read schemas through this file.
+import { inReference } from '../errors.ts'
+import type { SchemaTexts } from '../types.ts'
+import { type Declarations, decodeFile, isDescriptor } from './descriptor.ts'
+import {
+  type Enum,
+  type Field,
+  type File,
+  forEachOwner,
+  isMessage,
+  listSymbols,
+  type Message,
+  type Method,
+  type Option
+} from './file.ts'
+import { knownText, wellKnownOutline } from './known-files.ts'
+import { parseFile } from './parser.ts'
+
+/** Their options may be used without an import. */
+const OPTION_FILES = ['google/protobuf/descriptor.proto', 'confluent/meta.proto'].map((name) =>
+  parseFile(knownText(name) ?? wellKnownOutline(name) ?? '')
+)
+
+export class ProtobufModel implements Declarations {
+  readonly file: File
+  /** By the names of their imports. That of the schema itself is empty. */
+  readonly files = new Map<string, File>()
+  /** The files of Protobuf itself that are no references. Of these the model has only an outline. */
+  readonly wellKnown = new Set<string>()
+  /** Confluent's registry stores a file without an import that only its options need. */
+  readonly missingImports: string[] = []
+  readonly symbols = new Map<string, Message | Enum>()
+  /** False for a descriptor that has more than a text can say. */
+  readonly isPrintable: boolean
+  /** By their message with their name, and with their number. */
+  readonly #fields = new Map<string, Field>()
+
+  constructor({ schema, imports }: SchemaTexts) {
+    const sources = [...imports, { name: '', schema }].map(({ name, schema }) => {
+      const source = inReference(name, () =>
+        isDescriptor(schema) ? decodeFile(schema) : { file: parseFile(schema), readOptions: () => true }
+      )
+      this.files.set(name, source.file)
+      return source
+    })
+    this.file = sources[imports.length].file
+    // The loop also visits the files that it adds.
+    for (const { dependency } of this.files.values()) for (const name of dependency) this.#import(name)
+    const files = [...this.files.values()]
+    this.#link(files)
+    this.#link(structuredClone(OPTION_FILES))
+    const extensions = new Set([...this.#fields.values()].flatMap(({ extendee, name }) => (extendee ? name : [])))
+    for (const file of files) forEachOwner(file, ({ options }, _, scope) => resolveOptions(options, scope, extensions))
+    this.isPrintable = sources.map((source) => source.readOptions(this))[imports.length]
+  }
+
+  findField(message: string, key: string | number): Field | undefined {
+    return this.#fields.get(`${message} ${key}`)
+  }
+
+  enumValues(name: string): Enum['value'] {
+    const found = this.symbols.get(name)
+    return found === undefined || isMessage(found) ? [] : found.value
+  }
+
+  #import(name: string): void {
+    if (this.files.has(name)) return
+    const outline = wellKnownOutline(name)
+    const text = outline ?? knownText(name)
+    if (outline !== undefined) this.wellKnown.add(name)
+    if (text === undefined) this.missingImports.push(name)
+    else this.files.set(name, parseFile(text))
+  }
+
+  /** The schema's own declaration of a name wins. */
+  #link(files: File[]): void {
+    for (const file of files)
+      for (const [name, declaration] of listSymbols(file))
+        if (file === this.file || !this.symbols.has(name)) this.symbols.set(name, declaration)
+    for (const file of files)
+      forEachOwner(file, (owner, kind, scope) => {
+        if (kind === 'Field') this.#linkField(owner as Field, scope)
+        if (kind !== 'Method') return
+        const method = owner as Method
+        for (const side of ['inputType', 'outputType'] as const)
+          method[side] = this.#requireType(method[side], { scope })
+      })
+  }
+
+  #linkField(field: Field, scope: string): void {
+    if (field.typeName) {
+      field.typeName = this.#requireType(field.typeName, { scope })
+      field.type ??= isMessage(this.symbols.get(field.typeName)) ? 'TYPE_MESSAGE' : 'TYPE_ENUM'
+    }
+    if (field.extendee) {
+      const names = candidates(field.extendee, { scope })
+      field.extendee = names.find((name) => this.symbols.has(name)) ?? names.at(-1)
+    }
+    const named = field.extendee ? { ...field, name: `(${`${scope}.${field.name}`.slice(1)})` } : field
+    for (const key of [named.name, field.number])
+      if (!this.findField(field.extendee || scope, key)) this.#fields.set(`${field.extendee || scope} ${key}`, named)
+  }
+
+  #requireType(name: string, within: { scope: string }): string {
+    const found = candidates(name, within).find((each) => this.symbols.has(each))
+    if (found !== undefined) return found
+    const [missing] = this.missingImports
+    const hint = missing === undefined ? '' : `: it imports ${missing}, which is not among its references`
+    throw new Error(`the type ${name} is not defined${hint}`)
+  }
+}
+
+function resolveOptions(options: Option[], scope: string, extensions: ReadonlySet<string>): void {
+  const resolve = (written: string, name: string) =>
+    candidates(name, { scope })
+      .map((each) => `(${each.slice(1)})`)
+      .find((each) => extensions.has(each)) ?? written
+  for (const option of options) {
+    option.name = option.name.replace(/\((.*?)\)/g, resolve)
+    if (typeof option.value !== 'string') resolveOptions(option.value, scope, extensions)
+  }
+}
+
+/** The full names that a name may stand for, from the innermost scope on. */
+function candidates(name: string, { scope }: { scope: string }): string[] {
+  if (name.startsWith('.')) return [name]
+  const names: string[] = []
+  for (let end = scope.length; end > 0; end = scope.lastIndexOf('.', end - 1))
+    names.push(`${scope.slice(0, end)}.${name}`)
+  return [...names, `.${name}`]
+}

@@ -1,0 +1,119 @@
+import protobufjs from 'protobufjs'
+import { configInvalid, parsing, schemaInvalid, serializationFailed } from '../errors.ts'
+import { createSerde, type SchemaFormat, type SchemaSerde, type SerdeOptions } from '../schema-serde.ts'
+import type { ResolvedSchema, SchemaTexts } from '../types.ts'
+import { decodeMessageIndexes, encodeMessageIndexes } from '../wire-format.ts'
+import { listSymbols, type Message, packagePrefix } from './file.ts'
+import { addWellKnown } from './known-files.ts'
+import { ProtobufModel } from './model.ts'
+import { printFile } from './printer.ts'
+import { encodableMessage } from './values.ts'
+
+export interface ProtobufOptions extends SerdeOptions {
+  /** Full or short name of the message in the file. Default: its first one. */
+  readonly message?: string
+}
+
+/**
+ * Values are plain objects: names in camelCase, enums by name, 64-bit numbers as bigint, bytes as Buffer. Missing fields have their
+ * default, missing messages are null.
+ */
+export function protobuf<T, In = T>(options: ProtobufOptions): Promise<SchemaSerde<T, In>> {
+  if (options.schema !== undefined && typeof options.schema !== 'string')
+    throw configInvalid('The schema of a Protobuf serde must be the text of a .proto file')
+  return createSerde(new ProtobufFormat<T, In>(options.message), options)
+}
+
+const conversion: protobufjs.IConversionOptions = { longs: BigInt, enums: String, defaults: true, oneofs: true }
+
+export class ProtobufFormat<T, In> implements SchemaFormat<T, In> {
+  readonly schemaType = 'PROTOBUF'
+  readonly #message: string | undefined
+
+  constructor(message: string | undefined) {
+    this.#message = message
+  }
+
+  recordName(schema: ResolvedSchema): string {
+    return typeName(new CompiledFile(schema).writer(this.#message).type)
+  }
+
+  createWriter(schema: ResolvedSchema): (value: In) => readonly Uint8Array[] {
+    return new CompiledFile(schema).writer(this.#message).write
+  }
+
+  createReader(written: ResolvedSchema, own: ResolvedSchema | undefined): (payload: Buffer) => T {
+    const file = new CompiledFile(written)
+    const reader = own === undefined ? undefined : new CompiledFile(own).writer(this.#message).type
+    return (payload) => {
+      const { type: writer, bytes } = file.message(payload)
+      if (reader !== undefined && typeName(reader) !== typeName(writer))
+        throw serializationFailed(`the message is a ${typeName(writer)}, not a ${typeName(reader)}`)
+      const type = reader ?? writer
+      return type.toObject(type.decode(bytes), conversion) as T
+    }
+  }
+}
+
+/** For programs that map the types of a file themselves. Its fields have the names of the file. */
+export interface ProtobufFile {
+  /** The type that the message indexes of a payload select, and the bytes after them. */
+  message(payload: Buffer): { readonly type: protobufjs.Type; readonly bytes: Buffer }
+}
+
+export function parseProtobufFile(schema: ResolvedSchema): ProtobufFile {
+  return new CompiledFile(schema, { keepCase: true })
+}
+
+const typeName = (type: protobufjs.Type): string => type.fullName.slice(1)
+
+/** The codecs of protobufjs for a model. It gets each file in one spelling, and the model has the message indexes. */
+export class CompiledFile implements ProtobufFile {
+  readonly #root = new protobufjs.Root()
+  /** By their indexes, with commas between them. */
+  readonly #types = new Map<string, protobufjs.Type>()
+
+  constructor(schema: SchemaTexts, { keepCase = false } = {}) {
+    parsing('a Protobuf schema', () => {
+      const { file, files, wellKnown } = new ProtobufModel(schema)
+      for (const [name, each] of files) {
+        if (wellKnown.has(name)) continue
+        // The declarations of options change no bytes, and may lack their import.
+        const extension = each.extension.filter(({ extendee }) => !extendee?.startsWith('.google.protobuf.'))
+        const text = printFile({ ...each, extension }, { foldsAllMaps: true, mergesOptions: true })
+        protobufjs.parse(text, this.#root, { keepCase })
+      }
+      for (const name of wellKnown) addWellKnown(this.#root, name)
+      this.#root.resolveAll()
+      // A file that only passes another one on has the messages of that one.
+      const main = (listSymbols(file).length === 0 && files.get(file.dependency[file.publicDependency[0]])) || file
+      this.#index(main.messageType, packagePrefix(main), [])
+    })
+  }
+
+  message(payload: Buffer): { type: protobufjs.Type; bytes: Buffer } {
+    const { indexes, message } = decodeMessageIndexes(payload)
+    const type = this.#types.get(indexes.join())
+    if (type === undefined) throw serializationFailed(`the schema has no message [${indexes.join(', ')}]`)
+    return { type, bytes: message }
+  }
+
+  /** For the message with the name, or the first one. */
+  writer(name: string | undefined): { type: protobufjs.Type; write: (value: unknown) => readonly Uint8Array[] } {
+    const first = this.#types.get('0')
+    const wanted = name === undefined ? first : first?.parent?.lookup(name, [protobufjs.Type])
+    const found = [...this.#types].find(([, type]) => type === wanted)
+    if (found === undefined) throw schemaInvalid(`The Protobuf schema has no message ${name ?? ''}`.trim())
+    const [path, type] = found
+    const indexes = encodeMessageIndexes(path.split(',').map(Number))
+    return { type, write: (value) => [indexes, type.encode(encodableMessage(type, value)).finish()] }
+  }
+
+  #index(messages: readonly Message[], prefix: string, outer: readonly number[]): void {
+    for (const [at, { name, nestedType }] of messages.entries()) {
+      const type = this.#root.lookup(`${prefix}.${name}`)
+      if (type instanceof protobufjs.Type) this.#types.set([...outer, at].join(), type)
+      this.#index(nestedType, `${prefix}.${name}`, [...outer, at])
+    }
+  }
+}
