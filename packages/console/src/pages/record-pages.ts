@@ -102,6 +102,7 @@ ${edited && targetField(edited.topic)}
 <label>Key<input name="key" value="${like?.key?.text}"></label>
 <label>Partition<input name="partition" inputmode="numeric" size="${edited ? 24 : 6}" placeholder="${edited ? 'the same, for the same key' : 'by key'}"></label>
 <label class="check"><input type="checkbox" name="tombstone" value="true"${like?.value === null && html` checked`}>Tombstone (no value)</label>
+<label class="check"><input type="checkbox" name="plain" value="true">Without a schema</label>
 <label class="wide">Value<textarea name="value">
 ${like?.value?.text}</textarea></label>
 <label class="wide">Headers, one a line<textarea name="headers" placeholder="source: web" rows="2">
@@ -121,6 +122,7 @@ function parseRecordForm(form: URLSearchParams, original?: RecordView): RecordTo
   return {
     key: form.get('key') || (original?.key?.text === '' ? '' : null),
     value: form.has('tombstone') ? null : withLineEnds(form.get('value') ?? '', original?.value?.text),
+    usesSchemas: !form.has('plain'),
     partition: wholeNumber(form.get('partition'), 'partition'),
     headers: lines.map((line) => {
       const at = kept.findIndex((one) => headerLine(one) === line)
