@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Kafka } from '@odradek/client'
+import { testSeeds } from '@odradek/testkit'
 import { type SimulatedKafka, simulateKafka } from 'odradek'
 // avsc must not be loaded in virtual time.
 import '../src/formats/avro.ts'
@@ -66,9 +67,8 @@ const lines = (rows: Row[]) =>
 
 test('instances never give an id or a version to two schemas', async () => {
   let aborted = 0
-  await simulateKafka(
-    { seeds: Number(process.env.REGISTRY_SEEDS ?? 3), faults: ['kill', 'pause', 'partition', 'reset'] },
-    async (cluster) => {
+  for (const seed of testSeeds(3))
+    await simulateKafka({ seeds: [seed], faults: ['kill', 'pause', 'partition', 'reset'] }, async (cluster) => {
       let chance = cluster.seed * 7919
       const below = (limit: number) => {
         chance = (chance * 48271) % 2147483647
@@ -103,7 +103,6 @@ test('instances never give an id or a version to two schemas', async () => {
       assert.deepEqual(lines(rows), lines(stored))
       aborted += count - stored.length
       await Promise.all(instances.map((instance) => instance.close()))
-    }
-  )
-  assert.ok(aborted > 0, 'no write was aborted')
+    })
+  if (process.env.SEEDS === undefined) assert.ok(aborted > 0, 'no write was aborted')
 })
