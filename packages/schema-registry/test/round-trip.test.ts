@@ -1,14 +1,15 @@
 // What is printed can be sent again. The libraries write seeded values of seeded schemas, and the bytes must come back.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng, type Prng } from '@odradek/base'
+import { testSeeds } from '@odradek/testkit'
 import avsc from 'avsc'
 import protobufjs from 'protobufjs'
 import type { SchemaType } from '../src/index.ts'
 import { jsonMapping } from '../src/json-records.ts'
 import { encodeFile, ProtobufModel } from '../src/protobuf/index.ts'
 
-const SEEDS = Number(process.env.SCHEMA_SEEDS ?? 100)
 /** Texts that look like values of other types, and like names of branches. */
 const TEXTS = ['', 'A', 'NaN', '1250', 'BOI=', '2024-08-13', 'string', 'long', 'map', 'ž"\n🧵']
 const FLOATS = [0, -0, 1, 0.5, 2 ** 70, Number.NaN, -Infinity]
@@ -91,7 +92,7 @@ test('an Avro record that is printed and sent again has the same bytes', () => {
     compare: assert.fail
   })
   const typeHook = (schema: unknown) => ((schema as { type: string }).type === 'long' ? long : undefined)
-  for (let seed = 0; seed < 2 * SEEDS; seed++) {
+  for (const seed of testSeeds(200)) {
     const { type, value } = avroSample(createPrng(seed), 2)
     const schema = JSON.stringify({ type: 'array', items: type })
     const writer = avsc.Type.forSchema(JSON.parse(schema), { wrapUnions: true, typeHook })
@@ -119,7 +120,7 @@ const protobufValues = (random: Prng): Record<string, () => unknown> => ({
 
 test('a Protobuf record that is printed and sent again has the same bytes, by its text and by its descriptor', () => {
   const imports = ['timestamp', 'duration', 'wrappers', 'any', 'struct'].map((name) => `google/protobuf/${name}.proto`)
-  for (let seed = 0; seed < SEEDS / 10; seed++) {
+  for (const seed of testSeeds(10)) {
     const random = createPrng(seed)
     const values = protobufValues(random)
     const fields = Object.entries(values).map(([type, value], at) => {
