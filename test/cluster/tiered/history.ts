@@ -25,6 +25,7 @@ export interface Write {
   readonly producerId: number
   readonly timestamp: number
   readonly recordCount?: number
+  readonly key?: string
 }
 
 const VALUE = Buffer.alloc(60)
@@ -34,7 +35,7 @@ export class History {
   readonly #byEnd = new Map<string, WrittenBatch>()
 
   /** Undefined when the log refuses it. */
-  append(leader: Partition, { kind, producerId, timestamp, recordCount = 1 }: Write): WrittenBatch | undefined {
+  append(leader: Partition, { kind, producerId, timestamp, recordCount = 1, key }: Write): WrittenBatch | undefined {
     const { log, leaderEpoch } = leader
     const previous = this.last(log)
     const isMarker = kind === 'commit' || kind === 'abort'
@@ -50,7 +51,7 @@ export class History {
         })
       : encodeBatch({
           ...producer,
-          records: Array.from({ length: recordCount }, () => ({ key: String(this.all.length), value: VALUE })),
+          records: Array.from({ length: recordCount }, () => ({ key: key ?? String(this.all.length), value: VALUE })),
           isTransactional: kind === 'transactional',
           timestamp
         })

@@ -2,10 +2,10 @@
 // docs/internals/guarantees.md.
 import assert from 'node:assert/strict'
 import { epochRange } from '@odradek/remote'
-import type { SimulatedStore } from '@odradek/remote/sim'
 import type { PartitionLog } from '@odradek/storage'
 import type { SimCluster } from '../sim-cluster.ts'
 import type { History, WrittenBatch } from './history.ts'
+import type { RottingStore } from './rot.ts'
 
 export interface Retention {
   readonly ms: number
@@ -20,13 +20,15 @@ const ESTIMATE_BYTES = 600
 export class TieredOracle {
   /** The records below this offset may be gone. */
   releasedOffset = 0
+  /** This broker may have lost local records, which the others then have. */
+  badDiskId = 0
   readonly #cluster: SimCluster
-  readonly #store: SimulatedStore
+  readonly #store: RottingStore
   readonly #history: History
   readonly #retention: Retention
   readonly #seen = new WeakMap<PartitionLog, number>()
 
-  constructor(cluster: SimCluster, store: SimulatedStore, history: History, retention: Retention) {
+  constructor(cluster: SimCluster, store: RottingStore, history: History, retention: Retention) {
     this.#cluster = cluster
     this.#store = store
     this.#history = history
@@ -49,7 +51,7 @@ export class TieredOracle {
       if (this.#seen.get(log) === version) continue
       this.#seen.set(log, version)
       const batches = this.#history.batches(log)
-      this.#checkRemoteRecords(id, log, batches)
+      if (id !== this.badDiskId) this.#checkRemoteRecords(id, log, batches)
       this.#checkProducers(id, log, batches)
     }
   }
@@ -73,13 +75,23 @@ export class TieredOracle {
 
   /** S1, S2: the store has every record that a replica has deleted from its disk, and the replica knows its epoch. */
   #checkRemoteRecords(id: number, log: PartitionLog, batches: readonly WrittenBatch[]): void {
-    const whole = [...this.#store.segments.values()].filter(({ segment }) => this.#store.isWhole(segment.segmentId))
+    const { segments, spoiled } = this.#store
+    const whole = [
+      ...[...segments.values()].filter(
+        ({ segment: { segmentId } }) => this.#store.isWhole(segmentId) && !spoiled.has(segmentId)
+      ),
+      // D4: others may have relied on a copy before it was spoiled, but its keeper may rely only on what is left of it.
+      ...spoiled
+        .values()
+        .map(({ segment, keeperId, intactEnd }) => ({ segment, end: keeperId === id ? intactEnd : Infinity }))
+    ]
     let coveredEnd = this.releasedOffset
     for (const { leaderEpoch, nextOffset, timestamp } of batches) {
       if (nextOffset > log.localLogStartOffset) return
       if (nextOffset <= coveredEnd) continue
       const offset = nextOffset - 1
       const range = whole
+        .filter((copy) => !('end' in copy) || offset < copy.end)
         .map(({ segment }) => epochRange(segment, leaderEpoch))
         .find((each) => each !== undefined && each.startOffset <= offset && offset <= each.endOffset)
       // Records that an unclean election has replaced expire in the store, while a replica that was away still counts on them.
@@ -92,7 +104,7 @@ export class TieredOracle {
       }
       assert.ok(range, `S1: offset ${offset} of epoch ${leaderEpoch} is neither on broker ${id} nor in the store`)
       assert.equal(log.state.epochs.epochForOffset(offset), leaderEpoch, `S2: the epoch of ${offset} on broker ${id}`)
-      coveredEnd = Math.min(range.endOffset + 1, log.state.epochs.nextStartAfter(offset))
+      if (spoiled.size === 0) coveredEnd = Math.min(range.endOffset + 1, log.state.epochs.nextStartAfter(offset))
     }
   }
 

@@ -113,6 +113,35 @@ tieredIncident('a follower adds the records that a copy claims and lacks', { bro
   assert.ok(batches.has(missing))
 })
 
+tieredIncident('a follower copies the first segments that its leader has lost', { brokers: 2 }, async (steps) => {
+  steps.store.conditions.isAway = true
+  await steps.createTiered([1, 2])
+  await steps.write(35)
+  await steps.stop(2, 1)
+  steps.storage(1).image.unlink('/data/orders-0/00000000000000000000.log')
+  steps.store.conditions.isAway = false
+  await steps.start(1)
+  await steps.offloaded(1)
+  await steps.start(2)
+  await steps.until(() => steps.stored().includes(0))
+  await steps.advance(1_000)
+  await steps.assertServes(1)
+})
+
+tieredIncident(
+  'a follower that has recovered a damaged leader epoch copies its batch again',
+  { brokers: 2 },
+  async (steps) => {
+    await steps.createTiered([1, 2])
+    await steps.write(3)
+    await steps.kill(2)
+    steps.storage(2).flipBit('/data/orders-0/00000000000000000000.log', 12)
+    await steps.start(2)
+    await steps.assertInSync([1, 2], 3)
+    await steps.assertServes(2)
+  }
+)
+
 for (const finder of ['consumer', 'scrub'])
   tieredIncident(
     `offsets without a copy that a ${finder} finds are named until they are given up`,

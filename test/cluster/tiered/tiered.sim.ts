@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { createPrng, type Prng } from '@odradek/base'
 import { CONFIG_RESOURCE_TOPIC } from '@odradek/metadata'
 import { DeleteTopicsRequest, ErrorCode, IncrementalAlterConfigsRequest } from '@odradek/protocol'
-import { healthyStore, SimulatedStore } from '@odradek/remote/sim'
+import { healthyStore } from '@odradek/remote/sim'
 import { drawFaultPlan, type FaultKind, type PlannedFault, scheduleFaults, sweepSeeds } from '@odradek/testkit'
 import type { Simulation } from '@odradek/world/sim'
 import type { Partition } from '../../../packages/broker/src/replica/partition.ts'
@@ -12,12 +12,15 @@ import { SimClient } from '../../../packages/testkit/test/support/sim-client.ts'
 import { aimFaults } from '../aimed-faults.ts'
 import { DISASTER_SETTINGS } from '../disasters.ts'
 import { FaultBudget } from '../fault-budget.ts'
+import { ORDERS } from '../incident.ts'
 import { operate, operationOf } from '../operator.ts'
 import { hostOf, PORT, SimCluster, TOPIC } from '../sim-cluster.ts'
 import { useZeroCopy } from '../zero-copy.ts'
+import { CompactedTopic } from './compacted-topic.ts'
 import { abortedBatches, History, type WrittenBatch } from './history.ts'
 import { TieredOracle } from './oracle.ts'
 import { fetchAll, fetchBatches, listOffset, TIERED_SETTINGS } from './requests.ts'
+import { RottingStore, spoilSegment } from './rot.ts'
 
 const FAULTS: readonly FaultKind[] = [
   'kill',
@@ -41,20 +44,21 @@ const STORE_FAULTS = [
 ]
 const TRANSACTIONAL_PRODUCERS = [1, 2]
 const IDEMPOTENT_PRODUCER = 3
-const FAULTS_MS = 9_000
 
-function drawMenu(seed: number) {
+function drawMenu(seed: number, operation = operationOf(seed), faultsMs = 9_000) {
   const random = createPrng(seed).fork('menu')
-  const operation = operationOf(seed)
   const kinds = FAULTS.filter(() => random.below(5) < 2)
   const meanIntervalMs = random.pick([700, 2_000])
   return {
     operation,
+    faultsMs,
+    /** The broker whose segments rot; 0 for none. */
+    badDiskId: 0,
     faults: drawFaultPlan({
       seed,
       nodes: operation.nodes,
       kinds,
-      untilMs: FAULTS_MS,
+      untilMs: faultsMs,
       meanIntervalMs,
       maxDurationMs: 5_000
     }),
@@ -80,10 +84,29 @@ function drawMenu(seed: number) {
 
 type Menu = Omit<ReturnType<typeof drawMenu>, 'faults'> & { readonly faults: readonly PlannedFault[] }
 
+/** Replicas do not move, because that gives up a good copy on purpose. */
+function drawRottingMenu(seed: number): Menu {
+  const random = createPrng(seed).fork('rot')
+  const { tasks, nodes, cluster } = operationOf(seed)
+  const operation = {
+    tasks: tasks.filter((task) => task !== 'move'),
+    nodes: nodes.filter((node) => node !== 'broker4'),
+    cluster: { ...cluster, brokers: 3, settings: { ...cluster.settings, 'log.cleaner.backoff.ms': '900' } }
+  }
+  const localRetention = { 'local.retention.ms': random.pick(['300', '1500']) }
+  return {
+    ...drawMenu(seed, operation, 4_000),
+    localRetention,
+    isUnclean: false,
+    losesAllDisks: false,
+    badDiskId: random.below(4)
+  }
+}
+
 class Run {
   readonly #sim: Simulation
   readonly #cluster: SimCluster
-  readonly #store: SimulatedStore
+  readonly #store: RottingStore
   readonly #menu: Menu
   readonly #random: Prng
   readonly #history = new History()
@@ -93,7 +116,7 @@ class Run {
 
   static async start(sim: Simulation, menu: Menu): Promise<Run> {
     const { operation, isUnclean, retention } = menu
-    const remoteStore = new SimulatedStore(sim.prng.fork('store'))
+    const remoteStore = new RottingStore(sim.prng.fork('store'))
     const cluster = await SimCluster.start(sim, {
       ...operation.cluster,
       remoteStore,
@@ -121,7 +144,7 @@ class Run {
     return new Run(cluster, remoteStore, menu)
   }
 
-  private constructor(cluster: SimCluster, store: SimulatedStore, menu: Menu) {
+  private constructor(cluster: SimCluster, store: RottingStore, menu: Menu) {
     this.#sim = cluster.sim
     this.#cluster = cluster
     this.#store = store
@@ -149,9 +172,42 @@ class Run {
     )
     await sim.advance(1_500)
     if (aimed > 0) aimFaults(cluster, budget, aimed)
-    await sim.advance(FAULTS_MS)
+    await sim.advance(this.#menu.faultsMs)
     cluster.heal()
     this.#store.conditions = { ...healthyStore }
+  }
+
+  /** D4: objects and segments rot during the other faults, and every replica serves all records afterwards. */
+  async rot(): Promise<void> {
+    const [sim, cluster, random] = [this.#sim, this.#cluster, this.#random]
+    const { badDiskId: id } = this.#menu
+    const compacted = new CompactedTopic(cluster)
+    await compacted.open()
+    this.#oracle.badDiskId = id
+    // The oracle of the logs reads the files, and would report the rot itself.
+    if (id > 0) cluster.oracles.length = 0
+    const committed = new Set<WrittenBatch | undefined>()
+    this.#repeat(100, () => {
+      for (const { log, highWatermark } of this.#leaders())
+        committed.add(this.#history.find(log.state.epochs.epochForOffset(highWatermark - 1), highWatermark))
+    })
+    this.#repeat(400, () => compacted.write(random))
+    this.#repeat(1_000, () => this.#store.spoilOne(cluster, random, id))
+    if (id > 0) this.#repeat(2_000, () => spoilSegment(cluster, random, { id, topic: random.pick([TOPIC, ORDERS]) }))
+    await this.suffer()
+    await this.settle()
+    if (id > 0) await sim.complete(cluster.brokers[id - 1].server?.scrubber?.scrub() ?? assert.fail())
+    await compacted.verify()
+    await this.#until('all disks are free', () => this.#replicas().every((replica) => replica?.log.sizeInBytes === 0))
+    // The other replicas learn of the last copy within a task interval.
+    await sim.advance(700)
+    for (const replica of this.#replicas()) {
+      const { log } = replica ?? assert.fail()
+      const kept = new Set(this.#history.batches(log))
+      for (const batch of committed)
+        if (batch && batch.nextOffset > this.#oracle.releasedOffset)
+          assert.ok(kept.has(batch), `D4: ${describe(batch)} is gone`)
+    }
   }
 
   #repeat(pauseMsMax: number, action: () => void): void {
@@ -202,6 +258,8 @@ class Run {
     while (!this.#cluster.isHealed) {
       await new Promise<void>((resolve) => void world.timers.schedule(random.below(600), resolve))
       const id = random.pick(this.#cluster.registration().replicas)
+      // Zero copy sends local bytes unchecked, and the consumer's own check refuses them.
+      if (id === this.#menu.badDiskId) continue
       const client = await SimClient.connect(world, hostOf(id), PORT).catch(() => undefined)
       if (client === undefined) continue
       await this.#readSome(client, id, random).catch((error: unknown) => {
@@ -404,5 +462,15 @@ sweepSeeds(
     }
     await sim.complete(run.verify())
     await run.end()
+  }
+)
+
+sweepSeeds(
+  'while one good copy exists, no record is lost',
+  { seeds: 24, faults: (seed) => drawRottingMenu(seed).faults, simulation: { onHalt: SimCluster.onHalt } },
+  async (sim, seed, faults) => {
+    const run = await Run.start(sim, { ...drawRottingMenu(seed), faults })
+    await run.rot()
+    await sim.complete(run.verify())
   }
 )

@@ -241,7 +241,8 @@ export class RemoteReader implements RemoteRecords {
     for (let unit = unitAt(layout, startOffset); ; ) {
       const extent = chunks.extent(segment, layout, unit, access)
       const chunk = chunks.chunk(segment, layout, extent, access)
-      if (chunk === undefined || chunk instanceof Promise) return chunk && this.#watch(span, chunk)
+      if (chunk === undefined || chunk instanceof Promise)
+        return chunk && this.#watch({ ...span, startOffset: layout.offsets[extent.first] }, chunk)
       const run = chunk.runs.find(({ endOffset }) => endOffset > startOffset)
       unit = extent.end
       if (run === undefined && unit < layout.offsets.length) continue

@@ -1,4 +1,5 @@
 import {
+  epochRange,
   type RemoteLogMetadata,
   RemoteLogMetadataCache,
   type RemoteSegment,
@@ -8,19 +9,30 @@ import { lastLeaderEpoch } from './lineage.ts'
 
 /** The segments of one topic partition. */
 export class RemoteSegments extends RemoteLogMetadataCache {
-  /** The end of the highest finished segment whose deletion has begun. */
+  /** The end of the highest finished segment whose deletion has begun, unless another copy has replaced it. */
   deletedEndOffset = 0
   /** The finished copy with the last records of the latest leader epoch, also after its deletion; without its custom metadata. */
   newest: RemoteSegment | undefined
 
   override replay(record: RemoteLogMetadata): string | undefined {
     const before = record.type === 'update' ? this.segment(record.segmentId) : undefined
-    if (before?.state === 'COPY_SEGMENT_FINISHED' && record.state === 'DELETE_SEGMENT_STARTED')
+    if (
+      before?.state === 'COPY_SEGMENT_FINISHED' &&
+      record.state === 'DELETE_SEGMENT_STARTED' &&
+      !this.#isReplaced(before)
+    )
       this.deletedEndOffset = Math.max(this.deletedEndOffset, before.endOffset + 1)
     const isFinishing = before?.state === 'COPY_SEGMENT_STARTED' && record.state === 'COPY_SEGMENT_FINISHED'
     if (isFinishing && (this.newest === undefined || isNewer(before, this.newest)))
       this.newest = { ...before, customMetadata: null }
     return super.replay(record)
+  }
+
+  /** Otherwise the deletion of a lost copy would let the start offset pass an earlier gap. */
+  #isReplaced({ leaderEpochs: [{ leaderEpoch, startOffset }], eventTimestampMs }: RemoteSegment): boolean {
+    return this.segmentsOver({ startOffset, endOffset: startOffset + 1 }).some(
+      (other) => other.eventTimestampMs > eventTimestampMs && epochRange(other, leaderEpoch) !== undefined
+    )
   }
 }
 

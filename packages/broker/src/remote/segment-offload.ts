@@ -5,7 +5,7 @@ import type { RemoteSegment, TopicIdPartition } from '@odradek/remote'
 import { deleteOldSegments, findOffsetGaps, type PartitionLog, type Segment } from '@odradek/storage'
 import type { CopyChecks } from './copy-checks.ts'
 import { deleteSegments } from './delete-segments.ts'
-import { spanIn, spansOver, subtract } from './lineage.ts'
+import { copiedEndOffset, spanIn, spansFrom, subtract } from './lineage.ts'
 import type { RemoteServices } from './remote-services.ts'
 import type { SegmentCopier } from './segment-copier.ts'
 import type { StoreCheck } from './store-check.ts'
@@ -45,15 +45,34 @@ export class SegmentOffload {
     this.wantedOffset = 0
   }
 
-  /** Before a follower gives up its whole log to continue after the remote records. What no copy claims was replaced or has expired. */
+  /** Before a follower gives up its whole log to continue after the remote records. */
   async secureAll(logStartOffset: number): Promise<void> {
     const { log, partition } = this.#replica
     const { metadata, world } = this.#services
     for (const local of [...log.state.segments]) {
-      const own = this.#span(local)
-      const unclaimed = subtract(own, spansOver(metadata.segments(partition), log.state, own))
-      for (const span of subtract(own, [{ startOffset: 0, endOffset: logStartOffset }, ...unclaimed]))
+      const expired = {
+        startOffset: 0,
+        endOffset: Math.max(logStartOffset, metadata.segments(partition).deletedEndOffset)
+      }
+      for (const span of subtract(this.#span(local), [expired]))
         assertDeletable(span, { ...(await this.#secure(local, span)), nowMs: world.clock.monotonicMs() })
+    }
+  }
+
+  /** A leader whose disk has lost its first segments takes them for copied, and goes on after them. */
+  async copySkipped(): Promise<void> {
+    const { log, partition } = this.#replica
+    const { state } = log
+    const segments = () => this.#services.metadata.segments(partition)
+    for (
+      let offset = copiedEndOffset(segments(), state), before = -1;
+      offset > before;
+      offset = copiedEndOffset(segments(), state)
+    ) {
+      const [next] = spansFrom(segments(), state, offset)
+      if (next === undefined || next.startOffset === offset || offset < segments().deletedEndOffset) return
+      await this.#copyAgain(state.segments[state.segmentIndexFor(offset)], next.startOffset)
+      before = offset
     }
   }
 

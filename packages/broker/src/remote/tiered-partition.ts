@@ -179,6 +179,7 @@ export class TieredPartition implements SegmentSource {
       const keep = (error: unknown): number => errors.push(error)
       // A copy that cannot be read or replaced must not keep the other segments on the disk.
       await adoption?.run(services.metadata.segments(this.id), signal).catch(keep)
+      if (kind === 'follower') await offload.copySkipped().catch(keep)
       await this.#review(signal).catch(keep)
       await offload.replaceLost().catch(keep)
       await offload.deleteWanted().catch(keep)

@@ -452,6 +452,10 @@ export class ReplicaFetcher {
    * leader, and the log is truncated. Otherwise the leader has advanced meanwhile and the next fetch succeeds.
    */
   async #findRange(partition: Partition): Promise<void> {
+    // No CRC covers the epoch of a batch. A recovery may have read one that no leader had, which refuses every fetch.
+    const impossible = partition.log.leaderEpochs.find(({ epoch }) => epoch > partition.leaderEpoch)
+    if (impossible !== undefined && impossible.startOffset < partition.log.logEndOffset)
+      return partition.truncateTo(impossible.startOffset)
     const { leaderEpoch, log } = partition
     const latest = await this.#askOffset(partition, LATEST)
     const earliest = latest < log.logEndOffset ? latest : await this.#askOffset(partition, EARLIEST)
