@@ -112,7 +112,7 @@ const scrub = (steps: Incident, id: number) =>
 const isWhole = (steps: Incident, ids: readonly number[]): boolean =>
   steps.state().isr.length === ids.length && ids.every((id) => logOf(steps, id).damage.segments.length === 0)
 
-sweepSeeds('while one good copy exists, no record is lost', { seeds: 12 }, async (sim, seed) => {
+sweepSeeds('while one good copy exists, no record is lost', { seeds: 20 }, async (sim, seed) => {
   const random = sim.prng.fork('damage')
   const ids = [1, 2, 3]
   const isCompacted = seed % 2 === 0

@@ -25,7 +25,7 @@ import {
 } from '../directory/layout.ts'
 import type { LogDirectory, StorageNode } from '../directory/log-directory.ts'
 import { EpochCache } from '../log/epoch-cache.ts'
-import type { LogConfig } from '../log/log-config.ts'
+import { type LogConfig, localRetention } from '../log/log-config.ts'
 import { NOT_SAVED, saveEpochs } from '../log/log-flush.ts'
 import { PartitionLog } from '../log/partition-log.ts'
 import { loadProducers } from '../producers/producer-rebuild.ts'
@@ -110,8 +110,7 @@ class Loader {
     const { node } = this
     const now = node.world.clock.now()
     let names = this.options.isNew ? [] : await node.world.disk.readdir(this.path)
-    // A crash during retention can leave the leader epochs of deleted segments.
-    const wasDeleting = !this.options.wasCleanlyShutDown && names.some((name) => name.endsWith(DELETED_SUFFIX))
+    const deleted = names.filter((name) => name.endsWith(DELETED_SUFFIX))
     if (names.some((name) => isGarbage(name) || name.endsWith(SWAP_SUFFIX))) {
       names = await this.#finishInterrupted(names)
     }
@@ -134,7 +133,7 @@ class Loader {
       if (logEndOffset > 0) await segment.file.create()
     }
     const { holes } = this.options
-    if (holes !== undefined && !wasDeleting && this.recoveryPoint >= this.segments[0].baseOffset)
+    if (holes !== undefined && !this.#wasInRetention(deleted) && this.recoveryPoint >= this.segments[0].baseOffset)
       await this.#standInForFirstSegments()
     if (this.options.config.tier === undefined)
       this.logStartOffset = Math.max(this.logStartOffset, this.segments[0].baseOffset)
@@ -332,6 +331,13 @@ class Loader {
     const from = Math.min(first, withLostEpochs < 0 ? first : withLostEpochs)
     const logEndOffset = await recoverSegments(this, from)
     return { logEndOffset, isClean: false, epochsChanged: this.epochs.version !== version }
+  }
+
+  /** A crash during retention can leave the leader epochs of deleted segments. */
+  #wasInRetention(deletedNames: readonly string[]): boolean {
+    const { ms, bytes } = localRetention(this.options.config)
+    if (this.options.wasCleanlyShutDown || (ms < 0 && bytes < 0)) return false
+    return deletedNames.some((name) => Number.parseInt(name, 10) < this.segments[0].baseOffset)
   }
 
   /**
