@@ -69,7 +69,7 @@ function readEntries() {
 
 const declarationsOf = (module) => module.replace(/\.js$/, '.d.ts')
 
-const specifiers = /((?:\bfrom |\bimport |\bimport\()['"])([^'"\n]+)(['"])/g
+const specifiers = /((?:\bfrom |\bimport |\bimport\((?:\/\*[^*]*\*\/ )?)['"])([^'"\n]+)(['"])/g
 
 /** Writes `modules` and all that they import into `lib`, with relative paths between them. Returns the packages that they come from. */
 function writeModules(emitted, lib, modules) {

@@ -130,7 +130,7 @@ function environmentKeys(): AwsCredentials | undefined {
 
 async function loadProviders(): Promise<CredentialProviders> {
   try {
-    return await import(PACKAGE)
+    return await import(/* webpackIgnore: true */ PACKAGE)
   } catch (cause) {
     if ((cause as { code?: string }).code !== 'ERR_MODULE_NOT_FOUND') throw cause
     throw new Error(`set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or run "npm install ${PACKAGE}"`, { cause })

@@ -1,6 +1,5 @@
 // CRC-32C (Castagnoli), the checksum of record batches. Large ranges go to the prebuilt native package when it is
 // installed (it is optional); small ones, and everything without it, to slice-by-8 tables. Both give the same number.
-import { createRequire } from 'node:module'
 
 type NativeCrc32c = (input: Uint8Array, initial?: number) => number
 
@@ -72,7 +71,8 @@ function createTable(): Int32Array {
 
 function loadNative(): NativeCrc32c | null {
   try {
-    const load = createRequire(import.meta.url)
+    // Bundlers follow an imported `createRequire`, and fail at the native file.
+    const load = process.getBuiltinModule('node:module').createRequire(import.meta.url)
     return (load('@node-rs/crc32') as { crc32c: NativeCrc32c }).crc32c
   } catch {
     return null

@@ -18,7 +18,7 @@ export { TestClock } from '@odradek/world/node'
  * Starts a broker in this process. Its modules are loaded on the first call, so that programs that only use the client do not need them.
  */
 export async function startKafka(options?: StartKafkaOptions): Promise<EmbeddedKafka> {
-  const broker = await import('@odradek/embedded/start-kafka')
+  const broker = await import(/* webpackIgnore: true */ '@odradek/embedded/start-kafka')
   return broker.startKafka(options)
 }
 
@@ -27,6 +27,6 @@ export async function simulateKafka(
   options: SimulateKafkaOptions,
   scenario: (cluster: SimulatedKafka) => Promise<void>
 ): Promise<void> {
-  const simulation = await import('@odradek/embedded/simulate-kafka')
+  const simulation = await import(/* webpackIgnore: true */ '@odradek/embedded/simulate-kafka')
   return simulation.simulateKafka(options, scenario)
 }

@@ -56,7 +56,10 @@ export class ReadBuffers implements ReadHook {
 }
 
 /** Moves the connection of an accepted, paused socket to a new one that reads with `hook`, because servers have no option for that. */
-export function adopt(accepted: net.Socket, options: net.SocketConstructorOpts, hook: ReadHook): net.Socket {
+export function adopt(accepted: net.Socket, options: net.SocketConstructorOpts, hook: ReadBuffers): net.Socket {
+  // Bun's handle stays bound to its first socket.
+  if (process.versions.bun !== undefined)
+    return Object.assign(accepted, { allowHalfOpen: options.allowHalfOpen }).pause().on('data', hook.onData)
   const holder = accepted as unknown as { _handle: unknown }
   const handle = holder._handle
   holder._handle = null
