@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
-import { createPrng, FairShare, Lru, Semaphore, SerialQueue } from '../src/index.ts'
+import { atMost, createPrng, FairShare, Lru, Semaphore, SerialQueue } from '../src/index.ts'
 
 /** Adds tasks and ends random ones, half of them with a failure. `mayRun` picks from the unfinished ones. */
 async function compareTasks(
@@ -14,15 +14,15 @@ async function compareTasks(
   for (let id = 0; id < 500 || running.size > 0; id++) {
     if (id < 500 && (running.size === 0 || random.chance(0.55))) {
       const end = Promise.withResolvers<void>()
-      const finish = () => unfinished.delete(id)
       unfinished.add(id)
       run(() => {
         running.set(id, end)
         return end.promise
-      }, id).then(finish, finish)
+      }, id).catch(() => {})
     } else {
       const [ended, end] = random.pick([...running])
       running.delete(ended)
+      unfinished.delete(ended)
       if (random.chance(0.5)) end.resolve()
       else end.reject(new Error('failed'))
     }
@@ -57,6 +57,19 @@ test('a task that a task requests runs after it, and before the queue is idle', 
   })
   await queue.whenIdle()
   assert.deepEqual(ended, ['outer', 'inner'])
+})
+
+test('atMost starts no item after a failure', async () => {
+  const started: number[] = []
+  const slow = Promise.withResolvers<void>()
+  const work = (item: number): Promise<void> => {
+    started.push(item)
+    return item === 1 ? Promise.reject(new Error('failed')) : slow.promise
+  }
+  await assert.rejects(atMost(2, [1, 2, 3, 4], work), /failed/)
+  slow.resolve()
+  await turn()
+  assert.deepEqual(started, [1, 2])
 })
 
 test('an LRU holds the entries that were used last and fit', () => {

@@ -96,8 +96,8 @@ export class SnapshotWriter {
 
   /** Resolves when the snapshot is on disk under its final name. */
   async finish(): Promise<void> {
-    await this.#file.sync()
     try {
+      await this.#file.sync()
       await this.#publish()
       // Windows may be unable to sync the folder, and makes the new name durable with the file.
       await this.#file.sync()

@@ -2,6 +2,7 @@ export { type Check, eventually } from './eventually.ts'
 export { parseExact, toInt64 } from './goldens/exact-json.ts'
 export { Goldens, goldensFolder, openGoldens } from './goldens/goldens.ts'
 export { readTar, type TarEntry, writeTree } from './goldens/tar.ts'
+export { watchOpenFiles } from './open-files.ts'
 export {
   drawFaultPlan,
   type FaultKind,

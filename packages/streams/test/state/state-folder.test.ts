@@ -26,3 +26,12 @@ for (const [system, owner, other] of [
     await sim.complete(folder(owner).deleteAll())
     assert.equal(await sim.complete(start(owner, SECOND)), SECOND)
   })
+
+test('a task whose stores fail to open is free for the next attempt', async () => {
+  const sim = createSimulation({ seed: 1 })
+  const { world, storage } = sim.node('a')
+  const folder = new StateFolder(world, readOptions({ applicationId: 'app', stateDir: '/state' }).settings)
+  storage.failNext({ operation: 'mkdir', path: /0_0$/, code: 'EIO' })
+  await sim.complete(assert.rejects(folder.openTask('0_0', []), { code: 'EIO' }))
+  assert.equal(folder.isInUse('0_0'), false)
+})
