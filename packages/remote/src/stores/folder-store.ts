@@ -2,12 +2,23 @@
 // Empty folders stay, because another broker may be about to write into them.
 import { posix } from 'node:path'
 import type { FolderSettings } from '@odradek/config'
-import { type Disk, type DiskFile, systemErrorCode, unlessAborted } from '@odradek/world'
+import {
+  createDiskError,
+  type Disk,
+  type DiskFile,
+  isPortableName,
+  NamedFolders,
+  systemErrorCode,
+  unlessAborted
+} from '@odradek/world'
 import { type ByteRange, remoteCorrupt, remoteNotFound, remoteUnavailable } from '../remote-storage.ts'
 import { type ObjectContent, type ObjectStore, objectName, WHOLE_BYTES_MAX } from './object-store.ts'
 
 /** One sync of a whole segment would hold up the other writers of the disk. */
 const UNSYNCED_BYTES_MAX = 32 * 1024 * 1024
+
+/** Folders have the id of their topic in their name, so only its start can be in the way, as in `aux.events`. */
+const isDeviceName = (name: string): boolean => !isPortableName(name) && isPortableName(`+${name}`)
 
 export class FolderStore implements ObjectStore {
   readonly location: string
@@ -43,7 +54,7 @@ export class FolderStore implements ObjectStore {
 
   async #list(folder: string): Promise<string[]> {
     try {
-      return await this.#disk.readdir(`${this.location}/${folder}`)
+      return await this.#disk.readdir(await this.#findPath(`${folder}/`))
     } catch (error) {
       if (systemErrorCode(error) !== 'ENOENT') throw this.#unavailable(folder, error)
       if (!this.#createsRoot) await this.#checkRoot(folder)
@@ -53,8 +64,8 @@ export class FolderStore implements ObjectStore {
 
   async #write(key: string, content: ObjectContent, signal: AbortSignal): Promise<number> {
     const onDisk = <T>(operation: Promise<T>): Promise<T> => this.#onDisk(key, operation)
-    const path = `${this.location}/${key}`
     if (!this.#createsRoot) await this.#checkRoot(key)
+    const path = await onDisk(this.#findPath(key, { creates: true }))
     await onDisk(this.#makeFolder(posix.dirname(path)))
     signal.throwIfAborted()
     const file = await onDisk(this.#disk.open(path, 'create'))
@@ -78,6 +89,23 @@ export class FolderStore implements ObjectStore {
     return size
   }
 
+  /** The path of a key, with the substitutes of folders whose names the disk refuses. */
+  async #findPath(key: string, { creates = false } = {}): Promise<string> {
+    let path = this.location
+    for (const name of key.split('/').slice(0, -1))
+      path = isDeviceName(name) ? await this.#findFolder(path, { name, creates }) : `${path}/${name}`
+    return key.endsWith('/') ? path : `${path}/${objectName(key)}`
+  }
+
+  async #findFolder(parent: string, { name, creates }: { name: string; creates: boolean }): Promise<string> {
+    const folders = new NamedFolders(this.#disk, parent)
+    const found = await folders.find(name)
+    if (found !== undefined) return found
+    if (!creates) throw createDiskError('ENOENT', 'no such folder', name)
+    await this.#makeFolder(parent)
+    return (await folders.create(name)).path
+  }
+
   /** Folders within the store are synced even if they exist, because the process that created them may have ended before it did that. */
   async #makeFolder(path: string): Promise<void> {
     const isInside = path.startsWith(`${this.location}/`)
@@ -90,7 +118,7 @@ export class FolderStore implements ObjectStore {
   async #read(key: string, range: ByteRange | undefined): Promise<Buffer> {
     let file: DiskFile
     try {
-      file = await this.#disk.open(`${this.location}/${key}`, 'read')
+      file = await this.#disk.open(await this.#findPath(key), 'read')
     } catch (error) {
       if (systemErrorCode(error) !== 'ENOENT') throw this.#unavailable(key, error)
       await this.#checkRoot(key)
@@ -109,8 +137,8 @@ export class FolderStore implements ObjectStore {
   }
 
   async #unlink(key: string): Promise<void> {
-    const path = `${this.location}/${key}`
     try {
+      const path = await this.#findPath(key)
       await this.#disk.unlink(path)
       await this.#disk.syncDir(posix.dirname(path))
     } catch (error) {
