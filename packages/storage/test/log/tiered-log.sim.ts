@@ -25,22 +25,27 @@ const history = ({ logStartOffset, localLogStartOffset, state }: PartitionLog) =
   lastSequence: state.producers.entry(5)?.batches[0].lastSequence
 })
 
-sweepSeeds('the history of deleted local segments survives a power loss', { seeds: 20 }, async (sim) => {
-  const node = sim.node('a')
-  const log = await sim.complete(createLog(await sim.complete(openManager(node.world, { config })), config))
-  const timestamp = node.world.clock.now()
-  append(log, batchOf(['a', 'b'], { producerId: 5, producerEpoch: 0, baseSequence: 0, timestamp }), timestamp)
-  log.roll(NOW)
-  append(log, batchOf(['c']))
-  await sim.complete(settle(log))
-  assert.equal(await sim.complete(deleteCopied(log, 2)), 1)
-  log.assignEpoch(log.latestEpoch + 1, log.logEndOffset)
-  await sim.complete(settle(log))
-  await sim.complete(node.world.disk.syncDir(log.path))
-  node.crash('power-loss')
-  const loaded = (await sim.complete(openManager(node.restart(), { config }))).get(TOPIC_PARTITION) ?? assert.fail()
-  assert.deepEqual(history(loaded), { logStartOffset: 0, localLogStartOffset: 2, firstEpoch: 0, lastSequence: 1 })
-})
+sweepSeeds(
+  'the history of deleted local segments survives a power loss',
+  { seeds: 24, seedsOnAnySystem: 24 },
+  async (sim) => {
+    const node = sim.node('a')
+    const log = await sim.complete(createLog(await sim.complete(openManager(node.world, { config })), config))
+    const timestamp = node.world.clock.now()
+    append(log, batchOf(['a', 'b'], { producerId: 5, producerEpoch: 0, baseSequence: 0, timestamp }), timestamp)
+    log.roll(NOW)
+    append(log, batchOf(['c']))
+    await sim.complete(settle(log))
+    assert.equal(await sim.complete(deleteCopied(log, 2)), 1)
+    log.assignEpoch(log.latestEpoch + 1, log.logEndOffset)
+    await sim.complete(settle(log))
+    // This makes the deletion durable on every system. Windows cannot sync a folder, and may bring the segment back.
+    await sim.complete(node.world.disk.writeFileAtomic(`${log.path}/synced`, Buffer.alloc(0)))
+    node.crash('power-loss')
+    const loaded = (await sim.complete(openManager(node.restart(), { config }))).get(TOPIC_PARTITION) ?? assert.fail()
+    assert.deepEqual(history(loaded), { logStartOffset: 0, localLogStartOffset: 2, firstEpoch: 0, lastSequence: 1 })
+  }
+)
 
 sweepSeeds('a log continues after remote records only with their whole history', { seeds: 60 }, async (sim) => {
   const node = sim.node('a')
@@ -102,11 +107,15 @@ async function withFourSegments(sim: Simulation) {
   return { log, crashDuring }
 }
 
-sweepSeeds('a crash during the deletion of local segments loses no open transaction', { seeds: 60 }, async (sim) => {
-  const { log, crashDuring } = await withFourSegments(sim)
-  const loaded = await crashDuring(deleteCopied(log, 3))
-  assert.equal(loaded.state.producers.entry(5)?.currentTxnFirstOffset, 0)
-})
+sweepSeeds(
+  'a crash during the deletion of local segments loses no open transaction',
+  { seeds: 60, seedsOnAnySystem: 20 },
+  async (sim) => {
+    const { log, crashDuring } = await withFourSegments(sim)
+    const loaded = await crashDuring(deleteCopied(log, 3))
+    assert.equal(loaded.state.producers.entry(5)?.currentTxnFirstOffset, 0)
+  }
+)
 
 sweepSeeds('a crash that undoes DeleteRecords leaves the records and their epochs', { seeds: 30 }, async (sim) => {
   const { log, crashDuring } = await withFourSegments(sim)
