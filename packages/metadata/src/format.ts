@@ -20,7 +20,7 @@ import {
   readMetaProperties,
   writeMetaProperties
 } from '@odradek/storage'
-import { type Disk, systemMessage, type World } from '@odradek/world'
+import { type Disk, isSystemEntry, systemMessage, type World } from '@odradek/world'
 import {
   BOOTSTRAP_FILE,
   bootstrapFeatureLevels,
@@ -116,7 +116,7 @@ export async function isHalfFormatted(disk: Disk, directory: string): Promise<bo
   return names
     .filter((name) => name !== metadataFolder)
     .concat(inner)
-    .every((name) => known.has(name.replace(/\.tmp$/, '')))
+    .every((name) => isSystemEntry(name) || known.has(name.replace(/\.tmp$/, '')))
 }
 
 /** A new cluster must not be created while other directories contain the logs of an existing one, because these would be set aside. */

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { OdradekError } from '@odradek/base'
 import { controllersFor, parseProperties } from '@odradek/config'
 import { isHalfFormatted } from '@odradek/metadata'
+import { isSystemEntry } from '@odradek/world'
 import { makeFolder, nodeDisk } from '@odradek/world/node'
 
 /**
@@ -13,7 +14,7 @@ import { makeFolder, nodeDisk } from '@odradek/world/node'
  */
 export async function checkClusterData(path: string, brokers: number): Promise<string | undefined> {
   makeFolder(path, 0o700)
-  const names = readdirSync(path)
+  const names = readdirSync(path).filter((name) => !isSystemEntry(name))
   const ids = names.flatMap((name) => /^node-(\d+)$/.exec(name)?.[1] ?? []).map(Number)
   if (names.length > 0 && ids.length === 0) {
     const what = existsSync(join(path, 'meta.properties'))

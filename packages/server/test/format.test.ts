@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { loadBrokerConfig } from '@odradek/config'
-import { formatStorage, readClusterId } from '@odradek/metadata'
-import { createMemoryDisk, createNodeWorld } from '@odradek/world/node'
+import { formatStorage, isHalfFormatted, readClusterId } from '@odradek/metadata'
+import { createMemoryDisk, createNodeWorld, nodeDisk } from '@odradek/world/node'
 import { checkClusterData } from '../src/cluster-data.ts'
 import { formatNewDirectories } from '../src/format.ts'
 
@@ -125,4 +125,16 @@ test('a local cluster keeps its id when a node is lost, and refuses an empty fol
   }
   for (const id of [1, 2]) rmSync(folder(id), { recursive: true })
   await assert.rejects(checkClusterData(data, 3), { message: /most of its controllers/ })
+})
+
+test('a data folder with only the entries of its file system or a file browser is new', async (context) => {
+  const data = mkdtempSync(join(tmpdir(), 'odradek-volume-'))
+  context.after(() => rmSync(data, { recursive: true }))
+  for (const name of ['lost+found', 'System Volume Information']) mkdirSync(join(data, name))
+  for (const name of ['.DS_Store', 'desktop.ini']) writeFileSync(join(data, name), '')
+  assert.equal(await checkClusterData(data, 3), undefined)
+  assert.equal(await isHalfFormatted(nodeDisk, data), true)
+  writeFileSync(join(data, '.profile'), '')
+  await assert.rejects(checkClusterData(data, 3), { code: 'DATA_DIR_FOREIGN' })
+  assert.equal(await isHalfFormatted(nodeDisk, data), false)
 })

@@ -14,6 +14,23 @@ export function isPortableName(name: string): boolean {
   return !/^(con|prn|aux|nul|com[1-9]|lpt[1-9])(\.|$)|[<>:"\\|?*\p{Cc}]|[. ]$/iu.test(name)
 }
 
+const SYSTEM_ENTRIES = new Set([
+  'lost+found',
+  '.snapshot',
+  '.zfs',
+  '.ds_store',
+  '.fseventsd',
+  '.spotlight-v100',
+  '.trashes',
+  '$recycle.bin',
+  'desktop.ini',
+  'system volume information',
+  'thumbs.db'
+])
+
+/** True for what a file system or a file browser puts into a folder that its user takes for empty. */
+export const isSystemEntry = (name: string): boolean => SYSTEM_ENTRIES.has(name.toLowerCase())
+
 /** The name for which a folder stands. */
 export function parseFolderName(folder: string): string {
   return /^\+(.+)\+\d+$/.exec(folder)?.[1] ?? folder
