@@ -401,6 +401,7 @@ export class MetadataNode {
         this.stats.snapshotLoads++
         return this.#images.reload()
       },
+      registeredHost: (id, name) => this.image.controllers.get(id)?.listeners.get(name)?.host,
       onFailed: (error) => this.#fail('The metadata log failed', error)
     }
   }

@@ -4,6 +4,7 @@
 //
 // A leader announces its own address without anybody's check. A controller whose advertised address does not work therefore keeps the one
 // that the quorum has for it, as long as that one works.
+import { withUnusableAddress } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import type { TimerHandle, World } from '@odradek/world'
 import type { Peers } from './peers.ts'
@@ -72,6 +73,9 @@ export class OwnVoter {
     if (known === undefined || voters.length === 1 || this.#isProbing || (this.#isReachable && !isRefused)) return
     const [advertised, recorded] = [this.#self, known].map(({ endpoints }) => peers.formatAddress(endpoints))
     if (advertised === recorded) return
+    // This node reaches itself at `localhost`, but voters on other machines do not.
+    const addresses = voters.flatMap(({ id, endpoints }) => peers.findEndpoint({ nodeId: id, endpoints }) ?? [])
+    if (withUnusableAddress(addresses).some((address) => known.endpoints.includes(address))) return
     this.#isProbing = true
     // The recorded address goes first: its response shows that this node listens already.
     const isRecordedReachable = await this.#reaches(known)

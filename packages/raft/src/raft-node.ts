@@ -67,6 +67,8 @@ export interface RaftListener {
   onSnapshotInstalled?(id: SnapshotId): void | Promise<void>
   /** A node that had lost its log has all committed records again. */
   onLogCopied?(): void
+  /** The host with which a controller has registered that listener in the cluster. */
+  registeredHost?(id: number, listenerName: string): string | undefined
   /** The member has failed and does nothing more. */
   onFailed(error: unknown): void
 }
@@ -193,6 +195,7 @@ export class RaftNode {
       requestTimeoutMs,
       askVersions: (to) => this.#peers?.kraftVersions(to) ?? unconnected(),
       ask: (to, request) => this.#peers?.ask(to, request) ?? unconnected(),
+      registeredHost: (id, name) => this.#listener.registeredHost?.(id, name),
       append: (changed) => this.#changeMembership(changed)
     })
   }

@@ -1,7 +1,7 @@
 // The leader's side of changes to the voters (KIP-853). One voter at a time is added, removed or updated, by a VotersRecord that applies
 // at once. The next change waits until that record is committed, and the first change until the leader has committed a record of its own
 // epoch: otherwise two sets of voters could have majorities without a voter in common.
-import { assert, ZERO_UUID } from '@odradek/base'
+import { assert, isLocalOnly, ZERO_UUID } from '@odradek/base'
 import {
   type AddRaftVoterRequest,
   type AddRaftVoterResponse,
@@ -29,6 +29,7 @@ export interface VoterChangesOptions {
   /** Asks another node which values of kraft.version it can vote in. Rejects when it does not respond. */
   readonly askVersions: (to: Destination) => Promise<KRaftVersions>
   readonly ask: (to: Destination, request: QuorumRequest) => Promise<Pick<QuorumResponse, 'errorCode'>>
+  readonly registeredHost: (id: number, listenerName: string) => string | undefined
   /** Appends a record with a new set of voters, and returns its offset. */
   readonly append: (membership: QuorumMembership) => number
 }
@@ -43,6 +44,9 @@ interface Waiting {
   readonly settle: (outcome: Outcome) => void
 }
 
+type AddressedNode = NodeKey & Pick<Voter, 'endpoints'>
+
+const ANOTHER_NODE = 'another node is there'
 const LOGGER = 'org.apache.kafka.raft.KafkaRaftClient'
 const DONE: Outcome = { errorCode: ErrorCode.NONE, errorMessage: null }
 
@@ -79,21 +83,24 @@ export class VoterChanges {
         'DUPLICATE_VOTER',
         `Controller ${id} votes already, with directory ${known.directoryId}: remove that one first.`
       )
-    const versions = await this.#fetchVersions({ nodeId: id, endpoints })
-    if ('errorCode' in versions) return versions
+    const found = await this.#findNewVoter({ id, directoryId, endpoints })
+    if ('errorCode' in found) return found
+    const { voter, isAnotherNode } = found
     if (core.leadership === undefined || core.leadership !== leadership) return notLeader()
     const { kraftVersion, voters } = core.membership.membership
-    if (!supports(versions, kraftVersion))
+    if (!supports(voter, kraftVersion))
       return refused('INVALID_REQUEST', `Controller ${id} does not support kraft.version ${kraftVersion}.`)
     if ((leadership.progress({ id, directoryId })?.lastCaughtUpMs ?? -1) < 0)
       return refused(
         'REQUEST_TIMED_OUT',
         `Controller ${id} with directory ${directoryId} does not have all of the metadata log yet.`
       )
-    const offset = this.#options.append({
-      kraftVersion,
-      voters: [...voters, { id, directoryId, endpoints, ...versions }]
-    })
+    if (isAnotherNode)
+      return refused(
+        'REQUEST_TIMED_OUT',
+        `The leader finds another node at ${this.#address(voter)}: name the machine of controller ${id} in its advertised.listeners.`
+      )
+    const offset = this.#options.append({ kraftVersion, voters: [...voters, voter] })
     return ackWhenCommitted ? this.#committed(offset, timeoutMs > 0 ? timeoutMs : requestTimeoutMs) : DONE
   }
 
@@ -181,15 +188,28 @@ export class VoterChanges {
     )
   }
 
-  async #fetchVersions(to: Destination): Promise<KRaftVersions | Outcome> {
+  async #findNewVoter(given: AddressedNode): Promise<{ voter: Voter; isAnotherNode: boolean } | Outcome> {
     this.#isAsking = true
     try {
-      return await this.#options.askVersions(to)
+      const node = await this.#withRegisteredHosts(given)
+      const versions = await this.#options.askVersions({ nodeId: node.id, endpoints: node.endpoints })
+      return { voter: { ...node, ...versions }, isAnotherNode: (await this.#probe(node)) === ANOTHER_NODE }
     } catch (error) {
-      return refused('REQUEST_TIMED_OUT', `Controller ${to.nodeId} does not answer the leader: ${errorText(error)}`)
+      return refused('REQUEST_TIMED_OUT', `Controller ${given.id} does not answer the leader: ${errorText(error)}`)
     } finally {
       this.#isAsking = false
     }
+  }
+
+  /** For a listener without an advertised host, kafka-metadata-quorum sends `localhost` or `0.0.0.0`. */
+  async #withRegisteredHosts(given: AddressedNode): Promise<AddressedNode> {
+    const endpoints = given.endpoints.map(({ name, host, port }) => ({
+      name,
+      host: (isLocalOnly(host) && this.#options.registeredHost(given.id, name)) || host,
+      port
+    }))
+    const node = { ...given, endpoints }
+    return this.#address(node) === this.#address(given) || (await this.#probe(node)) === undefined ? node : given
   }
 
   #registeredVoters(): { readonly id: number; readonly registered: Voter | undefined }[] {
@@ -224,20 +244,27 @@ export class VoterChanges {
     return known === undefined || this.#address(known) !== this.#address(voter)
   }
 
-  #address({ endpoints }: Voter): string {
+  #address({ endpoints }: AddressedNode): string {
     const endpoint = endpoints.find(({ name }) => name === this.#options.listenerName)
     return `${endpoint?.host}:${endpoint?.port}`
   }
 
   /** A notice of the epoch names its voter, so another controller at the address refuses it, as the leader does for `localhost`. */
-  async #isReachable(voter: Voter): Promise<boolean> {
-    const { ask, core, world } = this.#options
-    const { id, directoryId, endpoints } = voter
+  #probe({ id, directoryId, endpoints }: AddressedNode): Promise<string | undefined> {
+    const { ask, core } = this.#options
+    // Only the leader of an epoch may announce it.
+    if (core.role !== 'leader') return Promise.resolve('this controller no longer leads')
     const notice = { type: 'beginEpoch', epoch: core.epoch, voter: { id, directoryId } } as const
-    const problem = await ask({ nodeId: id, endpoints }, notice).then(
-      ({ errorCode }) => (errorCode === ErrorCode.INVALID_VOTER_KEY ? 'another node is there' : undefined),
+    return ask({ nodeId: id, endpoints }, notice).then(
+      ({ errorCode }) => (errorCode === ErrorCode.INVALID_VOTER_KEY ? ANOTHER_NODE : undefined),
       errorText
     )
+  }
+
+  async #isReachable(voter: Voter): Promise<boolean> {
+    const { world } = this.#options
+    const { id } = voter
+    const problem = await this.#probe(voter)
     const address = this.#address(voter)
     if (problem === undefined) this.#unreachable.delete(id)
     else if (this.#unreachable.get(id) !== address) {

@@ -1,6 +1,6 @@
 // Changes of the voters (KIP-853), requested over the protocol from a whole quorum in the simulated world.
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { mock, test } from 'node:test'
 import { ZERO_UUID } from '@odradek/base'
 import { ApiKey, ErrorCode } from '@odradek/protocol'
 import { simulate } from '@odradek/testkit'
@@ -235,5 +235,27 @@ scenario(
     )
     assert.deepEqual(await remove(quorum, member, { voterDirectoryId: old.directoryId }), OK)
     assert.deepEqual(await addInTime(quorum, member), OK)
+  }
+)
+
+scenario(
+  'a voter does not keep localhost beside other machines while its name has no address yet',
+  { voters: 3 },
+  async (quorum) => {
+    const leader = leaderOf(quorum)
+    const member = quorum.members.find((other) => other !== leader) ?? assert.fail()
+    // A leader of Apache Kafka accepts this address unchecked. Here it leads to the voter for a while.
+    const { network } = quorum.sim
+    const detour = mock.method(network, 'resolve', (name: string) =>
+      network.host(name === 'localhost' ? member.node.name : name)
+    )
+    restart(quorum, member, { host: 'localhost' })
+    await quorum.sim.advance(10_000)
+    assert.ok(addresses(member).includes('localhost:9093'))
+    detour.mock.restore()
+    restart(quorum, member, { host: 'late' })
+    await quorum.sim.advance(15_000)
+    Object.assign(member.node.host, { aliases: ['late'] })
+    await quorum.sim.run({ until: () => addresses(leader).includes('late:9093'), maxVirtualMs: 15_000 })
   }
 )
