@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -9,14 +9,21 @@ import type { CommandIo } from '../src/commands/support/io.ts'
 import { Kafka, startKafka } from '../src/index.ts'
 import { main } from '../src/main.ts'
 
+const QUICK = {
+  'remote.log.manager.task.interval.ms': 1000,
+  'log.retention.check.interval.ms': 1000,
+  'log.initial.task.delay.ms': 0,
+  'rlmm.config.remote.log.metadata.topic.num.partitions': 1
+}
+
 async function odradek(...args: readonly string[]): Promise<Record<string, unknown>[]> {
   const out: string[] = []
   const io = { out: (text: string) => out.push(text), err: assert.fail, cwd: '/', env: {} }
   await main([...args, '--output', 'json'], io as unknown as CommandIo)
   return out
     .join('')
-    .trim()
     .split('\n')
+    .filter((line) => line !== '')
     .map((line) => JSON.parse(line))
 }
 
@@ -33,12 +40,7 @@ test('the console and the commands say why tiered storage is held up, and show t
       { name: 'compacted', config: { 'cleanup.policy': 'compact,delete' } },
       '_internal'
     ],
-    config: {
-      'remote.log.manager.task.interval.ms': 1000,
-      'log.retention.check.interval.ms': 1000,
-      'log.initial.task.delay.ms': 0,
-      'rlmm.config.remote.log.metadata.topic.num.partitions': 1
-    },
+    config: QUICK,
     logLevel: 'OFF'
   })
   await using client = new Kafka({ brokers: kafka.bootstrapServers })
@@ -75,4 +77,30 @@ test('the console and the commands say why tiered storage is held up, and show t
     await kafka.clock.advance(2000)
     assert.equal(await findExamples('remote-store-unusable'), undefined)
   })
+})
+
+test('the doctor names remote records without a copy until they are given up', async (t) => {
+  const tier = mkdtempSync(join(tmpdir(), 'odradek-tier-'))
+  t.after(() => rmSync(tier, { recursive: true }))
+  const topics = [{ name: 'ledger', config: { 'local.retention.ms': 1 } }]
+  await using kafka = await startKafka({ tier, topics, config: QUICK, logLevel: 'OFF' })
+  await using client = new Kafka({ brokers: kafka.bootstrapServers })
+  const brokers = ['--brokers', kafka.bootstrapServers]
+  const find = async (...flags: string[]) =>
+    (await odradek('doctor', ...flags, ...brokers)).find(({ check }) => check === 'remote-records-unreadable')
+  await client.producer().send('ledger', { value: 'one' })
+  await eventually(async () => {
+    await kafka.clock.advance(2000)
+    assert.partialDeepStrictEqual(await odradek('topic', 'describe', 'ledger', ...brokers), [{ localBytes: 0 }])
+  })
+  assert.equal(await find(), undefined)
+
+  for (const name of readdirSync(tier, { recursive: true, encoding: 'utf8' }))
+    if (name.endsWith('.log')) rmSync(join(tier, name))
+  const finding = await find('--scrub')
+  assert.deepEqual(finding?.examples, ['ledger-0:0-0'])
+  const [, json] = /echo '(.+)' > lost.json && kafka-delete-records/.exec(String(finding?.advice)) ?? assert.fail()
+  const [{ topic, partition, offset }] = JSON.parse(json).partitions
+  await client.admin().deleteRecords([{ topic, partition, beforeOffset: offset }])
+  assert.equal(await find(), undefined)
 })
