@@ -378,8 +378,12 @@ for (const [isLastTiered, localStart] of [['false', 250] as const, ['true', 300]
       await steps.until(() => steps.replica(2)?.isLeader === true)
       assert.equal(steps.log(2).localLogStartOffset, localStart)
       const { fetchSegment, fetchIndex } = steps.store.calls
-      // The epochs and the producers, and a look for the copy of its local segments.
-      assert.ok(fetchSegment === 0 && fetchIndex <= 3, `${fetchSegment} and ${fetchIndex} reads`)
+      // The epochs and the producers, a look for the copy of its local segments, and the read-back of those it skips.
+      const skipped = (localStart - 250) / 10
+      assert.ok(
+        fetchSegment === 4 * skipped && fetchIndex <= 3 + 6 * skipped,
+        `${fetchSegment} and ${fetchIndex} reads`
+      )
       await steps.kill(2)
       await steps.start(2)
       await steps.leader()

@@ -76,6 +76,32 @@ tieredIncident('a scrub makes a follower copy what its leader never had', BEGINS
   await steps.assertServes(2, 10)
 })
 
+for (const damaged of [10, 20])
+  tieredIncident(`a new replica does not skip offset ${damaged}, whose copy is damaged`, BEGINS_LATE, async (steps) => {
+    await copyThree(steps, [1])
+    await deleteRecords(steps, ORDERS, 10)
+    flipBit(steps.storedAt(damaged), 500)
+    await steps.reassign([2])
+    await steps.until(() => steps.state().leader === 2 && steps.replica(1) === undefined)
+    assert.equal(steps.log(2).localLogStartOffset, damaged)
+    await steps.assertServes(2, 10)
+  })
+
+tieredIncident('a reassignment waits while it could only skip a damaged copy', { brokers: 2 }, async (steps) => {
+  await steps.createTiered([1], { 'local.retention.bytes': '2500' })
+  await steps.write(35)
+  await steps.until(() => steps.log(1).localLogStartOffset === 10 && steps.log(1).state.copiedEndOffset === 30)
+  // No replica can begin at offset 10 without this snapshot.
+  steps.storedAt(0).parts.delete('producerSnapshot')
+  flipBit(steps.storedAt(10), 500)
+  await steps.reassign([2])
+  await steps.advance(5_000)
+  assert.deepEqual(steps.state().isr, [1])
+  await steps.configure('local.retention.bytes', '1')
+  await steps.until(() => steps.state().leader === 2 && steps.replica(1) === undefined)
+  await steps.assertServes(2)
+})
+
 tieredIncident('a returning follower copies lost records before it gives up its log', { brokers: 2 }, async (steps) => {
   await steps.createTiered([1, 2])
   await steps.write(10)

@@ -1,10 +1,13 @@
 // A follower whose next records are only in the remote store does not copy them. It continues after a remote segment, with the leader
 // epochs and the producer state that were stored with it, so that the time does not depend on the remote size.
+// It skips records that its leader has on disk only when the store has returned them, because a reassignment may
+// remove that disk next. Earlier records were read back when the leader deleted or skipped them.
 import { isRemoteLoss, type RemoteSegment, remoteCorrupt } from '@odradek/remote'
 import { type LogHistory, parseEpochCheckpoint, parseProducerSnapshot } from '@odradek/storage'
 import type { Partition } from '../replica/partition.ts'
 import type { TieredLeader } from '../replica/replica-fetcher.ts'
-import { firstKnownOffset, lastLeaderEpoch } from './lineage.ts'
+import { firstKnownOffset, lastLeaderEpoch, subtract } from './lineage.ts'
+import { readBack } from './read-back.ts'
 import type { RemoteServices } from './remote-services.ts'
 import type { SegmentChunks } from './segment-chunks.ts'
 
@@ -12,29 +15,36 @@ const EARLIEST_LOCAL = -4
 const EARLIEST_PENDING_UPLOAD = -6
 
 export async function restoreReplica(
-  { metadata, config, world }: RemoteServices,
-  chunks: Pick<SegmentChunks, 'fetchIndex'>,
+  services: RemoteServices,
+  chunks: SegmentChunks,
   { partition, leader }: { partition: Partition; leader: TieredLeader },
   secureLocal: () => Promise<void>
 ): Promise<void> {
+  const { metadata, config, world } = services
   const { log, leaderEpoch, topic, topicId } = partition
   const { logStartOffset } = leader
   if (log.config.tier === undefined) throw new Error('this broker does not know yet that the topic is tiered')
   // The store may have lost records that only this replica still has.
   if (log.logEndOffset > Math.max(logStartOffset, log.localLogStartOffset)) await secureLocal()
-  let offset = await leader.listOffset(EARLIEST_LOCAL)
+  const leaderLocalOffset = await leader.listOffset(EARLIEST_LOCAL)
+  let offset = leaderLocalOffset
   if (config.get('follower.fetch.last.tiered.offset.enable') && log.localLogStartOffset === log.logEndOffset)
     offset = Math.max(offset, await leader.listOffset(EARLIEST_PENDING_UPLOAD).catch(() => -1))
+  const ownOffset = Math.max(logStartOffset, log.logEndOffset)
   // The leader has no remote records, or has deleted them meanwhile; its next response says so.
-  if (offset <= Math.max(logStartOffset, log.logEndOffset)) return
+  if (offset <= ownOffset) return
   const segments = await metadata.catchUp({ topic, topicId, partition: partition.partition })
   const candidates = segments
     .segments()
-    .filter(({ state, endOffset }) => state === 'COPY_SEGMENT_FINISHED' && endOffset + 1 >= offset)
-    .filter((segment) => firstKnownOffset(segment) <= offset)
+    .filter(({ state, endOffset }) => state === 'COPY_SEGMENT_FINISHED' && endOffset + 1 >= leaderLocalOffset)
     .sort((a, b) => a.endOffset - b.endOffset)
-  const found = await firstOfLeader(chunks, candidates, leader)
-  if (found === undefined) throw new Error(`no remote segment of the leader has offset ${offset - 1}`)
+  const found = await findStart(services, chunks, candidates, {
+    leader,
+    ownOffset,
+    leaderLocalOffset,
+    wantedOffset: offset
+  })
+  if (found === undefined) return
   const { segment, epochs, producerSnapshot } = found
   if (partition.leaderEpoch !== leaderEpoch || partition.isLeader || log.isClosed) return
   await partition.startAnewAt(segment.endOffset + 1, { logStartOffset, epochs, producerSnapshot })
@@ -42,26 +52,50 @@ export async function restoreReplica(
   world.logger.log('INFO', 'kafka.server.ReplicaFetcherThread', message)
 }
 
-/** The first readable segment whose last record the leader has too. After an unclean election others hold records that it has replaced. */
-async function firstOfLeader(
-  chunks: Pick<SegmentChunks, 'fetchIndex'>,
+interface Skip {
+  readonly leader: TieredLeader
+  readonly ownOffset: number
+  readonly leaderLocalOffset: number
+  readonly wantedOffset: number
+}
+
+/** The segment after which the follower continues. Undefined when it can skip nothing, and need not. */
+async function findStart(
+  services: RemoteServices,
+  chunks: SegmentChunks,
   segments: readonly RemoteSegment[],
-  leader: TieredLeader
+  { leader, ownOffset, leaderLocalOffset, wantedOffset }: Skip
 ) {
+  let found: ({ segment: RemoteSegment } & Omit<LogHistory, 'logStartOffset'>) | undefined
+  let offset = ownOffset
   let loss: unknown
   for (const segment of segments) {
+    if (offset >= wantedOffset) break
+    const span = { segment, startOffset: Math.max(offset, leaderLocalOffset), endOffset: segment.endOffset + 1 }
+    if (span.endOffset <= offset || firstKnownOffset(segment) > span.startOffset) continue
+    // After an unclean election some segments hold records that the leader has replaced.
     const epoch = lastLeaderEpoch(segment)
     const end = await leader.endOffsetForEpoch(epoch)
-    if (end.epoch !== epoch || end.endOffset <= segment.endOffset) continue
+    if (end.epoch !== epoch || end.endOffset < span.endOffset) continue
+    const canFetch = offset >= leaderLocalOffset
     try {
-      return { segment, ...(await fetchHistory(chunks, segment)) }
+      const history = await fetchHistory(chunks, segment)
+      if (span.startOffset < span.endOffset) {
+        const { runs, lost, reason } = await readBack(services, chunks, span, services.closing)
+        if (lost.some(({ endOffset }) => endOffset > span.startOffset))
+          throw remoteCorrupt(`The leader has offsets from ${span.startOffset} on whose copy is lost: ${reason}`)
+        // Only the leader's log tells a hole from a gap of compaction.
+        if (canFetch && subtract(span, runs).length > 0) continue
+      }
+      found = { segment, ...history }
+      offset = span.endOffset
     } catch (error) {
-      if (!isRemoteLoss(error)) throw error
+      if (!canFetch && !isRemoteLoss(error)) throw error
       loss ??= error
     }
   }
-  if (loss !== undefined) throw loss
-  return undefined
+  if (offset >= leaderLocalOffset) return found
+  throw loss ?? new Error(`no remote segment of the leader has offset ${leaderLocalOffset - 1}`)
 }
 
 /** The state of a log at the end of the segment. */
