@@ -26,6 +26,8 @@ test('a listener without a host gets a host that the other nodes can use', async
     [voters('1@a:9093,2@b:9093'), unnamed, 'a', 'a'],
     [servers('b:9093'), named, 'box.example', 'box.example'],
     [servers('b:9093'), unnamed, 'box', 'box'],
+    [servers('box.other:9093,box.example:9093'), named, 'box.example', 'box.example'],
+    [servers('box.east:9093,box.west:9093'), named, 'box.example', 'box.example'],
     [servers('b:9093,Box.nodes.svc:9093'), named, 'box.example', 'Box.nodes.svc'],
     [{ ...servers('b:9093,a:9093'), 'advertised.listeners': 'PLAINTEXT://a:9092' }, named, 'box.example', 'a'],
     [servers('10.1.2.9:9093,10.1.2.3:9093'), named, 'box.example', '10.1.2.3'],

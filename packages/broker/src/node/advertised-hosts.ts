@@ -33,7 +33,10 @@ function hostInQuorum(config: BrokerConfig, { name, addresses }: Machine): strin
   if (voter !== undefined && !isLocalOnly(voter.host)) return voter.host
   const own = [...addresses, ...config.advertisedListeners.map(({ host }) => host)]
   const label = (host: string): string => host.toLowerCase().split('.')[0]
-  return remoteControllers(config).find(({ host }) => own.includes(host) || label(host) === label(name))?.host
+  const hosts = [...new Set(remoteControllers(config).map(({ host }) => host))]
+  // Machines in different domains may have the same short name.
+  const similar = hosts.filter((host) => label(host) === label(name))
+  return hosts.find((host) => own.includes(host)) ?? (similar.length === 1 ? similar[0] : undefined)
 }
 
 /** For a machine that does not find itself by its name. A network that has names for the controllers may know it. */

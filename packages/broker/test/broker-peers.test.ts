@@ -1,0 +1,21 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { Simulation } from '@odradek/world/sim'
+import { BrokerPeers } from '../src/cluster/broker-peers.ts'
+import type { ClusterView } from '../src/cluster/cluster-view.ts'
+
+test('a broker that returns under its old name gets a new connection', (t) => {
+  const registration = { fenced: false, incarnationId: 'a', listeners: new Map([['IN', { host: 'b', port: 9092 }]]) }
+  const cluster = {
+    world: new Simulation({ seed: 1 }).node('a').world,
+    config: { interBrokerListenerName: 'IN' },
+    image: { brokers: new Map([[2, registration]]) }
+  }
+  const peers = new BrokerPeers(cluster as unknown as ClusterView, 'test')
+  const first = peers.get(2) ?? assert.fail()
+  const close = t.mock.method(first, 'close')
+  assert.equal(peers.get(2), first)
+  registration.incarnationId = 'b'
+  assert.notEqual(peers.get(2), first)
+  assert.equal(close.mock.callCount(), 1)
+})
