@@ -5,7 +5,8 @@ import type { BrokerConfig } from '@odradek/config'
 import { METADATA_TOPIC, type PartitionLog, parsePartitionDirectory } from '@odradek/storage'
 import { isSingleNode } from './formatted-directories.ts'
 
-const HAS_RUN = '.odradek_controller'
+/** Not hidden, because a shell's `*` would leave it behind, and no voter of the next cluster would vote. */
+const HAS_RUN = 'odradek-controller'
 /** Written by every start, so that a folder which is merely still empty does not count as lost. */
 const IS_KNOWN = 'committed-offset'
 const IS_COPYING = 'odradek-lost-log'

@@ -25,10 +25,11 @@ export function retainedStartOffset(
   }
   if (startOffset < state.localLogStartOffset) return startOffset
   for (let index = state.segmentIndexFor(startOffset); index + 1 < state.segments.length; index++) {
-    const { baseOffset, size, maxTimestamp } = state.segments[index]
+    const { baseOffset, size, maxTimestamp, largestTimestamp } = state.segments[index]
     const segmentEnd = state.segmentEnd(index)
     excessBytes -= size * Math.min(1, (segmentEnd - startOffset) / (segmentEnd - baseOffset))
-    const isBeyond = excessBytes >= 0 || (maxTimestamp >= 0 && isExpired({ maxTimestampMs: maxTimestamp }, log, now))
+    const isBeyond =
+      excessBytes >= 0 || (maxTimestamp >= 0 && isExpired({ maxTimestampMs: largestTimestamp }, log, now))
     if (!isBeyond || segmentEnd > Math.min(endOffset, overdueOffset)) break
     startOffset = segmentEnd
   }

@@ -186,14 +186,19 @@ export class Repairs {
     const { isr, replicas, log } = partition
     const others = [...new Set([...isr, ...replicas])].filter((id) => id !== this.#cluster.nodeId)
     const remote: ReadCopy = async (offset) => log.remote?.readCopy(offset).catch(() => undefined)
-    return [
-      ...others.map(
-        (id): ReadCopy =>
-          (offset) =>
-            this.#fetch(id, partition, offset, silent)
-      ),
-      remote
-    ]
+    return [...others.map((id) => this.#copyOn(id, partition, silent)), remote]
+  }
+
+  #copyOn(nodeId: number, partition: Partition, silent: Silent): ReadCopy {
+    let wasRead = false
+    return async (offset) => {
+      const records = await this.#fetch(nodeId, partition, offset, silent)
+      // The next copy may have dropped the tombstones and markers for the records that this one has given.
+      if (wasRead && silent.has(nodeId) && partition.log.damage.isCompacted)
+        throw new Error(`broker ${nodeId} ${silent.get(nodeId)}`)
+      wasRead ||= records !== undefined && records.length > 0
+      return records
+    }
   }
 
   async #fetch(

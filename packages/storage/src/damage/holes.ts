@@ -22,6 +22,7 @@ export async function findHoles(log: PartitionLog, cleanerOffset: number | undef
   if (notes !== undefined) damage.restore(notes)
   const wasCompacted = config.isCompact || cleanerOffset !== undefined
   const gaps: OffsetSpan[] = []
+  const unexplained = new Map<Segment, OffsetSpan>()
   await atMost(READS_MAX, [...state.segments.slice(0, -1).entries()], async ([index, segment]) => {
     const { baseOffset, file, size } = segment
     const endOffset = state.segmentEnd(index)
@@ -35,13 +36,21 @@ export async function findHoles(log: PartitionLog, cleanerOffset: number | undef
     else if (wasCompacted && isReadable) gaps.push(missing)
     else {
       const survey = await surveySegment({ file, size, baseOffset, endOffset, isCompacted: true })
-      if (survey.ranges.length === 0 && (wasCompacted || survey.showsCompaction))
-        gaps.push({ startOffset: survey.nextOffset, endOffset })
-      else segment.isSuspect = true
+      const gap = { startOffset: survey.nextOffset, endOffset }
+      if (survey.ranges.length > 0) segment.isSuspect = true
+      else if (wasCompacted || survey.showsCompaction) gaps.push(gap)
+      else unexplained.set(segment, gap)
     }
   })
+  // Compaction begins at the start of a log, so it has also passed the segments before one that shows it.
+  const compactedEnd = gaps.reduce((end, { endOffset }) => Math.max(end, endOffset), 0)
+  for (const [segment, gap] of unexplained) {
+    if (gap.endOffset < compactedEnd) gaps.push(gap)
+    else segment.isSuspect = true
+  }
+  const cleanedOffset = cleanerOffset ?? Math.min(compactedEnd, 1)
   if (notes === undefined && (wasCompacted || gaps.length > 0))
-    await log.runTask(() => damage.note({ gaps, cleanedOffset: cleanerOffset }, false)).catch(() => undefined)
+    await log.runTask(() => damage.note({ gaps, cleanedOffset }, false)).catch(() => undefined)
   for (const segment of state.segments) {
     const wasKnown = notes?.damaged.includes(segment.baseOffset) === true
     if (wasKnown || segment.isSuspect) await inspect(log, segment)

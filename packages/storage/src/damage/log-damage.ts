@@ -2,6 +2,7 @@
 // and repair.ts mends. Until then reads of a damaged range fail, and the log is neither cleaned nor copied.
 
 import { type OffsetSpan, SerialQueue } from '@odradek/base'
+import type { RecordBatch } from '@odradek/protocol'
 import { type DiskError, systemErrorCode, type World } from '@odradek/world'
 import { METADATA_TOPIC, parseSegmentFile, type TopicPartition } from '../directory/layout.ts'
 import type { LogStateView } from '../log/log-state.ts'
@@ -31,6 +32,7 @@ export class LogDamage {
   readonly #log: DamagedLog
   #gaps: readonly OffsetSpan[] = []
   #cleanedOffset = 0
+  #copiedGapCount = 0
   /** The folder that has the notes. A move leaves them behind. */
   #notedPath: string | undefined
 
@@ -68,6 +70,17 @@ export class LogDamage {
 
   get hasNotes(): boolean {
     return this.#notedPath === this.#log.path
+  }
+
+  /** Only gaps tell a follower that its topic was once compacted. A single one may be a hole of its leader. */
+  beforeCopy(batches: readonly RecordBatch[]): void {
+    let offset = this.#log.state.logEndOffset
+    for (const { magic, count, nextOffset } of batches) {
+      // Old messages have no count, and an empty batch may stand for records that were given up.
+      if (magic >= 2 && count > 0 && nextOffset - offset > count) this.#copiedGapCount++
+      offset = nextOffset
+    }
+    if (this.#copiedGapCount > 1) this.#cleanedOffset ||= 1
   }
 
   suspect(segment: Segment): void {

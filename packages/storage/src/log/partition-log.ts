@@ -217,6 +217,7 @@ export class PartitionLog {
       const rejection = this.#checkProducer(checked.batches, options)
       if (rejection !== undefined) return this.#refusal(rejection.errorCode, rejection.message)
     }
+    if (options.origin === 'replication') this.damage.beforeCopy(batches)
     if (mustRoll)
       this.roll(
         options.now,
@@ -317,7 +318,7 @@ export class PartitionLog {
     this.#inBackground(async () => {
       if (snapshot) await saveProducerSnapshot(this, baseOffset, snapshot)
       await flushLog(this, offset)
-      if (this.config.isCompact && !this.damage.hasNotes) await this.damage.note({}, false)
+      if (this.damage.isCompacted && !this.damage.hasNotes) await this.damage.note({}, false)
     })
   }
 
