@@ -32,8 +32,8 @@ interface Progress {
 export class Scrubber {
   readonly repairs: Repairs
   #scrubbedBytes = 0
-  /** The last value of odradek.scrub.request whose pass has ended, with the logs that it could not check. */
-  served: { readonly request: string; readonly failures: number } | undefined
+  /** The last value of odradek.scrub.request whose pass has ended, with its unchecked logs and its repairs. */
+  served: { readonly request: string; readonly failures: number; readonly repairs: number } | undefined
   readonly #cluster: ClusterView
   readonly #replicas: ReplicaManager
   readonly #logs: LogManager
@@ -62,7 +62,7 @@ export class Scrubber {
     for (const log of this.#logs.logs()) if (log.damage.segments.length > 0) this.repairs.add(log)
     // A request from before the start has nobody who waits for it.
     let { request } = this
-    if (request !== null) this.served = { request, failures: [...this.#logs.logs()].length }
+    if (request !== null) this.served = { request, failures: [...this.#logs.logs()].length, repairs: 0 }
     this.#unsubscribe = config.subscribe(() => {
       this.repairs.retryNow()
       if (request === this.request) return
@@ -105,7 +105,10 @@ export class Scrubber {
 
   async #serveRequest(): Promise<void> {
     const { request } = this
-    if (request !== null && request !== this.served?.request) this.served = { request, failures: await this.scrub() }
+    if (request === null || request === this.served?.request) return
+    const before = this.repairs.repairedCount
+    const failures = await this.scrub()
+    this.served = { request, failures, repairs: this.repairs.repairedCount - before }
   }
 
   get #intervalMs(): number {

@@ -38,7 +38,12 @@ export const processIo: ToolIo = {
     const output = standardOutput()
     if (output.writableNeedDrain && !isUnread)
       await new Promise<void>((resolve) => {
-        for (const event of ['drain', 'error', 'close']) output.once(event, () => resolve())
+        const events = ['drain', 'error', 'close']
+        const onEvent = (): void => {
+          for (const event of events) output.off(event, onEvent)
+          resolve()
+        }
+        for (const event of events) output.on(event, onEvent)
       })
     return !isUnread
   },

@@ -97,6 +97,12 @@ const staleLeader: ReadonlySet<number> = new Set([
   ErrorCode.INCONSISTENT_TOPIC_ID
 ])
 
+const failedRead: ReadonlySet<number> = new Set([
+  ErrorCode.CORRUPT_MESSAGE,
+  ErrorCode.KAFKA_STORAGE_ERROR,
+  ErrorCode.UNKNOWN_SERVER_ERROR
+])
+
 interface SentPartition {
   readonly state: PartitionState
   readonly version: number
@@ -481,8 +487,7 @@ export class Fetcher {
       } else if (state.bufferedBytes === 0 && !state.waitsForWork(now)) this.#options.onOutOfRange(state)
       return
     }
-    if (errorCode === ErrorCode.KAFKA_STORAGE_ERROR || errorCode === ErrorCode.UNKNOWN_SERVER_ERROR)
-      this.#onReadFailure(state, errorCode)
+    if (failedRead.has(errorCode)) this.#onReadFailure(state, errorCode)
     if (staleLeader.has(errorCode)) {
       state.preferredReplica = -1
       if (errorCode !== ErrorCode.UNKNOWN_LEADER_EPOCH) this.#options.refresh(state.topic)

@@ -48,7 +48,7 @@ export async function doctor(argv: readonly string[], io: CommandIo): Promise<nu
 
 async function examineTheCluster(args: Arguments, io: CommandIo): Promise<Checkup> {
   const { clientsOf } = await import('@odradek/server/console')
-  const { examineCluster, giveUpRecords, scrubCluster } = await import('@odradek/operations/checkup')
+  const { examineCluster, giveUpRecords, scrubCluster, untilRejoined } = await import('@odradek/operations/checkup')
   let found: Checkup = { findings: [], unknown: [] }
   await withKafka(args, io, async (kafka, settings) => {
     const admin = kafka.admin(await adminSettings(settings))
@@ -56,8 +56,11 @@ async function examineTheCluster(args: Arguments, io: CommandIo): Promise<Checku
     const pause = () => sleep(POLL_MS)
     const givenUp = args.text('give-up')
     if (givenUp !== undefined) await giveUpRecords(admin, givenUp.split(','), pause)
-    const unchecked = args.has('scrub') ? await scrubCluster(admin, randomUUID(), pause) : []
-    found = await examineCluster(clientsOf(kafka, settings))
+    const { unchecked = [], repaired = [] } = args.has('scrub') ? await scrubCluster(admin, randomUUID(), pause) : {}
+    for (const id of repaired) io.err(`Broker ${id} has repaired damage, which its log names. Check its disk.\n`)
+    const clients = clientsOf(kafka, settings)
+    await untilRejoined(clients, repaired, pause)
+    found = await examineCluster(clients)
     found = { ...found, unknown: [...unchecked, ...found.unknown] }
     return 0
   })

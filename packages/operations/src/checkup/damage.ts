@@ -17,7 +17,7 @@ interface DamagedRecords {
 
 interface DamageReport {
   readonly request: string | null
-  readonly served?: { readonly request: string; readonly failures: number }
+  readonly served?: { readonly request: string; readonly failures: number; readonly repairs: number }
   readonly damaged: readonly DamagedRecords[]
 }
 
@@ -26,6 +26,7 @@ type Pause = () => Promise<void>
 
 const GIVE_UP_POLLS_MAX = 600
 const SILENT_POLLS_MAX = 20
+const REJOIN_POLLS_MAX = 20
 
 const rangeName = ({ topic, partition, startOffset, endOffset }: DamagedRecords): string =>
   `${topic}-${partition}:${startOffset}-${endOffset - 1}`
@@ -53,21 +54,27 @@ export async function damageFindings({ admin }: Clients, brokers: readonly numbe
   ]
 }
 
-/** Has every broker check all its logs now. Returns what was not checked. `request` must differ from earlier ones. */
+/**
+ * Has every broker check all its logs now. Returns what was not checked, and the brokers that have repaired a log.
+ * `request` must differ from earlier ones.
+ */
 export async function scrubCluster(
   admin: Admin,
   request: string,
   pause: Pause
-): Promise<{ part: string; why: string }[]> {
+): Promise<{ unchecked: { part: string; why: string }[]; repaired: number[] }> {
+  const repaired = new Set<number>()
   const scrubbed = async (id: number): Promise<string | undefined> => {
     for (let silentPolls = 0; silentPolls < SILENT_POLLS_MAX; await pause()) {
       const reports = await readClusterMetric<DamageReport>(admin, [id], 'damage')
       const report = reports.get(id)
       if (reports.has(id) && report === undefined) return 'it has no scrubber'
-      if (report?.served?.request === request)
+      if (report?.served?.request === request) {
+        if (report.served.repairs > 0) repaired.add(id)
         return report.served.failures === 0
           ? undefined
           : `${counted(report.served.failures, 'log was', 'logs were')} left out; see its log`
+      }
       silentPolls = report?.request === request ? 0 : silentPolls + 1
     }
     return 'it does not respond, or another request has replaced this one'
@@ -76,9 +83,22 @@ export async function scrubCluster(
   const reasons = await withSetting(admin, { name: 'odradek.scrub.request', value: request }, () =>
     Promise.all(brokers.map(scrubbed))
   )
-  return reasons.flatMap((why, index) =>
+  const unchecked = reasons.flatMap((why, index) =>
     why === undefined ? [] : [{ part: `the segments of broker ${brokers[index]}`, why }]
   )
+  return { unchecked, repaired: brokers.filter((id) => repaired.has(id)) }
+}
+
+/** A replica leaves the ISR for its repair. Until it is back, a checkup would blame a broker that lags or is down. */
+export async function untilRejoined({ metadata }: Clients, brokers: readonly number[], pause: Pause): Promise<void> {
+  const has = (nodes: readonly { id: number }[], id: number) => nodes.some((node) => node.id === id)
+  for (let polls = 0; brokers.length > 0 && polls < REJOIN_POLLS_MAX; polls++) {
+    await pause()
+    const partitions = [...(await metadata.listTopics()).values()].flat()
+    const isOut = (id: number) =>
+      partitions.some(({ replicas, inSyncReplicas }) => has(replicas, id) && !has(inSyncReplicas, id))
+    if (!brokers.some(isOut)) return
+  }
 }
 
 /** Refuses ranges that no broker reports as having no copy, so that a typing error gives up nothing. */

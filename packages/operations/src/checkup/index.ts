@@ -1,4 +1,4 @@
 export { isLow, sizeText } from './brokers.ts'
 export { type Checkup, examineCluster } from './checkup.ts'
-export { giveUpRecords, scrubCluster } from './damage.ts'
+export { giveUpRecords, scrubCluster, untilRejoined } from './damage.ts'
 export { counted, createFinding, type Finding, namedExamples } from './finding.ts'
