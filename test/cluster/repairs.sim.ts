@@ -169,6 +169,74 @@ sweepSeeds('while one good copy exists, no record is lost', { seeds: 20 }, async
   }
 })
 
+sweepSeeds('replicas that all crash with damage in synced records heal each other', { seeds: 6 }, async (sim, seed) => {
+  const random = sim.prng.fork('damage')
+  const ids = seed % 3 === 0 ? [1, 2, 3] : [1, 2]
+  const settings = { ...SETTINGS, 'replica.high.watermark.checkpoint.interval.ms': '500' }
+  const cluster = await SimCluster.start(sim, { brokers: ids.length, settings })
+  await cluster.settle()
+  cluster.oracles.length = 0
+  const steps = new Incident(cluster)
+  const isCompacted = seed % 2 === 0
+  const view = (records: readonly Written[] = []) => (isCompacted ? liveKeys(records) : records)
+  const synced = { 'flush.messages': '1', 'min.insync.replicas': '2', 'index.interval.bytes': '100' }
+  await steps.create([ids], { ...synced, ...(isCompacted && COMPACTED) })
+  const model: Written[] = []
+  for (let count = 0; count < 4; count++) model.push(...(await write(steps, random, count)))
+  await sim.advance(2_000)
+  const producers = (id: number) => logOf(steps, id).state.producers.snapshot()
+  const before = producers(1)
+  for (const { node } of cluster.brokers) node.kill()
+  // The outcome of other records depends on these batches.
+  const batches = iterateBatches(steps.storage(1).peek(segment(0))).filter(({ isTransactional }) => isTransactional)
+  for (const id of ids) {
+    const [batch] = batches.splice(random.below(batches.length), 1)
+    // The length, or a byte that the CRC covers.
+    steps
+      .storage(id)
+      .flipBit(segment(0), batch.end - batch.sizeInBytes + random.pick([11, 22, 50, 62]), random.below(8))
+  }
+  for (const id of ids) {
+    await steps.start(id)
+    await sim.advance(random.below(1_500))
+    const end = random.pick([undefined, 'stop', 'kill'] as const)
+    if (end !== undefined) await steps[end](id).then(() => steps.start(id))
+  }
+  await steps.until(() => isWhole(steps, ids), 90_000)
+  for (const id of ids)
+    for (const isRestarted of [false, true]) {
+      if (isRestarted) await steps.kill(id).then(() => steps.start(id))
+      await steps.until(() => isWhole(steps, ids))
+      assert.deepEqual(view(await sim.complete(readCommitted(logOf(steps, id)))), view(model), `D4: broker ${id}`)
+      assert.deepEqual(producers(id), before, `P1: broker ${id}`)
+    }
+  await steps.commit(['next'])
+})
+
+incident(
+  'a recovered log decides nothing until its damage is given up',
+  { brokers: 2, settings: SETTINGS },
+  async (steps) => {
+    const { sim, brokers } = steps.cluster
+    await steps.create([[1, 2]], { 'flush.messages': '1' })
+    for (const key of 'abc') await steps.commit([key])
+    await sim.advance(6_000)
+    for (const { node } of brokers) node.kill()
+    for (const id of [1, 2]) steps.storage(id).flipBit(segment(0), 250)
+    for (const id of [1, 2]) await steps.start(id)
+    await steps.until(() => [1, 2].every((id) => logOf(steps, id).damage.hasNoCopy) && steps.state().isr.length === 2)
+    const leader = await steps.leader()
+    const batch = encodeBatch({ records: [{ value: 'refused' }], timestamp: 1 })
+    assert.equal(leader.append(batch, { origin: 'client', now: 1 }).errorCode, ErrorCode.KAFKA_STORAGE_ERROR)
+    await assert.rejects(async () => leader.log.abortedTransactions(0, 1), /repair/)
+    await steps.configure('odradek.lost.records', 'orders-0:1-1', { resourceType: 4, resourceName: '' })
+    await steps.until(() => isWhole(steps, [1, 2]))
+    await steps.commit(['d'])
+    const found = await sim.complete(readCommitted(logOf(steps, 1)))
+    assert.equal(found?.map(({ key }) => key).join(''), 'acd')
+  }
+)
+
 /** Six batches of one record, two in each segment. */
 async function fill(steps: Incident, ids: number[]): Promise<string[]> {
   await steps.create([ids], { 'internal.segment.bytes': '400', 'index.interval.bytes': '1' })

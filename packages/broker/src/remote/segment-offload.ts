@@ -38,6 +38,8 @@ export class SegmentOffload {
     const { state } = log
     while (state.segments.length > 1 && state.segmentEnd(0) <= Math.min(this.wantedOffset, state.copiedEndOffset)) {
       const [local] = state.segments
+      // The producer snapshot after it may be wrong.
+      if (log.damage.unreplayed.includes(local)) break
       const grounds = await this.#secure(local, this.#span(local))
       signal.throwIfAborted()
       if ((await deleteOldSegments(log, grounds)) === 0) break

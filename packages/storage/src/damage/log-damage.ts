@@ -26,6 +26,8 @@ export class LogDamage {
   askedReplicas: readonly number[] = []
   /** The start has found records missing that the last process knew nothing about. */
   isNewAtStart = false
+  /** The base offsets of the segments in which recovery has skipped damaged batches; see replay.ts. */
+  skipped: readonly number[] = []
   repairCount = 0
   /** A truncation voids what a running inspection or repair has read. */
   truncationCount = 0
@@ -50,12 +52,24 @@ export class LogDamage {
 
   /** The segments that wait for an inspection or a repair. */
   get segments(): Segment[] {
-    return this.#log.state.segments.filter(({ isSuspect, damage }) => isSuspect || damage.length > 0)
+    const [first] = this.unreplayed
+    return this.#log.state.segments.filter((one) => one.isSuspect || one.damage.length > 0 || one === first)
+  }
+
+  /** The producers and the aborted transactions of the log may be wrong. */
+  get awaitsReplay(): boolean {
+    return this.skipped.length > 0
+  }
+
+  /** The segments from the first skipped batch on. */
+  get unreplayed(): Segment[] {
+    const { state } = this.#log
+    return this.awaitsReplay ? state.segments.slice(Math.max(state.segmentIndexFor(Math.min(...this.skipped)), 0)) : []
   }
 
   /** The log lacks records that another replica may have. */
   get awaitsRepair(): boolean {
-    return !this.hasNoCopy && this.ranges.length > 0
+    return !this.hasNoCopy && (this.awaitsReplay || this.ranges.length > 0)
   }
 
   /** The offsets before the base of a segment that are known to have no records. */

@@ -14,6 +14,7 @@ import { damagedPath, keepDamagedBytes } from '../segment/segment-damage.ts'
 import { scanBatches } from '../segment/segment-scan.ts'
 import { type CopyOptions, copiedBatches, NoCopy, type ReadCopy } from './copies.ts'
 import { inspect, watchSegment } from './inspection.ts'
+import { replaySkipped } from './replay.ts'
 import { rewriteSegments } from './rewrite.ts'
 
 /** The replacement is held in memory until it is known to fit. */
@@ -42,7 +43,9 @@ export function repairLog(log: PartitionLog, options: RepairOptions): Promise<vo
     }
     if (damage.isCompacted && damage.ranges.length > 0) await unlessNoCopy(copyCompacted(log, options))
     for (const segment of damage.segments)
-      if (segment.isSealed && !segment.isSuspect) await unlessNoCopy(rewriteAroundDamage(log, segment, options))
+      if (segment.isSealed && !segment.isSuspect && segment.damage.length > 0)
+        await unlessNoCopy(rewriteAroundDamage(log, segment, options))
+    await replaySkipped(log)
   })
 }
 

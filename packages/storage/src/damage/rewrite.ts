@@ -21,7 +21,7 @@ const SEGMENT_BYTES_MAX = 2147483647
 
 interface Rewrite {
   batchesOf(segment: Segment, span: OffsetSpan): AsyncIterable<RecordBatch>
-  beforeSwap(segment: Segment): Promise<void>
+  beforeSwap?(segment: Segment): Promise<void>
   /** The batches may be less compacted than the old ones. */
   readonly isCleanedAgain?: boolean
 }
@@ -49,7 +49,7 @@ export async function rewriteSegments(
       await writeCleanerOffsets(log.directory)
     }
     for (const replacement of replacements.toSorted((a, b) => a.old.damage.length - b.old.damage.length)) {
-      await rewrite.beforeSwap(replacement.old)
+      await rewrite.beforeSwap?.(replacement.old)
       await swap(log, replacement)
     }
     log.damage.repairCount++

@@ -13,6 +13,8 @@ export const DELETED_SUFFIX = '.deleted'
 export const CLEANED_SUFFIX = '.cleaned'
 /** Bytes that recovery has removed from a log. Only an operator deletes them. */
 export const DAMAGED_SUFFIX = '.damaged'
+/** An empty file beside a segment in which recovery has skipped damaged batches. */
+export const SKIPPED_SUFFIX = '.skipped'
 export const SWAP_SUFFIX = '.swap'
 /** The suffix of a new file until it replaces the old one in a single step. */
 export const TEMPORARY_SUFFIX = '.tmp'

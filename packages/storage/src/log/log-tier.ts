@@ -141,7 +141,8 @@ export async function prepareCopy(
 ): Promise<{ indexes: SegmentIndexes; maxTimestamp: number }> {
   const { state } = log
   const endOffset = state.segmentEnd(state.segments.indexOf(segment))
-  if (segment.damage.length > 0) throw new Error(`${segment.file.path} is damaged, and waits for its repair`)
+  if (segment.damage.length > 0 || log.damage.unreplayed.includes(segment))
+    throw new Error(`${segment.file.path} is damaged, and waits for its repair`)
   const rebuilt = new Segment(segment.baseOffset, segment.file, segment.lastModifiedMs)
   let nextOffset = segment.baseOffset
   const range = { from: 0, to: segment.size, checkCrc: true, inBackground: log.node.world.timers }

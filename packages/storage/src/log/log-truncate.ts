@@ -97,7 +97,7 @@ export async function removeSegment(log: PartitionLog, segment: Segment): Promis
   await removeFiles(log, segment)
 }
 
-async function dropSnapshots(log: PartitionLog, isDropped: (offset: number) => boolean): Promise<void> {
+export async function dropSnapshots(log: PartitionLog, isDropped: (offset: number) => boolean): Promise<void> {
   const dropped = log.state.snapshots.filter(isDropped)
   for (const offset of dropped) await unlinkIfThere(log.node, `${log.path}/${offsetName(offset)}${SNAPSHOT_SUFFIX}`)
   log.state.forgetSnapshots(isDropped)

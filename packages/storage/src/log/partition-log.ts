@@ -191,6 +191,9 @@ export class PartitionLog {
         ErrorCode.KAFKA_STORAGE_ERROR,
         `log directory ${this.directory.path} accepts no records (${this.directory.state})`
       )
+    // The copy that a follower needs may be above the high watermark until that follower is in sync.
+    if (this.damage.awaitsReplay && !(options.origin === 'replication' && this.damage.hasNoCopy))
+      return this.#refusal(ErrorCode.KAFKA_STORAGE_ERROR, `${this.name} accepts no records until it is repaired`)
     const checked = validateAppend(this, records, options)
     const validated =
       checked.errorCode === ErrorCode.NONE && options.rewrite !== undefined ? options.rewrite(checked) : checked

@@ -1,10 +1,11 @@
 // Opens the log in a partition's folder as the last process left it. After a clean stop the files are trusted, and only the data after the
 // last index entry is read. Otherwise every segment at or above the recovery point is scanned, its indexes are rebuilt, and the log ends
-// before the first bad batch; later segments are removed. Data below the recovery point is trusted, but checked when it is used.
+// before the first bad batch that no replica can repair. Data below the recovery point is trusted, but checked when it is used.
 import { atMost } from '@odradek/base'
 
 import type { FileStat } from '@odradek/world'
 import { findHoles } from '../damage/holes.ts'
+import { inspect } from '../damage/inspection.ts'
 import { parseEpochCheckpoint, parsePartitionMetadata } from '../directory/checkpoints.ts'
 import type { TopicPartition } from '../directory/layout.ts'
 import {
@@ -17,6 +18,7 @@ import {
   PARTITION_METADATA,
   parseSegmentFile,
   SEGMENT_SUFFIXES,
+  SKIPPED_SUFFIX,
   SNAPSHOT_SUFFIX,
   SWAP_SUFFIX,
   TEMPORARY_SUFFIX,
@@ -82,8 +84,10 @@ class Loader {
   readonly refusesDamage: boolean
   readonly required: RequiredRecords | undefined
   readonly isOnlyReplica: boolean
+  readonly isRepairable: boolean
   readonly recoveryPoint: number
   readonly highWatermark: number
+  readonly skipped = new Set<number>()
   segments: Segment[] = []
   snapshots: number[] = []
   logStartOffset: number
@@ -102,6 +106,7 @@ class Loader {
     this.highWatermark = options.highWatermark
     this.required = options.required
     this.isOnlyReplica = options.hasOtherReplicas !== true
+    this.isRepairable = !this.isOnlyReplica && options.holes !== undefined
     this.refusesDamage = options.required?.isOnlyCopy === true && options.isOnDisk === true
     this.mustRewrite = options.config.durability === 'sync' && !(options.isOnDisk ?? options.wasCleanlyShutDown)
   }
@@ -119,6 +124,7 @@ class Loader {
     const confirmedStart = Math.min(this.options.copiedStartOffset ?? 0, this.epochs.entries[0]?.startOffset ?? 0)
     this.logStartOffset = Math.max(this.logStartOffset, confirmedStart)
     await this.#findSegments(names)
+    const knownSkips = this.skipped.size
     const recovered = await this.#loadSegments()
     let { logEndOffset } = recovered
     if (this.required !== undefined && logEndOffset < this.required.endOffset)
@@ -149,6 +155,9 @@ class Loader {
       await saveEpochs(log, false)
     }
     if (holes !== undefined) await findHoles(log, holes.cleanerOffset)
+    log.damage.skipped = [...this.skipped]
+    log.damage.isNewAtStart ||= this.skipped.size > knownSkips
+    for (const segment of log.state.segments) if (this.skipped.has(segment.baseOffset)) await inspect(log, segment)
     return log
   }
 
@@ -278,6 +287,7 @@ class Loader {
     for (const { name, file } of files) {
       if (file === undefined) continue
       if (file.suffix === SNAPSHOT_SUFFIX) this.snapshots.push(file.baseOffset)
+      if (file.suffix === SKIPPED_SUFFIX) this.skipped.add(file.baseOffset)
       const isIndex =
         file.suffix === INDEX_SUFFIX || file.suffix === TIME_INDEX_SUFFIX || file.suffix === TXN_INDEX_SUFFIX
       if (isIndex && !bases.has(file.baseOffset)) this.#orphans.push(name)

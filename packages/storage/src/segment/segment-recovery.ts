@@ -1,15 +1,19 @@
 // Recovery after an unclean stop: scans segments batch by batch with CRC, rebuilds their indexes, the epoch cache and the
 // producer state, and ends the log before the first bad batch. Removed bytes that may be the last copy of committed records are kept.
+// Damage among synced and committed batches of a replicated log is skipped instead, and left to damage/repair.ts.
 
 import { type BufferPool, OdradekError } from '@odradek/base'
+import { surveySegment } from '../damage/survey.ts'
 import {
   DAMAGED_SUFFIX,
   INDEX_SUFFIX,
   offsetName,
+  SKIPPED_SUFFIX,
   SNAPSHOT_SUFFIX,
   TIME_INDEX_SUFFIX,
   TXN_INDEX_SUFFIX
 } from '../directory/layout.ts'
+import { isDiskFull } from '../directory/log-directory.ts'
 import type { EpochCache } from '../log/epoch-cache.ts'
 import type { ProducerSource } from '../producers/producer-rebuild.ts'
 import { loadProducers } from '../producers/producer-rebuild.ts'
@@ -18,7 +22,7 @@ import type { Segment } from './segment.ts'
 import { damagedPath, keepDamagedBytes, keepDamagedSegment, repairBaseOffsets } from './segment-damage.ts'
 import type { SegmentHome } from './segment-files.ts'
 import { removeFiles, unlinkIfThere } from './segment-files.ts'
-import { scanSegment } from './segment-scan.ts'
+import { type BatchVisitor, scanSegment } from './segment-scan.ts'
 
 const INT32_MAX = 2147483647
 const CHUNK_BYTES = 1024 * 1024
@@ -35,6 +39,8 @@ export interface RecoveryHome extends SegmentHome, ProducerSource {
   readonly segments: Segment[]
   readonly snapshots: number[]
   readonly epochs: EpochCache
+  /** The base offsets of the segments with a `.skipped` file. */
+  readonly skipped: Set<number>
   /** True when cleaning may have removed offsets between segments. */
   readonly mayHaveGaps: boolean
   /** The last process may have written data that never reached the disk, although the log guarantees its durability. */
@@ -45,6 +51,8 @@ export interface RecoveryHome extends SegmentHome, ProducerSource {
   readonly refusesDamage: boolean
   readonly required: RequiredRecords | undefined
   readonly isOnlyReplica: boolean
+  /** The log of a known topic with other replicas; never the metadata log. */
+  readonly isRepairable: boolean
   /** The offset in the directory's checkpoint. */
   readonly highWatermark: number
 }
@@ -130,7 +138,7 @@ async function endLogAt(
   })
 }
 
-/** Reads the segment up to its first bad batch, where its size ends afterwards. The `.log` stays unchanged. */
+/** Reads the segment up to its first bad batch that is not skipped, where its size ends afterwards. The `.log` stays unchanged. */
 async function rebuildFromBatches(
   home: RecoveryHome,
   segment: Segment,
@@ -145,28 +153,55 @@ async function rebuildFromBatches(
   segment.abortedTxnsSynced = 0
   let nextOffset = minOffset
   let isOutOfOrder = false
-  const { validBytes, problem } = await scanSegment(
-    segment.file,
-    node.buffers,
-    { from: 0, to: size, checkCrc: true },
-    (batch) => {
-      const { baseOffset, lastOffset, partitionLeaderEpoch } = batch
-      const isMisplaced =
-        baseOffset < nextOffset || lastOffset < baseOffset || lastOffset - segment.baseOffset > INT32_MAX
-      if (isMisplaced || (baseOffset > nextOffset && !home.mayHaveGaps)) isOutOfOrder = true
-      if (isMisplaced) return false
-      segment.addBatch(lastOffset, batch.maxTimestamp, batch.sizeInBytes, indexIntervalBytes)
-      if (partitionLeaderEpoch > epochs.latestEpoch) epochs.assign(partitionLeaderEpoch, baseOffset)
-      if (batch.producerId >= 0) {
-        const completed = producers.apply(batch)
-        if (completed?.isAborted) segment.abortedTxns!.push(completed)
-      }
-      nextOffset = lastOffset + 1
-      producers.mapEndOffset = nextOffset
+  // A repair checks the batches of other replicas against the saved epochs.
+  const isRepairable = home.isRepairable && epochs.entries.length > 0
+  const visit: BatchVisitor = (batch) => {
+    const { baseOffset, lastOffset, partitionLeaderEpoch } = batch
+    const isMisplaced =
+      baseOffset < nextOffset || lastOffset < baseOffset || lastOffset - segment.baseOffset > INT32_MAX
+    if (isMisplaced || (baseOffset > nextOffset && !home.mayHaveGaps)) isOutOfOrder = true
+    if (isMisplaced) return false
+    segment.addBatch(lastOffset, batch.maxTimestamp, batch.sizeInBytes, indexIntervalBytes)
+    if (partitionLeaderEpoch > epochs.latestEpoch) epochs.assign(partitionLeaderEpoch, baseOffset)
+    if (batch.producerId >= 0) {
+      const completed = producers.apply(batch)
+      if (completed?.isAborted) segment.abortedTxns!.push(completed)
     }
-  )
-  segment.writtenSize = validBytes
-  return { endOffset: nextOffset, problem, isOutOfOrder }
+    nextOffset = lastOffset + 1
+    producers.mapEndOffset = nextOffset
+  }
+  const scan = (from: number) => scanSegment(segment.file, node.buffers, { from, to: size, checkCrc: true }, visit)
+  let scanned = await scan(0)
+  const safeOffset = Math.min(home.recoveryPoint, home.highWatermark)
+  // A wrong base offset is corrected without another replica.
+  if (scanned.problem !== undefined && isRepairable && !isOutOfOrder && nextOffset < safeOffset) {
+    const { file, baseOffset } = segment
+    const endOffset = home.segments[home.segments.indexOf(segment) + 1]?.baseOffset ?? Infinity
+    const { ranges } = await surveySegment({ file, size, baseOffset, endOffset, isCompacted: home.mayHaveGaps })
+    for (const range of ranges) {
+      if (range.position !== scanned.validBytes || range.endOffset > safeOffset) break
+      if (!(await markSkipped(home, segment))) break
+      // The batch after the range gets an index entry, so that no search begins before the damage.
+      segment.resumeAt(range.endPosition, indexIntervalBytes + 1)
+      nextOffset = range.endOffset
+      scanned = await scan(range.endPosition)
+    }
+  }
+  segment.writtenSize = scanned.validBytes
+  return { endOffset: nextOffset, problem: scanned.problem, isOutOfOrder }
+}
+
+/** False on a disk without room for the file. */
+async function markSkipped({ node, path, skipped }: RecoveryHome, segment: Segment): Promise<boolean> {
+  if (skipped.has(segment.baseOffset)) return true
+  try {
+    await node.world.disk.writeFileAtomic(segment.path(path, SKIPPED_SUFFIX), Buffer.alloc(0), { sync: true })
+  } catch (error) {
+    if (isDiskFull(error)) return false
+    throw error
+  }
+  skipped.add(segment.baseOffset)
+  return true
 }
 
 /** Cuts the `.log` after its valid batches and writes the indexes, with a sync if no later recovery would build them again. */

@@ -225,7 +225,9 @@ test('a replica keeps its later segments after a gap, and reports it unless it m
 test('a replica keeps all synced bytes that recovery removes, also more than one chunk', async () => {
   const { disk, crash, loadReplica } = await stoppedLog()
   const intact = await disk.readFile(segmentPath(0))
-  const removed = Buffer.concat([Buffer.alloc(1024 * 1024, 1), intact.subarray(BATCH_BYTES)])
+  // The damage reaches beyond the high watermark, so recovery cannot leave it to a repair.
+  await disk.writeFileAtomic('/data/replication-offset-checkpoint', checkpointAt(2))
+  const removed = Buffer.concat([Buffer.alloc(1024 * 1024, 1), intact.subarray(3 * BATCH_BYTES)])
   await disk.writeFileAtomic(segmentPath(0), Buffer.concat([intact.subarray(0, BATCH_BYTES), removed]))
   await crash()
   assert.deepEqual(await loadReplica(), { lost: ['topic-0'], logEndOffset: 1 })

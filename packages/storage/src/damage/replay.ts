@@ -1,0 +1,38 @@
+// Recovery skips damaged batches, so the producers and the indexes that it builds lack them. A `.skipped` file says so
+// across restarts. When the batches are back, the segments from there on are written again with their indexes.
+
+import { offsetName, SKIPPED_SUFFIX } from '../directory/layout.ts'
+import { saveProducerSnapshot } from '../log/log-flush.ts'
+import { dropSnapshots } from '../log/log-truncate.ts'
+import type { PartitionLog } from '../log/partition-log.ts'
+import { loadProducers } from '../producers/producer-rebuild.ts'
+import { unlinkIfThere } from '../segment/segment-files.ts'
+import { scanBatches } from '../segment/segment-scan.ts'
+import { watchSegment } from './inspection.ts'
+import { rewriteSegments } from './rewrite.ts'
+
+export async function replaySkipped(log: PartitionLog): Promise<void> {
+  const { damage, state, node } = log
+  if (!damage.awaitsReplay || damage.unreplayed.some((one) => one.isSuspect || one.damage.length > 0)) return
+  // This stops the appends of a follower too.
+  damage.hasNoCopy = false
+  await log.runTask(async () => {
+    if (log.status === 'open') log.roll(node.world.clock.now())
+  })
+  const isUnchanged = watchSegment(log, state.activeSegment)
+  await log.flush()
+  const segments = damage.unreplayed
+  if (segments.length > 1)
+    await rewriteSegments(log, segments.slice(0, -1), {
+      batchesOf: ({ file, size }) => scanBatches(file, node.buffers, { from: 0, to: size })
+    })
+  await log.runTask(async () => {
+    if (!isUnchanged() || state.activeSegment.size > 0) return
+    await dropSnapshots(log, (offset) => offset > segments[0].baseOffset)
+    await loadProducers(log, state, state.logEndOffset)
+    state.producers.onHighWatermark(state.highWatermark)
+    await saveProducerSnapshot(log, state.logEndOffset, state.producers.snapshot(), { sync: true })
+    for (const offset of damage.skipped) await unlinkIfThere(node, `${log.path}/${offsetName(offset)}${SKIPPED_SUFFIX}`)
+    damage.skipped = []
+  })
+}
