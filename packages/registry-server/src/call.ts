@@ -20,6 +20,7 @@ export interface Call extends Services {
   readonly segments: readonly string[]
   readonly query: URLSearchParams
   readonly body: unknown
+  readonly userAgent: string
   /** The prefix of the context in a path that starts with /contexts/NAME, or empty. */
   readonly parent: string
 }

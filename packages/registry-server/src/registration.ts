@@ -27,6 +27,8 @@ export interface Candidate {
   readonly subject: string
   readonly request: SchemaRequest
   readonly normalize: boolean
+  /** The client counts Protobuf's messages without the entries of maps, as Java does when it asks to normalize. */
+  readonly foldsMaps?: boolean
 }
 
 const VERSION_PROPERTY = 'confluent:version'
@@ -108,9 +110,13 @@ function imported({ state, schemas, subject, request, normalize }: Candidate, co
 
 export function lookUp(candidate: Candidate, { deleted }: { deleted: boolean }): Version | undefined {
   const { state, subject } = candidate
-  const content = prepare(candidate)
   const versions = state.versions(subject, { deleted })
-  return findMatch(candidate, content, versions) ?? findMatch(candidate, inherit(state, content), versions)
+  const find = (foldsMaps: boolean | undefined) => {
+    const content = prepare({ ...candidate, foldsMaps })
+    return findMatch(candidate, content, versions) ?? findMatch(candidate, inherit(state, content), versions)
+  }
+  // The other normal form serves every record whose type is not nested after a map.
+  return find(candidate.foldsMaps) ?? find(!candidate.foldsMaps)
 }
 
 /** The reasons why the schema could not follow the versions. */
@@ -135,7 +141,7 @@ function check(
 }
 
 /** The schema of the request as it would be stored. Without a text it is the latest one, for a change of metadata or rules. */
-function prepare({ state, schemas, subject, request, normalize: isAsked }: Candidate): Located {
+function prepare({ state, schemas, subject, request, normalize: isAsked, foldsMaps }: Candidate): Located {
   if (request.schema.trim() === '') {
     const latest = state.versions(subject).at(-1) ?? refuse(Code.INVALID_SCHEMA, 'Empty schema')
     return { ...pickContent({ ...latest, metadata: request.metadata, ruleSet: request.ruleSet }), subject }
@@ -149,7 +155,8 @@ function prepare({ state, schemas, subject, request, normalize: isAsked }: Candi
   if (normalize) references?.sort((a, b) => compareTexts(a.name, b.name))
   const content = { ...pickContent({ ...request, references }), subject }
   try {
-    return { ...content, schema: schemas.withParsed(state, content, (parsed) => parsed.canonical({ normalize })) }
+    const schema = schemas.withParsed(state, content, (parsed) => parsed.canonical({ normalize, foldsMaps }))
+    return { ...content, schema }
   } catch (error) {
     // Another registry may have stored a text that this one cannot parse.
     const isStored = (each: Version) =>

@@ -103,6 +103,7 @@ export class Registry {
       rights,
       segments: wildcards,
       query,
+      userAgent: String(headers['user-agent'] ?? ''),
       body: method === 'POST' || method === 'PUT' ? readBody(request) : undefined,
       parent: hasContext ? joinSubject(contextName(all[1]), '') : ''
     } satisfies Call)

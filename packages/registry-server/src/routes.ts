@@ -221,6 +221,8 @@ async function readCandidate(call: Call, operation: Operation): Promise<(state: 
   const { schemas } = call
   const request = readSchemaRequest(call.body)
   const normalize = flag(call, 'normalize')
+  // Python and JavaScript send the same descriptor and count differently. A client without a name keeps its indexes.
+  const countsEntries = !request.schema.includes('{') && /^(python|$)/i.test(call.userAgent)
   await Promise.all(
     (request.schema.trim() ? [schemaTypeName(request)] : SCHEMA_TYPES).map((type) => schemas.load(type))
   )
@@ -231,7 +233,7 @@ async function readCandidate(call: Call, operation: Operation): Promise<(state: 
       const version = reference.version > 0 ? reference.version : 'latest'
       requireVersionRight(call.rights, state, qualify(reference.subject, { parent: subject }), version)
     }
-    return { state, schemas, subject, request, normalize }
+    return { state, schemas, subject, request, normalize, foldsMaps: normalize && !countsEntries }
   }
 }
 

@@ -6,6 +6,7 @@ import { avro, compileSchema, jsonSchema, protobuf, SchemaRegistry } from '@odra
 import { jsonDecoder } from '@odradek/schema-registry/json'
 import { createNodeWorld } from '@odradek/world/node'
 import { startKafka } from 'odradek'
+import { parse } from '../src/formats/protobuf.ts'
 import { Registry } from '../src/index.ts'
 import { call, int, record } from './support.ts'
 
@@ -121,4 +122,34 @@ test('the JSON Schema serde keeps the digits of an integer', async () => {
   const serde = await jsonSchema({ registry, topic: 'ids', schema: { items: { type: 'integer' } } })
   const value = [1234567890123456789n, 1e20, 7]
   assert.deepEqual(serde.deserialize(Buffer.from(serde.serialize(value, 'ids') ?? []), 'ids'), value)
+})
+
+test('the normal form keeps the indexes of a serializer that counts the entries of maps', async () => {
+  const java = proto(`message M { repeated .M.TagsEntry tags = 1;
+    message TagsEntry { option map_entry = true; string key = 1; string value = 2; }
+    message A { int32 a = 1; } message B { int32 b = 1; } }`)
+  const descriptor = { ...java, schema: parse(java.schema, []).formatted('serialized') }
+  await call(server, 'PUT /config/configured', { normalize: true })
+  for (const [subject, agent, normalize, content, expected] of [
+    ['python', 'python-httpx/0.28', true, descriptor, { a: 7 }],
+    ['javascript', 'axios/1.7', true, descriptor, { b: 7 }],
+    ['configured', 'Java/21', false, java, { a: 7 }]
+  ] as const) {
+    const url = `/subjects/${subject}/versions?normalize=${normalize}`
+    const request = { method: 'POST', url, headers: { 'user-agent': agent }, body: JSON.stringify(content) }
+    const { id } = JSON.parse((await server.handle(request)).body)
+    assert.deepEqual(await read(protobuf, id, [4, 0, 2, 8, 7]), expected, subject)
+    assert.equal((await registry.lookup(subject, java, { normalize: true })).id, id)
+  }
+})
+
+test('the serdes write the null of `nullable`, and a map that is a list of entries', async () => {
+  const optional = await jsonSchema({ registry, topic: 'nulls', schema: { items: { type: 'string', nullable: true } } })
+  assert.deepEqual(optional.deserialize(Buffer.from(optional.serialize([null], 'nulls') ?? []), 'nulls'), [null])
+  const { schema } = proto(`message M { repeated TagsEntry tags = 1;
+    message TagsEntry { option map_entry = true; string key = 1; string value = 2; } }`)
+  const serde = await protobuf({ registry, topic: 'entries', schema })
+  const write = (tags: object) => serde.serialize({ tags }, 'entries')
+  assert.deepEqual(write([{ key: 'a', value: 'b' }]), write({ a: 'b' }))
+  assert.throws(() => write([{ name: 'a', value: 'b' }]), /entries of a map/)
 })

@@ -144,3 +144,24 @@ test('credentials in a url are sent as basic authentication, and no message show
   await assert.rejects(registry.getById(1), (error: Error) => !error.message.includes('cret'))
   assert.deepEqual(requests, [`/schemas/ids/1 Basic ${btoa('key:se/cret')}`])
 })
+
+test('Protobuf: records are read by the loose files that registries have stored', async () => {
+  const file = (rest: string) => `syntax = "proto3"; message M { int32 a = 1; } ${rest}`
+  for (const rest of [
+    '// pasted\u2028text',
+    'syntax = "proto3";',
+    'option (doc) = "two\nlines";',
+    'enum E { none = 0; option = 1; all = 0xFFFFFFFF; }',
+    'message N { reserved 2 to MAX; }',
+    'message group { group parent = 1; }'
+  ])
+    assert.deepEqual(await read(protobuf, file(rest), [0, 8, 7]), { a: 7 }, rest)
+  const log = 'syntax = "proto3"; message M { map<string, LogEntry> log = 1; } message LogEntry { int32 a = 1; }'
+  assert.deepEqual(await read(protobuf, log, [0, 10, 7, 10, 1, 107, 18, 2, 8, 7]), { log: { k: { a: 7 } } })
+})
+
+test('JSON Schema: a pointer below an `id` also finds the definitions of its document', async () => {
+  const schema = { items: { id: 'line', items: { $ref: '#/definitions/n' } }, definitions: { n: { type: 'number' } } }
+  assert.deepEqual(await read(jsonSchema, schema, Buffer.from('[[1]]')), [[1]])
+  await assert.rejects(read(jsonSchema, schema, Buffer.from('[["a"]]')), /must be number/)
+})

@@ -3,6 +3,7 @@
 import {
   type ConnectObject,
   type ConnectValue,
+  DataError,
   floatMark,
   isLong,
   isObject,
@@ -14,13 +15,15 @@ import {
   setMark,
   withoutMark
 } from '@odradek/connect'
-import { AvroModel, type AvroType } from '@odradek/schema-registry/avro-model'
+import { AvroModel, type AvroType, encodeLong } from '@odradek/schema-registry/avro-model'
 import { AvroReader, AvroWriter } from './avro-binary.ts'
 import { type AvroOptions, AvroSchemaBuilder, anythingSchema } from './avro-from-connect.ts'
 import { ConnectSchemaBuilder } from './avro-to-connect.ts'
 import { ANYTHING } from './avro-types.ts'
 import { type Format, invalid, mapEntries } from './format.ts'
 import { avroSettings } from './settings.ts'
+
+const isDecimal = ({ kind, properties }: AvroType): boolean => kind === 'bytes' && properties.logicalType === 'decimal'
 
 export function avroFormat(settings: Settings): Format {
   const options: AvroOptions = {
@@ -31,6 +34,14 @@ export function avroFormat(settings: Settings): Format {
   }
   // Java's serializer writes bare bytes without their length.
   const isBare = ({ kind, properties }: AvroType): boolean => kind === 'bytes' && properties.logicalType === undefined
+  // A decimal needs a setting: topics have it with a length too, and its bytes do not always tell.
+  const hasBareDecimals = avroSettings.get(settings, 'odradek.bare.decimals')
+  const withLength = (payload: Buffer): Buffer => {
+    if (hasBareDecimals) return Buffer.concat([encodeLong(payload.length), payload])
+    const hasLength = [1, 2, 3].some((size) => payload.subarray(0, size).equals(encodeLong(payload.length - size)))
+    if (hasLength) return payload
+    throw new DataError('The decimal has no length before it: set odradek.bare.decimals=true for this converter')
+  }
   return {
     schemaType: 'AVRO',
     describe(schema) {
@@ -46,13 +57,14 @@ export function avroFormat(settings: Settings): Format {
         const writer = new AvroWriter(options)
         if (withoutMark(schema) === null) writer.write(type, null, toAnything(schema, value))
         else writer.write(type, schema, value)
-        return writer.finish()
+        const bytes = writer.finish()
+        return hasBareDecimals && isDecimal(type) ? new AvroReader(bytes, options).take() : bytes
       }
     },
     reader(registered, version) {
       const type = new AvroModel(registered).root
       const read = (payload: Buffer): ConnectValue =>
-        isBare(type) ? payload : new AvroReader(payload, options).read(type)
+        isBare(type) ? payload : new AvroReader(isDecimal(type) ? withLength(payload) : payload, options).read(type)
       if (type.fullName === ANYTHING) return (payload) => fromAnything(read(payload) as ConnectObject)
       const schema = { ...(version !== undefined && { version }), ...new ConnectSchemaBuilder(options).schema(type) }
       return (payload) => ({ schema, value: read(payload) })

@@ -61,6 +61,10 @@ export const avroSettings = definePluginSettings({
   ...DATA,
   'connect.meta.data': toggle(true),
   'enhanced.avro.schema.support': toggle(false),
+  'odradek.bare.decimals': {
+    ...toggle(false),
+    doc: "A key or value that is only a decimal has no length before it, as with Confluent's serializer."
+  },
   'scrub.invalid.names': toggle(false),
   ...only('false', ['allow.optional.map.keys', 'discard.type.doc.default'])
 })

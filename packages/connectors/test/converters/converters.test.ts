@@ -312,3 +312,16 @@ test("Protobuf's wrappers are plain values at every depth", async () => {
     c: null
   })
 })
+
+test('a value that is only a decimal has a length, or none by a setting', async () => {
+  const type = '{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}'
+  const [sized, bare] = ['06020304', '020304'].map((hex) => framed('AVRO', type, Buffer.from(hex, 'hex')))
+  const name = 'io.confluent.connect.avro'
+  await assert.rejects(async () => converter(name).toConnect(bare, 't'), /odradek.bare.decimals/)
+  for (const bytes of [sized, bare]) {
+    const avro = converter(name, { 'schema.registry.url': url, 'odradek.bare.decimals': String(bytes === bare) })
+    const { schema, value } = await avro.toConnect(bytes, 't')
+    assert.equal(String(value), '1318.44')
+    assert.deepEqual((await avro.fromConnect(schema, value, 't'))?.subarray(5), bytes.subarray(5))
+  }
+})

@@ -12,7 +12,7 @@ export interface Reason {
 
 export interface Parsed {
   /** The text that is stored. */
-  canonical(options: { normalize: boolean }): string
+  canonical(options: { normalize: boolean; foldsMaps?: boolean }): string
   /** A text that two spellings of one schema share. */
   identity(options: { normalize: boolean }): string
   /** Throws if a new schema may not be like this. Stored schemas are not validated, because another registry may have accepted them. */

@@ -33,11 +33,10 @@ class ProtobufSchema extends ProtobufModel implements Parsed {
       for (const [name] of listSymbols(file)) this.#localNames.set(name, name.slice(packagePrefix(file).length + 1))
   }
 
-  /** A serializer that asks for the normal form counts messages without the entries of maps. */
-  canonical({ normalize }: { normalize: boolean }): string {
+  canonical({ normalize, foldsMaps }: { normalize: boolean; foldsMaps?: boolean }): string {
     if (!this.isPrintable) return this.#text
     const file = normalize || isDescriptor(this.#text) ? this.file : parseFile(this.#text)
-    return printFile(file, { isSorted: normalize, foldsAllMaps: normalize })
+    return printFile(file, { isSorted: normalize, foldsAllMaps: normalize && foldsMaps })
   }
 
   /** Files whose messages have other indexes are never the same. */

@@ -7,15 +7,15 @@ import { compileValidator } from './validator.ts'
 
 export function jsonSchemaMapping(schema: SchemaTexts): JsonMapping {
   const model = new JsonSchemaModel(schema)
-  const [checkWritten, checkRead] = [false, true].map((followsNullable) => compileValidator(model, { followsNullable }))
+  const check = compileValidator(model, { followsNullable: true })
   return {
     print(payload) {
       const text = payload.toString()
-      checkRead(JSON.parse(text))
+      check(JSON.parse(text))
       return text.includes('\n') ? JSON.stringify(parseExactJson(text)) : text
     },
     encode(text) {
-      checkWritten(JSON.parse(text))
+      check(JSON.parse(text))
       return [Buffer.from(text)]
     },
     readCell(field, cell) {

@@ -65,13 +65,9 @@ export class JsonSchemaModel {
     const document = this.#imported.get(reference.split('#')[0]) ?? this.#named.get(base)
     const ownBase = this.origins.get(document as JsonObject)?.base ?? base
     let target = this.#named.get(name) ?? this.#named.get(`${ownBase}#${fragment}`)
-    if (target === undefined && /^(\/|$)/.test(fragment)) {
-      target = document
-      for (const step of decodeURIComponent(fragment).split('/').slice(1)) {
-        const key = step.replaceAll('~1', '/').replaceAll('~0', '~')
-        target = target instanceof Object && Object.hasOwn(target, key) ? (target as JsonObject)[key] : undefined
-      }
-    }
+    if (/^(\/|$)/.test(fragment)) target ??= followPointer(document, fragment)
+    // Since draft-06 an `id` around the pointer means nothing.
+    if (reference.startsWith('#/')) target ??= followPointer(this.origins.get(schema)?.document, fragment)
     if (target === undefined && DRAFT_URL.test(reference)) return { type: ['object', 'boolean'] }
     if (target === undefined) throw new Error(`its $ref ${reference} is neither in it nor among its references`)
     // A pointer may lead to a place that is no keyword, such as `components`.
@@ -102,6 +98,15 @@ export class JsonSchemaModel {
     this.origins.set(schema, { base, document })
     mapSubschemas(schema, (child) => this.#index(child, base, document))
   }
+}
+
+function followPointer(document: unknown, pointer: string): unknown {
+  let target = document
+  for (const step of decodeURIComponent(pointer).split('/').slice(1)) {
+    const key = step.replaceAll('~1', '/').replaceAll('~0', '~')
+    target = target instanceof Object && Object.hasOwn(target, key) ? (target as JsonObject)[key] : undefined
+  }
+  return target
 }
 
 function absolute(name: string, { base }: { base: string }): string {

@@ -33,7 +33,8 @@ export class JsonSchemaFormat<T, In> implements SchemaFormat<T, In> {
   }
 
   createWriter(schema: ResolvedSchema): (value: In) => readonly Uint8Array[] {
-    const validate = createValidator(schema)
+    // Ajv's types for TypeScript demand `nullable` of each optional property.
+    const validate = createValidator(schema, { followsNullable: true })
     return (value) => {
       const text = stringify(value)
       if (text === undefined) throw new Error(`${typeof value} is not JSON`)
@@ -48,7 +49,6 @@ export class JsonSchemaFormat<T, In> implements SchemaFormat<T, In> {
   }
 
   createOwnReader(own: ResolvedSchema): (payload: Buffer) => T {
-    // Topics have nulls that only `nullable` allowed when they were written.
     return jsonReader(this.#validatesOnRead ? createValidator(own, { followsNullable: true }) : undefined)
   }
 }

@@ -5,9 +5,11 @@ import type { SchemaTexts } from '../types.ts'
 import { type Declarations, decodeFile, isDescriptor } from './descriptor.ts'
 import {
   type Enum,
+  entryName,
   type Field,
   type File,
   forEachOwner,
+  hasFlag,
   isMessage,
   listSymbols,
   type Message,
@@ -90,7 +92,12 @@ export class ProtobufModel implements Declarations {
 
   #linkField(field: Field, scope: string): void {
     if (field.typeName) {
-      field.typeName = this.#requireType(field.typeName, { scope })
+      // The entry of `map<string, LogEntry> log` has the name of its values.
+      const isUsable = (found: Message | Enum | undefined) =>
+        found !== undefined && (!hasFlag(found, 'map_entry') || found.name === entryName(field.name))
+      field.typeName =
+        candidates(field.typeName, { scope }).find((name) => isUsable(this.symbols.get(name))) ??
+        this.#requireType(field.typeName, { scope })
       field.type ??= isMessage(this.symbols.get(field.typeName)) ? 'TYPE_MESSAGE' : 'TYPE_ENUM'
     }
     if (field.extendee) {

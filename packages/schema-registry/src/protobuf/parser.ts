@@ -18,7 +18,7 @@ import {
 } from './file.ts'
 
 /** Every choice matches up to the end of a text that does not close it, so the time is linear. */
-const TOKEN = /\/\/.*|\/\*[\s\S]*?(?:\*\/|$)|"(?:[^"\\\n]|\\.)*"?|'(?:[^'\\\n]|\\.)*'?|[\w.+-]+|\S/g
+const TOKEN = /\/\/[^\r\n]*|\/\*[\s\S]*?(?:\*\/|$)|"(?:[^"\\]|\\.)*"?|'(?:[^'\\]|\\.)*'?|[\w.+-]+|\S/g
 const STRING = /^(?:"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*')$/
 const NAME = /^[A-Za-z_]\w*$/
 const PATH = /^\.?[A-Za-z_]\w*(\.[A-Za-z_]\w*)*$/
@@ -70,13 +70,15 @@ class Parser {
         continue
       }
       if (word === 'import') this.#import(file)
-      else if ((word === 'package' ? file.package : this.#syntax) !== undefined) this.#fail(`only one ${word}`)
+      else if (word === 'package' && file.package !== undefined) this.#fail('only one package')
       else if (word === 'package') file.package = this.#path()
       else {
         this.#expect('=')
         const known = word === 'syntax' ? /^["']proto[23]["']$/ : /^["']202[346]["']$/
         const version = this.#take(known, `a known ${word}`).slice(1, -1)
-        this.#syntax = word === 'syntax' ? version : 'editions'
+        const syntax = word === 'syntax' ? version : 'editions'
+        this.#syntax ??= syntax
+        if (this.#syntax !== syntax) this.#fail(`only one ${word}`)
         if (word === 'edition') file.edition = `EDITION_${version}`
       }
       this.#expect(';')
@@ -137,7 +139,7 @@ class Parser {
       label: `LABEL_${(label ?? 'optional').toUpperCase()}`,
       proto3Optional: (label === 'optional' && !isProto2) || undefined
     }
-    if (type === 'group') {
+    if (type === 'group' && this.#peek() === '{') {
       generated.push(this.#message(field.name))
       return { ...field, name: field.name.toLowerCase(), type: 'TYPE_GROUP', typeName: field.name }
     }
@@ -215,11 +217,14 @@ class Parser {
   #range(beyond: number): Range {
     const start = this.#integer()
     if (!this.#skip('to')) return { start, end: start + beyond }
-    return { start, end: beyond + (this.#skip('max') ? [INT_MAX, FIELD_NUMBER_MAX][beyond] : this.#integer()) }
+    return {
+      start,
+      end: beyond + (this.#skip('max') || this.#skip('MAX') ? [INT_MAX, FIELD_NUMBER_MAX][beyond] : this.#integer())
+    }
   }
 
   #optionStatement(options: Option[]): boolean {
-    if (!this.#skip('option')) return false
+    if (this.#peek(1) === '=' || !this.#skip('option')) return false
     for (const option of this.#option()) options.push(option)
     // Registries have stored files without this semicolon.
     this.#skip(';')
@@ -293,7 +298,7 @@ class Parser {
 
   #integer(): number {
     const value = Number(parseInteger(this.#peek()))
-    if (value !== (value | 0)) this.#fail('a number of 32 bits')
+    if (value !== (value | 0) && value !== value >>> 0) this.#fail('a number of 32 bits')
     this.#at++
     return value
   }

@@ -5,6 +5,7 @@ import { isFields } from '../fields.ts'
 
 type Message = Record<string, unknown>
 
+const KEY_TYPES = ['string', 'number', 'bigint', 'boolean']
 const int32 = [-(2 ** 31), 2 ** 31 - 1] as const
 const ranges: Readonly<Record<string, readonly [number, number]>> = {
   int32,
@@ -44,6 +45,8 @@ export function encodableMessage(type: protobuf.Type, value: unknown, path = '')
 
 function encodableField(field: protobuf.Field, given: unknown, path: string): unknown {
   if (field instanceof protobuf.MapField) {
+    if (Array.isArray(given) && given.every(isEntry))
+      return encodableField(field, Object.fromEntries(given.map(({ key, value }) => [key, value])), path)
     if (!isFields(given)) throw new Error(`${path} must be an object with the entries of a map`)
     const invalid = Object.keys(given).find((key) => !isMapKey(key, field.keyType))
     if (invalid !== undefined) throw new Error(`the key ${invalid} of ${path} is not a valid ${field.keyType}`)
@@ -54,6 +57,11 @@ function encodableField(field: protobuf.Field, given: unknown, path: string): un
   if (!field.repeated) return encodableOne(field, given, path)
   if (!Array.isArray(given)) throw new Error(`${path} must be a list`)
   return given.map((each, index) => encodableOne(field, each, `${path}[${index}]`))
+}
+
+/** Java registers a map as a list of these. */
+function isEntry(item: unknown): boolean {
+  return isFields(item) && Object.keys(item).length === 2 && 'value' in item && KEY_TYPES.includes(typeof item.key)
 }
 
 function isMapKey(key: string, type: string): boolean {
