@@ -107,7 +107,7 @@ test('values with a schema of a registry are shown as JSON', async (t) => {
   const registry = createServer((request, response) => {
     const id = /\d+/.exec(request.url ?? '')?.[0] ?? ''
     const isKnown = Object.hasOwn(schemas, id)
-    asked.push(id)
+    asked.push(`${request.url}`.replace('/schemas/ids/', ''))
     response
       .writeHead(isKnown ? 200 : 404, { 'content-type': 'application/json' })
       .end(JSON.stringify(isKnown ? schemas[id] : { error_code: 40403, message: 'none' }))
@@ -133,6 +133,7 @@ test('values with a schema of a registry are shown as JSON', async (t) => {
   assert.match(text, /{&quot;item&quot;:&quot;tea&quot;,&quot;total&quot;:3}/)
   assert.match(text, /may name schema 8, but the registry does not provide it.*AAAAAAj\//s)
   assert.match(text, /{&quot;item&quot;:&quot;salt&quot;,&quot;total&quot;:5} <small class="tag">Protobuf, schema 9/)
-  assert.deepEqual(asked, ['7', '8', '9'])
+  // An id that the subject lacks is looked for without it, once for both records.
+  assert.deepEqual(asked.toSorted(), ['7?subject=avro-value', '8', '8?subject=avro-value', '9?subject=avro-value'])
   assert.match(await decoding.page('/topics/avro/records/0/0'), /10 bytes, Avro, schema 7/)
 })
