@@ -1,7 +1,15 @@
 // What looks like damage and is none, and repairs among replicas that compaction has made different.
 import assert from 'node:assert/strict'
-import { encodeBatch } from '@odradek/protocol'
+import {
+  AclOperation,
+  AclPermissionType,
+  CreateAclsRequest,
+  encodeBatch,
+  PatternType,
+  ResourceType
+} from '@odradek/protocol'
 import { type Incident, incident } from './incident.ts'
+import { tieredIncident } from './tiered/tiered-incident.ts'
 
 const SMALL = { 'internal.segment.bytes': '400' }
 const COMPACTED = {
@@ -57,24 +65,6 @@ incident('a repair that loses its source brings no deleted key back', { brokers:
   assert.ok(repaired.includes(1) && (!repaired.includes(0) || repaired.includes(6)), `x is back in ${repaired}`)
 })
 
-incident('compaction in a later segment explains a gap before it', { brokers: 1 }, async (steps) => {
-  await steps.create([[1]], SMALL)
-  const { log } = await steps.leader()
-  // A follower of Apache Kafka names a segment after its first batch, and has no cleaner offset for what it has copied.
-  for (const baseOffsets of [[0, 1], [5, 8], [12]]) {
-    log.roll(1, baseOffsets[0])
-    for (const baseOffset of baseOffsets) {
-      const batch = encodeBatch({ records: [{ value: 'v' }], timestamp: 1, baseOffset, partitionLeaderEpoch: 0 })
-      assert.equal(log.append(batch, { origin: 'replication', now: 1, leaderEpoch: 0 }).errorCode, 0)
-    }
-  }
-  await steps.stop(1)
-  steps.storage(1).image.removeTree('/data/orders-0/odradek-segments')
-  await steps.start(1)
-  assert.deepEqual(offsets(steps, 1), [0, 1, 5, 8, 12])
-  assert.deepEqual(logOf(steps, 1).damage.ranges, [])
-})
-
 incident('a follower notices a lost segment among gaps that it has copied', { brokers: 2, settings }, async (steps) => {
   await steps.create([[1]], COMPACTED)
   for (const key of 'axbxcxdxexfxgxhi') await steps.commit([key])
@@ -89,3 +79,109 @@ incident('a follower notices a lost segment among gaps that it has copied', { br
   await steps.until(() => logOf(steps, 2).damage.segments.length === 0)
   await steps.assertInSync([1, 2], 16)
 })
+
+/** Leaves the folder as a follower of Apache Kafka does, which names a segment after its first batch. */
+async function returnFromApache(steps: Incident, segments: number[][], end: 'stop' | 'kill'): Promise<void> {
+  const { log } = await steps.leader()
+  for (const baseOffsets of segments) {
+    log.roll(1, baseOffsets[0])
+    for (const baseOffset of baseOffsets) {
+      const records = [{ key: String(baseOffset), value: 'v' }]
+      const batch = encodeBatch({ records, timestamp: 1, baseOffset, partitionLeaderEpoch: 0 })
+      assert.equal(log.append(batch, { origin: 'replication', now: 1, leaderEpoch: 0 }).errorCode, 0)
+    }
+  }
+  await steps.stop(1)
+  const storage = steps.storage(1)
+  const mark = '/data/.kafka_cleanshutdown'
+  if (end === 'kill') storage.image.removeTree(mark)
+  else storage.image.write(storage.image.file(mark), 0, Buffer.from('{"version":0,"brokerEpoch":1000000}'))
+  await steps.start(1)
+  assert.deepEqual(offsets(steps, 1), segments.flat())
+  assert.deepEqual(logOf(steps, 1).damage.ranges, [])
+}
+
+for (const [title, config, segments, end = 'stop'] of [
+  ['gaps that another broker has made without moving the cleaner offset are no damage', COMPACTED, [[0], [1], [5]]],
+  ['gaps that another broker has made before its crash are no damage', COMPACTED, [[0], [1], [5]], 'kill'],
+  ['compaction in a later segment explains a gap before it', SMALL, [[0, 1], [5, 8], [12]]],
+  ['compaction in an earlier segment explains a gap after it', SMALL, [[0, 3], [7, 8], [12]]],
+  ['compaction in the active segment explains a gap before it', SMALL, [[0], [5, 8]]]
+] as [string, typeof SMALL, number[][], 'kill'?][])
+  incident(title, { brokers: 1 }, async (steps) => {
+    await steps.create([[1]], config)
+    await returnFromApache(steps, segments, end)
+  })
+
+for (const [lost, skipped] of [
+  [0, 4],
+  [4, 2]
+])
+  incident(`a repair at ${lost} takes no copy that skips a hole at ${skipped}`, { brokers: 3 }, async (steps) => {
+    await steps.create([[2, 3, 1]], { ...SMALL, 'cleanup.policy': 'compact', 'min.insync.replicas': '1' })
+    for (const key of 'abcdefghi') await steps.commit([key])
+    await steps.assertInSync([1, 2, 3], 9)
+    const intact = offsets(steps, 1)
+    await steps.stop(1, 3)
+    const log = logOf(steps, 2)
+    const read = log.read.bind(log)
+    // Apache Kafka reads on in the next segment when one is missing.
+    log.read = (offset, options) => read(offset === skipped ? offset + 2 : offset, { ...options, maxBytes: 200 })
+    steps.storage(1).truncate(segment(lost), 0)
+    await steps.start(1)
+    await steps.until(() => !logOf(steps, 1).damage.awaitsRepair)
+    assert.deepEqual(offsets(steps, 1), intact.toSpliced(lost, 2))
+    assert.equal(steps.logged(/ERROR.*lacks records that are intact here/).length > 0, true)
+    await steps.start(3)
+    await steps.until(() => logOf(steps, 1).damage.repairCount > 0, 60_000)
+    assert.deepEqual(offsets(steps, 1), intact)
+  })
+
+const AUTHORIZED = {
+  'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+  'allow.everyone.if.no.acl.found': 'true'
+}
+
+incident('a repair needs no Read on the topic', { brokers: 2, settings: AUTHORIZED }, async (steps) => {
+  await steps.create([[2, 1]], SMALL)
+  for (const key of 'abcdef') await steps.commit([key])
+  const acl = {
+    resourceType: ResourceType.TOPIC,
+    resourceName: 'orders',
+    resourcePatternType: PatternType.LITERAL,
+    principal: 'User:auditor',
+    host: '*',
+    operation: AclOperation.READ,
+    permissionType: AclPermissionType.ALLOW
+  }
+  assert.equal((await steps.call('createAcls', CreateAclsRequest.create({ creations: [acl] }))).results[0].errorCode, 0)
+  await steps.stop(1)
+  steps.storage(1).truncate(segment(2), 0)
+  await steps.start(1)
+  await steps.until(() => logOf(steps, 1).damage.repairCount > 0)
+  await steps.assertInSync([1, 2], 6)
+})
+
+const CHECKPOINTED = { ...settings, 'log.flush.offset.checkpoint.interval.ms': '500' }
+
+tieredIncident(
+  'tiered replicas heal what their recoveries have skipped',
+  { brokers: 2, settings: CHECKPOINTED },
+  async (steps) => {
+    await steps.createTiered([1, 2], { 'flush.messages': '1', 'min.insync.replicas': '2' })
+    // The transaction begins in the store, and broker 1 loses its marker.
+    await steps.write(22, { kind: 'transactional', producerId: 7 })
+    await steps.write(1, { kind: 'abort', producerId: 7 })
+    await steps.write(4)
+    await steps.offloaded(1, 2)
+    await steps.advance(6_000)
+    for (const { node } of steps.cluster.brokers) node.kill()
+    for (const id of [1, 2]) steps.storage(id).flipBit(segment(20), id === 1 ? 300 : 100)
+    for (const id of [1, 2]) await steps.start(id)
+    await steps.until(() => steps.logged(/orders-0 was damaged.*is repaired/).length === 2, 90_000)
+    await steps.until(() => steps.state().isr.length === 2)
+    await steps.write(15)
+    await steps.offloaded(1, 2)
+    for (const id of [1, 2]) await steps.assertServes(id)
+  }
+)

@@ -2,12 +2,13 @@
 // wait is over. Sessions (KIP-227) make requests and responses incremental.
 
 import { ZERO_UUID } from '@odradek/base'
-import { ErrorCode, FetchRequest, FetchResponse, type Input } from '@odradek/protocol'
+import { ErrorCode, FetchRequest, FetchResponse, type Input, ReplicaId } from '@odradek/protocol'
 import { CLUSTER_NAME } from '@odradek/security'
 import type { FileRegion } from '@odradek/world'
 import { byHandler, CLUSTER, CLUSTER_ACTION, READ, TOPIC } from '../access/access.ts'
 import { createGate } from '../access/gate.ts'
 import { currentLeader, isLeaderError, leaderEndpoints } from '../cluster/current-leader.ts'
+import { isNodeClientId } from '../cluster/node-client-id.ts'
 import type { ReadableEnd } from '../fetch/delayed-fetch.ts'
 import { type FetchScope, FINAL_EPOCH, INVALID_SESSION_ID, noteOutcome } from '../fetch/fetch-session.ts'
 import {
@@ -88,14 +89,16 @@ function fetchingFollower(
 }
 
 /** A follower is authorized for all topics or for none. */
-function checkFollower(
-  broker: BrokerContext,
-  follower: Follower | undefined,
-  context: RequestContext
-): ReadLimits['refuses'] {
+function checkFollower(broker: BrokerContext, request: FetchRequest, context: RequestContext): ReadLimits['refuses'] {
   const gate = createGate(broker, context)
   if (gate === undefined) return undefined
-  if (follower === undefined) return (topic) => gate.codeFor(READ, TOPIC, topic) !== ErrorCode.NONE
+  // A repair reads no more than the same principal can read as a follower.
+  const isRepair =
+    request.replicaState.replicaId === ReplicaId.DEBUGGING &&
+    isNodeClientId(context.clientId ?? '') &&
+    context.listenerName === broker.config.interBrokerListenerName
+  if (!isRepair && fetchingFollower(request, context) === undefined)
+    return (topic) => gate.codeFor(READ, TOPIC, topic) !== ErrorCode.NONE
   return gate.codeFor(CLUSTER_ACTION, CLUSTER, CLUSTER_NAME) === ErrorCode.NONE ? undefined : () => true
 }
 
@@ -169,7 +172,7 @@ class Fetch {
       follower === undefined ? broker.quotas.fetchBytesMax(context.identity, context.clientId) : request.maxBytes
     const maxBytes = Math.max(0, Math.min(request.maxBytes, quotaBytes, broker.fetchBytesMax(context.identity)))
     const mayBeFollower = follower === undefined && context.apiVersion >= FETCH_FROM_FOLLOWERS_VERSION
-    const refuses = checkFollower(broker, follower, context)
+    const refuses = checkFollower(broker, request, context)
     const reader = mayBeFollower && request.rackId !== '' && isRackAware(broker.config) ? request : undefined
     this.#limits = {
       maxBytes,

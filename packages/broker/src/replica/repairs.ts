@@ -6,7 +6,7 @@
 // the owner gives the records up (odradek.lost.records).
 
 import { errorText, type OffsetSpan, SerialQueue } from '@odradek/base'
-import { ErrorCode, errorByCode, FetchRequest, FetchResponse } from '@odradek/protocol'
+import { ErrorCode, errorByCode, FetchRequest, FetchResponse, ReplicaId } from '@odradek/protocol'
 import {
   type DamagedRange,
   inspect,
@@ -25,8 +25,10 @@ import type { ReplicaManager } from './replica-manager.ts'
 
 export const SCRUB_LOGGER = 'kafka.log.LogScrubber'
 const FETCH_BYTES = 1024 * 1024
-/** The first version with topic ids, which any replica answers. */
-const FETCH_VERSION_MIN = 13
+/** As for replication. */
+const FETCH_VERSION_MIN = 15
+/** Any replica answers it, and Odradek's also for ClusterAction instead of Read. */
+const REPLICA_STATE = { replicaId: ReplicaId.DEBUGGING, replicaEpoch: -1 }
 const RETRY_MS_MIN = 250
 const RETRY_MS_MAX = 30_000
 const NAMED_MAX = 10
@@ -137,13 +139,17 @@ export class Repairs {
     const silent: Silent = new Map()
     const givenUp = this.#givenUp(log)
     this.#onChanged()
-    await repairLog(log, { copies: this.#copies(partition, silent), givenUp })
+    let refusal = ''
+    const onHoleInCopy = (): void => {
+      refusal = ' The copy of another replica is not used, because it lacks records that are intact here.'
+    }
+    await repairLog(log, { copies: this.#copies(partition, silent), givenUp, onHoleInCopy })
     const what = `${log.path} ${before.length === 0 ? 'had damaged files' : `was damaged at offsets ${spansText(before)}`}`
     if (damage.segments.length === 0)
       this.#onRepaired(
         givenUp.length === 0 ? what : `${what}, of which odradek.lost.records has given up ${spansText(givenUp)}`
       )
-    else if (damage.ranges.length > 0) this.#onUnrepaired(partition, silent)
+    else if (damage.ranges.length > 0) this.#onUnrepaired(partition, silent, refusal)
   }
 
   #onRepaired(what: string): void {
@@ -151,10 +157,11 @@ export class Repairs {
     this.#cluster.world.logger.log('WARN', SCRUB_LOGGER, `${what}, and is repaired. Check the disk`)
   }
 
-  #onUnrepaired({ log, isr, replicas }: Partition, silent: Silent): void {
+  #onUnrepaired({ log, isr, replicas }: Partition, silent: Silent, refusal: string): void {
     const spans = damagedSpans(log)
     const what = `${log.path} is damaged at offsets ${spansText(spans)}, which cannot be read here`
-    const reasons = Array.from(silent, ([id, reason]) => ` Broker ${id} may have them, but ${reason}.`).join('')
+    const reasons =
+      Array.from(silent, ([id, reason]) => ` Broker ${id} may have them, but ${reason}.`).join('') + refusal
     log.damage.askedReplicas = replicas.filter((id) => !silent.has(id))
     log.damage.hasNoCopy ||= !isr.some((id) => silent.has(id))
     if (!log.damage.hasNoCopy) {
@@ -210,19 +217,31 @@ export class Repairs {
     if (this.#isClosed) throw new Error('the broker stops')
     if (silent.has(nodeId)) return undefined
     const partitions = [{ partition, fetchOffset, partitionMaxBytes: FETCH_BYTES }]
-    const request = { maxWaitMs: 0, minBytes: 1, maxBytes: FETCH_BYTES, topics: [{ topic, topicId, partitions }] }
+    const request = {
+      replicaState: REPLICA_STATE,
+      maxWaitMs: 0,
+      minBytes: 1,
+      maxBytes: FETCH_BYTES,
+      topics: [{ topic, topicId, partitions }]
+    }
     try {
       const response = await this.#peers
         .get(nodeId)
         ?.request(FetchRequest, FetchResponse, request, { minVersion: FETCH_VERSION_MIN })
       const found = response?.responses[0]?.partitions[0]
       if (found !== undefined && VERDICTS.includes(found.errorCode)) return found.records ?? undefined
-      silent.set(nodeId, found === undefined ? 'is not running' : `responds with ${errorByCode(found.errorCode).name}`)
+      silent.set(nodeId, found === undefined ? 'is not running' : refusalText(found.errorCode, topic))
     } catch {
       silent.set(nodeId, 'does not respond')
     }
     return undefined
   }
+}
+
+function refusalText(errorCode: number, topic: string): string {
+  return errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED
+    ? `refuses them until this broker's principal has Read on the topic ${topic}`
+    : `responds with ${errorByCode(errorCode).name}`
 }
 
 function damagedSpans({ damage, logStartOffset }: PartitionLog): OffsetSpan[] {

@@ -42,13 +42,12 @@ export async function findHoles(log: PartitionLog, cleanerOffset: number | undef
       else unexplained.set(segment, gap)
     }
   })
-  // Compaction begins at the start of a log, so it has also passed the segments before one that shows it.
-  const compactedEnd = gaps.reduce((end, { endOffset }) => Math.max(end, endOffset), 0)
+  const isCompacted = gaps.length > 0 || (await showsCompactionNear(log, unexplained))
   for (const [segment, gap] of unexplained) {
-    if (gap.endOffset < compactedEnd) gaps.push(gap)
+    if (isCompacted) gaps.push(gap)
     else segment.isSuspect = true
   }
-  const cleanedOffset = cleanerOffset ?? Math.min(compactedEnd, 1)
+  const cleanedOffset = cleanerOffset ?? Number(isCompacted)
   if (notes === undefined && (wasCompacted || gaps.length > 0))
     await log.runTask(() => damage.note({ gaps, cleanedOffset }, false)).catch(() => undefined)
   for (const segment of state.segments) {
@@ -57,6 +56,24 @@ export async function findHoles(log: PartitionLog, cleanerOffset: number | undef
     if (!wasKnown && segment.damage.some(({ startOffset, endOffset }) => startOffset < endOffset))
       damage.isNewAtStart = true
   }
+}
+
+/** Reading all segments would delay the start of a large log. */
+async function showsCompactionNear({ state }: PartitionLog, gaps: ReadonlyMap<Segment, OffsetSpan>): Promise<boolean> {
+  const { segments } = state
+  for (const [index, segment] of segments.entries()) {
+    if (gaps.has(segment) || !(gaps.has(segments[index - 1]) || gaps.has(segments[index + 1]))) continue
+    const { file, size, baseOffset } = segment
+    const survey = await surveySegment({
+      file,
+      size,
+      baseOffset,
+      endOffset: state.segmentEnd(index),
+      isCompacted: true
+    })
+    if (survey.ranges.length === 0 && survey.showsCompaction) return true
+  }
+  return false
 }
 
 /** Undefined when the batches after the last index entry are damaged, or that entry is. */

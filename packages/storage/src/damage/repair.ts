@@ -13,6 +13,7 @@ import type { DamagedRange, Segment } from '../segment/segment.ts'
 import { damagedPath, keepDamagedBytes } from '../segment/segment-damage.ts'
 import { scanBatches } from '../segment/segment-scan.ts'
 import { type CopyOptions, copiedBatches, NoCopy, type ReadCopy } from './copies.ts'
+import { DroppedKeys } from './dropped-keys.ts'
 import { inspect, watchSegment } from './inspection.ts'
 import { replaySkipped } from './replay.ts'
 import { rewriteSegments } from './rewrite.ts'
@@ -25,6 +26,8 @@ export interface RepairOptions {
   readonly copies: readonly ReadCopy[]
   /** Offsets that the owner has given up, unless a copy has them. */
   readonly givenUp: readonly OffsetSpan[]
+  /** A copy is refused, because it lacks live keys of this log. */
+  onHoleInCopy?(): void
 }
 
 /** Mends what it can; the rest stays in `log.damage`. Rejects when the disk fails or has no room. */
@@ -90,11 +93,21 @@ async function copyCompacted(log: PartitionLog, options: RepairOptions): Promise
   }
   const all = { copies: withGivenUp(log, { ...options, copies: [...options.copies, own] }), acceptsGaps: true }
   const sealed = state.segments.slice(0, -1)
-  await rewriteSegments(log, sealed, {
-    batchesOf: (_, span) => copiedBatches(log, span, all),
-    beforeSwap: (segment) => keepGivenUp(log, segment, options),
-    isCleanedAgain: true
-  })
+  const dropped = new DroppedKeys(log)
+  let hasHole = false
+  async function* batchesOf(segment: Segment, span: OffsetSpan): AsyncGenerator<RecordBatch> {
+    for await (const batch of copiedBatches(log, span, all)) {
+      await dropped.pass(batch)
+      yield batch
+    }
+    hasHole = segment === sealed.at(-1) && (await dropped.showHole(all.copies))
+    if (hasHole) throw new NoCopy()
+  }
+  const beforeSwap = (segment: Segment) => keepGivenUp(log, segment, options)
+  await unlessNoCopy(rewriteSegments(log, sealed, { batchesOf, beforeSwap, isCleanedAgain: true }))
+  if (!hasHole) return
+  options.onHoleInCopy?.()
+  if (options.copies.length > 1) await copyCompacted(log, { ...options, copies: options.copies.slice(1) })
 }
 
 async function rewriteAroundDamage(log: PartitionLog, segment: Segment, options: RepairOptions): Promise<void> {

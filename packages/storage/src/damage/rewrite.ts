@@ -18,6 +18,8 @@ import { watchSegment } from './inspection.ts'
 /** A start removes such files, in Apache Kafka too. A waiting `.cleaned` file would void the swaps of later segments. */
 const REPAIR_SUFFIX = `.repair${DELETED_SUFFIX}`
 const SEGMENT_BYTES_MAX = 2147483647
+/** An offset above 0 keeps the entry of the cleaner's checkpoint, which tells recovery to expect gaps. */
+export const CLEANED_AFTER_COPY = 1
 
 interface Rewrite {
   batchesOf(segment: Segment, span: OffsetSpan): AsyncIterable<RecordBatch>
@@ -44,8 +46,7 @@ export async function rewriteSegments(
     const producers = await producersAt(log, segments[0].baseOffset)
     for (const replacement of replacements) await write(log, replacement, producers, rewrite)
     if (rewrite.isCleanedAgain) {
-      // An offset above 0 keeps the entry of the checkpoint, which tells recovery to expect gaps.
-      log.state.cleaned(Math.min(log.state.cleanedOffset, 1))
+      log.state.cleaned(CLEANED_AFTER_COPY)
       await writeCleanerOffsets(log.directory)
     }
     for (const replacement of replacements.toSorted((a, b) => a.old.damage.length - b.old.damage.length)) {

@@ -3,6 +3,7 @@
 
 import type { OffsetSpan } from '@odradek/base'
 import type { Disk } from '@odradek/world'
+import { parsePartitionDirectory } from '../directory/layout.ts'
 
 export const SEGMENT_NOTES = 'odradek-segments'
 const INT32_MAX = 2147483647
@@ -32,6 +33,17 @@ export async function readSegmentNotes(
   if (line !== copy || !line.startsWith('{"cleanedOffset":')) return undefined
   const notes = JSON.parse(line) as SegmentNotes
   return notes.cleanedOffset >= cleanerOffset ? notes : undefined
+}
+
+/** For a log directory in which another program may have made gaps. */
+export async function removeSegmentNotes(disk: Disk, directory: string): Promise<void> {
+  for (const name of await disk.readdir(directory)) {
+    const folder = `${directory}/${name}`
+    if (parsePartitionDirectory(name) === undefined || !(await disk.stat(folder)).isDirectory) continue
+    if (!(await disk.exists(`${folder}/${SEGMENT_NOTES}`))) continue
+    await disk.unlink(`${folder}/${SEGMENT_NOTES}`)
+    await disk.syncDir(folder)
+  }
 }
 
 /** True when none of `gaps` explains why the segment at `baseOffset` lacks its last offsets, `missing`. */
