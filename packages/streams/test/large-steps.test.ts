@@ -213,3 +213,26 @@ test('one record releases a large buffer without a change for each entry, and it
   assert.equal(buffers.disk.size, 2 * buffers.model.size + 1)
   buffers.release(5000)
 })
+
+test('a join by foreign key comes to rest when a value has other bytes each time', async () => {
+  let nonce = 0
+  const value = {
+    serialize: (plain: string) => Buffer.from(`${nonce++} ${plain}`),
+    deserialize: (bytes: Buffer) => String(bytes).split(' ')[1]
+  }
+  const builder = new StreamsBuilder()
+  builder.table('many', { ...text, value }).join(builder.table('one', text), (_, plain) => plain, String, text)
+  const run = new TaskRun(builder.build(), { pace: everyPiece })
+  run.task.start()
+  for (const foreignKey of ['a', 'b']) run.add('many', 'k', `0 ${foreignKey}`, 0)
+  await run.work()
+  let responses = 0
+  // The loop also visits the records that it causes.
+  for (const sent of run.sent) {
+    if (!sent.topic.endsWith('-topic')) continue
+    if (sent.topic.includes('RESPONSE') && ++responses === 20) break
+    run.add(sent.topic, sent.key, sent.value, 0)
+    await run.work()
+  }
+  assert.equal(responses, 1)
+})

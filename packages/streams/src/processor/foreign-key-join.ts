@@ -198,6 +198,8 @@ export function foreignTableJoin(
   )
 }
 
+const isSameHash = (a: Buffer | null, b: Buffer | null): boolean => (a === null || b === null ? a === b : a.equals(b))
+
 /** Handles a response on the side of the primary table: joins if the primary value has not changed since the request. */
 export function responseJoin(
   { foreignKeyOf, joiner, isLeft, value: valueSource, topic, subscriptionSink }: ForeignKeyJoin,
@@ -234,8 +236,10 @@ export function responseJoin(
         const { key, value } = record as StreamRecord<unknown, SubscriptionResponse<unknown>>
         const found = reader.get(key)
         const hash = hashValue(found)
-        if (hash === null ? value.hash !== null : value.hash === null || !hash.equals(value.hash)) {
-          if (!isLeft && value.foreignValue === null) askAgain(record, found)
+        if (!isSameHash(hash, value.hash)) {
+          // No response ever matches a value that has other bytes each time, so asking for it would not end.
+          if (!isLeft && value.foreignValue === null && isSameHash(hash, hashValue(reader.get(key))))
+            askAgain(record, found)
           return context.dropped('the value that it answers has changed since')
         }
         const hasResult = value.foreignValue !== null || (isLeft && found !== undefined)
