@@ -153,3 +153,9 @@ test('the serdes write the null of `nullable`, and a map that is a list of entri
   assert.deepEqual(write([{ key: 'a', value: 'b' }]), write({ a: 'b' }))
   assert.throws(() => write([{ name: 'a', value: 'b' }]), /entries of a map/)
 })
+
+test('a file with misplaced parts is stored as it is, and a name out of scope is refused', () => {
+  const text = 'syntax = "proto3"; message M { reserved 2 [deprecated = true]; service S {} message I {} }'
+  assert.equal(parse(text, []).canonical({ normalize: false }), text)
+  assert.throws(() => parse(`${text} message N { I i = 1; }`, []), /I is not defined/)
+})

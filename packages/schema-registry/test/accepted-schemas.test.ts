@@ -165,3 +165,43 @@ test('JSON Schema: a pointer below an `id` also finds the definitions of its doc
   assert.deepEqual(await read(jsonSchema, schema, Buffer.from('[[1]]')), [[1]])
   await assert.rejects(read(jsonSchema, schema, Buffer.from('[["a"]]')), /must be number/)
 })
+
+test('Protobuf: what only protobufjs takes is read', async () => {
+  const file = (rest: string) => `syntax = "proto3"; message M { ${rest} }`
+  assert.deepEqual(await read(protobuf, file('int32 a = max;'), [0, 248, 255, 255, 255, 15, 7]), { a: 7 })
+  for (const rest of [
+    'reserved 2 [deprecated = true];',
+    'reserved "b" { option x = 1; }',
+    'service S { rpc f(M) returns (M); }',
+    '} service S { message Q {} rpc f(Q) returns (Q);'
+  ])
+    assert.deepEqual(await read(protobuf, file(`int32 a = 1; ${rest}`), [0, 8, 7]), { a: 7 }, rest)
+  const hidden = file('E a = 1; } message N { enum E { x = 0; y = 1; }')
+  assert.deepEqual(await read(protobuf, hidden, [0, 8, 1]), { a: 'y' })
+  await assert.rejects(read(protobuf, `${hidden} message O { message E {} }`, [0, 8, 1]), /E is not defined/)
+})
+
+test('Avro: types need no names, and 1.0 is an integer', async () => {
+  const schema = `{"type":"record","fields":[
+    {"name":"a","type":{"type":"enum","symbols":["x"]}},
+    {"name":"b","type":{"type":"fixed","size":1.0}},
+    {"name":"c","type":["int","double"],"default":1.0}]}`
+  const { registry } = registryWith({ '/subjects/orders-value/versions': { id: 1 }, '/schemas/ids/1': { schema } })
+  const serde = await avro({ registry, topic: 'orders', schema, preloadVersions: 0 })
+  const value = { a: 'x', b: Buffer.of(9) }
+  assert.deepEqual([...(serde.serialize(value, 'orders') ?? [])].slice(5), [0, 9, 0, 2])
+  assert.deepEqual(await read(avro, schema, [0, 9, 0, 2]), { ...value, c: { int: 1 } })
+})
+
+test('JSON Schema: a $ref may be `#/`, or lead into a meta-schema', async () => {
+  for (const [$ref, valid] of [
+    ['#/', []],
+    ['http://json-schema.org/draft-04/schema#/definitions/positiveInteger', 0],
+    ['http://json-schema.org/draft-07/schema#/properties/minLength', 0],
+    ['https://json-schema.org/draft/2020-12/meta/validation#/$defs/stringArray', ['a']]
+  ]) {
+    const schema = { type: 'array', items: { $ref } }
+    assert.deepEqual(await read(jsonSchema, schema, Buffer.from(JSON.stringify([valid]))), [valid])
+    await assert.rejects(read(jsonSchema, schema, Buffer.from('[-1]')), /must be/)
+  }
+})

@@ -159,3 +159,23 @@ test('the cells of a row get their types from the schema', () => {
     assert.deepEqual({ tip: null, ...read }, { id: 7, zip: '1.0', paid: true, tip: null })
   }
 })
+
+test('a Struct that was printed by its fields keeps its meaning, and a doubtful one is refused', () => {
+  const schema = resolved(
+    'PROTOBUF',
+    `syntax = "proto3"; import "google/protobuf/struct.proto";
+    message M { google.protobuf.Struct s = 1; google.protobuf.Value v = 2; google.protobuf.ListValue l = 3; }`
+  )
+  const of = (kind: string, value: unknown) => ({ [kind]: value, kind })
+  const again = (value: unknown) => JSON.parse(roundTrip(schema, JSON.stringify(value)))
+  const fields = { a: of('numberValue', 1), b: of('nullValue', 'NULL_VALUE'), c: of('structValue', { fields: {} }) }
+  assert.deepEqual(again({ s: { fields }, v: of('stringValue', 'x'), l: { values: [{ boolValue: true }] } }), {
+    s: { a: 1, b: null, c: {} },
+    v: 'x',
+    l: [true]
+  })
+  for (const s of [{ fields: {} }, { fields: { a: { numberValue: 1 } } }])
+    assert.throws(() => again({ s }), /s may be plain JSON or the fields of a Struct/)
+  const lookalike = { fields: { fields: of('structValue', { fields: {} }) } }
+  for (const s of [{ fields: { a: 1 } }, { fields, more: 1 }, lookalike]) assert.deepEqual(again({ s }), { s })
+})

@@ -15,7 +15,7 @@ const nonNull = (type: AvroType): AvroType[] =>
   type.kind === 'union' ? type.inner.filter(({ kind }) => kind !== 'null') : [type]
 
 export function avroMapping(schema: SchemaTexts): JsonMapping {
-  const { root } = new AvroModel(schema)
+  const { root } = new AvroModel(schema, { isLenient: true })
   // Java's serializer writes bare bytes without their length.
   const isBare = root.kind === 'bytes'
   const columns = new Map(nonNull(root)[0]?.fields.map(({ name, type }) => [name, nonNull(type)]))
@@ -114,7 +114,7 @@ class Conversion {
     const names = new Set(fields.map(({ name }) => name))
     const unknown = Object.keys(value).find((key) => !names.has(key))
     if (unknown !== undefined && !origin.isDefault)
-      throw new Misfit(`${prefix}${unknown} is not a field of ${fullName}`)
+      throw new Misfit(`${prefix}${unknown} is not a field of ${fullName ?? 'its record'}`)
     return Buffer.concat(
       fields.map(({ name, type, properties }) => {
         const path = prefix + name

@@ -26,8 +26,9 @@ export class LibrarySchema {
     const { kind, properties, fullName } = type
     const inner = type.inner.map((each) => this.#type(each))
     if (kind === 'union') return inner
-    if (fullName === undefined) return 'type' in properties ? { type: kind, items: inner[0], values: inner[0] } : kind
-    const name = this.#typeName(fullName)
+    if (!['record', 'enum', 'fixed'].includes(kind))
+      return 'type' in properties ? { type: kind, items: inner[0], values: inner[0] } : kind
+    const name = fullName && this.#typeName(fullName)
     if (this.#defined.has(type)) return name
     this.#defined.add(type)
     return {

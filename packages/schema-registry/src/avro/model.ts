@@ -29,6 +29,7 @@ const FIELD_KEYS = ['name', 'type', 'doc', 'default', 'order', 'aliases']
 const DEFAULT_STEPS_MAX = 1_000_000
 /** Every choice matches up to the end of a text that does not close it, so the time is linear. */
 const STRING_OR_COMMENT = /"[^"\\]*(?:\\.[^"\\]*)*"?|\/\/.*|\/\*[\s\S]*?(?:\*\/|$)/g
+const STRING_OR_ZERO_FRACTION = /("[^"\\]*(?:\\.[^"\\]*)*"?)|(?<=\d)\.0+(?![\deE])/g
 
 const namespacePart = (name: string): string => name.slice(0, Math.max(0, name.lastIndexOf('.')))
 const qualify = (name: string, { namespace }: { namespace: string }): string =>
@@ -39,8 +40,10 @@ export const aliases = ({ properties, fullName = '' }: AvroType): string[] =>
   strings(properties.aliases).map((alias) => qualify(alias, { namespace: namespacePart(fullName) }))
 
 /** Java's parser allows comments, and many files begin with a licence. */
-const parseWithComments = (text: string): unknown =>
-  parseSchemaJson(text.replace(STRING_OR_COMMENT, (found) => (found.startsWith('"') ? found : ' ')))
+const parseWithComments = (text: string, isLenient: boolean): unknown => {
+  const json = text.replace(STRING_OR_COMMENT, (found) => (found.startsWith('"') ? found : ' '))
+  return parseSchemaJson(isLenient ? json.replace(STRING_OR_ZERO_FRACTION, '$1') : json)
+}
 
 export class AvroModel {
   readonly root: AvroType
@@ -49,12 +52,15 @@ export class AvroModel {
   readonly imported: ReadonlySet<AvroType>
   /** Two different types have one name, so equal texts no longer prove equal types. */
   #hasConflict = false
+  readonly #isLenient: boolean
 
-  constructor({ schema, imports }: SchemaTexts) {
+  /** `isLenient` takes types without names, and 1.0 as an integer, as avsc does. */
+  constructor({ schema, imports }: SchemaTexts, { isLenient = false } = {}) {
+    this.#isLenient = isLenient
     for (const [text, name] of new Map(imports.map((each) => [each.schema, each.name])))
-      inReference(name, () => this.#read(parseWithComments(text), '', true))
+      inReference(name, () => this.#read(parseWithComments(text, isLenient), '', true))
     this.imported = new Set(this.named.values())
-    this.root = this.#read(parseWithComments(schema), '', false)
+    this.root = this.#read(parseWithComments(schema, isLenient), '', false)
   }
 
   #read(json: unknown, namespace: string, isImport: boolean): AvroType {
@@ -71,20 +77,26 @@ export class AvroModel {
       if (named === undefined) throw new Error(`the type ${kind} is not defined`)
       return named
     }
-    if (typeof json.name !== 'string') throw new Error(`a ${kind} has no name`)
-    const fullName = qualify(json.name, { namespace: typeof json.namespace === 'string' ? json.namespace : namespace })
-    const earlier = this.named.get(fullName)
+    const space = typeof json.namespace === 'string' ? json.namespace : namespace
+    const fullName = typeof json.name === 'string' ? qualify(json.name, { namespace: space }) : undefined
+    if (fullName === undefined && !this.#isLenient) throw new Error(`a ${kind} has no name`)
+    const earlier = fullName === undefined ? undefined : this.named.get(fullName)
     if (earlier !== undefined && !isImport && !this.imported.has(earlier))
       throw new Error(`${fullName} is defined twice`)
     const named = { ...type, fullName, kind: kind === 'error' ? 'record' : kind }
-    this.named.set(fullName, named)
+    if (fullName !== undefined) this.named.set(fullName, named)
     const fields = named.kind === 'record' ? json.fields : []
-    if (!Array.isArray(fields)) throw new Error(`the record ${fullName} has no fields`)
+    if (!Array.isArray(fields)) throw new Error(`the record ${fullName ?? 'without a name'} has no fields`)
     for (const field of fields) {
-      if (!isJsonObject(field) || typeof field.name !== 'string') throw new Error(`a field of ${fullName} has no name`)
-      named.fields.push({ name: field.name, properties: field, type: read(field.type, namespacePart(fullName)) })
+      if (!isJsonObject(field) || typeof field.name !== 'string')
+        throw new Error(`a field of ${fullName ?? 'a record'} has no name`)
+      named.fields.push({
+        name: field.name,
+        properties: field,
+        type: read(field.type, fullName ? namespacePart(fullName) : space)
+      })
     }
-    if (earlier === undefined) return named
+    if (fullName === undefined || earlier === undefined) return named
     // Files that are made from IDL each contain the types that they share.
     this.#hasConflict ||= ownText(earlier) !== ownText(named)
     if (this.#hasConflict) return named

@@ -5,6 +5,6 @@ import { AvroModel } from './model.ts'
 export type { SchemaRole }
 
 export const repairSchema = (schema: unknown, role: SchemaRole): unknown =>
-  new LibrarySchema(new AvroModel({ schema: JSON.stringify(schema), imports: [] }).root, role).json
+  new LibrarySchema(new AvroModel({ schema: JSON.stringify(schema), imports: [] }, { isLenient: true }).root, role).json
 
 export const repairWithNames = (schema: unknown): unknown => repairSchema(schema, 'written')

@@ -34,7 +34,7 @@ export class AvroFormat<T, In> implements SchemaFormat<T, In> {
   }
 
   recordName(schema: ResolvedSchema): string {
-    const name = parsing('an Avro schema', () => new AvroModel(schema)).root.fullName
+    const name = parsing('an Avro schema', () => new AvroModel(schema, { isLenient: true })).root.fullName
     if (name === undefined) throw configInvalid('Only a named Avro schema (a record) can name a subject')
     return name
   }
@@ -69,7 +69,7 @@ export function parseAvro(
   const registry: Record<string, avsc.Type> = longs === 'bigint' ? { long: bigintLong } : {}
   const options = { registry, omitRecordMethods: true, wrapUnions: 'auto' as const, typeHook: createTypeHook(longs) }
   return parsing('an Avro schema', () => {
-    const { json, hasEscaped } = new LibrarySchema(new AvroModel(schema).root, role)
+    const { json, hasEscaped } = new LibrarySchema(new AvroModel(schema, { isLenient: true }).root, role)
     const type = avsc.Type.forSchema(json as avsc.Schema, options)
     makePlain(type, new Set())
     return { type, hasEscaped }

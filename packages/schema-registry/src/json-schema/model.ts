@@ -1,6 +1,7 @@
 // A JSON Schema of the drafts 04 to 2020-12 with its references. No `$ref` is fetched. The registry, the serdes, the
 // commands and Connect all read schemas through this file.
 import { isJsonObject, type JsonObject } from '@odradek/base'
+import metaSchema from 'ajv/dist/refs/json-schema-draft-07.json' with { type: 'json' }
 import { parseSchemaJson } from '../schema-json.ts'
 import type { SchemaTexts } from '../types.ts'
 
@@ -69,6 +70,10 @@ export class JsonSchemaModel {
     // Since draft-06 an `id` around the pointer means nothing.
     if (reference.startsWith('#/')) target ??= followPointer(this.origins.get(schema)?.document, fragment)
     if (target === undefined && DRAFT_URL.test(reference)) return { type: ['object', 'boolean'] }
+    // Ajv takes this pointer for the whole document.
+    if (fragment === '/') target ??= document
+    if (target === undefined && DRAFT_URL.test(base.replace(/meta\/[\w-]+$/, 'schema')))
+      target = this.#metaSchemaPart(fragment)
     if (target === undefined) throw new Error(`its $ref ${reference} is neither in it nor among its references`)
     // A pointer may lead to a place that is no keyword, such as `components`.
     if (isJsonObject(target) && !this.origins.has(target)) this.#index(target, ownBase, document)
@@ -83,6 +88,13 @@ export class JsonSchemaModel {
       for (const each of [part.$ref && this.resolve(part), part.allOf, part.anyOf, part.oneOf].flat())
         if (isJsonObject(each)) found.add(each)
     return [...found]
+  }
+
+  /** Draft-07 stands for all drafts, which have almost the same parts under other names. */
+  #metaSchemaPart(pointer: string): unknown {
+    if (!pointer.startsWith('/')) return undefined
+    if (!this.origins.has(metaSchema)) this.#index(metaSchema, metaSchema.$id, metaSchema)
+    return followPointer(metaSchema, pointer.replace('$defs', 'definitions').replace('positive', 'nonNegative'))
   }
 
   #index(schema: unknown, outer: string, document: unknown): void {

@@ -59,6 +59,8 @@ export interface Method extends Named {
 }
 
 export interface File {
+  /** Its text has misplaced parts, which change no record and are left out. */
+  isPartial?: boolean
   syntax?: string
   edition?: string
   package?: string

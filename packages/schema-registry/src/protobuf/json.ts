@@ -13,6 +13,7 @@ const FREE_FORM = /^\.google\.protobuf\.(Struct|Value|ListValue)$/
 const WRAPPER = /^\.google\.protobuf\.(Double|Float|U?Int(32|64)|Bool|String|Bytes)Value$/
 const SPECIAL = /^\.google\.protobuf\.(Timestamp|Duration|FieldMask|Any)$/
 const NULLABLE = /^\.google\.protobuf\.(Null)?Value$/
+const KIND = /^(null|number|string|bool|struct|list)(Value|_value)$/
 const EXACT = { longs: BigInt }
 
 const mapValues = (value: JsonObject, convert: (each: unknown, key: string) => unknown): JsonObject =>
@@ -41,8 +42,38 @@ export function protobufMapping(schema: SchemaTexts, message: string | undefined
   }
 }
 
+/** The Values of a Struct or a Value whose JSON looks like its fields, as a serde has them; otherwise undefined. */
+function valuesByFields({ name }: protobufjs.Type, json: unknown): JsonObject[] | undefined {
+  const isValue = (each: unknown): each is JsonObject => {
+    if (!isJsonObject(each)) return false
+    const { kind, ...rest } = each
+    const key = Object.keys(rest).join()
+    return KIND.test(key) && (kind ?? key) === key
+  }
+  if (name === 'Value') return isValue(json) ? [json] : undefined
+  if (!isJsonObject(json) || Object.keys(json).length !== 1 || !isJsonObject(json.fields)) return undefined
+  const values = Object.values(json.fields)
+  return values.every(isValue) ? values : undefined
+}
+
+/** Earlier releases printed and took a Struct by its fields. Only `kind` tells that from plain JSON. */
+function isGivenByFields(type: protobufjs.Type, json: unknown, path: string): boolean {
+  if (type.name === 'ListValue') return isJsonObject(json)
+  const values = valuesByFields(type, json)
+  if (values === undefined) return false
+  if (values.some((each) => 'kind' in each)) return true
+  throw new Error(
+    `${path || 'the value'} may be plain JSON or the fields of a ${type.name}: write it as plain JSON without these ` +
+      'fields, or give each value its kind, as in {"stringValue":"a","kind":"stringValue"}'
+  )
+}
+
 function showMessage(type: protobufjs.Type, message: JsonObject): unknown {
-  if (FREE_FORM.test(type.fullName)) return protojson.toJson(type, message)
+  if (FREE_FORM.test(type.fullName)) {
+    const json = protojson.toJson(type, message)
+    // JSON that looks like fields could not be sent again.
+    return valuesByFields(type, json) ? type.toObject(type.fromObject(message), { oneofs: true, objects: true }) : json
+  }
   try {
     if (SPECIAL.test(type.fullName)) return protojson.toJson(type, message)
   } catch {
@@ -67,8 +98,15 @@ function showField({ resolvedType }: protobufjs.Field, value: unknown): unknown 
 }
 
 /** Only converts: the writer refuses what does not fit. A time and a wrapper may also be given by their fields. */
-function readMessage(type: protobufjs.Type, value: unknown, path: string): unknown {
-  const isFreeForm = FREE_FORM.test(type.fullName)
+function readMessage(
+  type: protobufjs.Type,
+  value: unknown,
+  path: string,
+  outer?: protobufjs.NamespaceBase | null
+): unknown {
+  // All within a Struct that is given by its fields is given so too.
+  const isFreeForm =
+    FREE_FORM.test(type.fullName) && !FREE_FORM.test(outer?.fullName ?? '') && !isGivenByFields(type, value, path)
   if (isFreeForm || (SPECIAL.test(type.fullName) && (!isJsonObject(value) || '@type' in value))) {
     const keepLong = (digits: string, number: number) =>
       isFreeForm || digits === String(number) || !/^-?\d{16,}$/.test(digits) ? number : digits
@@ -101,8 +139,8 @@ function readMessage(type: protobufjs.Type, value: unknown, path: string): unkno
   return Object.fromEntries(message)
 }
 
-function readField({ resolvedType, type }: protobufjs.Field, value: unknown, path: string): unknown {
-  if (resolvedType instanceof protobufjs.Type) return readMessage(resolvedType, value, path)
+function readField({ resolvedType, type, parent }: protobufjs.Field, value: unknown, path: string): unknown {
+  if (resolvedType instanceof protobufjs.Type) return readMessage(resolvedType, value, path, parent)
   if (resolvedType !== null) return value === null && NULLABLE.test(resolvedType.fullName) ? 0 : value
   if (type.endsWith('64')) return readScaled(value) ?? value
   if (type.endsWith('32')) return Number(readScaled(value))

@@ -33,12 +33,16 @@ export class ProtobufModel implements Declarations {
   /** Confluent's registry stores a file without an import that only its options need. */
   readonly missingImports: string[] = []
   readonly symbols = new Map<string, Message | Enum>()
-  /** False for a descriptor that has more than a text can say. */
+  /** False if the schema has more than its printed text would say. */
   readonly isPrintable: boolean
   /** By their message with their name, and with their number. */
   readonly #fields = new Map<string, Field>()
+  readonly #isLenient: boolean
+  #byShortName: Map<string | undefined, string[]> | undefined
 
-  constructor({ schema, imports }: SchemaTexts) {
+  /** `isLenient` also finds a type that is out of scope, as protobufjs does, if no other has its name. */
+  constructor({ schema, imports }: SchemaTexts, { isLenient = false } = {}) {
+    this.#isLenient = isLenient
     const sources = [...imports, { name: '', schema }].map(({ name, schema }) => {
       const source = inReference(name, () =>
         isDescriptor(schema) ? decodeFile(schema) : { file: parseFile(schema), readOptions: () => true }
@@ -54,7 +58,7 @@ export class ProtobufModel implements Declarations {
     this.#link(structuredClone(OPTION_FILES))
     const extensions = new Set([...this.#fields.values()].flatMap(({ extendee, name }) => (extendee ? name : [])))
     for (const file of files) forEachOwner(file, ({ options }, _, scope) => resolveOptions(options, scope, extensions))
-    this.isPrintable = sources.map((source) => source.readOptions(this))[imports.length]
+    this.isPrintable = sources.map((source) => source.readOptions(this))[imports.length] && !this.file.isPartial
   }
 
   findField(message: string, key: string | number): Field | undefined {
@@ -113,6 +117,13 @@ export class ProtobufModel implements Declarations {
     const found = candidates(name, within).find((each) => this.symbols.has(each))
     if (found !== undefined) return found
     const [missing] = this.missingImports
+    if (this.#isLenient && missing === undefined) {
+      this.#byShortName ??= Map.groupBy(this.symbols.keys(), (each) => each.split('.').at(-1))
+      const others = this.#byShortName
+        .get(name.split('.').at(-1))
+        ?.filter((each) => each.endsWith(name.replace(/^\.?/, '.')))
+      if (others?.length === 1) return others[0]
+    }
     const hint = missing === undefined ? '' : `: it imports ${missing}, which is not among its references`
     throw new Error(`the type ${name} is not defined${hint}`)
   }

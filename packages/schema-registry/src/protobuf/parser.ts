@@ -49,6 +49,7 @@ class Parser {
   readonly #tokens: RegExpExecArray[]
   #at = 0
   #depth = 0
+  #isPartial = false
   #syntax: string | undefined
 
   constructor(text: string) {
@@ -83,6 +84,7 @@ class Parser {
       }
       this.#expect(';')
     }
+    if (this.#isPartial) file.isPartial = true
     return { ...file, syntax: this.#syntax, messageType: [...scope.nestedType, ...generated] }
   }
 
@@ -119,6 +121,9 @@ class Parser {
         const oneof = { name: this.#name(), options: [] }
         const oneofIndex = message.oneofDecl.push(oneof) - 1
         this.#block(oneof.options, () => message.field.push({ ...this.#field(generated, true), oneofIndex }))
+      } else if (this.#peek(2) === '{' && this.#skip('service')) {
+        this.#service()
+        this.#isPartial = true
       } else if (!this.#declaration(message, generated)) message.field.push(this.#field(generated))
     })
     for (const field of message.field)
@@ -185,7 +190,12 @@ class Parser {
       this.#expect(')')
       return found
     }
+    let hasTypes = false
     this.#block(service.options, () => {
+      if (this.#declaration(newMessage(''), [])) {
+        hasTypes = true
+        return
+      }
       this.#expect('rpc')
       const method = { name: this.#name(), options: [] }
       const [clientStreaming, inputType] = side()
@@ -194,7 +204,8 @@ class Parser {
       this.#end(method.options)
       service.method.push({ ...method, clientStreaming, inputType, serverStreaming, outputType })
     })
-    return service
+    this.#isPartial ||= hasTypes
+    return hasTypes ? { ...service, method: [] } : service
   }
 
   #numbered(): Enum['value'][number] {
@@ -211,7 +222,8 @@ class Parser {
             this.#syntax === 'editions' && NAME.test(this.#peek()) ? this.#name() : String(unquote(this.#string()))
           )
     )
-    this.#expect(';')
+    this.#isPartial ||= this.#peek() !== ';'
+    this.#end(this.#brackets())
   }
 
   #range(beyond: number): Range {
@@ -219,7 +231,7 @@ class Parser {
     if (!this.#skip('to')) return { start, end: start + beyond }
     return {
       start,
-      end: beyond + (this.#skip('max') || this.#skip('MAX') ? [INT_MAX, FIELD_NUMBER_MAX][beyond] : this.#integer())
+      end: beyond + this.#integer([INT_MAX, FIELD_NUMBER_MAX][beyond])
     }
   }
 
@@ -296,8 +308,8 @@ class Parser {
     return parts.length === 1 && parts[0].startsWith('"') ? parts[0] : quote(Buffer.concat(parts.map(unquote)))
   }
 
-  #integer(): number {
-    const value = Number(parseInteger(this.#peek()))
+  #integer(max = FIELD_NUMBER_MAX): number {
+    const value = /^(max|Max|MAX)$/.test(this.#peek()) ? max : Number(parseInteger(this.#peek()))
     if (value !== (value | 0) && value !== value >>> 0) this.#fail('a number of 32 bits')
     this.#at++
     return value

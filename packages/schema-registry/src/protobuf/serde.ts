@@ -75,7 +75,7 @@ export class CompiledFile implements ProtobufFile {
 
   constructor(schema: SchemaTexts, { keepCase = false } = {}) {
     parsing('a Protobuf schema', () => {
-      const { file, files, wellKnown } = new ProtobufModel(schema)
+      const { file, files, wellKnown } = new ProtobufModel(schema, { isLenient: true })
       for (const [name, each] of files) {
         if (wellKnown.has(name)) continue
         // The declarations of options change no bytes, and may lack their import.
