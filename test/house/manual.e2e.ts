@@ -48,7 +48,9 @@ test('the commands of Learn print what it shows, and its cluster has the listed 
   }
   const names = (page: string) => new Set(read(page).match(/\b(kafka|process|nodejs|jvm)_\w+/g))
   const listed = names('metric-names.md')
-  const isListed = (name: string) => listed.has(name) || listed.has(name.replace(/_count(_total)?$/, ''))
+  const own = new Set(read('metric-names.md').match(/\bodradek_\w+/g))
+  const isListed = (name: string) =>
+    own.has(name) || listed.has(name) || listed.has(name.replace(/_count(_total)?$/, ''))
   assert.deepEqual(
     [...served].filter((name) => !isListed(name)),
     []
