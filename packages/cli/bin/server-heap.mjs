@@ -5,8 +5,8 @@ import { collectGarbage, watchLoads } from './idle-memory.mjs'
 const { PerformanceObserver, performance } = process.getBuiltinModule('node:perf_hooks')
 const v8 = process.getBuiltinModule('node:v8')
 
-/** A semi-space of 16 MB has at least this room. With 2 MB a small request takes a quarter more CPU. */
-const SEMI_SPACE_BYTES = 15 * 1024 * 1024
+/** A semi-space of 2 MB has this room, after the headers of its pages. V8 alone would go up to 32 MB. */
+const SEMI_SPACE_BYTES = 1.9 * 1024 * 1024
 /** V8 collects short-lived buffers in the young generation when they reach 32 MB. With less room, they cause full collections instead. */
 const OLD_ROOM_BYTES_MIN = 40 * 1024 * 1024
 const GROWTH_STEP_PERCENT = 50

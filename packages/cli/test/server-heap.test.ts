@@ -33,8 +33,8 @@ const load = `
   while (v8.cachedDataVersionTag() === tag) await setTimeout(5)
   const kept = []
   let largest = 0
-  for (let index = 0; index < 4e5; index++) {
-    kept[index % 40000] = new Array(100).fill(index)
+  for (let index = 0; index < 3e6; index++) {
+    kept[index % 40000] = { index }
     if (index % 2000 > 0) continue
     await setImmediate()
     const young = v8.getHeapSpaceStatistics().find((space) => space.space_name === 'new_space')
@@ -42,15 +42,15 @@ const load = `
   }
   console.log(largest)`
 
-test('the young generation of a server grows to two semi-spaces of 16 MB and no further', () => {
+test('the young generation of a server grows to two semi-spaces of 2 MB and no further', () => {
   const bytes = Number(serve(load).stdout)
-  // V8 adds a few pages at times, and its next step would be 32 MB.
-  assert.ok(bytes > 15 * MiB && bytes < 30 * MiB, `${bytes} bytes`)
+  // V8 adds a few pages at times, and its next step would be 4 MB.
+  assert.ok(bytes > 1.9 * MiB && bytes < 3.9 * MiB, `${bytes} bytes`)
 })
 
 test('a size of the young generation that the user has chosen applies', () => {
-  const bytes = Number(serve(load, ['--max-semi-space-size=32']).stdout)
-  assert.ok(bytes > 30 * MiB, `${bytes} bytes`)
+  const bytes = Number(serve(load, ['--max-semi-space-size=8']).stdout)
+  assert.ok(bytes > 3.9 * MiB, `${bytes} bytes`)
 })
 
 test("a server prints Node's warnings, except those about experimental features", () => {
