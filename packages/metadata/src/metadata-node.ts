@@ -94,6 +94,8 @@ export class MetadataNode {
   #atStart: { readonly published: MetadataImage; readonly stored: MetadataImage } | undefined
   /** Callers of `whenCaughtUp`, with the high watermark that each waits for. */
   readonly #catchingUp = new Map<() => void, number>()
+  /** Read only when the log lacks them. */
+  #bootstrapRecords: readonly MetadataRecord[]
   #isClosed = false
   #closing: Promise<void> | undefined
 
@@ -155,6 +157,7 @@ export class MetadataNode {
     if (store.latest !== undefined) this.stats.snapshotLoads++
     this.#nodeId = nodeId
     this.#log = log
+    this.#bootstrapRecords = bootstrapRecords
     if (config.isController) this.#committedOffset = new CommittedOffsetFile(options.log)
     const quorum = new RaftNode(member, this.#createQuorumListener(options.log))
     this.#quorum = quorum
@@ -173,8 +176,7 @@ export class MetadataNode {
     })
     this.#images = new MetadataImages({
       loaded,
-      // A snapshot that is being written ends with the deletion of older ones.
-      load: () => this.#snapshots.whenIdle().then(load),
+      load: () => this.#reload(load, config),
       onReloaded: () => this.#onHighWatermark(quorum.highWatermark),
       onFault
     })
@@ -185,7 +187,7 @@ export class MetadataNode {
         quorum,
         images: this.#images,
         stats: this.stats,
-        bootstrapRecords,
+        bootstrapRecords: () => this.#bootstrapRecords,
         batchBytesMax: Math.min(maxMessageBytes, segmentBytes),
         onActive: () => this.#onActivated(),
         onFault
@@ -412,6 +414,16 @@ export class MetadataNode {
       registeredHost: (id, name) => this.image.controllers.get(id)?.listeners.get(name)?.host,
       onFailed: (error) => this.#fail('The metadata log failed', error)
     }
+  }
+
+  async #reload(load: Parts['load'], config: BrokerConfig): Promise<LoadedMetadata> {
+    // A snapshot that is being written ends with the deletion of older ones.
+    await this.#snapshots.whenIdle()
+    const loaded = await load()
+    // The log may have had uncommitted bootstrap records at the start, which a truncation has removed.
+    if (loaded.isEmpty && config.isController)
+      this.#bootstrapRecords = await readBootstrapRecords(this.#world.disk, config.metadataLogDir)
+    return loaded
   }
 
   #onLeader(epochStartOffset: number): void {

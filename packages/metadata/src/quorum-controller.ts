@@ -59,7 +59,7 @@ export interface QuorumControllerOptions {
   readonly images: MetadataImages
   readonly stats: MetadataStats
   /** The first records of a new cluster. */
-  readonly bootstrapRecords: readonly MetadataRecord[]
+  readonly bootstrapRecords: () => readonly MetadataRecord[]
   readonly batchBytesMax: number
   /** The controller answers calls from now on. */
   readonly onActive: () => void
@@ -233,7 +233,7 @@ export class QuorumController {
       isLogEmpty: images.isEmpty,
       isInTransaction: images.isInTransaction,
       metadataVersion: image.metadataVersion,
-      bootstrapRecords: [...bootstrapRecords, ...dynamicQuorumRecords(config)],
+      bootstrapRecords: [...bootstrapRecords(), ...dynamicQuorumRecords(config)],
       minInSyncReplicas: this.#controllerOptions.configRules.staticMinInSyncReplicas
     })
     this.#epochStartOffset = undefined

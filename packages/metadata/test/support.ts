@@ -4,7 +4,13 @@ import { type BrokerConfig, loadBrokerConfig } from '@odradek/config'
 import { defaultLogConfig, LogManager } from '@odradek/storage'
 import type { Disk, World } from '@odradek/world'
 import { createMemoryDisk, createNodeWorld } from '@odradek/world/node'
-import { type ControllerResponse, MetadataNode, metadataLogConfig, supportedFeatures } from '../src/index.ts'
+import {
+  type ControllerResponse,
+  MetadataNode,
+  type MetadataNodeOptions,
+  metadataLogConfig,
+  supportedFeatures
+} from '../src/index.ts'
 
 export const CLUSTER_ID = 'Z29sZGVuLWNsdXN0ZXItMQ'
 export const DIRECTORY = '/data'
@@ -49,7 +55,8 @@ export interface TestNode extends AsyncDisposable {
 export async function openNode(
   world: World,
   config: BrokerConfig = testConfig(),
-  clusterId = CLUSTER_ID
+  clusterId = CLUSTER_ID,
+  peers: Pick<MetadataNodeOptions, 'connect' | 'onForeignCluster'> = {}
 ): Promise<TestNode> {
   const logs = await LogManager.open({
     world,
@@ -66,12 +73,18 @@ export async function openNode(
     port,
     securityProtocol: 0
   }))
-  const node = await MetadataNode.open({ world, config, clusterId, directoryId, log, controllerEndpoints }).catch(
-    async (error) => {
-      await logs.shutdown({ clean: false })
-      throw error
-    }
-  )
+  const node = await MetadataNode.open({
+    world,
+    config,
+    clusterId,
+    directoryId,
+    log,
+    controllerEndpoints,
+    ...peers
+  }).catch(async (error) => {
+    await logs.shutdown({ clean: false })
+    throw error
+  })
   return {
     node,
     logs,

@@ -116,7 +116,7 @@ function updateMetadataVersion(
   return [metadataRecord('FeatureLevelRecord', 0, { name: METADATA_VERSION_FEATURE, featureLevel: level })]
 }
 
-/** The reason why a registered node, this one first, does not support the level; undefined when all do. */
+/** The reason why a node, this one first, may not support the level; undefined when all do. */
 function unsupportedReason(state: ControllerState, feature: string, level: number): string | undefined {
   const { nodeId, supportedFeatures } = state.options
   const local = nodeReason(`Local controller ${nodeId}`, supportedFeatures.get(feature), level)
@@ -132,7 +132,9 @@ function unsupportedReason(state: ControllerState, feature: string, level: numbe
         : nodeReason(`Controller ${controller.id}`, controller.supportedFeatures.get(feature), level)
     if (reason !== undefined) return reason
   }
-  return undefined
+  if (state.image.metadataVersion.registerControllerRecord === null) return undefined
+  const unknown = state.voters.find(({ id }) => id !== nodeId && !state.image.controllers.has(id))
+  return unknown && `controller ${unknown.id} has not registered, and may not support this feature`
 }
 
 function nodeReason(node: string, range: SupportedRange | undefined, level: number): string | undefined {

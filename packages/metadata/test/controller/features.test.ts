@@ -4,7 +4,7 @@ import { latestProductionMetadataVersion, metadataVersionByName } from '@odradek
 import { bootstrapFeatureLevels, bootstrapFeatureRecords } from '../../src/bootstrap.ts'
 import { activationRecords } from '../../src/controller/activation.ts'
 import { deltaBetween } from '../../src/image/image-difference.ts'
-import { errorName, named, TestController } from './support.ts'
+import { errorName, named, registration, TestController } from './support.ts'
 
 const [UPGRADE, SAFE_DOWNGRADE, UNSAFE_DOWNGRADE] = [1, 2, 3]
 
@@ -209,4 +209,17 @@ test('subnets in ACLs and the unregistration of controllers begin with their met
   const before = controller.image
   assert.deepEqual([1, 2, 2].map(unregister), ['INVALID_REQUEST', 'NONE', 'CONTROLLER_ID_NOT_REGISTERED'])
   assert.equal(deltaBetween(before, controller.image).apply(before.provenance).controllers.has(2), false)
+})
+
+test('a feature does not change while a voter has not registered, unless the metadata cannot have registrations', () => {
+  const controller = new TestController({ metadataVersion: '3.6-IV2' })
+  controller.voters = [{ id: 1 }, { id: 2 }]
+  assert.deepEqual(update(controller, 'metadata.version', 21), ['NONE', null])
+  assert.deepEqual(update(controller, 'metadata.version', 25), [
+    'INVALID_UPDATE_VERSION',
+    `${FAILED}Invalid update version 25 for feature metadata.version. controller 2 has not registered, and may not support this feature`
+  ])
+  assert.equal(controller.image.metadataVersion.level, 21)
+  controller.call('registerController', { ...registration(), controllerId: 2, zkMigrationReady: false })
+  assert.deepEqual(update(controller, 'metadata.version', 25), ['NONE', null])
 })
