@@ -530,7 +530,11 @@ export class RaftNode {
       return { type: 'snapshot', id: { offset: snapshotId.endOffset, epoch: snapshotId.epoch } }
     let endOffset = this.#core.logEndOffset
     let lastEpoch = this.#core.lastEpoch
-    this.#fetched = iterateBatches(records ?? Buffer.alloc(0))
+    try {
+      this.#fetched = iterateBatches(records ?? Buffer.alloc(0))
+    } catch {
+      return undefined
+    }
     for (const batch of this.#fetched) {
       const isNext = batch.baseOffset === endOffset && batch.partitionLeaderEpoch >= lastEpoch && batch.isValid()
       if (!isNext) return undefined
@@ -595,10 +599,10 @@ export class RaftNode {
       assert(snapshots !== undefined, 'a follower keeps snapshots')
       const { membership } = decodeSnapshot(await snapshots.read(id), snapshots.path(id))
       await this.#log.restartAt(id.offset)
-      if (membership !== undefined) {
-        this.#memberships.reset({ offset: id.offset - 1, membership })
-        this.#step({ type: 'membershipChanged', entry: this.#memberships.latest })
-      }
+      // The snapshot of a static quorum has no voters, and the dropped log may have had an uncommitted upgrade.
+      if (membership === undefined) this.#memberships.truncate(0)
+      else this.#memberships.reset({ offset: id.offset - 1, membership })
+      this.#step({ type: 'membershipChanged', entry: this.#memberships.latest })
       await this.#listener.onSnapshotInstalled?.(id)
       this.#step({ type: 'logTruncated', endOffset: id.offset, lastEpoch: id.epoch })
     }
