@@ -1,32 +1,20 @@
 // Brokers up to the start of their nodes, and the view, on a memory disk. Whole clusters run in test/interop of the repository.
 import assert from 'node:assert/strict'
 import { describe, type TestContext, test } from 'node:test'
-import { loadBrokerConfig } from '@odradek/config'
-import { MetadataDelta, MetadataImage, type MetadataRecord, metadataRecord } from '@odradek/metadata'
+import { MetadataImage, metadataRecord } from '@odradek/metadata'
 import { ControllerView } from '../src/brokers/controller-view.ts'
-import { meet, OldSettings, Presence } from '../src/brokers/index.ts'
-import { nextVoter, settleVote } from '../src/brokers/voters.ts'
+import { meet, Presence } from '../src/brokers/index.ts'
 import { JuteWriter, ZooKeeperClient } from '../src/client.ts'
 import { readOldCluster } from '../src/migration/index.ts'
 import { listChildren, makePath, parseJsonObject, readText } from '../src/znodes.ts'
+import { oldSettings, replay, type Texts } from './brokers/support.ts'
 import { startService, until } from './support.ts'
-
-type Texts = Record<string, string>
-
-function settingsOf(texts: Texts): OldSettings {
-  const given = new Map(Object.entries({ 'broker.id': '0', 'zookeeper.connect': 'localhost:2181', ...texts }))
-  return new OldSettings({
-    given,
-    hostName: 'machine',
-    load: (overrides) => loadBrokerConfig({ properties: given, overrides }).config
-  })
-}
 
 async function prepare(t: TestContext) {
   const service = await startService(t)
   const address = `127.0.0.1:${service.server.port}`
   const settings = (id: number, texts: Texts = {}) =>
-    settingsOf({
+    oldSettings({
       'broker.id': `${id}`,
       'log.dirs': `/logs${id}`,
       listeners: 'PLAINTEXT://127.0.0.1:0',
@@ -189,69 +177,10 @@ describe('brokers that meet', { concurrency: true }, () => {
   })
 })
 
-test('settings that cannot work are refused by name', () => {
-  const cases: [Texts, RegExp][] = [
-    ...['', 'a:99999', 'a:port', '"a:2181"', 'http://a:2181', 'a:1/x//y', 'a:1/kafka,b:1/kafka'].map(
-      (text): [Texts, RegExp] => [{ 'zookeeper.connect': text }, /is no address of ZooKeeper/]
-    ),
-    [{ 'zookeeper.set.acl': 'true' }, /zookeeper.set.acl=true is not supported/],
-    [{ 'zookeeper.session.timeout.ms': '18s' }, /18s for configuration zookeeper.session.timeout.ms/],
-    [{ 'controller.quorum.voters': '1@a:1' }, /Both zookeeper.connect and controller.quorum.voters/],
-    [{ 'broker.id': 'one' }, /one for configuration broker.id/],
-    [{ 'broker.id': '-1', 'broker.id.generation.enable': 'false' }, /set broker.id/]
-  ]
-  for (const [texts, message] of cases) assert.throws(() => settingsOf(texts), message)
-})
-
-test('the quorum listener has the host and the security of the listener between brokers, unless the file names one', () => {
-  const place = (texts: Texts) => settingsOf(texts).place({ nodeId: 0, quorumPort: 10_092, peers: [] })
-  assert.equal(place({}).address, 'localhost:10092')
-  assert.equal(place({ 'zookeeper.connect': 'zk1:2181' }).address, 'machine:10092')
-  const { config, address } = place({
-    listeners: 'SSL://[::1]:9092',
-    'advertised.listeners': 'SSL://outer:1',
-    'security.inter.broker.protocol': 'SSL'
-  })
-  assert.deepEqual(
-    [address, config.controllerListeners],
-    ['outer:10092', [{ listenerName: 'QUORUM', securityProtocol: 'SSL', host: '::1', port: 10_092 }]]
-  )
-  assert.equal(place({ listeners: 'PLAINTEXT://a:1,OWN://b:2', 'controller.listener.names': 'OWN' }).address, 'b:2')
-})
-
-test('one, three or five brokers vote', () => {
-  const counts = [1, 2, 3, 4, 5, 6, 7].map((length) => {
-    const state = { voters: [length - 1], active: Array.from({ length }, (_, id) => id) }
-    for (let next = nextVoter(state); next !== undefined; next = nextVoter(state)) state.voters.push(next)
-    return state.voters.length
-  })
-  assert.deepEqual(counts, [1, 1, 3, 3, 5, 5, 5])
-})
-
-test('the voters are not settled for a broker whose image does not show it as active yet', async () => {
-  const voter = { id: 0, directoryId: 'other', endpoints: [], minSupportedVersion: 0, maxSupportedVersion: 1 }
-  const isSettled = (fenced: boolean) => {
-    const image = imageOf([metadataRecord('RegisterBrokerRecord', 0, { brokerId: 2, fenced })])
-    const node = {
-      image,
-      membership: { kraftVersion: 1, voters: [voter] },
-      askQuorumLeader: () => assert.fail('no change is due')
-    }
-    return settleVote(node, { nodeId: 2, directoryId: 'own', clusterId: 'cluster' })
-  }
-  assert.deepEqual([await isSettled(true), await isSettled(false)], [false, true])
-})
-
-function imageOf(records: readonly MetadataRecord[]): MetadataImage {
-  const delta = new MetadataDelta(MetadataImage.EMPTY)
-  for (const record of records) delta.replay(record)
-  return delta.apply(MetadataImage.EMPTY.provenance)
-}
-
 test('the view exceeds one request, hides secrets, drops deleted topics, and is closed to a deposed controller', async (t) => {
   const { client } = await prepare(t)
   const [name, topicId] = ['x'.repeat(249), 'tlMIX5jVRf2MwYnO0pevqg']
-  const image = imageOf([
+  const image = replay([
     metadataRecord('TopicRecord', 0, { name, topicId }),
     ...Array.from({ length: 2000 }, (_, partitionId) =>
       metadataRecord('PartitionRecord', 0, { topicId, partitionId, replicas: [4], isr: [4], leader: 4 })
@@ -275,18 +204,4 @@ test('the view exceeds one request, hides secrets, drops deleted topics, and is 
   await successor.show(MetadataImage.EMPTY)
   for (const path of ['/brokers/topics', '/config/topics', '/config/brokers'])
     assert.deepEqual(await listChildren(client, path), [])
-})
-
-test('the addresses and the authorizer of Kafka 2 are understood', () => {
-  const old = { port: '9093', 'host.name': '127.0.0.1', 'advertised.host.name': 'outer' }
-  const placed = (texts: Texts) => settingsOf(texts).place({ nodeId: 0, quorumPort: 1, peers: [] }).added
-  const added = placed({ ...old, 'authorizer.class.name': 'kafka.security.auth.SimpleAclAuthorizer' })
-  assert.equal(added.get('listeners'), 'PLAINTEXT://127.0.0.1:9093,QUORUM://127.0.0.1:1')
-  assert.equal(added.get('advertised.listeners'), 'PLAINTEXT://outer:9093,QUORUM://outer:1')
-  assert.match(added.get('authorizer.class.name') ?? '', /StandardAuthorizer/)
-  assert.equal(
-    placed({ ...old, listeners: 'PLAINTEXT://new:5' }).get('advertised.listeners'),
-    'PLAINTEXT://new:5,QUORUM://new:1'
-  )
-  assert.equal(placed({ port: 'tcp://10.0.0.1:9000' }).get('listeners'), 'PLAINTEXT://:9092,QUORUM://:1')
 })
