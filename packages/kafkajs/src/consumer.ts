@@ -278,6 +278,8 @@ class ShimConsumer {
   async #comeBack(config: ConsumerRunConfig, run: number): Promise<void> {
     try {
       await this.#connect()
+      // The application has run the consumer again meanwhile.
+      if (this.#runner !== undefined) return
       const connected = this.#connection.current
       if (run === this.#run && connected !== undefined) await this.#launch(connected, config)
       else await this.#close()

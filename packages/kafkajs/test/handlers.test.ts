@@ -1,0 +1,215 @@
+// What handlers get, and what is committed, when they fail or meet a seek, a pause, a rebalance or the end.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { WORK_MS } from '../src/connection.ts'
+import { refuse, watch } from './native-clients.ts'
+import { ASSIGNED, running } from './native-consumer.ts'
+
+const at = (partition: number, offset: number) => ({ topic: 'a', partition, offset: String(offset) })
+
+test('a failed message is read again after a back-off, and only failures in a row are a crash', async (t) => {
+  const { deliver, finish, advance, commits, seeks, paused, crashes } = await running(t)
+  await deliver({ 0: [4, 5] })
+  await finish()
+  await finish('not an error')
+  assert.deepEqual([commits, seeks, [...paused]], [['0@5'], [], [0]])
+  await advance(100)
+  assert.deepEqual([seeks, [...paused]], [['0@5'], []])
+  for (const [offset, error] of [[5], [6, new Error()], [6, new Error()]] as const) {
+    assert.equal(crashes.length, 0)
+    await deliver({ 0: [offset] })
+    await finish(error)
+    await advance(100)
+  }
+  assert.deepEqual([commits, seeks, crashes], [['0@5', '0@6'], ['0@5', '0@6'], ['KafkaJSNumberOfRetriesExceeded true']])
+})
+
+for (const [error, expected] of [
+  [new TypeError('a bug'), ['KafkaJSNonRetriableError false']],
+  [
+    new TypeError('a retriable cause', { cause: Object.assign(new Error(), { retriable: true }) }),
+    ['KafkaJSNonRetriableError true']
+  ],
+  [Object.assign(new Error('a rebalance'), { type: 'ILLEGAL_GENERATION', retriable: false }), []]
+] as const)
+  test(`handlers that fail with ${error.message} cause ${expected.length} crashes, and no commit without autoCommit`, async (t) => {
+    const { deliver, finish, crashes, commits } = await running(t, {
+      autoCommit: false,
+      autoCommitThreshold: 1,
+      partitionsConsumedConcurrently: 2
+    })
+    await deliver({ 0: [0, 1], 1: [0] })
+    for (const outcome of [undefined, error, error]) await finish(outcome)
+    assert.deepEqual([crashes, commits], [expected, []])
+  })
+
+test('a failed poll is repeated after a back-off, which a stop ends', async (t) => {
+  const { consumer, deliver, failPoll, advance, calls, crashes } = await running(t)
+  await failPoll('REQUEST_TIMED_OUT')
+  assert.equal(calls('poll').length, 1)
+  await advance(100)
+  await deliver({})
+  await failPoll('REQUEST_TIMED_OUT')
+  const stopped = watch(consumer.stop())
+  await advance()
+  assert.deepEqual([calls('poll').length, crashes, stopped.state], [3, [], 'done'])
+})
+
+test('a partition is not fetched while it has messages, and waits for a free handler', async (t) => {
+  const { consumer, deliver, finish, handled, paused } = await running(t)
+  await deliver({ 0: [0], 1: [0] })
+  assert.deepEqual([handled, [...paused]], [['0@0'], [0, 1]])
+  consumer.resume([{ topic: 'a' }])
+  assert.deepEqual([...paused], [0, 1])
+  await finish()
+  assert.deepEqual([handled, [...paused]], [['0@0', '1@0'], [1]])
+})
+
+test('the messages after a pause are read again', async (t) => {
+  const { consumer, deliver, finish, handled, seeks, paused } = await running(t)
+  await deliver({ 0: [0, 1] })
+  consumer.pause([{ topic: 'a', partitions: [0] }])
+  await finish()
+  assert.deepEqual([handled, seeks, [...paused]], [['0@0'], ['0@1'], [0]])
+})
+
+for (const autoCommit of [true, false]) {
+  test(`a seek drops the fetched messages, with autoCommit=${autoCommit}`, async (t) => {
+    const { consumer, deliver, finish, handled, seeks, commits, paused } = await running(t, { autoCommit })
+    await deliver({ 0: [4, 5], 1: [4] })
+    consumer.seek(at(0, -1))
+    consumer.seek(at(1, 0))
+    assert.deepEqual([commits, [...paused]], [autoCommit ? ['1@0'] : [], [0]])
+    await finish()
+    assert.deepEqual([handled, seeks, commits.length], [['0@4'], ['0@end', '1@0'], Number(autoCommit)])
+  })
+
+  test(`a seek that is not committed applies once at the next assignment, with autoCommit=${autoCommit}`, async (t) => {
+    const { consumer, notify, seeks } = await running(t, { autoCommit })
+    const revoked = notify('onRevoked')
+    consumer.seek(at(0, 0))
+    await revoked
+    consumer.seek(at(1, 7))
+    for (const event of ['onAssigned', 'onRevoked', 'onAssigned'] as const) await notify(event)
+    assert.deepEqual(seeks, autoCommit ? ['0@0', '1@7'] : ['0@0', '0@0', '1@7'])
+  })
+
+  test(`markers are not committed past messages in progress, with autoCommit=${autoCommit}`, async (t) => {
+    const { deliver, finish, commits } = await running(t, { autoCommit })
+    const markers = ASSIGNED.map((each) => ({ ...each, from: 1, to: 2 }))
+    await deliver({ 0: [0], 1: [0] }, markers)
+    await finish()
+    await deliver({}, markers)
+    assert.deepEqual(commits, autoCommit ? ['0@1', '0@2'] : [])
+  })
+}
+
+for (const [event, limitMs] of [
+  ['rebalance', 60_000],
+  ['disconnect', WORK_MS]
+] as const)
+  for (const hangs of [false, true])
+    test(`a ${event} waits for a handler that ${hangs ? 'hangs' : 'ends'}, and begins no other`, async (t) => {
+      const { consumer, deliver, finish, notify, advance, handled, commits, seeks, paused, calls } = await running(t)
+      await deliver({ 0: [0, 1, 2], 1: [0] })
+      await finish()
+      const ended = watch(event === 'rebalance' ? notify('onRevoked') : consumer.disconnect())
+      await advance(limitMs - 1)
+      assert.deepEqual([ended.state, commits, calls('closeAll')], ['pending', [], []])
+      if (hangs) await advance(1)
+      await finish()
+      assert.deepEqual(
+        [ended.state, handled, commits, seeks, [...paused]],
+        ['done', ['0@0', '0@1'], [hangs ? '0@1' : '0@2'], [], [0, 1]]
+      )
+    })
+
+test('a handler of a lost partition neither commits nor seeks after the partition has come back', async (t) => {
+  const { deliver, finish, notify, handled, commits, seeks } = await running(t)
+  await deliver({ 0: [0, 1], 1: [0] })
+  await notify('onLost')
+  await deliver({ 1: [1] }, [{ ...ASSIGNED[0], from: 2, to: 3 }])
+  await notify('onAssigned')
+  await finish()
+  await deliver({ 1: [7] })
+  assert.deepEqual([handled, commits, seeks], [['0@0', '1@7'], [], []])
+})
+
+test('a rebalance waits for its commit, and goes on when that fails', async (t) => {
+  const { native, notify, advance } = await running(t, {}, false)
+  const response = Promise.withResolvers<void>()
+  native.commitSync = () => response.promise
+  native.consumedOffsets = () => [{ ...ASSIGNED[0], offset: 9 }]
+  const revoked = watch(notify('onRevoked'))
+  await advance()
+  assert.equal(revoked.state, 'pending')
+  response.reject(new Error())
+  await advance()
+  assert.equal(revoked.state, 'done')
+})
+
+test('a crash commits where reading began, unless the application has committed', async (t) => {
+  const { consumer, native, deliver, failPoll, commits } = await running(t, {}, false)
+  native.consumedOffsets = () => ASSIGNED.map((each) => ({ ...each, offset: 9 }))
+  await deliver({})
+  await consumer.commitOffsets([at(1, 12), at(5, 1)])
+  await failPoll('GROUP_AUTHORIZATION_FAILED')
+  assert.deepEqual(commits, ['1@12,5@1', '0@9'])
+})
+
+test('a stop commits the first message that a consumer from the end has left unhandled', async (t) => {
+  const { consumer, deliver, finish, commits } = await running(t, {}, false)
+  await deliver({ 0: [4], 1: [7] })
+  await Promise.all([consumer.stop(), finish()])
+  assert.deepEqual(commits, ['0@5', '1@7'])
+})
+
+test('a stop does not wait for a commit without a response, and commits again', async (t) => {
+  const { consumer, native, deliver, finish, advance, commits } = await running(t)
+  const { commitSync } = native
+  native.commitSync = (_, { signal }: { signal: AbortSignal }) =>
+    new Promise((_, reject) => signal.addEventListener('abort', reject))
+  await deliver({ 0: [0] })
+  await finish()
+  native.commitSync = commitSync
+  const stopped = watch(consumer.stop())
+  await advance()
+  assert.deepEqual([stopped.state, commits], ['done', ['0@1']])
+})
+
+for (const config of [{ autoCommitThreshold: 2 }, { autoCommitInterval: 20 }])
+  test(`${Object.keys(config)} commits within a batch, and a refusal ends the batch`, async (t) => {
+    const { consumer, native, deliver, finish, advance, commits, handled, crashes } = await running(t, config)
+    await deliver({ 0: [0, 1, 2, 3, 4, 5, 6] })
+    for (let offset = 0; offset < 6; offset++) {
+      if (offset === 4) {
+        native.commitSync = refuse('GROUP_AUTHORIZATION_FAILED')
+        await assert.rejects(consumer.commitOffsets([at(0, 5)]), { type: 'GROUP_AUTHORIZATION_FAILED' })
+      }
+      await advance(10)
+      await finish()
+    }
+    assert.deepEqual([commits, handled.length, crashes.length], [['0@2', '0@4'], 6, 1])
+  })
+
+for (const [end, count] of [
+  ['commit', 0],
+  ['abort', 1]
+] as const)
+  test(`the ${end} of a transaction leaves ${count} of its offsets uncommitted`, async (t) => {
+    let uncommitted = () => ({ topics: [] as never[] })
+    const { kafka, deliver } = await running(t, {
+      autoCommit: false,
+      eachMessage: undefined,
+      async eachBatch(payload) {
+        uncommitted = payload.uncommittedOffsets as never
+      }
+    })
+    await deliver({ 0: [0] })
+    const producer = kafka.producer({ transactionalId: 'x' })
+    await producer.connect()
+    const transaction = await producer.transaction()
+    await transaction.sendOffsets({ consumerGroupId: 'g', ...uncommitted() })
+    await transaction[end]()
+    assert.equal(uncommitted().topics.length, count)
+  })

@@ -1,0 +1,82 @@
+// The clients of kafkajs over native clients that are plain objects, in virtual time. Nothing connects.
+import { syncBuiltinESMExports } from 'node:module'
+import type { TestContext } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
+import { KafkaError, Kafka as NativeKafka } from '@odradek/client'
+import { ErrorCode } from '@odradek/protocol'
+import { KeyedResult } from '../../client/src/admin/keyed-result.ts'
+import { Kafka, type KafkaConfig, logLevel } from '../src/index.ts'
+
+export type Code = keyof typeof ErrorCode
+type Methods = Record<string, (...args: never[]) => unknown>
+
+export const failure = (code: Code) => new KafkaError(ErrorCode[code])
+export const refuse = (code: Code) => () => Promise.reject(failure(code))
+
+export function keyed(values: object = {}, errors: Record<string, Code> = {}) {
+  const failed = Object.entries(errors).map(([key, code]) => [key, failure(code)] as const)
+  return new KeyedResult(Promise.resolve({ values: new Map(Object.entries(values)), errors: new Map(failed) }))
+}
+
+export const partitionsLedBy = (...leaders: (number | undefined)[]) =>
+  leaders.map((id, partition) => ({
+    partition,
+    leader: id && { id },
+    replicas: [],
+    isr: [],
+    inSyncReplicas: [],
+    offlineReplicas: []
+  }))
+
+/** `state` is `pending`, `done`, or the type or the name of the error. */
+export function watch(promise: Promise<unknown>) {
+  const watched = { state: 'pending' }
+  promise.then(
+    () => (watched.state = 'done'),
+    (error) => (watched.state = error.type ?? error.name)
+  )
+  return watched
+}
+
+/** The result lets time pass, and promises settle before and after that. */
+export function virtualTime(t: TestContext) {
+  t.mock.timers.enable({ apis: ['setTimeout', 'setInterval', 'Date'] })
+  syncBuiltinESMExports()
+  t.after(() => {
+    t.mock.timers.reset()
+    syncBuiltinESMExports()
+  })
+  return async (ms = 0) => {
+    await setImmediate()
+    t.mock.timers.tick(ms)
+    await setImmediate()
+  }
+}
+
+/** All native clients share the methods of `native`, which a test may replace at any time. */
+export function overNative(t: TestContext, methods: Methods, config: Partial<KafkaConfig> = {}) {
+  const native: Methods = {
+    describeCluster: async () => ({}),
+    describeTopics: (names: string[]) =>
+      keyed(Object.fromEntries(names.map((name) => [name, { name, partitions: partitionsLedBy(1, 1) }]))),
+    ...methods
+  }
+  const log: [name: string, args: unknown[]][] = []
+  const record =
+    (name: string) =>
+    (...args: unknown[]) => {
+      log.push([name, args])
+      return name in native ? native[name](...(args as never[])) : keyed()
+    }
+  const client = new Proxy({}, { get: (_, name: string) => record(name) })
+  for (const kind of ['admin', 'producer', 'consumer'] as const)
+    t.mock.method(NativeKafka.prototype, kind, (options: unknown) => record(kind)(options) && client)
+  t.mock.method(NativeKafka.prototype, 'close', record('closeAll'))
+  return {
+    native,
+    kafka: new Kafka({ brokers: ['unused.invalid:9092'], logLevel: logLevel.NOTHING, ...config }),
+    calls: (name: string) => log.filter(([called]) => called === name).map(([, args]) => args),
+    called: () => log.map(([name]) => name),
+    advance: virtualTime(t)
+  }
+}
