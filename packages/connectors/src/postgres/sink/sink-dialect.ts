@@ -70,7 +70,8 @@ export function checkedName(name: string): string {
 export function debeziumColumnType(schema: Schema | null, usual: string): string {
   const { scale, length, 'connect.decimal.precision': precision } = schema?.parameters ?? {}
   const isNumber = (text: string | undefined): boolean => /^\d{1,4}$/.test(text ?? '')
-  if (usual === 'numeric' && isNumber(precision) && isNumber(scale)) return `numeric(${precision},${scale})`
+  if (usual === 'numeric' && isNumber(precision) && precision !== '0' && isNumber(scale))
+    return `numeric(${precision},${scale})`
   if (usual === 'varbit' && isNumber(length)) return `bit(${length})`
   if (schema?.name === 'io.debezium.data.Json') return 'json'
   return ['time', 'timestamp', 'timestamptz'].includes(usual) ? `${usual}(6)` : usual

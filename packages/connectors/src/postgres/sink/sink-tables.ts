@@ -59,12 +59,10 @@ export class SinkTables {
       names.existing.length === 1
         ? names.existing[0]
         : (this.#chosen.get(names.existing[0]) ?? (await this.#choose(names)))
-    const { canCreate, canEvolve } = this.#settings
+    const { canEvolve } = this.#settings
     let columns = this.#known.get(table) ?? (await this.#describe(table))
     const row = this.#settings.prefersLowerCase ? withColumnNames(given, columns) : given
-    // A missing table is no fault of the record, and must not send a whole topic to the dead letter queue.
-    if (columns === undefined && !canCreate)
-      throw new Error(`the table ${table} does not exist: create it, or set auto.create=true`)
+    if (columns === undefined) this.#requireAutoCreate(table)
     if (columns === undefined && (action === 'delete' || action === 'truncate')) return undefined
     if (missingCells(row, columns).length > 0 && (columns === undefined || canEvolve))
       columns = await this.#extend(table, row)
@@ -86,6 +84,12 @@ export class SinkTables {
       others: others.map(({ name }) => name),
       values
     }
+  }
+
+  /** A missing table is no fault of the record, and must not send a whole topic to the dead letter queue. */
+  #requireAutoCreate(table: string): void {
+    if (!this.#settings.canCreate)
+      throw new Error(`the table ${table} does not exist: create it, or set auto.create=true`)
   }
 
   async #choose({ existing, created }: TableNames): Promise<string> {
@@ -111,6 +115,7 @@ export class SinkTables {
     await inTransaction(database, async () => {
       await database.query('SELECT pg_advisory_xact_lock(hashtextextended($1, 0))', [`odradek ${table}`])
       const columns = await this.#describe(table)
+      if (columns === undefined) this.#requireAutoCreate(table)
       const added = missingCells(row, columns).map((cell) =>
         columnDefinition(cell, row, this.#settings, columns === undefined)
       )

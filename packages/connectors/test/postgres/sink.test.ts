@@ -1,0 +1,256 @@
+// The sink against a fake server with transactions and savepoints. A value `!CODE` makes the server refuse its statement.
+import assert from 'node:assert/strict'
+import { getEventListeners } from 'node:events'
+import { test } from 'node:test'
+import { type ConnectValue, decimalSchema, type GivenRecord, RetriableError, type Settings } from '@odradek/connect'
+import type { Text } from '../../src/postgres/database.ts'
+import { postgresSink } from '../../src/postgres/sink/sink.ts'
+import { groupIntoRuns } from '../../src/postgres/sink/sink-statements.ts'
+import { columnDefinition } from '../../src/postgres/sink/sink-tables.ts'
+import { toRecords } from '../sinks.ts'
+import { complete, pass } from '../virtual-time.ts'
+import { FakeServer, NO_RESPONSE, type Response, refusal } from './fake-driver.ts'
+
+const URL = 'jdbc:postgresql://127.0.0.1:1/d?user=u&sslmode=disable&currentSchema=s'
+const TOLERANT = { 'errors.tolerance': 'all' }
+const UPSERTS = { 'insert.mode': 'upsert', 'pk.mode': 'record_key', 'pk.fields': 'id', 'delete.enabled': 'true' }
+const CREATES = { 'auto.create': 'true' }
+const EVOLVES = { 'auto.evolve': 'true' }
+const PLACEHOLDER = '__debezium_unavailable_value'
+const ids = (...values: ConnectValue[]): GivenRecord[] => values.map((id) => ({ value: { id } }))
+
+class FakeTarget extends FakeServer {
+  tables: Record<string, string[]> = { '"t"': ['id', 'note', 'generated'] }
+  /** The parameters of the committed statements. */
+  readonly written: Text[] = []
+  /** The transaction, and its savepoints. */
+  #levels: Text[][] = []
+  #isAborted = false
+
+  override respond(text: string, values: readonly Text[]): Response {
+    if (/^(ROLLBACK|connect)/.test(text)) {
+      this.#levels = text.includes('TO part') ? this.#levels.slice(0, -1) : []
+      this.#isAborted = false
+    }
+    const code = this.#isAborted ? '!25P02' : values.find((value) => value?.startsWith('!'))
+    this.#isAborted = Boolean(code)
+    if (code) return refusal(code.slice(1))
+    if (/^(BEGIN|SAVEPOINT)/.test(text)) this.#levels.push([])
+    if (/^(COMMIT|RELEASE)/.test(text)) this.#write(this.#levels.pop() ?? [])
+    if (/^(INSERT|UPDATE|DELETE)/.test(text)) this.#write(values)
+    const [, table, added] = /^(?:CREATE TABLE IF NOT EXISTS|ALTER TABLE) (\S+)(.*)/.exec(text) ?? []
+    if (table)
+      this.tables[table] = [...(this.tables[table] ?? []), ...added.matchAll(/"(\w+)"/g).map(([, name]) => name)]
+    if (text.includes('parse_ident')) return [[values[0]?.startsWith('"missing".') ? 'f' : 't']]
+    const columns = text.includes('to_regclass') ? this.tables[String(values[0])] : []
+    return columns?.map((name) => ({ name, type: 'text', isGenerated: name === 'generated' }))
+  }
+
+  #write(values: readonly Text[]): void {
+    const level = this.#levels.at(-1) ?? this.written
+    level.push(...values)
+  }
+
+  async openSink(settings: Settings = {}) {
+    const [abort, rejected, warnings] = [new AbortController(), [] as number[], [] as string[]]
+    const sink = await postgresSink(this.world, '').open({
+      settings: { 'connection.url': URL, ...settings },
+      signal: abort.signal,
+      reject: async ({ offset }, error) => {
+        if (settings['errors.tolerance'] !== 'all') throw error
+        rejected.push(offset)
+      },
+      log: (message) => void warnings.push(message)
+    })
+    const write = async (records: GivenRecord[]) => sink.write(toRecords(records))
+    return { sink, abort, rejected, warnings, write }
+  }
+}
+
+test('each choice of bad rows is rejected in order, and the other rows are written once and in order', async (t) => {
+  const faults = ['!21000', '!22P02', '!23505', '!44000', '!54000', '!P0001', '!42701', '!42601', undefined]
+  const server = new FakeTarget(t)
+  const { write, rejected } = await server.openSink({ ...TOLERANT, 'batch.size': '2' })
+  const offsets = [0, 1, 2, 3, 4]
+  for (let choice = 0; choice < 32; choice++) {
+    const isBad = (offset: number): boolean => (choice >> offset) % 2 === 1
+    const values = offsets.map((offset) => (isBad(offset) ? faults[(choice + offset) % faults.length] : String(offset)))
+    await write(values.map((id) => ({ value: id === undefined ? 'no row' : { id } })))
+    const good = offsets.filter((offset) => !isBad(offset)).map(String)
+    assert.deepEqual([rejected.splice(0), server.written.splice(0)], [offsets.filter(isBad), good])
+  }
+  assert.deepEqual(
+    [/^SET CONSTRAINTS ALL IMMEDIATE/, /search_path/].map((text) => server.matching(text).length),
+    [31, 1]
+  )
+})
+
+test('a bad row that is not tolerated leaves no rows of its delivery', async (t) => {
+  const server = new FakeTarget(t)
+  await assert.rejects((await server.openSink()).write(ids(1, '!23505', 3)), /23505/)
+  assert.deepEqual([server.written, server.open.size], [[], 0])
+})
+
+test('a failure of any one statement rejects no good record, and the next delivery writes each row once', async (t) => {
+  for (const code of ['57P01', '42501'])
+    for (let step = 0, left = -1; left < 0; step++) {
+      const server = Object.assign(new FakeTarget(t), { tables: {} })
+      const { write, rejected } = await server.openSink({ ...TOLERANT, ...CREATES, 'retry.backoff.ms': '7' })
+      left = step
+      server.intercept = (text) => text !== 'ROLLBACK' && left-- === 0 && refusal(code)
+      const error = await write(ids(1, '!23505', 3)).catch((error) => error)
+      if (left < 0) {
+        assert.match(error.message, new RegExp(code))
+        assert.deepEqual(
+          [error.retryAfterMs, server.written, server.open.size],
+          [code === '57P01' ? 7 : undefined, [], 0]
+        )
+        await write(ids(1, '!23505', 3))
+      }
+      assert.deepEqual([server.written, [...new Set(rejected)]], [['1', '3'], [1]])
+    }
+})
+
+test('a stopping task has three seconds for its transaction, and a closed one leaves nothing behind', async (t) => {
+  const server = new FakeTarget(t)
+  const { write, abort } = await server.openSink()
+  server.once(/^COMMIT/, () => NO_RESPONSE)
+  const writing = write(ids(1))
+  await pass(server.world, 0)
+  abort.abort()
+  await assert.rejects(complete(server.world, writing), RetriableError)
+  assert.equal(server.world.clock.monotonicMs(), 3000)
+  const next = await server.openSink()
+  next.abort.abort()
+  await next.write(ids(2))
+  await next.sink.close?.()
+  const left = [server.open.size, server.world.pendingTimers, getEventListeners(next.abort.signal, 'abort').length]
+  assert.deepEqual([server.written, left], [['2'], [0, 0, 0]])
+})
+
+test('tables and columns are created only on request, and a missing table is no fault of a record', async (t) => {
+  const records = [
+    { key: 1, value: { note: 'a', unknown: null } },
+    { key: 2, value: { more: true } }
+  ] as GivenRecord[]
+  const create = 'CREATE TABLE IF NOT EXISTS "t" ("id" numeric,"note" text,PRIMARY KEY ("id"))'
+  const alter = 'ALTER TABLE "t" ADD IF NOT EXISTS "more" boolean'
+  for (const [settings, columns, statements, expected] of [
+    [{}, ['id', 'note'], [], [1]],
+    [EVOLVES, ['id', 'note'], [alter], []],
+    [EVOLVES, ['note', 'more'], [], [0, 1]],
+    [CREATES, [], [create], [1]],
+    [{ ...CREATES, ...EVOLVES }, [], [create, alter], []]
+  ] as const) {
+    const server = Object.assign(new FakeTarget(t), { tables: { '"t"': columns } })
+    const { write, rejected } = await server.openSink({ ...TOLERANT, ...UPSERTS, ...settings })
+    await write(records)
+    assert.deepEqual([server.matching(/ TABLE /), rejected], [statements, expected])
+    assert.equal(server.matching(/advisory/).length, statements.length)
+  }
+  const server = Object.assign(new FakeTarget(t), { tables: {} })
+  await assert.rejects((await server.openSink({ ...TOLERANT, ...EVOLVES })).write(records), /"t" does not exist/)
+  const { write } = await server.openSink({ ...UPSERTS, ...CREATES, 'truncate.enabled': 'true' })
+  await write([{ key: 1, value: null }, { value: { op: 't', source: {}, after: null } }])
+  assert.deepEqual(server.matching(/ TABLE |DELETE/), [])
+})
+
+test('a table that another task makes or drops during the wait for the lock is changed only as allowed', async (t) => {
+  for (const [settings, before, after, outcome] of [
+    [CREATES, [], ['other'], /has no column "id"/],
+    [{ ...CREATES, ...EVOLVES }, [], ['id'], /written/],
+    [{ ...EVOLVES, ...TOLERANT }, ['other'], [], /does not exist/]
+  ] as const) {
+    const server = Object.assign(new FakeTarget(t), { tables: { '"t"': before } })
+    server.once(/advisory/, () => void Object.assign(server.tables, { '"t"': after }))
+    const { write } = await server.openSink(settings)
+    assert.match(await write(ids(1)).then(() => 'written', String), outcome)
+    assert.deepEqual(server.matching(/ TABLE /), [])
+  }
+})
+
+test('of the names for a topic, an existing table comes first, and then an existing schema', async (t) => {
+  for (const [topic, existing, chosen] of [
+    ['s.t', ['"s_t"', '"s"."t"'], '"s_t"'],
+    ['s.t', ['"s"."t"'], '"s"."t"'],
+    ['s.t', [], '"s"."t"'],
+    ['missing.t', [], '"missing_t"']
+  ] as const) {
+    const server = Object.assign(new FakeTarget(t), {
+      tables: Object.fromEntries(existing.map((name) => [name, ['id']]))
+    })
+    const { write, warnings } = await server.openSink({
+      ...CREATES,
+      'connector.class': 'io.confluent.connect.jdbc.JdbcSinkConnector'
+    })
+    for (const id of [1, 2]) await write([{ topic, value: { id } }])
+    assert.deepEqual(
+      server.matching(/^INSERT/).map((text) => text.split(' ')[2]),
+      [chosen, chosen]
+    )
+    assert.equal(warnings.length, existing.length > 1 ? 1 : 0)
+  }
+})
+
+test('a row with an omitted value is updated if it exists, and only an upsert inserts it otherwise', async (t) => {
+  const update = 'UPDATE "t" SET "note" = $2 WHERE ("id") = ($1) RETURNING 1'
+  const insert = 'INSERT INTO "t" AS target ("id") OVERRIDING SYSTEM VALUE VALUES ($1) ON CONFLICT ("id") DO NOTHING'
+  const cases: [mode: string, ConnectValue, exists: boolean, string[]][] = [
+    ['upsert', { note: 'a', generated: 1, large: PLACEHOLDER }, true, [update]],
+    ['upsert', { note: PLACEHOLDER }, false, ['SELECT 1 FROM "t" WHERE ("id") = ($1)', insert]],
+    ['upsert', {}, true, [insert]],
+    ['update', { note: null, large: PLACEHOLDER }, false, [update]],
+    ['upsert', null, true, ['DELETE FROM "t" WHERE ("id") IN (($1))']],
+    ['upsert', { op: 't', source: {}, after: null }, true, ['DELETE FROM "t"']]
+  ]
+  for (const [mode, value, exists, statements] of cases) {
+    const server = new FakeTarget(t)
+    server.intercept = (text) => exists && text.startsWith('UPDATE') && [['1']]
+    await (await server.openSink({ ...UPSERTS, 'insert.mode': mode, 'truncate.enabled': 'true' })).write([
+      { key: 1, value }
+    ])
+    assert.deepEqual(server.matching(/"t"/), statements)
+  }
+})
+
+test('a record without a usable key, name or field is refused with its reason', async (t) => {
+  const anyKey = { ...UPSERTS, 'pk.fields': '' }
+  const cases: [Settings, GivenRecord, RegExp][] = [
+    [UPSERTS, { value: {} }, /has no key/],
+    [UPSERTS, { key: { id: null }, value: null }, /missing or null/],
+    [UPSERTS, { key: { other: 1 }, value: null }, /missing or null/],
+    [anyKey, { key: 1, value: {} }, /must name its one column/],
+    [anyKey, { key: {}, value: null }, /key has no fields/],
+    [{}, { value: {} }, /no field to write/],
+    [{ 'table.name.format': `\${source.table}` }, { value: { id: 1 } }, /uses source.table/],
+    [{ ...TOLERANT, 'topics.to.tables.mapping': 'u:t' }, { value: { id: 1 } }, /no table for the topic t/],
+    [{ ...TOLERANT, ...UPSERTS }, { key: '!42P10', value: {} }, /needs a primary key or a unique index on "id"/]
+  ]
+  for (const name of ['', 'a\0', 'é'.repeat(32)]) cases.push([EVOLVES, { value: { [name]: 1 } }, /is no name/])
+  for (const [settings, record, message] of cases)
+    await assert.rejects((await new FakeTarget(t).openSink(settings)).write([record]), message)
+})
+
+test('a statement keeps to the limits of the server, and touches no key twice in an upsert', () => {
+  const sizes = (action: string, keys: number[], rowsMax = 1000, width = 1) => {
+    const rows = keys.map((id) => ({ action, key: ['id'], others: [], values: Array(width).fill(String(id)) }))
+    return groupIntoRuns(rows as never, rowsMax).map(({ length }) => length)
+  }
+  assert.deepEqual(sizes('upsert', [1, 2, 1, 2, 3, 1]), [2, 3, 1])
+  assert.deepEqual(sizes('insert', [1, 1, 1], 2), [2, 1])
+  assert.deepEqual(sizes('insert', Array(32).fill(1), 1000, 1024), [31, 1])
+  assert.deepEqual(sizes('delete', Array(501).fill(1)), [500, 1])
+  for (const action of ['update', 'patch']) assert.deepEqual(sizes(action, [1, 2]), [1, 1])
+})
+
+test('a decimal with the precision 0, which JDBC sources give a plain numeric, gets a plain numeric column', () => {
+  const column = (precision: string) => {
+    const schema = {
+      ...decimalSchema(2),
+      optional: true,
+      parameters: { scale: '2', 'connect.decimal.precision': precision }
+    }
+    return columnDefinition({ name: 'c', schema, value: null }, {}, { dialect: 'debezium' }, true)
+  }
+  assert.deepEqual(['0', '5'].map(column), ['"c" numeric', '"c" numeric(5,2)'])
+})
