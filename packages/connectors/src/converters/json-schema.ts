@@ -32,13 +32,13 @@ import {
   invalid,
   itemSchema,
   mapEntries,
+  ONE_OF,
   Structs,
   unsupported
 } from './format.ts'
 import { jsonSchemaSettings } from './settings.ts'
 
 const NAMESPACE = 'io.confluent.connect.json'
-const ONE_OF = `${NAMESPACE}.OneOf`
 const ENUM = `${NAMESPACE}.Enum`
 const NULL_SYMBOL = '<NULL>'
 const TYPES_MAX = 100_000

@@ -14,7 +14,7 @@ import {
 } from '@odradek/connect'
 import type { SchemaRegistry } from '@odradek/schema-registry'
 import { hasSchemaId, type SchemaId, unframe, withSchemaIdHeader } from '@odradek/schema-registry/wire-format'
-import type { Format } from '../../converters/format.ts'
+import { type Format, ONE_OF } from '../../converters/format.ts'
 
 const READERS_MAX = 1000
 const WITH_SCHEMA = /^\{\s*"schema":\s*(null,\s*"payload"|\{\s*"type")/
@@ -33,7 +33,9 @@ async function loadFormat(type: Format['schemaType']): Promise<Format> {
 }
 
 /** Converters of JSON keep the low 64 bits of a greater integer, as Java does. */
-function refuseOverflow(json: Json, value: unknown, path: readonly string[] = []): void {
+function refuseOverflow(json: Json, read: unknown, path: readonly string[] = []): void {
+  const isChoice = Object.hasOwn(Object(read), `${ONE_OF}.field.0`)
+  const value = isChoice ? Object.values(Object(read)).find((chosen) => chosen !== null) : read
   if (json instanceof NumberText) {
     const low = json.isFloat ? undefined : BigInt.asIntN(64, BigInt(json.text))
     if (low !== undefined && low !== BigInt(json.text) && String(value) === String(low))

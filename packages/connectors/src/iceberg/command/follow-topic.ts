@@ -1,6 +1,6 @@
 // Runs the sink for one topic and one table without a worker or a group: the table's offsets say where to read on.
 
-import { topicPartitionKey } from '@odradek/base'
+import { Lru, topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord } from '@odradek/client'
 import {
   ConfigError,
@@ -25,6 +25,7 @@ import { lockTable } from './writer-lock.ts'
 
 const POLL_MS = 200
 const NEW_PARTITIONS_MS = 30_000
+const SKIPPED_MAX = 10_000
 const NO_KEY = { schema: null, value: null }
 
 export interface FollowOptions {
@@ -75,6 +76,8 @@ class Follower {
   readonly #placed = new Map<number, string | undefined>()
   /** The last offsets that were counted, because records come again after a failure. */
   readonly #counted = new Map<string, number>()
+  /** The messages for the last skipped records, which name their offsets. */
+  readonly #skipped = new Lru<string, true>(SKIPPED_MAX)
   #ends: Map<string, number> | undefined
   #assignAtMs = 0
   #isTableMissing = false
@@ -248,6 +251,7 @@ class Follower {
   #reject(message: string): void {
     if (!this.#options.skipsMisfits) throw new Error(`${message}\nThe option --skip-bad skips such records.`)
     this.#options.reporter.warn(message)
-    this.#counts.skipped++
+    if (!this.#skipped.get(message)) this.#counts.skipped++
+    this.#skipped.set(message, true)
   }
 }

@@ -1,0 +1,189 @@
+// The loop of `odradek table` with a consumer that reads arrays.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { DataError, RetriableError } from '@odradek/connect'
+import { Decoder } from '../../packages/connectors/src/iceberg/command/decoder.ts'
+import { type FollowOptions, followTopic } from '../../packages/connectors/src/iceberg/command/follow-topic.ts'
+import { pass } from '../../packages/connectors/test/virtual-time.ts'
+import { BUCKET } from './support/fake-lake.ts'
+import { BASE, isCommit, UPSERTS, VirtualLake } from './support/virtual-task.ts'
+
+type Partition = { topic: string; partition: number }
+const rows = (...ids: unknown[]): string[] => ids.map((id) => JSON.stringify({ id }))
+
+class Topic {
+  readonly lake = new VirtualLake()
+  readonly logs: (string | null)[][]
+  readonly abort = new AbortController()
+  readonly warnings: string[] = []
+  /** The number of snapshots at each announcement. */
+  readonly announced: number[] = []
+  id = 'A'
+  startOffset = 0
+  onPoll: (position: number) => void = () => undefined
+
+  constructor(...logs: (string | null)[][]) {
+    this.logs = logs
+  }
+
+  start(settings = {}, options: Partial<FollowOptions> = {}) {
+    return followTopic(this.lake.world, {
+      topic: 't',
+      settings: { ...BASE, 'iceberg.control.commit.interval-ms': '60000', ...settings },
+      consumer: this.#consumer() as never,
+      signal: this.abort.signal,
+      stopsAtEnd: true,
+      skipsMisfits: false,
+      reporter: { warn: (message) => this.warnings.push(message), progress() {} },
+      openRegistry: assert.fail,
+      onReadable: () => this.announced.push(this.lake.tables.get('db.t')?.metadata.snapshots.length ?? 0),
+      ...options
+    })
+  }
+
+  follow(...given: Parameters<Topic['start']>) {
+    return this.lake.complete(this.start(...given))
+  }
+
+  #consumer() {
+    let assigned: Partition[] = []
+    const positions: number[] = []
+    const read = ({ topic, partition }: Partition) =>
+      this.logs[partition]
+        .slice(positions[partition] ?? Infinity)
+        .slice(0, 2)
+        .map((value) => ({
+          ...{ topic, partition, topicId: this.id, offset: positions[partition]++, headers: [] },
+          rawKey: Buffer.from(value === null ? '{"id":0}' : '{no JSON'),
+          rawValue: value === null ? null : Buffer.from(value)
+        }))
+    return {
+      partitionsFor: async () => this.logs.map((_, partition) => ({ partition })),
+      assign: (partitions: Partition[]) => (assigned = partitions),
+      assignment: () => assigned,
+      beginningOffsets: async () => [this.startOffset],
+      endOffsets: async () => new Map(this.logs.map((log, partition) => [`t-${partition}`, log.length])),
+      position: async ({ partition }: Partition) => positions[partition],
+      seek: ({ partition }: Partition, offset: number) => (positions[partition] = offset),
+      seekToBeginning: (partitions = assigned) =>
+        partitions.map(({ partition }) => (positions[partition] = this.startOffset)),
+      poll: async () => {
+        this.onPoll(positions[0])
+        const records = assigned.flatMap(read)
+        if (records.length === 0) await new Promise<void>((resolve) => this.lake.time.timers.schedule(200, resolve))
+        return records.values()
+      }
+    }
+  }
+}
+
+test('a run reads on from the offsets of the table, and reports a log that has lost records', async () => {
+  const topic = new Topic(rows(0, 1, 2))
+  assert.deepEqual([(await topic.follow()).read, (await topic.follow()).read], [3, 0])
+  topic.logs[0].push(...rows(3, 4))
+  topic.startOffset = 4
+  await topic.follow()
+  Object.assign(topic, { id: 'B' }).logs[0][4] = '{"id":5}'
+  await topic.follow()
+  assert.deepEqual(topic.warnings, ['t-0 has lost the offsets 3 to 3 before they were read'])
+  assert.deepEqual(
+    [await topic.lake.ids(), topic.announced],
+    [
+      [0, 1, 2, 4, 5],
+      [1, 1, 2, 3]
+    ]
+  )
+  Object.assign(topic, { startOffset: 0 }).logs[0].pop()
+  await assert.rejects(topic.follow(), /the log ends before/)
+})
+
+test('a running command announces its table once, finds new partitions, and commits when it is stopped', async () => {
+  const topic = new Topic([])
+  const { lake } = topic
+  const running = topic.start({ 'iceberg.control.commit.interval-ms': '25000' }, { stopsAtEnd: false })
+  for (const [value, waitMs] of [
+    [null, 1000],
+    ['{"id":0}', 4000],
+    ['{"id":1}', 24_000]
+  ] as const) {
+    await pass(lake.time, 200)
+    topic.logs[0].push(value)
+    await pass(lake.time, waitMs, 200)
+  }
+  topic.logs.push(rows(2))
+  await pass(lake.time, 8000, 200)
+  assert.deepEqual(await lake.ids(), [0, 1, 2])
+  topic.logs[1].push(...rows(3))
+  await pass(lake.time, 1000)
+  topic.abort.abort()
+  await lake.complete(running)
+  assert.deepEqual([await lake.ids(), topic.announced], [[0, 1, 2, 3], [1]])
+})
+
+test('the records before a misfit are committed, and the types of a new table come from all first records', async () => {
+  for (const misfit of ['{', '{"id":"x"}']) {
+    const topic = new Topic([...rows(0, 0.5, 1), misfit, ...rows(2)])
+    await assert.rejects(topic.follow(), /t-0, offset 3: .*--skip-bad/s)
+    assert.deepEqual(await topic.lake.ids(), [0, 0.5, 1])
+  }
+  assert.deepEqual(await new Topic(['7', ...rows(0)]).follow({}, { skipsMisfits: true }), { read: 2, skipped: 1 })
+})
+
+test('records that are read again after failures count once, and progress begins the count of failures again', async () => {
+  const topic = new Topic(['{', ...rows(1, 'x', 3, 4)])
+  const failing = new Set([2, 4])
+  topic.onPoll = (position) => assert.ok(!failing.delete(position), new RetriableError('away'))
+  assert.deepEqual(await topic.follow({ 'max.retries': '1' }, { skipsMisfits: true }), { read: 5, skipped: 2 })
+  assert.deepEqual(
+    [await topic.lake.ids(), topic.announced, topic.lake.time.clock.monotonicMs()],
+    [[1, 3, 4], [1], 2000]
+  )
+})
+
+test('a stop during a failure reports it, since the table lacks the records that were read', async () => {
+  const topic = new Topic(rows(0))
+  topic.onPoll = () => {
+    topic.abort.abort()
+    throw new RetriableError('away')
+  }
+  await assert.rejects(topic.follow(), /away/)
+})
+
+test('a conflict in the last commit does not end the run without its records', async () => {
+  const topic = new Topic(rows(0, 1))
+  topic.lake.before(isCommit, async () => (await topic.lake.open()).commit({ id: 0 }))
+  await topic.follow()
+  assert.deepEqual([await topic.lake.ids(), topic.announced], [[0, 1], [2]])
+})
+
+test('a table of upserts is announced without delete files, and takes no plain rows later', async () => {
+  const topic = new Topic([...rows(0, 1), null])
+  await assert.rejects(topic.follow({ 'iceberg.tables': 'db.t,db.u' }), /writes one table/)
+  await assert.rejects(topic.follow({ 'iceberg.tables.auto-create-enabled': 'false' }), /there is no table/)
+  await topic.follow(UPSERTS)
+  assert.deepEqual([await topic.lake.ids(), (await topic.lake.files()).length, topic.announced], [[1], 1, [2]])
+  await assert.rejects(topic.follow(), /add --upsert/)
+})
+
+test('a command without a catalog holds its lease while it reads, and gives it up after a failure', async () => {
+  const topic = new Topic(rows(0))
+  topic.onPoll = () => assert.fail([...topic.lake.objects.keys()].join())
+  await assert.rejects(topic.follow(BUCKET), /db\/t\/\.writer/)
+  assert.equal(topic.lake.objects.size, 0)
+})
+
+test('an integer beyond 64 bits is a bad record also in an envelope or a choice of types', async () => {
+  const object = { type: 'object', properties: { n: { type: 'integer' } } }
+  const root = { properties: { id: { oneOf: [{ type: 'string' }, { type: 'integer' }, object] } } }
+  const schema = { schemaType: 'JSON', schema: JSON.stringify(root), imports: [] }
+  const decoder = new Decoder(async () => ({ getById: async () => schema, resolve: async () => schema }) as never)
+  const decode = async (text: string) => decoder.decode({ rawValue: Buffer.from(text), headers: [] } as never, 'value')
+  for (const text of [
+    '{"schema":{"type":"int64"},"payload":N}',
+    '\0\0\0\0\x01{"id":N}',
+    '\0\0\0\0\x01{"id":{"n":N}}'
+  ]) {
+    await decode(text.replace('N', String(2n ** 63n - 1n)))
+    await assert.rejects(decode(text.replace('N', String(2n ** 63n))), DataError)
+  }
+})

@@ -1,0 +1,215 @@
+// Expiry and merges beside other writers.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { commitSnapshot } from '../../packages/connectors/src/iceberg/table/snapshots.ts'
+import { expireSnapshots } from '../../packages/connectors/src/iceberg/upkeep/expiry.ts'
+import { Upkeep } from '../../packages/connectors/src/iceberg/upkeep/upkeep.ts'
+import { pass } from '../../packages/connectors/test/virtual-time.ts'
+import { reply } from './support/fake-lake.ts'
+import { isCommit, isUpload, UPSERTS, VirtualLake } from './support/virtual-task.ts'
+
+const DAY_MS = 86_400_000
+const EMPTY = { branch: 'main', added: [], check: () => ({}) }
+const UPDATED = [
+  { id: 0, n: 1 },
+  { id: 1, n: 0 }
+]
+
+/** A table whose first file has a row that a later commit replaces. */
+async function withUpdate(settings = {}) {
+  const task = await new VirtualLake().open({ ...UPSERTS, ...settings })
+  await task.commit({ id: 0, n: 0 }, { id: 1, n: 0 })
+  await task.commit({ id: 0, n: 1 })
+  return task
+}
+
+const contents = async (lake: VirtualLake) => (await lake.files()).map(({ content }) => content)
+
+test('snapshots expire by their count or by the age of their successors, unless another reference holds them', async () => {
+  const { lake, write } = await new VirtualLake().open()
+  await write({ value: { id: 0 } })
+  for (let count = 0; count < 4; count++) {
+    await commitSnapshot(await lake.table(), EMPTY)
+    await lake.time.advance(2 * DAY_MS)
+  }
+  const [{ metadata }, objects] = [lake, new Map(lake.objects)]
+  const { main } = metadata.refs
+  const second = { 'snapshot-id': metadata.snapshots[1]['snapshot-id'] }
+  const age = (days: number) => ({ 'history.expire.max-snapshot-age-ms': String(days * DAY_MS) })
+  for (const [countMax, change, kept, branch = 'main'] of [
+    [2, {}, [3, 4]],
+    [9, {}, [2, 3, 4]],
+    [1, {}, [1, 2, 3, 4], 'unborn'],
+    [1, { properties: age(4) }, [2, 3, 4]],
+    [9, { properties: { ...age(0), 'history.expire.min-snapshots-to-keep': '0' } }, [4]],
+    [1, { properties: age(0), refs: { main: { ...main, 'max-snapshot-age-ms': 3 * DAY_MS } } }, [3, 4]],
+    [1, { refs: { main: { ...main, 'min-snapshots-to-keep': 3 } } }, [2, 3, 4]],
+    [1, { refs: { main, other: { ...second, type: 'tag' } } }, [2, 4]],
+    [1, { refs: { main, other: { ...second, type: 'branch' } } }, [1, 2, 4]]
+  ] as const) {
+    lake.tables.set('db.t', { metadata: { ...metadata, ...change }, 'metadata-location': '' })
+    for (const [path, bytes] of objects) lake.objects.set(path, bytes)
+    await expireSnapshots(await lake.table(), branch, countMax)
+    const { snapshots } = lake.metadata
+    assert.deepEqual(
+      snapshots.map((each) => each['sequence-number']),
+      kept
+    )
+    assert.deepEqual(new Set(lake.objects.keys()), new Set(snapshots.map((each) => each['manifest-list'])))
+  }
+  assert.equal(lake.metadata['snapshot-log']?.length, 1, 'the log has no gap')
+})
+
+test('a snapshot to which the table is rolled back during its expiry keeps its files', async () => {
+  const { lake } = await withUpdate()
+  const { metadata } = lake
+  lake.before(isCommit, () =>
+    Object.assign(metadata.refs.main, { 'snapshot-id': metadata.snapshots[0]['snapshot-id'] })
+  )
+  await lake.complete(expireSnapshots(await lake.table(), 'main', 1))
+  assert.deepEqual(await lake.rows(), [
+    { id: 0, n: 0 },
+    { id: 1, n: 0 }
+  ])
+})
+
+test('deletes are applied in rounds that fit the memory, and only the files of the last snapshot stay', async () => {
+  const { lake, commit } = await withUpdate()
+  const untouched = (await lake.files()).findLast(({ content }) => content === 0)?.file_path
+  await commit({ id: 1, n: 2 })
+  const { upkeep } = await lake.open({ 'iceberg.buffer.bytes': '100', 'iceberg.upkeep.snapshots': '1' })
+  await upkeep()
+  assert.deepEqual([await contents(lake), lake.metadata['last-sequence-number']], [[0, 0], 6])
+  await upkeep()
+  assert.deepEqual(await lake.rows(), [
+    { id: 0, n: 1 },
+    { id: 1, n: 2 }
+  ])
+  assert.deepEqual([lake.parquetPaths.length, lake.objects.has(String(untouched))], [2, true])
+  assert.partialDeepStrictEqual(lake.metadata.snapshots, [
+    { 'sequence-number': 6, summary: { operation: 'replace', 'total-records': '2', 'total-delete-files': '0' } }
+  ])
+})
+
+test('an update that is committed during a merge still replaces its row', async () => {
+  const { lake, commit, upkeep } = await withUpdate()
+  lake.before(isCommit, () => commit({ id: 1, n: 2 }))
+  await upkeep()
+  assert.deepEqual(await lake.rows(), [
+    { id: 0, n: 1 },
+    { id: 1, n: 2 }
+  ])
+})
+
+test('a merge that another has overtaken doubles no row, leaves no file, and begins again', async () => {
+  for (const moment of [isCommit, ({ url }: { url: string }) => url.endsWith('.parquet')]) {
+    const { lake, upkeep, commit } = await withUpdate()
+    const other = await lake.open({ 'iceberg.upkeep.snapshots': '1' })
+    lake.before(moment, () =>
+      other
+        .upkeep()
+        .then(other.upkeep)
+        .then(() => commit({ id: 2 }))
+    )
+    await upkeep()
+    assert.deepEqual(
+      [await lake.rows(), await contents(lake)],
+      [
+        [...UPDATED, { id: 2 }],
+        [0, 0, 0]
+      ]
+    )
+    assert.equal(lake.parquetPaths.length, 4)
+  }
+})
+
+test("files that another writer's deletes may refer to are not rewritten, also when those come during the merge", async () => {
+  for (const foreign of [{ content: 1 }, { file_path: 's3://lake/theirs' }, { equality_ids: [1, 99] }] as const) {
+    const { lake, upkeep } = await withUpdate()
+    const [table, files, paths] = [await lake.table(), await lake.files(), lake.parquetPaths]
+    const added = files
+      .slice(0, 2)
+      .filter(({ content }) => content === 2)
+      .map((file) => ({ ...file, file_path: table.newPath('data'), ...foreign }))
+    lake.before(isCommit, () => commitSnapshot(table, { ...EMPTY, added }))
+    await upkeep()
+    assert.deepEqual([lake.metadata['last-sequence-number'], lake.parquetPaths], [3, paths])
+  }
+})
+
+test('a merge that is stopped or fails leaves the files as they were, and a lost file is reported', async () => {
+  const { lake, sink, upkeep } = await withUpdate()
+  const paths = lake.parquetPaths
+  lake.before(isUpload, (request) => ({ ...lake.handle(request), status: 400 }))
+  await assert.rejects(upkeep(), /refuses/)
+  assert.deepEqual(lake.parquetPaths, paths)
+  await (await lake.open({}, { signal: AbortSignal.abort() })).upkeep()
+  await lake.time.advance(1000)
+  lake.requests.length = 0
+  await sink.tick()
+  await sink.close()
+  assert.match(String(lake.requests.at(-1)?.url), /parquet$/)
+  assert.deepEqual([lake.parquetPaths, lake.metadata.snapshots.length], [paths, 2])
+  for (const path of paths) lake.objects.delete(path)
+  await assert.rejects((await lake.open()).upkeep(), /is missing/)
+})
+
+test('five small files of one partition are merged, but not fewer or larger ones', async () => {
+  const { lake, commit, upkeep } = await new VirtualLake().open({ 'iceberg.tables.default-partition-by': 'id' })
+  await commit({ id: 0 })
+  for (let count = 0; count < 4; count++) await commit({ id: 0 }, { id: 1 })
+  await (await lake.open({ 'iceberg.tables.write-props.write.target-file-size-bytes': '100' })).upkeep()
+  assert.equal(lake.metadata.snapshots.length, 5)
+  await upkeep()
+  assert.deepEqual((await lake.files()).map((file) => file.record_count).sort(), [1, 1, 1, 1, 5])
+})
+
+test('upkeep follows every tenth commit or a quiet time, runs alone, and rests also after a failure', async () => {
+  for (const settings of [UPSERTS, {}]) {
+    const { lake, sink, warnings } = await new VirtualLake().open(settings)
+    const loads: PromiseWithResolvers<undefined>[] = []
+    const load = () => loads[loads.push(Promise.withResolvers()) - 1].promise
+    const upkeep = new Upkeep({ ...sink.lake, catalog: { load } as never })
+    const onCommit = (commits: number, created = 'true') => {
+      const properties = {
+        'odradek.created': created,
+        'odradek.offsets.main.c': JSON.stringify({ version: 1, commits })
+      }
+      upkeep.onCommit({ name: 'db.t', metadata: { properties } } as never)
+    }
+    const runsAfter = async (ms: number, hasRows = false) => {
+      await pass(lake.time, ms, ms)
+      upkeep.tick(() => hasRows)
+      return loads.length
+    }
+    onCommit(10, 'false')
+    onCommit(9)
+    assert.equal(await runsAfter(0), 0)
+    onCommit(10)
+    assert.equal(await runsAfter(0), 1)
+    onCommit(20)
+    assert.equal(await runsAfter(100), 1)
+    loads[0].reject(new Error('down'))
+    assert.deepEqual([await runsAfter(299), await runsAfter(1), warnings.length], [1, 2, 1])
+    loads[1].resolve(undefined)
+    assert.equal(await runsAfter(5000), 2)
+    onCommit(21)
+    assert.deepEqual(
+      [await runsAfter(999), await runsAfter(1, true), await runsAfter(0)],
+      [2, 2, settings === UPSERTS ? 3 : 2]
+    )
+  }
+})
+
+test('a file that cannot be discarded hides no error, and a foreign one is never discarded', async () => {
+  const { lake } = await withUpdate()
+  const table = await lake.table()
+  const [own] = lake.parquetPaths
+  lake.requests.length = 0
+  lake.intercept = () => reply(400)
+  await table.discard([own.replace('uuid', 'other'), own.replace(/\w+\.parquet/, ''), own])
+  assert.deepEqual(
+    lake.requests.map(({ url }) => `s3:/${new URL(url).pathname}`),
+    [own]
+  )
+})
