@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
+import { isWildcard } from '@odradek/base'
 import { developmentProperties, parseProperties } from '@odradek/config'
 import { CertificateFolder } from './certificates.ts'
 import type { StartOptions } from './start-options.ts'
@@ -23,7 +24,7 @@ export function secureNode({ data, port, host }: Pick<StartOptions, 'data' | 'po
   const clientFile = folder.file('admin.properties')
   const nodeFile = folder.file('server.properties')
   const password = passwordIn(clientFile) ?? randomBytes(PASSWORD_BYTES).toString('base64url')
-  const names = [hostname(), host ?? ''].filter((name) => /^[a-zA-Z0-9.-]+$/.test(name) && name !== '0.0.0.0')
+  const names = [hostname(), host ?? ''].filter((name) => /^([a-z\d.-]+|[a-f\d:]+)$/i.test(name) && !isWildcard(name))
   const keystore = folder.issue('broker', [...new Set([...hosts, ...names])])
   const { listeners } = developmentProperties({ port, dataDir: data })
   const properties = {

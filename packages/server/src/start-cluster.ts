@@ -75,7 +75,7 @@ export async function startCluster(options: ClusterOptions): Promise<number> {
       services = await serveNodeServices(
         plans,
         { console: options.defaultConsole, registry: options.defaultRegistry },
-        (event) => nodes[0].audit(event)
+        (event) => nodes.find(({ isUp }) => isUp)?.audit(event)
       )
       const texts = { console: services.console?.text, registry: services.registry?.text }
       options.onStarted({ bootstrap, directories: [data], ...texts, metrics })
@@ -105,6 +105,7 @@ class NodeProcess {
   #isStopping = false
   #isRestarted = false
   readonly #failure = Promise.withResolvers<false>()
+  isUp = false
   hasFailed = false
   /** Resolves when the broker ends during its start. */
   readonly whenFailed = this.#failure.promise
@@ -122,6 +123,7 @@ class NodeProcess {
       const onMessage = (message: FromBroker): void => {
         if (message.type !== 'started') return
         this.#startedMs = performance.now()
+        this.isUp = true
         if (this.#isRestarted) this.#log('runs again')
         resolve(message.plan)
       }
@@ -146,6 +148,7 @@ class NodeProcess {
   }
 
   #onExit(how: string): void {
+    this.isUp = false
     if (this.#isStopping) return
     if (this.#startedMs === undefined) {
       // A broker that is killed again has not failed by itself.

@@ -1,7 +1,5 @@
 import assert from 'node:assert/strict'
-import childProcess from 'node:child_process'
-import { EventEmitter } from 'node:events'
-import { type TestContext, test } from 'node:test'
+import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { developmentProperties, loadBrokerConfig } from '@odradek/config'
 import { VirtualWorld } from '@odradek/testkit/virtual-world'
@@ -10,24 +8,7 @@ import { Guard } from '../src/registry/guard.ts'
 import { LargeSchemas } from '../src/registry/large-schemas.ts'
 import { Visitors } from '../src/registry/visitors.ts'
 import { Logins } from '../src/services/logins.ts'
-
-class FakeProcess extends EventEmitter {
-  readonly pid = -1
-  readonly stdio = []
-  hasEnded = false
-
-  kill(): void {
-    this.hasEnded = true
-    this.emit('exit', 1)
-    this.emit('close')
-  }
-}
-
-function fakeProcesses(t: TestContext): FakeProcess[] {
-  const started: FakeProcess[] = []
-  t.mock.method(childProcess, 'fork', () => started[started.push(new FakeProcess()) - 1])
-  return started
-}
+import { fakeProcesses } from './fakes.ts'
 
 test('a large schema whose process ends or hangs fails alone, and gives its place back', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] })

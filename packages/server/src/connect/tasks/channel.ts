@@ -15,7 +15,9 @@ export interface TaskConfigsRequest {
   readonly memoryBytesMax: number
 }
 
-export type TaskConfigsResponse = { readonly tasks: readonly Settings[] } | { readonly trace: string }
+export type TaskConfigsResponse =
+  | { readonly odradek: 'tasks'; readonly tasks: readonly Settings[] }
+  | { readonly odradek: 'error'; readonly trace: string }
 
 export interface Assignment {
   readonly id: TaskId

@@ -12,7 +12,7 @@ const [{ entry, name, settings, maxTasks, ...limits }] = (await once(process, 'm
 startWatchdog(limits)
 try {
   const connector = (await connectorsIn(entry)).find((plugin) => plugin.name === name) as Connector
-  respond({ tasks: (await connector.tasks?.(settings, maxTasks)) ?? [settings] })
+  respond({ odradek: 'tasks', tasks: (await connector.tasks?.(settings, maxTasks)) ?? [settings] })
 } catch (error) {
-  respond({ trace: String((error as Error | undefined)?.stack ?? error) })
+  respond({ odradek: 'error', trace: String((error as Error | undefined)?.stack ?? error) })
 }

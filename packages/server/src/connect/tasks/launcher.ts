@@ -84,9 +84,11 @@ export async function requestTaskConfigs(
     return await new Promise((resolve, reject) => {
       const fail = (why: string): void => reject(new Error(`${call.name} has generated no task configs: ${why}`))
       void child.ended.then((how) => fail(`its process has ended (${how})`))
-      child.on('message', (response: TaskConfigsResponse) =>
-        'tasks' in response ? resolve(response.tasks) : reject(errorWithTrace(response.trace))
-      )
+      // A library in the connector may send messages of its own, meant for a process manager.
+      child.on('message', (response: TaskConfigsResponse | null) => {
+        if (response?.odradek === 'tasks') resolve(response.tasks)
+        else if (response?.odradek === 'error') reject(errorWithTrace(response.trace))
+      })
       timer = timers.schedule(timeoutMs, () => fail(`it took longer than ${timeoutMs} ms`))
       child.send(request)
     })

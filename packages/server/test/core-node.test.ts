@@ -1,0 +1,335 @@
+import assert from 'node:assert/strict'
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { type TestContext, test } from 'node:test'
+import { ErrorCode } from '@odradek/protocol'
+import { freePort } from '@odradek/testkit/ports'
+import { createMemoryDisk, createNodeWorld } from '@odradek/world/node'
+import type { NodeTask } from '../src/broker-process.ts'
+import { CoreBroker } from '../src/cores/core-broker.ts'
+import { CoreNode } from '../src/cores/core-node.ts'
+import { drain, unregister } from '../src/cores/drain.ts'
+import { checkCoreFolders, formatCoreFolders, removeCoreFolders } from '../src/cores/folders.ts'
+import { markedCores } from '../src/cores/markers.ts'
+import { collectMetrics } from '../src/cores/metrics.ts'
+import { formatNewDirectories } from '../src/format.ts'
+import { isInUse } from '../src/free-port.ts'
+import {
+  assertPending,
+  fakeProcesses,
+  fakeTime,
+  nodeConfig,
+  occupyPort,
+  temporaryFolder,
+  turn,
+  until
+} from './fakes.ts'
+
+const [SERVE, STOP] = [{ type: 'serve' }, { type: 'stop' }]
+const DRAIN = { type: 'drain', brokerIds: [1001003] } as const
+const UNREGISTER = { ...DRAIN, type: 'unregister' }
+const REGISTERED = { type: 'registered', clusterId: 'c' }
+const host = '127.0.0.1'
+const port = await freePort()
+const METRICS = { 'odradek.metrics.listener': `${host}:${port + 3}` }
+const quiet = createNodeWorld({ logLevel: 'OFF' })
+const failDisk = async (): Promise<never> => Promise.reject(Object.assign(new Error('EIO'), { code: 'EIO' }))
+
+async function planNode(t: TestContext, { leaving = [] as number[], isEphemeral = false, settings = {} } = {}) {
+  const root = temporaryFolder(t)
+  const data = join(root, 'data')
+  const world = createNodeWorld({ logLevel: 'OFF', disk: isEphemeral ? createMemoryDisk() : undefined })
+  const config = nodeConfig({ 'log.dirs': data, 'odradek.cores.port.step': '2', ...settings }, port)
+  await formatNewDirectories(world, config)
+  const plan = () =>
+    CoreNode.plan({ properties: {}, world, config, count: 2, leaving, isEphemeral, memoryBytes: 2 ** 30 })
+  const [node, children, pass] = [await plan(), fakeProcesses(t), fakeTime(t)]
+  const serve = async () => {
+    const starting = node.start()
+    await until(() => children.length === 1)
+    await children[0].report(REGISTERED)
+    await until(() => children.length === 2 + leaving.length)
+    assert.deepEqual(children[0].take(), [], 'the first broker serves last')
+    for (let index = 1; index < children.length; index++) await children[index].report({ type: 'started', plan: index })
+    assert.deepEqual(children[0].take(), [SERVE])
+    await children[0].report({ type: 'started', plan: 0 })
+    assert.deepEqual(await starting, [0, 1])
+    return children
+  }
+  return { root, data, world, plan, node, children, pass, serve }
+}
+
+test('the first broker serves last and stops last, and then the port of the metrics is free', async (t) => {
+  const { root, node, children, pass, serve } = await planNode(t, { isEphemeral: true, settings: METRICS })
+  const [first, second] = await serve()
+  await second.report({ type: 'loaded' })
+  assert.partialDeepStrictEqual(second.take(), [{ clusterId: 'c', isCore: true, isEphemeral: true, brokers: 2 }])
+  const stopping = node.stop()
+  await turn()
+  assert.deepEqual([first.take(), second.take()], [[], [STOP]])
+  await second.exit(0)
+  assert.deepEqual([first.take(), await isInUse({ host, port: port + 3 })], [[STOP], true])
+  await assertPending(stopping)
+  await first.exit(0)
+  await stopping
+  await pass(60_000)
+  await assertPending(node.failed)
+  assert.deepEqual([children.length, readdirSync(root), await isInUse({ host, port: port + 3 })], [2, [], false])
+})
+
+test('a port in use, a collision or a foreign folder stops a node before any broker starts', async (t) => {
+  await assert.rejects(planNode(t, { settings: { 'odradek.cores.port.step': '1' } }), /that of listener CONTROLLER/)
+  const { data, plan, node, children } = await planNode(t, { leaving: [3], settings: METRICS })
+  mkdirSync(`${data}-core-3/photos`, { recursive: true })
+  await assert.rejects(plan(), { code: 'DATA_DIR_FOREIGN' })
+  for (const core of [3, 1]) {
+    await occupyPort(t, port + 2 * (core - 1))
+    await assert.rejects(plan(), new RegExp(`core ${core} .* in use`))
+  }
+  await occupyPort(t, port + 3)
+  await assert.rejects(node.start(), /odradek.metrics.listener/)
+  assert.deepEqual([children, markedCores(data)], [[], []])
+})
+
+test('a node that is stopped before its first broker starts leaves no process and no port', async (t) => {
+  const { node, children } = await planNode(t, { isEphemeral: true, settings: METRICS })
+  await Promise.all([node.start(), node.stop()])
+  assert.deepEqual([children, await isInUse({ host, port: port + 3 })], [[], false])
+})
+
+test('a node that is stopped before its first broker registers starts no other', async (t) => {
+  const { node, children } = await planNode(t, { isEphemeral: true })
+  void node.start()
+  await until(() => children.length === 1)
+  void node.stop()
+  await children[0].report(REGISTERED)
+  assert.equal(children.length, 1)
+})
+
+test('a node fails when the folder of a core cannot be formatted, and does not mark that folder', async (t) => {
+  const { data, world, node, children } = await planNode(t)
+  void node.start()
+  await until(() => children.length === 1)
+  t.mock.method(world.disk, 'mkdir', failDisk)
+  await children[0].report(REGISTERED)
+  await assert.rejects(node.failed, /EIO/)
+  assert.deepEqual([children.length, markedCores(data)], [1, []])
+})
+
+test('a node in memory fails with any of its brokers, and audits through one that is up', async (t) => {
+  const { node, children, pass, serve } = await planNode(t, { isEphemeral: true })
+  await (await serve())[0].exit('SIGKILL')
+  await assert.rejects(node.failed, { code: 'BROKER_ENDED', message: /SIGKILL.* in its memory/ })
+  await pass(60_000)
+  node.audit('event' as never)
+  assert.deepEqual(
+    children.map((child) => child.take()),
+    [[], [{ type: 'audit', event: 'event' }]]
+  )
+})
+
+test('a core that leaves serves until it is drained, and keeps its folder until the cluster has forgotten it', async (t) => {
+  const { data, children, pass, serve } = await planNode(t, { leaving: [3] })
+  const [first, staying, leaving] = await serve()
+  await leaving.report({ type: 'loaded' })
+  assert.equal(new Map(leaving.take<NodeTask>()[0].overrides).get('cordoned.log.dirs'), '*')
+  const respond = async (request: object, obstacle?: string) => {
+    assert.deepEqual([first.take(), markedCores(data)], [[request], [2, 3]])
+    await first.report({ type: 'progress', obstacle })
+    assert.deepEqual(first.sent, [])
+  }
+  await respond(DRAIN, 'a partition must move')
+  await pass(250)
+  assert.deepEqual(leaving.take(), [])
+  await respond(DRAIN)
+  assert.deepEqual(leaving.take(), [STOP])
+  await leaving.exit(0)
+  await respond(UNREGISTER, 'a new partition must move')
+  await pass(10_000)
+  await respond(DRAIN)
+  assert.deepEqual(children[3].take(), [STOP])
+  await children[3].exit(0)
+  await respond(UNREGISTER)
+  await until(() => !existsSync(`${data}-core-3`))
+  assert.deepEqual([markedCores(data), children.length, staying.take()], [[2], 4, []])
+})
+
+for (const step of ['an unfinished drain', 'the last step of a drain', 'the removal'])
+  test(`a node that stops during ${step} keeps the folder of the leaving core, and does not restart it`, async (t) => {
+    const { data, node, children, pass, serve } = await planNode(t, { leaving: [3] })
+    const [first, , leaving] = await serve()
+    if (step === 'the removal') await first.report({ type: 'progress' }).then(() => leaving.exit(0))
+    first.take()
+    void node.stop()
+    await first.report({ type: 'progress', obstacle: step.includes('last') ? undefined : 'stopping' })
+    await leaving.exit(0)
+    await pass(60_000)
+    assert.deepEqual([first.take(), leaving.take(), children.length, markedCores(data)], [[], [STOP], 3, [2, 3]])
+  })
+
+function startBroker(t: TestContext) {
+  const [children, pass] = [fakeProcesses(t), fakeTime(t)]
+  const events: string[] = []
+  const broker = new CoreBroker({
+    nodeId: 7,
+    task: { properties: {}, overrides: [], isEphemeral: false, brokers: 2 },
+    heapBytesMax: undefined,
+    writeLog: undefined,
+    logger: quiet.logger,
+    onRegistered: async () => events.push('registered'),
+    onFailed: (reason) => events.push(reason)
+  })
+  void broker.start('c')
+  return { broker, children, pass, events }
+}
+
+test('a broker that ends during its first start is not started again', async (t) => {
+  const { children, pass, events } = startBroker(t)
+  await children[0].exit(3)
+  await pass(60_000)
+  assert.deepEqual([children.length, events], [1, ['Broker 7 has ended (exit code 3) during its start']])
+})
+
+test('the end of a broker is an obstacle to its requests, and its restart formats nothing and ends with a stop', async (t) => {
+  const { broker, children, pass, events } = startBroker(t)
+  for (const message of [{ type: 'metrics', port: 5 }, REGISTERED, { type: 'started' }])
+    await children[0].report(message)
+  assert.deepEqual({ ...broker }, { nodeId: 7, isUp: true, restartCount: 0, metricsPort: 5 })
+  const request = broker.request(DRAIN)
+  await children[0].exit()
+  assert.deepEqual({ ...broker }, { nodeId: 7, isUp: false, restartCount: 1, metricsPort: undefined })
+  assert.deepEqual(
+    [await request, await broker.request(DRAIN)],
+    ['Broker 7 has ended (exit code 1)', 'broker 7 is down']
+  )
+  await pass(250)
+  for (const message of [{ type: 'loaded' }, REGISTERED]) await children[1].report(message)
+  assert.partialDeepStrictEqual(children[1].take(), [{ clusterId: undefined }, SERVE])
+  await children[1].exit()
+  await broker.stop()
+  await pass(60_000)
+  assert.deepEqual([children.length, events], [2, ['registered']])
+})
+
+test('a broker that gives no metrics counts as down, and the others keep theirs', async (t) => {
+  const late = new AbortController()
+  t.mock.method(AbortSignal, 'timeout', () => late.signal)
+  const limits = { connectionsMax: 9, headersMs: 60_000, requestMs: 60_000 }
+  const page = await quiet.network.serveHttp({ host, port: 0, ...limits }, async () => ({
+    status: 200,
+    headers: { date: '' },
+    body: '# TYPE m gauge\nm{a="b"} 5\n'
+  }))
+  t.after(() => page.close())
+  const brokers = [page.port, await occupyPort(t), undefined, page.port].map((metricsPort, nodeId) => ({
+    nodeId,
+    metricsPort,
+    isUp: nodeId < 3,
+    restartCount: 2
+  }))
+  const [up, restarts, own] = await collectMetrics(brokers as never)
+  assert.deepEqual(
+    [up, restarts].map((family) => family.match(/\d$/gm)?.join('')),
+    ['1000', '2222']
+  )
+  assert.equal(own, '# TYPE m gauge\nm{broker_id="0",a="b"} 5\nm{broker_id="3",a="b"} 5\n')
+  const hanging = collectMetrics([brokers[0]] as never)
+  late.abort()
+  assert.match([...(await hanging)][0], /} 0\n$/)
+})
+
+const on = (replicas: number[], addingReplicas: number[] = [], removingReplicas: number[] = []) => ({
+  replicas,
+  addingReplicas,
+  removingReplicas
+})
+
+/** Its image follows `next` only when the caller waits for the metadata. */
+function fakeServer(
+  partitions: object[],
+  respond: (next: { partitions: object[]; ids: number[] }) => object = () => ({})
+) {
+  const next = { partitions, ids: [1, 2] }
+  const requests: unknown[] = []
+  const server = {
+    image: {},
+    async whenMetadataApplied() {
+      await turn()
+      const { partitions, ids } = next
+      server.image = {
+        topics: () => [{ name: 't', partitions }],
+        brokers: new Map(ids.map((id) => [id, { id, rack: null }]))
+      }
+    },
+    async callController(_: string, request: { topics?: { partitions: object[] }[]; brokerId?: number }) {
+      requests.push(
+        request.brokerId ??
+          request.topics?.[0].partitions
+            .map((each) => Object.values(each).join('>'))
+            .sort()
+            .join()
+      )
+      return { errorCode: 0, errorMessage: null, responses: [], ...respond(next) }
+    }
+  }
+  return { server: server as never, requests }
+}
+
+test('a drain moves eight partitions at a time, and is done only when none is left', async () => {
+  const moving = (count: number) =>
+    Array.from({ length: count }, (_, index) => (index === 0 ? on([1, 2], [], [2]) : on([1, 2], [1])))
+  const rows: [object[], string | undefined, string[]][] = [
+    [[on([1])], undefined, []],
+    [moving(1), '1 partition must still move', []],
+    [[...moving(6), on([1]), on([2]), on([2]), on([2])], '9 partitions must still move', ['7>1,8>1']],
+    [[...moving(9), on([2]), on([2])], '11 partitions must still move', []]
+  ]
+  for (const [partitions, ...expected] of rows) {
+    const { server, requests } = fakeServer(partitions)
+    assert.deepEqual([await drain(server, [2]), requests], expected)
+  }
+  const refused = { errorCode: ErrorCode.POLICY_VIOLATION }
+  for (const response of [refused, { responses: [{ partitions: [refused] }] }])
+    assert.match(String(await drain(fakeServer([on([2])], () => response).server, [2])), /POLICY_VIOLATION/)
+})
+
+test('a broker counts as removed only when metadata without it shows no partition on it', async () => {
+  const rows: [object[], object, string | undefined, number[]][] = [
+    [[on([2])], { ids: [1] }, '1 partition must still move', []],
+    [[], {}, 'the metadata of this node lags', [2, 3]],
+    [[], { ids: [1], partitions: [on([1, 2])] }, '1 partition must still move', [2, 3]],
+    [[], { ids: [1] }, undefined, [2, 3]]
+  ]
+  for (const [partitions, change, ...expected] of rows) {
+    const { server, requests } = fakeServer(partitions, (next) => Object.assign(next, change))
+    assert.deepEqual([await unregister(server, [2, 3]), requests], expected)
+  }
+})
+
+test('the folder of a core outlives a failed removal of its marker, and a lost one is not formatted anew', async (t) => {
+  const data = join(temporaryFolder(t), 'data')
+  const [config, folder] = [nodeConfig({ 'log.dirs': data }), `${data}-core-2`]
+  const check = (disk = quiet.disk) => checkCoreFolders(disk, config, 2)
+  await check()
+  await formatCoreFolders(quiet, config, 2)
+  assert.ok(!existsSync(folder))
+  await assert.rejects(
+    checkCoreFolders(quiet.disk, nodeConfig({ 'log.dirs': `${data},${folder}` }), 2),
+    /the node itself/
+  )
+  await formatNewDirectories(quiet, config)
+  await formatCoreFolders(quiet, config, 2)
+  assert.deepEqual(await removeCoreFolders({ ...quiet.disk, syncDir: failDisk }, config, 2), [folder])
+  assert.ok(existsSync(`${folder}/meta.properties`))
+  await formatCoreFolders(quiet, config, 2)
+  writeFileSync(`${folder}/meta.properties`, `version=1\nnode.id=1001002\ncluster.id=${'B'.repeat(21)}A\n`)
+  await assert.rejects(check(), /of cluster BBB/)
+  for (const unreadable of [data, folder])
+    await check({
+      ...quiet.disk,
+      readFile: (path) => (path.startsWith(`${unreadable}/`) ? failDisk() : quiet.disk.readFile(path))
+    })
+  await quiet.disk.removeTree(folder)
+  await formatCoreFolders(quiet, config, 2)
+  await assert.rejects(check(), { code: 'STORAGE_NOT_FORMATTED' })
+})

@@ -1,0 +1,222 @@
+// The console and the schema registry beside a node: their processes, and whom they let in.
+import assert from 'node:assert/strict'
+import { X509Certificate } from 'node:crypto'
+import { once } from 'node:events'
+import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { connect, Socket } from 'node:net'
+import { Readable } from 'node:stream'
+import { type TestContext, test } from 'node:test'
+import { CertificateFolder } from '../src/certificates.ts'
+import { createConsoleHandler } from '../src/console/server.ts'
+import { serveNodeServices } from '../src/node-services.ts'
+import { serveNodeRegistry } from '../src/registry/node-registry.ts'
+import { Visitors } from '../src/registry/visitors.ts'
+import { secureNode } from '../src/secure.ts'
+import { readKeyStore } from '../src/services/key-store.ts'
+import { Logins } from '../src/services/logins.ts'
+import { serveParent } from '../src/services/serve-parent.ts'
+import { ServedByChild } from '../src/services/served-by-child.ts'
+import { Child } from '../src/services/supervisor.ts'
+import { assertPending, fakeParent, fakeProcesses, fakeTime, occupyPort, temporaryFolder } from './fakes.ts'
+
+const host = '127.0.0.1'
+const anywhere = { host, port: 0 }
+const DAY_MS = 86_400_000
+const read = (path: string) => readFileSync(path, 'utf8')
+const visit = (port = 0) => once(connect(port, host).resume(), 'close')
+
+test('a child ends neither with a failed message nor before its last output, for which it gets a second', async (t) => {
+  const [children, pass] = [fakeProcesses(t), fakeTime(t)]
+  const child = new Child('program', { execArgv: ['--inspect=1', '--other'] })
+  assert.equal(children[0].options.execArgv?.[0], '--other')
+  children[0].emit('error', new Error('EPIPE'))
+  children[0].emit('exit', 3, null)
+  children[0].disconnect()
+  const socket = new Socket()
+  child.handOver(socket)
+  await assertPending(child.ended)
+  await pass(1000)
+  assert.deepEqual(
+    [await child.ended, children[0].stdio[4].destroyed, socket.destroyed, children[0].sent],
+    ['exit code 3', true, true, []]
+  )
+})
+
+test('an idle service ends unless a connection is on its way to it, and a lost one starts again', async (t) => {
+  const children = fakeProcesses(t)
+  const losses = t.mock.method(console, 'error', () => {}).mock
+  const audited: unknown[] = []
+  const service = new ServedByChild({ name: 'n', program: 'p', audit: (event) => audited.push(event) }, { a: 1 })
+  const sockets = [new Socket(), new Socket()]
+  for (const socket of sockets) service.take(socket)
+  for (const message of [{ idleAfter: 1 }, { event: 'e' }]) await children[0].report(message)
+  assert.deepEqual(
+    [children[0].sent, children[0].connected, audited, sockets[0].destroyed],
+    [[{ a: 1 }, 'connection', 'connection'], true, ['e'], true]
+  )
+  await children[0].exit()
+  service.take(new Socket())
+  await children[1].report({ idleAfter: 1 })
+  service.take(new Socket())
+  await children[1].report({ idleAfter: 1 }).then(() => children[1].exit(0))
+  children[2].endsAtKill = false
+  await assertPending(service.close())
+  await children[2].exit()
+  assert.deepEqual([children[1].connected, children[2].isKilled, losses.callCount()], [false, true, 1])
+})
+
+test('a service counts the connections that it has lost on their way, and ends with its parent but not with Ctrl-C', (t) => {
+  const { events, sent } = fakeParent(t)
+  serveParent((_, onIdle) => ({ take: onIdle, close: async () => {} }))
+  const socket = new Socket()
+  for (const message of [[{}], ['connection'], ['connection', socket]]) events.emit('message', ...message)
+  socket.emit('error', new Error('reset'))
+  assert.ok(events.emit('SIGINT') && events.emit('disconnect') && socket.destroyed)
+  assert.deepEqual(sent, [{ idleAfter: 2 }, 'exit 0'])
+})
+
+test('the processes of the services get all brokers and their protection, and end with the node', async (t) => {
+  const children = fakeProcesses(t)
+  const authorizer = { superUsers: ['User:a'], allowsWithoutAcl: false }
+  const plans = ['a:1', 'b:1'].map((brokers) => {
+    const client = { brokers, settings: {} }
+    const registry = {
+      listener: anywhere,
+      client,
+      authorizer,
+      isAudited: true,
+      tokens: [{ ...client, subjectClaim: 'sub' }]
+    }
+    return {
+      listener: anywhere,
+      access: { ...client, hasLogin: true },
+      registry,
+      hasAcls: true,
+      isReadOnly: true,
+      hostNames: ['public']
+    }
+  })
+  const audited: unknown[] = []
+  const services = await serveNodeServices(plans, {}, (event) => audited.push(event))
+  for (const service of [services.console, services.registry]) await visit(service?.port)
+  await children[1].report({ event: 'e' })
+  await services.close()
+  const all = { brokers: 'a:1,b:1' }
+  assert.partialDeepStrictEqual(children[0].sent[0], {
+    ...all,
+    hasLogin: true,
+    isReadOnly: true,
+    registry: { inheritsLogin: true }
+  })
+  assert.partialDeepStrictEqual(children[1].sent[0], {
+    ...all,
+    login: all,
+    tokens: [all],
+    authorizer,
+    needsName: true,
+    isAudited: true,
+    isLocal: true,
+    mayFork: true
+  })
+  assert.deepEqual([children[0].isKilled, children[1].isKilled, audited], [true, true, ['e']])
+})
+
+test('a node that cannot tell who visits has no registry, and only a configured address must be free', async (t) => {
+  const client = { brokers: 'a:1', settings: {} }
+  const taken = { host, port: await occupyPort(t) }
+  const rows: [object, RegExp][] = [
+    [{}, /^none, because no listener/],
+    [{ client: undefined }, /no listener for clients/],
+    [{ tokens: [client] }, /log in as a user/],
+    [{ hasAnonymousTls: true }, /:\d+$/],
+    [{ tokens: [client], listener: undefined }, /^none\. .*something else listens/],
+    [{ tokens: [client], listener: taken }, /^CONSOLE_ADDRESS$/],
+    [{ listener: 'off' }, /^undefined$/]
+  ]
+  for (const [plan, expected] of rows) {
+    const served = await serveNodeRegistry(
+      { access: 'no passwords', registry: { listener: anywhere, client, ...plan } },
+      taken
+    ).catch(({ code }) => ({ text: code, close() {} }))
+    await served?.close?.()
+    assert.match(String(served?.text), expected)
+  }
+})
+
+const certificates = (t: TestContext) => new CertificateFolder(temporaryFolder(t))
+
+test('a wrong password is refused also beside a good certificate, and so is a visit without an address', async (t) => {
+  t.mock.method(Logins.prototype, 'clientsFor', async ({ password }: { password: string }) =>
+    password.startsWith('right') ? {} : undefined
+  )
+  const certificate = new X509Certificate(read(certificates(t).issue('carl'))).raw
+  const visitors = new Visitors({ login: { brokers: '', settings: {} }, certificateRules: 'RULE:^CN=(.*),.*$/$1/' })
+  const basic = (login: string) => ({ headers: { authorization: `Basic ${btoa(login)}` } })
+  const rows: [object, string?][] = [
+    [{}, 'User:carl'],
+    [basic('ann:right'), 'User:ann'],
+    [basic('ann:wrong')],
+    [basic('ann')],
+    [basic('ann:right\0')],
+    [basic('ann:right'.padEnd(4000))],
+    [{ address: undefined }],
+    [{ certificate: undefined }]
+  ]
+  for (const [given, name] of rows)
+    assert.equal((await visitors.identify({ headers: {}, address: host, certificate, ...given }))?.name, name)
+})
+
+test('a body that is too long reaches no route, even if it never ends, and failed requests give their memory back', async (t) => {
+  const handle = createConsoleHandler({
+    answer: async ({ body, exceededBytes }) =>
+      body === '' ? { status: 413, headers: {}, body: `${exceededBytes}` } : assert.fail('failed')
+  })
+  const post = (body: Readable) =>
+    handle({ method: 'POST', url: '/', headers: {}, address: host, body, signal: t.signal })
+  const chunk = Buffer.alloc(2 ** 21)
+  const endless = Array(100).fill(chunk).values()
+  for (const chunks of [[chunk, Buffer.of(1)], endless])
+    assert.deepEqual(await post(Readable.from(chunks)), {
+      status: 413,
+      headers: { connection: 'close' },
+      body: '2097152'
+    })
+  assert.ok(!endless.next().done)
+  for (let count = 0; count < 17; count++) await assert.rejects(post(Readable.from([chunk])), /failed/)
+})
+
+test('a certificate is replaced for a new host, before it expires, and with its authority', (t) => {
+  t.mock.timers.enable({ apis: ['Date'], now: Date.UTC(2026, 0, 1) })
+  const folder = certificates(t)
+  let hosts = ['a']
+  const issue = () => [read(new CertificateFolder(folder.path).issue('n', hosts)), read(folder.file('ca.pem'))]
+  const rows: [() => unknown, boolean[]][] = [
+    [() => (hosts = ['a', 'b']), [true, false]],
+    [() => (hosts = ['a', host]), [true, false]],
+    [() => rmSync(folder.file('ca.key')), [true, true]],
+    [() => t.mock.timers.tick(794 * DAY_MS), [false, false]],
+    [() => t.mock.timers.tick(2 * DAY_MS), [true, false]],
+    [() => t.mock.timers.tick(30 * DAY_MS), [true, true]]
+  ]
+  for (const [change, replaced] of rows) {
+    const before = issue()
+    change()
+    assert.deepEqual(
+      issue().map((pem, index) => pem !== before[index]),
+      replaced,
+      String(change)
+    )
+  }
+  writeFileSync(folder.file('mixed.pem'), issue().reverse().join(''))
+  assert.throws(() => readKeyStore(folder.file('mixed.pem')), /not that of its key/)
+})
+
+test('a secure node keeps its password and its keys to itself, and has a certificate for an IPv6 host', (t) => {
+  const options = { data: `${temporaryFolder(t)}/data`, port: 9092, host: 'fd00::1' }
+  assert.deepEqual(secureNode(options), secureNode(options))
+  assert.ok(new X509Certificate(read(`${options.data}-secure/broker.pem`)).checkIP('fd00::1'))
+  for (const name of process.platform === 'win32'
+    ? []
+    : ['', 'ca.key', 'broker.pem', 'admin.properties', 'server.properties'])
+    assert.equal(statSync(`${options.data}-secure/${name}`).mode & 0o077, 0, name)
+})
