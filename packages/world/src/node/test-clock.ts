@@ -108,6 +108,8 @@ class TestTimer implements TimerHandle {
   }
 
   fire(): void {
+    // It may have been cancelled while a clock with a limited speed has waited for it.
+    if (!this.#pending.has(this)) return
     this.cancel()
     this.#callback()
   }

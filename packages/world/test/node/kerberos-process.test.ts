@@ -24,3 +24,32 @@ test('calls may be retried in a new process when that of Kerberos ends, cannot s
   }
   assert.equal(children.length, 3)
 })
+
+test('waiting calls have a limit in bytes, and a response ends their share and their deadline', async (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  const ids: number[] = []
+  const kill = t.mock.fn()
+  const child = Object.assign(new EventEmitter(), {
+    pid: -1,
+    unref() {},
+    kill,
+    send: ({ id }: { id: number }) => ids.push(id)
+  })
+  t.mock.method(childProcess, 'fork', () => child)
+  const kerberos = new KerberosProcess()
+  const token = Buffer.allocUnsafe(6 * 2 ** 20)
+  const call = () => kerberos.call('accept', [{}, token])
+  const [first, second] = [call(), call()]
+  await assert.rejects(call(), { message: /Too many/, retriable: true })
+  child.emit('message', { id: ids[1], value: 'second' })
+  child.emit('message', { id: ids[0], failure: 'refused' })
+  await assert.rejects(first, { code: 'KERBEROS_FAILED', message: 'refused', retriable: false })
+  t.mock.timers.tick(30_000)
+  assert.deepEqual([await second, kill.mock.callCount()], ['second', 0])
+  for (const kills of [1, 2]) {
+    const calls = [/no response/, /no response/, /Too many/].map((message) => assert.rejects(call(), message))
+    t.mock.timers.tick(30_000)
+    await Promise.all(calls)
+    assert.equal(kill.mock.callCount(), kills)
+  }
+})

@@ -55,9 +55,10 @@ export class Contexts implements KerberosCalls {
       library.take(output)
       throw KerberosError.about('The token is refused', error)
     }
+    const response = library.take(output)
     library.gss('display_name', client[0], name, null)
     const principal = library.take(name).toString()
-    return { ...this.#keep(context, library.take(output)), principal, defaultRealm: library.defaultRealm() }
+    return { principal, defaultRealm: library.defaultRealm(), ...this.#keep(context, response) }
   }
 
   initiate(login: KerberosLogin, target: Target): Promise<KerberosContext> {

@@ -1,0 +1,214 @@
+// Regions of files on their way to a socket, with a kernel that takes and caches what a test tells it to.
+import assert from 'node:assert/strict'
+import fs from 'node:fs'
+import { Duplex } from 'node:stream'
+import { type TestContext, test } from 'node:test'
+import { createPrng } from '@odradek/base'
+import { NodeFile } from '../../src/node/file.ts'
+import { REGION_GRACE_MS } from '../../src/node/page-cache.ts'
+import { NodeSocket, ReadBuffers } from '../../src/node/socket.ts'
+import { fakeTime, replaceBuiltin, systemError, turn } from './mocks.ts'
+
+const FD = 2 ** 30
+const CONTENT = createPrng(1).bytes(600_000)
+const copy = (target: Buffer, position: number) => CONTENT.copy(target, 0, position)
+const real = { read: fs.read, readSync: fs.readSync, close: fs.close }
+
+class Kernel {
+  readonly received: Buffer[] = []
+  readonly events: string[] = []
+  /** Reads and writes that have not completed. */
+  readonly pending: (() => void)[] = []
+  isCached = () => true
+  room = (length: number) => length
+  readResult = (bytes: number): unknown[] => [null, bytes]
+  readSync = (_: number, target: Buffer, _offset: number, _length: number, position: number) => copy(target, position)
+  readAtOnce = (_: number, position: number, target: Buffer) => (position > CONTENT.length ? 0 : copy(target, position))
+  advise = (_: number, _position: number, _length: number, advice: string) => this.events.push(advice)
+  close = (_: number, done: () => void) => this.events.push('file closed') && done()
+  setBufferBytes() {}
+
+  read(
+    _: number,
+    target: Buffer,
+    _offset: number,
+    _length: number,
+    position: number,
+    done: (...all: unknown[]) => void
+  ) {
+    this.pending.push(() => done(...this.readResult(copy(target, position))))
+  }
+
+  sendMore(_: number, bytes: Buffer): number {
+    const part = bytes.subarray(0, this.room(bytes.length))
+    return this.received.push(part) && part.length
+  }
+
+  sendfile(socket: number, _: number, position: number, length: number): number {
+    assert.ok(!this.events.includes('file closed'))
+    return this.sendMore(socket, CONTENT.subarray(position, position + length))
+  }
+
+  async finish(): Promise<void> {
+    for (await turn(); this.pending.length > 0; await turn()) this.pending.shift()?.()
+  }
+}
+
+function setUp(t: TestContext) {
+  let kernel: Kernel
+  const replaced = (['read', 'readSync', 'close'] as const).map((name) => [
+    name,
+    (...values: unknown[]) => Reflect.apply((values[0] === FD ? kernel : real)[name], kernel, values)
+  ])
+  replaceBuiltin(t, fs, Object.fromEntries(replaced))
+  const open = (mayBlock = true) => {
+    kernel = new Kernel()
+    const { events, pending, received } = kernel
+    const file = new NodeFile('f', FD, { linuxCalls: () => kernel, mayBlock })
+    const cache = file.pageCache() ?? assert.fail()
+    const stream = new Duplex({
+      highWaterMark: 1000,
+      read() {},
+      write: (chunk, _, done) => pending.push(() => received.push(Buffer.from(chunk)) && done())
+    })
+    const socket = new NodeSocket(Object.assign(stream, { _handle: { fd: 1 } }) as never, new ReadBuffers(CONTENT))
+    socket.setHandlers({
+      onData() {},
+      onEnd: () => events.push('end'),
+      onDrain: () => events.push(`drain ${socket.bufferedBytes}`),
+      onClose: (error) => events.push(error ? 'failed' : 'closed')
+    })
+    const lend = (position = 0, length = 20_000) => cache.lend(position, length) ?? assert.fail()
+    return { kernel, events, file, cache, stream, socket, lend }
+  }
+  return { open, pass: fakeTime(t) }
+}
+
+test('buffers and regions arrive in order and before the end, whatever the kernel takes or has evicted', async (t) => {
+  const { open } = setUp(t)
+  for (let seed = 1; seed <= 40; seed++) {
+    const random = createPrng(seed)
+    const { kernel, events, file, stream, socket, lend } = open(seed % 4 > 0)
+    let total = 0
+    const chunks = Array.from({ length: 9 }, (_, index) => {
+      const length = index === 4 ? 300_000 : random.pick([0, 10, 30_000])
+      total += length
+      return random.below(2) === 0 && index !== 4
+        ? CONTENT.subarray(total - length, total)
+        : lend(total - length, length)
+    })
+    await file.close()
+    kernel.room = (length) => random.pick([0, length >> 1, length])
+    kernel.isCached = () => random.below(3) > 0
+    if (seed % 4 === 0) Object.assign(kernel, { sendfile: assert.fail, readSync: () => events.push('blocked') })
+    while (chunks.length > 0) {
+      socket.write(chunks.splice(0, 1 + random.below(3)))
+      if (random.below(2) === 0) await turn().then(kernel.pending.shift())
+    }
+    socket.end()
+    assert.equal(socket.write([Buffer.of(1)]), false)
+    await kernel.finish()
+    assert.ok(Buffer.concat(kernel.received).equals(CONTENT.subarray(0, total)), `seed ${seed}`)
+    assert.deepEqual(
+      [events.filter((event) => event !== 'drain 0'), socket.bufferedBytes, stream.writableFinished],
+      [['file closed'], 0, true]
+    )
+  }
+})
+
+test('a region that waits counts as buffered, and the socket drains once, after its last byte', async (t) => {
+  const { kernel, events, socket, lend } = setUp(t).open()
+  assert.ok(socket.write([lend()]))
+  await kernel.finish()
+  kernel.room = () => 0
+  assert.deepEqual(
+    [socket.write([Buffer.alloc(2000)]), socket.write([lend()]), socket.bufferedBytes],
+    [false, false, 22_000]
+  )
+  await kernel.finish()
+  socket.write([lend(0, 1)])
+  await kernel.finish()
+  assert.deepEqual(events, ['drain 0'])
+})
+
+test('a read that fails or is short ends the connection without a byte of it, and gives all regions back', async (t) => {
+  const { open, pass } = setUp(t)
+  for (const result of [
+    [systemError('EIO'), 20_000],
+    [null, 19_999]
+  ]) {
+    const { kernel, events, file, socket, lend } = open()
+    const regions = [lend(), lend()]
+    await pass(5)
+    Object.assign(kernel, { isCached: () => false, readResult: () => result })
+    socket.write(regions)
+    await kernel.finish().then(() => file.close())
+    assert.deepEqual([events, kernel.received, socket.bufferedBytes], [['failed', 'file closed'], [], 0])
+  }
+})
+
+test('a region is not sent after its release, or when its file has been closed for too long', async (t) => {
+  const { open, pass } = setUp(t)
+  for (const isReleased of [true, false]) {
+    const { kernel, events, file, cache, socket, lend } = open()
+    const [region, other] = [lend(), lend()]
+    await file.close()
+    if (isReleased) for (const each of [region, region]) each.release()
+    await pass(REGION_GRACE_MS - Number(isReleased))
+    socket.write([region])
+    await kernel.finish()
+    other.release()
+    assert.deepEqual(isReleased ? events : events.toReversed(), ['failed', 'file closed'])
+    assert.deepEqual([kernel.received, cache.lend(0, 1), file.pageCache()], [[], undefined, undefined])
+  }
+})
+
+test('the descriptor of a file outlives a read for a connection that has closed', async (t) => {
+  const { open } = setUp(t)
+  for (const isFileFirst of [true, false]) {
+    const { kernel, events, file, socket, lend } = open()
+    Object.assign(kernel, { room: () => 0, readSync: () => 0 })
+    socket.write([lend()])
+    if (isFileFirst) await file.close()
+    socket.destroy()
+    await turn().then(() => file.close())
+    assert.deepEqual([...events], ['closed'])
+    await kernel.finish()
+    assert.deepEqual([events, socket.bufferedBytes], [['closed', 'file closed'], 0])
+  }
+})
+
+test('only bytes that are known to be cached are read in the event loop, and a failed or short read is a miss', async (t) => {
+  const { open, pass } = setUp(t)
+  for (const mayBlock of [true, false]) {
+    const { kernel, cache } = open(mayBlock)
+    const peek = (position: number) => cache.peek(position, Buffer.alloc(10))
+    assert.deepEqual([peek(CONTENT.length - 9), peek(10)], [false, true])
+    kernel.isCached = () => false
+    assert.deepEqual([peek(9), peek(10), peek(11), await pass(5).then(() => peek(10))], [false, true, false, false])
+    Object.assign(kernel, { isCached: () => true, readSync: assert.fail, readAtOnce: () => -1 })
+    assert.equal(peek(10), false)
+    assert.equal(new NodeFile('f', FD, { linuxCalls: () => kernel, mayBlock }).pageCache() !== undefined, mayBlock)
+  }
+})
+
+test('pages are dropped only after a cold read, and never through a closed descriptor', async (t) => {
+  const { kernel, events, file, cache } = setUp(t).open()
+  cache.spare?.(0, 10)?.()
+  kernel.isCached = () => false
+  for (const length of [0, 10]) cache.spare?.(0, length)?.()
+  const drop = cache.spare?.(0, 10)
+  await file.close()
+  drop?.()
+  cache.spare?.(0, 10)
+  assert.deepEqual(events, ['random', 'dontNeed', 'random', 'file closed'])
+})
+
+test('an error closes a socket whose stream stays open, and its end is not reported as a clean one', async (t) => {
+  const { events, stream } = setUp(t).open()
+  stream.allowHalfOpen = false
+  stream.emit('error', systemError('ERR_SSL_BAD_RECORD'))
+  stream.emit('end')
+  await turn()
+  assert.deepEqual(events, ['failed'])
+})
