@@ -86,7 +86,7 @@ async function requireNoMembers({ admin, options, io, applicationId }: Context):
       'java.lang.IllegalStateException'
     )
   io.out(`Force deleting all active members in the group: ${applicationId}\n`)
-  await wrapped(admin.removeMembersFromConsumerGroup(applicationId), executionException)
+  if (!options.has('dry-run')) await wrapped(admin.removeMembersFromConsumerGroup(applicationId), executionException)
 }
 
 function memberText(member: MemberDescription): string {

@@ -135,7 +135,12 @@ async function reset(context: GroupsContext): Promise<void> {
       plan.set(groupId, [])
       continue
     }
-    const offsets = await plannedOffsets(resetting, groupId, await partitionsToReset(resetting, context, groupId))
+    const partitions = await partitionsToReset(resetting, context, groupId)
+    if (partitions === undefined) {
+      plan.set(groupId, [])
+      continue
+    }
+    const offsets = await plannedOffsets(resetting, groupId, partitions)
     if (options.has('execute'))
       await requireAltered(admin.alterStreamsGroupOffsets(groupId, offsets, { timeoutMs }), offsets)
     plan.set(groupId, offsets)
@@ -145,11 +150,12 @@ async function reset(context: GroupsContext): Promise<void> {
   else printPlan(io, plan, [30, 30, 10, 15])
 }
 
+/** Undefined when the reset is refused. */
 async function partitionsToReset(
   resetting: Resetting,
   context: GroupsContext,
   groupId: string
-): Promise<TopicPartition[]> {
+): Promise<TopicPartition[] | undefined> {
   const { admin, options, io, timeoutMs } = context
   if (options.has('all-input-topics')) {
     const offsets = await committedOffsets(context, groupId, { onlyInput: true })
@@ -170,7 +176,7 @@ async function partitionsToReset(
   const offsets = found.get(groupId)?.offsets ?? new Map()
   if (partitions.every(({ topic, partition }) => offsets.has(partitionKey(topic, partition)))) return partitions
   printError(io, `One or more topics are not part of the group '${groupId}'.`)
-  return []
+  return undefined
 }
 
 async function deleteInternalTopics(context: GroupsContext, groupId: string): Promise<void> {

@@ -502,7 +502,7 @@ export const apiRoutes: readonly ApiRoute[] = [
     required: ['principal'],
     run: async ({ clients, fields }) => {
       const found = await deleteAcl(clients, parseAcl(fieldReader(fields)))
-      if (found.deleted.length === 0) throw [...found.failed.values()][0] ?? new HttpError(404, 'There is no such ACL')
+      if (found.deleted.length === 0) throw new HttpError(404, 'There is no such ACL')
       return {}
     }
   },

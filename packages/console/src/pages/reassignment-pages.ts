@@ -73,7 +73,7 @@ async function lostReplicas(
   const topics = await Promise.all(
     Array.from(new Set(moves.map(({ topic }) => topic)), (topic) => readPartitions(admin, topic))
   )
-  const current = new Map(topics.flat().map((one) => [topicPartitionKey(one), one.replicas]))
+  const current = new Map(topics.flat().map((one) => [topicPartitionKey(one), one.replicas.map(({ id }) => id)]))
   return moves.flatMap((move) => {
     const [from, to] = [current.get(topicPartitionKey(move)) ?? [], move.targetReplicas ?? []]
     return to.length < from.length

@@ -75,6 +75,7 @@ const reset: Verb = {
 
 async function resetOffsets(args: Arguments, io: CommandIo, admin: Admin): Promise<number> {
   const [groupId] = args.rest
+  const form = outputForm(args, io)
   const to = normalizePosition(args.text('to') ?? '')
   if (!args.has('to') || args.texts('topic').length === 0) throw usageError(`usage: odradek ${reset.spec.usage}`)
   const partitions = (await Promise.all(args.texts('topic').map((text) => parsePartitions(text, admin)))).flat()
@@ -82,7 +83,7 @@ async function resetOffsets(args: Arguments, io: CommandIo, admin: Admin): Promi
   const found = await targets(partitions, where, { admin, io })
   const rows = found.map(({ topic, partition, offset }) => ({ topic, partition, offset }))
   if (!args.has('dry-run')) await alterOffsets(admin, groupId, rows)
-  print({ rows, columns: ['topic', 'partition', 'offset'] }, outputForm(args, io), io)
+  print({ rows, columns: ['topic', 'partition', 'offset'] }, form, io)
   if (args.has('dry-run')) io.err('nothing was changed (--dry-run)\n')
   return 0
 }

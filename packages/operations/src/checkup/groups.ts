@@ -166,7 +166,7 @@ async function describeStanding(
     ...one,
     group: listing.groupId,
     from: Math.max(one.offset ?? 0, starts.values.get(topicPartitionKey(one))?.offset ?? 0),
-    committedEnd: ends.values.get(topicPartitionKey(one))?.offset ?? 0
+    committedEnd: ends.values.get(topicPartitionKey(one))?.offset ?? one.end ?? 0
   }))
   const left = waiting.filter(({ from, end = 0 }) => from < end)
   return left.length === 0 ? undefined : { listing, group, waiting: left }

@@ -32,10 +32,14 @@ export async function transactionFindings(
         now - transactionStartTimeMs > transactionTimeoutMs + MINUTE_MS
     )
     .map(({ transactionalId }) => transactionalId)
-  // A coordinator that is down may know the transaction.
+  // A coordinator that is down, or has not described a transaction, may know it.
+  const undescribed = new Set(listed.filter((one) => !values.has(one.transactionalId)).map((one) => one.producerId))
   const lacksCoordinator = unserved.some(({ topic }) => topic === TRANSACTION_STATE_TOPIC)
   const hanging = (await openTransactions(clients, lacksCoordinator ? [] : partitions)).filter(
-    ({ key, producer }) => now - producer.lastTimestamp > LONGEST_MS && !known.has(`${producer.producerId} ${key}`)
+    ({ key, producer }) =>
+      now - producer.lastTimestamp > LONGEST_MS &&
+      !undescribed.has(producer.producerId) &&
+      !known.has(`${producer.producerId} ${key}`)
   )
   return [
     ...createFinding('transactions-overdue', 'error', overdue, () => ({

@@ -95,6 +95,7 @@ export async function createAcl(clients: Clients, acl: Required<AclBinding>): Pr
 
 export async function deleteAcl(clients: Clients, acl: Required<AclBinding>) {
   const [[, found]] = await clients.admin.deleteAcls([acl])
+  for (const error of found.failed.values()) throw error
   if (found.deleted.length > 0)
     await untilPropagated(clients, async () => (await clients.admin.describeAcls(acl)).length === 0)
   return found

@@ -35,12 +35,8 @@ export async function sendRecord(
   const record = usesSchemas ? await encodeRecord(clients, topic, { ...given, message }) : given
   if (record.partition !== undefined && record.partition >= count)
     throw noPartition({ topic, partition: record.partition }, count)
-  // The producer learns a new number of partitions only after minutes, and would put a key into the wrong one until then.
-  const isOutdated = record.partition === undefined && (await producer.partitionsFor(topic)).length !== count
-  const { partition, offset } = await producer.send(
-    topic,
-    isOutdated ? { ...record, partition: partitionForKey(record, count) } : record
-  )
+  const chosen = record.partition ?? (await createPartitioner(clients, topic, count))(record.key)
+  const { partition, offset } = await producer.send(topic, { ...record, partition: chosen })
   return { partition, offset }
 }
 
@@ -66,8 +62,19 @@ async function encodeRecord(
   return record
 }
 
-const partitionForKey = ({ key }: RecordToSend, count: number): number =>
-  key === null ? 0 : toPositive(murmur2(Buffer.from(key))) % count
+/**
+ * The producer learns a new number of partitions only after minutes, and would put a key into the wrong one until then. While it knows
+ * the number, the choice is left to it.
+ */
+export async function createPartitioner(
+  { producer }: Clients,
+  topic: string,
+  count: number
+): Promise<(key: string | Uint8Array | null | undefined) => number | undefined> {
+  if ((await producer.partitionsFor(topic)).length === count) return () => undefined
+  let keyless = 0
+  return (key) => (key == null ? keyless++ : toPositive(murmur2(Buffer.from(key)))) % count
+}
 
 /**
  * The bytes of a record that was read whole. In its own topic it keeps its partition, because its producer may have another partitioner

@@ -21,7 +21,7 @@ export async function replay(
   const { topic, partition, originalOffset: offset } = letter
   const unlessEmpty = (error: unknown): RecordView => {
     // A letter without a value would arrive as a tombstone.
-    if (record.value === null || !(error instanceof Refusal)) throw error
+    if (record.value === null || !(error instanceof Refusal && error.code === 'NOT_FOUND')) throw error
     return letter.record
   }
   const sent =

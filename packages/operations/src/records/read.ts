@@ -20,9 +20,9 @@ export interface LiveQuery {
   readonly after?: string
 }
 
-export const POLL_MS = 200
+const POLL_MS = 200
 /** The number of polls without a record after which a read fails. */
-export const IDLE_POLLS_MAX = 50
+const IDLE_POLLS_MAX = 50
 
 export const isolationSettings = ({ isCommittedOnly }: LiveQuery) =>
   isCommittedOnly ? ({ 'isolation.level': 'read_committed' } as const) : {}
@@ -38,13 +38,9 @@ export async function readRecord(
   const [start, end] = [await consumer.beginningOffsets([one]), await consumer.endOffsets([one])].map(
     (found) => found.get(topicPartitionKey(one)) ?? 0
   )
-  if (at.offset >= start && at.offset < end) {
-    consumer.assign([one])
-    consumer.seek(one, at.offset)
-    for (let idle = 0; idle < IDLE_POLLS_MAX && (await consumer.position(one)) <= at.offset; idle++)
-      for (const record of await consumer.poll({ timeoutMs: POLL_MS, signal }))
-        if (record.offset === at.offset) return await createViewer(at.topic, decoder)(record)
-  }
+  if (at.offset >= start && at.offset < end)
+    for await (const [record] of readRanges(consumer, [{ one, start: at.offset, end: at.offset + 1 }], signal))
+      if (record?.offset === at.offset) return await createViewer(at.topic, decoder)(record)
   throw new Refusal(
     'NOT_FOUND',
     `${topicPartitionKey(one)} has no record at offset ${at.offset}: it has offsets ${start} to ${end - 1}, except for compacted ones`

@@ -1,6 +1,7 @@
 // Export of records as JSON lines, CSV or a workbook, and import of JSON lines.
 import { OdradekError } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
+import { createPartitioner } from '../cluster/actions.ts'
 import type { Clients } from '../cluster/clients.ts'
 import { noPartition, readPartitions } from '../cluster/partitions.ts'
 import { Refusal } from '../refusal.ts'
@@ -78,10 +79,11 @@ export interface Import {
 
 /** Sends nothing if a line is invalid. Returns the number of records. */
 export async function importRecords(
-  { admin, producer }: Clients,
+  clients: Clients,
   { topic, lines, firstLine, keepsPartitions }: Import
 ): Promise<number> {
-  const { length: count } = await readPartitions(admin, topic)
+  const { length: count } = await readPartitions(clients.admin, topic)
+  const choosePartition = await createPartitioner(clients, topic, count)
   const refuse = (message: string): never => {
     throw new Refusal('USAGE', message.replace(', which is left out', ''))
   }
@@ -94,9 +96,11 @@ export async function importRecords(
       const { key, value, headers, timestamp, partition } = read(Buffer.from(line), firstLine + index)
       if (keepsPartitions && partition !== undefined && partition >= count)
         throw noPartition({ topic, partition }, count)
-      return [{ key, value, headers, timestamp, partition: keepsPartitions ? partition : undefined }]
+      return [
+        { key, value, headers, timestamp, partition: (keepsPartitions ? partition : undefined) ?? choosePartition(key) }
+      ]
     })
-  const outcomes = await Promise.allSettled(records.map((record) => producer.send(topic, record)))
+  const outcomes = await Promise.allSettled(records.map((record) => clients.producer.send(topic, record)))
   const failures = outcomes.filter((outcome) => outcome.status === 'rejected')
   if (failures.length > 0)
     throw new OdradekError(

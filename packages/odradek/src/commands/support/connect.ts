@@ -104,15 +104,16 @@ export async function withKafka<T>(
   const { Kafka, PartialFailureError } = await import('@odradek/client')
   const advertised = watchAdvertised(brokers)
   await using kafka = new Kafka({ brokers, logger: createLogger(io) })
+  const withDefaults = { 'default.api.timeout.ms': '15000', ...settings }
   try {
-    const result = await use(kafka, { 'default.api.timeout.ms': '15000', ...settings }, brokers)
+    const result = await use(kafka, withDefaults, brokers)
     if (result !== 0 && advertised.hint() !== undefined) io.err(`${advertised.hint()}\n`)
     return result
   } catch (error) {
-    if (error instanceof PartialFailureError)
-      throw new OdradekError('ITEMS_FAILED', (await failureLines(error.errors, kafka.admin())).join('\n'), {
-        cause: error
-      })
+    if (error instanceof PartialFailureError) {
+      const lines = await failureLines(error.errors, kafka.admin(await adminSettings(withDefaults)))
+      throw new OdradekError('ITEMS_FAILED', lines.join('\n'), { cause: error })
+    }
     const { code, message } = error as OdradekError
     if (code === 'REQUEST_TIMED_OUT')
       throw new OdradekError(
