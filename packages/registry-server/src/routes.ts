@@ -65,12 +65,17 @@ export const routes: readonly Route[] = [
   ['GET', 'v1/metadata/id', '', getClusterId]
 ]
 
+function readFormat({ query }: Call): string | undefined {
+  const format = query.get('format')?.toLowerCase()
+  if (format && !FORMATS.includes(format)) refuse(Code.BAD_REQUEST, `The format ${format} is not supported`)
+  return format
+}
+
 async function presentContent(call: Call, stored: Version) {
-  const format = call.query.get('format')?.toLowerCase()
+  const format = readFormat(call)
   const schemaType = schemaTypeName(stored)
   let { schema } = stored
   if (format) {
-    if (!FORMATS.includes(format)) refuse(Code.BAD_REQUEST, `The format ${format} is not supported`)
     const { schemas, store } = call
     await schemas.load(schemaType)
     schema = (await schemas.decide(() => schemas.ask(store.state, stored, { kind: 'formatted', format }))) ?? schema
@@ -239,6 +244,8 @@ async function readCandidate(call: Call, operation: Operation): Promise<(state: 
 }
 
 async function postVersion(call: Call) {
+  // A wrong format must be refused before the write.
+  readFormat(call)
   const candidate = await readCandidate(call, 'WRITE')
   const version = await call.schemas.decide(() => call.store.write((state) => register(candidate(state))))
   const { subject: _, ...response } = await present(call, version)

@@ -6,7 +6,7 @@ import { createNodeWorld } from '@odradek/world/node'
 import { type EmbeddedKafka, startKafka } from 'odradek'
 import { Registry } from '../src/index.ts'
 import { Jobs } from '../src/jobs.ts'
-import { call, int, record } from './support.ts'
+import { call, expect, int, record } from './support.ts'
 
 let broker: EmbeddedKafka
 let kafka: Kafka
@@ -24,17 +24,6 @@ const open = (topic: string) =>
 const [one, two, three] = [[int('a')], [int('a'), int('b', { default: 0 })], [int('b')]].map((each) => ({
   schema: record(each)
 }))
-
-/** A number is an error code, and an object has some fields of the response. */
-async function expect(registry: Registry, steps: [line: string, expected: unknown, body?: unknown][]): Promise<void> {
-  for (const [line, expected, body] of steps) {
-    const response = await call(registry, line, body)
-    const what = `${line}: ${JSON.stringify(response)}`
-    if (typeof expected === 'number') assert.equal(response.error_code ?? response, expected, what)
-    else if (Array.isArray(expected)) assert.deepEqual(response, expected, what)
-    else assert.deepEqual(response, { ...response, ...(expected as object) }, what)
-  }
-}
 
 test('the topic appears with the first write, and a web page cannot write', async () => {
   const post = (headers: object) =>

@@ -1,0 +1,383 @@
+// The decisions of the routes, without a broker.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Rights } from '../src/index.ts'
+import { Jobs } from '../src/jobs.ts'
+import { schemaKey, scopeKey } from '../src/records.ts'
+import { FakeCluster } from './fake-cluster.ts'
+import { call, expect, int, record, type Step } from './support.ts'
+
+const [INT, LONG, STRING] = ['int', 'long', 'string'].map((type) => ({ schema: `"${type}"` }))
+const INNER = { schema: record([int('a')]) }
+const outer = (subject: string, version = 1) => ({
+  schema: record([{ name: 'r', type: 'R' }], 'Outer'),
+  references: [{ name: 'R', subject, version }]
+})
+const post = (subject: string, body: object, expected: unknown = /"id"/): Step => [
+  `POST /subjects/${subject}/versions`,
+  expected,
+  body
+]
+const mode = (scope: string, mode: string): Step => [`PUT /mode/${scope}`, { mode }, { mode }]
+const config = (scope: string, body: object): Step => [`PUT /config/${scope}`, body, body]
+
+/** `stored` are first versions that another registry has written. */
+async function open(steps: Step[], stored: Record<string, object> = {}) {
+  const cluster = new FakeCluster()
+  for (const [at, [subject, content]] of Object.entries(stored).entries())
+    cluster.append(schemaKey({ subject, version: 1 }), { subject, version: 1, id: at + 1, ...content })
+  const registry = cluster.open()
+  await expect(registry, steps)
+  const unchangedBy = async (others: Step[]) => {
+    const { length } = cluster.log
+    await expect(registry, others)
+    assert.deepEqual(cluster.log.slice(length), [])
+  }
+  return { cluster, registry, unchangedBy }
+}
+
+test('a read-only registry finds known schemas and refuses each change but that of its mode', async () => {
+  for (const modes of [
+    [mode(':.c:', 'READONLY')],
+    [mode(':.__GLOBAL:', 'READONLY')],
+    [mode(':.c:s', 'READWRITE'), mode('', 'READONLY_OVERRIDE')]
+  ]) {
+    const { registry, unchangedBy } = await open([post(':.c:s', INT), config(':.c:s', { normalize: true }), ...modes])
+    const deletions = ['subjects/:.c:s', 'subjects/:.c:s/versions/1', 'config/:.c:s', 'contexts/.c']
+    await unchangedBy([
+      post(':.c:s', INT, { id: 1 }),
+      post(':.c:s', LONG, 42205),
+      ['PUT /config/:.c:s', 42205, {}],
+      ...deletions.map((path): Step => [`DELETE /${path}`, 42205])
+    ])
+    await expect(registry, [
+      ...modes.map(([line, old]): Step => [line.replace('PUT', 'DELETE'), old]),
+      post(':.c:s', LONG)
+    ])
+  }
+  const { cluster, unchangedBy } = await open([mode('', 'READONLY'), mode('s', 'READWRITE'), post('s', INT)])
+  cluster.append(scopeKey('MODE', 's'), { mode: 'FORWARD' })
+  await unchangedBy([post('s', LONG, 42205)])
+  await expect(cluster.open({ canChangeMode: false }), [
+    ['GET /mode', { mode: 'READONLY' }],
+    ['DELETE /mode', 42205],
+    post(':.c:s', INT)
+  ])
+})
+
+test('look-ups, checks and refused requests write nothing', async () => {
+  const { unchangedBy } = await open([post('s', INT)])
+  const subjects = ['__GLOBAL', '*', ':.c:', ':.a%20b:s', 'x'.repeat(1025)]
+  const bodies = [
+    { id: 2 ** 31 },
+    { id: -2 },
+    { deleted: true },
+    { schemaTagsToAdd: [{}] },
+    { metadata: { tags: { a: 1 } } }
+  ]
+  await unchangedBy([
+    ['POST /compatibility/subjects/s/versions/latest', { is_compatible: true }, LONG],
+    ['POST /compatibility/subjects/new/versions/latest', { is_compatible: true }, LONG],
+    ['POST /subjects/s/versions?format=other', 400, LONG],
+    ['POST /subjects/new', 40401, INT],
+    ...subjects.map((subject) => post(subject, INT, 42208)),
+    ...bodies.map((more) => post('s', { ...LONG, ...more }, 42201)),
+    ...['name', 'subject', 'version'].map((name) =>
+      post('t', { ...INT, references: [{ ...outer('s').references[0], [name]: null }] }, /A reference needs/)
+    ),
+    ['PUT /config/*', 42208, {}],
+    ['PUT /config', 422, { validateFields: true }],
+    ['PUT /config', 422, []],
+    ['PUT /mode/*', 42208, { mode: 'READONLY' }],
+    ['DELETE /config/s', 40401],
+    ['DELETE /mode/s', 40401],
+    ['GET /mode/s', 40409],
+    ['GET /mode/s?defaultToGlobal=true&force=false', { mode: 'READWRITE' }],
+    ['GET /config/s?defaultToGlobal=true', { compatibilityLevel: 'BACKWARD' }],
+    ['DELETE /subjects/new', 40401],
+    ['DELETE /subjects/s/versions/2', 40402],
+    ...['1.0', '2147483648'].map((name): Step => [`DELETE /subjects/s/versions/${name}`, 42202]),
+    ...['offset=x', 'limit=x'].map((query): Step => [`GET /subjects?${query}`, 400]),
+    ['GET /schemas/guids/0', 40403],
+    ['GET /schemas/ids/1.0', 40403],
+    ['GET /subjects/s/metadata?key=a&value=b', 40403],
+    ['DELETE /contexts/.none', /null$/]
+  ])
+})
+
+test('soft-deleted versions are shown only on request, and a new schema is not compared with them', async () => {
+  await open([
+    post('s', INT),
+    post('s', LONG),
+    post('t', LONG),
+    ['DELETE /subjects/s/versions/-1', 2],
+    ['GET /subjects/s/versions/2', 40402],
+    ['GET /subjects/s/versions/2?deleted=true', { deleted: true }],
+    ['POST /subjects/s', 40403, LONG],
+    ['POST /subjects/s?deleted=true', { version: 2 }, LONG],
+    ['POST /compatibility/subjects/s/versions', { is_compatible: true }, INT],
+    ['GET /subjects/s/metadata', { version: 1 }],
+    ['GET /subjects/s/versions?deletedOnly=true', [2]],
+    ['GET /subjects/s/versions?deleted=true&deletedAsNegative=true', [1, -2]],
+    ['GET /schemas/ids/2/subjects', ['t']],
+    ['GET /schemas/ids/2/subjects?deleted=true', ['s', 't']],
+    ['GET /schemas?subjectPrefix=s', /: \[\{[^{]*"version":1[^{]*$/],
+    ['GET /schemas?subjectPrefix=s&deleted=true&latestOnly=true', /: \[\{[^{]*"version":2[^{]*$/],
+    ['DELETE /subjects/s/versions/latest', 1],
+    ['GET /subjects?deletedOnly=true', ['s']],
+    ['GET /subjects?deleted=true&offset=1&limit=1', ['t']],
+    ['DELETE /subjects/s/versions/latest?permanent=true', 2],
+    post('s', STRING, { id: 3, version: 2 }),
+    ['DELETE /subjects/s', [2]],
+    ['GET /subjects/s/versions?deleted=true', [1, 2]]
+  ])
+})
+
+test('the config and the mode of a subject end with its last version, and a context only when it is empty', async () => {
+  await open([
+    post(':.c:s', INT),
+    mode(':.c:s', 'READWRITE'),
+    ['DELETE /subjects/:.c:s', [1]],
+    ['GET /mode/:.c:s', { mode: 'READWRITE' }],
+    ['DELETE /subjects/:.c:s/versions/1?permanent=true', 1],
+    ['GET /mode/:.c:s', 40409],
+    ['GET /contexts', ['.', '.c']],
+    ['DELETE /contexts/.', 42211],
+    ['DELETE /contexts/.c', /null$/],
+    ['GET /contexts', ['.']],
+    config('', { compatibility: 'NONE' }),
+    ['DELETE /config', { compatibilityLevel: 'NONE' }],
+    ['DELETE /config', { compatibilityLevel: 'BACKWARD' }],
+    post('s', LONG, { id: 1 }),
+    post(':.c:s', LONG, { id: 2 }),
+    ['GET /schemas/ids/1?subject=:.c:s', 40403],
+    ['GET /schemas/ids/2', 40403],
+    ['GET /contexts/.c/subjects', [':.c:s']]
+  ])
+})
+
+test('an import begins without the soft-deleted versions of its scope, keeps all by force, and checks no compatibility', async () => {
+  await open([
+    ...['s', 't', 'u'].flatMap((subject): Step[] => [post(subject, INT), [`DELETE /subjects/${subject}`, [1]]]),
+    mode('s', 'IMPORT'),
+    mode('t?force=true', 'IMPORT'),
+    mode('t', 'IMPORT'),
+    ['GET /subjects?deleted=true', ['t', 'u']],
+    post('s', LONG, 42205),
+    post('s', { ...LONG, id: 8, version: 5, metadata: { properties: { a: 'b' } } }),
+    post('s', { ...STRING, id: 5, version: 2 }, /^(?!.*metadata).*"id":5/),
+    post('s', { ...STRING, id: 6 }, { id: 6, version: 6 }),
+    post('s', { ...STRING, id: 6, version: 7 }),
+    ['DELETE /subjects/s/versions/7', 7],
+    post('s', { ...STRING, id: 6, version: 3 }),
+    ['GET /subjects/s/versions?deleted=true', [2, 3, 5, 6, 7]],
+    post('t', { ...LONG, id: 8 }, 42205),
+    post('v', INNER, { id: 9 }),
+    post('s', { ...INT, id: 2 ** 31 - 1, version: 2 ** 31 - 1 }),
+    post('s', { ...INT, id: 1 }, /used up/),
+    post('w', LONG, /used up/)
+  ])
+})
+
+test('each level compares its directions with the latest version or with all, within a group', async () => {
+  const [a, optional, none] = [[int('a')], [int('a', { default: 0 })], []].map((fields) => ({ schema: record(fields) }))
+  const histories = [
+    [INT, LONG],
+    [LONG, INT],
+    [none, optional, a],
+    [a, optional, none]
+  ]
+  const { registry } = await open(histories.flatMap((all, at) => all.slice(0, -1).map((each) => post(`s${at}`, each))))
+  for (const [compatibility, verdicts] of Object.entries({
+    NONE: 'yyyy',
+    BACKWARD: 'ynyy',
+    BACKWARD_TRANSITIVE: 'ynny',
+    FORWARD: 'nyyy',
+    FORWARD_TRANSITIVE: 'nyyn',
+    FULL: 'nnyy',
+    FULL_TRANSITIVE: 'nnnn'
+  }))
+    await expect(registry, [
+      config('', { compatibility }),
+      ...histories.map(
+        (all, at): Step => [
+          `POST /compatibility/subjects/s${at}/versions`,
+          { is_compatible: verdicts[at] === 'y' },
+          all.at(-1)
+        ]
+      )
+    ])
+  const major = (major: string) => ({ metadata: { properties: { major } } })
+  await expect(registry, [
+    ['POST /compatibility/subjects/s2/versions/1', { is_compatible: false }, a],
+    ['POST /compatibility/subjects/s2/versions/latest', { is_compatible: true }, a],
+    config('g', { compatibility: 'BACKWARD', compatibilityGroup: 'major' }),
+    post('g', { ...INT, ...major('1') }),
+    post('g', { ...STRING, ...major('2') }),
+    post('g', LONG, 40901),
+    post('g', { ...LONG, ...major('1') })
+  ])
+})
+
+test('metadata and rules lie between the defaults and the overrides, and pass to the next version', async () => {
+  const rule = (name: string, expr: string) => ({ name, expr, disabled: false })
+  const properties = { a: 'default', b: 'own', c: 'override' }
+  const ruleSet = { domainRules: Object.entries(properties).map(([name, from]) => rule(name, from)) }
+  const layer = (names: string[], from: string) => ({
+    metadata: { properties: Object.fromEntries(names.map((name) => [name, from])), sensitive: [names[0]] },
+    ruleSet: { domainRules: names.map((name) => rule(name, from)) }
+  })
+  const [low, own, high] = [layer(['a', 'b'], 'default'), layer(['b', 'c'], 'own'), layer(['c'], 'override')]
+  const merged = { ruleSet, metadata: { properties, sensitive: ['a', 'b', 'c'] } }
+  await open([
+    config('s', {
+      defaultMetadata: low.metadata,
+      defaultRuleSet: low.ruleSet,
+      overrideMetadata: high.metadata,
+      overrideRuleSet: high.ruleSet
+    }),
+    post('s', { ...INT, ...own }, merged),
+    post('s', LONG, { ...merged, id: 2 }),
+    post('s', { ruleSet: low.ruleSet }, { ...LONG, id: 3 }),
+    post('t', { ...INT, version: 1 }),
+    post('t', LONG, { metadata: { properties: { 'confluent:version': '2' } } }),
+    post('t', INT, { version: 1 })
+  ])
+})
+
+test('a reference pins the latest version, is in the context of its schema, and holds its target until it is gone', async () => {
+  await open([
+    post(':.c:r', outer('r', -1), 42201),
+    post(':.c:r', INNER),
+    post(':.c:r', { schema: record([]) }),
+    post('u', outer('r'), 42201),
+    post(':.c:u', { ...outer('r'), schemaType: 'JSON', schema: '{}' }, /r is AVRO/),
+    post(':.c:u', outer('r', -1), outer('r', 2)),
+    ['DELETE /subjects/:.c:r/versions/2', 42206],
+    ['DELETE /subjects/:.c:u', [1]],
+    ['GET /subjects/:.c:r/versions/2/referencedby', []],
+    ['DELETE /subjects/:.c:r', [1, 2]],
+    ['GET /subjects/:.c:r/versions/2/referencedby?deleted=true', [3]],
+    ['PUT /mode/:.c:r', 42206, { mode: 'IMPORT' }],
+    mode(':.c:', 'IMPORT'),
+    ['GET /subjects?deleted=true', []]
+  ])
+})
+
+test('references have limits of depth and number, and a shared one counts once', async () => {
+  const using = (...subjects: string[]) => ({
+    ...INT,
+    references: subjects.map((subject, at) => ({ name: `n${at}`, subject, version: 1 }))
+  })
+  const chain = Array.from({ length: 101 }, (_, at) => [`c${at}`, at === 0 ? INT : using(`c${at - 1}`, `c${at - 1}`)])
+  await open(
+    [
+      post('s', using('c99')),
+      post('t', using('c100'), /too many, too deep or too large/),
+      post('t', using(...Array(1001).fill('c0')), /too many, too deep or too large/),
+      post('t', using(...Array(801).fill('large')), /too many, too deep or too large/)
+    ],
+    { ...Object.fromEntries(chain), large: { schema: INT.schema.padEnd(10_000) } }
+  )
+})
+
+test('a stored text that cannot be parsed is found as it is, and nothing counts as compatible with it', async () => {
+  const unknown = { schema: '{"type":"future"}' }
+  await open(
+    [
+      post('s', unknown, { id: 1 }),
+      post('s', { schema: '?' }, 42201),
+      post('t', unknown, 42201),
+      post('s', INT, /40901.*NOT_COMPARABLE/)
+    ],
+    { s: unknown }
+  )
+})
+
+test('two spellings are one schema only when they are normalized, on request or by the config', async () => {
+  const [first, second] = [
+    { x: 1, y: 2 },
+    { y: 2, x: 1 }
+  ].map((more) => ({ schema: record([int('a', more)]) }))
+  await open([
+    post('s', second),
+    ['POST /subjects/s', 40403, first],
+    ['POST /subjects/s?normalize=true', { id: 1 }, first],
+    ['POST /subjects/s', 40403, first],
+    config('', { normalize: true }),
+    post('s', first, { id: 1 }),
+    post('t', second, first)
+  ])
+})
+
+test('each route needs its own right and no other, and lists leave out what the user may not describe', async () => {
+  const { registry, cluster } = await open([post('t-key', INNER), post('secret', INNER), post('user', outer('t-key'))])
+  const send = (line: string, rights: Rights, body: object = INNER) => {
+    const [method, url] = line.split(' ')
+    return registry.handle({ method, url, headers: {}, body: JSON.stringify(body) }, rights)
+  }
+  const reader: Rights = (_, topic) => topic === 't'
+  for (const path of ['subjects', 'schemas', 'schemas/ids/1?subject=secret', 'schemas/ids/1/versions'])
+    assert.match((await send(`GET /${path}`, reader)).body, /^(?!.*(secret|user)).*t-key/)
+  assert.equal((await send('GET /subjects/t-key/versions/1/referencedby', reader)).body, '[]')
+  const { guid } = await call(registry, 'GET /schemas/ids/2')
+  const reads = ['metadata', 'versions', 'versions/1/schema', 'versions/1/referencedby', 'versions/9']
+  const rows: [needed: string, line: string, body?: object][] = [
+    ...reads.map((path): [string, string] => ['DESCRIBE secret', `GET /subjects/secret/${path}`]),
+    ['DESCRIBE user', `GET /schemas/guids/${guid}/ids`],
+    ['DESCRIBE t', 'POST /compatibility/subjects/t-key/versions'],
+    ['DESCRIBE t', 'POST /subjects/t-key'],
+    ['DESCRIBE t', 'GET /mode/t-key'],
+    ['WRITE t', 'POST /contexts/.c/subjects/t-key/versions'],
+    ['WRITE t', 'POST /subjects/t-key/versions'],
+    ['ALTER_CONFIGS t', 'PUT /mode/t-key', { mode: 'READONLY' }],
+    ['ALTER_CONFIGS t', 'DELETE /mode/t-key'],
+    ['ALTER_CONFIGS t', 'DELETE /config/t-key'],
+    ['ALTER_CONFIGS cluster', 'DELETE /mode'],
+    ['ALTER_CONFIGS cluster', 'DELETE /config/__GLOBAL']
+  ]
+  for (const [needed, line, body] of rows) {
+    const isNeeded: Rights = (operation, topic = 'cluster') => `${operation} ${topic}` === needed
+    const { length } = cluster.log
+    assert.deepEqual(
+      [(await send(line, (...right) => !isNeeded(...right), body)).status, cluster.log.length],
+      [403, length],
+      line
+    )
+    assert.match(String((await send(line, isNeeded, body)).status), /200|404/, line)
+  }
+})
+
+test('many small checks leave turns to other requests, and large ones end at a deadline', async () => {
+  const sized = (length: number, name = 'a') => ({
+    schema: record([int(name, { default: 0, doc: 'x'.repeat(length) })])
+  })
+  const { cluster, registry } = await open([post('s', sized(15_000))])
+  assert.equal(cluster.nowMs, 0)
+  await expect(registry, [config('s', { compatibility: 'FULL' }), post('s', sized(15_000, 'b'))])
+  assert.equal(cluster.nowMs, 1)
+  const jobs = new Jobs()
+  await jobs.load('AVRO')
+  const slow = cluster.open({
+    async runElsewhere(job) {
+      cluster.nowMs += 30_000
+      return jobs.run(job)
+    }
+  })
+  await expect(slow, [post('t', INT), post('u', sized(33_000), /503.*not checked within/)])
+})
+
+test('a record whose key and value do not fit is skipped, and leaves the earlier version', async () => {
+  const { cluster, registry } = await open([], { s: INT })
+  const place = { subject: 's', version: 1 }
+  const faults = [{ schema: 1 }, { id: '2' }, { subject: 't' }, { version: 2 }, { references: 7 }]
+  for (const fault of faults) cluster.append(schemaKey(place), { ...place, ...LONG, id: 2, ...fault })
+  cluster.append(scopeKey('MODE', 's'), [])
+  cluster.append({ keytype: 'CONFIG', subject: 7 }, {})
+  cluster.append({ keytype: 'DELETE_SUBJECT', subject: 's' }, null)
+  await expect(registry, [['GET /subjects/s/versions/latest', INT], post('s', LONG)])
+  assert.equal(cluster.warnings.length, faults.length + 2)
+  cluster.append({ keytype: 'DELETE_SUBJECT', subject: 's' }, { version: 1 })
+  cluster.append({ keytype: 'CLEAR_SUBJECT', subject: 's' }, null)
+  await expect(registry, [['GET /subjects/s/versions?deleted=true&deletedAsNegative=true', [-1, 2]]])
+})
