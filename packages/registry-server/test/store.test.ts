@@ -126,7 +126,9 @@ test('a slow read goes on while it makes progress, and a writer outlasts the ope
   const registry = cluster.open()
   for (const subject of 'abc') cluster.append(scopeKey('MODE', subject), { mode: 'READONLY' })
   cluster.append({ keytype: 'OTHER', magic: 0 }, {})
-  cluster.intercept = (name) => name === 'poll' && (cluster.nowMs += 9000)
+  cluster.intercept = (name) => {
+    if (name === 'poll') cluster.nowMs += 9000
+  }
   await registry.load()
   assert.equal(cluster.warnings.length, 1)
   cluster.intercept = () => undefined
