@@ -119,7 +119,7 @@ export class BrokerLifecycle {
       const { retriable } = errorByCode(response.errorCode)
       // The session of the previous process will expire.
       const mayPass = retriable || response.errorCode === ErrorCode.DUPLICATE_BROKER_REGISTRATION
-      if (!mayPass || world.clock.monotonicMs() >= deadlineMs || this.#state === 'NOT_RUNNING')
+      if (!mayPass || world.clock.monotonicMs() >= deadlineMs || this.#isStopping)
         throw this.#refused(refusal, timeoutMs)
       if (failures === 0)
         this.#log(
@@ -129,6 +129,7 @@ export class BrokerLifecycle {
       await this.#delay(backoffMs(RETRY, failures, world))
     }
     this.#log('INFO', `Successfully registered broker ${this.#nodeId} with broker epoch ${this.#epoch}`)
+    if (this.#isStopping) return
     this.#state = 'RECOVERY'
     this.#registered.resolve()
     // Heartbeats begin before the logs are recovered, which may take long: without a session another broker could register with this id.
@@ -137,7 +138,7 @@ export class BrokerLifecycle {
 
   /** Resolves when the controller lets this broker lead, and the metadata on this node says so. Heartbeats continue. */
   async unfence(): Promise<void> {
-    for (let failures = 0; this.#state !== 'NOT_RUNNING'; failures++) {
+    for (let failures = 0; !this.#isStopping; failures++) {
       this.#state = 'UNFENCING'
       this.#timer?.cancel()
       // A heartbeat of the recovery asks for fencing, and would take the leaderships away again if it arrived after this one.
@@ -147,7 +148,7 @@ export class BrokerLifecycle {
       if (isUnknown(errorCode)) await this.register()
       await this.#delay(backoffMs(RETRY, failures, this.#options.world))
     }
-    if (this.#state === 'NOT_RUNNING') return
+    if (this.#isStopping) return
     this.#state = 'RUNNING'
     this.#log('INFO', 'The broker has been unfenced. Transitioning from RECOVERY to RUNNING.')
     const { config } = this.#options
@@ -195,6 +196,10 @@ export class BrokerLifecycle {
     this.#state = 'NOT_RUNNING'
     this.#timer?.cancel()
     this.#wake?.()
+  }
+
+  get #isStopping(): boolean {
+    return this.#state === 'PENDING_CONTROLLED_SHUTDOWN' || this.#state === 'NOT_RUNNING'
   }
 
   #registration() {
@@ -262,7 +267,10 @@ export class BrokerLifecycle {
       if (this.#state === 'RUNNING' && isUnknown(errorCode)) {
         this.#log('WARN', `Broker ${this.#nodeId} is no longer registered; it registers again.`)
         await this.register()
-        await this.unfence()
+        await this.unfence().finally(() => {
+          // After a further registration that failed, the next heartbeat begins again.
+          if (this.#state === 'UNFENCING') this.#state = 'RUNNING'
+        })
         return
       }
       if (errorCode !== ErrorCode.NONE)
