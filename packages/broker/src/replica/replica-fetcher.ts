@@ -139,11 +139,15 @@ export class ReplicaFetcher {
       known.retryAtMs = 0
     } else this.#copied.set(key, { partition, failures: 0, retryAtMs: 0, isBusy: false })
     this.#unsettled.add(key)
-    // Records of the previous leader may still be on their way to the disk, and the partition cannot be fetched before they are there.
+    this.#wakeFor(partition)
+    if (!this.#isRunning) void this.#run()
+  }
+
+  /** Records may still be on their way to the disk, and the partition cannot be fetched before they are there. */
+  #wakeFor(partition: Partition): void {
     const { ackOffset, logEndOffset } = partition.log
     if (ackOffset < logEndOffset) partition.whenWritten(logEndOffset, () => this.#wake?.())
     this.#wake?.()
-    if (!this.#isRunning) void this.#run()
   }
 
   remove(partition: Partition): void {
@@ -438,7 +442,7 @@ export class ReplicaFetcher {
       .catch((error: unknown) => this.#delay(copied, describe(error)))
       .finally(() => {
         copied.isBusy = false
-        this.#wake?.()
+        this.#wakeFor(copied.partition)
       })
   }
 

@@ -1,0 +1,464 @@
+// A follower with real logs and its Replication, whose leader and controller are played by the test.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { LOG_END_PENDING, type MetadataRecord } from '@odradek/metadata'
+import {
+  type AlterPartitionRequest,
+  ErrorCode,
+  FetchRequest,
+  FetchResponse,
+  type ListOffsetsRequest
+} from '@odradek/protocol'
+import { MissedRemovals } from '../../src/replica/missed-removals.ts'
+import type { Partition } from '../../src/replica/partition.ts'
+import type { TieredLeader } from '../../src/replica/replica-fetcher.ts'
+import { Replication } from '../../src/replica/replication.ts'
+import {
+  batchAt,
+  brokerRecord,
+  type Placement,
+  TOPIC_ID,
+  VirtualNode,
+  versionRecord,
+  WITHOUT_DIRECTORIES
+} from '../support/virtual-node.ts'
+
+type Fetched = Partial<FetchResponse['responses'][number]['partitions'][number]>
+const { NONE, OFFSET_OUT_OF_RANGE, OFFSET_MOVED_TO_TIERED_STORAGE, NOT_LEADER_OR_FOLLOWER } = ErrorCode
+const OUT_OF_SYNC = { leader: 2, isr: [2, 3] }
+
+async function openFollower(placement: Placement & { records?: number } = {}, overrides = {}) {
+  const node = await VirtualNode.open(overrides)
+  const { world } = node
+  const lines: { host: string; isClosed: boolean }[] = []
+  const waiting: ({ body: FetchRequest } & PromiseWithResolvers<object>)[] = []
+  const leader = { errorCode: NONE as number, earliest: 0, latest: 0, lookups: 0, onLookup: (): unknown => undefined }
+  const remote = {
+    restore: async (_: Partition, _leader: TieredLeader): Promise<void> => undefined,
+    updatePartition() {},
+    mayLead: (): boolean => true
+  }
+  const request = async (codec: unknown, _: unknown, body: FetchRequest & ListOffsetsRequest) => {
+    if (codec === FetchRequest) return waiting[waiting.push({ body, ...Promise.withResolvers<object>() }) - 1].promise
+    leader.lookups++
+    await leader.onLookup()
+    const offset = body.topics[0].partitions[0].timestamp === -2 ? leader.earliest : leader.latest
+    return { topics: [{ partitions: [{ errorCode: leader.errorCode, offset, leaderEpoch: 2, endOffset: 8 }] }] }
+  }
+  const connect = ({ host }: { host: string }) => {
+    const line = { host, isClosed: false }
+    lines.push(line)
+    return { request, close: () => Object.assign(line, { isClosed: true }) } as never
+  }
+  const isrRequests: ({ body: AlterPartitionRequest } & PromiseWithResolvers<object>)[] = []
+  const call = (_: string, body: AlterPartitionRequest) =>
+    isrRequests[isrRequests.push({ body, ...Promise.withResolvers<object>() }) - 1].promise
+  const replication = new Replication({
+    ...node,
+    metadata: Object.assign(node, { call }) as never,
+    brokerEpoch: () => 200,
+    connect,
+    remote: () => remote
+  })
+  const partition = await node.addReplica({ leader: 2, records: 3, ...placement }, replication)
+  await world.settle()
+  const respond = (fetched: Fetched = {}, errorCode = 0) => {
+    const partitions = [{ partitionIndex: 0, logStartOffset: 0, ...fetched }]
+    ;(waiting.shift() ?? assert.fail('no fetch waits')).resolve(
+      FetchResponse.create({ errorCode, sessionId: 7, responses: [{ topicId: TOPIC_ID, partitions }] })
+    )
+    return world.settle()
+  }
+  const { log } = partition
+  const range = () => [log.logStartOffset, log.logEndOffset]
+  return { node, world, replication, partition, log, lines, waiting, leader, remote, respond, range, isrRequests }
+}
+type Follower = Awaited<ReturnType<typeof openFollower>>
+
+test('a follower aligns its log with each kind of response, and fetches from its new end', async () => {
+  const outside = { errorCode: OFFSET_OUT_OF_RANGE }
+  const rows: [Fetched, range: number[], placement?: Placement, leader?: object][] = [
+    [{ records: batchAt(3), highWatermark: 4, logStartOffset: 2 }, [2, 4]],
+    [{ records: batchAt(3).subarray(0, 5) }, [0, 3]],
+    [{ records: batchAt(3), errorCode: NOT_LEADER_OR_FOLLOWER }, [0, 3]],
+    [{ divergingEpoch: { epoch: 3, endOffset: 2 } }, [0, 2]],
+    [{ divergingEpoch: { epoch: -1, endOffset: 1 } }, [0, 1]],
+    [{ records: batchAt(2, 3, 4) }, [0, 2]],
+    [{ records: batchAt(1, 3, 4), logStartOffset: 2, highWatermark: 5 }, [2, 5]],
+    [{ records: batchAt(7), logStartOffset: 1 }, [1, 1]],
+    [{ records: batchAt(3), logStartOffset: 3 }, [3, 4]],
+    [{ records: batchAt(3), logStartOffset: 3 }, [3, 3], OUT_OF_SYNC],
+    [{ records: batchAt(3), logStartOffset: 2 }, [2, 4], OUT_OF_SYNC],
+    [outside, [0, 2], {}, { latest: 2 }],
+    [outside, [5, 5], {}, { earliest: 5, latest: 9 }],
+    [outside, [0, 3], {}, { earliest: 2, latest: 9 }],
+    [outside, [0, 0], { leaderEpoch: 2 }, { latest: 9 }]
+  ]
+  for (const [index, [fetched, expected, placement, offsets]] of rows.entries()) {
+    const { world, respond, range, leader, waiting, log } = await openFollower(placement)
+    assert.partialDeepStrictEqual(waiting[0].body, {
+      replicaState: { replicaId: 1, replicaEpoch: 200 },
+      topics: [
+        { partitions: [{ fetchOffset: 3, lastFetchedEpoch: 3, currentLeaderEpoch: placement?.leaderEpoch ?? 3 }] }
+      ]
+    })
+    Object.assign(leader, offsets)
+    await respond(fetched)
+    await world.advance(50)
+    assert.deepEqual([range(), waiting.length, world.halts], [expected, 1, []], `row ${index}`)
+    assert.equal(waiting[0].body.topics[0]?.partitions[0].fetchOffset ?? 3, log.logEndOffset)
+  }
+})
+
+test('a response is dropped, and the session with it, when the replica has changed during the fetch', async () => {
+  const rows: [(follower: Follower) => unknown, sessionEpochs: number[]][] = [
+    [({ node }) => node.place({ leader: 2, leaderEpoch: 4 }), [0]],
+    [({ partition }) => partition.truncateTo(2), [0]],
+    [({ node }) => node.place({ leader: 1, leaderEpoch: 4 }), []],
+    [({ node, partition }) => node.replicas.remove(partition), []],
+    [({ replication }) => replication.close(), []]
+  ]
+  for (const [change, sessionEpochs] of rows) {
+    const follower = await openFollower()
+    await change(follower)
+    const before = follower.range()
+    await follower.respond({ records: batchAt(3) })
+    assert.deepEqual(
+      [follower.range(), follower.waiting.map(({ body }) => body.sessionEpoch), follower.lines[0].isClosed],
+      [before, sessionEpochs, sessionEpochs.length === 0]
+    )
+  }
+})
+
+test('after a lost or refused fetch the follower pauses, and names all its partitions again', async () => {
+  for (const isLost of [true, false]) {
+    const { world, respond, waiting, range } = await openFollower()
+    await respond()
+    assert.deepEqual(waiting[0].body.topics, [])
+    if (isLost) waiting.shift()?.reject(new Error('planned'))
+    else await respond({ records: batchAt(3) }, ErrorCode.INVALID_FETCH_SESSION_EPOCH)
+    await world.advance(49)
+    assert.equal(waiting.length, 0)
+    await world.advance(1)
+    assert.deepEqual([waiting[0].body.sessionEpoch, waiting[0].body.topics.length, range()], [0, 1, [0, 3]])
+  }
+})
+
+test('the delay of a failing partition doubles, starts again after a success or an election, and a lasting failure is logged once', async () => {
+  const { node, world, respond, waiting } = await openFollower()
+  const failFor = async (fetched: Fetched, ...delaysMs: number[]) => {
+    for (const delayMs of delaysMs) {
+      await respond(fetched)
+      await world.advance(delayMs - 1)
+      assert.equal(waiting.length, 0)
+      await world.advance(1)
+    }
+  }
+  await failFor({ errorCode: ErrorCode.CORRUPT_MESSAGE }, 50, 100, 200, 400, 800, 1000, 1000)
+  assert.equal(world.errors.length, 1)
+  await respond()
+  await failFor({ errorCode: NOT_LEADER_OR_FOLLOWER }, 50, 100, 200, 400, 800)
+  await respond({ errorCode: NOT_LEADER_OR_FOLLOWER })
+  node.place({ leader: 2, leaderEpoch: 4 })
+  await world.settle()
+  assert.equal(world.errors.length, 1)
+  await failFor({ records: batchAt(3).fill(7, 30, 31) }, 50, 100)
+  assert.equal(world.errors.length, 2)
+})
+
+test("a full follower stops fetching, follows the leader's log start every ten seconds, and continues when it has room", async () => {
+  const { node, world, respond, waiting, log, leader, range } = await openFollower()
+  log.directory.setReadOnly('planned')
+  Object.assign(leader, { earliest: 1, errorCode: NOT_LEADER_OR_FOLLOWER })
+  await respond({ records: batchAt(3) })
+  assert.deepEqual(range(), [0, 3])
+  const rows: [object, startOffset: number][] = [
+    [{ errorCode: NONE, onLookup: () => node.place({ leader: 2, leaderEpoch: 4 }) }, 0],
+    [{ onLookup() {} }, 1],
+    [{ earliest: 9 }, 3]
+  ]
+  for (const [index, [change, startOffset]] of rows.entries()) {
+    Object.assign(leader, change)
+    await world.advance(10_050)
+    assert.deepEqual([range(), waiting.length, leader.lookups], [[startOffset, 3], 0, index + 2])
+  }
+  assert.match(String(await world.disk.readFile('/data/log-start-offset-checkpoint')), /events 0 3/)
+  log.directory.setWritable()
+  await world.advance(1000)
+  await respond({ records: batchAt(3) })
+  assert.deepEqual(range(), [3, 4])
+})
+
+test('a torn log, a replica that has stepped aside and one above its quota fetch nothing', async () => {
+  const damage = ({ log }: Follower) =>
+    log.damage.record(log.state.segments[0], [{ position: 0, endPosition: 1, startOffset: 0, endOffset: 1 }])
+  const tear = (follower: Follower) => {
+    damage(follower)
+    follower.log.damage.tornAbove = 0
+  }
+  const throttle = ({ node, partition }: Follower) => {
+    node.reconfigure({ 'follower.replication.throttled.rate': '30' })
+    partition.throttles.asFollower = true
+  }
+  const move = ({ node }: Follower) =>
+    node.reconfigure({ 'odradek.balance.enable': 'true', 'odradek.move.bytes.per.second': '30' })
+  const rows: [(follower: Follower) => void, Placement, fetchesNowAndLater: number[]][] = [
+    [tear, {}, [0, 0]],
+    [damage, {}, [1, 1]],
+    [damage, OUT_OF_SYNC, [0, 0]],
+    [throttle, {}, [1, 1]],
+    [throttle, OUT_OF_SYNC, [0, 1]],
+    [move, OUT_OF_SYNC, [1, 1]],
+    [move, { ...OUT_OF_SYNC, addingReplicas: [1] }, [0, 1]]
+  ]
+  for (const [change, placement, expected] of rows) {
+    const follower = await openFollower(placement)
+    change(follower)
+    await follower.respond({ records: batchAt(3) })
+    const first = follower.waiting.length
+    await follower.world.advance(3000)
+    assert.deepEqual([first, follower.waiting.length], expected, change.name)
+  }
+})
+
+test('a partition waits for its restore from tiered storage, while the others fetch with a short wait', async () => {
+  const { node, world, replication, respond, waiting, remote, leader } = await openFollower()
+  await node.addReplica({ leader: 2, partitionId: 1 }, replication)
+  const [restored, began] = [Promise.withResolvers<void>(), Promise.withResolvers<TieredLeader>()]
+  remote.restore = (_, leader) => {
+    began.resolve(leader)
+    return restored.promise
+  }
+  const next = () => [
+    waiting[0].body.maxWaitMs,
+    waiting[0].body.topics.flatMap(({ partitions }) => partitions.map(({ partition }) => partition))
+  ]
+  await respond({ errorCode: OFFSET_MOVED_TO_TIERED_STORAGE, logStartOffset: 2 })
+  assert.deepEqual(next(), [10, [1]])
+  const asked = await began.promise
+  assert.deepEqual([asked.logStartOffset, await asked.endOffsetForEpoch(3)], [2, { epoch: 2, endOffset: 8 }])
+  leader.errorCode = ErrorCode.FENCED_LEADER_EPOCH
+  await assert.rejects(asked.endOffsetForEpoch(3), /FENCED_LEADER_EPOCH/)
+  restored.reject(new Error('planned'))
+  await world.advance(50)
+  await respond({ partitionIndex: 1 })
+  assert.deepEqual(next(), [500, [0]])
+})
+
+test('an empty log continues after the tiered records only for a tiered topic whose broker is set to', async () => {
+  for (const [isEnabled, tier, expected] of [
+    [true, {}, [[5, 5]]],
+    [false, {}, []],
+    [true, undefined, []]
+  ] as const) {
+    const { respond, remote, leader, log, range, waiting } = await openFollower(
+      {},
+      { 'follower.fetch.last.tiered.offset.enable': String(isEnabled) }
+    )
+    const restores: number[][] = []
+    remote.restore = () => new Promise(() => restores.push(range()))
+    log.updateConfig({ ...log.config, tier: tier as never })
+    Object.assign(leader, { earliest: 5, latest: 9 })
+    await respond({ errorCode: OFFSET_OUT_OF_RANGE })
+    assert.deepEqual([restores, waiting.length], [expected, 1 - expected.length])
+  }
+})
+
+test('the records that made a log start again are dropped after an election, and a bug of the fetcher halts the broker', async (t) => {
+  const { node, world, partition, respond, range } = await openFollower()
+  const startAnewAt = partition.startAnewAt.bind(partition)
+  partition.startAnewAt = (offset) => startAnewAt(offset).then(() => void node.place({ leader: 2, leaderEpoch: 4 }))
+  await respond({ records: batchAt(1, 3, 4), logStartOffset: 2 })
+  assert.deepEqual(range(), [1, 1])
+  t.mock.method(partition, 'appendFetched', () => assert.fail())
+  await respond()
+  assert.equal(world.halts.length, 1)
+})
+
+test("a connection follows the leader's address, and ends with its last partition or the broker", async () => {
+  const { node, world, replication, lines } = await openFollower()
+  await node.addReplica({ leader: 2, partitionId: 1 }, replication)
+  const moved = brokerRecord(2, { endPoints: [{ name: 'PLAINTEXT', host: 'moved', port: 9092 }] })
+  const steps: [() => unknown, string[]][] = [
+    [() => node.place({ leader: 3 }), ['broker-2', 'broker-3']],
+    [() => node.publish(moved) && node.place({ leader: 2, partitionId: 1 }), ['broker-3', 'moved']],
+    [() => node.place({ leader: 9 }), ['moved']],
+    [() => node.place({ leader: 3 }), ['moved', 'broker-3']],
+    [() => node.place({ leader: -1 }), ['moved']],
+    [() => node.place({ leader: 1 }), ['moved']],
+    [() => replication.close(), []],
+    [() => node.place({ leader: 3 }), []]
+  ]
+  for (const [step, hosts] of steps) {
+    step()
+    assert.deepEqual(
+      [lines.filter(({ isClosed }) => !isClosed).map(({ host }) => host), replication.fetchers.all().length],
+      [hosts, hosts.length]
+    )
+  }
+  assert.equal(world.pendingTimers, 0)
+})
+
+test('the controller learns the end of a leaderless log only when it is certain, and an uncertain log does not lead', async () => {
+  const { node, replication, partition, log, remote, lines } = await openFollower({ leader: -1 })
+  await node.addReplica({ leader: -1, replicas: [1], partitionId: 1 }, replication)
+  const ends = () => replication.leaderlessLogEnds().map(({ endOffset }) => endOffset)
+  assert.deepEqual(replication.leaderlessLogEnds(), [
+    { topicId: TOPIC_ID, partition: 0, leaderEpoch: 3, endOffset: 3, epochs: [{ epoch: 3, startOffset: 0 }] }
+  ])
+  const truncated = partition.truncateTo(2)
+  assert.deepEqual(ends(), [LOG_END_PENDING])
+  await truncated
+  log.damage.record(log.state.segments[0], [{ position: 0, endPosition: 1, startOffset: 0, endOffset: 1 }])
+  log.damage.tornAbove = 0
+  assert.deepEqual(ends(), [LOG_END_PENDING])
+  for (const [tornAbove, mayLead, isLeader] of [
+    [0, true, false],
+    [Infinity, false, false],
+    [Infinity, true, true],
+    [Infinity, false, true]
+  ] as const) {
+    log.damage.tornAbove = tornAbove
+    remote.mayLead = () => mayLead
+    node.place({ leaderEpoch: 4 })
+    assert.deepEqual([partition.isLeader, ends(), lines], [isLeader, [], []])
+  }
+  node.place({ leader: -1, leaderEpoch: 5 })
+  partition.fail(ErrorCode.KAFKA_STORAGE_ERROR)
+  assert.deepEqual(ends(), [])
+})
+
+test('only the running process of an active broker may join the ISR', async () => {
+  const { node, replication } = await openFollower()
+  const rows: [MetadataRecord, brokerId: number, epoch: number, aliveEligibleStale: boolean[]][] = [
+    [brokerRecord(2, { fenced: true }), 2, 200, [false, false, false]],
+    [brokerRecord(2, { inControlledShutdown: true }), 2, 200, [true, false, false]],
+    [brokerRecord(2), 2, 200, [true, true, false]],
+    [brokerRecord(2), 2, 199, [true, false, true]],
+    [brokerRecord(2), 2, 201, [true, false, true]],
+    [brokerRecord(2), 9, 200, [false, false, true]],
+    [brokerRecord(2), 2, -1, [true, true, true]],
+    [versionRecord(WITHOUT_DIRECTORIES), 2, -1, [true, true, false]]
+  ]
+  for (const [record, id, epoch, expected] of rows) {
+    node.publish(record)
+    assert.deepEqual(
+      [replication.isAlive(id), replication.isEligible(id, epoch), replication.isStale(id, epoch)],
+      expected
+    )
+  }
+})
+
+test('changes of the ISR go one request at a time, and are repeated while the partition wants them and the broker runs', async () => {
+  const { node, world, replication, partition, isrRequests } = await openFollower(
+    { leader: 1 },
+    { 'replica.lag.time.max.ms': '1000' }
+  )
+  const sent = () =>
+    isrRequests.map(({ body }) =>
+      body.topics[0].partitions.map((one) => `${one.partitionIndex}@${one.partitionEpoch}`).join()
+    )
+  await world.advance(1500)
+  await node.addReplica({ partitionId: 1 }, replication)
+  await world.advance(1500)
+  assert.deepEqual(sent(), ['0@0'])
+  isrRequests.shift()?.reject(new Error('planned'))
+  await world.advance(49)
+  assert.deepEqual(sent(), [])
+  await world.advance(1)
+  assert.deepEqual(sent(), ['1@0,0@0'])
+  node.place({ partitionId: 1, isr: [1] })
+  isrRequests.shift()?.resolve({ errorCode: ErrorCode.NOT_CONTROLLER })
+  await world.advance(50)
+  assert.deepEqual(sent(), ['0@0'])
+  isrRequests.shift()?.resolve({
+    errorCode: NONE,
+    topics: [
+      {
+        topicId: TOPIC_ID,
+        partitions: [{ partitionIndex: 0, errorCode: NONE, leaderEpoch: 3, partitionEpoch: 1, isr: [1, 2] }]
+      }
+    ]
+  })
+  await world.advance(500)
+  assert.deepEqual(
+    [partition.isr, sent(), node.replicas.isrCounts],
+    [[1, 2], ['0@1'], { expands: 0, shrinks: 1, failures: 0 }]
+  )
+  replication.close()
+  isrRequests.shift()?.reject(new Error('planned'))
+  await world.advance(5000)
+  assert.deepEqual([sent(), world.pendingTimers], [[], 0])
+})
+
+test('a new leader ends the waits of followers six times, or until each in-sync replica has fetched', async (t) => {
+  for (const [fetching, count] of [
+    [[2], 6],
+    [[2, 3], 1]
+  ] as const) {
+    const { node, world, partition } = await openFollower({ leader: 1 })
+    const complete = t.mock.method(node.replicas, 'completeFollowerFetches')
+    const waits = (['logEnd', 'highWatermark'] as const).map((end) =>
+      node.replicas.parkFetch({ partitions: [], end, missingBytes: 1, atMs: 9000, onDone() {} })
+    )
+    await world.advance(10)
+    for (const replicaId of fetching)
+      partition.onFollowerFetch({ replicaId, brokerEpoch: 200, fetchOffset: 3, logStartOffset: 0 })
+    await world.advance(1000)
+    assert.deepEqual([complete.mock.callCount(), waits.map(({ isDone }) => isDone)], [count, [true, false]])
+  }
+})
+
+test('a gap may hide a removal unless the log was recently complete, or is being copied from the start in one epoch', async () => {
+  const HALF_DAY_MS = 43_200_000
+  type Step = 'caught up' | 'behind' | 'truncated' | 'emptied' | 'elected'
+  const rows: [Step[], laterMs: number, mayHaveMissed: boolean][] = [
+    [['behind'], 0, true],
+    [['caught up'], HALF_DAY_MS - 1, false],
+    [['caught up'], HALF_DAY_MS, true],
+    [['caught up', 'truncated'], 0, true],
+    [['emptied', 'behind'], HALF_DAY_MS - 1, false],
+    [['emptied', 'behind'], HALF_DAY_MS, true],
+    [['emptied', 'behind', 'elected'], 0, true],
+    [['emptied', 'behind', 'caught up', 'truncated'], 0, true]
+  ]
+  for (const [steps, laterMs, expected] of rows) {
+    const node = await VirtualNode.open()
+    const partition = await node.addReplica({ leader: 2, records: 1 })
+    const { log } = partition
+    const requestedMs = node.world.clock.now()
+    const times = { requestedMs, nowMs: requestedMs + laterMs }
+    for (const step of steps) {
+      const records = batchAt(log.logEndOffset)
+      assert.equal(partition.mayHaveMissedRemovals(records, times), false)
+      if (step === 'truncated') await partition.truncateTo(1)
+      else if (step === 'emptied') await partition.startAnewAt(0)
+      else if (step === 'elected') node.place({ leader: 3, leaderEpoch: 4 })
+      else partition.appendFetched({ records, highWatermark: step === 'behind' ? 99 : 0, logStartOffset: 0 }, times)
+    }
+    assert.equal(
+      partition.mayHaveMissedRemovals(Buffer.concat([batchAt(log.logEndOffset), batchAt(9)]), times),
+      expected,
+      `${steps} ${laterMs}`
+    )
+  }
+})
+
+test("the age of a log's end is that of its last record, but not less than that of its file", () => {
+  for (const [maxTimestamp, lastModifiedMs, expected] of [
+    [900, 900, false],
+    [100, 900, true],
+    [5000, 100, true]
+  ] as const) {
+    const segments = [
+      { size: 1, maxTimestamp: 0, lastModifiedMs: 0 },
+      { size: 1, maxTimestamp, lastModifiedMs },
+      { size: 0, maxTimestamp: -1, lastModifiedMs }
+    ]
+    const log = { localLogStartOffset: 0, logEndOffset: 2, config: { deleteRetentionMs: 1000 }, state: { segments } }
+    assert.equal(
+      new MissedRemovals(log as never).isPossible(batchAt(3), 3, { requestedMs: 1000, nowMs: 1000 }),
+      expected
+    )
+  }
+})
