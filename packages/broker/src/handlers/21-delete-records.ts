@@ -4,7 +4,6 @@
 
 import { holdsBrokerState } from '@odradek/base'
 import { DeleteRecordsRequest, DeleteRecordsResponse, ErrorCode, type Input } from '@odradek/protocol'
-import type { PartitionLog } from '@odradek/storage'
 import { DELETE, forEachItem, TOPIC } from '../access/access.ts'
 import { missingTopicCode } from '../cluster/topic-lookup.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
@@ -20,10 +19,9 @@ type DeleteRecordsResponseDeleteRecordsPartitionResult = DeleteRecordsResponse['
 const HIGH_WATERMARK = -1
 const NO_LOW_WATERMARK = -1
 
-type LogDirectory = PartitionLog['directory']
 type Result = Input<DeleteRecordsResponseDeleteRecordsPartitionResult>
 
-/** A partition whose followers still have records that its leader has deleted. */
+/** A new log start that still has to reach the disk and the followers. */
 interface Deletion {
   readonly partition: Partition
   readonly offset: number
@@ -41,24 +39,27 @@ export const deleteRecordsHandler = defineHandler<BrokerContext, DeleteRecordsRe
   DeleteRecordsRequest,
   DeleteRecordsResponse,
   (broker, request) => {
-    const moved = new Set<LogDirectory>()
     const deletions: Deletion[] = []
     const wanted = request.topics.filter(({ partitions }) => partitions.length > 0)
     const response = {
       topics: lastOfEach(wanted, named).map(({ name, partitions }) => ({
         name,
-        partitions: partitions.map((partition) =>
-          deleteRecords(broker, { topic: name, wanted: partition, moved, deletions })
-        )
+        partitions: partitions.map((partition) => deleteRecords(broker, { topic: name, wanted: partition, deletions }))
       }))
     }
-    if (moved.size === 0 && deletions.length === 0) return response
-    // records that were reported as deleted must not reappear after a crash
-    const kept = Array.from(moved, (directory) => directory.keepLogStarts())
+    if (deletions.length === 0) return response
+    const directories = new Set(deletions.map(({ partition }) => partition.log.directory))
     return Promise.all([
-      ...kept,
+      // Records that were reported as deleted must not reappear after a crash.
+      ...Array.from(directories, (directory) => directory.keepLogStarts()),
       ...deletions.map((deletion) => awaitFollowers(broker, deletion, request.timeoutMs))
-    ]).then(() => response)
+    ]).then(() => {
+      // A full disk is no failure, because the deletion may be what gives it room.
+      for (const { partition, result } of deletions)
+        if (partition.log.directory.isOffline)
+          Object.assign(result, failed(partition.partition, ErrorCode.KAFKA_STORAGE_ERROR))
+      return response
+    })
   },
   {
     access: forEachItem('topics', ({ name }, { gate }) => gate.codeFor(DELETE, TOPIC, name)),
@@ -83,11 +84,10 @@ async function awaitFollowers(
 interface Wanted {
   readonly topic: string
   readonly wanted: DeleteRecordsRequestDeleteRecordsPartition
-  readonly moved: Set<LogDirectory>
   readonly deletions: Deletion[]
 }
 
-function deleteRecords(broker: BrokerContext, { topic, wanted, moved, deletions }: Wanted): Result {
+function deleteRecords(broker: BrokerContext, { topic, wanted, deletions }: Wanted): Result {
   const { partitionIndex } = wanted
   if (holdsBrokerState(topic)) return failed(partitionIndex, ErrorCode.INVALID_TOPIC_EXCEPTION)
   const partition = broker.replicas.get(topic, partitionIndex)
@@ -98,11 +98,10 @@ function deleteRecords(broker: BrokerContext, { topic, wanted, moved, deletions 
   if (log.config.isCompact && !log.config.isDelete) return failed(partitionIndex, ErrorCode.POLICY_VIOLATION)
   const offset = wanted.offset === HIGH_WATERMARK ? log.highWatermark : wanted.offset
   if (offset < 0 || !log.advanceLogStartOffset(offset)) return failed(partitionIndex, ErrorCode.OFFSET_OUT_OF_RANGE)
-  // A repeated request waits too, because the checkpoint of the first one may not be written yet.
-  if (offset > 0) moved.add(log.directory)
   partition.wakeFetches()
   const result: Result = { partitionIndex, lowWatermark: partition.lowWatermark, errorCode: ErrorCode.NONE }
-  if (partition.lowWatermark < offset) deletions.push({ partition, offset, result })
+  // A repeated request waits too, because the checkpoint of the first one may not be written yet.
+  if (offset > 0 || partition.lowWatermark < offset) deletions.push({ partition, offset, result })
   return result
 }
 

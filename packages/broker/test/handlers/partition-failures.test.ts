@@ -1,0 +1,238 @@
+// The handlers that work on local logs, when the replica does not lead, its followers lag or its disk fails.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { OdradekError, restoreMark } from '@odradek/base'
+import {
+  ApiKey,
+  type DeleteRecordsResponse,
+  type DescribeLogDirsResponse,
+  ErrorCode,
+  encodeBatch,
+  type ProduceResponse
+} from '@odradek/protocol'
+import { produceHandler } from '../../src/handlers/00-produce.ts'
+import { listOffsetsHandler } from '../../src/handlers/02-list-offsets.ts'
+import { deleteRecordsHandler } from '../../src/handlers/21-delete-records.ts'
+import { offsetForLeaderEpochHandler } from '../../src/handlers/23-offset-for-leader-epoch.ts'
+import { writeTxnMarkersHandler } from '../../src/handlers/27-write-txn-markers.ts'
+import { alterReplicaLogDirsHandler } from '../../src/handlers/34-alter-replica-log-dirs.ts'
+import { describeLogDirsHandler } from '../../src/handlers/35-describe-log-dirs.ts'
+import { describeProducersHandler } from '../../src/handlers/61-describe-producers.ts'
+import type { Partition } from '../../src/replica/partition.ts'
+import { CLOSE_CONNECTION, NO_RESPONSE } from '../../src/request/handler.ts'
+import { written } from '../support/partitions.ts'
+import { callHandler, contextFor, errorCodesIn } from '../support/virtual-handlers.ts'
+import {
+  batchAt,
+  brokerRecord,
+  fail,
+  never,
+  type Placement,
+  TOPIC_ID,
+  VirtualNode,
+  watch
+} from '../support/virtual-node.ts'
+
+const { NONE, NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR, REQUEST_TIMED_OUT, OFFSET_NOT_AVAILABLE } = ErrorCode
+
+async function openBroker(placement: Placement = {}) {
+  const node = await VirtualNode.open({ 'log.dirs': '/data,/second' })
+  const partition = await node.addReplica({ records: 2, replicas: [1, 2], ...placement })
+  const moving: Partition[] = []
+  const broker = Object.assign(node, { onLogMoving: (one: Partition) => moving.push(one) })
+  const follow = (fetchOffset: number, logStartOffset = 0) =>
+    partition.onFollowerFetch({ replicaId: 2, brokerEpoch: 200, fetchOffset, logStartOffset })
+  return { broker, world: node.world, partition, log: partition.log, moving, follow }
+}
+type Bench = Awaited<ReturnType<typeof openBroker>>
+
+const deletion = { timeoutMs: 1000, topics: [{ name: 'events', partitions: [{ partitionIndex: 0, offset: 1 }] }] }
+const lookup = (timestamp: number, replicaId = -1) => ({
+  replicaId,
+  timeoutMs: 700,
+  topics: [{ name: 'events', partitions: [{ partitionIndex: 0, timestamp }] }]
+})
+const production = (acks: number) => ({
+  acks,
+  transactionalId: null,
+  timeoutMs: 1,
+  topicData: [{ topicId: TOPIC_ID, partitionData: [{ index: 0, records: batchAt(0) }] }]
+})
+const move = { dirs: [{ path: '/second', topics: [{ name: 'events', partitions: [0] }] }] }
+
+test('a follower, a failed replica and an unopened one refuse what they cannot serve, and change nothing', async () => {
+  const calls = [
+    [produceHandler, production(1), true],
+    [deleteRecordsHandler, deletion, true],
+    [listOffsetsHandler, lookup(-1), true],
+    [listOffsetsHandler, lookup(-1, -2), false],
+    [offsetForLeaderEpochHandler, { topics: [{ topic: 'events', partitions: [{ partition: 0 }] }] }, true],
+    [writeTxnMarkersHandler, { markers: [{ topics: [{ name: 'events', partitionIndexes: [0] }] }] }, true],
+    [describeProducersHandler, { topics: [{ name: 'events', partitionIndexes: [0] }] }, false],
+    [alterReplicaLogDirsHandler, move, false]
+  ] as const
+  for (const state of ['follower', 'failed', 'unopened']) {
+    const { broker, partition, log, moving } = await openBroker({ leader: state === 'follower' ? 2 : 1 })
+    broker.replicas.setOffline('events', 0, KAFKA_STORAGE_ERROR)
+    if (state === 'failed') partition.fail(KAFKA_STORAGE_ERROR)
+    if (state === 'unopened') broker.replicas.remove(partition)
+    for (const [handler, request, needsLeader] of calls) {
+      const expected = state !== 'follower' ? KAFKA_STORAGE_ERROR : needsLeader ? NOT_LEADER_OR_FOLLOWER : NONE
+      assert.deepEqual(
+        errorCodesIn(await callHandler(handler, broker, request)),
+        [expected],
+        `${state} ${handler.api.name}`
+      )
+    }
+    assert.deepEqual([log.logStartOffset, log.logEndOffset, moving.length], [0, 2, Number(state === 'follower')])
+  }
+})
+
+test('DeleteRecords waits for its checkpoint and its followers, also when it is repeated', async (t) => {
+  const { broker, world, log, follow } = await openBroker()
+  const first = callHandler(deleteRecordsHandler, broker, deletion)
+  await world.advance(1000)
+  assert.deepEqual(errorCodesIn(await first), [REQUEST_TIMED_OUT])
+  const kept = Promise.withResolvers<boolean>()
+  t.mock.method(log.directory, 'keepLogStarts', () => kept.promise)
+  const second = watch(callHandler<DeleteRecordsResponse>(deleteRecordsHandler, broker, deletion))
+  follow(2, 1)
+  await world.settle()
+  assert.equal(second.isDone, false)
+  kept.resolve(true)
+  await world.settle()
+  assert.partialDeepStrictEqual(second.value?.topics[0].partitions, [{ errorCode: NONE, lowWatermark: 1 }])
+})
+
+test('DeleteRecords fails when its checkpoint breaks the disk, and succeeds on a full one, which it is to free', async (t) => {
+  for (const [code, errorCode, lowWatermark] of [
+    ['EIO', KAFKA_STORAGE_ERROR, -1],
+    ['ENOSPC', NONE, 1]
+  ] as const) {
+    const { broker } = await openBroker({ replicas: [1] })
+    t.mock.method(broker.logs.node.world.disk, 'writeFileAtomic', () =>
+      Promise.reject(Object.assign(new Error('planned'), { code }))
+    )
+    assert.partialDeepStrictEqual(await callHandler(deleteRecordsHandler, broker, deletion), {
+      topics: [{ partitions: [{ errorCode, lowWatermark }] }]
+    })
+  }
+})
+
+test('a new leader gives consumers no offset that its predecessor may have exceeded', async () => {
+  const { broker, partition } = await openBroker()
+  partition.append(encodeBatch({ timestamp: 9, records: [{ value: 'v' }] }), { origin: 'client', now: 9 })
+  await written(partition, 3)
+  broker.place({ leaderEpoch: 4 })
+  const rows: [object, errorCode: number, offset: number, version?: number][] = [
+    [lookup(-1), OFFSET_NOT_AVAILABLE, -1],
+    [lookup(-1), ErrorCode.LEADER_NOT_AVAILABLE, -1, 4],
+    [lookup(9), OFFSET_NOT_AVAILABLE, -1],
+    [lookup(-3), OFFSET_NOT_AVAILABLE, -1],
+    [lookup(1), NONE, 0],
+    [lookup(-2), NONE, 0],
+    [lookup(-5), NONE, -1],
+    [lookup(-1, 2), NONE, 3]
+  ]
+  for (const [request, errorCode, offset, version] of rows)
+    assert.partialDeepStrictEqual(await callHandler(listOffsetsHandler, broker, request, version), {
+      topics: [{ partitions: [{ errorCode, offset }] }]
+    })
+})
+
+test('a search for a timestamp that fails is a storage error, and one that hangs in the store times out', async () => {
+  const rows: [object, waitMs: number, number][] = [
+    [{ offsetForTimestamp: fail }, 0, KAFKA_STORAGE_ERROR],
+    [{ remote: { offsetForTimestamp: fail } }, 0, KAFKA_STORAGE_ERROR],
+    [{ remote: { offsetForTimestamp: never } }, 700, REQUEST_TIMED_OUT]
+  ]
+  for (const [fault, waitMs, errorCode] of rows) {
+    const { broker, world, log } = await openBroker()
+    Object.assign(log, fault)
+    const response = watch(callHandler(listOffsetsHandler, broker, lookup(1)))
+    await world.advance(waitMs)
+    assert.deepEqual([errorCodesIn(response.value), world.pendingTimers], [[errorCode], 0])
+  }
+})
+
+test('a produce for all replicas frees its memory after the write, and reports how its wait has ended', async () => {
+  const rows: [(bench: Bench) => unknown, object, leaders: number[]][] = [
+    [({ follow }) => follow(3), { errorCode: NONE, baseOffset: 2 }, []],
+    [({ world }) => world.advance(1), { errorCode: REQUEST_TIMED_OUT, baseOffset: 2 }, []],
+    [
+      ({ broker }) => broker.place({ leader: 2, leaderEpoch: 4 }),
+      { errorCode: NOT_LEADER_OR_FOLLOWER, currentLeader: { leaderId: 2, leaderEpoch: 4 } },
+      [2]
+    ],
+    [
+      ({ broker }) => broker.publish(brokerRecord(2, { fenced: true })) && broker.place({ leader: 2 }),
+      { errorCode: NOT_LEADER_OR_FOLLOWER },
+      []
+    ],
+    [
+      ({ partition }) => partition.fail(KAFKA_STORAGE_ERROR),
+      { errorCode: KAFKA_STORAGE_ERROR, baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1 },
+      []
+    ]
+  ]
+  for (const [end, expected, leaders] of rows) {
+    const bench = await openBroker()
+    bench.log.updateConfig({ ...bench.log.config, messageTimestampType: 'LogAppendTime' })
+    const stored: number[] = []
+    const context = contextFor(ApiKey.PRODUCE, 13, {
+      releaseRequest: (how?: string) => how === 'stored' && stored.push(bench.log.ackOffset)
+    })
+    const pending = callHandler<ProduceResponse>(produceHandler, bench.broker, production(-1), context)
+    await bench.world.advance(999)
+    await end(bench)
+    const { responses, nodeEndpoints } = await pending
+    assert.partialDeepStrictEqual(responses[0].partitionResponses, [expected])
+    assert.deepEqual([stored, nodeEndpoints.map(({ nodeId }) => nodeId)], [[3], leaders])
+  }
+})
+
+test('too few in-sync replicas refuse only acks=all, a restore refuses all producers, and a failed write under acks=0 closes the connection', async () => {
+  const { broker, world, partition, log } = await openBroker({ isr: [1] })
+  const send = (acks: number) => callHandler(produceHandler, broker, production(acks))
+  const { config } = log
+  partition.reconfigure({ ...config, retentionMs: restoreMark(0) }, 1)
+  assert.deepEqual(errorCodesIn(await send(1)), [ErrorCode.NOT_ENOUGH_REPLICAS])
+  partition.reconfigure(config, 2)
+  assert.deepEqual(
+    [errorCodesIn([await send(-1), await send(1)]), await send(0), log.ackOffset],
+    [[ErrorCode.NOT_ENOUGH_REPLICAS, NONE], NO_RESPONSE, 4]
+  )
+  world.disk.isFullFor = () => true
+  assert.equal(await send(0), CLOSE_CONNECTION)
+})
+
+test('a directory that is full, hangs or has failed takes no log, and is described so', async () => {
+  const second = ({ broker }: Bench) => broker.logs.liveDirectories[1]
+  const noLog = () => Promise.reject(new OdradekError('STORAGE_NO_LOG', 'planned'))
+  const rows: [(bench: Bench) => unknown, moveCode: number, described: object][] = [
+    [(bench) => second(bench).setReadOnly('planned'), KAFKA_STORAGE_ERROR, { errorCode: NONE, isCordoned: true }],
+    [(bench) => second(bench).setStalled(true), KAFKA_STORAGE_ERROR, { errorCode: REQUEST_TIMED_OUT }],
+    [
+      (bench) => second(bench).fail(new Error('planned'), 'a write'),
+      KAFKA_STORAGE_ERROR,
+      { errorCode: KAFKA_STORAGE_ERROR }
+    ],
+    [
+      ({ broker }) => Object.assign(broker.logs, { move: noLog, space: fail }),
+      NOT_LEADER_OR_FOLLOWER,
+      { errorCode: KAFKA_STORAGE_ERROR }
+    ]
+  ]
+  for (const [change, moveCode, described] of rows) {
+    const bench = await openBroker()
+    change(bench)
+    assert.deepEqual(
+      [errorCodesIn(await callHandler(alterReplicaLogDirsHandler, bench.broker, move)), bench.moving],
+      [[moveCode], []]
+    )
+    const { results } = await callHandler<DescribeLogDirsResponse>(describeLogDirsHandler, bench.broker, {
+      topics: null
+    })
+    assert.partialDeepStrictEqual(results[1], described)
+  }
+})
