@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { Simulation } from '@odradek/world/sim'
 import { BrokerPeers } from '../src/cluster/broker-peers.ts'
 import type { ClusterView } from '../src/cluster/cluster-view.ts'
+import { VirtualNode } from './support/virtual-node.ts'
 
 test('a broker that returns under its old name gets a new connection', (t) => {
   const registration = { fenced: false, incarnationId: 'a', listeners: new Map([['IN', { host: 'b', port: 9092 }]]) }
@@ -18,4 +19,11 @@ test('a broker that returns under its old name gets a new connection', (t) => {
   registration.incarnationId = 'b'
   assert.notEqual(peers.get(2), first)
   assert.equal(close.mock.callCount(), 1)
+})
+
+test('a retry after the stop of its broker opens no new connection', (t) => {
+  const peers = new BrokerPeers(new VirtualNode(), 'test')
+  const close = t.mock.method(peers.get(2) ?? assert.fail(), 'close')
+  peers.close()
+  assert.deepEqual([close.mock.callCount(), peers.get(2) === undefined], [1, true])
 })

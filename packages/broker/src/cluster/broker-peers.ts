@@ -7,19 +7,20 @@ export class BrokerPeers {
   readonly #cluster: ClusterView
   readonly #clientId: string
   readonly #lines = new Map<number, { readonly line: PeerConnection; readonly target: string }>()
+  #isClosed = false
 
   constructor(cluster: ClusterView, clientId: string) {
     this.#cluster = cluster
     this.#clientId = clientId
   }
 
-  /** Undefined while the broker is unknown or fenced. */
+  /** Undefined while the broker is unknown or fenced, and after `close`, because nothing would close a later connection. */
   get(nodeId: number): PeerConnection | undefined {
     const { world, config, image, peerSecurity: security } = this.#cluster
     const registration = image.brokers.get(nodeId)
     const endpoint =
       registration?.fenced === false ? registration.listeners.get(config.interBrokerListenerName) : undefined
-    if (endpoint === undefined) return undefined
+    if (endpoint === undefined || this.#isClosed) return undefined
     const { host, port } = endpoint
     const existing = this.#lines.get(nodeId)
     // A broker may return on another machine under its old name, while the connection to the old one looks open.
@@ -32,6 +33,7 @@ export class BrokerPeers {
   }
 
   close(): void {
+    this.#isClosed = true
     for (const { line } of this.#lines.values()) line.close()
     this.#lines.clear()
   }
