@@ -1,0 +1,172 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { decodeRecords, ErrorCode, encodeBatch, iterateBatches } from '@odradek/protocol'
+import { Deliveries } from '../../src/delivery/deliveries.ts'
+import type { Partition } from '../../src/replica/partition.ts'
+import { configRecord, fail, type Placement, VirtualNode } from '../support/virtual-node.ts'
+
+const ALONE = { replicas: [1] }
+
+async function openDelivering(placement: Placement = ALONE) {
+  const node = await VirtualNode.open()
+  const { world } = node
+  const deliveries = new Deliveries(world)
+  Object.assign(node.host, { onRole: (one: Partition) => deliveries.updatePartition(one) })
+  node.publish(configRecord('odradek.deliver.at.enable', 'true'))
+  const partition = await node.addReplica(placement)
+  const { log } = partition
+  await world.advance(0)
+  const send = (value: string, delayMs = 1000, fields = {}) => {
+    const now = world.clock.now()
+    const records = [{ value, headers: [{ key: 'deliverAt', value: String(now + delayMs) }] }]
+    return partition.clientLog.append(encodeBatch({ timestamp: now, records, ...fields }), { origin: 'client', now })
+      .errorCode
+  }
+  /** The first letters of all values that consumers will see. */
+  const deliveredAfter = async (ms: number) => {
+    await world.advance(ms)
+    const files = await Promise.all(log.state.segments.map(({ file }) => world.disk.readFile(file.path)))
+    return iterateBatches(Buffer.concat(files))
+      .flatMap((batch) => (batch.isControl ? [] : decodeRecords(batch).map(({ value }) => String(value)[0])))
+      .join('')
+  }
+  const elect = (leader: number) => node.place({ ...placement, leader, leaderEpoch: partition.leaderEpoch + 1 })
+  const roll = () => world.settle().then(() => log.runTask(async () => void log.roll(world.clock.now())))
+  return { node, world, deliveries, partition, log, send, deliveredAfter, elect, roll }
+}
+type Bench = Awaited<ReturnType<typeof openDelivering>>
+
+test('a record is delivered once after a read or an append has failed, also while a new leader loads', async (t) => {
+  const refuse = () => ({ errorCode: ErrorCode.KAFKA_STORAGE_ERROR, buffers: [], nextOffset: 0 })
+  for (const isLoading of [false, true])
+    for (const [call, fault] of [
+      ['read', fail],
+      ['read', refuse],
+      ['append', refuse]
+    ] as const) {
+      const { world, log, send, deliveredAfter, elect } = await openDelivering()
+      send('a')
+      await world.advance(999)
+      if (isLoading) [-1, 1].forEach(elect)
+      t.mock.method(log, call, fault, { times: 1 })
+      assert.deepEqual(
+        [await deliveredAfter(500), await deliveredAfter(1000), await deliveredAfter(120_000)],
+        ['', 'a', 'a']
+      )
+    }
+})
+
+test('a delivery that a full disk has lost is repeated, and a lost or refused record is not delivered', async () => {
+  for (const losesDelivery of [true, false]) {
+    const { world, log, send, deliveredAfter } = await openDelivering()
+    send('a', 1000, { producerId: 1, producerEpoch: 0, baseSequence: 0 })
+    assert.equal(
+      send('x', 1000, { producerId: 1, producerEpoch: 0, baseSequence: 5 }),
+      ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+    )
+    await world.settle()
+    world.disk.isFullFor = (path) => path.endsWith('.log')
+    if (!losesDelivery) send('y')
+    await world.advance(losesDelivery ? 1000 : 0)
+    world.disk.isFullFor = undefined
+    log.directory.setWritable()
+    await world.settle()
+    send('b', 9000)
+    assert.deepEqual([log.retainedFrom?.(), await deliveredAfter(2000), await deliveredAfter(120_000)], [0, 'a', 'ab'])
+  }
+})
+
+test('a due record waits for its commit and for enough in-sync replicas', async () => {
+  const { node, partition, log, send, deliveredAfter } = await openDelivering({ replicas: [1, 2] })
+  send('a')
+  send('b', 9000)
+  assert.equal(await deliveredAfter(5000), '')
+  partition.onFollowerFetch({ replicaId: 2, brokerEpoch: 200, fetchOffset: log.logEndOffset, logStartOffset: 0 })
+  assert.deepEqual([await deliveredAfter(0), log.retainedFrom?.()], ['a', 0])
+  partition.minInsyncReplicas = 2
+  node.place({ isr: [1] })
+  assert.equal(await deliveredAfter(5000), 'a')
+  node.place()
+  assert.equal(await deliveredAfter(1000), 'ab')
+})
+
+test('a leader delivers once whatever happens while it reads', async (t) => {
+  const rows: [(bench: Bench) => unknown, string][] = [
+    [({ elect }) => [-1, 1].forEach(elect), 'a'],
+    [({ send }) => send('b', 1), 'ab'],
+    [({ elect }) => elect(-1), ''],
+    [({ partition }) => partition.fail(ErrorCode.KAFKA_STORAGE_ERROR), ''],
+    [({ deliveries }) => deliveries.close(), ''],
+    [({ partition, log }) => partition.reconfigure({ ...log.config, deliversAtTime: false }, 1), '']
+  ]
+  for (const isLoading of [false, true])
+    for (const [change, expected] of rows) {
+      const bench = await openDelivering()
+      const { world, log } = bench
+      const [slow, read] = [Promise.withResolvers<void>(), log.read.bind(log)]
+      bench.send('a')
+      if (isLoading) [-1, 1].forEach(bench.elect)
+      t.mock.method(log, 'read', (...given: Parameters<typeof read>) => slow.promise.then(() => read(...given)), {
+        times: 1
+      })
+      await world.advance(1000)
+      change(bench)
+      await world.advance(10)
+      slow.resolve()
+      assert.deepEqual(
+        [await bench.deliveredAfter(10), world.pendingTimers, log.retainedFrom !== undefined],
+        [expected, Number(expected !== ''), expected !== '']
+      )
+    }
+})
+
+test('a topic that no longer delivers at a time takes records at once', async () => {
+  const { world, partition, log, send, deliveredAfter } = await openDelivering()
+  partition.reconfigure({ ...log.config, deliversAtTime: false }, 1)
+  send('a')
+  assert.deepEqual([await deliveredAfter(0), world.pendingTimers], ['a', 0])
+})
+
+test('a control record whose batch was truncated counts for nothing', async () => {
+  for (const [beforeMs, expected] of [
+    [0, 'b'],
+    [1000, 'ba']
+  ] as const) {
+    const { world, partition, log, send, deliveredAfter, elect } = await openDelivering()
+    send('a')
+    await world.advance(beforeMs)
+    elect(-1)
+    await partition.truncateTo(log.logEndOffset - 1)
+    elect(1)
+    send('b', 0)
+    assert.equal(await deliveredAfter(5000), expected)
+  }
+})
+
+test('a new leader finds the waiting records by the list in the last segment, and skips deleted ones', async (t) => {
+  const { world, log, send, deliveredAfter, elect, roll } = await openDelivering()
+  send('x', 100_000)
+  send('b', 100_000)
+  send('a')
+  await roll()
+  await world.advance(60_000)
+  log.advanceLogStartOffset(2)
+  const read = t.mock.method(log, 'read')
+  for (const leader of [-1, 1]) elect(leader)
+  await world.advance(0)
+  assert.deepEqual(
+    [Math.min(...read.mock.calls.map((call) => call.arguments[0])), await deliveredAfter(40_000)],
+    [6, 'ab']
+  )
+})
+
+test('records that exceed one append are all moved before retention by size, and all delivered', async () => {
+  const { world, log, send, deliveredAfter, roll } = await openDelivering()
+  for (const letter of 'abc') send(letter.repeat(270_000), 100_000)
+  await roll()
+  send('n'.repeat(900_000), 0)
+  log.updateConfig({ ...log.config, retentionBytes: 1_700_000 })
+  await world.advance(60_000)
+  log.advanceLogStartOffset(6)
+  assert.equal(await deliveredAfter(40_000), 'nabc')
+})

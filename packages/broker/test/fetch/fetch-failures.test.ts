@@ -1,0 +1,236 @@
+// The Fetch handler at a real log whose reads fail, take time or meet a change of the replica.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { AclOperation, ApiKey, ErrorCode, type FetchResponse, iterateBatches, ReplicaId } from '@odradek/protocol'
+import { MemoryBudget } from '@odradek/transport'
+import type { Need } from '../../src/access/authorizer.ts'
+import { FetchSessionCache } from '../../src/fetch/fetch-session.ts'
+import { fetchHandler } from '../../src/handlers/01-fetch.ts'
+import { ClientQuotas } from '../../src/quotas/client-quotas.ts'
+import { Parking } from '../../src/request/parking.ts'
+import { appendTo, written } from '../support/partitions.ts'
+import { callHandler, contextFor } from '../support/virtual-handlers.ts'
+import { batchAt, fail, TOPIC_ID, VirtualNode, watch } from '../support/virtual-node.ts'
+
+const {
+  NONE,
+  KAFKA_STORAGE_ERROR,
+  CORRUPT_MESSAGE,
+  OFFSET_OUT_OF_RANGE,
+  OFFSET_MOVED_TO_TIERED_STORAGE,
+  NOT_LEADER_OR_FOLLOWER
+} = ErrorCode
+const FOLLOWER = { replicaState: { replicaId: 2, replicaEpoch: 200 } }
+const WAITING = { maxWaitMs: 500 }
+
+/** Offsets 0 and 1 are committed, and offset 2 is not. */
+async function openFetching() {
+  const node = await VirtualNode.open()
+  const partition = await node.addReplica({ records: 2, replicas: [1, 2] })
+  await written(partition, appendTo(partition, 'a'))
+  const { log } = partition
+  const broker = Object.assign(node, {
+    fetchSessions: new FetchSessionCache(
+      () => 9,
+      () => 7
+    ),
+    quotas: new ClientQuotas(node.config),
+    responseMemory: new MemoryBudget(1e6),
+    fetchBytesMax: () => 1e6,
+    ownEndpoint() {}
+  })
+  const seen = { releases: 0 }
+  /** Resolves after the wait, if there is one, and after the response was sent. */
+  const fetch = async (fields: object = {}, wanted: object = {}, facts: object = {}) => {
+    const woken = Promise.withResolvers<Buffer>()
+    const parking = new Parking(woken.resolve)
+    const request = {
+      minBytes: 1,
+      topics: [
+        { topicId: TOPIC_ID, partitions: [{ partition: 0, logStartOffset: 0, partitionMaxBytes: 1000, ...wanted }] }
+      ],
+      ...fields
+    }
+    for (let isResumed = false; ; isResumed = true) {
+      const context = contextFor(ApiKey.FETCH, 17, { parking, isResumed, ...facts })
+      const response = await callHandler<FetchResponse | symbol>(fetchHandler, broker, request, context)
+      if (typeof response === 'symbol') {
+        await woken.promise
+        continue
+      }
+      ;(context.toFrameResult({}) as { onSent?(): void }).onSent?.()
+      const found = response.responses.at(0)?.partitions[0]
+      const offsets = iterateBatches(Buffer.concat([found?.records ?? []].flat())).map(({ baseOffset }) => baseOffset)
+      return { ...found, errorCode: found?.errorCode ?? response.errorCode, offsets }
+    }
+  }
+  const found = {
+    errorCode: NONE,
+    buffers: [batchAt(0)],
+    sizeInBytes: batchAt(0).length,
+    nextOffset: 9,
+    release: () => seen.releases++
+  }
+  return { broker, world: node.world, partition, log, fetch, found, seen }
+}
+type Bench = Awaited<ReturnType<typeof openFetching>>
+
+test('a fetch commits nothing when its follower has diverged, restarted, is no replica or uses another listener', async () => {
+  const rows: [fields: object, wanted: object, expected: object, facts?: object][] = [
+    [FOLLOWER, { fetchOffset: 4, lastFetchedEpoch: 3 }, { divergingEpoch: { epoch: 3, endOffset: 3 } }],
+    [FOLLOWER, { lastFetchedEpoch: 4 }, { divergingEpoch: { epoch: 3, endOffset: 3 } }],
+    [FOLLOWER, { lastFetchedEpoch: 9 }, { errorCode: OFFSET_OUT_OF_RANGE }],
+    [FOLLOWER, { fetchOffset: 4 }, { errorCode: OFFSET_OUT_OF_RANGE }],
+    [
+      FOLLOWER,
+      { currentLeaderEpoch: 3 },
+      { errorCode: ErrorCode.FENCED_LEADER_EPOCH, currentLeader: { leaderId: 1, leaderEpoch: 5 } }
+    ],
+    [{ replicaState: { replicaId: 2, replicaEpoch: 199 } }, {}, { errorCode: NOT_LEADER_OR_FOLLOWER }],
+    [{ replicaState: { replicaId: 3, replicaEpoch: 200 } }, {}, { errorCode: ErrorCode.UNKNOWN_LEADER_EPOCH }],
+    [FOLLOWER, {}, { errorCode: ErrorCode.CLUSTER_AUTHORIZATION_FAILED }, { listenerName: 'PUBLIC' }]
+  ]
+  const { broker, log, fetch } = await openFetching()
+  broker.place({ replicas: [1, 2], leaderEpoch: 5 })
+  for (const [fields, wanted, expected, facts] of rows) {
+    assert.partialDeepStrictEqual(
+      await fetch({ ...fields, ...WAITING }, { fetchOffset: 3, ...wanted }, facts),
+      expected
+    )
+    assert.equal(log.highWatermark, 2)
+  }
+  assert.equal((await fetch(FOLLOWER, { fetchOffset: 3, lastFetchedEpoch: 3 })).highWatermark, 3)
+})
+
+test('only followers and the repair of a torn log get uncommitted records, and they need ClusterAction instead of Read', async () => {
+  const { broker, fetch } = await openFetching()
+  const repair = (replicaEpoch: number, replicaId: number = ReplicaId.DEBUGGING) => ({
+    replicaState: { replicaId, replicaEpoch }
+  })
+  const node = { clientId: 'node-2-scrubber' }
+  const rows: [object, object, count: number, operation: number][] = [
+    [FOLLOWER, {}, 3, AclOperation.CLUSTER_ACTION],
+    [repair(0), node, 3, AclOperation.CLUSTER_ACTION],
+    [repair(-1), node, 2, AclOperation.CLUSTER_ACTION],
+    [repair(0), {}, 2, AclOperation.READ],
+    [repair(0, -1), node, 2, AclOperation.READ],
+    [repair(0), { ...node, listenerName: 'PUBLIC' }, 2, AclOperation.READ]
+  ]
+  for (const [fields, facts, count, operation] of rows)
+    for (const isAllowed of [true, false]) {
+      Object.assign(broker, {
+        authorizer: { allows: (_: object, need: Need) => (need.operation === operation) === isAllowed }
+      })
+      assert.equal((await fetch(fields, {}, facts)).offsets.length, isAllowed ? count : 0)
+    }
+})
+
+test('damage is a retriable error while another replica may have the records, and a removed replica reports its removal', async () => {
+  const refuse = (errorCode: number) => async () => ({ errorCode })
+  const rows: [read: () => unknown, (bench: Bench) => unknown, number][] = [
+    [refuse(CORRUPT_MESSAGE), () => undefined, KAFKA_STORAGE_ERROR],
+    [refuse(CORRUPT_MESSAGE), ({ broker }) => broker.place({ replicas: [1] }), CORRUPT_MESSAGE],
+    [refuse(CORRUPT_MESSAGE), ({ log }) => Object.assign(log.damage, { hasNoCopy: true }), CORRUPT_MESSAGE],
+    [refuse(OFFSET_OUT_OF_RANGE), () => undefined, OFFSET_OUT_OF_RANGE],
+    [refuse(OFFSET_MOVED_TO_TIERED_STORAGE), () => undefined, KAFKA_STORAGE_ERROR],
+    [
+      refuse(OFFSET_MOVED_TO_TIERED_STORAGE),
+      ({ log }) => Object.assign(log, { remote: { poll: () => ({ errorCode: OFFSET_OUT_OF_RANGE }) } }),
+      OFFSET_OUT_OF_RANGE
+    ],
+    [fail, () => undefined, KAFKA_STORAGE_ERROR],
+    [fail, ({ partition }) => partition.fail(NOT_LEADER_OR_FOLLOWER), NOT_LEADER_OR_FOLLOWER]
+  ]
+  for (const [read, duringRead, errorCode] of rows) {
+    const bench = await openFetching()
+    Object.assign(bench.log, { read })
+    const { roomBytes } = bench.broker.responseMemory
+    const pending = bench.fetch(WAITING)
+    assert.equal(bench.broker.responseMemory.roomBytes, roomBytes - 1000)
+    duringRead(bench)
+    assert.deepEqual([(await pending).errorCode, bench.broker.responseMemory.roomBytes], [errorCode, roomBytes])
+  }
+})
+
+test('a follower gets nothing that its leader has read while it was deposed', async () => {
+  for (const [fields, offsets] of [
+    [FOLLOWER, []],
+    [{}, [0]]
+  ] as const) {
+    const { broker, log, fetch, found, seen } = await openFetching()
+    Object.assign(log, { read: async () => found })
+    const pending = fetch(fields)
+    broker.place({ leaderEpoch: 5 })
+    assert.deepEqual([(await pending).offsets, seen.releases], [offsets, 1])
+  }
+})
+
+test('a fetch below its minimum reads once more when the log has grown meanwhile, and returns all buffers', async () => {
+  for (const isGrowing of [true, false]) {
+    const { world, log, partition, fetch, found, seen } = await openFetching()
+    Object.assign(log, { read: () => written(partition, isGrowing ? appendTo(partition, 'b') : 0).then(() => found) })
+    const outcome = watch(fetch({ ...FOLLOWER, ...WAITING, minBytes: 900 }))
+    await world.settle()
+    assert.equal(outcome.isDone, isGrowing)
+    await world.advance(500)
+    assert.deepEqual([outcome.value?.offsets, seen.releases], [[0], 2])
+  }
+})
+
+test('a consumer waits for tiered records whatever its request says, and a follower is sent past them', async () => {
+  const { world, log, partition, fetch, found, seen } = await openFetching()
+  const aborted = [{ producerId: 7, firstOffset: 0 }]
+  const polls: object[] = [{ isDone: true }, { isDone: false }]
+  const poll = (_: number, { needsAborted }: { needsAborted: boolean }) =>
+    polls.shift() ?? { ...found, aborted: needsAborted ? aborted : [] }
+  Object.assign(log, { read: () => ({ errorCode: OFFSET_MOVED_TO_TIERED_STORAGE }), remote: { poll } })
+  assert.partialDeepStrictEqual(await fetch(FOLLOWER), { errorCode: OFFSET_MOVED_TO_TIERED_STORAGE, logStartOffset: 0 })
+  const pending = fetch({ minBytes: 0, isolationLevel: 1 })
+  await world.advance(100)
+  partition.wakeFetches()
+  assert.partialDeepStrictEqual(await pending, { offsets: [0], abortedTransactions: aborted })
+  assert.equal(seen.releases, 1)
+})
+
+test('a throttled replica gets no records beyond the quota, which counts its bytes', async (t) => {
+  const { broker, partition, fetch } = await openFetching()
+  const record = t.mock.method(broker.host.leaderQuota, 'record')
+  broker.place({ isr: [1] })
+  partition.throttles.asLeader = true
+  await fetch(FOLLOWER)
+  broker.host.leaderQuota.isExceeded = true
+  assert.deepEqual(
+    [(await fetch(FOLLOWER)).offsets, record.mock.calls.map((call) => call.arguments)],
+    [[], [[partition.log.sizeInBytes, { isInSync: false }]]]
+  )
+})
+
+test('a partition that rests in a session returns to it with each change of its replica', async () => {
+  const rows: [fields: object, (bench: Bench) => unknown, object][] = [
+    [FOLLOWER, ({ partition }) => written(partition, appendTo(partition, 'b')), { offsets: [3] }],
+    [FOLLOWER, ({ broker }) => broker.place({ replicas: [1, 3] }), { errorCode: ErrorCode.UNKNOWN_LEADER_EPOCH }],
+    [{}, ({ fetch }) => fetch(FOLLOWER, { fetchOffset: 3 }), { offsets: [2] }],
+    [{}, ({ partition }) => partition.fail(KAFKA_STORAGE_ERROR), { errorCode: KAFKA_STORAGE_ERROR }],
+    [{}, ({ log }) => log.truncateTo(1), { errorCode: OFFSET_OUT_OF_RANGE }],
+    [{}, ({ log, world }) => log.advanceLogStartOffset(1) && world.advance(3000), { logStartOffset: 1 }]
+  ]
+  for (const [fields, change, expected] of rows) {
+    const bench = await openFetching()
+    const next = (sessionEpoch: number) => bench.fetch({ ...fields, sessionId: 7, sessionEpoch, topics: [] })
+    await bench.fetch({ ...fields, sessionEpoch: 0 }, { fetchOffset: fields === FOLLOWER ? 3 : 2 })
+    await next(1)
+    assert.equal(bench.partition.restingReaders.size, 1)
+    await change(bench)
+    assert.partialDeepStrictEqual(await next(2), expected)
+  }
+})
+
+test('the partition of a follower does not rest outside the ISR, or above the high watermark', async () => {
+  for (const placement of [{ isr: [1] }, { isr: [1, 2, 3] }]) {
+    const { broker, partition, fetch } = await openFetching()
+    broker.place(placement)
+    for (const sessionEpoch of [0, 1, 2]) await fetch({ ...FOLLOWER, sessionId: 7, sessionEpoch }, { fetchOffset: 3 })
+    assert.equal(partition.restingReaders.size, 0)
+  }
+})

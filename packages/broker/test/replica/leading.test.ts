@@ -1,0 +1,270 @@
+// A leader's waits, in-sync replicas and high watermark, when followers, the controller or the disk fail.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { DIRECTORY_LOST } from '@odradek/metadata'
+import { ErrorCode } from '@odradek/protocol'
+import type { ReadableEnd } from '../../src/fetch/delayed-fetch.ts'
+import { REMOVAL_HOLD_MS } from '../../src/replica/missed-removals.ts'
+import { OffsetWaiters } from '../../src/replica/offset-waiters.ts'
+import { closestReplica } from '../../src/replica/replica-selector.ts'
+import { appendTo, committed, written } from '../support/partitions.ts'
+import { brokerRecord, directoryOf, type Placement, VirtualNode, watch } from '../support/virtual-node.ts'
+
+const { NONE, NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR, REQUEST_TIMED_OUT } = ErrorCode
+
+async function openLeader(placement: Placement = {}) {
+  const node = await VirtualNode.open()
+  const partition = await node.addReplica({ records: 2, replicas: [1, 2], ...placement })
+  const fetch = (fetchOffset: number, replicaId = 2, logStartOffset = 0) =>
+    partition.onFollowerFetch({ replicaId, brokerEpoch: 200, fetchOffset, logStartOffset })
+  const park = (end: ReadableEnd = 'highWatermark', missingBytes = 1) =>
+    node.replicas.parkFetch({ partitions: [partition], end, missingBytes, atMs: 9000, onDone() {} })
+  const append = () => written(partition, appendTo(partition, 'a'))
+  const proposals = () => node.host.changes.map(({ isr }) => isr.map(({ brokerId }) => brokerId))
+  return { ...node, node, partition, log: partition.log, fetch, park, append, proposals }
+}
+type Leader = Awaited<ReturnType<typeof openLeader>>
+
+test('waiting producers, deletions, fetches and coordinators learn that the leadership or the disk is lost', async () => {
+  const fill = ({ world, append }: Leader) => {
+    world.disk.isFullFor = (path) => path.endsWith('.log')
+    return append()
+  }
+  const rows: [(leader: Leader) => unknown, errorCode: number, stillLeads: boolean, losses: number][] = [
+    [({ node }) => node.place({ leader: 2, leaderEpoch: 4 }), NOT_LEADER_OR_FOLLOWER, false, 0],
+    [({ log }) => log.directory.fail(new Error('planned'), 'a write'), KAFKA_STORAGE_ERROR, false, 1],
+    [fill, KAFKA_STORAGE_ERROR, true, 1]
+  ]
+  for (const [change, errorCode, stillLeads, losses] of rows) {
+    const leader = await openLeader()
+    const { partition, replicas, world } = leader
+    const lost: string[] = []
+    partition.listen({ onHighWatermark() {}, onLost: () => lost.push('left') })()
+    partition.listen({ onHighWatermark() {}, onLost: () => lost.push('listening') })
+    const [fetch, waits] = [
+      leader.park(),
+      watch(Promise.all([committed(partition, 3), replicas.awaitDeletion(partition, 1, 5000)]))
+    ]
+    await change(leader)
+    await world.settle()
+    assert.deepEqual(
+      [waits.value, partition.checkLeader() === NONE, fetch.isDone, lost],
+      [[errorCode, errorCode], stillLeads, !stillLeads, Array(losses).fill('listening')]
+    )
+    assert.deepEqual(replicas.waits, { Produce: 0, Fetch: Number(stillLeads), ShareFetch: 0, DeleteRecords: 0 })
+  }
+})
+
+test('a produce that times out gets one result for each partition, and its unwritten bytes count until they are written', async () => {
+  const { node, world, replicas, partition, append, fetch } = await openLeader()
+  const results: unknown[] = []
+  const wait = (offset: number, isForAll: boolean, bytes: number) => ({
+    partition,
+    offset,
+    isForAll,
+    bytes,
+    onResult: (code: number) => results.push([bytes, code])
+  })
+  replicas.awaitAcks([wait(2, true, 1), wait(3, true, 10), wait(3, false, 100)], 1000, () => results.push('done'))
+  replicas.awaitAcks([wait(4, false, 5)], 2000, () => results.push('second done'))
+  await world.advance(1000)
+  assert.deepEqual(
+    [results.splice(0), node.pinnedBytes],
+    [[[1, NONE], [10, REQUEST_TIMED_OUT], [100, REQUEST_TIMED_OUT], 'done'], 110]
+  )
+  await append()
+  await append()
+  fetch(4)
+  await world.advance(5000)
+  assert.deepEqual([results, node.pinnedBytes, replicas.expired.produce], [[[5, NONE], 'second done'], 0, 2])
+})
+
+test('a deletion waits for a follower until its timeout, or until a review finds the follower fenced', async () => {
+  const { world, host, replicas, partition, log, park } = await openLeader()
+  log.advanceLogStartOffset(1)
+  const waits = [1000, 5000].map((ms) => replicas.awaitDeletion(partition, 1, ms))
+  await world.advance(1000)
+  host.ineligible.add(2)
+  partition.reviewIsr()
+  assert.deepEqual(await Promise.all([...waits, replicas.awaitDeletion(partition, 1, 1)]), [
+    REQUEST_TIMED_OUT,
+    NONE,
+    NONE
+  ])
+  assert.deepEqual(replicas.waits, { Produce: 0, Fetch: 0, ShareFetch: 0, DeleteRecords: 0 })
+  park()
+  replicas.close()
+  assert.equal(world.pendingTimers, 0)
+})
+
+test('waiters are called by their offsets, whatever their order of arrival, except removed ones', () => {
+  const waiters = new OffsetWaiters()
+  const called: number[] = []
+  for (const offset of [5, 2, 9, 3]) waiters.add(offset, () => called.push(offset))
+  waiters.remove(() => undefined)
+  waiters.reach(3)
+  assert.deepEqual([called, waiters.size], [[2, 3], 2])
+})
+
+test('one change of the ISR is pending at a time, and none is requested for an ineligible broker or a failed partition', async () => {
+  const { node, host, partition, fetch, append, proposals } = await openLeader({ replicas: [1, 2, 3, 4], isr: [1, 4] })
+  host.ineligible.add(2)
+  fetch(2)
+  fetch(2, 3)
+  host.ineligible.clear()
+  fetch(2)
+  host.clockMs = 60_000
+  partition.reviewIsr()
+  const [change] = host.changes
+  for (const other of [{ partitionEpoch: 9 }, { leaderEpoch: 2 }]) partition.onIsrRefused({ ...change, ...other })
+  partition.onIsrDecided(change, { leaderEpoch: 4, partitionEpoch: 1, isr: [3] })
+  assert.deepEqual([proposals(), partition.wantsIsr(change), partition.isr], [[[1, 4, 3]], true, [1, 4]])
+  partition.onIsrDecided(change, { leaderEpoch: 3, partitionEpoch: 0, isr: [1, 4] })
+  assert.equal(partition.wantsIsr(change), false)
+  node.place({ replicas: [1, 2, 5] })
+  assert.deepEqual(
+    [3, 5].map((id) => partition.checkFollower(id, 200)),
+    [ErrorCode.UNKNOWN_LEADER_EPOCH, NONE]
+  )
+  await append()
+  partition.fail(KAFKA_STORAGE_ERROR)
+  partition.reviewIsr()
+  assert.equal(proposals().length, 1)
+})
+
+test('a follower stays in sync while it is idle at the end, or reaches what the leader had at its previous fetch', async () => {
+  const { host, partition, fetch, append, proposals } = await openLeader()
+  fetch(2)
+  host.clockMs = 100_000
+  partition.reviewIsr()
+  partition.onRested(2, 100_000)
+  partition.onRested(2, 5)
+  for (const [fetchOffset, count] of [
+    [2, 0],
+    [3, 0],
+    [4, 0],
+    [4, 1]
+  ]) {
+    await append()
+    host.clockMs += 20_000
+    fetch(fetchOffset)
+    partition.reviewIsr()
+    assert.equal(proposals().length, count)
+  }
+})
+
+test('the high watermark waits for a replica that is about to join, unless it is ineligible, withdrawn or slow', async () => {
+  const rows: [(leader: Leader) => unknown, number][] = [
+    [() => undefined, 2],
+    [({ host }) => host.ineligible.add(2), 3],
+    [({ host }) => Object.assign(host, { clockMs: 30_001 }), 3],
+    [({ node }) => node.place({ replicas: [1, 2], isr: [1], directories: [directoryOf(1), DIRECTORY_LOST] }), 3]
+  ]
+  for (const [change, highWatermark] of rows) {
+    const leader = await openLeader({ isr: [1] })
+    leader.fetch(2)
+    leader.partition.onIsrRefused(leader.host.changes[0])
+    await leader.append()
+    change(leader)
+    leader.partition.reviewIsr()
+    assert.equal(leader.partition.highWatermark, highWatermark)
+  }
+})
+
+test('a replica outside the ISR holds back removals, and gets no damaged compacted log before it was asked for a copy', async () => {
+  const { node, host, partition, log } = await openLeader({ replicas: [1, 2, 3], isr: [1, 3] })
+  const damage = () =>
+    log.damage.record(log.state.segments[0], [{ position: 0, endPosition: 1, startOffset: 0, endOffset: 1 }])
+  const steps: [() => unknown, boolean][] = [
+    [damage, false],
+    [() => log.updateConfig({ ...log.config, isCompact: true }), true],
+    [() => Object.assign(log.damage, { askedReplicas: [2] }), false],
+    [() => log.damage.record(log.state.segments[0], []), false],
+    [() => Object.assign(host.leaderQuota, { isExceeded: true }), false],
+    [() => Object.assign(partition.throttles, { asLeader: true }), true]
+  ]
+  for (const [step, isHeldBack] of steps) {
+    step()
+    assert.deepEqual(
+      [partition.isHeldBack(2), partition.isHeldBack(3), log.removalHoldMs],
+      [isHeldBack, false, REMOVAL_HOLD_MS]
+    )
+  }
+  node.place()
+  assert.equal(log.removalHoldMs, 0)
+})
+
+test("a truncation ends the waits for writes, and forgets the former leader's offsets", async () => {
+  const { node, world, partition, log, park } = await openLeader({ leader: 2 })
+  const reading = park()
+  partition.appendFetched({ records: null, highWatermark: 9, logStartOffset: 1 }, { requestedMs: 0, nowMs: 0 })
+  await world.settle()
+  assert.match(String(await world.disk.readFile('/data/log-start-offset-checkpoint')), /events 0 1/)
+  assert.deepEqual([reading.isDone, partition.followerLag], [true, 7])
+  const [fenced, wait] = [park(), watch(written(partition, 3))]
+  node.place({ leader: 2 })
+  assert.equal(fenced.isDone, false)
+  node.place({ leader: 3, leaderEpoch: 4 })
+  await partition.truncateTo(1)
+  assert.deepEqual(
+    [fenced.isDone, wait.value, partition.followerLag, log.highWatermark],
+    [true, NOT_LEADER_OR_FOLLOWER, 0, 1]
+  )
+  assert.match(node.host.logged[0], /^committedLost/)
+})
+
+test('an election waits for the last of two truncations, also for one that fails', async (t) => {
+  const { node, partition, log } = await openLeader({ leader: 2 })
+  const slow = Promise.withResolvers<void>()
+  t.mock.method(log, 'truncateFullyAndStartAt', () => slow.promise)
+  const onRole = t.mock.method(node.host, 'onRole')
+  const failing = partition.startAnewAt(5)
+  node.place({ leaderEpoch: 4 })
+  await partition.truncateTo(1)
+  partition.takeLateRole()
+  assert.deepEqual([partition.isLeader, onRole.mock.callCount()], [false, 1])
+  slow.reject(new Error('planned'))
+  await assert.rejects(failing, /planned/)
+  assert.equal(partition.isLeader, true)
+})
+
+test('a write wakes followers, and a commit wakes consumers, and followers that serve consumers', async () => {
+  for (const isReadAtFollowers of [false, true]) {
+    const { host, park, append, fetch } = await openLeader()
+    Object.assign(host, { isReadAtFollowers })
+    const waits = [park('logEnd'), park(), park('highWatermark', 1000)]
+    await append()
+    assert.deepEqual(
+      waits.map(({ isDone }) => isDone),
+      [true, false, false]
+    )
+    waits[0] = park('logEnd')
+    fetch(3)
+    assert.deepEqual(
+      waits.map(({ isDone }) => isDone),
+      [isReadAtFollowers, true, false]
+    )
+  }
+})
+
+test('a consumer is sent only to a running in-sync replica in its rack that has its offset', async () => {
+  const { node, partition, fetch } = await openLeader({ replicas: [1, 2, 3] })
+  fetch(2, 2, 1)
+  fetch(1, 3)
+  const rows: [brokerId: number, fields: object, fetchOffset: number, closest: number | undefined][] = [
+    [3, {}, 2, undefined],
+    [2, {}, 1, 2],
+    [2, {}, 0, 3],
+    [2, { fenced: true }, 1, 3],
+    [2, { endPoints: [] }, 1, 3],
+    [2, { rack: 'far' }, 1, 3],
+    [1, {}, 1, undefined]
+  ]
+  for (const [id, fields, fetchOffset, closest] of rows) {
+    node.publish(brokerRecord(id, { rack: 'near', ...fields }))
+    assert.equal(
+      closestReplica(partition, node.image, { rackId: 'near', listenerName: 'PLAINTEXT', fetchOffset }),
+      closest
+    )
+  }
+})

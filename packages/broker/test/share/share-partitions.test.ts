@@ -1,0 +1,344 @@
+// Share fetches and acknowledgements at a real log, with a state store and dead letters that the test holds up or fails.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { ShareStateWrite } from '@odradek/coordinator'
+import { CONFIG_RESOURCE_GROUP, metadataRecord } from '@odradek/metadata'
+import { ApiKey, ErrorCode, type ShareFetchResponse } from '@odradek/protocol'
+import { shareFetchHandler } from '../../src/handlers/78-share-fetch.ts'
+import { shareAcknowledgeHandler } from '../../src/handlers/79-share-acknowledge.ts'
+import type { Partition } from '../../src/replica/partition.ts'
+import { SharePartitions } from '../../src/share/share-partitions.ts'
+import { type ShareSession, ShareSessions } from '../../src/share/share-sessions.ts'
+import { AcknowledgeType, type DeadLetter, RecordState } from '../../src/share/shared-records.ts'
+import { callHandler, contextFor, errorCodesIn } from '../support/virtual-handlers.ts'
+import { batchAt, configRecord, fail, TOPIC_ID, VirtualNode, watch } from '../support/virtual-node.ts'
+
+const { NONE, NOT_LEADER_OR_FOLLOWER, INVALID_REQUEST, COORDINATOR_NOT_AVAILABLE } = ErrorCode
+const { ACCEPT, RELEASE, REJECT, RENEW } = AcknowledgeType
+const LOCK_MS = 30_000
+const ack = (firstOffset: number, lastOffset: number, ...acknowledgeTypes: number[]) => ({
+  firstOffset,
+  lastOffset,
+  acknowledgeTypes
+})
+
+async function openSharing(state: object = {}, settings: Record<string, string> = {}) {
+  const node = await VirtualNode.open()
+  const { world, replicas } = node
+  node.publish(
+    metadataRecord('FeatureLevelRecord', 0, { name: 'share.version', featureLevel: 1 }),
+    ...Object.entries(settings).map(([name, value]) => configRecord(name, value, 'g', CONFIG_RESOURCE_GROUP))
+  )
+  const partition = await node.addReplica({ records: 2, replicas: [1] })
+  const calls: string[] = []
+  /** The error code of each kind of call. */
+  const outcomes: Record<'read' | 'write' | 'bury', number | Promise<number>> = { read: NONE, write: NONE, bury: NONE }
+  const note = async (kind: keyof typeof outcomes, text: string) => {
+    calls.push(`${kind} ${text}`)
+    return { errorCode: await outcomes[kind], state: { stateEpoch: 7, startOffset: 0, batches: [], ...state } }
+  }
+  const store = {
+    read: (_: object, leaderEpoch: number) => note('read', `epoch ${leaderEpoch}`),
+    write: (_: object, { stateEpoch, leaderEpoch, startOffset, batches }: ShareStateWrite) =>
+      note(
+        'write',
+        `${stateEpoch}/${leaderEpoch} from ${startOffset}${batches.map((one) => ` ${one.firstOffset}-${one.lastOffset}=${one.deliveryState}`).join('')}`
+      )
+  }
+  const deadLetters = {
+    write: (_group: string, _from: Partition, [letter]: DeadLetter[]) =>
+      note('bury', `${letter.firstOffset}-${letter.lastOffset}`)
+  }
+  const partitions = new SharePartitions({
+    cluster: node,
+    replicas,
+    store: store as never,
+    deadLetters: deadLetters as never
+  })
+  const broker = Object.assign(node, { sharing: { partitions }, ownEndpoint() {}, fetchBytesMax: () => 1 << 20 })
+  const epochs: Record<string, number> = {}
+  const body = (memberId: string, acknowledgementBatches: object[] = []) => {
+    epochs[memberId] = (epochs[memberId] ?? -1) + 1
+    return {
+      groupId: 'g',
+      memberId,
+      shareSessionEpoch: epochs[memberId],
+      topics: [{ topicId: TOPIC_ID, partitions: [{ partitionIndex: 0, acknowledgementBatches }] }]
+    }
+  }
+  /** Its value has the errors, and the acquired ranges with their delivery counts. */
+  const fetch = async (memberId: string, fields: object = {}) => {
+    const context = contextFor(ApiKey.SHARE_FETCH, 2, { connectionId: memberId })
+    const request = { ...body(memberId), maxWaitMs: 100_000, minBytes: 1, maxRecords: 10, batchSize: 10, ...fields }
+    const outcome = watch(
+      callHandler<ShareFetchResponse>(shareFetchHandler, broker, request, context).then((response) => [
+        ...errorCodesIn(response).filter(Boolean),
+        ...response.responses
+          .flatMap(({ partitions }) => partitions.flatMap((one) => one.acquiredRecords))
+          .map((one) => `${one.firstOffset}-${one.lastOffset} #${one.deliveryCount}`)
+      ])
+    )
+    await world.settle()
+    return Object.assign(outcome, { context })
+  }
+  const acknowledge = async (memberId: string, batches: object[], fields = {}) =>
+    errorCodesIn(await callHandler(shareAcknowledgeHandler, broker, { ...body(memberId, batches), ...fields })).at(-1)
+  const hold = (kind: keyof typeof outcomes) => {
+    const { promise, resolve } = Promise.withResolvers<number>()
+    outcomes[kind] = promise
+    return (errorCode: number = NONE) => {
+      resolve(errorCode)
+      return world.settle()
+    }
+  }
+  return { node, world, partition, partitions, calls, outcomes, fetch, acknowledge, hold, body }
+}
+type Bench = Awaited<ReturnType<typeof openSharing>>
+
+test('a waiting member gets the records of one that releases them, leaves, disconnects or stays silent', async () => {
+  const endings: ((bench: Bench) => unknown)[] = [
+    ({ acknowledge }) => acknowledge('a', [ack(0, 1, RELEASE)]),
+    ({ acknowledge }) => acknowledge('a', [], { shareSessionEpoch: -1 }),
+    ({ fetch }) => fetch('a', { shareSessionEpoch: -1 }),
+    ({ partitions }) => partitions.onDisconnected('a'),
+    ({ world }) => world.advance(LOCK_MS)
+  ]
+  for (const end of endings) {
+    const bench = await openSharing()
+    const [first, second] = [await bench.fetch('a'), await bench.fetch('b')]
+    await end(bench)
+    await bench.world.settle()
+    assert.deepEqual(
+      [first.value, second.value, bench.calls],
+      [['0-1 #1'], ['0-1 #2'], ['read epoch 3', 'write 7/3 from 0 0-1=0']]
+    )
+  }
+})
+
+test('a lock expires after its renewal, and after a write that has outlasted it and failed', async () => {
+  const { world, fetch, acknowledge, hold } = await openSharing()
+  await fetch('a')
+  const waiting = await fetch('b')
+  await world.advance(1000)
+  assert.equal(await acknowledge('a', [ack(0, 1, RENEW)], { isRenewAck: true }), NONE)
+  await world.advance(LOCK_MS - 1)
+  assert.equal(waiting.isDone, false)
+  await world.advance(1)
+  const endWrite = hold('write')
+  const accepted = acknowledge('b', [ack(0, 1, ACCEPT)])
+  const third = await fetch('c')
+  await world.advance(LOCK_MS)
+  assert.deepEqual(
+    [waiting.value, third.isDone, await acknowledge('b', [ack(0, 1, RELEASE)])],
+    [['0-1 #2'], false, ErrorCode.INVALID_RECORD_STATE]
+  )
+  await endWrite(COORDINATOR_NOT_AVAILABLE)
+  await world.advance(0)
+  assert.deepEqual([await accepted, third.value], [COORDINATOR_NOT_AVAILABLE, ['0-1 #3']])
+})
+
+test('records are archived only after their dead letter, and not by a partition that has closed meanwhile', async () => {
+  const stored = (deliveryState: number) => ({
+    batches: [{ firstOffset: 0, lastOffset: 0, deliveryState, deliveryCount: 4 }]
+  })
+  const rows: [object, (bench: Bench) => unknown][] = [
+    [stored(RecordState.AVAILABLE), ({ acknowledge }) => void acknowledge('a', [ack(0, 0, REJECT)])],
+    [stored(RecordState.AVAILABLE), ({ world }) => world.advance(LOCK_MS)],
+    [stored(RecordState.ARCHIVING), () => undefined]
+  ]
+  for (const [state, archive] of rows)
+    for (const isClosed of [false, true]) {
+      const bench = await openSharing(state)
+      const endBurial = bench.hold('bury')
+      await bench.fetch('a')
+      await archive(bench)
+      await bench.world.settle()
+      const [shared] = bench.partitions.all()
+      const before = shared.inFlight.records
+      assert.deepEqual([bench.calls.splice(0), shared.isIdle], [['read epoch 3', 'bury 0-0'], false])
+      if (isClosed) bench.partitions.close()
+      await endBurial()
+      assert.deepEqual(bench.calls, isClosed ? [] : ['write 7/3 from 0 0-0=4'])
+      if (!isClosed) assert.equal(shared.inFlight.records, before - 1)
+    }
+})
+
+test('the state is read again in a new leader epoch and after a write that finds it gone or fenced, and the old locks end', async () => {
+  for (const errorCode of [
+    NONE,
+    ErrorCode.FENCED_STATE_EPOCH,
+    ErrorCode.FENCED_LEADER_EPOCH,
+    ErrorCode.GROUP_ID_NOT_FOUND,
+    ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+    INVALID_REQUEST
+  ]) {
+    const { node, world, fetch, acknowledge, outcomes, calls, partitions } = await openSharing()
+    await fetch('a')
+    const waiting = await fetch('b')
+    outcomes.write = errorCode
+    if (errorCode === NONE) node.place({ replicas: [1], leaderEpoch: 4 })
+    await acknowledge('a', [ack(0, 0, ACCEPT)])
+    await world.settle()
+    assert.deepEqual([waiting.value, calls.splice(0).at(-1)], [['0-1 #1'], `read epoch ${errorCode === NONE ? 4 : 3}`])
+    node.place({ leader: 2, leaderEpoch: 5 })
+    assert.deepEqual(
+      [(await fetch('a')).value, await acknowledge('b', [ack(0, 0, ACCEPT)])],
+      [[NOT_LEADER_OR_FOLLOWER], NOT_LEADER_OR_FOLLOWER]
+    )
+    node.replicas.close()
+    assert.deepEqual([calls, partitions.all(), world.pendingTimers], [[], [], 0])
+  }
+})
+
+test('a state that cannot be read is asked for once by each fetch', async () => {
+  const { world, fetch, outcomes, calls } = await openSharing()
+  outcomes.read = COORDINATOR_NOT_AVAILABLE
+  const first = await fetch('a', { maxWaitMs: 500 })
+  outcomes.read = NONE
+  assert.equal(first.isDone, false)
+  await world.advance(500)
+  assert.deepEqual(
+    [first.value, (await fetch('a')).value, calls.length],
+    [[ErrorCode.UNKNOWN_SERVER_ERROR], ['0-1 #1'], 2]
+  )
+})
+
+test('a group begins at its reset position, which is saved unless it is the start of the log or the partition has closed', async () => {
+  const rows: [string, string[], isClosed?: boolean][] = [
+    ['earliest', []],
+    ['latest', ['write 7/3 from 2']],
+    ['by_duration:P99999D', ['write 7/3 from 0']],
+    ['by_duration:PT1H', ['write 7/3 from 2']],
+    ['latest', [], true]
+  ]
+  for (const [reset, writes, isClosed] of rows) {
+    const { fetch, calls, hold, partitions } = await openSharing(
+      { startOffset: -1 },
+      { 'share.auto.offset.reset': reset }
+    )
+    const endRead = hold('read')
+    await fetch('a', { maxWaitMs: 0 })
+    if (isClosed) partitions.close()
+    await endRead()
+    assert.deepEqual(calls.slice(1), writes, reset)
+  }
+})
+
+test('a group is forgotten after the writes of its last member, unless another has come meanwhile', async () => {
+  for (const isJoined of [false, true]) {
+    const { world, fetch, acknowledge, hold, partitions } = await openSharing()
+    await fetch('a')
+    const endWrite = hold('write')
+    void acknowledge('a', [ack(0, 1, ACCEPT)])
+    const left = watch(acknowledge('a', [], { shareSessionEpoch: -1 }))
+    await world.settle()
+    assert.deepEqual([left.isDone, partitions.all().length], [false, 1])
+    if (isJoined) await fetch('b')
+    await endWrite()
+    assert.deepEqual([left.isDone, partitions.all().length], [true, Number(isJoined)])
+  }
+})
+
+test('a fetch whose connection or session ends during its read locks nothing, and returns its buffers', async (t) => {
+  for (const isReplaced of [false, true]) {
+    const { world, partition, fetch } = await openSharing()
+    const [slow, release] = [Promise.withResolvers<object>(), t.mock.fn()]
+    t.mock.method(partition.log, 'read', () => slow.promise, { times: 1 })
+    const first = await fetch('a')
+    if (isReplaced) await fetch('a', { shareSessionEpoch: 0, maxRecords: 0 })
+    else first.context.abandon()
+    slow.resolve({ errorCode: NONE, buffers: [batchAt(0)], sizeInBytes: batchAt(0).length, nextOffset: 1, release })
+    await world.settle()
+    assert.deepEqual([first.value, release.mock.callCount(), (await fetch('b')).value], [[], 1, ['0-1 #1']])
+    const waiting = await fetch('c')
+    waiting.context.abandon()
+    await world.settle()
+    assert.deepEqual([waiting.value, partition.fetchWaiters.size], [[], 0])
+  }
+})
+
+test('a fetch waits for its minimum, keeps its buffers until they are sent, and reports a failed read', async (t) => {
+  const { world, partition, fetch } = await openSharing()
+  const release = t.mock.fn()
+  const read = t.mock.method(partition.log, 'read', () => ({
+    errorCode: NONE,
+    buffers: [batchAt(0, 3, 2)],
+    sizeInBytes: 80,
+    nextOffset: 2,
+    release
+  }))
+  read.mock.mockImplementationOnce(fail as never)
+  const failed = await fetch('a', { minBytes: 0 })
+  const outcome = await fetch('a', { minBytes: 1000, maxWaitMs: 500 })
+  assert.deepEqual(
+    [failed.value, outcome.isDone, release.mock.callCount()],
+    [[ErrorCode.KAFKA_STORAGE_ERROR], false, 1]
+  )
+  await world.advance(500)
+  assert.deepEqual([outcome.value, release.mock.callCount()], [['0-1 #1'], 1])
+  ;(outcome.context.toFrameResult({}) as { onSent(): void }).onSent()
+  assert.equal(release.mock.callCount(), 2)
+})
+
+test('invalid acknowledgements, members and session epochs are refused, and nothing is written', async () => {
+  const { fetch, acknowledge, calls, body } = await openSharing()
+  await fetch('a')
+  for (const batches of [
+    [ack(1, 0, ACCEPT)],
+    [ack(0, 1, ACCEPT), ack(1, 1, ACCEPT)],
+    [ack(0, 1)],
+    [ack(0, 0, ACCEPT, ACCEPT)],
+    [ack(0, 1, ACCEPT, -1)],
+    [ack(0, 1, RENEW)],
+    [ack(0, 2, ACCEPT)]
+  ])
+    assert.equal(await acknowledge('a', batches), INVALID_REQUEST)
+  const rows: [object, number][] = [
+    [{ groupId: null }, INVALID_REQUEST],
+    [{ memberId: null }, INVALID_REQUEST],
+    [{ memberId: '' }, INVALID_REQUEST],
+    [{ memberId: 'm'.repeat(37) }, INVALID_REQUEST],
+    [{ memberId: 'other' }, ErrorCode.SHARE_SESSION_NOT_FOUND],
+    [{ shareSessionEpoch: 1 }, ErrorCode.INVALID_SHARE_SESSION_EPOCH]
+  ]
+  for (const [fields, errorCode] of rows)
+    assert.deepEqual(
+      [await acknowledge('a', [ack(0, 1, ACCEPT)], fields), (await fetch('a', fields)).value],
+      [errorCode, [errorCode]]
+    )
+  for (const fields of [{ isRenewAck: true }, body('new', [ack(0, 1, ACCEPT)])])
+    assert.deepEqual((await fetch('b', fields)).value, [INVALID_REQUEST])
+  assert.deepEqual([await acknowledge('c', []), calls.length], [ErrorCode.INVALID_SHARE_SESSION_EPOCH, 1])
+})
+
+test('the partitions of a session share its limit of records and take turns, except forgotten ones', async () => {
+  const { node, fetch } = await openSharing()
+  await node.addReplica({ partitionId: 1, records: 4, replicas: [1] })
+  await fetch('a', {
+    maxWaitMs: 0,
+    topics: [{ topicId: TOPIC_ID, partitions: [{ partitionIndex: 0 }, { partitionIndex: 1 }] }]
+  })
+  for (const [maxRecords, expected] of [
+    [1, ['0-0 #1']],
+    [1, ['0-0 #1']],
+    [2, ['1-1 #1', '1-1 #1']]
+  ] as const)
+    assert.deepEqual((await fetch('a', { maxRecords })).value, expected)
+  assert.deepEqual(
+    (await fetch('a', { maxWaitMs: 0, forgottenTopicsData: [{ topicId: TOPIC_ID, partitions: [1] }] })).value,
+    []
+  )
+})
+
+test('a replaced or ended session frees its slot once', () => {
+  const sessions = new ShareSessions(
+    () => 1,
+    () => Infinity
+  )
+  const create = (memberId: string) => sessions.create('g', memberId, { connectionId: 'c', owner: 'o' }) as ShareSession
+  const [replaced, current] = [create('a'), create('a')]
+  assert.deepEqual(
+    [sessions.end(replaced), create('b'), sessions.end(current), create('b').epoch],
+    [false, ErrorCode.SHARE_SESSION_LIMIT_REACHED, true, 1]
+  )
+})
