@@ -161,19 +161,21 @@ tieredIncident('a follower copies the first segments that its leader has lost', 
   await steps.assertServes(1)
 })
 
-tieredIncident(
-  'a follower that has recovered a damaged leader epoch copies its batch again',
-  { brokers: 2 },
-  async (steps) => {
-    await steps.createTiered([1, 2])
-    await steps.write(3)
-    await steps.kill(2)
-    steps.storage(2).flipBit('/data/orders-0/00000000000000000000.log', 12)
-    await steps.start(2)
-    await steps.assertInSync([1, 2], 3)
-    await steps.assertServes(2)
-  }
-)
+for (const [which, index] of Object.entries({ first: 0, last: 2 }))
+  tieredIncident(
+    `a follower serves no damaged leader epoch after it has recovered one in its ${which} batch`,
+    { brokers: 2 },
+    async (steps) => {
+      await steps.createTiered([1, 2])
+      await steps.write(3)
+      await steps.kill(2)
+      const path = '/data/orders-0/00000000000000000000.log'
+      steps.storage(2).flipBit(path, (index * steps.storage(2).peek(path).length) / 3 + 12)
+      await steps.start(2)
+      await steps.assertInSync([1, 2], 3)
+      await steps.assertServes(2)
+    }
+  )
 
 for (const finder of ['consumer', 'scrub'])
   tieredIncident(

@@ -1,8 +1,10 @@
 // Compares the leader epochs of batches with those of their log.
 
 import type { RecordBatch } from '@odradek/protocol'
+import type { EpochEntry } from '../directory/checkpoints.ts'
+import type { EpochCache } from '../log/epoch-cache.ts'
 import type { LogStateView } from '../log/log-state.ts'
-import type { DamagedRange } from '../segment/segment.ts'
+import type { DamagedRange, Segment } from '../segment/segment.ts'
 
 const DOUBTS_MAX = 16
 
@@ -21,4 +23,47 @@ export function addDoubt(doubts: DamagedRange[], log: Log, batch: RecordBatch, p
 export function hasEpochOf(log: Log, batch: { lastOffset: number; partitionLeaderEpoch: number }): boolean {
   const epoch = log.state.epochs.epochForOffset(batch.lastOffset)
   return epoch < 0 || epoch === batch.partitionLeaderEpoch
+}
+
+export interface BatchPosition {
+  readonly segment: Segment
+  readonly position: number
+}
+
+interface BegunEpoch extends EpochEntry {
+  readonly at: BatchPosition
+  readonly before: readonly EpochEntry[]
+}
+
+/** Reads epochs from batches. They never decrease, so a new one that the next batch contradicts is damage, unless the third has it again. */
+export class RecoveredEpochs {
+  /** The damaged batches that lie within one epoch, with that epoch. */
+  readonly corrections = new Map<BatchPosition, number>()
+  readonly #epochs: EpochCache
+  /** Set if the last batch has begun an epoch. */
+  #begun: BegunEpoch | undefined
+  /** Set if the last batch has contradicted the one before it. */
+  #contradicted: BegunEpoch | undefined
+
+  constructor(epochs: EpochCache) {
+    this.#epochs = epochs
+  }
+
+  pass(entry: EpochEntry, at: BatchPosition): void {
+    const [epochs, begun, contradicted] = [this.#epochs, this.#begun, this.#contradicted]
+    const { epoch, startOffset } = entry
+    this.#begun = undefined
+    this.#contradicted = undefined
+    if (contradicted?.epoch === epoch) {
+      this.corrections.delete(contradicted.at)
+      epochs.assign(epoch, contradicted.startOffset)
+    } else if (begun !== undefined && epoch >= 0 && epoch < begun.epoch) {
+      this.#contradicted = begun
+      epochs.reset(begun.before.length > 0 ? begun.before : [{ epoch, startOffset: begun.startOffset }])
+      if (epochs.epochForOffset(begun.startOffset) === epoch) this.corrections.set(begun.at, epoch)
+    }
+    if (epoch <= epochs.latestEpoch) return
+    this.#begun = { ...entry, at, before: [...epochs.entries] }
+    epochs.assign(epoch, startOffset)
+  }
 }

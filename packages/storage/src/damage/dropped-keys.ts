@@ -59,9 +59,10 @@ export class DroppedKeys {
     const { baseOffset, nextOffset } = batch
     await this.#passOwn({ startOffset: baseOffset, endOffset: nextOffset })
     this.#passKeys(batch)
-    const absent = nextOffset - this.#offset - batch.count
+    const absent = nextOffset - baseOffset - batch.count
     for (const { startOffset, endOffset } of this.#unknown) {
-      const count = Math.min(absent, Math.min(endOffset, nextOffset) - Math.max(startOffset, this.#offset))
+      const overlap = (from: number, to: number) => Math.max(0, Math.min(endOffset, to) - Math.max(startOffset, from))
+      const count = overlap(this.#offset, baseOffset) + Math.min(absent, overlap(baseOffset, nextOffset))
       if (count <= 0) continue
       this.#tombstones.count += count
       this.#tombstones.endOffset = nextOffset

@@ -1,6 +1,8 @@
-// What recovery does about damage that a crash cannot have caused: it corrects a base offset that its neighbours prove, and
+// What recovery does about damage that a crash cannot have caused: it corrects a base offset or leader epoch that its neighbours prove, and
 // keeps the bytes that it removes from a log. Apache Kafka ignores the files with those bytes.
 
+import { BatchLayout } from '@odradek/protocol'
+import type { BatchPosition } from '../damage/batch-epochs.ts'
 import { DAMAGED_SUFFIX, offsetName } from '../directory/layout.ts'
 import { isDiskFull } from '../directory/log-directory.ts'
 import { writeInt64 } from './batch-walk.ts'
@@ -43,6 +45,19 @@ export async function repairBaseOffsets(
     home.node.world.logger.log('WARN', 'kafka.log.UnifiedLog', message)
   }
   return repairs.length > 0
+}
+
+export async function repairLeaderEpoch(
+  home: SegmentHome,
+  { segment: { file }, position }: BatchPosition,
+  epoch: number
+): Promise<void> {
+  const bytes = Buffer.alloc(4)
+  bytes.writeInt32BE(epoch)
+  await file.write(position + BatchLayout.partitionLeaderEpoch, [bytes])
+  await file.sync()
+  const message = `${file.path} had a damaged leader epoch at byte ${position}. It is ${epoch} again. Check the disk`
+  home.node.world.logger.log('WARN', 'kafka.log.UnifiedLog', message)
 }
 
 /** The time in the name keeps the files of an earlier recovery. */

@@ -3,6 +3,7 @@
 // In a replicated log, damage that intact batches follow is skipped instead, and left to damage/repair.ts.
 
 import { type BufferPool, OdradekError } from '@odradek/base'
+import { RecoveredEpochs } from '../damage/batch-epochs.ts'
 import { surveySegment } from '../damage/survey.ts'
 import {
   DAMAGED_SUFFIX,
@@ -17,7 +18,13 @@ import type { ProducerSource } from '../producers/producer-rebuild.ts'
 import { loadProducers } from '../producers/producer-rebuild.ts'
 import type { LogFile } from './file-pool.ts'
 import type { DamagedRange, Segment } from './segment.ts'
-import { damagedPath, keepDamagedBytes, keepDamagedSegment, repairBaseOffsets } from './segment-damage.ts'
+import {
+  damagedPath,
+  keepDamagedBytes,
+  keepDamagedSegment,
+  repairBaseOffsets,
+  repairLeaderEpoch
+} from './segment-damage.ts'
 import type { SegmentHome } from './segment-files.ts'
 import { removeFiles, unlinkIfThere } from './segment-files.ts'
 import { type BatchVisitor, scanSegment } from './segment-scan.ts'
@@ -65,13 +72,14 @@ export async function recoverSegments(
   await dropSnapshotsAfter(home, home.segments[first].baseOffset)
   await loadProducers(home, home, home.segments[first].baseOffset)
   let nextOffset = home.segments[first].baseOffset
+  const recoveredEpochs = new RecoveredEpochs(home.epochs)
   for (let i = first; i < home.segments.length; i++) {
     const segment = home.segments[i]
     if (i > first) await snapshotAt(home, segment.baseOffset)
     const fileBytes = segment.size
     const next = home.segments[i + 1]
     const epochs = [...home.epochs.entries]
-    const { endOffset, problem, isOutOfOrder } = await rebuildFromBatches(home, segment, {
+    const { endOffset, problem, isOutOfOrder } = await rebuildFromBatches(home, segment, recoveredEpochs, {
       minOffset: Math.max(nextOffset, segment.baseOffset),
       next,
       isMisordered: misordered.includes(segment)
@@ -101,6 +109,7 @@ export async function recoverSegments(
       isTrusted: next !== undefined && next.baseOffset <= home.recoveryPoint
     })
   }
+  for (const [at, epoch] of recoveredEpochs.corrections) await repairLeaderEpoch(home, at, epoch)
   const last = home.segments[home.segments.length - 1]
   last.isSealed = false
   return Math.max(nextOffset, last.baseOffset)
@@ -150,9 +159,10 @@ async function endLogAt(
 async function rebuildFromBatches(
   home: RecoveryHome,
   segment: Segment,
+  epochs: RecoveredEpochs,
   { minOffset, next, isMisordered }: { minOffset: number; next: Segment | undefined; isMisordered: boolean }
 ): Promise<{ endOffset: number; problem: string | undefined; isOutOfOrder: boolean }> {
-  const { node, indexIntervalBytes, epochs, producers } = home
+  const { node, indexIntervalBytes, producers } = home
   const { size } = segment
   await removeFiles(home, segment, [INDEX_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX])
   segment.resetTo(0)
@@ -163,18 +173,15 @@ async function rebuildFromBatches(
   let isOutOfOrder = false
   let hasSkipped = false
   const offsetMax = Math.min(segment.baseOffset + INT32_MAX, next?.size ? next.baseOffset - 1 : Infinity)
-  const visit: BatchVisitor = (batch) => {
+  const visit: BatchVisitor = (batch, position) => {
     const { baseOffset, lastOffset, partitionLeaderEpoch } = batch
     const isMisplaced = baseOffset < nextOffset || lastOffset < baseOffset || lastOffset > offsetMax
     if (isMisplaced || (baseOffset > nextOffset && !home.mayHaveGaps)) isOutOfOrder = true
     if (isMisplaced || (isOutOfOrder && hasSkipped)) return false
     segment.addBatch(lastOffset, batch.maxTimestamp, batch.sizeInBytes, indexIntervalBytes)
     // An epoch may have begun among skipped batches. Only copies of that epoch are then sure to precede this batch.
-    if (partitionLeaderEpoch > epochs.latestEpoch)
-      epochs.assign(
-        partitionLeaderEpoch,
-        home.skipped.size > 0 ? Math.min(producers.mapEndOffset, baseOffset) : baseOffset
-      )
+    const startOffset = home.skipped.size > 0 ? Math.min(producers.mapEndOffset, baseOffset) : baseOffset
+    epochs.pass({ epoch: partitionLeaderEpoch, startOffset }, { segment, position })
     if (batch.producerId >= 0) {
       const completed = producers.apply(batch)
       if (completed?.isAborted) segment.abortedTxns!.push(completed)

@@ -1,0 +1,235 @@
+// One of two replicas on a simulated disk. A log is written as a text, with one offset for each letter, which is the key of its record.
+// A capital is a tombstone. `|` rolls, `^` begins a leader epoch, and `_` is an unused offset. `x` and `y` belong to a transaction, which
+// `~` aborts and `!` commits. `read` returns such a text, with `?` for an offset that fails and `-` for one that was given up.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  decodeRecords,
+  encodeBatch,
+  encodeEndTransactionMarker,
+  iterateBatches,
+  type RecordBatch
+} from '@odradek/protocol'
+import { simulate } from '@odradek/testkit'
+import { sleep } from '@odradek/world'
+import type { SimNode, Simulation } from '@odradek/world/sim'
+import {
+  inspect,
+  type LogConfig,
+  LogManager,
+  offsetName,
+  type PartitionLog,
+  type ReadCopy,
+  repairLog
+} from '../../src/index.ts'
+import { parseEndTxnMarker } from '../../src/producers/control-record.ts'
+import { createLog, logConfig, TOPIC_ID } from '../support.ts'
+
+const TIME = 4_000_000_000_000
+export const FOLDER = '/data/topic-0'
+export const INDEXED = ['.log', '.index', '.timeindex', '.txnindex', '.snapshot']
+export const COMPACT = { isCompact: true }
+
+export const span = (startOffset: number, endOffset: number) => ({ startOffset, endOffset })
+export const pathAt = (offset: number, suffix = '.log'): string => `${FOLDER}/${offsetName(offset)}${suffix}`
+export const diskError = (code: string, path?: string): Error => Object.assign(new Error(code), { code, path })
+
+/** Runs `step` before the next call of a method, or before the one after `skipped` calls. A step that fails takes its place. */
+export function before<T extends object>(owner: T, name: keyof T, step: () => unknown, skipped = 0): void {
+  const method = owner[name] as (...all: unknown[]) => unknown
+  owner[name] = (async (...all: unknown[]) => {
+    if (skipped-- === 0) await step()
+    return method.apply(owner, all)
+  }) as never
+}
+
+/** A number stands for the start of a segment. */
+function* parse(text: string, baseOffset = 0, partitionLeaderEpoch = 0): Generator<Buffer | number> {
+  const producer = { producerId: 1, producerEpoch: 0 }
+  for (const letter of text) {
+    const header = { baseOffset, partitionLeaderEpoch, timestamp: TIME + baseOffset }
+    const key = letter.toLowerCase()
+    const transaction = 'xy'.includes(key) && { ...producer, baseSequence: 0, isTransactional: true }
+    if (letter === '|') yield baseOffset
+    else if (letter === '^') partitionLeaderEpoch++
+    else if ('~!'.includes(letter))
+      yield encodeEndTransactionMarker({
+        ...header,
+        ...producer,
+        coordinatorEpoch: 0,
+        type: letter === '~' ? 'ABORT' : 'COMMIT'
+      })
+    else if (letter !== '_')
+      yield encodeBatch({ ...header, ...transaction, records: [{ key, value: key === letter ? 'v' : null }] })
+    if (!'|^'.includes(letter)) baseOffset++
+  }
+}
+
+export const encode = (text: string): Buffer[] => [...parse(text)].filter((each) => typeof each !== 'number')
+
+/** Another replica, which returns one batch at a time and fails at a `?`. */
+export function copyOf(text: string): ReadCopy {
+  const batches = iterateBatches(Buffer.concat(encode(text)))
+  return async (offset) => {
+    const batch = batches.find(({ nextOffset }) => nextOffset > offset)
+    return batch && toLetter(batch) !== '?' ? batch.bytes() : undefined
+  }
+}
+
+function toLetter(batch: RecordBatch): string {
+  if (batch.count === 0) return '-'
+  if (batch.isControl) return parseEndTxnMarker(batch)?.isAbort ? '~' : '!'
+  const [{ key, value }] = decodeRecords(batch)
+  return value === null ? String(key).toUpperCase() : String(key)
+}
+
+export class Replica {
+  readonly node: SimNode
+  config: LogConfig
+  manager!: LogManager
+  log!: PartitionLog
+  replicaCount = 2
+  /** Apache Kafka has run before the next start. */
+  isInherited = false
+  /** The last start has reported a loss to the controller. */
+  isReported = false
+  suspicions = 0
+
+  static async open(sim: Simulation, text: string, config: Partial<LogConfig> = {}): Promise<Replica> {
+    const replica = new Replica(sim.node(`node-${sim.nodes().length}`), logConfig({ indexIntervalBytes: 1, ...config }))
+    await replica.start()
+    await replica.write(text)
+    return replica
+  }
+
+  private constructor(node: SimNode, config: LogConfig) {
+    this.node = node
+    this.config = config
+  }
+
+  get disk() {
+    return this.node.world.disk
+  }
+
+  get segments() {
+    return this.log.state.segments
+  }
+
+  get epochs(): string {
+    return this.log.leaderEpochs.map(({ epoch, startOffset }) => `${epoch}@${startOffset}`).join(' ')
+  }
+
+  async start(): Promise<void> {
+    const configFor = () => this.config
+    const owner = { topicId: TOPIC_ID, directoryId: undefined, replicaCount: this.replicaCount }
+    this.isReported = false
+    this.manager = await LogManager.open({
+      world: this.node.world,
+      logDirs: ['/data'],
+      nodeId: 1,
+      clusterId: TOPIC_ID,
+      configFor,
+      deferLoading: true
+    })
+    if (this.isInherited) await this.manager.openMetadataLog('/data', logConfig(), TOPIC_ID)
+    await this.manager.load(
+      configFor,
+      () => owner,
+      async () => {
+        this.isReported = true
+      }
+    )
+    this.manager.node.onSuspect = () => this.suspicions++
+    this.log = await createLog(this.manager, this.config)
+  }
+
+  /** `recover` has the checkpoints of a clean stop without its mark. */
+  async restart(how: 'clean' | 'recover' | 'kill' | 'power-loss' = 'clean', meanwhile?: () => unknown): Promise<void> {
+    if (how === 'clean' || how === 'recover') await this.manager.shutdown({ clean: true })
+    else {
+      this.node.crash(how)
+      this.node.restart()
+    }
+    if (how === 'recover') await this.disk.unlink('/data/.kafka_cleanshutdown')
+    await meanwhile?.()
+    await this.start()
+  }
+
+  append(text: string): void {
+    const { log } = this
+    const now = this.node.world.clock.now()
+    for (const each of parse(text, log.logEndOffset, Math.max(log.latestEpoch, 0)))
+      if (typeof each === 'number') log.roll(now, each)
+      else assert.equal(log.append(each, { origin: 'replication', leaderEpoch: 99, now }).errorCode, 0)
+  }
+
+  async write(text: string): Promise<void> {
+    this.append(text)
+    await this.log.flush()
+    this.log.updateHighWatermark(this.log.logEndOffset)
+    this.log.tail.clear()
+  }
+
+  async read(): Promise<string> {
+    const { log } = this
+    let text = ''
+    for (let offset = log.logStartOffset; offset < log.logEndOffset; offset++) {
+      const { errorCode, buffers } = await log.read(offset, { maxBytes: 1, minOneBatch: true, checksCrcs: true })
+      const [batch] = iterateBatches(Buffer.concat(buffers))
+      if (errorCode !== 0) text += '?'
+      else text += batch?.baseOffset <= offset ? toLetter(batch) : '_'
+    }
+    return text
+  }
+
+  async aborted(): Promise<string> {
+    const txns = await this.log.abortedTransactions(0, this.log.logEndOffset)
+    return txns.map(({ firstOffset, lastOffset }) => `${firstOffset}-${lastOffset}`).join(' ')
+  }
+
+  /** Byte 7 is in the base offset, byte 15 in the leader epoch, and the default in the record. */
+  flip(offset: number, { byte = 62, bit = 0 } = {}): void {
+    const { storage } = this.node
+    const { path } = this.segments[this.log.state.segmentIndexFor(offset)].file
+    storage.flipBit(
+      path,
+      iterateBatches(storage.peek(path)).find(({ baseOffset }) => baseOffset === offset)!.position + byte,
+      bit
+    )
+  }
+
+  async remove(offset: number, suffixes = INDEXED): Promise<void> {
+    for (const suffix of suffixes)
+      if (await this.disk.exists(pathAt(offset, suffix))) await this.disk.unlink(pathAt(offset, suffix))
+    await this.disk.syncDir(FOLDER)
+  }
+
+  async inspect(): Promise<void> {
+    for (const segment of this.segments) await inspect(this.log, segment)
+  }
+
+  repair(copies: string[], givenUp: ReturnType<typeof span>[] = []): Promise<void> {
+    return repairLog(this.log, { copies: copies.map(copyOf), givenUp })
+  }
+
+  files(pattern: RegExp): string[] {
+    return this.node.storage.list().filter((path) => pattern.test(path))
+  }
+
+  sleep(ms: number): Promise<void> {
+    return sleep(this.node.world, ms)
+  }
+}
+
+export function replicaTest(
+  name: string,
+  text: string,
+  steps: (replica: Replica) => Promise<unknown>,
+  config: Partial<LogConfig> = {}
+): void {
+  test(name, async () => {
+    await simulate({ seed: 1, disk: { slowChance: 0 }, onHalt: () => undefined }, (sim) =>
+      sim.complete(Replica.open(sim, text, config).then(steps), { maxEvents: 50_000 })
+    )
+  })
+}

@@ -1,0 +1,240 @@
+// What the start of a replicated log finds and reports.
+import assert from 'node:assert/strict'
+import { compareGaps, dropTornEnd, scrubSegment } from '../../src/index.ts'
+import { COMPACT, copyOf, FOLDER, pathAt, type Replica, replicaTest, span } from './replica.ts'
+
+const EPOCHS = `${FOLDER}/leader-epoch-checkpoint`
+const NOTES = `${FOLDER}/odradek-segments`
+
+const firstSegments: Record<
+  string,
+  [how: 'clean' | 'recover', change: (replica: Replica) => unknown, expected: string]
+> = {
+  'with the leader epochs left': ['recover', () => {}, '??cde'],
+  'with the leader epochs': ['clean', ({ disk }) => disk.unlink(EPOCHS), '??cde'],
+  'with an index left': ['recover', ({ disk }) => disk.rename(EPOCHS, pathAt(0, '.index')), '??cde'],
+  'with the leader epochs, after a crash': ['recover', ({ disk }) => disk.unlink(EPOCHS), 'cde'],
+  'with the leader epochs, after Apache Kafka': [
+    'clean',
+    (replica) => Object.assign(replica, { isInherited: true }).disk.unlink(EPOCHS),
+    'cde'
+  ],
+  'with all checkpoints': [
+    'clean',
+    (replica) => Promise.all(replica.files(/checkpoint$/).map((path) => replica.disk.unlink(path))),
+    'cde'
+  ],
+  'from the only replica': ['clean', (replica) => Object.assign(replica, { replicaCount: 1 }), 'cde'],
+  'in an interrupted retention': [
+    'recover',
+    ({ config, disk }) => {
+      config.retentionBytes = 1
+      return disk.writeFileAtomic(pathAt(0, '.log.deleted'), Buffer.alloc(0))
+    },
+    'cde'
+  ],
+  'without any retention': [
+    'recover',
+    ({ disk }) => disk.writeFileAtomic(pathAt(0, '.log.deleted'), Buffer.alloc(0)),
+    '??cde'
+  ]
+}
+for (const [what, [how, change, expected]] of Object.entries(firstSegments))
+  replicaTest(`a first segment that is gone ${what} leaves ${expected}`, 'ab|cd|e', async (replica) => {
+    await replica.restart(how, () => replica.remove(0).then(() => change(replica)))
+    assert.deepEqual([await replica.read(), replica.isReported], [expected, expected !== 'cde'])
+    await replica.repair(['abcde'])
+    assert.equal(await replica.read(), expected.replace('??', 'ab'))
+  })
+
+replicaTest('lost leader epochs make no hole of deleted records', 'ab|cd|e', async (replica) => {
+  replica.log.advanceLogStartOffset(2)
+  await replica.restart('clean', () => replica.remove(0).then(() => replica.disk.unlink(EPOCHS)))
+  assert.deepEqual([await replica.read(), replica.isReported], ['cde', false])
+})
+
+for (const [offset, bit] of [
+  [0, 6],
+  [1, 6],
+  [2, 6],
+  [4, 0],
+  [5, 6]
+])
+  for (const hasFile of [true, false])
+    replicaTest(
+      `recovery ${hasFile ? 'with' : 'without'} saved epochs passes a damaged epoch at offset ${offset}`,
+      'abc^def|g',
+      async (replica) => {
+        replica.flip(offset, { byte: 15, bit })
+        await replica.restart('kill', () => hasFile || replica.disk.unlink(EPOCHS))
+        assert.equal(replica.epochs, '0@0 1@3')
+        const doubts = await scrubSegment(replica.log, replica.segments[0], async () => {})
+        // The others are left to a comparison with another replica.
+        const isCorrected = offset <= 1 || offset === 5
+        assert.deepEqual(
+          doubts.map(({ startOffset }) => startOffset),
+          isCorrected ? [] : [offset]
+        )
+      }
+    )
+
+for (const config of [{}, COMPACT])
+  for (const [size, expected] of [
+    [0, 'ab??e'],
+    [70, 'abc?e'],
+    [100, 'abc?e']
+  ] as const)
+    replicaTest(
+      `a ${config === COMPACT ? 'compacted ' : ''}segment with ${size} of 140 bytes is reported once`,
+      'ab|cd|e',
+      async (replica) => {
+        replica.node.storage.truncate(pathAt(2), size)
+        for (const isReported of [true, false]) {
+          await replica.restart()
+          assert.deepEqual(
+            [replica.isReported, replica.log.damage.awaitsRepair, await replica.read()],
+            [isReported, true, expected]
+          )
+        }
+      },
+      config
+    )
+
+replicaTest('damage within a segment is still known after a restart', 'abc|d', async (replica) => {
+  replica.flip(0)
+  await replica.inspect()
+  await replica.restart()
+  assert.deepEqual(
+    [replica.isReported, replica.log.damage.ranges],
+    [false, [{ ...span(0, 1), position: 0, endPosition: 70 }]]
+  )
+})
+
+for (const [text, isHole] of Object.entries({
+  'ab|cd_|ef|g': true,
+  'ab|c_d_|ef|g': false,
+  'a_b|cd_|ef|g': false,
+  'ab|cd_|e_f|g': false
+}))
+  replicaTest(`the gap of ${text} is ${isHole ? 'a hole' : 'one of compaction'}`, '', async (replica) => {
+    replica.log.damage.beforeCopy = () => {}
+    await replica.write(text)
+    for (const isReported of [isHole, false]) {
+      await replica.restart()
+      const { awaitsRepair, hasDoubts, isCompacted } = replica.log.damage
+      assert.deepEqual(
+        [replica.isReported, awaitsRepair, hasDoubts, isCompacted],
+        [isReported, isHole, !isHole, !isHole]
+      )
+    }
+  })
+
+const staleNotes: Record<string, (replica: Replica) => unknown> = {
+  'are damaged': ({ node }) => node.storage.flipBit(NOTES, 17),
+  'are older than the last cleaning': ({ disk }) =>
+    disk.writeFileAtomic('/data/cleaner-offset-checkpoint', Buffer.from('0\n1\ntopic 0 4\n')),
+  'Apache Kafka has passed over': (replica) => Object.assign(replica, { isInherited: true })
+}
+for (const [what, change] of Object.entries(staleNotes))
+  replicaTest(
+    `notes that ${what} make no hole of a gap`,
+    'ab|cd|e',
+    async (replica) => {
+      await replica.restart('clean', () => replica.remove(2).then(() => change(replica)))
+      assert.deepEqual([await replica.read(), replica.log.damage.gaps], ['ab__e', [span(2, 4)]])
+    },
+    COMPACT
+  )
+
+for (const [isCompact, copies, expected] of [
+  [false, ['a_cd_f', 'abcd_f'], 'a??d_f'],
+  [false, ['a_cdef'], 'a__d?f'],
+  [false, ['ax~d_f'], 'a??d_f'],
+  [true, [], 'a__d_f'],
+  [true, ['a_cdef', 'a__def'], 'a__d?f'],
+  [true, ['adfdEf'], 'a__d_f'],
+  [true, ['ab_dbf'], 'a__d?f'],
+  [true, ['ax~d_f'], 'a__d_f'],
+  [true, ['ax!d_f'], 'a??d_f']
+] as const)
+  replicaTest(
+    `inherited gaps of a ${isCompact ? 'compacted' : 'plain'} log become ${expected} beside [${copies}]`,
+    'a|bc|d|e|f',
+    async (replica) => {
+      replica.isInherited = true
+      await replica.restart('clean', () => replica.remove(1).then(() => replica.remove(4)))
+      await assert.rejects(compareGaps(replica.log, [() => Promise.reject(new Error('away'))]), /away/)
+      assert.deepEqual([replica.isReported, replica.log.damage.hasDoubts], [false, true])
+      await compareGaps(replica.log, copies.map(copyOf))
+      const needsReplay = String(copies).includes('x') && expected.includes('?')
+      assert.deepEqual(
+        [replica.suspicions, replica.files(/skipped/).length],
+        [Number(expected.includes('?')), Number(needsReplay)]
+      )
+      await replica.restart()
+      assert.deepEqual([await replica.read(), replica.log.damage.hasDoubts], [expected, false])
+    },
+    { isCompact }
+  )
+
+replicaTest(
+  'batches that recovery has skipped stop appends until they are repaired and replayed',
+  'a|x~y!xb',
+  async (replica) => {
+    replica.flip(2)
+    await replica.restart('recover')
+    assert.deepEqual([replica.isReported, replica.log.damage.tornOffset], [true, undefined])
+    await replica.repair([])
+    await replica.restart()
+    assert.deepEqual([replica.isReported, await replica.read()], [false, 'ax?y!xb'])
+    assert.throws(() => replica.append('c'))
+    replica.log.damage.hasNoCopy = true
+    await replica.write('c')
+    await replica.repair(['ax~y!xb'])
+    for (let starts = 0; starts < 2; starts++) {
+      const { damage, lastStableOffset } = replica.log
+      assert.deepEqual(
+        [await replica.aborted(), lastStableOffset, damage.awaitsReplay, damage.hasNoCopy],
+        ['1-2', 5, false, false]
+      )
+      await replica.restart()
+    }
+  }
+)
+
+for (const [what, harm] of Object.entries<(replica: Replica) => unknown>({
+  'a damaged marker': (replica) => replica.flip(1, { byte: 30 }),
+  'a missing segment': (replica) => replica.remove(1)
+}))
+  replicaTest(`producers that are loaded across ${what} are replayed`, 'x|~a|y!|b', async (replica) => {
+    await replica.restart('clean', async () => {
+      await harm(replica)
+      for (const path of replica.files(/snapshot$/)) await replica.disk.unlink(path)
+    })
+    assert.deepEqual([replica.log.damage.awaitsReplay, replica.log.damage.tornOffset], [true, undefined])
+    await replica.repair(['x~ay!b'])
+    assert.deepEqual([await replica.aborted(), replica.log.damage.awaitsRepair], ['0-1', false])
+  })
+
+for (const [what, harm] of Object.entries<(replica: Replica) => unknown>({
+  batch: (replica) => replica.flip(1),
+  segment: ({ node }) => node.storage.truncate(pathAt(0), 70)
+}))
+  for (const hasCopy of [true, false])
+    replicaTest(
+      `a torn ${what} is ${hasCopy ? 'filled from a copy' : 'the end of a log without a copy'}`,
+      'a^bc|de',
+      async (replica) => {
+        await replica.restart('kill', () => harm(replica))
+        await replica.repair([], [span(0, 5)])
+        assert.deepEqual([replica.log.damage.tornOffset, replica.isReported], [1, false])
+        await (hasCopy ? replica.repair(['a^bcde']) : dropTornEnd(replica.log))
+        await replica.inspect()
+        await replica.repair([])
+        await replica.write('f')
+        assert.deepEqual([await replica.read(), replica.files(/damaged|skipped/)], [hasCopy ? 'abcdef' : 'af', []])
+        replica.flip(0)
+        await replica.inspect()
+        assert.equal(replica.log.damage.tornOffset, undefined)
+      }
+    )
