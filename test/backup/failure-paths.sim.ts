@@ -196,17 +196,18 @@ scenario('a restore creates nothing where a broker would refuse its records', as
   assert.deepEqual(await site.topics(), [])
 })
 
+const backUpWith = (site: Site, change: (fetched: FetchResponse['responses'][0]['partitions'][0]) => unknown) =>
+  site.run((job) =>
+    backUp(changeResponses<FetchResponse>(job, FetchRequest, ({ responses }) => change(responses[0].partitions[0])))
+  )
+
 scenario('a backup takes no damaged batch, and skips no offset that still exists', async (site) => {
-  const backUpWith = (change: (fetched: FetchResponse['responses'][0]['partitions'][0]) => unknown) =>
-    site.run((job) =>
-      backUp(changeResponses<FetchResponse>(job, FetchRequest, ({ responses }) => change(responses[0].partitions[0])))
-    )
   await assert.rejects(
-    backUpWith((fetched) => Object.assign(fetched, { errorCode: ErrorCode.OFFSET_OUT_OF_RANGE })),
+    backUpWith(site, (fetched) => Object.assign(fetched, { errorCode: ErrorCode.OFFSET_OUT_OF_RANGE })),
     { code: 'OFFSET_OUT_OF_RANGE' }
   )
   let fetches = 0
-  await backUpWith(({ records }) => fetches++ === 0 && records?.write('x', records.length - 2))
+  await backUpWith(site, ({ records }) => fetches++ === 0 && records?.write('x', records.length - 2))
   await restoredOffsets(site)
   assert.deepEqual(
     (await site.read('orders')).map(({ value }) => value),
@@ -248,4 +249,17 @@ scenario('a partition that is shorter than its last backup is copied again', asy
   // An unreadable earlier backup does not stop the restore.
   site.tool.storage.failNext({ operation: 'read', path: /00000001-.*json$/ })
   assert.deepEqual(await restoredOffsets(site), [0, 1])
+})
+
+scenario('a compacted partition that has diverged at the same length is copied again', async (site) => {
+  await site.admin.incrementalAlterConfigs([
+    { type: 'TOPIC', name: 'orders', ops: [{ name: 'cleanup.policy', value: 'compact' }] }
+  ])
+  await site.sleep(200)
+  await site.backUp()
+  // An older Kafka returns nothing for a last batch that compaction has removed.
+  await backUpWith(site, (fetched) => Object.assign(fetched, { records: null }))
+  assert.equal(site.warnings.join(), '')
+  await backUpWith(site, ({ records }) => records?.writeInt32BE(7, 12))
+  assert.match(site.warnings.join(), /orders-0 has lost records/)
 })

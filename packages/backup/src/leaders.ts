@@ -42,12 +42,18 @@ function check(errorCode: number, subject: string, reason?: string | null): void
   throw new KafkaError(errorCode, { message: `${subject}: ${reason ?? new KafkaError(errorCode).message}` })
 }
 
+export interface FetchOptions {
+  readonly maxBytes?: number
+  /** A response without batches is not retried. */
+  readonly mayBeEmpty?: boolean
+}
+
 /** At least one batch, for an offset below the high watermark. The batches lie side by side in one buffer. */
 export function fetchBatches(
   cluster: Cluster,
   log: LogName,
   fetchOffset: number,
-  maxBytes = FETCH_BYTES
+  { maxBytes = FETCH_BYTES, mayBeEmpty = false }: FetchOptions = {}
 ): Promise<RecordBatch[]> {
   const { topic, topicId, partition } = log
   const subject = `Offset ${fetchOffset} of ${topic}-${partition} cannot be read`
@@ -59,7 +65,8 @@ export function fetchBatches(
     check(fetched?.errorCode ?? response.errorCode, subject)
     const batches = iterateBatches(fetched?.records ?? Buffer.alloc(0)).filter((each) => each.nextOffset > fetchOffset)
     // A quota, a slow remote store or a new leader returns nothing at first.
-    if (batches.length === 0) check(ErrorCode.OFFSET_NOT_AVAILABLE, subject, 'the broker returns no records')
+    if (batches.length === 0 && !mayBeEmpty)
+      check(ErrorCode.OFFSET_NOT_AVAILABLE, subject, 'the broker returns no records')
     if (!batches.every((batch) => batch.isValid())) check(ErrorCode.CORRUPT_MESSAGE, subject)
     return batches
   })

@@ -1,7 +1,7 @@
 // Copies one partition into chunks, from where the last backup or an interrupted one has ended.
 import { partitionKey } from '@odradek/client/admin'
 import type { Job } from './job.ts'
-import { fetchBatches, type LogName } from './leaders.ts'
+import { type FetchOptions, fetchBatches, type LogName } from './leaders.ts'
 import type { SavedPartition } from './manifest.ts'
 import { type Advance, awaitedLater, hasCode } from './steps.ts'
 
@@ -57,9 +57,7 @@ export class PartitionCopy {
   /** Copies up to `listed.end`. */
   async run(advance: Advance): Promise<void> {
     this.hasGaps = false
-    // Compaction in an older Kafka may have removed the last batch, and a fetch of it would wait in vain.
-    const skipsCheck = this.#hasResumed || this.source.tombstoneMs !== undefined
-    if (this.#endOffset === this.listed.end && (skipsCheck || !(await this.#hasDiverged()))) return
+    if (this.#endOffset === this.listed.end && (this.#hasResumed || !(await this.#hasDiverged()))) return
     if (!this.#hasResumed) await this.#resume()
     const { archive, cluster } = this.#job
     let writing: Promise<void> | undefined
@@ -121,16 +119,18 @@ export class PartitionCopy {
   async #hasDiverged(): Promise<boolean> {
     if (this.#endOffset > this.listed.end) return true
     if (this.#leaderEpoch < 0) return false
-    const [batch] = (await this.#fetch(this.#endOffset - 1, 1)) ?? []
+    // Compaction in an older Kafka may have removed the last batch, and a fetch of it would wait in vain.
+    const mayBeEmpty = this.source.tombstoneMs !== undefined && this.#endOffset === this.listed.end
+    const [batch] = (await this.#fetch(this.#endOffset - 1, { maxBytes: 1, mayBeEmpty })) ?? []
     return batch !== undefined && batch.baseOffset < this.#endOffset && batch.partitionLeaderEpoch !== this.#leaderEpoch
   }
 
   /** Undefined when the log starts after the offset. */
-  async #fetch(offset: number, maxBytes?: number) {
+  async #fetch(offset: number, options?: FetchOptions) {
     const { log } = this.source
     if (offset < this.listed.start) return undefined
     try {
-      return await fetchBatches(this.#job.cluster, log, offset, maxBytes)
+      return await fetchBatches(this.#job.cluster, log, offset, options)
     } catch (error) {
       if (!hasCode(error, 'OFFSET_OUT_OF_RANGE')) throw error
       const query = { topic: log.topic, partition: log.partition, spec: 'earliest' } as const
