@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng } from '@odradek/base'
+import { encodeBatch, encodeEndTransactionMarker } from '@odradek/protocol'
 import { simulate } from '@odradek/testkit'
 import type { Disk, World } from '@odradek/world'
 import { createMemoryDisk } from '@odradek/world/node'
@@ -239,4 +240,26 @@ test('files of LocalTieredStorage without their metadata are not passed over', a
   await storage.copySegment(segment, data, signal)
   assert.deepEqual(await storage.findSegments(topicIdPartition, new Set([segment.segmentId]), signal), [])
   await assert.rejects(storage.findSegments(topicIdPartition, new Set(), signal), /lacks 0+100-.*restore that topic/)
+})
+
+test('LocalTieredStorage takes a missing transaction index for empty unless the segment has aborted records', async () => {
+  const storage = await onDisk.LocalTieredStorage(createWorld())
+  const producer = { producerId: 1, producerEpoch: 0, timestamp: 1 }
+  const records = encodeBatch({ ...producer, isTransactional: true, records: [{ value: Buffer.alloc(1_100_000) }] })
+  const [abort, commit] = (['ABORT', 'COMMIT'] as const).map((type) =>
+    encodeEndTransactionMarker({ ...producer, type, baseOffset: 0, coordinatorEpoch: 0 })
+  )
+  for (const [batches, expected] of [
+    [[commit, records, abort], 'REMOTE_NOT_FOUND'],
+    [[abort, records, commit, abort], ''],
+    [[commit, abort.subarray(0, 40)], ''],
+    [[Buffer.alloc(100)], '']
+  ] as const) {
+    const bytes = Buffer.concat(batches)
+    const { segment, data, log } = createSegmentData(1, bytes.length, { hasTxnIndex: false })
+    bytes.copy(log)
+    await storage.copySegment(segment, data, signal)
+    const index = storage.fetchIndex({ ...segment, isTxnIndexEmpty: false }, 'transaction', signal)
+    assert.equal(await index.then(String, ({ code }) => code), expected)
+  }
 })

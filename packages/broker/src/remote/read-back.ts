@@ -4,6 +4,7 @@ import { atMost, errorText, type OffsetSpan } from '@odradek/base'
 import { type IndexType, isRemoteLoss, isRemoteNotFound, type RemoteSegment } from '@odradek/remote'
 import { type ChunkLayout, chunkExtent, divide, type Extent, unitAt } from './chunk-layout.ts'
 import { type RemoteSpan, subtract } from './lineage.ts'
+import { indexParsers } from './remote-indexes.ts'
 import type { RemoteServices } from './remote-services.ts'
 import type { SegmentChunks } from './segment-chunks.ts'
 
@@ -68,9 +69,10 @@ export async function readBack(
     storage.forget(segment)
     const index = (type: IndexType) => limits.checks.run(() => storage.fetchIndex(segment, type, closing))
     const layout = divide(segment, await index('offset'), chunks.unitBytes)
-    if (!segment.isTxnIndexEmpty) await index('transaction')
+    const check = async (type: keyof typeof indexParsers) => indexParsers[type](segment, await index(type))
+    if (!segment.isTxnIndexEmpty) await check('transaction')
     await Promise.all(
-      (['timestamp', 'producerSnapshot', 'leaderEpoch'] as const).map((type) => index(type).catch(note))
+      (['timestamp', 'producerSnapshot', 'leaderEpoch'] as const).map((type) => check(type).catch(note))
     )
     await atMost(REQUESTS_AT_ONCE, extentsOver(layout, span, chunks.chunkBytesMax), (each) => readExtent(layout, each))
     // An entry of the offset index has the last offset of its batch, so the loss may begin before it.

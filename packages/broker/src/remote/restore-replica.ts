@@ -3,11 +3,12 @@
 // It skips records that its leader has on disk only when the store has returned them, because a reassignment may
 // remove that disk next. Earlier records were read back when the leader deleted or skipped them.
 import { isRemoteLoss, type RemoteSegment, remoteCorrupt } from '@odradek/remote'
-import { type LogHistory, parseEpochCheckpoint, parseProducerSnapshot } from '@odradek/storage'
+import { type LogHistory, parseProducerSnapshot } from '@odradek/storage'
 import type { Partition } from '../replica/partition.ts'
 import type { TieredLeader } from '../replica/replica-fetcher.ts'
 import { firstKnownOffset, lastLeaderEpoch, subtract } from './lineage.ts'
 import { readBack } from './read-back.ts'
+import { indexParsers } from './remote-indexes.ts'
 import type { RemoteServices } from './remote-services.ts'
 import type { SegmentChunks } from './segment-chunks.ts'
 
@@ -117,7 +118,7 @@ export async function fetchEpochs(
   chunks: Pick<SegmentChunks, 'fetchIndex'>,
   segment: RemoteSegment
 ): Promise<LogHistory['epochs']> {
-  const stored = parseEpochCheckpoint(await chunks.fetchIndex(segment, 'leaderEpoch'))
+  const stored = indexParsers.leaderEpoch(segment, await chunks.fetchIndex(segment, 'leaderEpoch'))
   const epochs = stored.filter(({ startOffset }) => startOffset <= segment.endOffset)
   if (epochs.at(-1)?.epoch !== lastLeaderEpoch(segment))
     throw remoteCorrupt(`The leader epochs of the remote segment ${segment.segmentId} differ from its metadata`)

@@ -2,7 +2,7 @@
 // served. Chunks get smaller when many partitions are read, so that each reader's chunk stays in the cache until it has been sent.
 import { FairShare } from '@odradek/base'
 import { type IndexType, isRemoteNotFound, type RemoteSegment } from '@odradek/remote'
-import { type AbortedTxn, parseAbortedTxns, parseProducerSnapshot, TimeIndex } from '@odradek/storage'
+import { type AbortedTxn, parseProducerSnapshot } from '@odradek/storage'
 import {
   type Chunk,
   type ChunkLayout,
@@ -15,6 +15,7 @@ import {
 } from './chunk-layout.ts'
 import { ChunkMemory } from './chunk-memory.ts'
 import { RemoteCache } from './remote-cache.ts'
+import { indexParsers } from './remote-indexes.ts'
 import type { RemoteServices } from './remote-services.ts'
 
 const CHUNK_BYTES_MAX = 2 * 1024 * 1024
@@ -140,9 +141,7 @@ export class SegmentChunks {
     if (segment.isTxnIndexEmpty) return []
     const { txns } = await this.indexes.get(`${segment.segmentId} transactions`, async () => {
       const bytes = await this.fetchIndex(segment, 'transaction')
-      const parsed = parseAbortedTxns(bytes, segment.startOffset)
-      if (parsed === undefined) throw damaged(segment, 'its transaction index is not valid')
-      return { txns: parsed, sizeInBytes: ENTRY_BYTES + 2 * bytes.length }
+      return { txns: indexParsers.transaction(segment, bytes), sizeInBytes: ENTRY_BYTES + 2 * bytes.length }
     })
     return txns
   }
@@ -164,9 +163,7 @@ export class SegmentChunks {
     if (segment.sizeInBytes <= this.#chunkBytes) return segment.startOffset
     const { times } = await this.indexes.get(`${segment.segmentId} times`, async () => {
       const bytes = await this.fetchIndex(segment, 'timestamp')
-      const index = new TimeIndex(segment.startOffset)
-      if (!index.load(bytes)) throw damaged(segment, 'its time index is not valid')
-      return { times: index, sizeInBytes: ENTRY_BYTES + bytes.length }
+      return { times: indexParsers.timestamp(segment, bytes), sizeInBytes: ENTRY_BYTES + bytes.length }
     })
     return Math.max(times.lookup(timestamp - 1), segment.startOffset)
   }

@@ -260,12 +260,19 @@ export class TieredPartition implements SegmentSource {
     if (offset <= log.logStartOffset || log.status !== 'open') return
     const epochBefore = (segment: RemoteSegment): number =>
       segment.leaderEpochs.findLast(({ startOffset }) => startOffset < offset)?.leaderEpoch ?? -1
-    const [segment] = this.#services.metadata
-      .segments(this.id)
+    const segments = this.#services.metadata.segments(this.id)
+    // Epochs from local batches do not show a deletion, so the copies before a gap in the metadata stay in the log.
+    const wantedOffset =
+      offset < log.localLogStartOffset ? offset : Math.max(log.logStartOffset, segments.deletedEndOffset)
+    const reach = ({ endOffset }: RemoteSegment): number => Math.min(endOffset + 1, offset)
+    const [segment] = segments
       .segments()
       .filter((each) => each.state === 'COPY_SEGMENT_FINISHED' && firstKnownOffset(each) < offset)
-      .filter((each) => each.endOffset + 1 >= offset && epochBefore(each) <= (first?.epoch ?? Infinity))
-      .sort((a, b) => epochBefore(b) - epochBefore(a))
+      .filter(
+        (each) =>
+          (reach(each) === offset || reach(each) > wantedOffset) && epochBefore(each) <= (first?.epoch ?? Infinity)
+      )
+      .sort((a, b) => reach(b) - reach(a) || epochBefore(b) - epochBefore(a))
     if (segment === undefined) return this.#moveStart(offset)
     const epochs = await fetchEpochs(this.#chunks, segment)
     if (generation !== log.state.generation) throw new Error(`${log.name} has changed while its epochs were read`)

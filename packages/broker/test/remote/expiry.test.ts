@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { RemoteLogMetadataCache } from '@odradek/remote'
 import { EpochCache, type PartitionLog } from '@odradek/storage'
-import { retainedStartOffset } from '../../src/remote/expiry.ts'
+import { isObsolete, retainedStartOffset } from '../../src/remote/expiry.ts'
+import { replicaTest } from './replica.ts'
 
 test('missing records do not expire by the age of the records before them', () => {
   // `largestTimestamp` includes the hole at the end of the segment.
@@ -20,3 +21,77 @@ test('missing records do not expire by the age of the records before them', () =
   assert.equal(retainedStartOffset(noCopies, log, { now: 3000, overdueOffset: 10 }), 0)
   assert.equal(retainedStartOffset(noCopies, log, { now: 7000, overdueOffset: 10 }), 10)
 })
+
+replicaTest(
+  'the total retention counts each record once, and stops at records that must stay',
+  'ab|cd|ef|gh|i',
+  async (replica) => {
+    const { log } = replica
+    for (const text of ['ab|cd|', 'a|bc|']) await replica.copyFromPeer(text)
+    await replica.dropLocal(2)
+    const start = (config: object, overdueOffset = 8): number => {
+      replica.configure({ retentionMs: -1, retentionBytes: -1, isDelete: true, ...config })
+      return retainedStartOffset(replica.segments, log, { now: 1009, overdueOffset })
+    }
+    const kept = [8, 7, 6, 5, 4, 3, 2, 1, 0]
+    const expected = [0, 2, 3, 4, 4, 6, 6, 8, 8]
+    assert.deepEqual(
+      kept.map((count) => start({ retentionBytes: 69 * count })),
+      expected
+    )
+    assert.deepEqual(
+      kept.map((retentionMs) => start({ retentionMs })),
+      expected
+    )
+    assert.deepEqual(
+      [start({}), start({ retentionBytes: 0, isDelete: false }), start({ retentionMs: 0 }, 6)],
+      [0, 0, 6]
+    )
+    log.updateHighWatermark(7)
+    assert.equal(start({ retentionMs: 0 }), 6)
+    log.retainedFrom = () => 2
+    assert.equal(start({ retentionMs: 0 }), 2)
+  }
+)
+
+replicaTest('an expired copy takes no uncopied records before it along', 'ab|cd|e', async (replica) => {
+  await replica.copier.copy(replica.log.state.segments[1])
+  replica.configure({ retentionMs: 0 })
+  assert.equal(retainedStartOffset(replica.segments, replica.log, { now: 2000, overdueOffset: 0 }), 0)
+})
+
+replicaTest(
+  'a copy is obsolete below the start, after another history has expired, or when it is given up',
+  'ab|cd|e',
+  async (replica) => {
+    const { log } = replica
+    await replica.tier()
+    log.advanceLogStartOffset(2)
+    replica.configure({ retentionMs: 100 })
+    const leadership = { nodeId: 1, leaderEpoch: 1, now: 2000, copyGraceMs: 10 }
+    const inEpoch = (leaderEpoch: number) => ({ leaderEpochs: [{ leaderEpoch, startOffset: 2 }] })
+    const state = 'COPY_SEGMENT_STARTED'
+    const check = (changes: object) => isObsolete({ ...replica.copies[1], ...changes }, log, leadership)
+    const obsolete = [
+      replica.copies[0],
+      inEpoch(1),
+      { ...inEpoch(2), state: 'DELETE_SEGMENT_STARTED' },
+      { state },
+      { state, endOffset: 4, ...inEpoch(1) },
+      { state, brokerId: 2, eventTimestampMs: 1990 }
+    ]
+    const wanted = [
+      { endOffset: 2 },
+      inEpoch(2),
+      { ...inEpoch(1), maxTimestampMs: 1900 },
+      { state, endOffset: 4 },
+      { state, brokerId: 2, eventTimestampMs: 1991 }
+    ]
+    assert.deepEqual([...obsolete, ...wanted].filter(check), obsolete)
+    replica.configure({ isDelete: false })
+    assert.equal(check(inEpoch(1)), false)
+    replica.configure({ isDelete: true })
+    log.replaceEpochs([])
+    assert.equal(check(inEpoch(1)), false)
+  }
+)

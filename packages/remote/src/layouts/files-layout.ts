@@ -1,5 +1,7 @@
 // The layout of Kafka's LocalTieredStorage: a folder for each partition, with a file for each part of a segment. It has no checksums.
+
 import type { Uuid } from '@odradek/base'
+import { decodeControlRecords, iterateBatches, RecordDecodeError } from '@odradek/protocol'
 import {
   type ByteRange,
   clampRange,
@@ -11,7 +13,7 @@ import {
   remoteCorrupt
 } from '../remote-storage.ts'
 import type { RemoteSegment, TopicIdPartition } from '../segment-metadata.ts'
-import { checkAccess, type ObjectStore, readMark } from '../stores/object-store.ts'
+import { checkAccess, type ObjectStore, readMark, WHOLE_BYTES_MAX } from '../stores/object-store.ts'
 import { readPieces, segmentName, segmentsWithSuffix } from './segment-pieces.ts'
 
 const suffixes: Readonly<Record<IndexType | 'log', string>> = {
@@ -22,6 +24,8 @@ const suffixes: Readonly<Record<IndexType | 'log', string>> = {
   leaderEpoch: 'leader_epoch_checkpoint',
   producerSnapshot: 'snapshot'
 }
+
+const SCAN_BYTES = 1024 * 1024
 
 const entryBytes: Readonly<Partial<Record<IndexType, number>>> = { offset: 8, timestamp: 12, transaction: 34 }
 
@@ -60,9 +64,33 @@ export class FilesLayout implements RemoteStorage {
       return index
     } catch (error) {
       if (type !== 'transaction' || !isRemoteNotFound(error)) throw error
+      // Kafka before 4.0 calls no index empty, so only the batches show that one is lost.
+      if (!segment.isTxnIndexEmpty && (await this.#hasAbortedRecords(segment, signal))) throw error
       // The log is deleted first, so while it exists the segment has never had this index.
       return this.#store.getRange(fileKey(segment, 'log'), { position: 0, length: 0 }, signal)
     }
+  }
+
+  /** A marker without records before it proves nothing, because it may need no entry. Readers report damaged batches. */
+  async #hasAbortedRecords(segment: RemoteSegment, signal: AbortSignal): Promise<boolean> {
+    const open = new Set<number>()
+    try {
+      for (let position = 0, length = SCAN_BYTES; position < segment.sizeInBytes; ) {
+        const bytes = await this.fetchSegment(segment, { position, length }, signal)
+        const batches = iterateBatches(bytes)
+        if (batches.length === 0 && (bytes.length < length || length > WHOLE_BYTES_MAX)) break
+        if (batches.length === 0) length *= 2
+        for (const batch of batches) {
+          position += batch.sizeInBytes
+          if (!batch.isTransactional || batch.count === 0) continue
+          if (!batch.isControl) open.add(batch.producerId)
+          else if (open.delete(batch.producerId) && decodeControlRecords(batch)[0]?.record.type === 'ABORT') return true
+        }
+      }
+    } catch (error) {
+      if (!(error instanceof RecordDecodeError)) throw error
+    }
+    return false
   }
 
   async deleteSegment(segment: RemoteSegment, signal: AbortSignal): Promise<void> {

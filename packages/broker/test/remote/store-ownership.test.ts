@@ -1,0 +1,336 @@
+// Whether a broker may write to its store and delete from it.
+import assert from 'node:assert/strict'
+import { OrphanedSegments } from '../../src/remote/orphaned-segments.ts'
+import { StoreCheck } from '../../src/remote/store-check.ts'
+import { StoreMark } from '../../src/remote/store-mark.ts'
+import { WatchedStorage } from '../../src/remote/watched-storage.ts'
+import { away, before, ID, INTERVAL_MS, type Replica, replicaTest } from './replica.ts'
+
+const MARK = 'odradek-owner-cluster-1'
+const FILE = '/data/odradek-remote-marks'
+const PROBATION_MS = 2.5 * INTERVAL_MS + 100
+
+const openMark = ({ services }: Replica, topicId = 'cluster') => new StoreMark(services, topicId, () => {})
+const format = ({ world }: Replica) => world.disk.writeFileAtomic('/data/meta.properties', Buffer.alloc(1))
+
+replicaTest('of a running broker and its snapshot only the first may delete', '', async (replica) => {
+  await format(replica)
+  const [original, snapshot] = [openMark(replica), openMark(replica)]
+  assert.deepEqual(
+    [await original.renew(), await snapshot.renew(), await snapshot.renew(), await original.renew()],
+    [true, false, false, false]
+  )
+  await replica.sleep(PROBATION_MS)
+  assert.deepEqual([await snapshot.renew(), snapshot.isCloned], [false, true])
+  await snapshot.remove()
+  assert.deepEqual(
+    [replica.store.marks.size, snapshot.isCloned, snapshot.seen, await original.renew()],
+    [1, false, undefined, true]
+  )
+  replica.store.marks.set(MARK, 'of another')
+  before(replica.world.disk, 'writeFileAtomic', away)
+  assert.equal(await original.renew(), false)
+})
+
+replicaTest('a broker on another host leaves the mark alone for a day, also across a restart', '', async (replica) => {
+  await format(replica)
+  await openMark(replica).renew()
+  const first = replica.store.marks.get(MARK)
+  Object.assign(replica.services.config.advertisedListeners[0], { host: 'there' })
+  const moved = openMark(replica)
+  before(replica.world.disk, 'writeFileAtomic', away)
+  for (let looks = 0; looks < 3; looks++) assert.equal(await moved.renew(), false)
+  assert.deepEqual(replica.warnings, ['mark', 'moved', 'moved'])
+  for (const [ms, isKept] of [
+    [86_000_000, true],
+    [800_000, false]
+  ] as const) {
+    await replica.sleep(ms)
+    await openMark(replica).renew()
+    assert.equal(replica.store.marks.get(MARK) === first, isKept)
+  }
+  assert.doesNotMatch(String(replica.node.storage.peek(FILE)), /moved/)
+})
+
+replicaTest('failed writes of a mark repeat it, and make no clone of the broker', '', async (replica) => {
+  const { store, node } = replica
+  await format(replica)
+  store.marks.set(MARK, 'of the replaced disk')
+  before(replica.storage, 'writeMark', away)
+  await assert.rejects(openMark(replica).renew(), /away/)
+  await openMark(replica).renew()
+  const mark = openMark(replica)
+  store.conditions.lostResponseChance = 1
+  for (let tries = 0; tries < 3; tries++) await assert.rejects(mark.renew(), /lost/)
+  store.conditions.lostResponseChance = 0
+  assert.deepEqual(
+    [await mark.renew(), mark.isCloned, String(node.storage.peek(FILE)).split('\n').length],
+    [false, false, 4]
+  )
+  store.marks.set('odradek-owner-new-1', 'unknown')
+  const ofNewTopic = openMark(replica, 'new')
+  assert.deepEqual([await ofNewTopic.renew(), ofNewTopic.isCloned], [false, false])
+})
+
+replicaTest('a broker deletes nothing while its marks cannot be read', '', async (replica) => {
+  await format(replica)
+  const mark = openMark(replica)
+  for (const failure of [away, () => new Promise(() => {})]) {
+    before(replica.world.disk, 'readFile', failure)
+    assert.deepEqual([await mark.renew(), replica.store.marks.size], [false, 0])
+  }
+  before(replica.storage, 'readMark', away)
+  assert.deepEqual([await mark.renew(), replica.store.marks.size], [false, 1])
+  await replica.sleep(PROBATION_MS)
+  before(replica.storage, 'readMark', away)
+  await assert.rejects(mark.renew(), /away/)
+  assert.equal(await mark.renew(), true)
+})
+
+/** The other brokers have the ids from 2 on. The store has the mark `same` for each. */
+function openCluster(replica: Replica, peers: (object | undefined)[] = []) {
+  const state = { isTiered: true, exists: true, hasReplica: true, emptied: 0 }
+  const image = {
+    brokers: new Map([0, ...peers].map((_, index) => [index + 1, {}])),
+    topicsById: new Map([[ID.topicId, { name: ID.topic }]]),
+    topic: () => ({ id: 'cluster' }),
+    topicById: () => (state.exists ? { name: ID.topic } : undefined),
+    configs: () => new Map([['remote.storage.enable', String(state.isTiered)]])
+  }
+  const respond = (status?: object) =>
+    status ? { results: [{ configs: [{ value: JSON.stringify(status) }] }] } : away()
+  const cluster = {
+    image: () => image,
+    peers: { get: (id: number) => ({ request: async () => respond(peers[id - 2]) }) },
+    replicas: { get: () => (state.hasReplica ? replica : undefined) }
+  }
+  for (const index of peers.keys()) replica.store.marks.set(`odradek-owner-cluster-${index + 2}`, 'same')
+  return { state, image, start: () => new StoreCheck(replica.services, cluster as never, () => state.emptied++) }
+}
+
+const [same, other] = [{ mark: 'same' }, { mark: 'other' }]
+for (const [what, peers, changes, expected] of [
+  ['lacks records that are only remote', [same], {}, /lacks offsets 0 to 0/],
+  ['lacks the records of a deleted topic', [], { exists: false }],
+  ['lacks the records of other brokers', [undefined], { hasReplica: false }, /lacks offsets/],
+  ['lacks the records of brokers that share it', [same, other], { hasReplica: false }],
+  ['has shown segments to a broker that shares it', [{ ...same, hasSegments: true }, undefined, undefined], {}],
+  ['is not that of most brokers', [other, same, other], { exists: false }, /not the store of broker 2, 4/]
+] as const)
+  replicaTest(
+    `a store that ${what} is ${expected ? 'refused until it has a copy' : 'used'}`,
+    'a|b|c',
+    async (replica) => {
+      await replica.tier(1)
+      const [, bringBack] = [0, 1].map((index) => replica.lose(index, 'leaderEpoch'))
+      const { state, start } = openCluster(replica, [...peers])
+      Object.assign(state, changes)
+      const check = start()
+      if (expected !== undefined) {
+        await replica.sleep(INTERVAL_MS + 1000)
+        assert.match(check.status().failure ?? '', expected)
+        await assert.rejects(check.checkBeforeCopy(ID), expected)
+        await assert.rejects(check.mayDelete(ID), expected)
+        before(replica.storage, 'fetchIndex', away)
+        await assert.rejects(check.checkBeforeCopy(ID), /away/)
+        bringBack()
+        await replica.sleep(INTERVAL_MS)
+      }
+      assert.deepEqual(
+        [check.failure, await check.mayDelete(ID), check.status().hasSegments],
+        [undefined, true, Boolean(expected)]
+      )
+    }
+  )
+
+replicaTest('an emptied store is judged again, and filled only while no record is lost', 'a|b', async (replica) => {
+  await replica.copier.copyAll()
+  const { state, start } = openCluster(replica)
+  const check = start()
+  await check.checkBeforeCopy(ID)
+  replica.store.segments.clear()
+  replica.store.marks.clear()
+  await check.checkBeforeCopy(ID)
+  assert.deepEqual([state.emptied, check.status().hasSegments], [1, false])
+  await replica.dropLocal()
+  replica.store.marks.clear()
+  await replica.sleep(2 * INTERVAL_MS + 1000)
+  assert.match(check.failure ?? '', /lacks offsets/)
+  before(replica.storage, 'fetchIndex', () => replica.setState(0, 'DELETE_SEGMENT_STARTED'))
+  await check.checkBeforeCopy(ID)
+})
+
+replicaTest(
+  'a broker waits a while for the marks of others, and deletes nothing beside a clone',
+  '',
+  async (replica) => {
+    const peers: object[] = [{ mark: null, foreignMarks: 'some' }, {}]
+    const check = openCluster(replica, peers).start()
+    assert.equal(await check.mayDelete(ID), false)
+    await check.checkBeforeCopy(ID)
+    void replica.sleep(1000).then(() => peers.fill(other))
+    await assert.rejects(check.checkBeforeCopy(ID), /not the store of/)
+    await assert.rejects(check.mayDelete(ID), /not the store of/)
+  }
+)
+
+replicaTest('a clone copies, deletes nothing, and says so to other brokers', '', async (replica) => {
+  await format(replica)
+  await openMark(replica).renew()
+  replica.store.marks.set(MARK, 'later')
+  const check = openCluster(replica).start()
+  await check.checkBeforeCopy(ID)
+  assert.deepEqual(
+    [await check.mayDelete(ID), check.status().foreignMarks],
+    [false, 'the simulated store/odradek-owner-cluster-*']
+  )
+})
+
+replicaTest(
+  'the copy of another broker counts as lost with a later one of it, or with a majority',
+  '',
+  async (replica) => {
+    await replica.copyFromPeer('a|b|')
+    const [first, last] = replica.copies
+    const peers: (object | undefined)[] = [undefined, undefined, undefined]
+    const check = openCluster(replica, peers).start()
+    for (const missing of [first, { ...last, brokerId: 1 }, { ...last, brokerId: 9 }]) await check.checkLost(missing)
+    for (const missing of [last, { ...first, brokerId: 3 }, { ...first, eventTimestampMs: Infinity }])
+      await assert.rejects(check.checkLost(missing), /lacks offsets/)
+    replica.lose(1, 'leaderEpoch')
+    peers.splice(0, 2, same, other)
+    await check.checkLost(first)
+    peers[2] = other
+    await assert.rejects(check.checkLost(first), /lacks offsets/)
+  }
+)
+
+replicaTest('a store that is away at the start is reported until it works', '', async (replica) => {
+  replica.store.conditions.isAway = true
+  const check = openCluster(replica).start()
+  assert.equal(check.status().mark, null)
+  await replica.sleep(2000)
+  assert.deepEqual([check.failure, check.status().mark], ['The simulated store is away', undefined])
+  replica.store.conditions.isAway = false
+  await replica.sleep(5000)
+  assert.deepEqual([check.failure, check.status().mark], [undefined, replica.store.marks.get(MARK) ?? assert.fail()])
+})
+
+function openOrphans(replica: Replica) {
+  const { state, image, start } = openCluster(replica)
+  const cluster = { image: image as never, whenCaughtUp: async () => true }
+  return { state, start, cluster, orphans: new OrphanedSegments(replica.services, cluster, replica.storeCheck) }
+}
+
+replicaTest('the mark leaves the store after the last tiered topic and its segments', 'a|b', async (replica) => {
+  const { state, start, orphans } = openOrphans(replica)
+  const marks = () => replica.sleep(2 * INTERVAL_MS).then(() => replica.store.marks.size)
+  start()
+  for (let round = 0; round < 2; round++) {
+    state.isTiered = true
+    assert.equal(await marks(), 1)
+    await replica.copier.copyAll()
+    state.isTiered = false
+    assert.equal(await marks(), 1)
+    await orphans.deleteIfOrphaned(ID)
+    before(replica.storage, 'writeMark', away)
+    assert.deepEqual([await marks(), state.emptied], [0, 0])
+  }
+})
+
+replicaTest('a sweep deletes the copies of a topic that was missing for 30 s on end', 'a|b', async (replica) => {
+  await replica.copier.copyAll()
+  const { state, orphans } = openOrphans(replica)
+  for (const exists of [false, true, false, false]) {
+    state.exists = exists
+    await orphans.sweep(0)
+    await replica.sleep(20_000)
+  }
+  assert.equal(replica.listed, '0-0')
+  await replica.metadata.publish(
+    [{ ...replica.copies[0], state: 'COPY_SEGMENT_STARTED', topicIdPartition: { ...ID, partition: 1 } }],
+    () => false
+  )
+  for (const left of [2, 1]) {
+    before(replica.storage, 'deleteSegment', away)
+    await assert.rejects(orphans.sweep(0), /away/)
+    assert.equal((await replica.metadata.catchUpAll(0)).length, left)
+    await replica.sleep(31_000)
+  }
+  before(replica.storage, 'findSegments', away)
+  await orphans.sweep(0)
+  assert.deepEqual(await replica.metadata.catchUpAll(0), [])
+})
+
+replicaTest(
+  'orphaned copies stay unless current metadata and the marks allow their deletion',
+  'a|b',
+  async (replica) => {
+    await replica.copier.copyAll()
+    const { state, cluster, orphans } = openOrphans(replica)
+    cluster.whenCaughtUp = async () => false
+    await orphans.deleteIfOrphaned(ID)
+    state.exists = false
+    await assert.rejects(orphans.deleteIfOrphaned(ID), /controller does not respond/)
+    cluster.whenCaughtUp = async () => true
+    before(replica.storage, 'findSegments', () => Object.assign(state, { exists: true }))
+    await orphans.deleteIfOrphaned(ID)
+    state.exists = false
+    replica.storeCheck.mayDelete = async () => false
+    await orphans.deleteIfOrphaned(ID)
+    assert.equal(replica.listed, '0-0')
+  }
+)
+
+for (const exists of [true, false])
+  replicaTest(`copies that the metadata lacks ${exists ? 'stay with' : 'go with'} their topic`, '', async (replica) => {
+    await (await replica.peer('a|b|')).copier.copyAll()
+    replica.topic.batches.length = 2
+    const { state, orphans } = openOrphans(replica)
+    Object.assign(state, { exists, isTiered: false })
+    await orphans.deleteIfOrphaned(ID)
+    assert.deepEqual(
+      [replica.store.segments.size, replica.segments.deletedEndOffset, replica.topic.end],
+      [Number(exists), Number(exists), 4]
+    )
+  })
+
+replicaTest(
+  'a silent store is reported, and a call ends when it stalls or its caller gives up',
+  '',
+  async (replica) => {
+    const hang = (signal: AbortSignal) =>
+      new Promise<never>((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
+    const storage = new WatchedStorage(replica.world, {
+      ...replica.storage,
+      readMark: (_, signal) => hang(signal),
+      copySegment: (_, { readLog }, signal) =>
+        Promise.race([
+          hang(signal),
+          replica
+            .sleep(890_000)
+            .then(() => readLog(0, Buffer.alloc(0)))
+            .then(() => hang(signal))
+        ])
+    })
+    const ended: string[] = []
+    await replica.sleep(100_000)
+    storage.readMark('', replica.signal).catch(({ code }) => ended.push(code))
+    storage
+      .copySegment({} as never, { readLog: async () => {} } as never, replica.signal)
+      .catch(({ name }) => ended.push(name))
+    const after = async (ms: number) => {
+      await replica.sleep(ms)
+      const isSilent = storage.silence !== undefined
+      storage.abortStalledCalls()
+      return replica.sleep(1).then(() => [isSilent, ...ended.splice(0)])
+    }
+    assert.deepEqual(
+      [await after(59_000), await after(2000), await after(850_000)],
+      [[false], [true], [false, 'REMOTE_UNAVAILABLE']]
+    )
+    replica.ending.abort()
+    assert.deepEqual(await after(100_000), [false, 'AbortError'])
+    await assert.rejects(storage.readMark('', replica.signal), /abort/)
+  }
+)
