@@ -272,12 +272,22 @@ export class StreamTask {
   close(hasStarted = true): Promise<unknown> | undefined {
     this.cancel()
     const closings: PromiseLike<unknown>[] = []
-    try {
-      if (hasStarted) for (const processor of this.#nodes.processors) closings.push(...processor.stop())
-    } finally {
-      if (closings.length === 0) this.#stores.close()
+    const failures: unknown[] = []
+    for (const processor of hasStarted ? this.#nodes.processors : []) {
+      try {
+        closings.push(...processor.stop())
+      } catch (error) {
+        failures.push(error)
+      }
     }
-    return closings.length === 0 ? undefined : Promise.all(closings).finally(() => this.#stores.close())
+    const closeStores = (): undefined => {
+      this.#stores.close()
+      if (failures.length > 0) throw failures[0]
+    }
+    if (closings.length === 0) return closeStores()
+    return Promise.allSettled(closings)
+      .then(closeStores)
+      .then(() => Promise.all(closings))
   }
 
   // ---- methods for nodes

@@ -101,8 +101,8 @@ export class KafkaStreams implements AsyncDisposable {
   #error: unknown
   #threadCount = 0
   #isPaused = false
-  /** Failed threads that are being closed. */
-  #replacing: Promise<unknown> = Promise.resolve()
+  /** Failed and removed threads that are being closed. */
+  readonly #leaving = new Map<StreamThread, Promise<void>>()
   #nextPurgeMs = 0
   #closing: Promise<void> | undefined
 
@@ -221,10 +221,16 @@ export class KafkaStreams implements AsyncDisposable {
   async removeStreamThread(): Promise<string | undefined> {
     const thread = [...this.#threads].at(-1)
     if (thread === undefined) return undefined
-    this.#threads.delete(thread)
-    await thread.stop()
+    await this.#remove(thread)
     this.#onChange()
     return thread.name
+  }
+
+  #remove(thread: StreamThread): Promise<void> {
+    this.#threads.delete(thread)
+    const stopped = this.#leaving.get(thread) ?? thread.stop().finally(() => this.#leaving.delete(thread))
+    this.#leaving.set(thread, stopped)
+    return stopped
   }
 
   /** Keeps the tasks but processes nothing until `resume`. */
@@ -421,10 +427,11 @@ export class KafkaStreams implements AsyncDisposable {
         'odradek.streams',
         `Closing takes more than ${timeoutMs} ms: uncommitted work is given up`
       )
-      for (const thread of threads) thread.giveUp()
+      for (const thread of [...threads, ...this.#leaving.keys()]) thread.giveUp()
     }
     const timer = timeoutMs < Number.POSITIVE_INFINITY ? this.#world.timers.schedule(timeoutMs, giveUp) : undefined
-    await Promise.allSettled([this.#opening, this.#replacing, ...threads.map((thread) => thread.stop({ leaveGroup }))])
+    const stops = threads.map((thread) => thread.stop({ leaveGroup }))
+    await Promise.allSettled([this.#opening, ...this.#leaving.values(), ...stops])
     timer?.cancel()
     await this.#global.close()
     await this.#kafka.close()
@@ -495,8 +502,7 @@ export class KafkaStreams implements AsyncDisposable {
       : this.#guarded('onThreadFailure', () => requireSettled(this.#options.onThreadFailure?.(error), 'it'))
     if (decision === 'replaceThread' && this.#closing === undefined) {
       this.#world.logger.log('ERROR', 'odradek.streams', `${thread.name} has failed and is replaced`, error)
-      this.#threads.delete(thread)
-      this.#replacing = Promise.allSettled([this.#replacing, thread.stop()])
+      this.#remove(thread).catch((cause) => this.#warn(`${thread.name} did not close cleanly`, cause))
       this.addStreamThread()
       this.#onChange()
       return

@@ -28,6 +28,7 @@ export class OwnStorage implements TaskStorage {
   readonly #taskId: TaskId
   readonly #builtIn: TaskStorage
   readonly #opened = new Map<string, Opened>()
+  #failedCommit: { readonly error: unknown } | undefined
 
   constructor(taskId: TaskId, builtIn: TaskStorage) {
     this.#taskId = taskId
@@ -88,9 +89,19 @@ export class OwnStorage implements TaskStorage {
     )
   }
 
+  /** The maps no longer have the changes of a failed commit, so a later one would write their checkpoint without them. */
   commit(checkpoints: Checkpoints): void {
-    this.#builtIn.commit(checkpoints)
-    if (this.#opened.size === 0) return
+    if (this.#failedCommit !== undefined) throw this.#failedCommit.error
+    try {
+      this.#builtIn.commit(checkpoints)
+      this.#commitOwn(checkpoints)
+    } catch (error) {
+      this.#failedCommit = { error }
+      throw error
+    }
+  }
+
+  #commitOwn(checkpoints: Checkpoints): void {
     for (const [name, opened] of this.#opened) {
       const checkpoint = String(checkpoints.get(name) ?? opened.checkpoint)
       if (!opened.map.isChanged && !opened.index?.isChanged && checkpoint === opened.checkpoint) continue

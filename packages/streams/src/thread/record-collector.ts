@@ -200,6 +200,8 @@ export class RecordCollector {
   async reset(): Promise<void> {
     if (this.#isOpen) await this.#producer.abortTransaction({ timeoutMs: 5000 }).catch(() => {})
     await this.#producer.close({ timeoutMs: 5000 }).catch(() => {})
+    // Nothing would end the calls of a new producer.
+    if (this.#isGivenUp) return
     this.#producer = this.#makeProducer()
     this.#isOpen = false
     this.#failure = undefined

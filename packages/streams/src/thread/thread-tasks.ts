@@ -348,11 +348,13 @@ export class ThreadTasks {
     for (const { topic, partition } of slot.partitions) delete this.#byPartition.get(topic)?.[partition]
     slot.restoring.abort()
     slot.task.cancel()
+    const log = (error: unknown): void =>
+      this.#host.world.logger.log('ERROR', 'odradek.streams', `Task ${id} failed while it was closed`, error)
+    await this.#standbys.remove(id, 'MIGRATED').catch(log)
     try {
-      await this.#standbys.remove(id, 'MIGRATED')
       await untilAborted(slot.task.close(slot.state === 'running'), this.#events.givingUp)
     } catch (error) {
-      this.#host.world.logger.log('ERROR', 'odradek.streams', `Task ${id} failed while it was closed`, error)
+      log(error)
     }
     this.#metrics.closed.record(1)
     const closing = this.#host.folder
