@@ -153,19 +153,17 @@ export class FakeClusters extends FakeCalls {
         from = start
       }
       positions.set(topic, records.length)
-      return records
-        .slice(from)
-        .map(({ key = null, value = null, timestamp = 7, headers }, at) => ({
-          topic,
-          topicId,
-          partition: 0,
-          offset: from + at,
-          timestamp,
-          rawKey: key,
-          rawValue: value,
-          headers: [],
-          header: (name: string) => headers?.[name]
-        }))
+      return records.slice(from).map(({ key = null, value = null, timestamp = 7, headers }, at) => ({
+        topic,
+        topicId,
+        partition: 0,
+        offset: from + at,
+        timestamp,
+        rawKey: key,
+        rawValue: value,
+        headers: [],
+        header: (name: string) => headers?.[name]
+      }))
     }
     return {
       ...this.client(`${side}.consumer`, {

@@ -34,6 +34,7 @@ export class FakeCalls {
   readonly #pending = new Set<Call>()
   readonly #failures = new Map<string, { readonly error: unknown; times: number }>()
   readonly #holds = new Map<string, Promise<void>>()
+  readonly #delaysMs = new Map<string, number>()
   #calls: Call[] = []
 
   get nowMs(): number {
@@ -63,6 +64,10 @@ export class FakeCalls {
 
   fail(name: string, error: unknown = new Error(`${name} fails`), times = 1): void {
     this.#failures.set(name, { error, times })
+  }
+
+  slow(name: string, delayMs: number): void {
+    this.#delaysMs.set(name, delayMs)
   }
 
   /** Calls of this name wait for the returned function, or for the `signal` among their options. */
@@ -123,7 +128,7 @@ export class FakeCalls {
     const hold = this.#holds.get(call.name)
     this.#pending.add(call)
     try {
-      await sleep(this.world, 1)
+      await sleep(this.world, this.#delaysMs.get(call.name) ?? 1)
       if (hold !== undefined) await unlessAborted(hold, Object(call.args.at(-1)).signal)
       this.#throwIfFailing(call.name)
       return (await effect(...(call.args as never[]))) as never

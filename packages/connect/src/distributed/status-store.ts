@@ -7,7 +7,7 @@ import type { Settings } from '../settings.ts'
 import { internalTopicName } from './internal-topics.ts'
 import { type Status, type StatusRecord, StatusState, statusRecords } from './status-state.ts'
 import { TopicLog } from './topic-log.ts'
-import type { Unit } from './work.ts'
+import { CONNECTOR, type Unit } from './work.ts'
 
 const LOGGER = 'org.apache.kafka.connect.storage.KafkaStatusBackingStore'
 
@@ -88,7 +88,9 @@ export class StatusStore {
       this.report(unit, report)
   }
 
+  /** The topics of a connector go with it. */
   forget(unit: Unit): void {
+    if (unit.task === CONNECTOR) void this.forgetTopics(unit.connector)
     this.#write(statusRecords.unit(unit, null))
   }
 
@@ -109,6 +111,7 @@ export class StatusStore {
 
   #write(record: StatusRecord): void {
     const written = this.#log.write([record]).catch((error) => {
+      this.#toldTopics.delete(record.key)
       this.#world.logger.log('ERROR', LOGGER, `${this.#topic}: ${record.key} could not be written`, error)
     })
     this.#writing = Promise.all([this.#writing, written])

@@ -79,7 +79,8 @@ export class TaskConfigs {
         if (signal.aborted) return
         if (error instanceof TooManyTasksError) return work.fail({ connector: name, task: CONNECTOR }, settings, error)
         const delayMs = Math.min(RETRY_MS * 2 ** Math.min(attempt, 20), RETRY_MAX_MS)
-        world.logger.log(
+        const { logger } = checks.concealing(settings).world
+        logger.log(
           'WARN',
           LOGGER,
           `${name}: its work could not be divided into tasks; the next attempt is in ${delayMs} ms`,

@@ -1,7 +1,7 @@
 // A standalone worker: its connectors are in memory, their offsets in a file.
 import { SerialQueue } from '@odradek/base'
 
-import type { SettingsOrigin } from '../connector.ts'
+import type { Connector, SettingsOrigin } from '../connector.ts'
 import type { ConnectorOffset, OffsetStore } from '../offsets/offset-store.ts'
 import { alterSinkOffsets, listSinkOffsets } from '../offsets/sink-offsets.ts'
 import { RestError } from '../plugins.ts'
@@ -98,7 +98,11 @@ export class StandaloneHerder implements Herder {
   }
 
   async patch(name: string, changes: Readonly<Record<string, string | null>>): Promise<ConnectorInfo> {
-    return (await this.configure(patched(this.get(name).settings, changes))).info
+    return await this.#changes.run(async () => {
+      const settings = patched(this.get(name).settings, changes)
+      await this.#replace(this.checks.validated(settings), settings)
+      return this.connectorInfo(name)
+    })
   }
 
   /** Makes or replaces a connector. */
@@ -108,20 +112,22 @@ export class StandaloneHerder implements Herder {
     origin?: SettingsOrigin
   ): Promise<{ state: ConnectorState; isNew: boolean }> {
     const connector = this.checks.validated(settings, origin)
-    return this.#changes.run(async () => {
-      const before = this.#connectors.get(settings.name)
-      await before?.stop()
-      const host = {
-        ...this.options,
-        ...this.checks.concealing(settings),
-        resolve: (given: Settings) => this.checks.resolved(given),
-        onTopic: ({ connector: of }: { connector: string }, topic: string) => this.#addTopic(of, topic)
-      }
-      const state = new ConnectorState(host, connector, settings, target ?? before?.target ?? 'RUNNING')
-      this.#connectors.set(settings.name, state)
-      await state.start()
-      return { state, isNew: before === undefined }
-    })
+    return this.#changes.run(() => this.#replace(connector, settings, target))
+  }
+
+  async #replace(connector: Connector, settings: Settings, target?: TargetState) {
+    const before = this.#connectors.get(settings.name)
+    await before?.stop()
+    const host = {
+      ...this.options,
+      ...this.checks.concealing(settings),
+      resolve: (given: Settings) => this.checks.resolved(given),
+      onTopic: ({ connector: of }: { connector: string }, topic: string) => this.#addTopic(of, topic)
+    }
+    const state = new ConnectorState(host, connector, settings, target ?? before?.target ?? 'RUNNING')
+    this.#connectors.set(settings.name, state)
+    await state.start()
+    return { state, isNew: before === undefined }
   }
 
   async delete(name: string): Promise<void> {

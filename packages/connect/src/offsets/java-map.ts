@@ -75,7 +75,7 @@ export function parseJavaMap(bytes: Buffer): Map<string, Buffer> {
     throw new Error(`not a map of byte arrays in Java's serialization (at byte ${at})`)
   }
   const take = (size: number): Buffer => {
-    if (at + size > bytes.length) fail()
+    if (size < 0 || at + size > bytes.length) fail()
     at += size
     return bytes.subarray(at - size, at)
   }

@@ -75,7 +75,7 @@ async function start() {
     return new TaskConfigs({
       ...access,
       work,
-      checks: { resolved: (given: object) => given }
+      checks: { resolved: (given: object) => given, concealing: () => ({ world }) }
     } as unknown as TaskConfigsOptions)
   }
   return { fake, topic, failing, calls, configs, group, fencing, duties, taskConfigs, leaderStatuses }
