@@ -97,6 +97,7 @@ const CASES: [situation: string, findings: string, ...Setup[]][] = [
     group(),
     withOrders({ records: [null, null, null, null, { value: '' }] })
   ],
+  ['a lag of one marker', '', group(), withOrders({ records: [{ value: '' }, null] })],
   ['a lag of deleted records', '', group(), withOrders({ start: 4 })],
   ['a partition without a member', 'groups-partitions-unassigned', group({ members: [[]] })],
   ['a rebalance', '', group({ members: [[]], state: 'Reconciling' })],
@@ -147,7 +148,12 @@ const CASES: [situation: string, findings: string, ...Setup[]][] = [
     refusing('describeLogDirs 1')
   ],
   ['a broker that only accepts connections', 'brokers-silent!', refusing('describeLogDirs 2', 'REQUEST_TIMED_OUT')],
-  ['a dead node', 'voters-lost! brokers-away', ({ fenced }) => fenced.add(3), refusing('describeLogDirs 3')],
+  [
+    'a dead node',
+    'voters-lost! brokers-away',
+    ({ fenced, unreachable }) => [fenced.add(3), unreachable.add(3)],
+    refusing('describeLogDirs 3')
+  ],
   ['one dead voter of five', 'voters-lost', ({ fenced, voters }) => [voters.push(4, 5), fenced.add(5)]],
   ['one dead voter of four', 'voters-lost!', ({ fenced, voters }) => [voters.push(4), fenced.add(4)]],
   [

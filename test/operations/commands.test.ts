@@ -2,7 +2,7 @@
 // Runs alone, because it replaces the clients.
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
-import { assertWholeOrStopped, type Tolerance } from './fake/cluster.ts'
+import { assertWholeOrStopped, type FakeCluster, type Tolerance } from './fake/cluster.ts'
 import { openCommands } from './fake/commands.ts'
 import { createShop, READ_ACL, refusing, type Setup, WRITE_ACL, withMember, withOrders } from './fake/shop.ts'
 
@@ -396,6 +396,21 @@ const UNCHANGED: [line: string, output: RegExp, setup?: Setup][] = [
   ['kafka-acls --add --topic a', /^1/],
   ['kafka-console-producer --topic orders < a', /^0.*Error when sending/, refusing('send')],
   ['odradek group reset billing --topic orders --to end -o xml', /^1 --output/],
+  [
+    'kafka-verifiable-producer --topic orders --max-messages 1',
+    /producer_send_error.*"sent":1,"acked":0/s,
+    refusing('send')
+  ],
+  ['kafka-get-offsets --topic orders,dead', /^0 dead:0:3\nSkip.*orders-0/, OFFLINE],
+  ['odradek doctor --give-up orders-0:1-2', /^1 No broker reports/, ({ brokers }) => brokers.splice(0)],
+  ['odradek doctor . --scrub', /^1.*take no DIR/],
+  ['odradek doctor . --give-up orders-0:1-2', /^1.*take no DIR/],
+  ['odradek group ls --profile none', /^1 There is no profile/],
+  ['odradek certs --client ca', /^1 --client cannot/],
+  ['odradek certs --client a/b', /^1 --client cannot/],
+  ['odradek acl why ann read topic:orders', /^0/],
+  ['odradek acl why ann write topic:orders', /^1.*may not/],
+  ['odradek acl why ann read topic:dead', /^1.*may not.*allow.everyone/s],
   ['odradek group reset billing --to end', /^1 usage/],
   ['odradek group ls', /^1 No answer from/, refusing('listGroups', 'REQUEST_TIMED_OUT')],
   ['odradek group ls -X clientid=a', /^1 No client has/],
@@ -480,5 +495,83 @@ test('a consumer without a group commits nothing, and closes when its output is 
       })
       assert.match(text, /^(0|130) v2\nv3\n(?!v|.*ERROR)/)
       assert.deepEqual([cluster.consumers.size, String(settings[0]['enable.auto.commit'])], [0, 'false'])
+    }
+})
+
+/** A member of a group that gets two records with each poll, and whose calls are noted. */
+function withGroupMember(cluster: FakeCluster): FakeCluster {
+  const note = (name: string, ...words: unknown[]) =>
+    cluster.call(name, () => cluster.write([name, ...words].join(' ')))
+  let next = 0
+  const poll = () => {
+    const polled = [next++, next++].map((offset) => ({
+      ...ORDERS,
+      offset,
+      headers: [],
+      rawKey: null,
+      rawValue: Buffer.alloc(4 + offset)
+    }))
+    return Object.assign(polled, { partitions: [ORDERS], records: () => polled })
+  }
+  const openConsumer = () => ({
+    subscribe() {},
+    poll: () => cluster.call('poll', poll),
+    acknowledge: ({ offset }: typeof ORDERS, verdict: string) => cluster.write(`${verdict} ${offset}`),
+    commitSync: ([{ offset }]: (typeof ORDERS)[]) => note('commit', offset),
+    close: () => note('close')
+  })
+  Object.assign(cluster.clients, { openConsumer })
+  return cluster
+}
+
+test('a member commits or acknowledges only what it has printed, and leaves its group however it ends', async () => {
+  const share = 'kafka-console-share-consumer --topic orders --max-messages'
+  const integers = `${share} 2 --formatter-property value.deserializer=org.apache.kafka.common.serialization.IntegerDeserializer`
+  const verifiable = 'kafka-verifiable-consumer --topic orders --group-id g --max-messages 3'
+  for (const [line, writes, output, setup] of [
+    [`${share} 1`, 'accept 0,close', /^0/],
+    [`${share} 1 --release`, 'release 0,close', /^0/],
+    [`${share} 1 --reject`, 'reject 0,close', /^0/],
+    [`${share} 1 --reject --release`, '', /^1/],
+    [`${share} 1`, 'close', /^0.*PolicyViolation/s, refusing('poll')],
+    [`${share} 1`, 'accept 0', /^1/, refusing('close')],
+    [integers, 'accept 0,close', /^1 0\n/],
+    [`${integers} --reject-message-on-error`, 'accept 0,reject 1,close', /^0/],
+    ['kafka-console-consumer --topic orders --group g --max-messages 1', '', /^1/, refusing('close')],
+    ['odradek consume orders -g g -n 1', '', /^1/, refusing('close')],
+    [verifiable, 'commit 2,commit 3,close', /^0/],
+    [`${verifiable} --enable-autocommit`, 'close', /^0/],
+    [verifiable, 'close', /"success":false.*"success":false/s, refusing('commit')],
+    [verifiable, 'close', /^(?!.*offsets_committed).*FencedInstanceId/s, refusing('commit', 'FENCED_INSTANCE_ID')]
+  ] as const) {
+    const { cluster, text } = await commands.run(line, withGroupMember(createShop(setup)))
+    assert.equal(cluster.writes.join(), writes, line)
+    assert.match(text, output, line)
+  }
+})
+
+test('a producer waits for its records at the end of the input, and closes when the user interrupts', async () => {
+  for (const line of ['odradek produce orders', 'kafka-console-producer --topic orders'])
+    for (const isInterrupted of [false, true]) {
+      const [cluster, user] = [createShop(), new AbortController()]
+      Object.assign(cluster.clients.producer, {
+        isFull: true,
+        ready: () => cluster.call('ready', () => cluster.write('ready')),
+        flush: ({ signal }: { signal: AbortSignal }) =>
+          cluster.call('flush', () => [signal.throwIfAborted(), cluster.write('flush')]),
+        close: () => cluster.call('close', () => cluster.write('close'))
+      })
+      async function* input() {
+        yield Buffer.from('first\nsecond\n')
+        assert.equal(cluster.pendingCalls, 0)
+        if (isInterrupted) user.abort()
+        user.signal.throwIfAborted()
+      }
+      const { text } = await commands.run(line, cluster, { input: input(), signal: user.signal })
+      assert.deepEqual(
+        [text, cluster.writes.slice(2, 5)],
+        [isInterrupted ? '130 ' : '0 ', ['send orders-* null=second', 'ready', isInterrupted ? 'close' : 'flush']],
+        line
+      )
     }
 })

@@ -12,6 +12,7 @@ import {
   likelyContent,
   listReaders,
   listTopics,
+  listTransactions,
   liveRecords,
   readCluster,
   readRecord,
@@ -366,4 +367,52 @@ test('a minute of a chart is unknown if a broker that runs does not know it', as
   assert.deepEqual(await read([3]), [[3, null, null, null], [3], [3]])
   cluster.fenced.add(3)
   assert.deepEqual(await read([]), [[3, null, null, 3], [3], []])
+})
+
+test('a record whose schema cannot be read is shown with the reason', async () => {
+  const { clients } = createShop(withOrders({ records: records(3, { value: '\0\0\0\0\x07value' }) }))
+  const decoder = () => Promise.reject(new Error('the registry is away'))
+  const { value } = await readRecord({ ...clients, decoder }, { topic: 'orders', partition: 0, offset: 2 }, signal)
+  assert.match(String(value?.problem), /schema 7, but the registry is away/)
+})
+
+test('a slow search gives others their turn, and ends there when its client has left', async () => {
+  const cluster = createShop(withOrders({ records: records(9, { value: '\0\0\0\0\x07'.padEnd(5000) }) }))
+  const user = new AbortController()
+  let decoded = 0
+  const decoder = async () => {
+    decoded++
+    await cluster.world.advance(50)
+    cluster.world.timers.defer(() => user.abort())
+    return undefined
+  }
+  await assert.rejects(
+    cluster.run(readRecords({ ...cluster.clients, decoder }, { ...FROM_START, limit: 9 }, user.signal)),
+    { name: 'AbortError' }
+  )
+  assert.deepEqual([decoded, cluster.consumers.size], [1, 0])
+})
+
+test('a group is not stuck before a young record, nor when the age of its record is unknown', async () => {
+  const cluster = createShop(withMember('billing'))
+  const look = async (offset: number) => {
+    Object.assign(cluster.groups.get('billing')?.offsets ?? {}, { 'orders-0': offset })
+    await cluster.pass(6000)
+    await cluster.clients.lags.read(cluster.clients)
+    await cluster.pass(6000)
+    return (await cluster.clients.lags.read(cluster.clients)).flatMap(({ stuck }) => stuck).length
+  }
+  assert.deepEqual([await look(5), await look(6)], [1, 0])
+  cluster.find('orders-0').records.length = 6
+  assert.deepEqual([await look(4), await look(5)], [1, 0])
+  const { listOffsets } = cluster.admin
+  cluster.admin.listOffsets = (queries) => listOffsets(queries.filter(({ spec }) => spec === 'latest'))
+  assert.equal(await look(4), 0)
+})
+
+test('an open transaction is listed before any number of ended ones, also without its description', async () => {
+  const { clients, transactions } = createShop(refusing('describeTransactions'))
+  for (let id = 0; id < 200; id++) transactions.unshift({ transactionalId: `a${id}`, producerId: id, state: 'Empty' })
+  const { transactions: listed, total } = await listTransactions(clients)
+  assert.deepEqual([listed[0].transactionalId, listed.length, total], ['till', 200, 201])
 })

@@ -494,3 +494,20 @@ test('a console runs one task at a time, which begins no step after its cancella
   await cluster.pass(1)
   assert.deepEqual([slot.state?.outcome, cluster.calls], [{ isDone: true, text: 'Done.' }, ['one 9', 'one 9', 'two 9']])
 })
+
+test('no move begins without its throttle, and a late move that is refused fails a removal', async () => {
+  for (const call of [
+    'incrementalAlterConfigs TOPIC:a',
+    'incrementalAlterConfigs BROKER:2',
+    'describeConfigs BROKER:2'
+  ]) {
+    const cluster = create([1], { refusals: { [call]: 'POLICY_VIOLATION' } })
+    await assert.rejects(move(cluster, undefined, [MOVE], 9), /POLICY_VIOLATION/)
+    assert.deepEqual(cluster.find('a-0').replicas, [1])
+  }
+  const cluster = create([1], { refusals: { alterPartitionReassignments: 'POLICY_VIOLATION' } })
+  await assert.rejects(
+    remove(cluster, ({ obstacle }) => obstacle && cluster.add('late', [3])),
+    /POLICY_VIOLATION/
+  )
+})

@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { profile } from '../src/commands/profile.ts'
 import { runWithBar } from '../src/commands/support/run-task.ts'
+import { startKafka } from '../src/index.ts'
+import { main } from '../src/main.ts'
 
 const cwd = mkdtempSync(join(tmpdir(), 'odradek-profiles-'))
 const file = join(cwd, 'profiles.json')
@@ -60,4 +62,28 @@ test('a task that fails or is interrupted does not print its result', async () =
     assert.equal(await running.catch((thrown) => thrown), isInterrupted ? 1 : error)
     assert.match(lines.join(''), /again to continue.\n$/)
   }
+})
+
+test('only the deletion of the current profile leaves none current', async () => {
+  writeFileSync(file, JSON.stringify({ current: 'a', profiles: { a: {}, b: {}, c: {} } }))
+  await run('delete b')
+  assert.deepEqual(JSON.parse(readFileSync(file, 'utf8')), { current: 'a', profiles: { a: {}, c: {} } })
+  await run('delete a')
+  assert.deepEqual(JSON.parse(readFileSync(file, 'utf8')), { profiles: { c: {} } })
+})
+
+test('--dry-run and --read-only reach their work, and a login that would not protect is refused', async () => {
+  await using kafka = await startKafka({ topics: ['orders'] })
+  const user = new AbortController()
+  const printed = Promise.withResolvers<string>()
+  const out = (text: string) => text.startsWith('http') && printed.resolve(text.trim())
+  const io = { cwd, env: {}, signal: user.signal, out, err() {} }
+  const odradek = (line: string) => main([...line.split(' '), '-b', kafka.bootstrapServers], io as never)
+  assert.deepEqual([await odradek('backup copy --dry-run'), globSync('copy/*', { cwd })], [0, []])
+  const serving = odradek('console --port 0 --read-only')
+  const url = await Promise.race([printed.promise, serving])
+  const { status } = await fetch(`${url}/api/topics/orders`, { method: 'DELETE' }).finally(() => user.abort())
+  assert.deepEqual([status, await serving], [403, 0])
+  for (const rest of ['', ` -X security.protocol=SASL_PLAINTEXT --connect ${url}`])
+    assert.equal(await odradek(`console --port 0 --login${rest}`), 1)
 })

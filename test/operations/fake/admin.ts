@@ -309,7 +309,7 @@ function groupReads(cluster: FakeCluster) {
   return {
     listGroups: ({ types, brokerIds = cluster.brokers }: { types?: string[]; brokerIds?: number[] } = {}) =>
       cluster.call('listGroups', () => {
-        if (brokerIds.some((id) => cluster.unreachable.has(id))) absent('REQUEST_TIMED_OUT')
+        if (brokerIds.some((id) => cluster.unreachable.has(id) && !cluster.fenced.has(id))) absent('REQUEST_TIMED_OUT')
         const all = Array.from(cluster.groups, ([id, group]) => describeGroup(id, group))
         return all.filter(({ type }) => types?.join().toLowerCase().includes(type) ?? true)
       }),
@@ -411,7 +411,7 @@ const transactionCalls = (cluster: FakeCluster) => ({
     brokerIds?: number[]
   } = {}) =>
     cluster.call('listTransactions', () => {
-      if (brokerIds.some((id) => cluster.unreachable.has(id))) absent('REQUEST_TIMED_OUT')
+      if (brokerIds.some((id) => cluster.unreachable.has(id) && !cluster.fenced.has(id))) absent('REQUEST_TIMED_OUT')
       return cluster.transactions.filter(
         ({ state, producerId }) => states?.includes(state) ?? producerIds?.includes(producerId) ?? true
       )

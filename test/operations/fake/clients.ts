@@ -105,7 +105,11 @@ export function fakeProducer(cluster: FakeCluster) {
     flush,
     close: flush,
     partitionsFor: async (topic: string) => cluster.topic(topic),
-    send(topic: string, { key, value, partition, headers = [] }: Sent, done?: (error: Error | null) => void) {
+    send(
+      topic: string,
+      { key, value, partition, headers = [] }: Sent,
+      done?: (error: Error | null, metadata: object | null) => void
+    ) {
       const words = [
         'send',
         `${topic}-${partition ?? '*'}`,
@@ -116,7 +120,13 @@ export function fakeProducer(cluster: FakeCluster) {
         cluster.write(words.join(' '))
         return { partition: partition ?? 0, offset: 0 }
       })
-      if (typeof done === 'function') sending.push(sent.then(() => done(null), done))
+      if (typeof done === 'function')
+        sending.push(
+          sent.then(
+            (metadata) => done(null, metadata),
+            (error) => done(error, null)
+          )
+        )
       return sent
     }
   }

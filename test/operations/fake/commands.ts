@@ -51,7 +51,7 @@ export function openCommands(files: Record<string, string | object>) {
       }
       const io = {
         ...memoryIo({ cwd, input: input(), ...more }),
-        env: {},
+        env: { ODRADEK_PROFILES: join(cwd, 'profiles.json') },
         isOutputTerminal: false,
         isErrorTerminal: false,
         isInputTerminal: false

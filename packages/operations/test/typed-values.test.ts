@@ -1,0 +1,24 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { parseSettingValue, parseTime, wholeNumber } from '../src/typed-values.ts'
+
+test('a number or a time that could be misread is refused', () => {
+  for (const text of ['1.5', '1,5', '0x2', 'two', '0', '10'])
+    assert.throws(() => wholeNumber(text, 'n', { least: 1, most: 9 }), { code: 'USAGE' }, text)
+  for (const text of ['2026-02-30', '2026-01-01T25:00', '1790000000', '1/2/2026'])
+    assert.throws(() => parseTime(text, 't'), { code: 'USAGE' }, text)
+  for (const text of ['1,5 days', '1 m', '1 GB', '999999 years'])
+    assert.throws(() => parseSettingValue('retention.ms', text), { code: 'USAGE' }, text)
+})
+
+test('no limit is -1 only for the settings that take it, and a list of replicas keeps its commas', () => {
+  const longMax = String(2n ** 63n - 1n)
+  assert.deepEqual(
+    ['retention.ms', 'delete.retention.ms', 'flush.ms'].map((name) => parseSettingValue(name, 'no limit')),
+    ['-1', longMax, longMax]
+  )
+  assert.deepEqual(
+    ['flush.messages', 'throttled.replicas'].map((name) => parseSettingValue(name, '1,002')),
+    ['1002', '1,002']
+  )
+})
