@@ -18,3 +18,10 @@ test('a rule may leave no separator in a name', () => {
   for (const rule of ['RULE:[2:$1/$2]', 'RULE:[2:$1@$0]'])
     assert.throws(() => kerberosNamer([rule])({ principal: 'ann/host@A.COM', defaultRealm: 'A.COM' }), /leaves \/ or @/)
 })
+
+test('an invalid rule is refused, and a rule applies only to principals with its number of parts', () => {
+  for (const rule of ['RULE', 'RULE:[1:$1]([)'])
+    assert.throws(() => kerberosNamer([rule]), { code: 'PRINCIPAL_RULES_INVALID' })
+  assert.throws(() => name('ann/admin@PARTNER.COM'), /No rule/)
+  assert.throws(() => kerberosNamer(['RULE:[1:$2]'])({ principal: 'ann@A.COM', defaultRealm: '' }), /has no part/)
+})

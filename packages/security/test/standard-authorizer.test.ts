@@ -74,6 +74,8 @@ test('permission to write to any topic exists unless every allowed topic is deni
   assert.equal(may(acl({ resourceName: '*', operation: ALL }), deny({ operation: WRITE })), true)
   assert.equal(may(allow, deny({ resourceName: '*', operation: ALL })), false)
   assert.equal(may(acl({ operation: READ })), false)
+  assert.equal(may(allow, deny({ operation: WRITE })), false)
+  assert.equal(may(acl(prefix), deny({ operation: WRITE })), true)
   assert.equal(may(acl({ operation: WRITE, resourceType: GROUP })), false)
 })
 

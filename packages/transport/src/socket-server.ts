@@ -209,7 +209,8 @@ export class SocketServer {
   #scheduleSweep(): void {
     if (this.#sweep !== undefined || this.#isStopping) return
     const { idleMs, frameDeadlineMs, world } = this.#options
-    const everyMs = Math.max(1, Math.min(SWEEP_MS, idleMs() / 2, (frameDeadlineMs?.() ?? FRAME_DEADLINE_MS) / 2))
+    const limitsMs = [idleMs(), frameDeadlineMs?.() ?? FRAME_DEADLINE_MS].filter((ms) => ms > 0)
+    const everyMs = Math.max(1, Math.min(SWEEP_MS, Math.min(...limitsMs) / 2))
     this.#sweep = world.timers.schedule(everyMs, () => {
       this.#sweep = undefined
       this.#closeExpired()

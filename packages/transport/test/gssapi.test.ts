@@ -64,3 +64,14 @@ test('options with which no login can succeed are refused', () => {
       message
     })
 })
+
+test('a broker may still refuse the last message of an exchange', async () => {
+  const kerberos = async (name: string) => Buffer.of(name === 'wrap' ? 9 : 1, 0, 0, 0)
+  const { authenticate } = gssapiMechanism({ kerberos } as never, {} as KerberosSettings, {
+    serviceName: 'kafka',
+    useKeyTab: 'true',
+    principal: 'ann'
+  })
+  const send = async (bytes: Buffer) => (bytes?.[0] === 9 ? assert.fail('refused') : bytes)
+  await assert.rejects(authenticate({ host: 'b', port: 1, send }), /refused/)
+})

@@ -71,3 +71,25 @@ test('patient holders wait until a sixteenth is free, even when one may continue
   budget.release(1)
   assert.deepEqual(woken, ['a', 'b'])
 })
+
+test('a holder that has left gets no exemption, and a share lasts until its last connection parts', () => {
+  const budget = new MemoryBudget(100)
+  const woken: string[] = []
+  const [a, gone, c] = ['a', 'gone', 'c'].map((name) => holder(name, woken))
+  const [alice, , bob] = ['alice', 'alice', 'bob'].map((name) => budget.join(name))
+  alice.reserve(95)
+  assert.deepEqual([alice.isNearlyFull, alice.hasRoomFor(a), bob.isNearlyFull], [true, false, false])
+  bob.reserve(25)
+  assert.deepEqual(
+    [bob.isNearlyFull, alice.mayGrow(a), alice.mayGrow(gone), bob.mayGrow(c)],
+    [true, true, false, false]
+  )
+  alice.part(gone, 0)
+  assert.equal(budget.seenBy('alice'), alice)
+  alice.part(a, 95)
+  assert.equal(budget.seenBy('alice'), budget)
+  assert.deepEqual(
+    [woken.filter((name) => name !== 'a'), budget.isExempt(a), budget.isExempt(c)],
+    [['c'], false, false]
+  )
+})

@@ -52,3 +52,20 @@ test('an endpoint needs a secret, and an unsigned token a lifetime', () => {
     /above 0/
   )
 })
+
+test('a repeated request waits first, and a response without a token is final', async () => {
+  for (const [body, expected] of [
+    ['<', /not JSON/],
+    ['null', /no access_token/],
+    ['{"access_token":" "}', /no access_token/],
+    ['{"access_token":"t "}', /^t$/]
+  ] as const) {
+    const sim = createSimulation({ seed: 1 })
+    const { world } = sim.node('client')
+    const times: number[] = []
+    world.network.request = async () => ({ status: times.push(sim.nowMs) === 1 ? 503 : 200, body: Buffer.from(body) })
+    const fetch = tokenFetcher(world, settingsFor('http://127.0.0.1:1'), { clientId: 'a', clientSecret: 'b' })
+    assert.match(await sim.complete(fetch().then(({ value }) => value, String)), expected)
+    assert.ok(times.length === 2 && times[1] - times[0] >= 79)
+  }
+})

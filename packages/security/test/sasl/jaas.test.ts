@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { parseJaasConfig } from '@odradek/security'
+import { parseJaasConfig, parseJaasSection } from '@odradek/security'
 
 const plain = 'org.apache.kafka.common.security.plain.PlainLoginModule'
 const scram = 'org.apache.kafka.common.security.scram.ScramLoginModule'
@@ -45,4 +45,10 @@ test("escapes in a password have Java's meaning", () => {
     'org.apache.kafka.common.security.plain.PlainLoginModule required password="\\a\\v\\101\\477\\8";'
   )
   assert.deepEqual([...Buffer.from(options.password)], [7, 11, 65, 39, 55, 56])
+})
+
+test('a section needs its semicolons and equal signs, also in modules that are passed over', () => {
+  assert.deepEqual(parseJaasSection('Other required a=b;'), [])
+  assert.throws(() => parseJaasSection('Other required a=b'), /semicolon/)
+  assert.throws(() => parseJaasSection('Other required a b c;'), /key="value"/)
 })

@@ -72,6 +72,8 @@ test('weak keys and keys for other purposes verify nothing', () => {
     { kty: 'oct', k: 'AA' }
   ])
     assert.throws(() => keySet(key), /none of its keys/)
+  assert.deepEqual(keySet(), [], 'an issuer may withdraw all keys')
+  assert.throws(() => readKeySet('{}'), /has no keys/)
   assert.equal(keySet(jwk(publicKey, { key_ops: ['verify'], use: 'sig' })).length, 1)
 })
 
@@ -104,9 +106,22 @@ test('an unsecured token needs valid times, its subject and the required scopes'
     checkUnsecuredToken(`${encode({ alg }, { ...claims, ...changed })}.${signature}`, options, NOW_MS)
   assert.deepEqual(unsecured({ iat: 1_001 }), { subject: 'alice', expiresAtMs: 2_000_000 })
   assert.equal(unsecured({ exp: 1_000 }).subject, 'alice')
-  for (const changed of [{ exp: 999 }, { exp: undefined }, { iat: 1_002 }, { iat: 1_000, exp: 1_000 }, { sub: '' }])
+  for (const changed of [
+    { exp: 999 },
+    { exp: undefined },
+    { iat: 1_002 },
+    { iat: 1_000, exp: 1_000 },
+    { sub: '' },
+    { iat: 'x' },
+    { pad: 'x'.repeat(65_536) }
+  ])
     assert.throws(() => unsecured(changed), /is refused/, JSON.stringify(changed))
   assert.throws(() => unsecured({ scope: 'read' }), /lacks the scope write/)
+  assert.throws(() => unsecured({}, 'none', '.'), /three parts/)
+  assert.throws(
+    () => checkUnsecuredToken(`${encode({ alg: 'none' }, { ...claims, exp: 1_000 })}.`, {}, NOW_MS),
+    /expired/
+  )
   assert.throws(() => unsecured({}, 'HS256'), /is signed/)
   assert.throws(() => unsecured({}, 'none', 'AA'), /is signed/)
 })

@@ -51,6 +51,7 @@ describe('SCRAM', () => {
     assert.equal(exchange.isComplete, false)
     assert.equal(exchange.step(text(rfc7677.serverFinal)), undefined)
     assert.equal(exchange.isComplete, true)
+    assert.throws(() => exchange.step(text(rfc7677.serverFinal)), isFailure(/malformed/))
   })
 
   test("with SHA-512 sends a proof that matches the server's stored key", async () => {
@@ -109,7 +110,7 @@ describe('SCRAM', () => {
       [`r=${nonce}x,s=,i=4096`, /malformed/],
       [`m=ext,r=${nonce}x,s=c2FsdA==,i=4096`, /malformed/],
       ['', /malformed/],
-      ['r='.padEnd(10_000, 'x'), /malformed/],
+      [`${rfc7677.serverFirst},x=`.padEnd(10_000, 'x'), /malformed/],
       ['\0\xff', /malformed/]
     ]
     for (const [serverFirst, pattern] of cases) {

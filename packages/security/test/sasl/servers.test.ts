@@ -190,6 +190,9 @@ test('PLAIN refuses a part of the password and the authorization id of another u
   const step = (message: string) => plainServer(new Map([['alice', 'secret']])).step(text(message))
   assert.throws(() => step('bob\0alice\0secret'), isRefused)
   assert.throws(() => step('\0alice\0secre'), isRefused)
+  assert.throws(() => step('\0\0secret'), /username not specified/)
+  assert.throws(() => step('\0alice\0'), /password not specified/)
+  assert.throws(() => step('\0'.repeat(65_537)), /Invalid username or password/)
 })
 
 test('SCRAM refuses a right proof that was computed for another nonce', () => {
@@ -211,15 +214,28 @@ test('SCRAM refuses a right proof that was computed for another nonce', () => {
   assert.throws(() => finish('clientserver2'), isRefused)
 })
 
-test('the SCRAM client derives its key again for another salt, and the server refuses an oversized message', async () => {
+test('the SCRAM client derives its key again for another salt or count, and the server refuses an oversized message', async () => {
   const mechanism = 'SCRAM-SHA-256'
   const client = scramMechanism({ mechanism, username: 'user', password: 'pencil', nonce: () => 'abc' })
-  for (const own of [salt, text('other')]) {
-    const find = () => ({ keys: keysOf(mechanism, 'pencil', own, 4096), proof: { user: 'user' } })
+  for (const [own, iterations] of [
+    [salt, 4096],
+    [text('other'), 4096],
+    [text('other'), 4097]
+  ] as const) {
+    const find = () => ({ keys: keysOf(mechanism, 'pencil', own, iterations), proof: { user: 'user' } })
     const server = new ScramServer({ mechanism, find, nonce: () => 'server', decoySecret: salt })
     const exchange = await client.begin()
     server.step(exchange.step(server.step(exchange.step(undefined) as Buffer)) as Buffer)
     assert.deepEqual(server.proof, { user: 'user' })
   }
   assert.throws(() => pencil().step(text(first.padEnd(8193, 'x'))), isRefused)
+})
+
+test('SCRAM looks for a delegation token only when the client names one', () => {
+  for (const extension of ['', ',tokenauth=false', ',xtokenauth=true', ',a=b,tokenauth=true']) {
+    const find = (_: string, isToken: boolean) => void assert.equal(isToken, extension.includes('a=b'))
+    new ScramServer({ mechanism: 'SCRAM-SHA-256', find, nonce: () => 'n', decoySecret: salt }).step(
+      text(first + extension)
+    )
+  }
 })

@@ -4,7 +4,7 @@ import { describe, test } from 'node:test'
 import { getCiphers } from 'node:tls'
 import { createPrng } from '@odradek/base'
 import { adminConfigDefinitions } from '@odradek/config'
-import { loadTls, type TlsSettings, tlsLoader } from '../../src/tls/load-tls.ts'
+import { checkListenerTls, loadTls, type TlsSettings, tlsLoader } from '../../src/tls/load-tls.ts'
 import {
   caPem,
   keyJceks,
@@ -248,9 +248,32 @@ test('settings that contradict each other or lack their partner are named', asyn
     [{ 'ssl.truststore.certificates': 'x', 'ssl.truststore.location': 'store' }, /are both given/],
     [{ ...inline, 'ssl.keystore.location': 'store' }, /are both given/],
     [{ 'ssl.keystore.key': 'x' }, /need each other/],
+    [{ ...inline, 'ssl.keystore.type': 'JKS' }, /set ssl.keystore.type=PEM/],
+    [{ ...inline, 'ssl.keystore.key': leafKeyEncryptedPem, 'ssl.key.password': 'key-secret' }, /holds no certificate/],
     [inline, /holds no private key in PEM/],
     [{ 'ssl.keystore.location': 'store' }, /ssl.keystore.password is missing/],
     [{ 'ssl.enabled.protocols': ['TLSv1.2'], 'ssl.cipher.suites': ['TLS_AES_128_GCM_SHA256'] }, /no suite for TLSv1.2/]
   ]
   for (const [given, message] of rows) await assert.rejects(load(given, { store: Buffer.alloc(1) }), isInvalid(message))
+})
+
+test('a listener is refused with the key of another certificate, or with one that OpenSSL refuses', async () => {
+  const own = await load({
+    'ssl.keystore.location': '/pair.pem',
+    'ssl.keystore.type': 'PEM',
+    'ssl.key.password': 'key-secret'
+  })
+  const network = { checkTls: () => Promise.reject(new Error('key too small')) } as never
+  await assert.rejects(checkListenerTls(network, { ...own, clientAuth: 'none' }, 'L'), isInvalid(/SECLEVEL/))
+  await assert.rejects(
+    checkListenerTls(network, { ...own, cert: caPem, clientAuth: 'none' }, 'L'),
+    isInvalid(/does not belong/)
+  )
+})
+
+test('a version of TLS without a suite in the list is not offered, and an empty trust store is refused', async () => {
+  assert.equal((await load({ 'ssl.cipher.suites': ['TLS_AES_128_GCM_SHA256'] })).minVersion, 'TLSv1.3')
+  assert.equal((await load({ 'ssl.cipher.suites': ['TLS_RSA_WITH_AES_128_CBC_SHA'] })).maxVersion, 'TLSv1.2')
+  const empty = Buffer.concat([trustJks.subarray(0, 8), Buffer.alloc(24)])
+  await assert.rejects(load({ 'ssl.truststore.location': 'empty' }, { empty }), isInvalid(/holds no certificate/))
 })

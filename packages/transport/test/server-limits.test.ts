@@ -1,0 +1,235 @@
+// What a listener refuses or delays, and what its connections leave behind.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { AssertionError, CONNECTION } from '@odradek/base'
+import {
+  type ConnectionLimits,
+  ConnectionQuotas,
+  type FrameHandler,
+  type FrameResult,
+  MemoryBudget,
+  type ReleaseFrame,
+  type ServerConnection,
+  SocketServer,
+  type SocketServerOptions
+} from '../src/index.ts'
+import { FakeSocket, FakeWorld, frame } from './fakes.ts'
+
+const UNLIMITED = { connectionsMax: Infinity, creationRate: Infinity }
+const quotasWith = (limits: Partial<ConnectionLimits>) =>
+  new ConnectionQuotas(() => ({
+    ...UNLIMITED,
+    connectionsPerIpMax: Infinity,
+    perIpOverrides: new Map(),
+    creationRatePerIp: Infinity,
+    burstSeconds: 1,
+    listener: (name) => ({ ...UNLIMITED, isProtected: name === 'BROKERS' }),
+    ...limits
+  }))
+
+/** Requests that begin with `o` may overlap, and those that end with `!` are answered at once. */
+async function setUp(options: Partial<SocketServerOptions> = {}) {
+  const fake = new FakeWorld()
+  const started: (PromiseWithResolvers<FrameResult> & { release: ReleaseFrame })[] = []
+  const events: string[] = []
+  const handler: FrameHandler = {
+    mayOverlap: (bytes) => String(bytes).startsWith('o'),
+    onClosing: () => events.push('closing'),
+    onClosed: () => events.push('closed'),
+    onFrame(bytes, _, release) {
+      if (String(bytes).endsWith('!')) return [frame(String(bytes))]
+      release('lent')
+      return started[started.push({ ...Promise.withResolvers<FrameResult>(), release }) - 1].promise
+    }
+  }
+  const budgets = {
+    quotas: quotasWith({}),
+    requestMemory: new MemoryBudget(1 << 22),
+    responseMemory: new MemoryBudget(1000)
+  }
+  const server = await SocketServer.listen({
+    world: fake.world,
+    listenerName: 'L',
+    host: '',
+    port: 1,
+    handler,
+    ...budgets,
+    requestBytesMax: () => 1 << 20,
+    idleMs: () => 600_000,
+    ...options
+  })
+  server.open()
+  const socket = fake.accept(new FakeSocket())
+  const [connection] = server.connections
+  const used = () => [budgets.quotas.connections, budgets.requestMemory.usedBytes, budgets.responseMemory.usedBytes]
+  return {
+    fake,
+    server,
+    socket,
+    connection,
+    started,
+    events,
+    used,
+    send: (...words: string[]) => socket.receive(...words.map(frame))
+  }
+}
+
+test("the node's limits spare the listener of the brokers, and those for an address spare an exempt one", () => {
+  const rows: [Partial<ConnectionLimits>, string, unknown[]][] = [
+    [{ connectionsMax: 1, creationRate: 1 }, 'BROKERS', [0, 0, 0]],
+    [{ connectionsMax: 2, creationRate: 1 }, 'L', [0, 1000, 'refused']],
+    [{ isPerIpExempt: () => true, connectionsPerIpMax: 1, creationRatePerIp: 1 }, 'L', [0, 0, 0]],
+    [{ isPerIpExempt: () => true, perIpOverrides: new Map([['a', 2]]) }, 'L', [0, 0, 'refused']],
+    [{ isPerIpExempt: () => true, rateForAddress: () => 1 }, 'L', [0, 1000, 'refused']]
+  ]
+  for (const [limits, listener, expected] of rows) {
+    const quotas = quotasWith(limits)
+    assert.deepEqual(
+      expected.map(() => Reflect.get(quotas.admit(listener, 'a', 0), 'delayMs') ?? 'refused'),
+      expected
+    )
+  }
+})
+
+test('a refused connection costs its address nothing, and a closed one frees its own place but not its rate', () => {
+  const quotas = quotasWith({ rateForAddress: () => 1, connectionsPerIpMax: 3 })
+  for (const address of 'abaaa') quotas.admit('L', address, 0)
+  quotas.release('L', 'a', 1000)
+  assert.deepEqual([quotas.connections, quotas.rememberedAddresses], [2, 1])
+  assert.deepEqual(
+    [1000, 9000, 9000].map((nowMs) => quotas.admit('L', 'a', nowMs)),
+    [{ delayMs: 1000 }, { delayMs: 0 }, { refused: 'max.connections.per.ip (3) reached by a' }]
+  )
+})
+
+test('an unknown client is refused, and one that does not log in has ten seconds, also where others may idle for ever', async () => {
+  const unknown = await setUp({ identify: () => 'unknown' })
+  assert.deepEqual([unknown.socket.isDestroyed, unknown.used()], [true, [0, 0, 0]])
+  for (const [idleMs, identify] of [
+    [600_000, () => undefined],
+    [-1, () => undefined],
+    [-1, undefined]
+  ] as const) {
+    const { fake, socket } = await setUp({ identify, idleMs: () => idleMs })
+    assert.equal(await fake.advance(10_000).then(() => socket.isDestroyed), false)
+    assert.equal(await fake.advance(1000).then(() => socket.isDestroyed), identify !== undefined)
+  }
+})
+
+test('without a limit for idle connections they are still looked at only once a second', async (t) => {
+  const { fake, connection } = await setUp({ idleMs: () => -1 })
+  const looks = t.mock.method(connection, 'idleMs').mock
+  for (let step = 0; step < 20; step++) await fake.advance(100)
+  assert.equal(looks.callCount(), 2)
+})
+
+test('a peer that reads slowly keeps its connection while memory is short, and its next request waits for the drain', async () => {
+  const { fake, socket, send, used } = await setUp()
+  socket.peerReads = false
+  send('!'.repeat(800), '!')
+  for (let step = 0; step < 9; step++) await fake.advance(1000).then(() => socket.bufferedBytes--)
+  assert.deepEqual([socket.isDestroyed, socket.answers.length], [false, 1])
+  socket.drain()
+  assert.deepEqual([socket.answers.length, used()], [2, [1, 0, 0]])
+})
+
+const ENDS: Record<string, (connection: ServerConnection, socket: FakeSocket) => unknown> = {
+  closed: (connection) => connection.close(),
+  destroyed: (connection) => connection.destroy(),
+  reset: (_, socket) => socket.handlers?.onClose()
+}
+
+for (const [name, end] of Object.entries(ENDS))
+  test(`a connection that is ${name} releases everything once, whatever follows, and still reports a bug`, async () => {
+    const { fake, server, socket, connection, started, events, send, used } = await setUp()
+    socket.peerReads = false
+    send('o1', 'o2', 'o3', 'waits')
+    started[0].resolve({ buffers: [frame('1')], onSent: () => events.push('sent') })
+    for (const ms of [10, 20]) connection.muteFor(ms)
+    await fake.turn()
+    end(connection, socket)
+    for (const again of [ENDS.closed, ENDS.destroyed]) again(connection, socket)
+    connection.muteFor(30)
+    socket.handlers?.onEnd()
+    socket.drain()
+    send('!')
+    started[1].release('stored')
+    started[1].resolve([frame('2')])
+    started[2].reject(new Error('late'))
+    connection.respond(Promise.reject(new AssertionError('a bug')))
+    await fake.turn().then(() => server.close(1000))
+    assert.deepEqual(
+      [used(), events, socket.answers, connection.inFlight, fake.lines],
+      [[0, 0, 0], ['closed'], ['1'], 0, []]
+    )
+    assert.deepEqual([fake.pendingTimers, socket.isDestroyed], [Number(name === 'closed'), name === 'destroyed'])
+    socket.handlers?.onClose()
+    assert.ok(fake.halted instanceof AssertionError && fake.pendingTimers === 0)
+  })
+
+test('no request follows a last response, and no response follows a close', async () => {
+  for (const [words, result, answers] of [
+    [['a', '!'], { buffers: [frame('last')], isLast: true }, ['last']],
+    [['o', 'o!'], 'close', []]
+  ] as const) {
+    const { fake, socket, started, send, used } = await setUp()
+    send(...words)
+    started[0].resolve(result)
+    await fake.turn()
+    assert.deepEqual([socket.answers, socket.isEnded, used()], [answers, true, [0, 0, 0]])
+  }
+})
+
+test('a closing connection tells its handler, and ends with its last request, even one without a response', async () => {
+  const { fake, socket, connection, started, events, send } = await setUp()
+  send('a', '!')
+  for (const each of [connection, connection]) each.closeAfterResponses()
+  socket.handlers?.onEnd()
+  started[0].resolve('none')
+  await fake.turn()
+  assert.deepEqual([events, socket.answers], [['closing', 'closed'], []])
+})
+
+test('a response that is ready at once waits for earlier ones, and a report after a response releases nothing', async () => {
+  const { fake, socket, started, send, used } = await setUp()
+  send('o', 'o!')
+  started[0].resolve([frame('first')])
+  await fake.turn()
+  started[0].release('stored')
+  assert.deepEqual(
+    [socket.answers, used()],
+    [
+      ['first', 'o!'],
+      [1, 0, 0]
+    ]
+  )
+})
+
+test('overlapping requests have a limit, and the socket pauses only when many bytes wait behind it', async () => {
+  const { fake, socket, started, send } = await setUp()
+  const large = frame('o'.repeat(CONNECTION.unhandledBytesMax + 9))
+  for (const part of [
+    large.subarray(0, -1),
+    large.subarray(-1),
+    ...Array(CONNECTION.overlappingMax).fill(frame('o')),
+    large
+  ]) {
+    assert.equal(socket.isPaused, false)
+    socket.receive(part)
+  }
+  assert.deepEqual([started.length, socket.isPaused], [CONNECTION.overlappingMax, true])
+  send('o')
+  for (const { resolve } of started) resolve('none')
+  await fake.turn()
+  assert.deepEqual([started.length, socket.isPaused], [CONNECTION.overlappingMax + 3, false])
+})
+
+test('each request of a peer that has finished sending gets its own five seconds', async () => {
+  const { fake, socket, connection, started, send } = await setUp()
+  send('a', 'b')
+  socket.handlers?.onEnd()
+  await fake.advance(4000).then(() => started[0].resolve('none'))
+  await fake.turn().then(() => fake.advance(4999))
+  connection.onBudget()
+  assert.deepEqual([socket.isDestroyed, await fake.advance(1).then(() => socket.isDestroyed)], [false, true])
+})
