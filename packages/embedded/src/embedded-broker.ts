@@ -206,7 +206,9 @@ export class BrokerInProcess implements EmbeddedBroker {
   #serveRegistry(server: BrokerServer): Promise<NodeRegistry | undefined> {
     const { host, schemaRegistry } = this.#options
     return serveNodeRegistry(planConsole(server), schemaRegistry ? { host, port: 0 } : undefined, async (options) =>
-      (await import('@odradek/server/registry')).createRegistryServer(options, (event) => writeAudit(server, event))
+      (await import('@odradek/server/registry')).createRegistryServer(options, (event) =>
+        writeAudit(this.#server ?? server, event)
+      )
     )
   }
 }

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
+import dns from 'node:dns/promises'
+import { syncBuiltinESMExports } from 'node:module'
 import { test } from 'node:test'
-import { listenAt } from '../src/client-listener.ts'
+import { checkHost, listenAt } from '../src/client-listener.ts'
 
 const listeners = 'SASL_SSL://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093'
 
@@ -11,4 +13,29 @@ test('an address is bound, a name is advertised, and the controller stays on loo
     'advertised.listeners': 'SASL_SSL://kafka.test:9092'
   })
   assert.deepEqual(listenAt('localhost', listeners), { listeners })
+})
+
+test('a host that brokers could not use for each other is refused, and gets a warning for a single one', async (t) => {
+  t.mock.method(dns, 'lookup', async (host: string) => (host === 'known' ? {} : assert.fail()))
+  syncBuiltinESMExports()
+  t.after(() => {
+    t.mock.restoreAll()
+    syncBuiltinESMExports()
+  })
+  const rows = {
+    'a:1': 'USAGE USAGE',
+    '0.0.0.0': 'fine USAGE',
+    '::1': 'fine fine',
+    known: 'fine fine',
+    unknown: 'WARNING USAGE'
+  }
+  for (const [host, expected] of Object.entries(rows)) {
+    const outcomes = [1, 3].map((brokers) =>
+      checkHost(host, brokers).then(
+        (text = 'fine') => text.split(':')[0],
+        ({ code }) => code
+      )
+    )
+    assert.equal((await Promise.all(outcomes)).join(' '), expected)
+  }
 })

@@ -5,6 +5,7 @@ import { Kafka } from '@odradek/client'
 import type { Clients } from '@odradek/operations'
 import { startKafka } from 'odradek'
 import { Logins } from '../src/services/logins.ts'
+import { assertPending, turn } from './fakes.ts'
 
 test('a known name does not let a wrong password in, and wrong passwords do not keep the right one out', async () => {
   const config = {
@@ -55,4 +56,50 @@ test('a password is checked again after a minute, a cluster that is away admits 
   code = undefined
   for (const username of 'ab') assert.ok(await login(username))
   assert.equal(closes.callCount(), 2)
+})
+
+test('an unsupported mechanism is left out for a minute, and the visit that was unused for longest ends first', async (t) => {
+  t.mock.timers.enable({ apis: ['Date'] })
+  let refusals: string[] = []
+  const checks = t.mock.method(Kafka.prototype, 'admin', () => ({
+    describeCluster: async () => refusals.length > 0 && Promise.reject({ code: refusals.shift() }),
+    async [Symbol.asyncDispose]() {}
+  })).mock
+  await using logins = new Logins({ brokers: '127.0.0.1:1', settings: {}, clientsOf: () => ({}), visitsMax: 2 })
+  const wrong = Array(3).fill('SASL_AUTHENTICATION_FAILED')
+  const rows: [nowMs: number, users: string, checks: number, refusals?: string[]][] = [
+    [0, 'x', 3, ['UNSUPPORTED_SASL_MECHANISM', ...wrong]],
+    [0, 'x', 2, wrong],
+    [60_000, 'x', 3, wrong],
+    [60_000, 'abaca', 3],
+    [120_000, 'aa', 1],
+    [0, 'a', 1]
+  ]
+  for (const [nowMs, users, expected, codes = []] of rows) {
+    t.mock.timers.setTime(nowMs)
+    checks.resetCalls()
+    refusals = [...codes]
+    for (const username of users) await Promise.all([1, 2].map(() => logins.clientsFor({ username, password: 'p' })))
+    assert.equal(checks.callCount(), expected, `${users} at ${nowMs}`)
+  }
+})
+
+test('logins that wait hold no share of their address, and a close refuses them and ends the visits of running checks', async (t) => {
+  const accepted = Promise.withResolvers<void>()
+  const checks = t.mock.method(Kafka.prototype, 'admin', () => ({
+    describeCluster: () => accepted.promise,
+    async [Symbol.asyncDispose]() {}
+  })).mock
+  let closes = 0
+  t.mock.method(Kafka.prototype, 'close', () => turn().then(() => closes++))
+  const logins = new Logins({ brokers: '127.0.0.1:1', settings: {}, clientsOf: () => ({}) })
+  const outcomes = Array.from({ length: 300 }, (_, index) =>
+    logins.clientsFor({ username: 'a', password: `${index}` }).catch(({ code }) => code)
+  )
+  void logins.clientsFor({ username: 'b', password: 'p' })
+  const closing = logins[Symbol.asyncDispose]()
+  await assertPending(closing)
+  assert.deepEqual([await outcomes[32], checks.callCount()], ['CONSOLE_BUSY', 33])
+  accepted.resolve()
+  assert.equal(await closing.then(() => closes), 33)
 })

@@ -8,7 +8,7 @@ import { Guard } from '../src/registry/guard.ts'
 import { LargeSchemas } from '../src/registry/large-schemas.ts'
 import { Visitors } from '../src/registry/visitors.ts'
 import { Logins } from '../src/services/logins.ts'
-import { fakeProcesses } from './fakes.ts'
+import { assertPending, fakeProcesses, fakeTime, nodeConfig } from './fakes.ts'
 
 test('a large schema whose process ends or hangs fails alone, and gives its place back', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] })
@@ -112,4 +112,88 @@ test('a token that is refused, expired or malformed is not taken for an anonymou
   assert.equal(await identify('{"sub":"ann","exp":1e12}'), 'User:ann')
   for (const claims of ['{"sub":"bob","exp":1e12}', '{"sub":"ann","exp":1}', '{"sub":"ann"}', '{', 'null'])
     assert.equal(await identify(claims), undefined, claims)
+})
+
+test('a slow batch moves to the patient checker, and any other failure is final', async (t) => {
+  const started = fakeProcesses(t)
+  const checker = createBatchChecker({ world: new VirtualWorld(), config: nodeConfig(), listeners: [] } as never)
+  const outcomes = ['a', 'b', 'c'].map((request) => checker.check(request as never).catch(String))
+  for (const response of [
+    { id: 2, verdict: 'valid' },
+    { id: 0, failure: 'no schema' },
+    { id: 1, failure: '', isSlow: true }
+  ])
+    await started[0].report(response)
+  assert.partialDeepStrictEqual(started[1].sent, [{ options: { isQuick: false } }, { id: 0, request: 'b' }])
+  await started[1].report({ id: 0, verdict: 'invalid' })
+  assert.deepEqual(await Promise.all(outcomes), ['Error: no schema', 'invalid', 'valid'])
+  started[1].endsAtKill = false
+  await assertPending(checker.close())
+  assert.ok(started.every(({ isKilled }) => isKilled))
+})
+
+test('a checker has a limit for waiting batches, which answered ones leave', async (t) => {
+  const started = fakeProcesses(t)
+  const checker = createBatchChecker({ world: new VirtualWorld(), config: nodeConfig(), listeners: [] } as never)
+  const check = () => checker.check({} as never)
+  for (let count = 0; count < 10_000; count++) void check()
+  await assert.rejects(check(), /too many/)
+  await started[0].report({ id: 0, verdict: 'valid' })
+  await assertPending(check())
+})
+
+test('the late outcome of a large schema goes to no job, and an idle process ends after a minute', async (t) => {
+  const [started, pass, schemas] = [fakeProcesses(t), fakeTime(t), new LargeSchemas()]
+  const outcomes = [1, 2].map(() => schemas.run({} as never).catch(String))
+  await pass(0)
+  started[0].endsAtKill = false
+  await pass(30_000)
+  await started[0].report('late').then(() => started[0].exit())
+  await started[1].report('own')
+  assert.deepEqual(await Promise.all(outcomes), ['Error: no result within 30000 ms', 'own'])
+  for (const ms of [59_999, 1]) assert.equal(await pass(ms).then(() => started[1].isKilled), ms === 1)
+})
+
+test('a request shares only a read of ACLs that begins after it, whose age counts from its beginning', async (t) => {
+  const pass = fakeTime(t)
+  const reads: ((acls: object[]) => void)[] = []
+  const describeAcls = ({ resourceType }: { resourceType: string }) =>
+    resourceType === 'CLUSTER' ? new Promise((resolve) => reads.push(resolve)) : []
+  const handle = async ({ method }: { method: string }, isAllowed: (operation: string) => boolean) => ({
+    status: isAllowed(method) ? 409 : 403
+  })
+  const audited: string[] = []
+  const authorizer = { superUsers: [], allowsWithoutAcl: true }
+  const guard = new Guard(
+    { kafka: { admin: () => ({ describeAcls }) }, handle } as never,
+    { authorizer },
+    ({ outcome }) => void audited.push(outcome)
+  )
+  const ask = async (method: string, address?: string) =>
+    (await guard.handle({ method, url: '/', headers: {}, address })).status
+  const statuses = [ask('ALTER'), ask('DESCRIBE', 'a'), ask('ALTER', 'a')]
+  await pass(0).then(() => pass(1000))
+  statuses.push(ask('ALTER', 'a'))
+  await pass(0)
+    .then(() => reads[0]([]))
+    .then(() => pass(0))
+  statuses.push(ask('ALTER', 'a'))
+  const other = {
+    resourceType: 'CLUSTER',
+    resourceName: 'kafka-cluster',
+    patternType: 'LITERAL',
+    principal: 'User:*',
+    host: 'b',
+    operation: 'ALL',
+    permission: 'ALLOW'
+  }
+  for (const [index, acl] of [other, { ...other, host: '*', permission: 'DENY' }].entries())
+    await pass(0).then(() => reads[index + 1]([acl]))
+  assert.deepEqual(
+    [await Promise.all(statuses), audited],
+    [
+      [401, 409, 409, 403, 403],
+      ['DENIED', 'HTTP_409', 'DENIED', 'DENIED']
+    ]
+  )
 })

@@ -1,7 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Kafka } from '@odradek/client'
+import { Registry } from '@odradek/registry-server'
 import { serveNodeRegistry } from '@odradek/server/node-registry'
-import { readRegistryProperties, readRegistryVariables } from '@odradek/server/registry'
+import { readRegistryProperties, readRegistryVariables, startRegistry } from '@odradek/server/registry'
+import { Guard } from '../src/registry/guard.ts'
+import { nodeClient } from '../src/registry/node-client.ts'
+import { createRegistryServer } from '../src/registry/server.ts'
+import { nodeConfig, occupyPort, turn } from './fakes.ts'
 
 test('a node whose clients have no password, token or certificate serves no registry', async () => {
   const registry = { listener: undefined, client: { brokers: 'localhost:1', settings: {} } }
@@ -57,4 +63,58 @@ test('variables are settings, except those of Java and Kubernetes, and an unknow
   const { properties, notes } = readRegistryVariables(env, new Map([['kafkastore.bootstrap.servers', 'a:1']]))
   assert.equal(readRegistryProperties(properties).brokers, 'b:1')
   assert.match(notes.join(), /AUTHENTICATION_METHOD is not supported/)
+})
+
+test('a registry closes its clients when it cannot read its topic, cannot listen, or ends', async (t) => {
+  const [host, taken] = ['127.0.0.1', await occupyPort(t)]
+  let closes = 0
+  t.mock.method(Kafka.prototype, 'close', () => turn().then(() => closes++))
+  t.mock.method(Registry.prototype, 'load', async () => assert.ok(closes > 0, 'no topic'))
+  const start = (port: number) =>
+    startRegistry(
+      new Map([
+        ['kafkastore.bootstrap.servers', `${host}:${taken}`],
+        ['listeners', `http://${host}:${port}`]
+      ])
+    )
+  await assert.rejects(start(taken), /no topic/)
+  await assert.rejects(start(taken), { code: 'CONSOLE_ADDRESS' })
+  await (await start(0)).close()
+  assert.equal(closes, 3)
+})
+
+test('a login, a needed name, ACLs or an audit log each give a registry its guard', async (t) => {
+  const closes = t.mock.method(Guard.prototype, 'close').mock
+  const brokers = `127.0.0.1:${await occupyPort(t)}`
+  const rows = [
+    {},
+    { login: { brokers, settings: {} } },
+    { needsName: true },
+    { authorizer: { superUsers: [], allowsWithoutAcl: true } },
+    { isAudited: true }
+  ]
+  for (const [index, options] of rows.entries()) {
+    await createRegistryServer({ brokers, ...options }).close()
+    assert.equal(closes.callCount(), index)
+  }
+})
+
+test("the node's own client dials the name of its certificate, and gets no password of another user", () => {
+  const own = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="a\\"b"'
+  const config = nodeConfig({
+    'listener.security.protocol.map': 'PLAINTEXT:SASL_SSL,CONTROLLER:PLAINTEXT',
+    'inter.broker.listener.name': 'PLAINTEXT',
+    'advertised.listeners': 'PLAINTEXT://kafka.test:1',
+    'sasl.enabled.mechanisms': 'PLAIN',
+    'sasl.mechanism.inter.broker.protocol': 'PLAIN',
+    'listener.name.plaintext.ssl.truststore.location': 'trust',
+    'listener.name.plaintext.plain.sasl.jaas.config': `${own} user_ann="secret";`
+  })
+  assert.partialDeepStrictEqual(
+    nodeClient({ config, listeners: [{ name: 'PLAINTEXT', host: '', port: 2 } as never] }),
+    {
+      brokers: 'kafka.test:2',
+      settings: { 'security.protocol': 'SASL_SSL', 'ssl.truststore.location': 'trust', 'sasl.jaas.config': `${own};` }
+    }
+  )
 })

@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { openServerLog } from '../src/server-log.ts'
+import { fakeProcessEvents, until } from './fakes.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'odradek-log-'))
 after(() => rmSync(root, { recursive: true }))
@@ -31,4 +32,15 @@ test('server.log is for its owner, and takes at most twice its limit', { timeout
 test('a folder that cannot be made does not stop the node', () => {
   writeFileSync(join(root, 'file'), '')
   assert.doesNotThrow(() => openServerLog(join(root, 'file', 'logs'))('line\n'))
+})
+
+test('a failed rotation does not end the log, and the lines that wait have a limit and are written at the exit', async (t) => {
+  const [events, folder] = [fakeProcessEvents(t), join(root, 'stuck')]
+  const size = () => statSync(join(folder, 'server.log')).size
+  mkdirSync(join(folder, 'server.log.1'), { recursive: true })
+  const write = openServerLog(folder, 0)
+  for (const lines of ['x'.repeat(2 ** 20), 'dropped']) write(lines)
+  events.emit('exit')
+  assert.equal(size(), 2 ** 20)
+  await until(() => size() === 2 ** 21)
 })

@@ -3,9 +3,15 @@ import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
 import { Kafka } from '@odradek/client'
+import { Console } from '@odradek/console'
+import { Samples } from '@odradek/operations'
+import { SchemaRegistry } from '@odradek/schema-registry'
+import { schemaClients } from '../src/console/schemas.ts'
 import { createConsoleHandler } from '../src/console/server.ts'
+import { severalClusters } from '../src/console/several-clusters.ts'
 import { Visits } from '../src/console/visits.ts'
 import { Logins } from '../src/services/logins.ts'
+import { fakeTime } from './fakes.ts'
 
 const brokers = '127.0.0.1:1'
 
@@ -59,4 +65,62 @@ test('the bodies of one address leave memory for others, and for its own small r
   )
   done.resolve()
   assert.deepEqual(new Set([...(await Promise.all(waiting)), await post('a', large)]), new Set([200]))
+})
+
+test('a console is idle ten minutes after its start, a failed request or a stream, also when its close fails', async (t) => {
+  const pass = fakeTime(t)
+  t.mock.method(Console.prototype, 'answer', async () => assert.fail())
+  const closes = [
+    t.mock.method(Kafka.prototype, 'close', async () => assert.fail()),
+    t.mock.method(Samples.prototype, 'close'),
+    t.mock.method(Logins.prototype, Symbol.asyncDispose)
+  ]
+  let idles = 0
+  const visits = new Visits({ brokers, settings: {}, hasLogin: false, onIdle: () => idles++ })
+  const gone = new AbortController()
+  const ask = (method: string) =>
+    assert.rejects(visits.answer({ method, url: '/', headers: {}, body: '', signal: gone.signal }))
+  const steps: [() => unknown, number][] = [
+    [() => {}, 1],
+    [() => ask('POST'), 2],
+    [() => ask('POST').then(() => ask('GET')), 2],
+    [() => gone.abort(), 3],
+    [() => ask('GET').then(() => visits.answer({ method: 'POST', signal: t.signal } as never).catch(() => {})), 4]
+  ]
+  for (const [act, expected] of steps) {
+    await act()
+    assert.equal(await pass(600_000).then(() => idles), expected)
+  }
+  assert.deepEqual(
+    closes.map((close) => close.mock.callCount()),
+    [3, 3, 3]
+  )
+})
+
+test('only a subject that the registry does not know has no schema', async (t) => {
+  t.mock.method(SchemaRegistry.prototype, 'getLatest', (subject: string) => Promise.reject({ status: Number(subject) }))
+  const { findExample = assert.fail } = schemaClients({ url: `http://${brokers}` })
+  assert.equal(await findExample('404'), undefined)
+  for (const status of [403, 500]) await assert.rejects(async () => findExample(`${status}`), { status })
+})
+
+test('a request reaches only the cluster that its path names in whole', async () => {
+  const cluster = (status: number) => ({ answer: async () => ({ status, headers: {}, body: '' }) })
+  const { answer } = severalClusters(
+    new Map([
+      ['/k/clusters/a', cluster(1)],
+      ['/k/clusters/ab', cluster(2)]
+    ]),
+    '/k'
+  )
+  const rows = {
+    '/k/clusters/a?x': 1,
+    '/clusters/ab/api': 2,
+    '/k/clusters/abc': 404,
+    '/api/topics': 404,
+    '/k/api/topics': 404,
+    '/': 303,
+    '/k/': 303
+  }
+  for (const [url, status] of Object.entries(rows)) assert.equal((await answer({ url } as never)).status, status, url)
 })

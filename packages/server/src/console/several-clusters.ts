@@ -3,14 +3,15 @@ import type { ConsoleHandler } from './server.ts'
 
 /** `consoles` are by their paths. A browser without one is led to the first; a program must name its cluster. */
 export function severalClusters(consoles: ReadonlyMap<string, ConsoleHandler>, basePath: string): ConsoleHandler {
+  const needsCluster = (url: string) => url.startsWith(`${basePath}/clusters/`) || url.startsWith(`${basePath}/api`)
   return {
     async answer(request) {
       // A proxy may have removed the base path.
-      const url = request.url.startsWith(`${basePath}/clusters/`) ? request.url : basePath + request.url
+      const url = needsCluster(request.url) ? request.url : basePath + request.url
       for (const [path, console] of consoles)
         if (url.startsWith(path) && /^([/?]|$)/.test(url.slice(path.length)))
           return await console.answer({ ...request, url })
-      if (url.startsWith(`${basePath}/clusters/`) || url.startsWith(`${basePath}/api`)) {
+      if (needsCluster(url)) {
         const message = `Begin the path with that of a cluster: ${[...consoles.keys()].join(', ')}`
         const headers = { 'content-type': 'application/json' }
         return { status: 404, headers, body: JSON.stringify({ code: 'NOT_FOUND', message }) }

@@ -64,3 +64,29 @@ test('a full memory disk reports ENOSPC and is usable again once something is re
   await disk.removeTree('/b')
   assert.equal(disk.usedBytes, 0)
 })
+
+test('a memory disk frees a file that is replaced or removed at its last close, and keeps it after a failed replacement', async () => {
+  const disk = createMemoryDisk()
+  const write = (path: string) => disk.writeFileAtomic(path, Buffer.alloc(256))
+  for (const remove of [() => write('/a'), () => write('/b').then(() => disk.rename('/b', '/a'))]) {
+    await write('/a')
+    const [first, second] = [await disk.open('/a', 'read'), await disk.open('/a', 'read')]
+    await remove()
+    for (const file of [first, first, second])
+      assert.equal(await file.close().then(() => disk.usedBytes), file === first ? 512 : 256)
+  }
+  disk.isFullFor = () => true
+  await assert.rejects(write('/a'), codeIs('ENOSPC'))
+  await assert.rejects((await disk.open('/a', 'write')).write(0, [Buffer.of(1)]), codeIs('ENOSPC'))
+  assert.deepEqual([await disk.readFile('/a'), (await disk.space('/a')).freeBytes], [Buffer.alloc(256), 0])
+})
+
+test('a lock file with content is taken over, and one that cannot be opened is not reported as held', async () => {
+  using root = fs.mkdtempDisposableSync(join(tmpdir(), 'odradek-lock-'))
+  const path = join(root.path, '.lock')
+  fs.writeFileSync(path, 'content'.repeat(99))
+  const lock = await nodeDisk.lock(path)
+  await assert.rejects(nodeDisk.lock(path), codeIs('EBUSY'))
+  await lock.release().then(() => lock.release())
+  await assert.rejects(nodeDisk.lock(root.path), codeIs('EACCES'))
+})

@@ -1,13 +1,16 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
+import { Duplex } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { type TestContext, test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
+import { createHttpServer } from '../../src/node/http-server.ts'
 import { createNodeWorld } from '../../src/node/index.ts'
+import { listenLazily } from '../../src/node/lazy-listener.ts'
 import type { HttpHandler, HttpServerOptions } from '../../src/ports.ts'
 
-const { network } = createNodeWorld({ logLevel: 'OFF' })
+const { network, logger } = createNodeWorld({ logLevel: 'OFF' })
 const LONG_MS = 600_000
 const GET = 'GET / HTTP/1.1\r\nHost: a\r\n\r\n'
 
@@ -94,4 +97,77 @@ test('pipelined requests are handled one after the other, and too many close the
   assert.equal((await text(await open(GET.repeat(9) + last))).match(/HTTP\/1.1 200/g)?.length, 10)
   assert.equal(runningMax, 1)
   await closed(await open(GET.repeat(500)))
+})
+
+/** Returns a function that connects through a plain stream. */
+function serveStreams(t: TestContext, options: object, handler = ok) {
+  const server = createHttpServer(
+    { connectionsMax: 3, headersMs: LONG_MS, requestMs: LONG_MS, logger, ...options },
+    handler
+  )
+  t.after(() => server.close())
+  return (remoteAddress: string, fields = {}) => {
+    const socket = Object.assign(new Duplex({ read() {}, write: (_, __, done) => done() }), { remoteAddress }, fields)
+    t.after(() => socket.destroy())
+    server.take(socket as Socket)
+    return socket
+  }
+}
+
+test('a full server refuses, or ends a connection of the address with the most, and a closed one frees one place', async (t) => {
+  for (const [options, expected] of [
+    [{}, '1001101'],
+    [{ singleRequestMs: LONG_MS }, '1111000']
+  ] as const) {
+    const open = serveStreams(t, options)
+    const sockets = [...'abbbb'].map((address) => open(address))
+    assert.ok(!sockets[0].destroyed)
+    sockets[0].destroy()
+    await setImmediate()
+    assert.equal([...sockets, open('c'), open('c')].map(({ destroyed }) => Number(destroyed)).join(''), expected)
+  }
+})
+
+test('a connection may have any number of requests in turn, and only a trusted certificate reaches the handler', async (t) => {
+  const shown: unknown[] = []
+  const open = serveStreams(t, {}, async ({ certificate }) => ({ status: shown.push(certificate) && 204 }))
+  for (const authorized of [true, false]) {
+    const socket = open('a', { authorized, getPeerX509Certificate: () => ({ raw: 'raw' }) })
+    for (let count = 0; count < 20; count++) await setImmediate(socket.push(GET))
+    assert.deepEqual(shown.splice(0), Array(20).fill(authorized ? 'raw' : undefined))
+  }
+})
+
+test('a streamed body waits for its reader, and is closed when that has left or wants only the headers', async (t) => {
+  const events: string[] = []
+  async function* pieces() {
+    try {
+      while (events.push('piece') < 9) yield 'x'.repeat(100_000)
+    } finally {
+      events.push('closed')
+    }
+  }
+  const open = serveStreams(t, {}, async () => ({ status: 200, body: pieces() }))
+  for (const method of ['GET', 'HEAD']) {
+    const socket = open('a', { _write() {} })
+    await setImmediate(socket.push(GET.replace('GET', method)))
+    await setImmediate(socket.destroy())
+    assert.deepEqual(events.splice(0), ['piece', 'closed'])
+  }
+})
+
+test('a server that cannot be loaded closes its connection, and the next one tries again', async () => {
+  const events: string[] = []
+  const taker = {
+    take: (socket: Socket) => socket.write('x'),
+    close: () => setImmediate().then(() => void events.push('closed'))
+  }
+  const listener = await listenLazily(
+    { host: '127.0.0.1', port: 0 },
+    { load: async () => (events.length > 0 ? taker : assert.fail()), onLoadFailed: () => events.push('failed') }
+  )
+  await closed(connect(listener.port, '127.0.0.1'))
+  await once(connect(listener.port, '127.0.0.1'), 'data')
+  await listener.close()
+  assert.deepEqual(events, ['failed', 'closed'])
 })

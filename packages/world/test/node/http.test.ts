@@ -4,6 +4,7 @@ import * as http from 'node:http'
 import * as https from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { type TestContext, test } from 'node:test'
+import type { TLSSocket } from 'node:tls'
 import { isTlsError } from '@odradek/world'
 import { HttpClient } from '../../src/node/http.ts'
 import { findProxy } from '../../src/node/http-proxy.ts'
@@ -98,5 +99,57 @@ test('redirects are followed on request, without credentials to another origin a
   assert.equal(await get(`${secure}/?to=${a}`), '302 x')
   assert.equal(await get(`${a}/?to=/keys`, { followsRedirects: false }), '302 x')
   assert.equal(await get(`${a}/?to=/keys`, { method: 'POST' }), '302 x')
+  for (const [to, expected] of [
+    ['/keys', `200 Basic ${btoa('u:p')}`],
+    [b, '200 ']
+  ])
+    assert.equal(await get(`${a.replace('//', '//u:p@')}/?to=${to}`, { headers: {} }), expected)
   await assert.rejects(get(`${a}/loop`), /redirects more than 10 times/)
+})
+
+test('a request is sent again only when a kept connection ends before any response, and a signal ends it', async (t) => {
+  const seen: string[] = []
+  const cancel = new AbortController()
+  const server = http.createServer(({ url = '', socket }, response) => {
+    seen.push(url)
+    if (url === '/reset') socket.destroy()
+    else if (url === '/garbage') socket.end('garbage')
+    else if (url === '/part') response.write('part', () => socket.end())
+    else if (url === '/hang') cancel.abort(new Error('enough'))
+    else response.end()
+  })
+  const [origin, client] = [`http://127.0.0.1:${await listen(t, server)}`, new HttpClient({})]
+  const post = (path: string) =>
+    client.request({ ...GET, method: 'POST', url: origin + path, keepsConnection: true, signal: cancel.signal })
+  for (const [path, times, reason] of [
+    ['/reset', 2, /hang up/],
+    ['/garbage', 1, /Parse/],
+    ['/part', 1, /aborted/],
+    ['/hang', 1, /enough/]
+  ] as const) {
+    await Promise.all([post('/'), post('/')])
+    await assert.rejects(post(path), reason)
+    assert.equal(seen.filter((each) => each === path).length, times)
+  }
+})
+
+test("a client's certificate does not follow a redirect to another origin, and an unchecked connection is not kept", async (t) => {
+  const options = { ...certificates.server, requestCert: true, rejectUnauthorized: false }
+  const shown: boolean[] = []
+  const server = https.createServer(options, ({ url, socket }, response) => {
+    shown.push((socket as TLSSocket).getPeerX509Certificate() !== undefined)
+    response.writeHead(url === '/' ? 307 : 200, { location: other }).end()
+  })
+  const port = await listen(t, server)
+  const other = `https://127.0.0.1:${port}/other`
+  const [client, ca] = [new HttpClient({}), [certificates.authority.cert]]
+  const request = { ...GET, followsRedirects: true, keepsConnection: true }
+  await client.request({
+    ...request,
+    url: `https://localhost:${port}/`,
+    tls: { ca, ...certificates.client, checksHostName: false }
+  })
+  assert.deepEqual(shown, [true, false])
+  for (const keepsConnection of [true, false])
+    await assert.rejects(client.request({ ...request, keepsConnection, url: other, tls: { ca } }), isTlsError)
 })

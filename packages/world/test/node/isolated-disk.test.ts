@@ -4,6 +4,7 @@ import { closeSync, mkdtempSync, openSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { test } from 'node:test'
 import { nodeDisk } from '../../src/node/index.ts'
+import { isolateDirectories } from '../../src/node/isolated-disk.ts'
 
 // Opening a named pipe hangs in the kernel, like any operation on a frozen file system, until its other end is opened.
 test('operations that hang in one directory hold up neither the event loop nor another directory', {
@@ -30,4 +31,25 @@ test('operations that hang in one directory hold up neither the event loop nor a
   const otherEnd = openSync(pipe, 'r+')
   for (const opening of openings) await (await opening).close()
   closeSync(otherEnd)
+})
+
+test('every operation waits in the lane of the innermost directory that has its path', async () => {
+  const started: unknown[] = []
+  const hanging: object = new Proxy(
+    {},
+    {
+      get: (_, name) =>
+        name === 'then'
+          ? undefined
+          : (path: string) => (path === '/a/file' ? hanging : new Promise(() => started.push(path)))
+    }
+  )
+  const disk = isolateDirectories(hanging as never, ['/a', '/a/inner'])
+  const { path: _path, pageCache: _cache, ...file } = await disk.open('/a/file', 'write')
+  for (let count = 0; count < 1024; count++) void disk.stat('/a')
+  started.length = 0
+  for (const operation of [...Object.values(file), ...Object.values({ ...disk, lock: () => {} })])
+    Reflect.apply(operation as () => void, null, ['/a/x'])
+  for (const path of ['/a/inner/x', '/ab']) void disk.stat(path)
+  assert.deepEqual(started, ['/a/inner/x', '/ab'])
 })

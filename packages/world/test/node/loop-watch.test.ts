@@ -2,9 +2,11 @@ import assert from 'node:assert/strict'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { type TestContext, test } from 'node:test'
+import threads from 'node:worker_threads'
 import { createNodeDisk } from '../../src/node/disk.ts'
 import { createNodeLogger } from '../../src/node/logger.ts'
 import { BUSY_OPERATIONS, LoopWatch, QUIET } from '../../src/node/loop-watch.ts'
+import { replaceBuiltin } from './mocks.ts'
 
 function setUp(t: TestContext, level: 'OFF' | 'INFO') {
   const folder = fs.mkdtempSync(`${tmpdir()}/odradek-watch-`)
@@ -79,4 +81,25 @@ test('an operation that holds up the event loop is logged while it lasts', (t) =
   })
   t.mock.timers.tick(QUIET.periodMs)
   assert.match(output(), /^(\[\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3}\] ERROR A write to the disk has not returned.*\n)+$/)
+})
+
+test('the thread of a watch ends with the load, and one that cannot start is tried once and fails no write', (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  t.mock.method(performance, 'now', () => 0)
+  const events: string[] = []
+  class Worker {
+    on = () => ({ unref() {} })
+    terminate = () => events.push('end')
+    constructor() {
+      assert.equal(events.push('start'), 1)
+    }
+  }
+  replaceBuiltin(t, threads, { Worker })
+  const watch = new LoopWatch({ logger: { isEnabled: () => true, log: (level) => events.push(level) } })
+  for (const operations of [1, 2 * BUSY_OPERATIONS, 1, 2 * BUSY_OPERATIONS]) {
+    for (let count = 0; count < operations; count++) watch.run(() => {})
+    assert.equal(watch.isBusy, operations > 1)
+    t.mock.timers.tick(QUIET.periodMs)
+  }
+  assert.deepEqual(events, ['start', 'end', 'start', 'WARN'])
 })

@@ -12,6 +12,8 @@ export function replaceBuiltin(t: TestContext, module: object, functions: Record
   syncBuiltinESMExports()
   t.after(() => {
     Object.assign(module, Object.fromEntries(real))
+    // Mocked timers would otherwise stay in the imports of later tests.
+    t.mock.timers.reset()
     syncBuiltinESMExports()
   })
 }
