@@ -52,6 +52,8 @@ export class FetchedRecords {
   nextOffset: number
   /** The epoch of the last batch that was started; -1 for none. */
   lastEpoch = -1
+  /** The last offset of the batch that was started last; Infinity when its header is damaged. */
+  batchLastOffset = Number.POSITIVE_INFINITY
   /** The offset after the last one in this data. */
   readonly endOffset: number
   readonly #topicId: string | undefined
@@ -66,6 +68,8 @@ export class FetchedRecords {
   #source: RecordSource<unknown, unknown> | undefined
   #legacy: ConsumerRecord<unknown, unknown>[] | undefined
   #read = 0
+  /** A batch that is half open or half read cannot be continued, so each later `take` throws this. */
+  #damage: unknown
 
   constructor(
     state: PartitionState,
@@ -90,6 +94,10 @@ export class FetchedRecords {
     return this.state.isGone || this.state.fetchVersion !== this.version
   }
 
+  get isDamaged(): boolean {
+    return this.#damage !== undefined
+  }
+
   get isDrained(): boolean {
     return this.#batch === undefined && this.#position >= this.#bytes.length
   }
@@ -99,6 +107,7 @@ export class FetchedRecords {
    * none.
    */
   take<K, V>(max: number, deserializers: Deserializers<K, V>, out: ConsumerRecord<K, V>[]): number {
+    if (this.#damage !== undefined) throw this.#damage
     const start = out.length
     try {
       while (out.length - start < max) {
@@ -106,7 +115,8 @@ export class FetchedRecords {
         this.#takeFromBatch(max - (out.length - start), out as ConsumerRecord<unknown, unknown>[])
       }
     } catch (error) {
-      if (out.length === start) throw this.#failure(error)
+      this.#damage = this.#failure(error)
+      if (out.length === start) throw this.#damage
     }
     return out.length - start
   }
@@ -163,12 +173,14 @@ export class FetchedRecords {
   /** Opens the next batch with records; false when there is none. */
   #openBatch<K, V>(deserializers: Deserializers<K, V>): boolean {
     for (;;) {
+      this.batchLastOffset = Number.POSITIVE_INFINITY
       const batch = nextBatch(this.#bytes, this.#position, this.#bytes.length)
       if (batch === undefined) {
         // Brokers cut the response at its size limit.
         this.#position = this.#bytes.length
         return false
       }
+      this.batchLastOffset = batch.lastOffset
       if (this.#settings.checksCrc) batch.ensureValid()
       this.#batch = batch
       this.#read = 0

@@ -199,6 +199,8 @@ export class Fetcher {
       }
       if (out.length > from) taken.push({ state, from, to: out.length })
       if (fetched.isDrained) hasDrained = true
+      // Later responses must not move the position past the damage, which the next call reports.
+      if (fetched.isDamaged) break
     }
     if (hasDrained) this.#sweep()
     if (out.length > 0) this.#options.metrics.handedOut(out.length)

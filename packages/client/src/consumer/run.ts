@@ -273,7 +273,7 @@ class Runner<K, V> {
   /** Handles records as long as one is ready, so that a record costs no promise but that of its handler. */
   async #runWorker(worker: Worker<K, V>): Promise<void> {
     do {
-      const { state, version, record, lane } = worker.work
+      const { state, version, record } = worker.work
       const signal = this.#partitionSignal(state)
       this.#engine.gave()
       try {
@@ -284,7 +284,7 @@ class Runner<K, V> {
         }
         if (state.version === version) state.unfinished.finish(record.offset)
       } catch (error) {
-        this.#abandon(lane, signal, error)
+        this.#abandon(worker.work, signal, error)
       }
     } while (this.#advance(worker))
     this.#running.delete(worker)
@@ -311,10 +311,10 @@ class Runner<K, V> {
     return this.#handler(record, { signal, attempt: (this.#retries?.attemptsBefore(record) ?? 0) + attempt })
   }
 
-  #abandon(lane: Lane<K, V>, signal: AbortSignal, error: unknown): void {
+  #abandon({ lane, state }: Work<K, V>, signal: AbortSignal, error: unknown): void {
     if (!signal.aborted) this.#fail(error)
-    // Later records of the lane must not overtake the unfinished one.
-    this.#forgetQueued((other) => other.lane === lane)
+    // Later records of the lane must not overtake the unfinished one. A partition that was assigned again begins with it.
+    this.#forgetQueued((other) => other.lane === lane && other.state === state)
   }
 
   async #retry(record: ConsumerRecord<K, V>, signal: AbortSignal, error: unknown): Promise<void> {

@@ -205,8 +205,11 @@ export class RecordStream<K = Buffer, V = Buffer>
       await this.#engine.unsubscribe(ending)
       return
     }
-    await this.#engine.commitFinished(ending)
-    // Records that were taken and are not finished are read again.
+    await this.#engine.commitFinished(ending).finally(() => this.#rewind())
+  }
+
+  /** Records that were taken and are not finished are read again. */
+  #rewind(): void {
     for (const state of this.#seen) {
       const first = state.unfinished.first
       if (!state.isGone && first !== undefined) state.seek(first, state.position.epoch)

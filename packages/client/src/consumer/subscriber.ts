@@ -35,6 +35,8 @@ export class Subscriber {
   #names: readonly string[] = []
   #expand: Expand = (names) => names
   #pattern: RegExp | undefined
+  /** True until all topics have been loaded for the pattern. */
+  #isPatternNew = false
   #regex: string | undefined
   #mode: 'none' | 'automatic' | 'manual' = 'none'
   #leaving = 0
@@ -75,6 +77,7 @@ export class Subscriber {
     this.#mode = 'automatic'
     if (this.#pattern !== undefined) this.#options.cluster.untrackAll()
     this.#pattern = to instanceof RegExp ? to : undefined
+    this.#isPatternNew = this.#pattern !== undefined
     this.#regex = isRegex(to) ? to.regex : undefined
     this.#names = names
     if (this.#pattern === undefined) this.#announce()
@@ -102,6 +105,7 @@ export class Subscriber {
     this.#names = []
     if (this.#pattern !== undefined) this.#options.cluster.untrackAll()
     this.#pattern = undefined
+    this.#isPatternNew = false
     this.#regex = undefined
     this.#stopTimer()
   }
@@ -145,6 +149,7 @@ export class Subscriber {
       .metadata(wanted, { refresh: true, allowAutoTopicCreation: allowsCreation })
       .then(
         (metadata) => {
+          if (wanted === undefined) this.#isPatternNew = false
           const usable = names.filter((name) => isUsable(metadata.topics.get(name)))
           for (const name of usable) this.#stale.delete(name)
           this.#checkAuthorization(names)
@@ -165,7 +170,9 @@ export class Subscriber {
   #schedule(): void {
     const { cluster, metadataMaxAgeMs } = this.#options
     if (this.#isClosed || this.#mode === 'none') return
-    const isWaiting = this.#stale.size > 0
+    const holds = this.holder()
+    for (const name of this.#stale) if (!holds(name)) this.#stale.delete(name)
+    const isWaiting = this.#stale.size > 0 || this.#isPatternNew
     if (!isWaiting && this.#pattern === undefined) return
     const waitMs = isWaiting ? backoffMs(cluster.backoff, this.#failures, cluster.world) : metadataMaxAgeMs
     this.#timer?.cancel()
@@ -204,7 +211,7 @@ export class Subscriber {
       .map(({ name }) => name)
       .sort()
     const names = this.#expanded(matching)
-    if (names.join(' ') === this.#names.join(' ')) return
+    if (!this.#isPatternNew && names.join(' ') === this.#names.join(' ')) return
     this.#names = names
     this.#announce()
   }

@@ -1,0 +1,206 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { OdradekError } from '@odradek/base'
+import { BatchLayout } from '@odradek/protocol'
+import { A0, A1, BACKOFF_MS, failure, LOST, refusal, watch } from '../support/scripted-brokers.ts'
+import { about, assigned, batch } from '../support/scripted-consumer.ts'
+
+function withInt32(position: number, value: number): Buffer {
+  const bytes = batch(1)
+  bytes.writeInt32BE(value, position)
+  return bytes
+}
+const COUNT_AT = 57
+
+for (const [damage, bytes, options, code] of [
+  ['a wrong CRC', withInt32(BatchLayout.crc, 0), {}, 'CORRUPT_MESSAGE'],
+  [
+    'too many decompressed bytes',
+    batch(1, 'k', { compression: 'gzip' }),
+    { decompressedBytesMax: 2 },
+    'CORRUPT_MESSAGE'
+  ],
+  ['a negative count', withInt32(COUNT_AT, -1), { checkCrcs: false }, 'INVALID_RECORD'],
+  ['more records than its count', withInt32(COUNT_AT, 0), { checkCrcs: false }, 'INVALID_RECORD']
+] as const)
+  for (const later of ['the same response', 'the next response'])
+    test(`a batch with ${damage} fails each poll until a seek, although ${later} has later records`, async (t) => {
+      const { consumer, deliver, poll } = await assigned(t, options)
+      if (later === 'the same response') await deliver(Buffer.concat([batch(0), bytes, batch(2)]))
+      else for (const records of [Buffer.concat([batch(0), bytes]), batch(2)]) await deliver(records)
+      assert.deepEqual([await poll(), await poll(), await poll(), await consumer.position(A0)], ['0', code, code, 1])
+      consumer.seek(A0, 2)
+      await deliver(batch(3))
+      await deliver(batch(2))
+      assert.equal(await poll(), '2')
+    })
+
+test('the damage of one partition does not cost the records of another', async (t) => {
+  const { deliver, poll } = await assigned(t, {}, [A0, A1])
+  await deliver(batch(0), withInt32(BatchLayout.crc, 0))
+  assert.deepEqual([await poll(), await poll()], ['0', 'CORRUPT_MESSAGE'])
+})
+
+for (const [codes, reloads, isReported] of [
+  [
+    [
+      'NOT_LEADER_OR_FOLLOWER',
+      'REPLICA_NOT_AVAILABLE',
+      'KAFKA_STORAGE_ERROR',
+      'FENCED_LEADER_EPOCH',
+      'OFFSET_NOT_AVAILABLE',
+      'UNKNOWN_TOPIC_OR_PARTITION',
+      'UNKNOWN_TOPIC_ID',
+      'INCONSISTENT_TOPIC_ID'
+    ],
+    1,
+    false
+  ],
+  [['UNKNOWN_LEADER_EPOCH', 'UNKNOWN_SERVER_ERROR', 'CORRUPT_MESSAGE'], 0, false],
+  [['TOPIC_AUTHORIZATION_FAILED', 'OFFSET_OUT_OF_RANGE'], 0, true]
+] as const)
+  test(`errors like ${codes[0]} cause a back-off, ${reloads} requests for metadata and ${isReported ? 'an' : 'no'} error`, async (t) => {
+    const { brokers, consumer, deliver, poll, fetching } = await assigned(t, { autoOffsetReset: 'none' })
+    await deliver({ highWatermark: 0 })
+    for (const code of codes) {
+      const before = brokers.count('Metadata')
+      await deliver({ ...refusal(code), records: batch(0) })
+      await brokers.expectRetry('Fetch')
+      assert.deepEqual(
+        [brokers.count('Metadata') - before, await poll(), fetching()],
+        [reloads, isReported ? code : '', '0@0'],
+        code
+      )
+    }
+    assert.equal(consumer.caughtUpAgoMs(A0), codes.length * BACKOFF_MS)
+  })
+
+for (const [error, reported] of [
+  [LOST, ''],
+  [failure('UNSUPPORTED_VERSION'), 'UNSUPPORTED_VERSION'],
+  [new OdradekError('PROTOCOL_VIOLATION', 'garbage'), 'PROTOCOL_VIOLATION']
+] as const)
+  test(`a fetch that fails with ${error.code} begins a new session after the first back-off`, async (t) => {
+    const { brokers, poll, fetching } = await assigned(t)
+    for (let round = 0; round < 2; round++) {
+      await brokers.respond('Fetch', { sessionId: 7 })
+      await brokers.respond('Fetch', error)
+      await brokers.expectRetry('Fetch')
+      assert.deepEqual([brokers.last('Fetch').sessionEpoch, fetching(), await poll()], [0, '0@0', reported])
+    }
+  })
+
+test('a broker without a usable version of Fetch is an error', async (t) => {
+  const { brokers, deliver, poll } = await assigned(t)
+  brokers.versions.Fetch = 3
+  await deliver()
+  assert.equal(await poll(), 'UNSUPPORTED_VERSION')
+})
+
+test('a lost session is renewed at once the first time, and with metadata after an error about topic ids', async (t) => {
+  const { brokers } = await assigned(t)
+  const before = brokers.count('Metadata')
+  await brokers.respond('Fetch', refusal('FETCH_SESSION_ID_NOT_FOUND'))
+  await brokers.respond('Fetch', refusal('FETCH_SESSION_TOPIC_ID_ERROR'))
+  await brokers.expectRetry('Fetch')
+  assert.equal(brokers.count('Metadata'), before + 1)
+})
+
+test('fetches follow a leader that an error names, and metadata when that one cannot be reached', async (t) => {
+  const { brokers, deliver } = await assigned(t)
+  await deliver({ ...refusal('NOT_LEADER_OR_FOLLOWER'), currentLeader: { leaderId: 2, leaderEpoch: 2 } })
+  await brokers.expectRetry('Fetch')
+  brokers.connectErrors[2] = LOST
+  for (const connection of brokers.connections) if (connection.host === 'b2') connection.hangUp()
+  await brokers.advance(0)
+  brokers.topics.a.epoch = 3
+  await brokers.advance(1000)
+  assert.deepEqual(
+    brokers.requests('Fetch').map(({ nodeId }) => nodeId),
+    [1, 2, 1]
+  )
+})
+
+for (const [event, response, waitMs] of [
+  ['is behind', { responses: about(refusal('OFFSET_OUT_OF_RANGE')) }, 0],
+  ['is no replica', { responses: about(refusal('NOT_LEADER_OR_FOLLOWER')) }, BACKOFF_MS],
+  ['fails', LOST, BACKOFF_MS],
+  ['was recommended long ago', {}, 0],
+  ['has left the cluster', {}, 0]
+] as const)
+  test(`the leader is asked again when the preferred replica ${event}`, async (t) => {
+    const { brokers, consumer, deliver } = await assigned(t)
+    await deliver({ preferredReadReplica: 2 })
+    if (event === 'was recommended long ago') await brokers.advance(300_000)
+    if (event === 'has left the cluster') brokers.nodeIds = [1]
+    await consumer.listTopics()
+    await brokers.respond('Fetch', response)
+    await brokers.advance(waitMs)
+    assert.deepEqual(
+      brokers.requests('Fetch').map(({ nodeId }) => nodeId),
+      [1, 2, 1]
+    )
+  })
+
+test('an offset that is out of range is reset only after the fetched records are finished', async (t) => {
+  const { brokers, deliver, poll } = await assigned(t)
+  await deliver(batch(0))
+  for (const polled of ['0', '']) {
+    await deliver(refusal('OFFSET_OUT_OF_RANGE'))
+    await brokers.expectRetry('Fetch')
+    assert.equal(await poll(), polled)
+  }
+  await deliver(refusal('OFFSET_OUT_OF_RANGE'))
+  await brokers.expectRetry('ListOffsets')
+})
+
+test('responses about a partition that was removed, moved or never asked for have no effect', async (t) => {
+  const { brokers, consumer, deliver, poll, fetching } = await assigned(t, {}, [A0, A1])
+  await deliver(batch(0), batch(0))
+  consumer.assign([A0])
+  consumer.seek(A0, 5)
+  await deliver(batch(1), refusal('TOPIC_AUTHORIZATION_FAILED'), batch(0))
+  assert.deepEqual([await poll(), fetching(), brokers.waiting], ['', '0@5', 'Fetch'])
+})
+
+test('responses without progress are not repeated in a loop', async (t) => {
+  const { brokers, deliver } = await assigned(t)
+  await deliver(batch(0).subarray(0, 30))
+  await brokers.expectRetry('Fetch')
+  for (let count = 0; count < 5; count++) await deliver({})
+  await brokers.expectRetry('Fetch')
+  await deliver(batch(0))
+  await deliver({})
+  assert.equal(brokers.waiting, 'Fetch')
+})
+
+for (const limit of ['prefetchBytes', 'maxPartitionFetchBytes'])
+  test(`${limit} stops fetches until the records are polled or dropped`, async (t) => {
+    const { brokers, consumer, deliver, poll } = await assigned(t, { [limit]: batch(0).length })
+    for (const free of [poll, () => consumer.seek(A0, 0), () => [[A1], [A0]].map((list) => consumer.assign(list))]) {
+      await deliver(batch(await consumer.position(A0)))
+      assert.equal(brokers.waiting, '')
+      free()
+      await brokers.advance(0)
+      assert.equal(brokers.waiting, 'Fetch')
+    }
+  })
+
+test('a topic without an id is fetched by its name', async (t) => {
+  const { brokers, consumer, deliver } = await assigned(t)
+  delete brokers.topics.a.topicId
+  await consumer.listTopics()
+  await deliver()
+  assert.equal(brokers.requests('Fetch')[1].version, 12)
+})
+
+for (const isBehind of [false, true])
+  test(`close ends the fetch session, and waits ${isBehind ? 'not behind another fetch' : 'for the response'}`, async (t) => {
+    const { brokers, consumer } = await assigned(t)
+    await brokers.respond('Fetch', { sessionId: 7, responses: about(refusal(isBehind ? 'NONE' : 'CORRUPT_MESSAGE')) })
+    const closed = watch(consumer.close())
+    await brokers.advance(0)
+    assert.partialDeepStrictEqual(brokers.last('Fetch'), { sessionId: 7, sessionEpoch: -1 })
+    if (!isBehind) await brokers.respond('Fetch', LOST)
+    assert.deepEqual([closed.state, brokers.pendingTimers, brokers.connections.size], ['done', 0, 0])
+  })
