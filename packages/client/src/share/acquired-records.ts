@@ -65,13 +65,13 @@ export class AcquiredRecords {
   }
 
   /**
-   * Appends up to `max` records to `out`, and marks them as held. After damage the remaining records are rejected; the error is thrown when
-   * nothing was appended.
+   * Appends up to `max` records to `out`, and marks them as held. Damage is thrown only while `out` is empty. Its batch is then
+   * rejected, and the later records are released.
    */
   take<K, V>(max: number, deserializers: Deserializers<K, V>, out: ConsumerRecord<K, V>[]): Taken | undefined {
     const from = out.length
     while (out.length - from < max && !this.isDrained) {
-      if (this.#readAt === this.#read.length && !this.#readOn(deserializers, out.length > from)) break
+      if (this.#readAt === this.#read.length && !this.#readOn(deserializers, out.length > 0)) break
       const record = this.#read[this.#readAt++]
       if (!this.#isAcquired(record.offset)) continue
       this.partition.hold(record)
@@ -80,10 +80,17 @@ export class AcquiredRecords {
     return out.length === from ? undefined : { state: this.#state, from, to: out.length }
   }
 
-  /** Acknowledges undelivered records as `type`. */
-  giveUp(type: 'release' | 'reject' | 'gap'): void {
-    for (; this.#rangeAt < this.#ranges.length; this.#nextRange())
-      this.partition.settle(this.#next, this.#ranges[this.#rangeAt].lastOffset, type)
+  /** Acknowledges the undelivered records up to `lastOffset` as `type`. */
+  giveUp(type: 'release' | 'reject' | 'gap', lastOffset = Number.POSITIVE_INFINITY): void {
+    while (!this.isDrained && this.#next <= lastOffset) {
+      const rangeEnd = this.#ranges[this.#rangeAt].lastOffset
+      this.partition.settle(this.#next, Math.min(lastOffset, rangeEnd), type)
+      if (lastOffset < rangeEnd) {
+        this.#next = lastOffset + 1
+        return
+      }
+      this.#nextRange()
+    }
   }
 
   /** Returns false at the end, or before damaged data when there are records to deliver first. */
@@ -93,7 +100,8 @@ export class AcquiredRecords {
       this.#fetched.take(STEP, deserializers, read)
     } catch (error) {
       if (hasRecords) return false
-      this.giveUp('reject')
+      this.giveUp('reject', this.#fetched.batchLastOffset)
+      this.giveUp('release')
       throw error
     }
     this.#read = read as AnyRecord[]

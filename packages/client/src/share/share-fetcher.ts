@@ -13,6 +13,7 @@ import {
   ShareFetchResponse
 } from '@odradek/protocol'
 import type { ClientConnection } from '@odradek/transport'
+import { Alarms } from '../consumer/alarms.ts'
 import type { Taken } from '../consumer/consumer-records.ts'
 import type { Deserializers } from '../consumer/fetched-records.ts'
 import type { TopicIdPartitions } from '../consumer/membership/consumer-member.ts'
@@ -90,10 +91,12 @@ export class ShareFetcher {
   #turn = -1
   #isClosed = false
   readonly #closing = new AbortController()
+  readonly #alarms: Alarms
   acquisitionLockTimeoutMs: number | undefined
 
   constructor(options: ShareFetcherOptions) {
     this.#options = options
+    this.#alarms = new Alarms(options.cluster.world, () => this.pump())
   }
 
   assign(assigned: readonly TopicIdPartitions[]): void {
@@ -117,21 +120,16 @@ export class ShareFetcher {
   collect<K, V>(deserializersOf: (topic: string) => Deserializers<K, V>, out: ConsumerRecord<K, V>[]): Taken[] {
     const { maxRecords, isRecordLimit } = this.#options
     const taken: Taken[] = []
-    for (const acquired of this.#arrived) {
-      if (out.length >= maxRecords) break
-      const max = isRecordLimit ? maxRecords - out.length : Infinity
-      try {
+    try {
+      for (const acquired of this.#arrived) {
+        if (out.length >= maxRecords) break
+        const max = isRecordLimit ? maxRecords - out.length : Infinity
         const some = acquired.take(max, deserializersOf(acquired.partition.location.topic), out)
         if (some !== undefined) taken.push(some)
-      } catch (error) {
-        if (out.length === 0) {
-          this.#sweep()
-          throw error
-        }
-        break
       }
+    } finally {
+      this.#arrived = this.#arrived.filter(({ isDrained }) => !isDrained)
     }
-    this.#sweep()
     return taken
   }
 
@@ -224,6 +222,7 @@ export class ShareFetcher {
     const ends = [...this.#leaders.values()].map((leader) => this.#end(leader, timeoutMs))
     await Promise.allSettled(ends)
     this.#closing.abort()
+    this.#alarms.cancel()
     for (const leader of this.#leaders.values())
       this.#fail(leader.outbox.takeAll(), new KafkaError(ErrorCode.NETWORK_EXCEPTION))
   }
@@ -416,7 +415,7 @@ export class ShareFetcher {
     this.#backOff(leader)
     if (response.errorCode === ErrorCode.UNKNOWN_TOPIC_ID)
       for (const topic of this.#topics()) this.#options.refresh(topic)
-    else if (error.fatal && !isSessionError(response.errorCode)) this.#options.onError(error)
+    else if (error.fatal) this.#options.onError(error)
     return false
   }
 
@@ -496,9 +495,7 @@ export class ShareFetcher {
 
   #backOff(leader: Leader): void {
     const { cluster } = this.#options
-    const waitMs = backoffMs(cluster.backoff, leader.failures++, cluster.world)
-    leader.retryAtMs = this.#now() + waitMs
-    cluster.world.timers.schedule(waitMs + 1, () => this.pump())
+    leader.retryAtMs = this.#alarms.after(backoffMs(cluster.backoff, leader.failures++, cluster.world))
   }
 
   async #end(leader: Leader, timeoutMs: number): Promise<void> {
@@ -516,10 +513,6 @@ export class ShareFetcher {
     return this.#assigned.flatMap(({ topicId }) => this.#options.cluster.topicName(topicId) ?? [])
   }
 
-  #sweep(): void {
-    this.#arrived = this.#arrived.filter(({ isDrained }) => !isDrained)
-  }
-
   #now(): number {
     return this.#options.cluster.world.clock.monotonicMs()
   }
@@ -527,10 +520,6 @@ export class ShareFetcher {
 
 function lostSession(): KafkaError {
   return new KafkaError(ErrorCode.SHARE_SESSION_NOT_FOUND)
-}
-
-function isSessionError(errorCode: number): boolean {
-  return errorCode === ErrorCode.SHARE_SESSION_NOT_FOUND || errorCode === ErrorCode.INVALID_SHARE_SESSION_EPOCH
 }
 
 function byTopic(added: readonly { topicId: string; partition: number }[], parcels: readonly Parcel[]) {

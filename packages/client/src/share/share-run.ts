@@ -91,6 +91,8 @@ async function handleAll<K, V>(
       endTimeoutMs
     )
   } finally {
+    // After an error of `onError` the remaining records are released, so the other workers must not begin them.
+    at = records.length
     timer?.cancel()
   }
 }

@@ -44,10 +44,6 @@ export class ShareSession {
 
   /** False when the session has ended. */
   onResponse(errorCode: number): boolean {
-    if (errorCode === ErrorCode.SHARE_SESSION_NOT_FOUND || errorCode === ErrorCode.INVALID_SHARE_SESSION_EPOCH) {
-      this.reset()
-      return false
-    }
     // After a request with a top-level error the broker may not know its partitions.
     if (errorCode !== ErrorCode.NONE) this.reset()
     else this.#epoch = this.#epoch === 0x7fffffff ? 1 : this.#epoch + 1

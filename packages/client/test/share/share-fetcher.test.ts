@@ -1,0 +1,338 @@
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import { BatchLayout, type ShareFetchRequest } from '@odradek/protocol'
+import type { ShareConsumerOptions } from '../../src/index.ts'
+import { A0, BACKOFF_MS, failure, LOST, refusal, ScriptedBrokers, watch } from '../support/scripted-brokers.ts'
+import { about, batch, heartbeat } from '../support/scripted-consumer.ts'
+
+const [BEAT, FETCH, ACK] = ['ShareGroupHeartbeat', 'ShareFetch', 'ShareAcknowledge']
+const TYPES = ['gap', 'accept', 'release', 'reject', 'renew']
+const OK = { responses: about({}, {}) }
+const acquired = (lastOffset: number, records = batch(0, 'kkk')) => ({
+  records,
+  acquiredRecords: [{ firstOffset: 0, lastOffset, deliveryCount: 1 }]
+})
+const at = (offset: number) => ({ ...A0, offset })
+
+/** A member with both partitions and explicit acknowledgement. Its first fetch waits. */
+async function start(t: TestContext, options: ShareConsumerOptions = {}) {
+  const brokers = new ScriptedBrokers(t)
+  const consumer = brokers.kafka().shareConsumer({ groupId: 'g', shareAcknowledgementMode: 'explicit', ...options })
+  const results: string[] = []
+  consumer.setAcknowledgementCommitCallback(({ offsets }, error) => results.push(`${offsets} ${error?.code ?? 'done'}`))
+  consumer.subscribe('a')
+  const poll = (ms = 0) =>
+    consumer.poll(ms).then(
+      (records) =>
+        records
+          .toArray()
+          .map(({ offset }) => offset)
+          .join(' '),
+      ({ code }) => code as string
+    )
+  await poll()
+  await brokers.respond(BEAT, heartbeat(1, [0, 1]))
+  await poll()
+  return {
+    brokers,
+    consumer,
+    results,
+    poll,
+    deliver: (...partitions: object[]) =>
+      brokers.respond(FETCH, { acquisitionLockTimeoutMs: 600, responses: about(...partitions) }),
+    sent: (api = ACK) =>
+      brokers
+        .last<ShareFetchRequest>(api)
+        .topics.flatMap(({ partitions }) => partitions)
+        .flatMap((each) => each.acknowledgementBatches)
+        .map(({ firstOffset, lastOffset, acknowledgeTypes: [type] }) => `${TYPES[type]} ${firstOffset}-${lastOffset}`)
+        .join()
+  }
+}
+
+/** The member holds the offsets from 0 to `last`. */
+async function holding(t: TestContext, last: number, options?: ShareConsumerOptions) {
+  const fixture = await start(t, options)
+  await fixture.deliver(acquired(last))
+  await fixture.poll()
+  return fixture
+}
+
+const damaged = (offset: number) => batch(offset).fill(0, BatchLayout.crc, BatchLayout.crc + 4)
+
+test('only a damaged batch is rejected, and the records after it are released', async (t) => {
+  const { consumer, deliver, poll, sent } = await start(t)
+  await deliver(acquired(3, Buffer.concat([batch(0), damaged(1), batch(2, 'kk')])))
+  assert.equal(await poll(), '0')
+  consumer.acknowledge(at(0))
+  assert.deepEqual(
+    [await poll(), await poll(), sent(FETCH)],
+    ['CORRUPT_MESSAGE', '', 'accept 0-0,reject 1-1,release 2-3']
+  )
+})
+
+test('damage is reported also when another partition has records', async (t) => {
+  const { deliver, poll } = await start(t, { shareAcknowledgementMode: 'implicit' })
+  await deliver(acquired(0), acquired(0, damaged(0)))
+  assert.deepEqual([await poll(), await poll()], ['0', 'CORRUPT_MESSAGE'])
+})
+
+for (const api of [FETCH, ACK]) {
+  const ofPartition = ({ errorCode }: { errorCode: number }) => ({
+    responses: about(api === ACK ? { errorCode } : { acknowledgeErrorCode: errorCode })
+  })
+  for (const [response, code, isReported, reloads, epoch] of [
+    [LOST, 'NETWORK_EXCEPTION', false, 1, 0],
+    [failure('UNSUPPORTED_VERSION'), 'UNSUPPORTED_VERSION', true, 1, 0],
+    [refusal('INVALID_SHARE_SESSION_EPOCH'), 'INVALID_SHARE_SESSION_EPOCH', false, 0, 0],
+    [refusal('SHARE_SESSION_NOT_FOUND'), 'SHARE_SESSION_NOT_FOUND', false, 0, 0],
+    [refusal('UNKNOWN_TOPIC_ID'), 'UNKNOWN_TOPIC_ID', false, 1, 0],
+    [refusal('GROUP_AUTHORIZATION_FAILED'), 'GROUP_AUTHORIZATION_FAILED', true, 0, 0],
+    [ofPartition(refusal('NOT_LEADER_OR_FOLLOWER')), 'NOT_LEADER_OR_FOLLOWER', false, 1, 2],
+    [ofPartition(refusal('INVALID_RECORD_STATE')), 'INVALID_RECORD_STATE', false, 0, 2],
+    [{ responses: about({ partitionIndex: 1 }) }, 'PROTOCOL_VIOLATION', false, 0, 2]
+  ] as const)
+    test(`an acknowledgement in ${api} fails once with ${code}, and is not sent again`, async (t) => {
+      const { brokers, consumer, poll, results, sent } = await holding(t, 0)
+      const before = brokers.count('Metadata')
+      consumer.acknowledge(at(0))
+      if (api === FETCH) await poll()
+      const committed = watch(consumer.commitSync())
+      await brokers.respond(api, response)
+      assert.deepEqual(
+        [committed.value?.get('a-0')?.code, brokers.count('Metadata') - before, await poll()],
+        [code, reloads, isReported ? code : '']
+      )
+      void poll(500)
+      if (epoch === 0) await brokers.expectRetry(FETCH)
+      assert.deepEqual([results, brokers.last(FETCH).shareSessionEpoch, sent(FETCH)], [[`0 ${code}`], epoch, ''])
+    })
+
+  test(`an acknowledgement of an ended session fails without a ${api}`, async (t) => {
+    const { brokers, consumer, poll, results, sent } = await holding(t, 1)
+    consumer.acknowledge(at(0))
+    consumer.commitAsync()
+    await brokers.respond(ACK, LOST)
+    await brokers.advance(BACKOFF_MS)
+    consumer.acknowledge(at(1))
+    await (api === FETCH ? poll() : consumer.commitSync())
+    assert.deepEqual([results[1], sent(FETCH)], ['1 SHARE_SESSION_NOT_FOUND', ''])
+  })
+
+  test(`the leader that ${api} names gets the next fetch`, async (t) => {
+    const { brokers, consumer, poll } = await holding(t, 0)
+    consumer.acknowledge(at(0))
+    await (api === FETCH ? poll() : consumer.commitAsync())
+    await brokers.respond(api, {
+      responses: about({ ...refusal('NOT_LEADER_OR_FOLLOWER'), currentLeader: { leaderId: 2, leaderEpoch: 2 } })
+    })
+    await poll()
+    await brokers.advance(0)
+    assert.equal(brokers.requests(FETCH).at(-1)?.nodeId, 2)
+  })
+}
+
+test('a temporary error repeats an acknowledgement together with later ones', async (t) => {
+  const { brokers, consumer, results, sent } = await holding(t, 1)
+  const commits = [0, 1].map((offset) => {
+    consumer.acknowledge(at(offset))
+    return watch(consumer.commitSync())
+  })
+  for (let count = 0; count < 2; count++) {
+    await brokers.respond(ACK, { responses: about(refusal('COORDINATOR_NOT_AVAILABLE')) })
+    await brokers.expectRetry(ACK)
+  }
+  await brokers.respond(ACK)
+  assert.deepEqual(
+    [sent(), results, commits.map(({ value }) => value?.get('a-0')?.code)],
+    ['accept 0-1', ['0,1 PROTOCOL_VIOLATION'], Array(2).fill('PROTOCOL_VIOLATION')]
+  )
+  assert.equal((await consumer.commitSync()).size, 0)
+})
+
+test('acknowledgements are not sent after their deadline', async (t) => {
+  const { brokers, consumer, results } = await holding(t, 1)
+  for (const offset of [0, 1]) {
+    consumer.acknowledge(at(offset))
+    watch(consumer.commitSync({ timeoutMs: 50 }))
+  }
+  await brokers.advance(50)
+  await brokers.respond(ACK, { responses: about(refusal('COORDINATOR_NOT_AVAILABLE')) })
+  await brokers.advance(BACKOFF_MS)
+  assert.deepEqual([results, brokers.waiting], [['0 COORDINATOR_NOT_AVAILABLE', '1 REQUEST_TIMED_OUT'], ''])
+})
+
+test('the error of a partition causes a back-off, and fails a poll only if it is final', async (t) => {
+  const { brokers, deliver, poll } = await start(t)
+  const before = brokers.count('Metadata')
+  const polled = poll(900)
+  for (const code of ['UNKNOWN_SERVER_ERROR', 'CORRUPT_MESSAGE', 'FENCED_LEADER_EPOCH'] as const) {
+    await deliver(refusal(code))
+    await brokers.expectRetry(FETCH)
+  }
+  await deliver(refusal('TOPIC_AUTHORIZATION_FAILED'))
+  await brokers.advance(BACKOFF_MS)
+  assert.deepEqual(
+    [await polled, brokers.count('Metadata') - before, brokers.waiting],
+    ['TOPIC_AUTHORIZATION_FAILED', 1, '']
+  )
+})
+
+for (const [code, again] of [
+  ['NONE', '0'],
+  ['INVALID_RECORD_STATE', '']
+] as const)
+  test(`a renewal has its own request, and ${code} ${again ? 'delivers' : 'drops'} its record`, async (t) => {
+    const { brokers, consumer, poll } = await holding(t, 0)
+    assert.equal(await poll(), 'ILLEGAL_STATE')
+    assert.throws(() => consumer.acknowledge({ ...at(0), partition: 1 }), { code: 'ILLEGAL_STATE' })
+    consumer.acknowledge(at(0), 'renew')
+    await poll()
+    await brokers.respond(ACK, { responses: about(refusal(code)) })
+    await consumer.commitSync()
+    assert.deepEqual([brokers.last(ACK).isRenewAck, await poll()], [true, again])
+  })
+
+test('the error of the callback fails the next poll', async (t) => {
+  const { brokers, consumer, poll } = await holding(t, 0, { shareAcknowledgementMode: 'implicit' })
+  assert.throws(() => consumer.acknowledge(at(0)), { code: 'ILLEGAL_STATE' })
+  consumer.setAcknowledgementCommitCallback(() => assert.fail())
+  consumer.commitAsync()
+  await brokers.respond(ACK, OK)
+  assert.equal(await poll(), 'UNKNOWN_SERVER_ERROR')
+})
+
+for (const [end, mode, response, expected, result] of [
+  ['close', 'implicit', OK, 'accept 0-0', '0 done'],
+  ['close', 'implicit', refusal('SHARE_SESSION_NOT_FOUND'), 'accept 0-0', '0 SHARE_SESSION_NOT_FOUND'],
+  ['close', 'implicit', { responses: about(refusal('REQUEST_TIMED_OUT')) }, 'accept 0-0', '0 REQUEST_TIMED_OUT'],
+  ['close', 'explicit', LOST, '', ''],
+  ['unsubscribe', 'implicit', OK, 'accept 0-0,release 1-2', '0 done'],
+  ['unsubscribe', 'explicit', OK, 'release 0-0,release 1-2', '0 done']
+] as const)
+  test(`${end} with ${mode} acknowledgement sends "${expected}", reports "${result}", and then leaves`, async (t) => {
+    const { brokers, consumer, results, sent } = await holding(t, 2, {
+      shareAcknowledgementMode: mode,
+      shareAcquireMode: 'record_limit',
+      maxPollRecords: 1
+    })
+    const ended = watch(consumer[end]())
+    await brokers.advance(0)
+    assert.deepEqual(
+      [brokers.waiting, sent(), brokers.last(ACK).shareSessionEpoch],
+      [ACK, expected, end === 'close' ? -1 : 1]
+    )
+    await brokers.respond(ACK, response)
+    assert.deepEqual([ended.state, brokers.last(BEAT).memberEpoch], ['pending', -1])
+    await brokers.respond(BEAT)
+    // An open consumer refreshes its metadata.
+    assert.deepEqual([ended.state, results.join(), brokers.pendingTimers], ['done', result, end === 'close' ? 0 : 1])
+    await assert.rejects(consumer.poll(0), { code: end === 'close' ? 'CLIENT_CLOSED' : 'ILLEGAL_STATE' })
+  })
+
+test('close fails the acknowledgements of an ended session, and leaves no timer', async (t) => {
+  const { brokers, consumer, results } = await holding(t, 1)
+  consumer.acknowledge(at(0))
+  consumer.commitAsync()
+  await brokers.respond(ACK, LOST)
+  consumer.acknowledge(at(1))
+  await Promise.all([consumer.close(), brokers.respond(BEAT, failure('INVALID_REQUEST'))])
+  assert.deepEqual([results[1], brokers.pendingTimers, brokers.connections.size], ['1 NETWORK_EXCEPTION', 0, 0])
+  for (const call of [
+    () => consumer.commitAsync(),
+    () => consumer.commitSync(),
+    () => consumer.subscribe('a'),
+    () => consumer.unsubscribe()
+  ])
+    await assert.rejects(async () => call(), { code: 'CLIENT_CLOSED' })
+})
+
+for (const [ack, expected] of [
+  ['auto', 'accept 0-0,release 1-2'],
+  ['manual', 'release 0-2']
+] as const)
+  test(`a loop with ${ack} acknowledgement that breaks releases what it has not accepted`, async (t) => {
+    const { brokers, consumer, deliver, poll, sent } = await start(t, { shareAcknowledgementMode: 'implicit' })
+    await deliver(acquired(2))
+    const stream = consumer.stream(undefined, { ack })
+    await stream.next()
+    await stream.next()
+    await assert.rejects(
+      consumer.run('b', () => {}),
+      { code: 'ILLEGAL_STATE' }
+    )
+    const ended = watch(stream.return())
+    await brokers.advance(0)
+    assert.deepEqual(
+      [ended.state, sent(), await poll(), consumer.subscription()],
+      ['pending', expected, 'ILLEGAL_STATE', ['a']]
+    )
+    await brokers.respond(ACK, OK)
+    const next = watch(consumer.stream().next())
+    await deliver(refusal('TOPIC_AUTHORIZATION_FAILED'))
+    assert.equal(next.state, 'TOPIC_AUTHORIZATION_FAILED')
+  })
+
+test('no handler begins after onError has ended the run', async (t) => {
+  const { brokers, consumer, deliver, sent } = await start(t)
+  const slow = Promise.withResolvers<void>()
+  const handler = t.mock.fn(({ offset }: { offset: number }) => (offset === 0 ? slow.promise : assert.fail()))
+  const run = watch(
+    consumer.run(undefined, handler, { concurrency: 2, onError: () => assert.fail(new Error('final')) })
+  )
+  await deliver(acquired(2))
+  await brokers.respond(ACK, OK)
+  slow.resolve()
+  await brokers.advance(0)
+  assert.deepEqual([run.state, sent(), handler.mock.callCount()], ['final', 'release 0-2', 2])
+})
+
+test('the locks of a slow handler are renewed, and close waits for it', async (t) => {
+  const { brokers, consumer, deliver, sent } = await start(t)
+  Object.assign(brokers.handlers, { [ACK]: () => OK, [BEAT]: () => heartbeat(1) })
+  const slow = Promise.withResolvers<string>()
+  const run = watch(consumer.run(undefined, ({ offset }) => (offset === 0 ? assert.fail() : slow.promise)))
+  await deliver(acquired(2))
+  const closed = watch(consumer.close())
+  for (const expected of ['release 0-0,renew 1-2', 'renew 1-2']) {
+    await brokers.advance(300)
+    assert.equal(sent(), expected)
+  }
+  slow.resolve('reject')
+  await brokers.advance(0)
+  assert.deepEqual([run.state, closed.state, sent(), brokers.pendingTimers], ['done', 'done', 'reject 1-1', 0])
+})
+
+test('heartbeats are full after a failure, and a fenced member fetches nothing until it has joined again', async (t) => {
+  const { brokers, deliver, poll } = await start(t)
+  await deliver()
+  for (const response of [refusal('NOT_COORDINATOR'), LOST]) {
+    await brokers.advance(1000)
+    await brokers.respond(BEAT, response)
+    await brokers.expectRetry(BEAT)
+    assert.deepEqual(brokers.last(BEAT).subscribedTopicNames, ['a'])
+    await brokers.respond(BEAT, heartbeat(1))
+  }
+  await brokers.advance(1000)
+  await brokers.respond(BEAT, refusal('UNKNOWN_MEMBER_ID'))
+  assert.deepEqual([await poll(), brokers.waiting, brokers.count('FindCoordinator')], ['', BEAT, 3])
+  for (const response of [refusal('INVALID_REQUEST'), failure('INVALID_REQUEST')]) {
+    await brokers.respond(BEAT, response)
+    await brokers.advance(5000)
+    assert.deepEqual([brokers.waiting, await poll()], ['', 'INVALID_REQUEST'])
+  }
+})
+
+test('a member leaves after max.poll.interval.ms without a poll, and not during a long one', async (t) => {
+  const { brokers, deliver, poll } = await start(t, { maxPollIntervalMs: 200 })
+  void poll(300)
+  assert.equal(await poll(), 'ILLEGAL_STATE')
+  await brokers.advance(399)
+  await deliver()
+  assert.equal(brokers.waiting, '')
+  await brokers.advance(1)
+  await brokers.respond(BEAT, failure('INVALID_REQUEST'))
+  await poll()
+  await brokers.advance(0)
+  assert.deepEqual([brokers.waiting, brokers.last(BEAT).memberEpoch], [BEAT, 0])
+})
