@@ -45,7 +45,7 @@ export class Accumulator {
   readonly #settings: BatchSettings
   /** Queues with waiting batches. */
   readonly active = new Set<PartitionQueue>()
-  /** All unfinished batches, sent or not. */
+  /** All unfinished batches, sent or not, in the order of their deadlines. */
   readonly incomplete = new Set<ProducerBatch>()
   #usedBytes = 0
   /** The number of running flushes; during a flush every batch is ready. */
@@ -154,14 +154,15 @@ export class Accumulator {
       }
       part.append(timestamp, key, value, headers)
     }
-    this.incomplete.delete(batch)
     for (const part of parts) {
       part.seal()
       part.attempts = batch.attempts
       part.retryAtMs = now
       part.reservedBytes = batch.reservedBytes / parts.length
-      this.incomplete.add(part)
     }
+    const ordered = [...this.incomplete].flatMap((each) => (each === batch ? parts : each))
+    this.incomplete.clear()
+    for (const each of ordered) this.incomplete.add(each)
     queue.compressionRatio = 1
     queue.wasTooLarge = true
     return parts

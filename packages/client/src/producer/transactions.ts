@@ -208,8 +208,8 @@ export class TransactionManager implements SenderTransactions {
 
   /** Called after unsent batches were dropped and the sent ones are done. */
   async abort(options: CallOptions): Promise<void> {
-    this.#throwIfFatal()
     await unlessAborted(Promise.allSettled([this.#adding, ...this.#sendingOffsets]), options.signal)
+    this.#throwIfFatal()
     await this.#end(false, options)
   }
 

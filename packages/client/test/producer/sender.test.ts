@@ -1,0 +1,327 @@
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import { RecordBatch } from '@odradek/protocol'
+import type { ProducerOptions } from '../../src/index.ts'
+import {
+  BACKOFF_MS,
+  type Code,
+  failure,
+  LOST,
+  refusal,
+  ScriptedBrokers,
+  TOPIC_ID,
+  watch
+} from '../support/scripted-brokers.ts'
+import { about } from '../support/scripted-consumer.ts'
+
+const DELIVERY_MS = 5000
+
+/** The broker has acknowledged the sequence 0 of partition 0. */
+async function start(t: TestContext, options: ProducerOptions = {}, producerEpoch = 0) {
+  const brokers = new ScriptedBrokers(t)
+  const producer = brokers
+    .kafka()
+    .producer({ lingerMs: 0, requestTimeoutMs: 1000, deliveryTimeoutMs: DELIVERY_MS, ...options })
+  const results: { state: string; value?: { offset: number } }[] = []
+  const send = async (count = 1, partition = 0) => {
+    for (let at = 0; at < count; at++) results.push(watch(producer.send('a', { partition, value: 'v' })))
+    await brokers.advance(0)
+  }
+  const respond = (code: Code = 'NONE', more = {}) =>
+    brokers.respond('Produce', {
+      responses: [{ topicId: TOPIC_ID, partitionResponses: [{ ...refusal(code), logStartOffset: 0, ...more }] }]
+    })
+  await send()
+  if (options.enableIdempotence !== false) await brokers.respond('InitProducerId', { producerId: 7, producerEpoch })
+  await respond()
+  results.length = 0
+  return {
+    brokers,
+    producer,
+    send,
+    respond,
+    /** The offset, the error or `pending` for each later record. */
+    results: () => results.map(({ state, value }) => value?.offset ?? state).join(' '),
+    /** The epoch and the sequence of each batch without a response. */
+    inFlight: () =>
+      brokers
+        .requests('Produce')
+        .filter(({ isOpen }) => isOpen)
+        .map(({ body }) => {
+          const { topicData } = body as { topicData: { partitionData: { records: Buffer[] }[] }[] }
+          const batch = new RecordBatch(Buffer.concat(topicData[0].partitionData[0].records), 0)
+          batch.ensureValid()
+          return `${batch.producerEpoch}:${batch.baseSequence}`
+        })
+        .join(' ')
+  }
+}
+
+for (const [code, more, result, next] of [
+  ['NOT_ENOUGH_REPLICAS', {}, 'pending', '0:1'],
+  ['NONE', { index: 1 }, 'pending', '0:1'],
+  ['UNKNOWN_PRODUCER_ID', { logStartOffset: -1 }, 'pending', '0:1'],
+  ['UNKNOWN_PRODUCER_ID', {}, 'pending', '1:0'],
+  ['OUT_OF_ORDER_SEQUENCE_NUMBER', {}, 'pending', '1:0'],
+  ['DUPLICATE_SEQUENCE_NUMBER', {}, '-1', '0:2'],
+  ['MESSAGE_TOO_LARGE', {}, 'MESSAGE_TOO_LARGE', '0:1'],
+  ['INVALID_PRODUCER_EPOCH', {}, 'INVALID_PRODUCER_EPOCH', '0:1']
+] as const)
+  test(`after ${code} with ${JSON.stringify(more)} a record is ${result}, and the next batch has ${next}`, async (t) => {
+    const { brokers, send, respond, results, inFlight } = await start(t)
+    await send()
+    await respond(code, more)
+    assert.equal(results(), result)
+    await (result === 'pending' ? brokers.expectRetry('Produce') : send())
+    assert.deepEqual([inFlight(), brokers.count('Metadata')], [next, 1])
+  })
+
+test('without idempotence, errors about sequences are final, and others are retried as often as allowed', async (t) => {
+  const { brokers, send, respond, results } = await start(t, { enableIdempotence: false, retries: 1 })
+  const codes = [
+    'OUT_OF_ORDER_SEQUENCE_NUMBER',
+    'UNKNOWN_PRODUCER_ID',
+    'INVALID_PRODUCER_EPOCH',
+    'NOT_ENOUGH_REPLICAS'
+  ] as const
+  for (const code of codes) await send().then(() => respond(code))
+  await brokers.expectRetry('Produce')
+  await respond(codes[3])
+  assert.equal(results(), codes.join(' '))
+})
+
+for (const [first, second, retries] of [
+  ['NOT_ENOUGH_REPLICAS', 'OUT_OF_ORDER_SEQUENCE_NUMBER', ['0:1', '0:3', '0:4']],
+  ['INVALID_RECORD', 'OUT_OF_ORDER_SEQUENCE_NUMBER', ['0:1', '0:2']],
+  ['RECORD_LIST_TOO_LARGE', 'OUT_OF_ORDER_SEQUENCE_NUMBER', ['0:1', '0:2', '0:3', '0:4']],
+  ['UNKNOWN_PRODUCER_ID', 'UNKNOWN_PRODUCER_ID', ['1:0', '1:2', '1:3']],
+  ['UNKNOWN_PRODUCER_ID', 'INVALID_PRODUCER_EPOCH', ['1:0', '1:2', '1:3']]
+] as const)
+  test(`batches in flight that get ${first} and ${second} are repeated one by one, and free their memory`, async (t) => {
+    const { brokers, producer, send, respond, inFlight } = await start(t, { bufferMemory: 100_000 })
+    for (const count of [2, 1, 1]) await send(count)
+    const flushed = watch(producer.flush())
+    for (const code of [first, second, second]) await respond(code)
+    await brokers.advance(BACKOFF_MS)
+    for (const retry of retries) {
+      assert.deepEqual([inFlight(), flushed.state], [retry, 'pending'])
+      await respond()
+    }
+    const available = [...producer.metrics()].find(({ name }) => name === 'buffer-available-bytes')
+    assert.deepEqual([flushed.state, available?.value], ['done', 100_000])
+  })
+
+for (const [event, responses] of [
+  ['is refused at its retry', ['REQUEST_TIMED_OUT', 'INVALID_RECORD']],
+  ['uses up its retries', ['REQUEST_TIMED_OUT', 'REQUEST_TIMED_OUT']],
+  ['has an unreadable response', [failure('INVALID_REQUEST')]],
+  ['expires', []]
+] as const)
+  test(`a batch that ${event} may have been written, so its sequence is not used again`, async (t) => {
+    const { brokers, send, respond, inFlight } = await start(t, { retries: 1 })
+    await send()
+    for (const response of responses) {
+      await (response instanceof Error ? brokers.respond('Produce', response) : respond(response))
+      await brokers.advance(BACKOFF_MS)
+    }
+    if (event === 'expires') await brokers.advance(DELIVERY_MS).then(() => respond('NOT_ENOUGH_REPLICAS'))
+    await send()
+    await send()
+    assert.equal(inFlight(), '1:0')
+    await respond()
+    assert.equal(inFlight(), '1:1')
+  })
+
+for (const [code, next] of [
+  ['NONE', '0:3'],
+  ['OUT_OF_ORDER_SEQUENCE_NUMBER', '1:0']
+] as const)
+  test(`after an expired batch, new ones wait until the next one in flight gets ${code}`, async (t) => {
+    const { brokers, send, respond, results, inFlight } = await start(t)
+    for (const waitMs of [DELIVERY_MS / 2, DELIVERY_MS / 2, 0]) await send().then(() => brokers.advance(waitMs))
+    await respond()
+    assert.deepEqual([results(), inFlight()], ['REQUEST_TIMED_OUT pending pending', '0:2'])
+    await respond(code)
+    await brokers.advance(BACKOFF_MS)
+    assert.equal(inFlight(), next)
+  })
+
+test('the parts of a split batch expire at its deadline, although a younger batch waits', async (t) => {
+  const { brokers, send, respond, results } = await start(t)
+  await send(2)
+  await brokers.advance(DELIVERY_MS - 1)
+  await send(1, 1)
+  await respond('MESSAGE_TOO_LARGE')
+  await brokers.advance(1)
+  assert.equal(results(), 'REQUEST_TIMED_OUT REQUEST_TIMED_OUT pending')
+})
+
+for (const [known, isWritten] of [
+  [{}, true],
+  [{ lastSequence: 5 }, true],
+  [{ lastSequence: 0 }, false],
+  [{ producerId: 8 }, false],
+  [{ producerEpoch: 1 }, false],
+  [undefined, false]
+] as const)
+  test(`a retry that is out of order is ${isWritten ? 'done' : 'repeated'} when the broker's producer differs by ${JSON.stringify(known)}`, async (t) => {
+    const { brokers, send, respond, results, inFlight } = await start(t)
+    await send()
+    await brokers.respond('Produce', LOST)
+    await brokers.expectRetry('Produce')
+    await respond('OUT_OF_ORDER_SEQUENCE_NUMBER')
+    await send()
+    assert.equal(inFlight(), '')
+    if (known)
+      await brokers.respond('DescribeProducers', {
+        topics: about({ activeProducers: [{ producerId: 7, producerEpoch: 0, lastSequence: 1, ...known }] })
+      })
+    await brokers.advance(2000)
+    assert.deepEqual([results(), inFlight()], isWritten ? ['-1 pending', '0:2'] : ['pending pending', '1:0'])
+  })
+
+test('the last epoch is followed by a new producer id, whose refusal fails only the waiting records', async (t) => {
+  const { brokers, producer, send, respond, results, inFlight } = await start(t, { maxBlockMs: 500 }, 32_767)
+  await send()
+  await respond('UNKNOWN_PRODUCER_ID')
+  await brokers.advance(600)
+  await send()
+  const missing = watch(producer.send('missing', { value: 'v' }))
+  assert.deepEqual([results(), brokers.waiting], ['pending pending', 'InitProducerId'])
+  await brokers.respond('InitProducerId', refusal('INVALID_REQUEST'))
+  await send()
+  await brokers.respond('InitProducerId', { producerId: 8 })
+  assert.deepEqual(
+    [results(), missing.state, inFlight()],
+    ['INVALID_REQUEST INVALID_REQUEST pending', 'INVALID_REQUEST', '0:0']
+  )
+})
+
+test('a partition with a batch of the old epoch in flight sends none of the new one', async (t) => {
+  const { send, respond, inFlight } = await start(t)
+  await send(1, 1)
+  await send()
+  await respond('UNKNOWN_PRODUCER_ID', { index: 1 })
+  await send()
+  assert.equal(inFlight(), '0:1')
+  await respond()
+  assert.equal(inFlight(), '1:0')
+})
+
+test('a named leader is tried at once five times, and then after a back-off', async (t) => {
+  const { brokers, send, respond } = await start(t)
+  await send()
+  for (let leaderEpoch = 2; leaderEpoch < 8; leaderEpoch++)
+    await respond('NOT_LEADER_OR_FOLLOWER', { currentLeader: { leaderId: 2 - (leaderEpoch % 2), leaderEpoch } })
+  assert.deepEqual(
+    [brokers.requests('Produce').map(({ nodeId }) => nodeId), brokers.count('Metadata')],
+    [[1, 1, 2, 1, 2, 1, 2], 1]
+  )
+})
+
+for (const code of ['NOT_LEADER_OR_FOLLOWER', 'KAFKA_STORAGE_ERROR', 'UNKNOWN_TOPIC_ID', undefined] as const)
+  test(`after ${code ?? 'a lost response'} the last retry waits for metadata with a leader`, async (t) => {
+    const { brokers, send, respond } = await start(t, { retries: 1 })
+    delete brokers.handlers.Metadata
+    await send()
+    await (code ? respond(code, { currentLeader: { leaderId: 1, leaderEpoch: 1 } }) : brokers.respond('Produce', LOST))
+    await brokers.advance(BACKOFF_MS)
+    for (const leader of [-1, 2]) {
+      brokers.topics.a.leaders[0] = leader
+      await brokers.respond('Metadata', brokers.metadata({ topics: null }))
+      if (leader < 0) await brokers.expectRetry('Metadata')
+    }
+    assert.deepEqual(
+      brokers.requests('Produce').map(({ nodeId }) => nodeId),
+      [1, 1, 2]
+    )
+  })
+
+for (const [error, result] of [
+  [LOST, 'pending'],
+  [failure('SASL_AUTHENTICATION_FAILED'), 'SASL_AUTHENTICATION_FAILED']
+] as const)
+  test(`a record whose leader refuses the connection with ${error.code} is ${result}`, async (t) => {
+    const { brokers, send, respond, results, inFlight } = await start(t)
+    brokers.connectErrors[2] = error
+    await send()
+    await respond('NOT_LEADER_OR_FOLLOWER', { currentLeader: { leaderId: 2, leaderEpoch: 2 } })
+    await brokers.advance(200)
+    assert.deepEqual([results(), brokers.connects.length], [result, error === LOST ? 3 : 2])
+    delete brokers.connectErrors[2]
+    await send()
+    await brokers.advance(500)
+    assert.equal(inFlight(), error === LOST ? '0:1 0:2' : '1:0')
+  })
+
+for (const [inFlightMax, expected] of [
+  [1, '0:1'],
+  [5, '0:1 0:2 0:3 0:4 0:5']
+] as const)
+  test(`a partition has at most ${inFlightMax} batches in flight, also with two leaders`, async (t) => {
+    const { brokers, send, inFlight } = await start(t, {
+      maxInFlightRequestsPerConnection: inFlightMax,
+      metadataMaxAgeMs: 100
+    })
+    await send()
+    brokers.topics.a.leaders[0] = 2
+    await brokers.advance(100)
+    for (let count = 0; count < 5; count++) await send()
+    assert.equal(inFlight(), expected)
+  })
+
+test('the error of a single record reaches that record', async (t) => {
+  const { producer, respond } = await start(t)
+  const messages = [0, 1].map(() => producer.send('a', { partition: 0, value: 'v' }).catch(({ message }) => message))
+  await respond('INVALID_RECORD', {
+    errorMessage: 'batch',
+    recordErrors: [{ batchIndex: 1, batchIndexErrorMessage: 'record' }]
+  })
+  assert.deepEqual(await Promise.all(messages), ['batch', 'record'])
+})
+
+test('records wait for memory in order and each up to max.block.ms, and a failed batch frees some', async (t) => {
+  const { brokers, producer, send, respond, results, inFlight } = await start(t, {
+    bufferMemory: 200,
+    batchSize: 200,
+    maxBlockMs: 100
+  })
+  for (const waitMs of [0, 40, 40, 60]) await send().then(() => brokers.advance(waitMs))
+  const [ready, flushed] = [producer.ready(), producer.flush()].map(watch)
+  await brokers.advance(0)
+  assert.deepEqual([results(), ready.state], ['pending REQUEST_TIMED_OUT REQUEST_TIMED_OUT pending', 'pending'])
+  await respond('INVALID_RECORD')
+  assert.deepEqual([inFlight(), ready.state, flushed.state], ['0:1', 'done', 'pending'])
+})
+
+for (const [option, lastsMs] of [
+  ['timeoutMs', 100],
+  ['idleTimeoutMs', 200]
+] as const)
+  test(`close with ${option} fails what is left after ${lastsMs} ms`, async (t) => {
+    const { brokers, producer, send, respond, results } = await start(t)
+    for (const partition of [0, 0, 9]) await send(1, partition)
+    const closed = watch(producer.close({ [option]: 100 }))
+    await send()
+    await respond()
+    await brokers.advance(lastsMs - 1)
+    assert.equal(results(), '0 pending pending CLIENT_CLOSED')
+    await brokers.advance(1)
+    assert.deepEqual(
+      [results(), closed.state, brokers.connections.size],
+      ['0 CLIENT_CLOSED CLIENT_CLOSED CLIENT_CLOSED', 'done', 0]
+    )
+    await Promise.all([producer.flush(), brokers.advance(1000)])
+    assert.equal(brokers.pendingTimers, 0)
+  })
+
+test('a topic is not forgotten while its sequences are open, and continues them afterwards', async (t) => {
+  const { brokers, send, respond, inFlight } = await start(t, { metadataMaxIdleMs: 5000, metadataMaxAgeMs: 3000 })
+  for (const expected of ['0:1', '1:0']) {
+    await brokers.advance(12_000)
+    await send()
+    assert.equal(inFlight(), expected)
+    await brokers.advance(DELIVERY_MS)
+    await respond()
+  }
+})

@@ -1,0 +1,319 @@
+// What each failure of each request makes of a transaction, with transaction.version 1 and 2.
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import type { ProducerOptions } from '../../src/index.ts'
+import {
+  A0,
+  BACKOFF_MS,
+  type Code,
+  failure,
+  LOST,
+  OTHER_ID,
+  refusal,
+  ScriptedBrokers,
+  watch
+} from '../support/scripted-brokers.ts'
+import { about } from '../support/scripted-consumer.ts'
+
+const OFFSETS = [{ ...A0, offset: 5, leaderEpoch: 2, metadata: 'm' }]
+const MEMBER = { groupId: 'g', generationId: 3, memberId: 'm', groupInstanceId: 'i' }
+const RESPONSES: Record<string, (code: Code) => object> = {
+  AddPartitionsToTxn: (code) => {
+    const codes: Code[] = code === 'NONE' ? [] : ['NONE', 'OPERATION_NOT_ATTEMPTED', code]
+    return {
+      resultsByTopicV3AndBelow: [
+        { resultsByPartition: codes.map((each) => ({ partitionErrorCode: refusal(each).errorCode })) }
+      ]
+    }
+  },
+  Produce: (code) => ({ responses: [{ name: 'a', partitionResponses: [{ ...refusal(code), logStartOffset: 0 }] }] }),
+  AddOffsetsToTxn: refusal,
+  TxnOffsetCommit: (code) => ({ topics: about({}, refusal(code)) }),
+  EndTxn: refusal
+}
+
+async function begun(t: TestContext, version = 1, options: ProducerOptions = {}, versions = {}) {
+  const brokers = new ScriptedBrokers(t)
+  Object.assign(brokers.versions, versions)
+  brokers.features.set('transaction.version', version)
+  brokers.handlers.InitProducerId = ({ producerEpoch }) => ({ producerId: 7, producerEpoch: producerEpoch + 1 })
+  for (const [api, response] of Object.entries(RESPONSES)) brokers.handlers[api] = () => response('NONE')
+  const producer = brokers.kafka().producer({ transactionalId: 'x', ...options })
+  await Promise.all([producer.initTransactions(), producer.partitionsFor('a')])
+  producer.beginTransaction()
+  const start = async (call: () => unknown) => {
+    const result = watch((async () => call())())
+    await brokers.advance(0)
+    return result
+  }
+  return {
+    brokers,
+    producer,
+    start,
+    send: (topic = 'a') => start(() => producer.send(topic, { partition: 0, value: 'v' })),
+    sendOffsets: () => start(() => producer.sendOffsetsToTransaction(OFFSETS, MEMBER)),
+    commit: (options = {}) => start(() => producer.commitTransaction(options)),
+    abort: (options = {}) => start(() => producer.abortTransaction(options)),
+    /** Each request to end a transaction, with its epoch. */
+    ends: () =>
+      brokers.requests('EndTxn').map(({ body }) => {
+        const { committed, producerEpoch } = body as Record<string, unknown>
+        return `${committed ? 'commit' : 'abort'} ${producerEpoch}`
+      }),
+    /** Only the next request gets this code, or waits. */
+    once(api: string, code?: Code) {
+      const usual = brokers.handlers[api]
+      brokers.handlers[api] = () => {
+        brokers.handlers[api] = usual
+        return code && RESPONSES[api](code)
+      }
+    }
+  }
+}
+
+for (const api of Object.keys(RESPONSES)) {
+  const lacksCommit = api === 'EndTxn' ? ['commit 0'] : []
+
+  test(`a commit waits for the retry of ${api}`, async (t) => {
+    const { brokers, once, send, sendOffsets, commit, ends } = await begun(t)
+    once(api, 'NOT_COORDINATOR')
+    const results = [await send(), await sendOffsets(), await commit(), await send(), await sendOffsets()]
+    assert.deepEqual(ends(), lacksCommit)
+    await brokers.advance(BACKOFF_MS)
+    assert.equal(results.map(({ state }) => state).join(), 'done,done,done,INVALID_TXN_STATE,INVALID_TXN_STATE')
+    assert.deepEqual(
+      [brokers.count(api), brokers.count('FindCoordinator'), brokers.count('InitProducerId')],
+      [2, api === 'Produce' ? 2 : 3, 1]
+    )
+    assert.deepEqual(
+      Object.keys(RESPONSES).map((name) => brokers.requests(name)[0].version),
+      [3, 11, 4, 4, 4]
+    )
+  })
+
+  test(`after a refused ${api} only an abort is possible, and later transactions have one new epoch`, async (t) => {
+    const { brokers, producer, once, send, sendOffsets, commit, abort, ends } = await begun(t)
+    once(api, 'TRANSACTION_ABORTABLE')
+    const first = await (api.includes('Offset') ? sendOffsets() : send())
+    assert.equal(first.state, api === 'EndTxn' ? 'done' : 'TRANSACTION_ABORTABLE')
+    for (const call of [commit, commit, send, sendOffsets]) assert.equal((await call()).state, 'TRANSACTION_ABORTABLE')
+    await abort()
+    const added = brokers.count('AddPartitionsToTxn')
+    for (const work of [send, send, () => producer.sendOffsetsToTransaction([], 'g')]) {
+      producer.beginTransaction()
+      await work()
+      await commit()
+    }
+    assert.deepEqual(
+      [ends(), brokers.count('AddPartitionsToTxn') - added],
+      [[...lacksCommit, 'abort 0', 'commit 1', 'commit 1'], 2]
+    )
+  })
+
+  test(`a producer that ${api} has fenced refuses every call`, async (t) => {
+    const { producer, once, start, send, sendOffsets, commit, abort, ends } = await begun(t)
+    once(api, api === 'Produce' ? 'PRODUCER_FENCED' : 'INVALID_PRODUCER_EPOCH')
+    await send()
+    await sendOffsets()
+    const others = [
+      () => producer.initTransactions(),
+      () => producer.beginTransaction(),
+      () => producer.partitionsFor('a')
+    ].map((call) => () => start(call))
+    for (const call of [commit, abort, send, sendOffsets, ...others])
+      assert.equal((await call()).state, 'PRODUCER_FENCED')
+    assert.deepEqual(ends(), lacksCommit)
+  })
+
+  if (api === 'EndTxn') continue
+  for (const [code, result, expected] of [
+    ['TRANSACTION_ABORTABLE', 'done', ['abort 0']],
+    ['PRODUCER_FENCED', 'PRODUCER_FENCED', []]
+  ] as const)
+    test(`an abort waits for ${api}, and ends as ${result} when that gets ${code}`, async (t) => {
+      const { brokers, once, send, sendOffsets, abort, ends } = await begun(t)
+      once(api)
+      await (api.includes('Offset') ? sendOffsets() : send())
+      const aborted = await abort({ timeoutMs: 100 })
+      assert.deepEqual(ends(), [])
+      await brokers.respond(api, RESPONSES[api](code))
+      assert.deepEqual([aborted.state, ends()], [result, expected])
+    })
+
+  for (const code of ['NONE', 'TRANSACTION_ABORTABLE'] as const)
+    test(`a commit that timed out behind ${api} can be repeated, and then reports ${code}`, async (t) => {
+      const { brokers, once, send, sendOffsets, commit, ends } = await begun(t)
+      once(api)
+      await (api.includes('Offset') ? sendOffsets() : send())
+      const first = await commit({ timeoutMs: 10 })
+      await brokers.advance(10)
+      const second = await commit()
+      await brokers.respond(api, RESPONSES[api](code))
+      assert.deepEqual(
+        [first.state, second.state, ends()],
+        ['REQUEST_TIMED_OUT', ...(code === 'NONE' ? ['done', ['commit 0']] : [code, []])]
+      )
+    })
+}
+
+for (const code of [
+  'INVALID_TXN_STATE',
+  'TRANSACTION_COORDINATOR_FENCED',
+  'TRANSACTIONAL_ID_AUTHORIZATION_FAILED',
+  'CLUSTER_AUTHORIZATION_FAILED',
+  'INVALID_PRODUCER_ID_MAPPING'
+] as const)
+  test(`no abort follows a commit that got ${code}`, async (t) => {
+    const { once, sendOffsets, commit, abort, ends } = await begun(t, 2)
+    once('EndTxn', code)
+    await sendOffsets()
+    assert.deepEqual([(await commit()).state, (await abort()).state, ends()], [code, code, ['commit 0']])
+  })
+
+for (const [first, second, epoch] of [
+  ['commit', 'commit', 0],
+  ['commit', 'abort', 1],
+  ['abort', 'abort', 1]
+] as const)
+  for (const by of ['timeout', 'signal'])
+    test(`after a ${by} of its ${first}, a transaction takes no record, and its ${second} leads to epoch ${epoch}`, async (t) => {
+      const fixture = await begun(t)
+      const { brokers, producer, once, send, commit, ends } = fixture
+      const stop = new AbortController()
+      once('EndTxn')
+      await send()
+      await fixture[first]({ timeoutMs: 10, signal: stop.signal })
+      if (by === 'signal') stop.abort()
+      await brokers.advance(10)
+      assert.equal((await send()).state, 'INVALID_TXN_STATE')
+      await fixture[second]()
+      producer.beginTransaction()
+      await send()
+      await commit()
+      assert.deepEqual(
+        [ends(), brokers.count('InitProducerId')],
+        [[`${first} 0`, `${second} 0`, `commit ${epoch}`], 1 + epoch]
+      )
+    })
+
+for (const code of ['OUT_OF_ORDER_SEQUENCE_NUMBER', 'UNKNOWN_PRODUCER_ID', 'INVALID_PRODUCER_EPOCH'] as const)
+  test(`${code} fails the unsent records too, and version 2 takes the next epoch from the abort`, async (t) => {
+    const { brokers, producer, once, send, commit, abort, ends } = await begun(t, 2)
+    brokers.handlers.EndTxn = () => ({ producerId: 7, producerEpoch: 4 })
+    once('Produce')
+    const sends = [await send(), await send(), await send('missing')]
+    await brokers.respond('Produce', RESPONSES.Produce(code))
+    assert.deepEqual(
+      sends.map(({ state }) => state),
+      [code, code, code]
+    )
+    await abort()
+    producer.beginTransaction()
+    await send()
+    await commit()
+    assert.deepEqual(
+      [ends(), brokers.count('InitProducerId'), brokers.count('AddPartitionsToTxn')],
+      [['abort 0', 'commit 4'], 1, 0]
+    )
+  })
+
+test('a record that never reached a batch fails the commit, and old brokers are not asked for a new epoch', async (t) => {
+  const { brokers, producer, start, commit, abort } = await begun(t, 1, { maxBlockMs: 100 }, { InitProducerId: 2 })
+  for (const [topic, value, options, code] of [
+    ['a', undefined, {}, 'INVALID_CONFIG'],
+    ['missing', 'v', {}, 'REQUEST_TIMED_OUT'],
+    ['a', 'v', { signal: AbortSignal.abort() }, 'UNKNOWN_SERVER_ERROR']
+  ] as const) {
+    void producer.send(topic as string, { value }, options)
+    const committed = await commit({ timeoutMs: 500 })
+    await brokers.advance(100)
+    assert.deepEqual(
+      [committed.state, (await abort()).state, (await abort()).state, (await commit()).state],
+      [code, 'done', 'INVALID_TXN_STATE', 'INVALID_TXN_STATE']
+    )
+    producer.beginTransaction()
+  }
+  assert.deepEqual(
+    [(await start(() => producer.beginTransaction())).state, brokers.count('InitProducerId'), brokers.count('EndTxn')],
+    ['INVALID_TXN_STATE', 1, 0]
+  )
+})
+
+test('a fatal error fails a record in flight at once', async (t) => {
+  const { once, send, sendOffsets } = await begun(t)
+  once('Produce')
+  once('TxnOffsetCommit', 'PRODUCER_FENCED')
+  const sent = await send()
+  await sendOffsets()
+  assert.equal(sent.state, 'PRODUCER_FENCED')
+})
+
+test('close aborts an open transaction and drops its unsent records', async (t) => {
+  const { brokers, producer, once, start, send, ends } = await begun(t)
+  once('Produce')
+  const results = [await send(), await send(), await send('missing'), await start(() => producer.close())]
+  await brokers.respond('Produce', RESPONSES.Produce('NONE'))
+  assert.deepEqual(
+    [results.map(({ state }) => state).join(), ends()],
+    ['done,TRANSACTION_ABORTED,TRANSACTION_ABORTED,done', ['abort 0']]
+  )
+})
+
+test('close waits for a commit', async (t) => {
+  const { brokers, producer, once, send, commit } = await begun(t)
+  once('EndTxn')
+  await send()
+  const committed = await commit()
+  await Promise.all([producer.close(), brokers.respond('EndTxn')])
+  assert.equal(committed.state, 'done')
+})
+
+test('an abort that failed is made up for once, before the next transaction', async (t) => {
+  const { producer, once, start, commit, ends } = await begun(t)
+  await commit()
+  for (const [result, isRefused] of [['of the body', true], ['INVALID_REQUEST', true], ['done'], ['done']] as const) {
+    if (isRefused) once('EndTxn', 'INVALID_REQUEST')
+    const { state } = await start(() =>
+      producer.transaction(async ({ sendOffsets }) => {
+        await sendOffsets(OFFSETS, 'g')
+        if (isRefused) throw new Error('of the body')
+      })
+    )
+    assert.equal(state, result)
+  }
+  assert.deepEqual(ends(), ['abort 0', 'abort 0', 'abort 0', 'commit 1', 'commit 1'])
+})
+
+test('offsets name their member, and an unknown topic id is looked up again without creating the topic', async (t) => {
+  const { brokers, once, sendOffsets } = await begun(t, 2)
+  once('TxnOffsetCommit', 'UNKNOWN_TOPIC_ID')
+  const sent = await sendOffsets()
+  brokers.topics.a.topicId = OTHER_ID
+  once('TxnOffsetCommit', 'STALE_MEMBER_EPOCH')
+  await brokers.advance(BACKOFF_MS)
+  const partitions = [{ committedOffset: 5, committedLeaderEpoch: 2, committedMetadata: 'm' }]
+  assert.partialDeepStrictEqual(brokers.last('TxnOffsetCommit'), {
+    ...MEMBER,
+    topics: [{ topicId: OTHER_ID, partitions }]
+  })
+  assert.deepEqual(
+    [sent.state, brokers.last('Metadata').allowAutoTopicCreation, brokers.count('AddOffsetsToTxn')],
+    ['ILLEGAL_GENERATION', false, 0]
+  )
+})
+
+test('initTransactions can be repeated after a failure, and looks for a coordinator that it cannot reach', async (t) => {
+  const brokers = new ScriptedBrokers(t)
+  const producer = brokers.kafka().producer({ transactionalId: 'x' })
+  const first = watch(producer.initTransactions())
+  await brokers.respond('InitProducerId', failure('INVALID_REQUEST'))
+  const second = watch(Promise.all([producer.initTransactions(), producer.initTransactions()]))
+  const [data] = brokers.connections
+  data.hangUp()
+  brokers.connectErrors[1] = LOST
+  await brokers.respond('InitProducerId')
+  brokers.handlers.FindCoordinator = () => ({ coordinators: [{ key: 'x', nodeId: 2, host: 'b2', port: 9092 }] })
+  assert.equal(second.state, 'pending')
+  await brokers.advance(1000)
+  assert.deepEqual([first.state, second.state], ['INVALID_REQUEST', 'done'])
+})
