@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { findLogPosition, truncationOffset } from '../src/log-position.ts'
+import { findLogPosition, isReplacedBy, truncationOffset } from '../src/log-position.ts'
 
 /** A log by the offsets where its epochs begin. */
 function logOf(epochs: Record<number, number>, logEndOffset: number) {
@@ -52,4 +52,29 @@ test('a follower truncates to the end of the last common epoch', () => {
   assert.equal(truncationOffset(follower, { epoch: 1, endOffset: 8 }), 8)
   assert.equal(truncationOffset(follower, { epoch: 1, endOffset: 12 }), 10)
   assert.equal(truncationOffset(follower, { epoch: 2, endOffset: 20 }), 20)
+})
+
+test('a shorter log of an epoch that the leader lacks diverges, and an empty one gets any snapshot but that of the formatting', () => {
+  const [whole, shortened] = [logOf({ 2: 0, 4: 10 }, 30), logOf({ 4: 10 }, 30)]
+  const snapshots = [{ offset: 10, epoch: 2 }]
+  const positions = [
+    findLogPosition(whole, [], 5, 3),
+    findLogPosition(whole, snapshots, 5, 1),
+    findLogPosition(whole, [{ offset: 0, epoch: 0 }], 0, 0),
+    findLogPosition(shortened, snapshots, 10, 2),
+    findLogPosition(shortened, snapshots, 11, 4),
+    findLogPosition(whole, snapshots, 0, 0)
+  ]
+  assert.deepEqual(
+    positions.map(({ type }) => type),
+    ['diverging', 'diverging', 'valid', 'valid', 'valid', 'snapshot']
+  )
+})
+
+test('a snapshot replaces a log that ends before its offset or its epoch', () => {
+  const logs = [logOf({ 2: 0 }, 9), logOf({ 1: 0 }, 20), logOf({ 2: 0 }, 10), logOf({}, 10)]
+  assert.deepEqual(
+    logs.map((log) => isReplacedBy(log, { offset: 10, epoch: 2 })),
+    [true, true, false, false]
+  )
 })

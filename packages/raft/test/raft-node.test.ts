@@ -12,8 +12,8 @@ import {
   RemoveRaftVoterRequest,
   VoteRequest
 } from '@odradek/protocol'
-import { SnapshotBatches } from '../src/index.ts'
-import { votersToRecord } from '../src/voter-set.ts'
+import { MembershipHistory, SnapshotBatches } from '../src/index.ts'
+import { updateVoter, votersToRecord } from '../src/voter-set.ts'
 import { directory, errorName, listeners, onlyPartition, ScriptedMember, voter } from './support/scripted-member.ts'
 
 const PLANNED = new Error('planned')
@@ -423,4 +423,40 @@ test('a member keeps at most 64 connections, and does not follow a leader to loc
   for (let epoch = 1; epoch < 70; epoch++) await announce(epoch, `host${epoch}`)
   await announce(70, 'localhost')
   assert.deepEqual([member.openLines, member.raft.leaderEndpoint?.host], [64, 'n2'])
+})
+
+test('a damaged snapshot is fetched again after a second, and a sound one brings its voters', async () => {
+  const member = await new ScriptedMember().follow()
+  const membership = { kraftVersion: 1, voters: [2, 4].map(voter) }
+  const sound = Buffer.concat([batches.header({ lastContainedLogTimestamp: 0, membership }), batches.footer()])
+  for (const unalignedRecords of [sound.subarray(0, -1), sound]) {
+    await member.deliver({ snapshotId })
+    await member.reply('FetchSnapshot n2', onlyPartition({ size: unalignedRecords.length, unalignedRecords }))
+    await member.pass(1000)
+    assert.equal(member.waiting(/Fetch/).length, Number(unalignedRecords === sound))
+    await member.pass(20)
+  }
+  assert.deepEqual([member.raft.membership, member.raft.role], [membership, 'observer'])
+})
+
+test('a truncation commits nothing, and records that replace synced ones need their own sync', async () => {
+  const member = await new ScriptedMember().follow()
+  await member.deliver({ records: Buffer.concat([fourVoters, batch(2)]) })
+  await member.deliver({ divergingEpoch: { epoch: 1, endOffset: 2 } })
+  assert.deepEqual([member.raft.highWatermark, member.voterHosts], [-1, 'n1,n2,n3,n4'])
+  member.hold('sync')
+  await member.deliver({ records: batch(2) })
+  assert.deepEqual(member.waiting(), [])
+})
+
+test('the voters before an offset exclude a change at that offset, and any detail of a voter is a change', () => {
+  const [first, second] = [[1], [1, 2]].map((ids) => ({ kraftVersion: 1, voters: ids.map(voter) }))
+  const history = new MembershipHistory({ offset: 3, membership: first })
+  history.add(7, second)
+  assert.deepEqual(
+    [history.before(7), history.before(8), history.truncate(0), history.latest.membership],
+    [first, second, true, first]
+  )
+  for (const detail of [{ directoryId: directory(0) }, { minSupportedVersion: 1 }, { maxSupportedVersion: 0 }])
+    assert.deepEqual(updateVoter([{ ...voter(1), ...detail }], voter(1)), [voter(1)])
 })

@@ -3,6 +3,7 @@ export { parseExact, toInt64 } from './goldens/exact-json.ts'
 export { Goldens, goldensFolder, openGoldens } from './goldens/goldens.ts'
 export { readTar, type TarEntry, writeTree } from './goldens/tar.ts'
 export { watchOpenFiles } from './open-files.ts'
+export { serialDisk } from './serial-disk.ts'
 export { type DiskCalls, failEachDiskCall } from './simulation/disk-calls.ts'
 export {
   drawFaultPlan,
