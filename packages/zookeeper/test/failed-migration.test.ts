@@ -2,7 +2,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { loadBrokerConfig } from '@odradek/config'
-import { failEachDiskCall } from '@odradek/testkit'
+import { failEachDiskCall, serialDisk } from '@odradek/testkit'
+import { VirtualWorld } from '@odradek/testkit/virtual-world'
+import type { World } from '@odradek/world'
+import { createMemoryDisk } from '@odradek/world/node'
 import { type MigrationOptions, migrateDirectories, planMigration, undoMigration } from '../src/migration/index.ts'
 
 const partition = (index: number) => ({
@@ -60,4 +63,95 @@ test('a migration or its undo that fails at any disk call unlocks the directorie
     )
     assert.deepEqual(storage.peek('/logs/meta.properties'), meta)
   })
+})
+
+async function prepare() {
+  const { disk, trace } = serialDisk(createMemoryDisk())
+  for (const log of ['orders-0', 'orders-1', 'old-0']) await disk.mkdir(`/logs/${log}`)
+  await disk.writeFileAtomic('/logs/meta.properties', meta)
+  const world = { ...new VirtualWorld(), disk } as unknown as World
+  const given = { world, config, cluster }
+  const plan = await planMigration(given)
+  return {
+    disk,
+    trace,
+    given,
+    migrate: () => migrateDirectories(given, plan),
+    undo: () => undoMigration(world, config)
+  }
+}
+
+test('a migration that stops at any change is undone without a trace, or completed by its repetition', async () => {
+  const whole = await prepare()
+  for (const [index, call] of (await whole.trace(whole.migrate)).calls.entries()) {
+    if (!/^(write|rename)/.test(call)) continue
+    for (const isRepeated of [false, true]) {
+      const { disk, trace, migrate, undo } = await prepare()
+      assert.match(String((await trace(migrate, index)).error), /planned/)
+      if (isRepeated) assert.equal((await trace(migrate)).error, undefined)
+      await trace(undo)
+      const names = await Promise.all(
+        ['/logs', '/logs/old-0', '/logs/orders-0', '/new'].map((path) => disk.readdir(path))
+      )
+      assert.deepEqual(
+        names
+          .flat()
+          .filter((name) => name !== '.lock')
+          .sort(),
+        ['meta.properties', 'old-0', 'orders-0', 'orders-1'],
+        call
+      )
+      assert.deepEqual(await disk.readFile('/logs/meta.properties'), meta)
+    }
+  }
+})
+
+test('each change of the identity of a directory is durable before the next, and meta.properties is removed first', async () => {
+  const { trace, migrate, undo } = await prepare()
+  const { calls } = await trace(() => migrate().then(undo))
+  const changes = calls.flatMap((call, index) =>
+    /^(rename|removeTree) \/logs\/(meta|__|boot)/.test(call) ? [`${call}, ${calls[index + 1]}`] : []
+  )
+  const expected = [
+    'rename /logs/meta.properties',
+    'removeTree /logs/meta.properties',
+    'removeTree /logs/__cluster_metadata-0',
+    'removeTree /logs/bootstrap.checkpoint',
+    'rename /logs/meta.properties.zookeeper'
+  ]
+  assert.deepEqual(
+    changes,
+    expected.map((call) => `${call}, syncDir /logs`)
+  )
+})
+
+test('directories that were locked, replaced or started since the plan are refused, and unlocked again', async () => {
+  const { disk, trace, migrate, undo } = await prepare()
+  const refuses = async (work: () => Promise<unknown>, message: RegExp) => {
+    const { calls, error } = await trace(work)
+    assert.match(String(error), message)
+    assert.deepEqual(
+      calls.filter((call) => /^(write|rename|remove)/.test(call)),
+      []
+    )
+  }
+  await refuses(undo, /None of the log directories/)
+  await disk.mkdir('/new')
+  const lock = await disk.lock('/new/.lock')
+  await refuses(migrate, /\/new is used by another process/)
+  await lock.release()
+  await disk.writeFileAtomic(
+    '/new/meta.properties',
+    Buffer.from(`version=1\nnode.id=0\ncluster.id=${cluster.clusterId}\n`)
+  )
+  await refuses(migrate, /without ZooKeeper/)
+  await disk.unlink('/new/meta.properties')
+  await migrate()
+  await refuses(migrate, /migrated already/)
+  await disk.unlink('/new/meta.properties')
+  await disk.writeFileAtomic('/logs/__cluster_metadata-0/quorum-state', Buffer.of())
+  await refuses(migrate, /migrated already/)
+  await refuses(undo, /The new cluster has run/)
+  await disk.writeFileAtomic('/logs/meta.properties', meta)
+  await refuses(migrate, /left from an earlier attempt/)
 })

@@ -287,7 +287,9 @@ export async function undoMigration(world: World, config: BrokerConfig): Promise
   const { disk } = world
   const directories = storageDirectories(config)
   const migrated: string[] = []
-  for (const directory of directories) if (await disk.exists(`${directory}/${KEPT}`)) migrated.push(directory)
+  for (const directory of directories)
+    if ((await disk.exists(`${directory}/${KEPT}`)) || (await disk.exists(`${directory}/${GIVEN_IDS}`)))
+      migrated.push(directory)
   if (migrated.length === 0) throw refused('None of the log directories was migrated.')
   const locks = await lockAll(world, migrated)
   try {
@@ -295,7 +297,8 @@ export async function undoMigration(world: World, config: BrokerConfig): Promise
     if (used !== undefined)
       throw refused(`The new cluster has run: ${used} has records and epochs that the old one does not know.`)
     for (const directory of migrated) {
-      await unformat(world, directory)
+      // A migration that stopped after the topic ids has left the old meta.properties in place.
+      if (await disk.exists(`${directory}/${KEPT}`)) await unformat(world, directory)
       for (const name of await readGivenIds(world, directory))
         await disk.removeTree(`${directory}/${name}/${PARTITION_METADATA}`)
       await disk.removeTree(`${directory}/${GIVEN_IDS}`)
