@@ -1,6 +1,13 @@
 // Requests to a registry with one or several addresses. A request is sent to the address that answered last, then to the others, and after
 // a pause to all of them again; a refusal ends it. An attempt, the whole request and the size of a response are limited.
-import type { HttpRequest, HttpResponse, Network, TlsOptions, World } from '@odradek/world'
+import {
+  type HttpRequest,
+  type HttpResponse,
+  type Network,
+  type TlsOptions,
+  unlessAborted,
+  type World
+} from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
 import { configInvalid, isAbsence, messageOf, RegistryError, registryUnreachable } from './errors.ts'
 import type { RequestOptions } from './types.ts'
@@ -121,7 +128,7 @@ export class RegistryConnection {
   async #attempt(url: string, auth: RegistryAuth | undefined, { method, path, body, signal }: Call): Promise<unknown> {
     const headers: Record<string, string> = { accept: `${mediaType}, application/json; q=0.5`, ...this.#headers }
     if (body !== undefined) headers['content-type'] = mediaType
-    const authorization = await authorizationHeader(auth)
+    const authorization = await unlessAborted(authorizationHeader(auth), signal)
     if (authorization !== undefined) headers.authorization = authorization
     const response = await this.#send({
       url: url + path,

@@ -1,6 +1,7 @@
 // The REST interface of Confluent's schema registry and compatible ones. Immutable data (a schema by id, a version of a subject that is
 // referenced) is cached, up to `cacheSize` entries, and simultaneous callers share one request.
 import { Lru } from '@odradek/base'
+import { unlessAborted } from '@odradek/world'
 import { configInvalid, isAbsence, RegistryError, schemaInvalid } from './errors.ts'
 import { type ConnectionOptions, RegistryConnection } from './registry-connection.ts'
 import type { RegisteredSchema, RequestOptions, ResolvedSchema, Schema, SchemaReference, SchemaType } from './types.ts'
@@ -214,7 +215,10 @@ export class SchemaRegistry {
     version: number | 'latest',
     options: RequestOptions & { readonly permanent?: boolean } = {}
   ): Promise<void> {
-    const path = `/subjects/${encodeURIComponent(subject)}/versions/${version}${query({ permanent: options.permanent })}`
+    // After a lost response the next address gets the request too, and another version is the latest by then.
+    const lookUp = { signal: options.signal, deleted: options.permanent }
+    const number = version === 'latest' ? (await this.getVersion(subject, version, lookUp)).version : version
+    const path = `/subjects/${encodeURIComponent(subject)}/versions/${number}${query({ permanent: options.permanent })}`
     await this.#connection.request('DELETE', path, undefined, options)
   }
 
@@ -260,17 +264,8 @@ export class SchemaRegistry {
       this.#schemas.set(key, found)
       found.catch(() => this.#schemas.delete(key))
     }
-    return signal === undefined ? found : unlessAborted(found, signal)
+    return unlessAborted(found, signal)
   }
-}
-
-function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const onAbort = (): void => reject(signal.reason)
-    if (signal.aborted) onAbort()
-    signal.addEventListener('abort', onAbort, { once: true })
-    promise.then(resolve, reject).finally(() => signal.removeEventListener('abort', onAbort))
-  })
 }
 
 /** `:.staging:`, or nothing for a subject of the default context. */

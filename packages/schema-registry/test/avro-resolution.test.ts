@@ -107,3 +107,11 @@ test('a fixed or an enum of another name or size is not read', async () => {
   ])
     assert.match(String(await brought(record(written), record(own), { a })), /^[A-Z_]+: .*(Id|State)/)
 })
+
+test('a record in a union that lacks a field is refused with that reason, and is not read as another branch', async () => {
+  const [written, own] = [{ type: 'record', name: 'Inner', fields: [] }, record('int', 'Inner')]
+  const read = (a: unknown) =>
+    brought(record(['null', written]), record(['null', own, { ...written, name: 'Other' }]), { a })
+  assert.deepEqual(await read(null), { a: null })
+  assert.match(String(await read({})), /the field a of record shop.Inner has no default/)
+})

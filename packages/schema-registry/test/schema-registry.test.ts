@@ -5,6 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { test } from 'node:test'
 import { SchemaRegistry } from '../src/index.ts'
 import { startFakeRegistry } from './fake-registry.ts'
+import { scripted, stored } from './scripted-registry.ts'
 
 const schema = '{"type":"record","name":"Order","fields":[{"name":"total","type":"int"}]}'
 const other = '{"type":"string"}'
@@ -235,4 +236,88 @@ test('invalid settings are refused', () => {
     { url: 'http://x', retries: -1 }
   ])
     assert.throws(() => new SchemaRegistry(options), { code: 'CONFIG_INVALID' }, JSON.stringify(options))
+})
+
+test('only an absence counts as an empty result, and only a lasting refusal lets an id be found without its subject', async () => {
+  const calls: [(registry: SchemaRegistry) => Promise<unknown>, tolerated: number[]][] = [
+    [(registry) => registry.subjectsById(1), [40403]],
+    [(registry) => registry.idsByGuid('g'), [40403]],
+    [(registry) => registry.alias('s'), [40403]],
+    [(registry) => registry.compatibilityLevel('s'), [40403]],
+    [(registry) => registry.clusterId(), [40403, 404]],
+    [(registry) => registry.getById(1, { subject: 's' }), [40403, 404, 40301]],
+    [(registry) => registry.getById(1, { subject: ':.c:s' }), []],
+    [
+      (registry) =>
+        registry.resolve({ schemaType: 'AVRO', schema: '', references: [{ name: 'r', subject: 's', version: 1 }] }),
+      [40403]
+    ],
+    [(registry) => registry.setCompatibilityLevel('s', { level: 'FULL' }), []],
+    [(registry) => registry.deleteVersion('s', 1), []]
+  ]
+  for (const [call, tolerated] of calls)
+    for (const failure of [40403, 404, 40301, 503, new Error('reset')]) {
+      const { registry } = scripted((request) =>
+        /ids\/1$|versions\/1\?deleted=true$/.test(request) ? stored(1) : failure
+      )
+      const [{ status }] = await Promise.allSettled([call(registry)])
+      assert.equal(status === 'fulfilled', tolerated.includes(failure as number), `${call} after ${failure}`)
+    }
+})
+
+test('the options of a call reach the registry, and a check without a verdict is no approval', async () => {
+  const { registry, requests } = scripted((request) => (/DELETE|ids/.test(request) ? [] : stored(2)))
+  const schema = { schema: '"int"' }
+  await registry.deleteSubject('s')
+  await registry.deleteSubject('s', { permanent: true })
+  await registry.deleteVersion('s', 'latest', { permanent: true })
+  await registry.lookup('s', schema, { normalize: true, deleted: true })
+  await registry.subjectsById(1, { subject: ':.c:s' })
+  assert.equal((await registry.checkCompatibility('s', schema, { version: 'all' })).isCompatible, false)
+  assert.deepEqual(requests, [
+    'DELETE /subjects/s',
+    'DELETE /subjects/s?permanent=true',
+    'GET /subjects/s/versions/latest?deleted=true',
+    'DELETE /subjects/s/versions/2?permanent=true',
+    'POST /subjects/s?normalize=true&deleted=true',
+    'GET /schemas/ids/1/subjects?deleted=true&subject=:.c:s',
+    'POST /compatibility/subjects/s/versions?verbose=true'
+  ])
+})
+
+test('a caller that gives up leaves a shared request to the others', async () => {
+  const { registry, requests } = scripted(() => stored(1))
+  const abort = new AbortController()
+  const waits = [abort, { signal: AbortSignal.abort() }, {}].map((options) => registry.getById(1, options))
+  abort.abort()
+  const outcomes = (await Promise.allSettled(waits)).map(({ status }) => status)
+  assert.deepEqual([outcomes, requests.length], [['rejected', 'rejected', 'fulfilled'], 1])
+})
+
+test('a version with a wrong field is refused, and references have their own versions and contexts, and a limit', async () => {
+  for (const wrong of [
+    { id: -1 },
+    { id: 2 ** 31 },
+    { id: '1' },
+    { subject: 1 },
+    { version: '1' },
+    { schema: 1 },
+    { references: [{}] }
+  ])
+    await assert.rejects(scripted(() => stored(1, wrong)).registry.getLatest('s'), { code: 'SCHEMA_INVALID' })
+  const reference = (subject: string, version: number, name = subject + version) => ({ name, subject, version })
+  const { registry } = scripted((schema) =>
+    stored(1, { schema, references: schema.includes('outer') ? [reference('r', 1, 'inner')] : [] })
+  )
+  const resolve = (...references: ReturnType<typeof reference>[]) =>
+    registry.resolve({ schemaType: 'AVRO', schema: '', references })
+  const { imports } = await resolve(reference('r', 1), reference('r', 2), reference(':.c:outer', 1))
+  assert.deepEqual(
+    imports.map(({ schema }) => schema.replace(/GET .subjects.|versions./g, '')),
+    ['r/1', 'r/2', ':.c:r/1', ':.c:outer/1']
+  )
+  await assert.rejects(
+    resolve(...Array.from({ length: 1001 }, (_, at) => reference('r', 1, String(at)))),
+    /more than 1000/
+  )
 })

@@ -10,6 +10,7 @@ import {
   withSchemas
 } from '../src/index.ts'
 import { type FakeRegistry, startFakeRegistry } from './fake-registry.ts'
+import { scripted, stored } from './scripted-registry.ts'
 
 const schema = { type: 'record', name: 'Order', namespace: 'shop', fields: [{ name: 'total', type: 'int' }] }
 const registryOf = (fake: FakeRegistry, options: Partial<SchemaRegistryOptions> = {}) =>
@@ -208,4 +209,107 @@ test('a registry that is down when a serde is created is a typed error', async (
   const fake = await startFakeRegistry()
   await fake[Symbol.asyncDispose]()
   await assert.rejects(avro({ registry: registryOf(fake), schema, topic: 'orders' }), { code: 'REGISTRY_UNREACHABLE' })
+})
+
+const framedInt = (id: number) => Buffer.of(0, 0, 0, 0, id, 2)
+
+test('a further topic gets its own subject, also after a failure and after the signal of the creation', async () => {
+  let failing = /^$/
+  const { registry, requests } = scripted((request) =>
+    failing.test(request) ? 503 : stored(request.includes('u-key') ? 2 : 1)
+  )
+  const abort = new AbortController()
+  const serde = await avro({
+    registry,
+    topic: 't',
+    schema: '"int"',
+    context: 'c',
+    preloadVersions: 0,
+    signal: abort.signal
+  })
+  abort.abort()
+  const prepare = async () => serde.prepareWriting({ topic: 'u', isKey: true })
+  for (failing of [/POST/, /GET/]) {
+    await assert.rejects(prepare(), { status: 503 })
+    assert.throws(() => serde.serialize(1, 'u'), /not to u/)
+  }
+  failing = /^$/
+  requests.length = 0
+  await prepare().then(prepare)
+  assert.deepEqual(requests, ['POST /subjects/:.c:u-key/versions', 'GET /schemas/ids/2?subject=:.c:t-value'])
+  assert.deepEqual(
+    ['t', 'u', 'a-changelog'].map((topic) => serde.serialize(1, topic)),
+    [1, 2, 1].map(framedInt)
+  )
+  assert.equal(serde.deserialize(framedInt(2), 'u'), 1)
+})
+
+test('a reader writes only to internal topics, and registers there only if its schema is known to be absent', async () => {
+  const store = { topic: 'store', isKey: false, internalTopic: 'a-changelog' }
+  for (const [lookUp, id] of [
+    [stored(1), 1],
+    [40403, 2],
+    [503, undefined]
+  ] as const) {
+    const { registry, requests } = scripted((request) => (request === 'POST /subjects/t-value' ? lookUp : stored(2)))
+    const serde = await avro({ registry, topic: 't', schema: '"int"', readOnly: true, preloadVersions: 0 })
+    await assert.rejects(async () => serde.prepareWriting({ topic: 'u', isKey: false }), /readOnly cannot write/)
+    const written = serde.prepareWriting(store)?.then(() => serde.serialize(1, 'b-repartition'))
+    assert.deepEqual(await written?.catch(() => undefined), id && framedInt(id))
+    assert.deepEqual(
+      requests.filter((request) => request.endsWith('versions')),
+      id === 2 ? ['POST /subjects/a-changelog-value/versions'] : []
+    )
+  }
+  const { registry } = scripted(() => stored(1, { schemaType: 'JSON' }))
+  for (const [useLatestVersion, message] of [
+    [false, /without a schema cannot write/],
+    [true, /of type JSON/]
+  ] as const)
+    await assert.rejects(async () => (await avro({ registry, useLatestVersion })).prepareWriting(store), message)
+})
+
+test('an old version that cannot be read does not stop a new serde, but its own schema and a failing registry do', async () => {
+  const create = (failing: string) => {
+    const responses: Record<string, unknown> = {
+      'GET /subjects/t-value/versions': [1],
+      'GET /subjects/t-value/versions/1': stored(1, { schema: '"string"' }),
+      [failing]: 503
+    }
+    return avro({
+      registry: scripted((request) => responses[request] ?? stored(2)).registry,
+      topic: 't',
+      schema: '"int"'
+    })
+  }
+  await create('')
+  for (const path of ['subjects/t-value/versions', 'subjects/t-value/versions/1', 'schemas/ids/2?subject=t-value'])
+    await assert.rejects(create(`GET /${path}`), { status: 503 })
+})
+
+test("a topic never reads by another context's schema of an id, also while its own load runs or has failed", async () => {
+  let foreign: unknown = 503
+  const { registry } = scripted((request) => (request.endsWith('=far-key') ? foreign : stored(1)))
+  const serde = await avro({ registry })
+  const read = (topic: string, id = 1) => serde.deserialize(Buffer.of(0, 0, 0, 0, id, 0), topic)
+  await serde.load(framedInt(1), 'near')
+  const failing = serde.load(framedInt(1), 'far', 'key')
+  assert.throws(() => read('far'), { code: 'SCHEMA_NOT_LOADED' })
+  await assert.rejects(async () => failing)
+  assert.throws(() => read('far'), { status: 503 })
+  foreign = stored(1, { subject: ':.c:far-key', schema: '"string"' })
+  assert.throws(() => read('far'), { code: 'SCHEMA_NOT_LOADED' })
+  await serde.load(framedInt(1), 'far')
+  assert.deepEqual([read('far'), read('near'), read('unloaded')], ['', 0, 0])
+  await serde.load(framedInt(2), 'far', 'key')
+  assert.throws(() => read('near', 2), { code: 'SCHEMA_NOT_LOADED' })
+})
+
+test('a record waits for the schemas of its key and its value, and fails with either', async () => {
+  for (const failing of ['t-key', 't-value']) {
+    const { registry } = scripted((request) => (request.endsWith(failing) ? 503 : stored(1)))
+    const serdes = { key: await avro({ registry }), value: await avro({ registry }) }
+    const record = { topic: 't', rawKey: framedInt(1), rawValue: framedInt(2) }
+    await assert.rejects(withSchemas([record], serdes).next(), { status: 503 })
+  }
 })

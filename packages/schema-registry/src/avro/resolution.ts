@@ -79,8 +79,16 @@ function recursive(writer: Type, reader: Type, known: Known, make: () => Convert
   if (found !== undefined) return found
   let made: Convert | undefined
   ofWriter.set(reader, (value) => (made as Convert)(value))
-  made = make()
-  return made
+  try {
+    made = make()
+    return made
+  } catch (error) {
+    // Other uses of the pair have the entry above, and fail for the values that reach it.
+    made = () => {
+      throw error
+    }
+    throw error
+  }
 }
 
 function convertRecord(writer: types.RecordType, reader: types.RecordType, known: Known): Convert {

@@ -1,0 +1,75 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { scripted, stored } from './scripted-registry.ts'
+
+const url = ['http://a:b@127.0.0.1:1', 'http://127.0.0.1:2']
+
+test('each round asks all addresses with their own logins, after a pause that doubles up to a second', async () => {
+  for (const [failure, code] of [
+    [429, 'REGISTRY_REFUSED'],
+    [50003, 'REGISTRY_REFUSED'],
+    [new Error('reset'), 'REGISTRY_UNREACHABLE']
+  ] as const) {
+    const { registry, ports, pausesMs, logins } = scripted(() => failure, { url, retries: 5 })
+    await assert.rejects(registry.subjects(), { code, retriable: true })
+    assert.deepEqual([ports.join(''), pausesMs], ['12'.repeat(6), [100, 200, 400, 800, 1000]])
+    assert.deepEqual(logins.slice(0, 2), [`Basic ${btoa('a:b')}`, undefined])
+  }
+})
+
+test('a lost response to the deletion of the latest version costs no second version at the next address', async () => {
+  const versions = new Set([1, 2])
+  const respond = (request: string) => {
+    const version = Number(/\d+/.exec(request) ?? Math.max(...versions))
+    if (request.startsWith('GET')) return stored(version)
+    return versions.delete(version) ? new Error('reset') : 40402
+  }
+  await assert.rejects(scripted(respond, { url }).registry.deleteVersion('s', 'latest'))
+  assert.deepEqual([...versions], [1])
+})
+
+test('a signal ends a call before it begins, between its addresses, in its pause and while it waits for a token', async (t) => {
+  for (const [moment, count] of [
+    ['start', 0],
+    ['request', 1],
+    ['pause', 2],
+    ['token', 0]
+  ] as const) {
+    const abort = new AbortController()
+    const stopAt = (now: string) => now === moment && abort.abort(new Error(moment))
+    const cancel = t.mock.fn()
+    const schedule = () => ({ cancel, handle: setImmediate(stopAt, 'pause') })
+    const bearer = () =>
+      new Promise<string>((resolve) => (moment === 'token' ? setImmediate(stopAt, 'token') : resolve('')))
+    const world = { timers: { schedule }, random: { below: () => 0 } } as never
+    const { registry, requests } = scripted(() => stopAt('request') || 503, {
+      url,
+      retries: 9,
+      auth: { bearer },
+      world
+    })
+    stopAt('start')
+    await assert.rejects(registry.subjects(abort), { message: moment })
+    assert.deepEqual([requests.length, cancel.mock.callCount()], [count, moment === 'pause' ? 1 : 0])
+  }
+})
+
+test('no address is asked after the deadline of a call', async (t) => {
+  const deadline = new AbortController()
+  t.mock.method(AbortSignal, 'timeout', () => deadline.signal)
+  const { registry, ports, pausesMs } = scripted(() => deadline.abort() ?? 503, { url, retries: 9 })
+  await assert.rejects(registry.subjects(new AbortController()), { status: 503 })
+  assert.deepEqual([ports, pausesMs], [['1'], []])
+})
+
+test('options that would be ignored or overflow are refused', () => {
+  for (const options of [
+    { tls: {} },
+    { proxy: url[1] },
+    { timeoutMs: 2 ** 31 },
+    { retries: 0.5 },
+    { cacheSize: 1.5 },
+    { url: 'http://a:%@127.0.0.1:1' }
+  ])
+    assert.throws(() => scripted(() => 500, options), { code: 'CONFIG_INVALID' })
+})
