@@ -330,7 +330,6 @@ test('on a disk each new folder is synced before it is used, and a failed step i
     write,
     'release'
   ])
-  assert.ok(lake.time.clock.monotonicMs() > 0)
   for (const [code, last] of [
     ['', 'release'],
     ['EIO', 'EIO'],

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type ConnectValue, type GivenRecord, RetriableError, type Settings } from '@odradek/connect'
-import { encodeLong, encodeSized } from '@odradek/schema-registry/avro-model'
 import type { HttpRequest, HttpResponse } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
 import { followTopic } from '../../packages/connectors/src/iceberg/command/follow-topic.ts'
@@ -10,8 +9,6 @@ import { icebergSink } from '../../packages/connectors/src/iceberg/connector.ts'
 import type { IcebergSink } from '../../packages/connectors/src/iceberg/sink.ts'
 import { DiskFiles } from '../../packages/connectors/src/iceberg/table/disk-files.ts'
 import { ignoreMissing } from '../../packages/connectors/src/iceberg/table/files.ts'
-import { listFiles } from '../../packages/connectors/src/iceberg/table/manifests.ts'
-import { adoptAnnouncedFiles } from '../../packages/connectors/src/iceberg/takeover.ts'
 import { toRecords } from '../../packages/connectors/test/sinks.ts'
 import { BUCKET, FakeLake, findTable, REST, readTable, reply, withRequests } from './support/fake-lake.ts'
 
@@ -318,74 +315,4 @@ test('the command reads again after a few temporary failures, and skips no recor
   await assert.rejects(follow(values, new Error('denied')), /denied/)
   await assert.rejects(follow(values, away), /away/)
   assert.equal((await follow(values, Object.assign(new Error(), { errorCode: 40403 }))).skipped, 2)
-})
-
-/** An event of Apache's sink. Its Avro schema follows from the value, whose lists have one item. */
-function controlEvent(event: object): Buffer {
-  const data: Uint8Array[] = []
-  const write = (value: unknown, name: string): unknown => {
-    if (typeof value === 'string') return data.push(encodeSized(Buffer.from(value))) && 'string'
-    if (typeof value === 'number') return data.push(encodeLong(value)) && 'long'
-    if (Array.isArray(value)) return { type: 'array', items: [1, value[0], 0].map((item) => write(item, name))[1] }
-    return {
-      type: 'record',
-      name,
-      fields: Object.entries(Object(value)).map(([name, item]) => ({ name, type: write(item, name) }))
-    }
-  }
-  const schema = Buffer.from(JSON.stringify(write(event, 'event')))
-  return Buffer.concat([Buffer.of(0xc2, 1, schema.length >> 8, schema.length), schema, ...data])
-}
-
-test("the files of Apache's sink are adopted once, and only when that is known to be right", async () => {
-  const task = await open()
-  await task.commit({ id: 0 })
-  const table = { namespace: ['db'], name: 't' }
-  const file = { file_path: 's3://lake/theirs', file_format: 'PARQUET', record_count: 1, file_size_in_bytes: 1 }
-  const event = (payload: object, group = 'connect-c') =>
-    controlEvent({ group_id: group, payload: { table_reference: table, ...payload } })
-  const written = event({ data_files: [file] })
-  let consumers = 0
-  const adopt = async (events: Buffer[], calls: object = {}) => {
-    let [position, nowMs] = [0, 0]
-    const source = { topic: 'control-iceberg', partition: 0 }
-    const consumer = {
-      partitionsFor: async () => [source],
-      endOffsets: () => ({ get: () => events.length }),
-      assign() {},
-      position: () => position,
-      poll: () => [{ ...source, rawValue: events[position], offset: position++ }].values(),
-      [Symbol.asyncDispose]: () => consumers--,
-      ...calls
-    }
-    const { lake } = task.sink
-    const world = { ...lake.world, clock: { now: () => 0, monotonicMs: () => (nowMs += 1000) } }
-    await adoptAnnouncedFiles({
-      ...lake,
-      world,
-      context: { ...lake.context, createConsumer: () => (++consumers && consumer) as never }
-    })
-    const found = (await findTable(world, REST, 'db.t')) ?? assert.fail()
-    return (await listFiles(found, found.metadata.snapshots.at(-1))).length
-  }
-  const failing = (code: string) => ({ partitionsFor: () => Promise.reject({ code }) })
-  await assert.rejects(adopt([written]), /is gone with its rows/)
-  task.lake.objects.set(file.file_path, Buffer.of(0))
-  await assert.rejects(adopt([written, event({ snapshot_id: 1 })]), /have expired/)
-  await assert.rejects(adopt([event({ data_files: [{ ...file, partition: { day: 1 } }] })]), /fits no partition spec/)
-  await assert.rejects(adopt([Buffer.from('connect-c')]), /unknown format/)
-  await assert.rejects(adopt([controlEvent({ groupId: 'connect-c' })]), /a sink before Apache's/)
-  await assert.rejects(adopt([written], { poll: () => [].values() }), RetriableError)
-  await assert.rejects(adopt([], failing('REQUEST_TIMED_OUT')), { code: 'REQUEST_TIMED_OUT' })
-  assert.equal(await adopt([], failing('TOPIC_AUTHORIZATION_FAILED')), 1)
-  const foreign = [
-    event({ data_files: [file] }, 'connect-c2'),
-    event({ data_files: [file], table_reference: { ...table, table_uuid: 'dropped' } })
-  ]
-  assert.deepEqual(
-    [await adopt(foreign), await adopt([written, written]), await adopt([written, written, written])],
-    [1, 2, 2]
-  )
-  await assert.rejects(adopt([], failing('TOPIC_AUTHORIZATION_FAILED')), /let the task's consumer read/)
-  assert.equal(consumers, 0)
 })

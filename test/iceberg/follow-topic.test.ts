@@ -5,7 +5,7 @@ import { DataError, RetriableError } from '@odradek/connect'
 import { Decoder } from '../../packages/connectors/src/iceberg/command/decoder.ts'
 import { type FollowOptions, followTopic } from '../../packages/connectors/src/iceberg/command/follow-topic.ts'
 import { pass } from '../../packages/connectors/test/virtual-time.ts'
-import { BUCKET } from './support/fake-lake.ts'
+import { BUCKET, reply } from './support/fake-lake.ts'
 import { BASE, isCommit, UPSERTS, VirtualLake } from './support/virtual-task.ts'
 
 type Partition = { topic: string; partition: number }
@@ -126,7 +126,7 @@ test('the records before a misfit are committed, and the types of a new table co
     await assert.rejects(topic.follow(), /t-0, offset 3: .*--skip-bad/s)
     assert.deepEqual(await topic.lake.ids(), [0, 0.5, 1])
   }
-  assert.deepEqual(await new Topic(['7', ...rows(0)]).follow({}, { skipsMisfits: true }), { read: 2, skipped: 1 })
+  assert.deepEqual(await new Topic(['7', '{', ...rows(0)]).follow({}, { skipsMisfits: true }), { read: 3, skipped: 2 })
 })
 
 test('records that are read again after failures count once, and progress begins the count of failures again', async () => {
@@ -160,8 +160,8 @@ test('a table of upserts is announced without delete files, and takes no plain r
   const topic = new Topic([...rows(0, 1), null])
   await assert.rejects(topic.follow({ 'iceberg.tables': 'db.t,db.u' }), /writes one table/)
   await assert.rejects(topic.follow({ 'iceberg.tables.auto-create-enabled': 'false' }), /there is no table/)
-  await topic.follow(UPSERTS)
-  assert.deepEqual([await topic.lake.ids(), (await topic.lake.files()).length, topic.announced], [[1], 1, [2]])
+  for (const _ of [1, 2]) await topic.follow(UPSERTS)
+  assert.deepEqual([await topic.lake.ids(), (await topic.lake.files()).length, topic.announced], [[1], 1, [2, 2]])
   await assert.rejects(topic.follow(), /add --upsert/)
 })
 
@@ -185,5 +185,26 @@ test('an integer beyond 64 bits is a bad record also in an envelope or a choice 
   ]) {
     await decode(text.replace('N', String(2n ** 63n - 1n)))
     await assert.rejects(decode(text.replace('N', String(2n ** 63n))), DataError)
+  }
+})
+
+test('a failure that comes back at the same record ends the run after max.retries', async () => {
+  const topic = new Topic(rows(0, 1, 2))
+  topic.onPoll = (position) => assert.ok(position < 2, new RetriableError('away'))
+  await assert.rejects(topic.follow({ 'max.retries': '2' }), /away; max.retries ends the retries after 2/)
+})
+
+test('a record whose schema cannot be loaded yet is read again, and is not skipped for a refusal', async () => {
+  const topic = new Topic(['\0\0\0\0\x01'])
+  const failures = [new RetriableError('away'), new Error('denied')]
+  const openRegistry = async () => ({ getById: () => Promise.reject(failures.shift()) }) as never
+  await assert.rejects(topic.follow({}, { openRegistry, skipsMisfits: true }), /denied/)
+})
+
+test('a refusal of the new table or of a commit by the clock ends the run', async () => {
+  for (const matches of [({ url }: { url: string }) => url.endsWith('/tables'), isCommit]) {
+    const topic = new Topic(rows(0))
+    topic.lake.before(matches, () => reply(403))
+    await assert.rejects(topic.follow({ 'iceberg.control.commit.interval-ms': '0' }), /refuses/)
   }
 })

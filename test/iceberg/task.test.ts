@@ -185,7 +185,8 @@ test('a truncate is refused for a table of two topics, and is not applied again 
     assert.deepEqual([task.rejected, await task.lake.ids()], [[1], [0]])
   }
   const { lake, commit } = await open(UPSERTS)
-  await commit({ id: 0 }, change('t', null))
+  await commit({ id: 0 })
+  await commit(change('t', null))
   await (await lake.open({ name: 'other' })).commit({ id: 1 })
   await (await lake.open(UPSERTS)).commit({ id: 0 }, change('t', null))
   assert.deepEqual(await lake.ids(), [1])
@@ -234,4 +235,24 @@ test('an omitted value without a row stops the commit, unless another task has t
   await next.upkeep()
   await task.commit()
   assert.deepEqual([task.rewinds, await lake.rows()], [2, []])
+})
+
+test('a refusal of any one change to the lake fails the write, whose repetition completes the table', async () => {
+  const settings = {
+    ...UPSERTS,
+    'iceberg.tables.default-partition-by': 'id',
+    'iceberg.tables.evolve-schema-enabled': 'true'
+  }
+  const rows: ConnectValue[] = [{ id: 0 }, { id: 1, more: 1 }]
+  // These are the changes up to the new column.
+  for (let step = 0; step < 9; step++) {
+    const task = await open(settings)
+    let left = step
+    task.lake.intercept = ({ method, url }) =>
+      method !== 'GET' && !url.endsWith('namespaces') && left-- === 0 && reply(400)
+    await assert.rejects(task.commit(...rows), /refuses/)
+    task.offset = 0
+    await task.commit(...rows)
+    assert.deepEqual([await task.lake.rows(), task.rejected], [rows, []])
+  }
 })

@@ -1,6 +1,7 @@
 // Expiry and merges beside other writers.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { readManifestList } from '../../packages/connectors/src/iceberg/table/manifests.ts'
 import { commitSnapshot } from '../../packages/connectors/src/iceberg/table/snapshots.ts'
 import { expireSnapshots } from '../../packages/connectors/src/iceberg/upkeep/expiry.ts'
 import { Upkeep } from '../../packages/connectors/src/iceberg/upkeep/upkeep.ts'
@@ -212,4 +213,34 @@ test('a file that cannot be discarded hides no error, and a foreign one is never
     lake.requests.map(({ url }) => `s3:/${new URL(url).pathname}`),
     [own]
   )
+})
+
+test("expiry keeps a file that has moved to another manifest, and another writer's file that no snapshot uses", async () => {
+  const { lake, commit } = await new VirtualLake().open({ 'iceberg.tables.default-partition-by': 'id' })
+  await commit({ id: 0 }, { id: 1 })
+  const [table, [kept, removed]] = [await lake.table(), await lake.files()]
+  const foreign = 's3://lake/theirs.parquet'
+  lake.objects.set(foreign, Buffer.of())
+  await commitSnapshot(table, { ...EMPTY, added: [{ ...kept, file_path: foreign }] })
+  await commitSnapshot(table, { ...EMPTY, replaces: { paths: new Set([foreign, removed.file_path]), sequence: 2 } })
+  await expireSnapshots(table, 'main', 1)
+  assert.deepEqual([lake.parquetPaths, await lake.files()], [[kept.file_path, foreign], [kept]])
+  assert.partialDeepStrictEqual(await readManifestList(table, table.metadata.snapshots[0]), [
+    { min_sequence_number: 3, existing_files_count: 0, deleted_files_count: 1 },
+    { min_sequence_number: 1, existing_files_count: 1, deleted_files_count: 1, added_files_count: 0 }
+  ])
+})
+
+test("beside another writer's data small files are merged, but that data and the deletes for it stay", async () => {
+  const { lake, commit, upkeep } = await new VirtualLake().open(UPSERTS)
+  await commit({ id: 0 })
+  const [table, files] = [await lake.table(), await lake.files()]
+  const own = files.find(({ content }) => content === 0) ?? assert.fail()
+  const foreign = { ...own, file_path: 's3://lake/theirs' }
+  await table.files.write(foreign.file_path, await table.files.read(own.file_path))
+  await commitSnapshot(table, { ...EMPTY, added: [foreign] })
+  for (const id of [0, 1, 1, 2]) await commit({ id })
+  await upkeep()
+  const data = (await lake.files()).filter(({ content }) => content === 0)
+  assert.deepEqual([await lake.ids(), data.length, data[0].file_path], [[0, 1, 2], 2, foreign.file_path])
 })

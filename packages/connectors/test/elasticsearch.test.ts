@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import { type GivenRecord, type Schema, type Settings, TIMESTAMP_SCHEMA } from '@odradek/connect'
 import { testSeeds } from '@odradek/testkit'
 import type { HttpRequest } from '@odradek/world'
+import { Conflicts } from '../src/elasticsearch/conflicts.ts'
 import { openSink, PARTITION, type Response, seeded } from './sinks.ts'
 
 const CONFLUENT = 'io.confluent.connect.elasticsearch.ElasticsearchSinkConnector'
@@ -348,4 +349,187 @@ test('a data stream gets a duplicate under another id only when its time differs
   )
   await run.write(docs.map(() => ({ value: { '@timestamp': 7 }, timestamp: 7 })))
   assert.deepEqual([ids.slice(3), run.warnings.length], [['t+0+1+7'], 1])
+})
+
+const STREAM = { 'data.stream.type': 'logs', 'data.stream.dataset': 'd', 'key.ignore': 'true' }
+const TYPED = { key: 'a', value: {}, valueSchema: { type: 'STRUCT', fields: [] } } as const
+const MALFORMED = { status: 400, error: { type: 'mapper_parsing_exception' } }
+const keyed = (...keys: string[]) => keys.map((key) => ({ key, value: {} }))
+const conflictWith = (version: number) => ({
+  status: 409,
+  error: { reason: `current version [${version}] is higher or equal to the one provided [0]` }
+})
+const steps = ({ requests }: { requests: HttpRequest[] }) =>
+  requests.splice(0).map(({ method, url }) => `${method} ${/\/(_\w+)/.exec(url)?.[1] ?? 'index'}`)
+
+/** The results of the first operations; later ones are stored. */
+const results = (...items: object[]) => bulkServer(() => items.shift() ?? { status: 201 })
+
+test('a target is prepared once, and again after its deletion, and no document follows a refusal', async () => {
+  const withTemplate = { 'data.stream.enabled': 'true', 'data.streams.existing.index.template.name': 'own' }
+  for (const [name, settings, first, again] of [
+    [
+      CONFLUENT,
+      {},
+      ['GET _mapping', 'PUT index', 'GET _mapping', 'PUT _mapping'],
+      ['PUT index', 'GET _mapping', 'PUT _mapping']
+    ],
+    [CONFLUENT, { ...STREAM, 'schema.ignore': 'true' }, ['GET _data_stream', 'PUT _data_stream']],
+    [
+      OPENSEARCH,
+      { ...withTemplate, 'schema.ignore': 'true' },
+      ['GET _data_stream', 'GET _index_template', 'PUT _index_template', 'PUT _data_stream'],
+      ['GET _data_stream', 'GET _index_template', 'PUT _data_stream']
+    ]
+  ] as const) {
+    const expected = [...first, 'POST _bulk', 'POST _bulk', ...(again ?? first), 'POST _bulk']
+    for (const refused of [...expected.keys(), Infinity].filter((at) => !expected[at]?.startsWith('GET'))) {
+      const bulk = results({ status: 201 }, { status: 404, error: { type: 'index_not_found_exception' } })
+      let [count, isCreated] = [0, false]
+      const respond = (request: HttpRequest): Response => {
+        if (count++ === refused) return { status: 400, body: { error: { type: 'no', reason: 'never' } } }
+        isCreated ||= request.method === 'PUT'
+        return request.method === 'GET' && (!isCreated || request.url.includes('_data_stream'))
+          ? { status: 404 }
+          : bulk(request)
+      }
+      const run = await open(settings, respond, name)
+      const written = run.write([TYPED]).then(() => run.write([TYPED]))
+      await (refused === Infinity ? written : assert.rejects(written, /no: never$/))
+      assert.deepEqual(steps(run), expected.slice(0, refused + 1))
+    }
+  }
+})
+
+test('nothing is created for a deletion, or where it exists', async () => {
+  const stream = await open({ ...STREAM, 'schema.ignore': 'true' }, results(), CONFLUENT)
+  await stream.write([TYPED])
+  const run = await open({}, results(), CONFLUENT)
+  await run.write([{ ...TYPED, value: null }])
+  assert.deepEqual([steps(stream), steps(run)], [['GET _data_stream', 'POST _bulk'], ['POST _bulk']])
+  await run.write([TYPED, { ...TYPED, topic: 'u' }, TYPED])
+  assert.equal(steps(run).length, 5)
+})
+
+test('the sink stays with a server until it fails, and waits only when all have failed', async () => {
+  const failures = [true, false, false, true, true]
+  const run = await open({ 'connection.url': 'http://127.0.0.1:1,http://127.0.0.1:2' }, (request) =>
+    failures.shift() ? { status: 503 } : results()(request)
+  )
+  for (const key of 'abc') await run.write(keyed(key))
+  assert.deepEqual([run.requests.map(({ url }) => new URL(url).port).join(''), run.waitsMs.length], ['122212', 1])
+})
+
+test('requests have a limited size, and each that succeeds begins the count of retries again', async () => {
+  const busy = { status: 429 }
+  const run = await open(
+    { 'bulk.size.bytes': '4', 'max.retries': '1' },
+    results(busy, busy, { status: 201 }, { status: 201 }, busy)
+  )
+  await run.write(keyed('a', 'b', 'c'))
+  assert.deepEqual(
+    run.bodies().map((body) => body.split('_id').length - 1),
+    [2, 2, 1, 1]
+  )
+})
+
+test('a deletion is repeated after an earlier document that has to wait', async () => {
+  const run = await open({}, results({ status: 429 }, { status: 404 }))
+  await run.write([...keyed('a'), { key: 'a', value: null }])
+  assert.equal(run.bodies()[1], run.bodies()[0])
+})
+
+test('a malformed document ends the task by default, and a skipped one still reaches the dead letter queue', async () => {
+  await assert.rejects((await open({}, results(MALFORMED))).write(keyed('a')), /mapper_parsing/)
+  const skips = { 'behavior.on.malformed.documents': 'ignore' }
+  const run = await open({ ...skips, 'errors.tolerance': 'all' }, results(MALFORMED))
+  await run.write(keyed('a'))
+  assert.deepEqual(run.rejected, [0])
+  await assert.rejects((await open(skips, () => ({ status: 413 }))).write(keyed('a')), /max_content_length/)
+  await assert.rejects((await open(skips, results())).write([{ value: {} }]), /no key/)
+})
+
+test('a held record is written when its successor is malformed or the offsets go back, and then frees its offset', async () => {
+  for (const [offset, later, rejected] of [
+    [5, [MALFORMED], [5]],
+    [5, [MALFORMED, MALFORMED], [5, 3]],
+    [0, [MALFORMED], [0]]
+  ] as const) {
+    const run = await open({ 'errors.tolerance': 'all' }, results(conflictWith(5), ...later))
+    const routed = { topic: 'routed', originalTopic: 't', key: 'a' }
+    await run.write([{ ...routed, offset: 3, value: { held: true } }])
+    assert.equal(run.sink.heldFrom?.(PARTITION), 3)
+    await run.write([{ ...routed, offset, value: {} }])
+    assert.match(run.bodies()[2], /"version":5,"version_type":"external_gte".*held/s)
+    assert.deepEqual([run.sink.heldFrom?.(PARTITION), run.rejected, run.warnings], [undefined, rejected, []])
+  }
+})
+
+test('beyond their memory the oldest held records are written at once, and a replaced one frees its part', () => {
+  const conflicts = new Conflicts()
+  for (const [offset, id] of [...'aabc'].entries()) {
+    conflicts.hold({ id, record: { offset }, document: { length: 3_000_000 } } as never, { version: 9, endOffset: 10 })
+    conflicts.lastOffset = offset
+  }
+  assert.deepEqual(
+    [1, 2].map((partitions) => conflicts.due({ partitions }).map(({ id }) => id)),
+    [['a'], ['a', 'b']]
+  )
+})
+
+test("a record that loses against the user's own version or an unknown one is never forced", async () => {
+  const versioned = (...values: string[]) => ({
+    key: 'a',
+    value: {},
+    headers: values.map((value) => ({ name: 'v', schema: null, value }))
+  })
+  const run = await open({ 'external.version.header': 'v', 'errors.tolerance': 'all' }, results(conflictWith(9)))
+  run.endOffset = 4
+  await run.write([versioned('1', '7'), versioned(), versioned('-1'), versioned(String(2n ** 63n))])
+  assert.deepEqual(
+    [
+      run
+        .bodies()
+        .join()
+        .match(/"version":\d+/g),
+      run.rejected
+    ],
+    [['"version":7'], [1, 2, 3]]
+  )
+  const unknown = await open({}, results({ status: 409 }, { status: 409 }))
+  await unknown.write(keyed('a', 'b'))
+  assert.deepEqual(
+    [unknown.requests.length, unknown.warnings.length, unknown.sink.heldFrom?.(PARTITION)],
+    [1, 1, undefined]
+  )
+})
+
+test('a duplicate in a data stream is renamed once and not lost to a busy server, unless its id is its key', async () => {
+  for (const [ignoresKeys, ids] of [
+    ['true', ['t+0+0', 't+0+0+7', 't+0+0', 't+0+0+7']],
+    ['false', ['a']]
+  ] as const) {
+    const sent: string[] = []
+    const bulk = bulkServer(({ _id }) => ({ status: sent.push(_id) === 2 ? 429 : 409 }))
+    const run = await open({ ...STREAM, 'key.ignore': ignoresKeys }, (request) =>
+      request.url.includes('_mget')
+        ? { status: 200, body: { docs: [{ _source: { '@timestamp': 6 } }] } }
+        : bulk(request)
+    )
+    await run.write([{ key: 'a', value: {}, timestamp: 7 }])
+    assert.deepEqual(sent, ids)
+  }
+})
+
+test('a tombstone deletes nothing without a key as the id, and cannot delete in a data stream', async () => {
+  for (const [settings, key] of [
+    [{ 'key.ignore': 'true' }, 'a'],
+    [{}, null]
+  ] as const) {
+    const run = await open(settings, results())
+    await run.write([{ key, value: null }])
+    assert.deepEqual(run.requests, [])
+  }
+  const stream = await open({ ...STREAM, 'key.ignore': 'false' }, results())
+  await assert.rejects(stream.write([{ key: 'a', value: null }]), /cannot be deleted/)
 })

@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { RetriableError, readFrom } from '@odradek/connect'
+import { VirtualWorld } from '@odradek/testkit/virtual-world'
 import { createMemoryDisk, createNodeWorld } from '@odradek/world/node'
 import { fileSink } from '../src/file/sink.ts'
 import { fileSource } from '../src/file/source.ts'
+import { pass } from './virtual-time.ts'
 
 test('lines and their ends may cross the chunks in which a file is read', async () => {
   const disk = createMemoryDisk()
@@ -71,4 +73,32 @@ test('the source waits for a missing or short file with one warning, and closes 
   assert.deepEqual([close.mock.callCount(), log.mock.callCount()], [2, 2])
   for (const offset of [{ at: 1 }, { position: -1 }, { position: '1' }])
     assert.throws(() => source.checkOffsets?.({}, [{ partition: { filename: '/a' }, offset } as never]), /position/)
+})
+
+test('two sinks append to one file in turns, and a part of a line that cannot be removed ends the task', async (t) => {
+  const disk = createMemoryDisk()
+  const connector = fileSink({ disk } as never, '1')
+  const write = async (value: string, file = '/lines') =>
+    (await connector.open({ settings: { file } } as never)).write([{ value }] as never)
+  await Promise.all([write('a'), write('b')])
+  assert.equal(String(await disk.readFile('/lines')), 'a\nb\n')
+  await assert.rejects(write('c', '/missing/lines'), /Couldn't find or create file/)
+  const fail = () => Promise.reject(new Error('EIO'))
+  t.mock.method(disk, 'open', () => ({ stat: () => ({ size: 0 }), write: fail, truncate: fail }))
+  await assert.rejects(write('c'), /^Error: EIO/)
+})
+
+test('an idle source looks at its file once a second, and a line has a limit', async (t) => {
+  const [world, abort] = [new VirtualWorld(), new AbortController()]
+  const open = t.mock.fn(() => ({ stat: () => ({ size: 0 }), read: () => 0, close() {} }))
+  const streams = { read: () => Array(1025).fill(Buffer.alloc(64 * 1024)) }
+  const source = fileSource({ ...world, disk: { open } } as never, '1', streams as never)
+  const read = (file: string) =>
+    Array.fromAsync(source.read({ settings: { file, topic: 't' }, signal: abort.signal, offsetOf() {} } as never))
+  const reading = read('/a')
+  await pass(world, 1900, 100)
+  abort.abort()
+  assert.deepEqual([await reading, open.mock.callCount()], [[], 2])
+  await assert.rejects(read(''), /line at 0 has more than/)
+  assert.throws(() => source.checkOffsets?.({}, [{ partition: {}, offset: null }]), /filename/)
 })

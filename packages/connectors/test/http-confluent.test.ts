@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { type TestContext, test } from 'node:test'
+import { Kafka } from '@odradek/client'
 import { JsonConverter, type Settings } from '@odradek/connect'
 import type { HttpRequest } from '@odradek/world'
 import { openSink, type Response } from './sinks.ts'
@@ -77,7 +78,10 @@ test('a token is requested with the names of Confluent', async () => {
   const run = await open(settings, () => ({ status: 200, body: { own: 'x' } }))
   await run.write(values('a'))
   assert.equal(run.bodies()[0], 'grant_type=client_credentials&scope=any&client_id=i&client_secret=s')
-  assert.equal(run.requests[1].headers.authorization, 'Bearer x')
+  assert.deepEqual(
+    run.requests.map(({ headers }) => headers.authorization),
+    [undefined, 'Bearer x']
+  )
 })
 
 test('settings that are invalid or not served are refused by name', async () => {
@@ -108,4 +112,71 @@ test('a delete names its key also when the URL has none, and never goes to the w
       [URL + deleted]
     )
   }
+})
+
+test('a 404 blames a record that chooses its URL, and a failure stops the records for other URLs', async () => {
+  const settings = {
+    'http.api.url': `${URL}/\${key}`,
+    'behavior.on.error': 'log',
+    'max.retries': '0',
+    'batch.max.size': '9'
+  }
+  const run = await open(settings, ({ body }) => ({ status: Number(body) }))
+  await assert.rejects(run.write(['404', '401', '200'].map((key) => ({ key, value: key }))), /401/)
+  assert.deepEqual([run.bodies(), run.warnings.length], [['404', '401'], 1])
+  const strict = await open({ 'behavior.on.null.values': 'fail' })
+  await assert.rejects(strict.write([{ value: 'a' }, { value: null }]), /has no value/)
+  await assert.rejects(
+    strict.write([{ value: 'b', headers: [{ name: 'a b', schema: null, value: '' }] }]),
+    /DropHeaders/
+  )
+  assert.deepEqual(strict.bodies(), ['a'])
+})
+
+/** The producer is always full, and the body of a request is the status of its response. */
+async function openWithReports(t: TestContext, settings: Settings = {}) {
+  const seen = { reports: [] as string[], headers: [] as string[], failure: undefined as Error | undefined }
+  const wait = async () => assert.ifError(seen.failure)
+  const send = (topic: string, { value, headers }: { value: string; headers: { key: string; value: Buffer }[] }) => {
+    seen.reports.push(`${topic} ${value}`)
+    seen.headers = headers.map(({ key, value }) => `${key}=${value}`)
+  }
+  t.mock.reset()
+  t.mock.method(Kafka.prototype, 'admin', () => ({ listTopics: () => ({ has: () => true }), [Symbol.dispose]() {} }))
+  t.mock.method(Kafka.prototype, 'producer', () => ({ isFull: true, ready: wait, flush: wait, send }))
+  t.mock.method(Kafka.prototype, 'close', wait)
+  const all = {
+    name: 'c',
+    'http.api.url': 'http://user:secret@127.0.0.1:1',
+    'reporter.bootstrap.servers': '127.0.0.1:1',
+    'behavior.on.error': 'log',
+    'retry.on.status.codes': '503',
+    'max.retries': '1',
+    'batch.max.size': '2',
+    ...settings
+  }
+  return Object.assign(seen, await open(all, ({ body }) => ({ status: Number.parseInt(String(body), 10), body: 7 })))
+}
+
+test('the last response to each record is reported once, without the login in the URL', async (t) => {
+  const run = await openWithReports(t)
+  await run.write(values('400', '200'))
+  for (const status of ['401', '503']) await assert.rejects(run.write(values(status, status)))
+  const error = (status: number) => `c-error "${URL}/ responds with HTTP ${status}: 7"`
+  assert.deepEqual(run.reports, [error(400), 'c-success "7"', ...[401, 401, 503, 503].map(error)])
+  assert.partialDeepStrictEqual(run.headers, ['input_record_offset=1', 'status_code=503', `url=${URL}/`])
+  const bare = await openWithReports(t, { 'report.errors.as': 'http_response', 'reporter.result.topic.name': '' })
+  await bare.write(values('400', '200'))
+  assert.deepEqual(bare.reports, ['c-error "7"'])
+})
+
+test('writes, flushes and the close wait for the producer of reports, and fail with it', async (t) => {
+  const { write, sink } = Object.assign(await openWithReports(t), { failure: new Error('broken') })
+  for (const call of [
+    () => write(values('200')),
+    () => write(values('503')),
+    () => sink.flush?.(),
+    () => sink.close?.()
+  ])
+    await assert.rejects(async () => call(), /broken/)
 })

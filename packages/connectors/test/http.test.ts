@@ -194,3 +194,56 @@ test('a header with a line break is refused without its value', async () => {
   const login = { 'http.authorization.type': 'static', 'http.headers.authorization': 'secret\r\nx: y' }
   await assert.rejects(open(login), /^(?!.*secret).*http.headers.authorization: a header cannot/s)
 })
+
+const echo = ({ body }: HttpRequest): Response => ({ status: Number(/\d+/.exec(String(body))) })
+
+test('a record is given up after five retries only for a 500, when errors are tolerated and no limit is set', async () => {
+  const cases: [Settings, string, requests: number, RegExp][] = [
+    [tolerant, '500', 6, /^0$/],
+    [{ ...tolerant, 'max.retries': '7' }, '500', 8, /^0$/],
+    [tolerant, '503', 100, /still wait/],
+    [tolerant, '408', 100, /still wait/],
+    [{}, '500', 100, /still wait/],
+    [tolerant, '302', 1, /redirects/]
+  ]
+  for (const [settings, status, requests, outcome] of cases) {
+    const run = await open(settings, echo)
+    assert.match(await run.write(values(status)).then(() => run.rejected.join(), String), outcome)
+    assert.equal(run.requests.length, requests)
+  }
+  const strict = await open({ 'max.retries': '0' }, echo)
+  await assert.rejects(strict.write(values('500', '200')), /refuses the record/)
+  assert.deepEqual(strict.bodies(), ['500'])
+})
+
+test('each record has its own retries, and only records with 500 in a row blame the server', async () => {
+  const run = await open({ ...tolerant, 'max.retries': '1' }, echo)
+  await run.write(values(...Array(9).fill('500'), '200', '500', ...Array(10).fill('400')))
+  assert.deepEqual([new Set(run.rejected).size, run.rejected.length, run.waitsMs], [20, 20, Array(10).fill(1000)])
+})
+
+test('a refused batch is not sent as a whole again when one of its records has to wait', async () => {
+  const statuses = [400, 200, 503]
+  const run = await open({ 'batching.enabled': 'true' }, () => ({ status: statuses.shift() ?? 200 }))
+  await run.write(values('1', '2', '3'))
+  assert.deepEqual(run.bodies(), ['[1,2,3]', '[1]', '[2]', '[2]', '[3]'])
+})
+
+test('a suspect record waits for its dead letter, and is forgotten with its partition', async () => {
+  const run = await open({ ...tolerant, 'max.retries': '0' }, echo)
+  await assert.rejects(run.write(values('500', '503')), /503/)
+  run.sink.release?.([])
+  await run.write(values('200'))
+  assert.deepEqual(run.rejected, [])
+  run.rejected.push = () => assert.fail('no dead letter')
+  await assert.rejects(run.write(values('500')), /no dead letter/)
+})
+
+test('a task that is stopped sends no further record', async () => {
+  const run = await open({}, () => {
+    run.abort.abort()
+    return { status: 200 }
+  })
+  await assert.rejects(run.write(values('a', 'b')), { name: 'AbortError' })
+  assert.deepEqual(run.bodies(), ['a'])
+})

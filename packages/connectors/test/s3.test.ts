@@ -2,9 +2,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { gunzipSync } from 'node:zlib'
+import { AwsCredentialsSource } from '@odradek/aws'
 import {
+  decimalSchema,
   type GivenRecord,
   RetriableError,
+  type Schema,
   type Settings,
   type SinkConnector,
   type SinkRecord,
@@ -13,6 +16,8 @@ import {
 import type { HttpRequest, HttpResponse } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
 import { ownConnectors } from '../src/index.ts'
+import { isConverted } from '../src/s3/compatibility.ts'
+import { Credentials } from '../src/s3/credentials.ts'
 import { openSink } from './sinks.ts'
 
 const base = {
@@ -451,4 +456,165 @@ test('the records of a released partition are left to its next owner', async () 
   run.nowMs = 10
   await run.sink.tick?.()
   assert.deepEqual([run.requests, run.sink.heldFrom?.(partition)], [[], undefined])
+})
+
+const valued = (...values: (string | number)[]) =>
+  values.map((value, offset) => ({ ...blank, offset, key: value, value }))
+const s3Error = (status: number, code: string) => ({ status, body: `<Error><Code>${code}</Code></Error>` })
+
+test('no offset inside a stored file of any folder is committed, until the offsets go back', async () => {
+  const store = createStore()
+  const daily = { 'partitioner.class': 'DailyPartitioner' }
+  const log = [0, 1, 0, 0].map((day, offset) => ({ ...blank, offset, timestamp: day * 86_400_000, value: offset }))
+  await store.write({ ...daily, 'flush.size': '4' }, log)
+  for (const size of ['1', '3']) {
+    const sink = await store.open({ ...daily, 'flush.size': size })
+    const held = await Array.fromAsync(
+      log,
+      async (record) => (await sink.write([record])) ?? sink.heldFrom?.(partition)
+    )
+    assert.deepEqual(
+      [held, store.files()],
+      [
+        [0, 0, 0, undefined],
+        [[0, 2, 3], [1]]
+      ]
+    )
+  }
+  const sink = await store.open({ ...daily, 'flush.size': '2' })
+  await sink.write([...log.slice(0, 3), { ...blank, offset: 1, value: 'new' }])
+  assert.equal(sink.heldFrom?.(partition), 1)
+  await sink.write([{ ...blank, offset: 2, value: 'new' }])
+  assert.deepEqual([store.files()[2], sink.heldFrom?.(partition)], [['new', 'new'], undefined])
+})
+
+test('a retry repeats no dead letter, and each stored file begins the count of retries again', async () => {
+  const statuses = [409, 200, 412, 200]
+  const run = await openSink('S3Sink', { ...base, 'errors.tolerance': 'all', 'max.retries': '1' }, ({ method }) => ({
+    status: method === 'HEAD' ? 404 : Number(statuses.shift())
+  }))
+  await run.write([{ value: null }, { value: 1 }, { value: 2 }])
+  assert.deepEqual([run.rejected, statuses], [[0], []])
+  run.abort.abort()
+  await assert.rejects(run.write([{ offset: 3, value: 3 }]), { name: 'AbortError' })
+})
+
+test('the code of an error decides about a retry, and only a lasting refusal costs a file its tags', async () => {
+  for (const [response, tagging, puts, isRetried] of [
+    [s3Error(400, 'RequestTimeout'), 'true', 1, true],
+    [s3Error(501, 'NotImplemented'), 'true', 1, false],
+    [s3Error(400, 'InvalidTag'), 'true', 2, false],
+    [s3Error(400, 'InvalidRequest'), 'false', 1, false]
+  ] as const) {
+    const settings = { ...base, 's3.object.tagging': tagging, 'max.retries': '0' }
+    const run = await openSink('S3Sink', settings, (request) =>
+      request.method === 'PUT' ? response : missing(request)
+    )
+    await assert.rejects(
+      run.write([{ value: 1 }]),
+      ({ message }: Error) => message.includes('max.retries') === isRetried
+    )
+    assert.deepEqual([uploads(run).length, run.warnings], [puts, []])
+  }
+})
+
+test('a full buffer stores only the largest partitions, and forgets their bytes', async () => {
+  const store = createStore()
+  const sink = await store.open({ 'flush.size': '9', 's3.buffer.bytes': '100000' })
+  for (const [offset, [partition, kilobytes]] of [
+    [0, 40],
+    [1, 60],
+    [1, 1],
+    [2, 55]
+  ].entries())
+    await sink.write([{ ...blank, partition, offset, value: 'x'.repeat(kilobytes * 1000) }])
+  assert.deepEqual(
+    [0, 1, 2].map((partition) => sink.heldFrom?.({ topic: 't', partition })),
+    [0, 2, undefined]
+  )
+})
+
+test('a task that loses the race for a file makes the keys fit it, or fails if it has too few', async () => {
+  for (const [winner, loser] of [
+    [2, 3],
+    [2, 2],
+    [3, 2]
+  ]) {
+    let [requests, failing] = [0, 2]
+    const store = createStore(() => ++requests === failing)
+    const settings = { 'store.kafka.keys': 'true', 'keys.format.class': 'JsonFormat' }
+    const sinks = await Promise.all(
+      [winner, loser].map((size) => store.open({ ...settings, 'flush.size': String(size) }))
+    )
+    const [first, second] = sinks.map((sink) => sink.write.bind(sink, valued(0, 1, 2)) as () => Promise<void>)
+    await assert.rejects(first(), RetriableError)
+    assert.deepEqual(store.keys(), [], 'the values wait for their keys')
+    await Promise.all([first(), assert.rejects(second(), /another task has just written/)])
+    failing = loser > winner ? requests + 3 : 0
+    if (loser !== winner) await assert.rejects(second(), loser > winner ? /503/ : /two tasks have written/)
+    if (loser < winner) continue
+    await second()
+    assert.deepEqual(store.files().slice(0, 2), [
+      [0, 1],
+      [0, 1]
+    ])
+  }
+})
+
+test('files by the clock have no gaps, and ignored tombstones go only to a queue that exists', async () => {
+  const store = createStore()
+  const sink = await store.open({
+    'partitioner.class': 'HourlyPartitioner',
+    'timestamp.extractor': 'Wallclock',
+    'flush.size': '9'
+  })
+  for (const record of valued(0, 1)) {
+    await sink.write([record])
+    store.time.ms += 3_600_000
+  }
+  assert.deepEqual(store.files(), [[0]])
+  const [tolerant, queue] = [{ 'errors.tolerance': 'all' }, { 'errors.deadletterqueue.topic.name': 'q' }]
+  const ignores = { 'behavior.on.null.values': 'ignore', 'report.null.values.to.dlq': 'true' }
+  for (const [settings, count] of [
+    [tolerant, 0],
+    [queue, 0],
+    [{ ...tolerant, ...queue }, 1]
+  ] as const)
+    assert.equal((await store.write({ ...ignores, ...settings }, [{ value: null }])).length, count)
+})
+
+test('a task that has never had credentials fails, and one that cannot renew them waits', async (t) => {
+  const keys = [undefined, { accessKeyId: 'a', secretAccessKey: 's' }]
+  t.mock.method(AwsCredentialsSource.prototype, 'get', async () => keys.shift() ?? assert.fail('no keys'))
+  const credentials = new Credentials(node, base)
+  const outcomes = await Array.fromAsync([1, 2, 3], () =>
+    credentials.get().then(
+      () => 'found',
+      (error) => error instanceof RetriableError
+    )
+  )
+  assert.deepEqual(outcomes, [false, 'found', true])
+  for (const [name, message] of [
+    ['own.Provider', /Java classes/],
+    ['io.confluent.connect.s3.auth.AwsAssumeRoleCredentialsProvider', /role.arn/]
+  ] as const)
+    assert.throws(() => new Credentials(node, { 's3.credentials.provider.class': name }), message)
+})
+
+test('a record is converted to the schema of its file only if each of its values has a place there', () => {
+  const [int, long] = [{ type: 'INT32' }, { type: 'INT64' }] as const
+  const cases: [from: Schema, to: Schema, boolean][] = [
+    [int, long, true],
+    [{ ...int, optional: true }, { ...int, default: 0 }, true],
+    [long, int, false],
+    [{ type: 'STRING' }, int, false],
+    [int, { ...int, name: 'other' }, false],
+    [{ ...int, optional: true }, int, false],
+    [{ ...int, version: 2 }, long, false],
+    [decimalSchema(1), { ...decimalSchema(2), version: 2 }, false],
+    [{ type: 'ARRAY', values: long }, { type: 'ARRAY', values: int }, false],
+    [{ type: 'STRUCT', fields: [] }, { type: 'STRUCT', fields: [{ name: 'a', schema: int }] }, false]
+  ]
+  for (const [from, to, expected] of cases)
+    assert.equal(isConverted('BACKWARD', { from: { version: 1, ...from }, to: { version: 2, ...to } }), expected)
 })

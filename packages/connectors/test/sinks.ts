@@ -26,6 +26,7 @@ export async function openSink(
     rejected: [] as number[],
     warnings: [] as string[],
     waitsMs: [] as number[],
+    abort: new AbortController(),
     nowMs: 0,
     endOffset: Number.POSITIVE_INFINITY
   }
@@ -40,7 +41,7 @@ export async function openSink(
   connector.check?.(settings, { isStored })
   const sink = await connector.open({
     settings,
-    signal: new AbortController().signal,
+    signal: seen.abort.signal,
     reject: async (record, error) => {
       if (settings['errors.tolerance'] !== 'all') throw error
       seen.rejected.push(record.offset)

@@ -130,6 +130,9 @@ test('the position passes neither an open transaction nor a waiting snapshot, an
     [{ kind: 'keepalive', lsn: 250n }, 200n, 2, 0],
     [{ kind: 'commit', lsn: 210n }, 210n, 0, 0],
     [{ kind: 'keepalive', lsn: 250n }, 250n, 0, 0],
+    [begin(260n), 260n, 0, 0],
+    [PLAIN, 260n, 1, 1],
+    [{ kind: 'commit', lsn: 270n }, 270n, 0, 0],
     [notice(301n), 300n, 0, 0]
   ]
   for (const [message, ...expected] of steps) {

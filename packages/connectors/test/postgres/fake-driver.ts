@@ -90,7 +90,7 @@ export class FakeClient extends EventEmitter {
   }
 
   async end(): Promise<void> {
-    await latency()
+    await latency().then(latency)
     this.#destroy()
   }
 

@@ -222,3 +222,12 @@ test('only a mode with ids promises each row once, and foreign offsets are refus
   assert.throws(() => checkOffsets?.({}, [{ partition: {}, offset: { incrementing: 1.5 } }]), /whole numbers/)
   assert.throws(() => check?.({ ...SETTINGS, mode: 'timestamp' }, {}), /timestamp.column.name/)
 })
+
+test('the loss of an idle connection is no failed poll', async (t) => {
+  const server = new FakeTables(t)
+  const task = await server.start({ 'query.retry.attempts': '1' })
+  server.disconnect()
+  server.tables.a.push(4)
+  await task.pass(1000)
+  assert.deepEqual([task.rows().at(-1), task.warnings], ['a4', []])
+})

@@ -149,7 +149,11 @@ test('tables and columns are created only on request, and a missing table is no 
     assert.equal(server.matching(/advisory/).length, statements.length)
   }
   const server = Object.assign(new FakeTarget(t), { tables: {} })
-  await assert.rejects((await server.openSink({ ...TOLERANT, ...EVOLVES })).write(records), /"t" does not exist/)
+  for (const given of [records, [{ key: 1, value: null }]])
+    await assert.rejects(
+      (await server.openSink({ ...TOLERANT, ...UPSERTS, ...EVOLVES })).write(given),
+      /"t" does not exist/
+    )
   const { write } = await server.openSink({ ...UPSERTS, ...CREATES, 'truncate.enabled': 'true' })
   await write([{ key: 1, value: null }, { value: { op: 't', source: {}, after: null } }])
   assert.deepEqual(server.matching(/ TABLE |DELETE/), [])
@@ -253,4 +257,20 @@ test('a decimal with the precision 0, which JDBC sources give a plain numeric, g
     return columnDefinition({ name: 'c', schema, value: null }, {}, { dialect: 'debezium' }, true)
   }
   assert.deepEqual(['0', '5'].map(column), ['"c" numeric', '"c" numeric(5,2)'])
+})
+
+test('settings that the sink could not follow are refused before it starts', () => {
+  const { check } = postgresSink(new FakeServer().world, '')
+  const debezium = { 'connector.class': 'io.debezium.connector.jdbc.JdbcSinkConnector' }
+  check?.({ 'connection.url': `${URL}&targetServerType=x`, ...UPSERTS, ...debezium, 'pk.mode': 'record_value' })
+  for (const [settings, message] of [
+    [{ ...UPSERTS, 'pk.mode': 'record_value' }, /needs record_key/],
+    [{ 'pk.mode': 'kafka', 'pk.fields': 'a,b' }, /three names/],
+    [{ ...debezium, 'db.timezone': 'Europe/Prague' }, /UTC/],
+    [{ 'connection.url': 'postgresql:///d?user=u' }, /HOST:PORT/],
+    [{ 'connection.url': `${URL}&readOnly=true` }, /readOnly/],
+    [{ 'connection.url': 'postgresql://127.0.0.1/d' }, /connection.user/],
+    [{ 'connection.url': 'postgresql://127.0.0.1,[::1]/d?user=u&targetServerType=x' }, /targetServerType/]
+  ] as const)
+    assert.throws(() => check?.({ 'connection.url': URL, ...settings }), message)
 })

@@ -108,7 +108,8 @@ test('a snapshot reads no row or column that the publication or a filter hides',
     [{ 'column.exclude.list': '.*' }, null, '"id",NULL']
   ] as const) {
     const server = new FakePrimary(t).create('a', [], ['id', 'note', 'derived'])
-    Object.assign(server.tables.a, { columnNames, rowFilter: 'id < 3' }).columns[2].isGenerated = true
+    Object.assign(server.tables.a, { columnNames, rowFilter: 'id < 3' })
+    server.tables.a.columns[2].isGenerated = true
     await server.run(settings)
     assert.match(server.matching(/^DECLARE/)[0], new RegExp(`SELECT ${selected},"id" FROM .* WHERE \\(id < 3\\) AND`))
   }
@@ -234,7 +235,7 @@ test('a gap in the changes ends the task, unless a new snapshot is allowed', asy
     const server = new FakePrimary(t).create('a', [1])
     await server.run()
     server.offsets.set(PARTITION, { ...server.offsets.get(PARTITION), nextSignal: 'signals:4' })
-    Object.assign(server, change).calls.length = 0
+    Object.assign(server, change, { calls: [] })
     await assert.rejects(server.run(), message)
     assert.deepEqual(server.matching(/CREATE|ALTER|pg_drop|START/), [])
     const task = await server.start(WHEN_NEEDED)
@@ -300,7 +301,7 @@ test('offsets that no source has written are refused', () => {
   const check = (offset: ConnectObject | null) => () => checkOffsets?.({}, [{ partition: {}, offset }])
   const valid = { system: '1', lsn: '0/A' }
   for (const offset of [valid, null, { lsn: 7 }]) check(offset)()
-  for (const wrong of [{ system: 1 }, { lsn: 7 }, { changes: -1 }, { tables: 'a' }])
+  for (const wrong of [{ system: 1 }, { lsn: 7 }, { changes: -1 }, { tables: 'a' }] as ConnectObject[])
     assert.throws(check({ ...valid, ...wrong }), /not written by this connector/)
   assert.throws(check({ lsn: '0/A' }), /not written by this connector/)
 })
@@ -539,4 +540,35 @@ test('a signal starts nothing without tables, without the right to read, or on a
   const off = await withSignals(t, { 'record.format': 'odradek' })
   off.signal('execute', ['a'])
   assert.deepEqual(await off.server.run({ ...SIGNALS, 'signal.enabled.channels': 'file' }), ['c signals1'])
+})
+
+test('a signal before the offset is not followed again when its transaction is counted', async (t) => {
+  const { signal, run, start } = await withSignals(t, { 'provide.transaction.metadata': 'true' })
+  signal('execute', ['b'])
+  const task = await start()
+  await task.stop()
+  task.store(task.records()[1])
+  assert.deepEqual([await run(), await run()], [['db.transaction', 'r b1 old'], []])
+})
+
+test('a signal does not stop the first snapshot, and the requests in an offset have a limit', async (t) => {
+  const server = await interruptedSnapshot(t)
+  server.create('signals', [], ['id', 'type', 'data']).tables.signals.isPublished = true
+  const requests = JSON.stringify(Array(1000).fill({ tableId: 9 }))
+  server.offsets.set(PARTITION, { ...server.offsets.get(PARTITION), requests })
+  server.commit(
+    ['signals', 1, 'stop-snapshot', '{}'],
+    ['signals', 2, 'execute-snapshot', '{"data-collections":[".*"]}']
+  )
+  assert.deepEqual(await server.run(SIGNALS), [...read('a3 a4'), 'r signals1', 'r signals2'])
+})
+
+test('a slot that may not be dropped is reported', async (t) => {
+  const server = new FakePrimary(t).create('a')
+  server.intercept = (text) => text.includes('pg_drop') && refusal('42501')
+  const task = await server.start({ 'slot.drop.on.stop': 'true' })
+  await task.stop()
+  assert.match(task.warnings.join(), /remains.*42501/)
+  server.slot = { lsn: 1n, isLost: true }
+  await assert.rejects(server.run(), /42501/)
 })
