@@ -58,10 +58,10 @@ export function aclKey(acl: AclBinding | AclBindingFilter): string {
 }
 
 const complete = (acl: AclBinding): Required<AclBinding> => ({
-  patternType: 'LITERAL',
-  host: '*',
-  permission: 'ALLOW',
-  ...acl
+  ...acl,
+  patternType: acl.patternType ?? 'LITERAL',
+  host: acl.host ?? '*',
+  permission: acl.permission ?? 'ALLOW'
 })
 
 /** Keys are `aclKey`s of the bindings. */

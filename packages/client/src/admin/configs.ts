@@ -160,17 +160,17 @@ export function incrementalAlterConfigs(
   changes: readonly AlterConfigs[],
   options: CallOptions & { readonly validateOnly?: boolean } = {}
 ): KeyedResult<void> {
-  const wanted = byKey(changes)
+  const wanted = Map.groupBy(changes, configResourceKey)
   return drive<void>(
     cluster,
     {
       what: 'incrementalAlterConfigs',
       keys: [...wanted.keys()],
-      route: toOwners(wanted),
+      route: toOwners(byKey(changes)),
       retryOn: controllerRetries,
       async send({ target, keys }, signal) {
         const body = {
-          resources: keys.map((key) => alterResource(wanted.get(key) as AlterConfigs)),
+          resources: keys.map((key) => alterResource(wanted.get(key) as AlterConfigs[])),
           validateOnly: options.validateOnly ?? false
         }
         const response = await cluster.attempt(
@@ -190,7 +190,10 @@ export function incrementalAlterConfigs(
   )
 }
 
-function alterResource({ type, name, ops }: AlterConfigs) {
+/** A request may name a resource only once. */
+function alterResource(changes: readonly AlterConfigs[]) {
+  const [{ type, name }] = changes
+  const ops = changes.flatMap((change) => change.ops)
   const configs = ops.map((each) => {
     const value = each.value ?? null
     const op = each.op ?? (value === null ? 'DELETE' : 'SET')

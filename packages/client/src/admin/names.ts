@@ -87,13 +87,17 @@ export function configSourceName(source: number): ConfigSourceName {
   return (dynamicSources.has(source) ? `DYNAMIC_${name}` : name) as ConfigSourceName
 }
 
+const scramMechanisms = new Names('SCRAM mechanism', {
+  'SCRAM-SHA-256': ScramMechanism.SCRAM_SHA_256,
+  'SCRAM-SHA-512': ScramMechanism.SCRAM_SHA_512
+})
+
 export function scramMechanismName(mechanism: number): ScramMechanismName | 'UNKNOWN' {
-  if (mechanism === ScramMechanism.SCRAM_SHA_256) return 'SCRAM-SHA-256'
-  return mechanism === ScramMechanism.SCRAM_SHA_512 ? 'SCRAM-SHA-512' : 'UNKNOWN'
+  return scramMechanisms.name(mechanism)
 }
 
 export function scramMechanismNumber(name: ScramMechanismName): number {
-  return name === 'SCRAM-SHA-256' ? ScramMechanism.SCRAM_SHA_256 : ScramMechanism.SCRAM_SHA_512
+  return scramMechanisms.number(String(name).toUpperCase() as ScramMechanismName)
 }
 
 /** undefined: the broker was not asked. */

@@ -37,12 +37,14 @@ export interface ClientQuotaFilter {
 
 /** Keys of results: `user=alice,client-id=<default>`. */
 export function quotaEntityKey(entity: QuotaEntity): string {
-  return ownEntries(entity)
-    .filter(([, name]) => name !== undefined)
+  return definedEntries(entity)
     .map(([type, name]) => `${type}=${name ?? '<default>'}`)
     .sort()
     .join(',')
 }
+
+const definedEntries = <V>(given: Readonly<Record<string, V>>) =>
+  ownEntries(given).filter(([, value]) => value !== undefined)
 
 const EXACT = 0
 const DEFAULT = 1
@@ -85,7 +87,7 @@ export function alterClientQuotas(
   alterations: readonly ClientQuotaAlteration[],
   options: CallOptions & { readonly validateOnly?: boolean } = {}
 ): KeyedResult<void> {
-  const wanted = new Map(alterations.map((alteration) => [quotaEntityKey(alteration.entity), alteration]))
+  const wanted = Map.groupBy(alterations, ({ entity }) => quotaEntityKey(entity))
   return drive<void>(
     cluster,
     {
@@ -95,10 +97,11 @@ export function alterClientQuotas(
       retryOn: new Set([ErrorCode.NOT_CONTROLLER]),
       async send({ target, keys }, signal) {
         const entries = keys.map((key) => {
-          const { entity, ops } = wanted.get(key) as ClientQuotaAlteration
+          const own = wanted.get(key) as ClientQuotaAlteration[]
+          const ops = new Map(own.flatMap((each) => definedEntries(each.ops)))
           return {
-            entity: ownEntries(entity).map(([entityType, entityName]) => ({ entityType, entityName })),
-            ops: ownEntries(ops).map(([quota, value]) => ({ key: quota, value: value ?? 0, remove: value === null }))
+            entity: definedEntries(own[0].entity).map(([entityType, entityName]) => ({ entityType, entityName })),
+            ops: [...ops].map(([quota, value]) => ({ key: quota, value: value ?? 0, remove: value === null }))
           }
         })
         const body = { entries, validateOnly: options.validateOnly ?? false }

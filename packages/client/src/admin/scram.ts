@@ -131,7 +131,8 @@ async function prepare(
   const problem = credentialProblem(upsert.password, iterations)
   if (problem !== undefined) throw new KafkaError(ErrorCode.UNACCEPTABLE_CREDENTIAL, { message: problem })
   const salt = upsert.salt ?? Buffer.from(cluster.world.random.bytes(SALT_BYTES))
-  const digest = mechanismName === 'SCRAM-SHA-256' ? { name: 'sha256', size: 32 } : { name: 'sha512', size: 64 }
+  const digest =
+    scramMechanismName(mechanism) === 'SCRAM-SHA-256' ? { name: 'sha256', size: 32 } : { name: 'sha512', size: 64 }
   const saltedPassword = await new Promise<Buffer>((resolve, reject) => {
     pbkdf2(upsert.password, salt, iterations, digest.size, digest.name, (error, key) =>
       error === null ? resolve(key) : reject(error)

@@ -1,0 +1,128 @@
+// The three requests that find a position, when they fail or are overtaken.
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import type { ConsumerOptions } from '../../src/index.ts'
+import { A0, BACKOFF_MS, failure, LOST, OTHER_ID, refusal, watch } from '../support/scripted-brokers.ts'
+import { about, assigned, batch, committed, scriptedConsumer } from '../support/scripted-consumer.ts'
+
+const EPOCHS = 'OffsetForLeaderEpoch'
+
+/** The request waits. A position that is validated has offset 9 and epoch 0. */
+async function asking(t: TestContext, api: string, options: ConsumerOptions = {}, leader = 1) {
+  const fixture = scriptedConsumer(t, options)
+  const { brokers, consumer } = fixture
+  brokers.topics.a.leaders = [leader]
+  delete brokers.handlers.OffsetFetch
+  await consumer.listTopics()
+  consumer.assign([A0])
+  if (api !== 'OffsetFetch')
+    await brokers.respond(
+      'OffsetFetch',
+      committed({ committedOffset: api === EPOCHS ? 9 : -1, committedLeaderEpoch: 0 })
+    )
+  await brokers.advance(0)
+  const respond = (offset: number, more = {}) => {
+    const partition = { offset, committedOffset: offset, endOffset: offset, leaderEpoch: 0, ...more }
+    return brokers.respond(api, { topics: about(partition), ...committed(partition) })
+  }
+  return { ...fixture, respond }
+}
+
+for (const api of ['OffsetFetch', 'ListOffsets', EPOCHS]) {
+  test(`${api} is repeated after a back-off, and only its final error is reported`, async (t) => {
+    const { brokers, consumer, respond, poll } = await asking(t, api)
+    const position = watch(consumer.position(A0))
+    await respond(0, refusal('TOPIC_AUTHORIZATION_FAILED'))
+    await brokers.expectRetry(api)
+    assert.equal(api === EPOCHS ? await poll() : position.state, 'TOPIC_AUTHORIZATION_FAILED')
+    await brokers.respond(api, LOST)
+    await brokers.expectRetry(api)
+    assert.equal(await poll(), '')
+    await respond(5)
+    assert.deepEqual([await consumer.position(A0), brokers.waiting], [5, 'Fetch'])
+  })
+
+  test(`the response to ${api} does not undo a later seek`, async (t) => {
+    const { brokers, consumer, respond, poll, fetching } = await asking(t, api)
+    if (api === 'ListOffsets') consumer.seekToBeginning()
+    else consumer.seek(A0, { offset: 7, leaderEpoch: api === EPOCHS ? 0 : -1 })
+    await respond(3)
+    await poll()
+    if (api !== 'OffsetFetch') await respond(7)
+    assert.deepEqual([await consumer.position(A0), fetching(), brokers.waiting], [7, '0@7', 'Fetch'])
+  })
+
+  for (const isBackingOff of [false, true])
+    test(`a close during ${isBackingOff ? 'the back-off of ' : ''}${api} leaves no timer`, async (t) => {
+      const { brokers, consumer, respond } = await asking(t, api)
+      if (isBackingOff) await respond(0, refusal('TOPIC_AUTHORIZATION_FAILED'))
+      await Promise.all([consumer.close(), brokers.advance(0)])
+      assert.equal(brokers.pendingTimers, 0)
+    })
+}
+
+for (const api of ['OffsetFetch', EPOCHS])
+  test(`the response to ${api} about a removed partition is no error`, async (t) => {
+    const { consumer, respond, poll } = await asking(t, api, { autoOffsetReset: 'none' })
+    consumer.assign([])
+    await respond(-1)
+    assert.equal(await poll(), '')
+  })
+
+for (const api of ['ListOffsets', EPOCHS])
+  test(`${api} waits for a leader, and follows it after each failure`, async (t) => {
+    const { brokers } = await asking(t, api, {}, -1)
+    for (const [at, response] of [undefined, { topics: about(refusal('NOT_LEADER_OR_FOLLOWER')) }, LOST].entries()) {
+      brokers.topics.a.leaders = [2 - (at % 2)]
+      if (response) await brokers.respond(api, response)
+      await brokers.advance(1000)
+    }
+    assert.deepEqual(
+      brokers.requests(api).map(({ nodeId }) => nodeId),
+      [2, 1, 2]
+    )
+  })
+
+for (const [what, response, next] of [
+  ['is too old', failure('UNSUPPORTED_VERSION'), 'Fetch'],
+  ['has all records', { topics: about({ endOffset: 9, leaderEpoch: 0 }) }, 'Fetch'],
+  ['does not know the epoch', { topics: about({ endOffset: 9, leaderEpoch: -1 }) }, 'ListOffsets'],
+  ['omits the partition', {}, '']
+] as const)
+  test(`a leader that ${what} is not asked to validate again with the next metadata`, async (t) => {
+    const { brokers, consumer } = await asking(t, EPOCHS)
+    await brokers.respond(EPOCHS, response)
+    await Promise.all([consumer.listTopics(), brokers.advance(0)])
+    assert.equal(brokers.waiting, next)
+    if (next === '') await brokers.expectRetry(EPOCHS)
+  })
+
+test('a leader without an epoch validates nothing', async (t) => {
+  const { brokers, fetching } = await asking(t, EPOCHS, {}, -1)
+  Object.assign(brokers.topics.a, { leaders: [1], epoch: -1 })
+  await brokers.advance(1000)
+  assert.equal(fetching(), '0@9')
+})
+
+test('a time without a record means the end, and an unknown end is asked for after a back-off', async (t) => {
+  const { brokers, respond } = await asking(t, 'ListOffsets', {
+    autoOffsetReset: 'by_duration:PT1S',
+    isolationLevel: 'read_committed'
+  })
+  await respond(-1)
+  await respond(-1)
+  await brokers.expectRetry('ListOffsets')
+  assert.partialDeepStrictEqual(brokers.last('ListOffsets'), {
+    isolationLevel: 1,
+    topics: [{ partitions: [{ timestamp: -1 }] }]
+  })
+})
+
+test('without a reset strategy, a recreated topic is not read from the old position', async (t) => {
+  const { brokers, consumer, deliver, poll } = await assigned(t, { autoOffsetReset: 'none' })
+  await deliver(batch(0))
+  brokers.topics.a.topicId = OTHER_ID
+  brokers.handlers.OffsetFetch = () => committed()
+  await Promise.all([consumer.listTopics(), brokers.advance(BACKOFF_MS)])
+  assert.deepEqual([await poll(), consumer.consumedOffsets()], ['NO_OFFSET_FOR_PARTITION', []])
+})

@@ -1,0 +1,270 @@
+// What a client forgets after a failure, and that it keeps nothing of the failure once brokers respond again.
+import assert from 'node:assert/strict'
+import { getEventListeners } from 'node:events'
+import { type TestContext, test } from 'node:test'
+import { HeartbeatRequest, HeartbeatResponse } from '@odradek/protocol'
+import type { ClusterOptions, Target } from '../../src/network/cluster.ts'
+import { Ending } from '../../src/network/ending.ts'
+import { retrying } from '../../src/network/retry.ts'
+import { startTelemetry } from '../../src/telemetry/telemetry.ts'
+import {
+  A0,
+  BACKOFF_MS,
+  failure,
+  LOST,
+  refusal,
+  ScriptedBrokers,
+  TOPIC_ID,
+  watch
+} from '../support/scripted-brokers.ts'
+
+async function start(t: TestContext, options: Partial<ClusterOptions> = {}) {
+  const brokers = new ScriptedBrokers(t)
+  const cluster = brokers.cluster(options)
+  await cluster.metadata(['a'])
+  return {
+    brokers,
+    cluster,
+    send: (target: Target, signal?: AbortSignal) =>
+      watch(cluster.attempt(target, HeartbeatRequest, HeartbeatResponse, {}, { signal })),
+    refresh: () => cluster.metadata(['a'], { refresh: true }),
+    async isLoaded(topics?: string[]) {
+      const before = brokers.count('Metadata')
+      await Promise.all([cluster.metadata(topics), brokers.advance(BACKOFF_MS)])
+      return brokers.count('Metadata') > before
+    }
+  }
+}
+
+type Fixture = Awaited<ReturnType<typeof start>>
+
+for (const [event, isStale, cause] of [
+  ['a connection is lost', true, ({ brokers }) => [...brokers.connections][0].hangUp()],
+  ['a connection is closed by the client', false, ({ cluster }) => cluster.peek(1)?.close()],
+  [
+    'a connection is refused',
+    true,
+    ({ brokers, cluster }) => Object.assign(brokers.connectErrors, { 2: LOST }) && assert.rejects(cluster.connection(2))
+  ],
+  ['a broker is unknown', true, ({ cluster }) => assert.rejects(cluster.connection(3), { retriable: true })],
+  ['a new broker is found', false, ({ brokers, cluster }) => brokers.nodeIds.push(3) && cluster.connection(3)],
+  ['a request fails', true, ({ brokers, send }) => send({ node: 1 }) && brokers.respond('Heartbeat', new Error())],
+  ['a request is aborted', false, ({ send }) => send({ node: 1 }, AbortSignal.abort())],
+  [
+    'a broker does not lead a partition',
+    false,
+    ({ cluster }) => cluster.noticeError({ node: 1 }, failure('NOT_LEADER_OR_FOLLOWER'))
+  ],
+  ['a topic is outdated', true, ({ cluster }) => cluster.invalidate('a')],
+  [
+    'no controller is known',
+    true,
+    ({ brokers, refresh, send }) => brokers.nodeIds.shift() && refresh().then(() => send({ controller: true }))
+  ]
+] satisfies [string, boolean, (fixture: Fixture) => unknown][])
+  test(`metadata is ${isStale ? 'loaded once more' : 'kept'} when ${event}`, async (t) => {
+    const fixture = await start(t)
+    await fixture.isLoaded()
+    await cause(fixture)
+    await fixture.brokers.advance(0)
+    assert.deepEqual([await fixture.isLoaded(), await fixture.isLoaded()], [isStale, false])
+  })
+
+test('fresh brokers do not make old topics fresh', async (t) => {
+  const { brokers, isLoaded } = await start(t, { metadataMaxAgeMs: 1000, topicIdleMs: 9000 })
+  await isLoaded()
+  await brokers.advance(1000)
+  assert.deepEqual([await isLoaded([]), await isLoaded(['a']), await isLoaded()], [true, true, true])
+})
+
+test('the periodic refresh goes on after a failure, with one timer that close ends', async (t) => {
+  const { brokers, cluster } = await start(t, { metadataMaxAgeMs: 1000 })
+  await cluster.metadata()
+  cluster.onMetadata(() => {})()
+  for (const count of [1, 2]) cluster.onMetadata(() => count)
+  brokers.handlers.Metadata = () => failure('SASL_AUTHENTICATION_FAILED')
+  await brokers.advance(2000)
+  assert.deepEqual([brokers.count('Metadata'), brokers.last('Metadata').topics, brokers.pendingTimers], [4, null, 1])
+  cluster.close()
+  assert.equal(brokers.pendingTimers, 0)
+  await assert.rejects(cluster.connection(1), { code: 'CLIENT_CLOSED' })
+})
+
+test('a request that may create a topic does not share one that may not, nor its failure', async (t) => {
+  const { brokers, cluster } = await start(t)
+  delete brokers.handlers.Metadata
+  for (let round = 0; round < 2; round++) {
+    const results = [false, false, true].map((allowAutoTopicCreation) =>
+      watch(cluster.metadata(['b'], { allowAutoTopicCreation }))
+    )
+    await brokers.respond('Metadata', failure('SASL_AUTHENTICATION_FAILED'))
+    await brokers.respond('Metadata', brokers.metadata({ topics: [] }))
+    assert.deepEqual(
+      [results.map(({ state }) => state === 'done'), brokers.last('Metadata').allowAutoTopicCreation],
+      [[false, false, true], true]
+    )
+  }
+})
+
+test('an outage asks findBrokers, whose failure is no obstacle, and is forgotten when it has ended', async (t) => {
+  const lists = [[], ['b3:9092']]
+  const { brokers, cluster, refresh } = await start(t, { findBrokers: async () => lists.shift() ?? assert.fail() })
+  brokers.handlers.Metadata = (body, nodeId) => (nodeId === 3 ? brokers.metadata(body) : LOST)
+  brokers.nodeIds = [3]
+  const loaded = watch(refresh())
+  assert.equal(cluster.silentMs, undefined)
+  await brokers.advance(BACKOFF_MS)
+  assert.deepEqual([cluster.silentMs, cluster.obstacle?.code], [BACKOFF_MS, 'BROKER_NOT_AVAILABLE'])
+  await brokers.advance(300)
+  assert.deepEqual([loaded.state, cluster.silentMs, cluster.obstacle], ['done', undefined, undefined])
+  await refresh()
+  assert.equal(brokers.lines.length, 1)
+})
+
+test('after REBOOTSTRAP_REQUIRED only the bootstrap addresses count, until one has responded', async (t) => {
+  const { brokers, refresh } = await start(t, { brokers: 'b3:9092' })
+  const { Metadata } = brokers.handlers
+  brokers.handlers.Metadata = () => refusal('REBOOTSTRAP_REQUIRED')
+  const loaded = refresh()
+  await brokers.advance(70)
+  brokers.handlers.Metadata = Metadata
+  await Promise.all([loaded, brokers.advance(500)])
+  await refresh()
+  assert.deepEqual(
+    brokers
+      .requests('Metadata')
+      .slice(-2)
+      .map(({ nodeId }) => nodeId === 3),
+    [true, false]
+  )
+  brokers.handlers.Metadata = (body) => ({ ...brokers.metadata(body), ...refusal('INVALID_REQUEST') })
+  await assert.rejects(refresh(), { code: 'INVALID_REQUEST' })
+})
+
+test('names without an address are no final error once brokers are known', async (t) => {
+  const { brokers, cluster, refresh } = await start(t, { apiTimeoutMs: 100 })
+  brokers.handlers.Metadata = () =>
+    Object.assign(failure('NETWORK_EXCEPTION'), { cause: Object.assign(new Error(), { code: 'ENOTFOUND' }) })
+  const loaded = watch(refresh())
+  await brokers.advance(100)
+  assert.deepEqual([loaded.state, cluster.silentMs], ['REQUEST_TIMED_OUT', undefined])
+})
+
+test('a hint needs a newer epoch, and metadata one that is not older or not reliable', async (t) => {
+  const { brokers, cluster, refresh } = await start(t)
+  cluster.updateLeaders([{ ...A0, leaderId: 2, leaderEpoch: 1 }])
+  for (const [version, epoch, leader, expected] of [
+    [9, 0, 3, { nodeId: 1, leaderEpoch: 1 }],
+    [9, 1, -1, undefined],
+    [8, 0, 2, { nodeId: 2, leaderEpoch: -1 }]
+  ] as const) {
+    brokers.versions.Metadata = version
+    Object.assign(brokers.topics.a, { epoch, leaders: [leader] })
+    await refresh()
+    assert.deepEqual(cluster.findLeader('a', 0), expected)
+  }
+})
+
+test('the connection to a broker that has left is closed only after its requests', async (t) => {
+  const { brokers, send, refresh } = await start(t)
+  const sent = send({ node: 2 })
+  await brokers.advance(0)
+  brokers.nodeIds = [1]
+  await refresh()
+  await brokers.respond('Heartbeat')
+  await refresh()
+  assert.deepEqual([sent.state, brokers.connections.size], ['done', 1])
+})
+
+test('a connection that was opened ends the longer timeouts, and close ends one that waits', async (t) => {
+  const { brokers, cluster } = await start(t)
+  for (const isRefused of [true, true, false, true]) {
+    if (isRefused) brokers.connectErrors[2] = LOST
+    else delete brokers.connectErrors[2]
+    watch(cluster.connection(2).then((connection) => connection.close()))
+    await brokers.advance(500)
+  }
+  assert.deepEqual(
+    brokers.connects.slice(1).map(({ connectTimeoutMs = 0 }) => connectTimeoutMs > 15_000),
+    [false, true, true, false]
+  )
+  await assert.rejects(cluster.connection(2))
+  const waiting = watch(cluster.connection(2))
+  await brokers.advance(0)
+  cluster.close()
+  await brokers.advance(0)
+  assert.deepEqual([waiting.state, brokers.pendingTimers], ['CLIENT_CLOSED', 0])
+})
+
+test('a coordinator without an id or a host is requested again, and a known one outlasts other errors', async (t) => {
+  const { brokers, cluster } = await start(t)
+  const flaws = [{ nodeId: -1 }, { host: '' }, { key: 'h' }, refusal('COORDINATOR_NOT_AVAILABLE')]
+  brokers.handlers.FindCoordinator = () => ({ coordinators: [{ key: 'g', nodeId: 2, host: 'b2', ...flaws.shift() }] })
+  const [nodeId] = await Promise.all([cluster.coordinator('group', 'g'), brokers.advance(3000)])
+  cluster.noticeError({ coordinator: 'g', type: 'group' }, failure('REBALANCE_IN_PROGRESS'))
+  await cluster.findCoordinators('group', ['g'])
+  assert.deepEqual([nodeId, brokers.count('FindCoordinator')], [2, 5])
+})
+
+test('retries do not begin after an abort, report its reason or a bug unchanged, and leave nothing behind', async (t) => {
+  const brokers = new ScriptedBrokers(t)
+  const stop = new AbortController()
+  const { signal } = stop
+  const options = { world: brokers.world, what: 'A test', timeoutMs: 100, backoff: { initialMs: 1, maxMs: 1 } }
+  await assert.rejects(
+    retrying({ ...options, signal }, () => Promise.reject(new TypeError())),
+    TypeError
+  )
+  assert.deepEqual([brokers.pendingTimers, getEventListeners(signal, 'abort')], [0, []])
+  await assert.rejects(
+    retrying({ ...options, signal }, async () => assert.fail(String(stop.abort(LOST)))),
+    LOST
+  )
+  for (const name of ['signal', 'closing'])
+    await assert.rejects(
+      retrying({ ...options, [name]: signal }, async () => {}),
+      LOST
+    )
+})
+
+test('an ending gives up after a second in which no broker has responded, unless it is done', async (t) => {
+  const { brokers, cluster, refresh } = await start(t)
+  brokers.handlers.Metadata = () => LOST
+  const endings = [0, 1].map(() => new Ending(cluster, 'A test', 1100))
+  watch(refresh())
+  await brokers.advance(999)
+  endings[0].done('undone')
+  await brokers.advance(101)
+  endings.push(new Ending(cluster, 'A test', 1100))
+  await brokers.advance(1000)
+  assert.deepEqual(
+    [brokers.lines, ...endings.map(({ signal }) => signal.reason?.code)],
+    [[], undefined, 'BROKER_NOT_AVAILABLE', 'BROKER_NOT_AVAILABLE']
+  )
+})
+
+for (const isInFlight of [true, false])
+  test(`telemetry subscribes again after a failure, and not after a close ${isInFlight ? 'during' : 'between'} requests`, async (t) => {
+    const { brokers, cluster } = await start(t)
+    startTelemetry(cluster, { 'enable.metrics.push': true })
+    await cluster.connection(2)
+    const subscription = {
+      clientInstanceId: TOPIC_ID,
+      pushIntervalMs: 1000,
+      telemetryMaxBytes: 99_999,
+      requestedMetrics: ['*']
+    }
+    for (const [response, waitMs] of [
+      [refusal('UNKNOWN_SUBSCRIPTION_ID'), 0],
+      [LOST, 300_000]
+    ] as const) {
+      await brokers.respond('GetTelemetrySubscriptions', subscription)
+      await brokers.advance(1500)
+      await brokers.respond('PushTelemetry', response)
+      await brokers.advance(waitMs)
+    }
+    if (!isInFlight) await brokers.respond('GetTelemetrySubscriptions', subscription)
+    cluster.close()
+    await brokers.advance(0)
+    assert.equal(brokers.pendingTimers, 0)
+  })
