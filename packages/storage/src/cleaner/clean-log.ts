@@ -30,6 +30,7 @@ export interface CleanOptions {
   keyMapBytes: number
   /** Gets the share of `keyMapBytes` that the keys of the dirty range need. */
   onKeysRead: (utilization: number) => void
+  onSwapped?: () => void
 }
 
 /** Returns the offset up to which the log is clean now; undefined when the log changed under the cleaner. */
@@ -74,8 +75,9 @@ async function cleanRange(range: CleanableRange, options: CleanOptions, room: Bu
       // Later segments may shrink enough to fit. The skipped ones keep records that need their tombstones and markers.
       lacksRoom = true
       context.removalHoldMs = Infinity
-    } else if (!(await swapSegments(log, output, group, () => isSuperseded(log, group[0].baseOffset, endOffset))))
-      return undefined
+    } else if (await swapSegments(log, output, group, () => isSuperseded(log, group[0].baseOffset, endOffset)))
+      options.onSwapped?.()
+    else return undefined
   }
   if (lacksRoom) throw new NoRoom(log)
   return endOffset

@@ -1,5 +1,6 @@
 // Log compaction over all compacted logs of a node: one log at a time, the dirtiest first, in slices of a few ms.
 
+import { isFileInUse } from '@odradek/world'
 import { writeCleanerOffsets } from '../directory/directory-files.ts'
 import { isDiskFull } from '../directory/log-directory.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
@@ -141,11 +142,12 @@ export class Cleaner {
       keyMapUtilization = utilization
     }
     let cleanedOffset: number | undefined
-    await this.#guarded(log, async () => {
+    await this.#guarded(log, async (onSwapped) => {
       cleanedOffset = await cleanLog(range, {
         slicer,
         keyMapBytes: cleaner.dedupeBufferBytes * cleaner.loadFactor,
-        onKeysRead
+        onKeysRead,
+        onSwapped
       })
       if (cleanedOffset === undefined) return
       log.state.cleaned(cleanedOffset)
@@ -171,14 +173,15 @@ export class Cleaner {
     return cleanedOffset > range.firstDirtyOffset
   }
 
-  async #guarded(log: PartitionLog, work: () => Promise<void>): Promise<void> {
-    const { generation } = log.state
+  /** A change of the log's files explains a failure, unless it is a swap of the cleaner itself. */
+  async #guarded(log: PartitionLog, work: (onSwapped: () => void) => Promise<void>): Promise<void> {
+    let { generation } = log.state
     const roomBytes = log.directory.backgroundRoomBytes
     try {
-      await work()
+      await work(() => generation++)
     } catch (error) {
       if (error instanceof NoRoom || isDiskFull(error)) this.#postpone(log, Number.isFinite(roomBytes) ? roomBytes : 0)
-      if (error instanceof NoRoom || log.damage.explains(error)) return
+      if (error instanceof NoRoom || isFileInUse(error) || log.damage.explains(error)) return
       if (error instanceof Stopped || log.isClosed || log.directory.isOffline || generation !== log.state.generation)
         return
       if (

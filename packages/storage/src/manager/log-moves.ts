@@ -21,7 +21,8 @@ export class LogMoves {
   readonly #scheduler: LogScheduler
   readonly #maxBytesPerSecond: () => number
   readonly #moves = new Map<string, LogMove>()
-  readonly #starting = new Map<string, Promise<void>>()
+  /** The last unfinished start or cancellation for each log. It never rejects. */
+  readonly #changes = new Map<string, Promise<void>>()
 
   constructor(node: StorageNode, scheduler: LogScheduler, maxBytesPerSecond: () => number) {
     this.#node = node
@@ -39,10 +40,14 @@ export class LogMoves {
   }
 
   /** Starts to move `log` to `directory`, and cancels a move to another directory. A move to the current directory only cancels. */
-  async start(log: PartitionLog, directory: LogDirectory): Promise<void> {
+  start(log: PartitionLog, directory: LogDirectory): Promise<void> {
+    return this.#inTurn(log.name, () => this.#start(log, directory))
+  }
+
+  async #start(log: PartitionLog, directory: LogDirectory): Promise<void> {
     const current = this.#moves.get(log.name)
     if (current?.future.directory === directory) return
-    await this.cancel(log.name)
+    await this.#cancel(log.name)
     if (log.directory === directory) return
     const name = this.#futureName(log.topicPartition)
     if (parsePartitionDirectory(name)?.topic !== log.topicPartition.topic)
@@ -50,12 +55,10 @@ export class LogMoves {
         'STORAGE_NO_DIRECTORY',
         `no directory accepts the copy of ${log.name}: its name would be too long`
       )
-    await this.#starts(log, async () => {
-      await forgetDeparted(directory, log.name)
-      const path = `${directory.path}/${name}`
-      await this.#node.world.disk.mkdir(path)
-      await this.#grow(log, directory, path)
-    })
+    await forgetDeparted(directory, log.name)
+    const path = `${directory.path}/${name}`
+    await this.#node.world.disk.mkdir(path)
+    await this.#grow(log, directory, path)
   }
 
   /** True when `log` is what a crash has left of a folder that was being removed in favour of the copy in `path`. */
@@ -75,16 +78,18 @@ export class LogMoves {
     const metadata = `${path}/${PARTITION_METADATA}`
     const topicId = (await disk.exists(metadata)) ? parsePartitionMetadata(await disk.readFile(metadata)) : undefined
     if (topicId === undefined || topicId !== log.topicId) await disk.removeTree(path)
-    else await this.#starts(log, () => this.#grow(log, directory, path))
+    else await this.#inTurn(log.name, () => this.#grow(log, directory, path))
   }
 
-  /** Cancelling waits for a start that is in progress. */
-  async #starts(log: PartitionLog, start: () => Promise<void>): Promise<void> {
-    const starting = start().finally(() => {
-      if (this.#starting.get(log.name) === starting) this.#starting.delete(log.name)
-    })
-    this.#starting.set(log.name, starting)
-    await starting
+  /** Requests of two connections would otherwise make two copies of one log, or remove one copy twice. */
+  #inTurn(name: string, work: () => Promise<void>): Promise<void> {
+    const done = Promise.resolve(this.#changes.get(name)).then(work)
+    const forget = (): void => {
+      if (this.#changes.get(name) === ended) this.#changes.delete(name)
+    }
+    const ended = done.then(forget, forget)
+    this.#changes.set(name, ended)
+    return done
   }
 
   async #grow(log: PartitionLog, directory: LogDirectory, path: string): Promise<void> {
@@ -101,11 +106,13 @@ export class LogMoves {
     })
     future.topicId = log.topicId
     log.state.takeTruncatedOffset()
-    await future.truncateTo(commonEnd(log, future))
-    await savePartitionMetadata(future)
-    if (log.isClosed) {
+    try {
+      await future.truncateTo(commonEnd(log, future))
+      await savePartitionMetadata(future)
+      if (log.isClosed) throw new OdradekError('STORAGE_NO_LOG', `${log.name} was deleted`)
+    } catch (error) {
       await this.#discard(future)
-      throw new OdradekError('STORAGE_NO_LOG', `${log.name} was deleted`)
+      throw error
     }
     const move = new LogMove(log, future, {
       maxBytesPerSecond: this.#maxBytesPerSecond,
@@ -148,8 +155,11 @@ export class LogMoves {
   }
 
   /** Cancels a move and deletes its copy. */
-  async cancel(name: string): Promise<void> {
-    await this.#starting.get(name)?.catch(() => undefined)
+  cancel(name: string): Promise<void> {
+    return this.#inTurn(name, () => this.#cancel(name))
+  }
+
+  async #cancel(name: string): Promise<void> {
     const move = this.#moves.get(name)
     if (move === undefined) return
     move.cancel()
@@ -173,7 +183,7 @@ export class LogMoves {
 
   /** Stops all moves; the next start continues them. */
   async stop(): Promise<void> {
-    await Promise.all([...this.#starting.values()].map((starting) => starting.catch(() => undefined)))
+    await Promise.all(this.#changes.values())
     for (const move of this.#moves.values()) move.cancel()
     await Promise.all([...this.#moves.values()].map(({ done }) => done))
     for (const { future } of this.#moves.values()) await future.abandon()

@@ -145,8 +145,8 @@ export class LogScheduler {
       await job()
     } catch (error) {
       // The next run or the next start repeats the job, so another program may keep its file for any time.
-      if (isFileInUse(error)) directory.haveHighWatermarksMoved = true
-      else directory.failUnlessFull(error, 'a scheduled job')
+      directory.haveHighWatermarksMoved = true
+      if (!isFileInUse(error)) directory.failUnlessFull(error, 'a scheduled job')
     }
   }
 

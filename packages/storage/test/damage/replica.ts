@@ -88,12 +88,14 @@ export class Replica {
   config: LogConfig
   manager!: LogManager
   log!: PartitionLog
+  logDirs = ['/data']
   replicaCount = 2
   /** Apache Kafka has run before the next start. */
   isInherited = false
   /** The last start has reported a loss to the controller. */
   isReported = false
   suspicions = 0
+  halts = 0
 
   static async open(sim: Simulation, text: string, config: Partial<LogConfig> = {}): Promise<Replica> {
     const replica = new Replica(sim.node(`node-${sim.nodes().length}`), logConfig({ indexIntervalBytes: 1, ...config }))
@@ -121,11 +123,11 @@ export class Replica {
 
   async start(): Promise<void> {
     const configFor = () => this.config
-    const owner = { topicId: TOPIC_ID, directoryId: undefined, replicaCount: this.replicaCount }
+    const owner = { topicId: TOPIC_ID, directoryId: this.log?.directory.directoryId, replicaCount: this.replicaCount }
     this.isReported = false
     this.manager = await LogManager.open({
-      world: this.node.world,
-      logDirs: ['/data'],
+      world: { ...this.node.world, halt: () => this.halts++ as never },
+      logDirs: this.logDirs,
       nodeId: 1,
       clusterId: TOPIC_ID,
       configFor,
@@ -204,6 +206,16 @@ export class Replica {
     await this.disk.syncDir(FOLDER)
   }
 
+  async addDirectory(): Promise<void> {
+    this.logDirs = ['/data', '/other']
+    await this.restart()
+  }
+
+  async move(): Promise<void> {
+    await this.manager.move(this.log.topicPartition, '/other')
+    await this.manager.whenMoved(this.log.topicPartition)
+  }
+
   async inspect(): Promise<void> {
     for (const segment of this.segments) await inspect(this.log, segment)
   }
@@ -228,7 +240,7 @@ export function replicaTest(
   config: Partial<LogConfig> = {}
 ): void {
   test(name, async () => {
-    await simulate({ seed: 1, disk: { slowChance: 0 }, onHalt: () => undefined }, (sim) =>
+    await simulate({ seed: 1, disk: { slowChance: 0 } }, (sim) =>
       sim.complete(Replica.open(sim, text, config).then(steps), { maxEvents: 50_000 })
     )
   })

@@ -1,0 +1,165 @@
+// What the cleaner does when its log, its disk or its node changes during a pass.
+import assert from 'node:assert/strict'
+import { Cleaner } from '../../src/cleaner/cleaner.ts'
+import { before, COMPACT, diskError, pathAt, type Replica, replicaTest } from '../damage/replica.ts'
+
+const UNMERGED = { ...COMPACT, segmentBytes: 150, minCleanableDirtyRatio: 0 }
+const fail = (code: string, path?: string) => () => Promise.reject(diskError(code, path))
+const clean = (replica: Replica) => new Cleaner(replica.manager).runOnce().then(() => replica.read())
+
+const events: Record<
+  string,
+  [cause: (replica: Replica, cleaner: Cleaner) => unknown, directory: string, uncleanable: number]
+> = {
+  'a stop': [(replica, cleaner) => replica.sleep(100).then(() => cleaner.stop()), 'online', 0],
+  'a truncation': [({ log }) => log.truncateTo(3).then(fail('EBADF')), 'online', 0],
+  'the end of the log': [({ log }) => log.abandon().then(fail('EBADF')), 'online', 0],
+  'a lower high watermark': [({ log }) => log.updateHighWatermark(3), 'online', 0],
+  'a suspicion': [({ log, segments }) => log.damage.suspect(segments[1]), 'online', 1],
+  'an unreadable segment': [fail('EIO', pathAt(2)), 'online', 1],
+  'an error of the records': [fail('CORRUPT_MESSAGE'), 'online', 1],
+  'a full disk': [fail('ENOSPC'), 'readOnly', 1],
+  'a failed disk': [fail('EROFS'), 'offline', 0]
+}
+for (const [what, [cause, directory, uncleanable]] of Object.entries(events))
+  for (const swaps of [0, 1])
+    replicaTest(
+      `${what} ends a pass after ${swaps} swaps, and leaves the directory ${directory}`,
+      'aa|bb|c',
+      async (replica) => {
+        const { log } = replica
+        const cleaner = new Cleaner(replica.manager)
+        before(log, 'abortedTransactions', () => cause(replica, cleaner), 1 + swaps)
+        await cleaner.runOnce()
+        assert.deepEqual(
+          [
+            log.directory.state,
+            cleaner.stats.uncleanable().length,
+            log.state.cleanedOffset,
+            replica.files(/cleaned|swap/)
+          ],
+          [directory, uncleanable, 0, []]
+        )
+        assert.equal(replica.segments[0].size, swaps === 0 ? 140 : 70)
+      },
+      UNMERGED
+    )
+
+for (const [what, code, cure] of [
+  ['a repair', 'CORRUPT_MESSAGE', ({ log }: Replica) => log.damage.repairCount++],
+  ['five minutes', 'ENOSPC', (replica: Replica) => replica.sleep(301_000)],
+  ['more room', 'ENOSPC', ({ log }: Replica) => log.directory.setRoom(2000)]
+] as const)
+  replicaTest(
+    `a pass that failed with ${code} is repeated only after ${what}`,
+    'aa|b',
+    async (replica) => {
+      const cleaner = new Cleaner(replica.manager)
+      replica.log.directory.setRoom(1000)
+      before(replica.log, 'abortedTransactions', fail(code))
+      for (let rounds = 0; rounds < 2; rounds++) await cleaner.runOnce()
+      assert.deepEqual(
+        [await replica.read(), cleaner.stats.uncleanable()],
+        ['aab', [{ directory: '/data', dirtyBytes: 140 }]]
+      )
+      await cure(replica)
+      await cleaner.runOnce()
+      assert.deepEqual([await replica.read(), cleaner.stats.uncleanable()], ['_ab', []])
+    },
+    COMPACT
+  )
+
+replicaTest(
+  'a segment without room keeps the later tombstones of its keys',
+  'ab|dC|e',
+  async (replica) => {
+    const { log } = replica
+    await clean(replica)
+    await replica.write('e|f')
+    log.directory.setRoom(139)
+    log.updateConfig({ ...log.config, segmentBytes: 1 })
+    await clean(replica)
+    assert.deepEqual(
+      [await replica.read(), log.state.cleanedOffset, replica.files(/cleaned|4.log.deleted/), log.isWritable],
+      ['abdC_ef', 4, [], true]
+    )
+    log.directory.setRoom(Infinity)
+    assert.equal(await clean(replica), 'abd__ef')
+  },
+  { ...UNMERGED, deleteRetentionMs: 0 }
+)
+
+for (const [what, harm] of Object.entries<(replica: Replica) => void>({
+  key: (replica) => replica.flip(1, { byte: 66 }),
+  'low offset': (replica) => replica.flip(1, { byte: 7 }),
+  'high offset': (replica) => replica.flip(4, { byte: 7 }),
+  'transaction index': ({ node }) => node.storage.flipBit(pathAt(0, '.txnindex'), 9)
+}))
+  replicaTest(
+    `a segment with a damaged ${what} is suspected and not cleaned`,
+    'aax~b|c',
+    async (replica) => {
+      const [segment] = replica.segments
+      harm(replica)
+      await new Cleaner(replica.manager).runOnce()
+      assert.deepEqual([segment.isSuspect, segment.isRemoved], [true, false])
+    },
+    COMPACT
+  )
+
+for (const [text, expected] of Object.entries({
+  'x!x~|a': 'x!-~a',
+  'ab|xa|b': 'abxab',
+  'aa|ba': '_aba',
+  'ba|a|c': 'b_ac'
+}))
+  replicaTest(
+    `${text} is cleaned to ${expected}, which a start does not take for damage`,
+    text,
+    async (replica) => {
+      replica.log.updateConfig({ ...replica.config, segmentBytes: 1 })
+      assert.equal(await clean(replica), expected)
+      await replica.restart()
+      assert.deepEqual(
+        [await replica.read(), replica.isReported, replica.log.damage.hasDoubts],
+        [expected, false, false]
+      )
+    },
+    COMPACT
+  )
+
+replicaTest('a log is cleaned only with its policy, a running cleaner and no move', 'aa|b', async (replica) => {
+  const { log, manager } = replica
+  const { cleaner } = manager.settings
+  assert.equal(await clean(replica), 'aab')
+  log.updateConfig({ ...log.config, ...COMPACT })
+  manager.updateSettings({ cleaner: { ...cleaner, isEnabled: false } })
+  assert.equal(await clean(replica), 'aab')
+  manager.updateSettings({ cleaner })
+  manager.isMoving = () => true
+  assert.equal(await clean(replica), 'aab')
+  manager.isMoving = () => false
+  log.state.cleaned(9)
+  assert.equal(await clean(replica), '_ab')
+})
+
+for (const [ms, state] of [
+  [5000, 'online'],
+  [20_000, 'offline']
+] as const)
+  replicaTest(
+    `a disk that is too full for the last rename for ${ms} ms is ${state}`,
+    'aa|b',
+    async (replica) => {
+      const { files, world } = replica.log.node
+      const rename = files.rename.bind(files)
+      const untilMs = world.clock.monotonicMs() + ms
+      files.rename = (from, to) =>
+        to === pathAt(0) && world.clock.monotonicMs() < untilMs ? fail('ENOSPC')() : rename(from, to)
+      await new Cleaner(replica.manager).runOnce()
+      assert.deepEqual([replica.log.directory.state, replica.files(/log.deleted/)], [state, []])
+      await replica.restart()
+      assert.equal(await replica.read(), '_ab')
+    },
+    COMPACT
+  )
