@@ -42,7 +42,8 @@ export async function chooseSources(job: Job, wanted: Wanted): Promise<{ sources
   const listed = (await archive.requireBackups(reporter.warn)).filter(({ number }) => number <= backup)
   if (backup !== Infinity && listed.at(-1)?.number !== backup)
     throw new OdradekError('BACKUP_REFUSED', `${archive.location} has no finished backup ${backup}.`)
-  const older = async () => (listed.length === 0 ? undefined : await archive.readManifest(listed.pop()!))
+  const unread = [...listed]
+  const older = async () => (unread.length === 0 ? undefined : await archive.readManifest(unread.pop()!))
   let after: Manifest | undefined
   let before = await older()
   for (; before !== undefined && before.timeMs > asOfMs; before = await older()) after = before
@@ -74,15 +75,20 @@ export async function chooseSources(job: Job, wanted: Wanted): Promise<{ sources
 async function warnOfNamesakes(
   { archive, reporter }: Job,
   sources: readonly Source[],
-  older: readonly ListedBackup[]
+  backups: readonly ListedBackup[]
 ): Promise<void> {
-  const ids = new Map(sources.map(({ topic }) => [topic.name, topic.topicId]))
+  const unwarned = new Set(sources)
+  const older = backups.filter(({ number }) => sources.some(({ manifest }) => number < manifest.number))
   for (const listed of older.slice(-NAMESAKE_BACKUPS_MAX).reverse()) {
     // The restore does not need these backups, so their damage does not stop it.
     const manifest = await archive.readManifest(listed).catch(() => undefined)
-    for (const { name, topicId } of manifest?.topics ?? [])
-      if (ids.get(name) !== topicId && ids.delete(name))
-        reporter.warn(`${name} was deleted and created again. For the earlier topic, add --backup ${listed.number}.`)
+    const ids = new Map(manifest?.topics.map(({ name, topicId }) => [name, topicId]))
+    for (const source of unwarned) {
+      const { name, topicId } = source.topic
+      if (listed.number >= source.manifest.number || (ids.get(name) ?? topicId) === topicId) continue
+      unwarned.delete(source)
+      reporter.warn(`${name} was deleted and created again. For the earlier topic, add --backup ${listed.number}.`)
+    }
   }
 }
 
