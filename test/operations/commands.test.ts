@@ -19,6 +19,7 @@ const commands = openCommands({
   beyond: plan({}, { partition: 1 }),
   missing: plan({ topic: 'none' }),
   disks: plan({ log_dirs: ['/b', 'any'] }),
+  both: plan({ log_dirs: ['/b', '/b'] }),
   future: { ...plan({}), version: 2 },
   nothing: {},
   empty: '',
@@ -78,6 +79,11 @@ const CHANGES: Change[] = [
   [
     'kafka-consumer-groups --reset-offsets --all-groups --from-file groups.csv --execute',
     ['commit billing orders-0 10']
+  ],
+  [
+    `${RESET} --topic orders --to-latest --execute`,
+    ['commit billing orders-0 10'],
+    { setup: ({ groups }) => groups.clear() }
   ],
   ['kafka-consumer-groups --delete --all-groups', ['delete group billing']],
   ['kafka-consumer-groups --delete-offsets --group billing --topic orders', ['delete offset billing orders-0']],
@@ -206,6 +212,8 @@ const CHANGES: Change[] = [
     'odradek produce orders -i json --keep-partition < {"topic":"dead","partition":0,"value":"a"}',
     ['send orders-0 null=a']
   ],
+  ['odradek produce orders < \n', ['send orders-* null=']],
+  ['odradek produce orders -K \t < \t\n\n', ['send orders-* =']],
   ['odradek config unset broker default a', ['BROKER: -a']],
   [
     'odradek group reset billing --topic orders:0 --to 99',
@@ -441,6 +449,18 @@ const UNCHANGED: [line: string, output: RegExp, setup?: Setup][] = [
     withOrders({ start: 0, records: [{ value: '' }, null, null] })
   ],
   ['odradek consume orders -e --from-beginning', /^1 refused/, refusing('poll')],
+  ['odradek consume orders -e --offset middle', /^1 --offset must/],
+  ['odradek consume orders -e --offset 1790000000000', /^1.*a time/],
+  ['odradek consume orders -e --offset 3 --from-beginning', /^1 --from-beginning/],
+  ['odradek backup s3:/bucket --list', /^1 The location/],
+  ['odradek cluster events --dir .', /^1.*no metadata log/],
+  ['kafka-console-consumer --topic orders --partition 0 --offset 7 --max-messages 3 --timeout-ms 1', /^0 v7\nv8\nv9\n/],
+  [
+    'kafka-consumer-groups --delete-offsets --group billing --topic dead',
+    /dead +0 +Error/,
+    refusing('deleteGroupOffsets')
+  ],
+  ['kafka-share-groups --describe --group none', /Error.*GroupIdNotFound/],
   ['odradek consume orders -e -p 1', /^1.*no partition 1/],
   ['odradek consume order -e', /^1.*did you mean orders/],
   ['odradek consume orders -g billing --offset 3', /^1 --group/],
@@ -574,4 +594,34 @@ test('a producer waits for its records at the end of the input, and closes when 
         line
       )
     }
+})
+
+test('a refused record ends an endless input, and is not counted as sent', async () => {
+  const cluster = Object.assign(createShop(), { refusedAt: 1 })
+  async function* input() {
+    for (let lines = 0; lines < 9; lines++)
+      yield await cluster.clients.producer.flush().then(() => Buffer.from('line\n'))
+    cluster.write('the whole input was read')
+  }
+  const { text } = await commands.run('odradek produce orders', cluster, { input: input() })
+  assert.deepEqual(
+    [text, cluster.writes],
+    ['1 refused with POLICY_VIOLATION\n1 record sent, 1 failed\n', ['send orders-* null=line']]
+  )
+})
+
+test('the console producer does not close before its records have their results', async () => {
+  const cluster = createShop()
+  const note = (name: string) => () => cluster.call(name, () => cluster.write(`${name} beside ${cluster.pendingCalls}`))
+  Object.assign(cluster.clients.producer, { flush: note('flush'), close: note('close') })
+  await commands.run('kafka-console-producer --topic orders', cluster)
+  assert.deepEqual(cluster.writes.slice(-2), ['flush beside 0', 'close beside 0'])
+})
+
+test('a move between disks is repeated for the replicas that have not arrived yet', async () => {
+  const cluster = createShop(refusing('alterReplicaLogDirs orders-0@3', 'REPLICA_NOT_AVAILABLE'))
+  const out = (text: unknown) =>
+    String(text).includes('moving log directory') && Object.assign(cluster, { refusals: {} })
+  const { isSuccess } = await commands.run(`${REASSIGN} both --execute`, cluster, { out })
+  assert.deepEqual([isSuccess, cluster.writes.slice(1)], [true, ['move orders-0@1 /b', 'move orders-0@3 /b']])
 })

@@ -416,3 +416,16 @@ test('an open transaction is listed before any number of ended ones, also withou
   const { transactions: listed, total } = await listTransactions(clients)
   assert.deepEqual([listed[0].transactionalId, listed.length, total], ['till', 200, 201])
 })
+
+test('only a browser that reconnects gets an empty stream for a passing error, and another site gets nothing', async () => {
+  for (const [code, more, expected] of [
+    ['LEADER_NOT_AVAILABLE', {}, 503],
+    ['LEADER_NOT_AVAILABLE', { 'last-event-id': '0:2' }, 200],
+    ['TOPIC_AUTHORIZATION_FAILED', { 'last-event-id': '0:2' }, 403],
+    ['LEADER_NOT_AVAILABLE', { origin: 'http://other.test' }, 403]
+  ] as const) {
+    const request = { method: 'GET', url: '/api/topics/orders/live', body: '', headers: { host: 'localhost', ...more } }
+    const shown = new Console(createShop(refusing('partitionsFor', code)))
+    assert.equal((await shown.answer({ ...request, signal })).status, expected)
+  }
+})

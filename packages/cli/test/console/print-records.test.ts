@@ -22,3 +22,26 @@ test('a record that cannot be printed is never accepted, and each failure closes
     assert.equal(calls.join(), expected)
   }
 })
+
+test('no further record is accepted after an interrupt, a closed output or a formatter that fails late', async () => {
+  for (const [event, expected] of [
+    ['interrupt', '0,drain,close'],
+    ['closed', '0,drain,drain,close'],
+    ['failure', 'drain,close,failure']
+  ]) {
+    const calls: unknown[] = []
+    const user = new AbortController()
+    const consumer = { subscribe() {}, poll: () => [0, 1], close: () => calls.push('close') }
+    const formatter = async (_: number, output: { text(text: string): void }) => {
+      assert.notEqual(event, 'failure')
+      if (event === 'interrupt') user.abort()
+      else output.text('x'.repeat(65_536))
+    }
+    const drained = () => Promise.resolve(event !== 'closed').finally(() => calls.push('drain'))
+    const task = { topic: 't', maxMessages: 2, formatter, settle: (record: number) => calls.push(record) }
+    await consumeAndPrint(consumer as never, task as never, memoryIo({ drained, signal: user.signal })).catch(() =>
+      calls.push('failure')
+    )
+    assert.equal(calls.join(), expected)
+  }
+})
