@@ -4,7 +4,7 @@
 // record was decided on all records before it. Confluent's registry also reads aborted records, and therefore each transaction first
 // restores the keys of the aborted records before it. A write is confirmed after its replay, so a reader that has reached the last
 // stable offset has all confirmed writes.
-import { assert, registryRetentionMs, SCHEMAS_TOPIC } from '@odradek/base'
+import { assert, registryRetentionMs, SCHEMAS_TOPIC, SerialQueue } from '@odradek/base'
 import type { Admin, Consumer, Kafka, Producer, TopicDescription } from '@odradek/client'
 import { countMachines } from '@odradek/placement'
 import type { World } from '@odradek/world'
@@ -46,6 +46,8 @@ export class Store {
   /** Other spellings of a key. A deletion needs a tombstone for each, or compaction would bring the old value back. */
   readonly #spellings = new Map<string, Set<string>>()
   readonly #state: State
+  readonly #reads = new SerialQueue()
+  readonly #writes = new SerialQueue()
   #topicId: string | undefined
   #isReplaced = false
   #consumer: Consumer | undefined
@@ -54,9 +56,7 @@ export class Store {
   #position = 0
   #lastRecordOffset = -1
   #readAtMs = -Infinity
-  #reading: Promise<unknown> = Promise.resolve()
   #nextRead: Promise<void> | undefined
-  #writing: Promise<unknown> = Promise.resolve()
   #writesWaiting = 0
   #isClosed = false
 
@@ -79,7 +79,7 @@ export class Store {
 
   /** Resolves when the state has all writes that were confirmed before the call. Callers that wait share one request. */
   catchUp(): Promise<void> {
-    this.#nextRead ??= this.#afterReads(async () => {
+    this.#nextRead ??= this.#reads.run(async () => {
       this.#nextRead = undefined
       await this.#readToEnd('read_committed')
     })
@@ -100,9 +100,7 @@ export class Store {
     if (records.length === 0) return response
     if (this.#writesWaiting >= WRITES_WAITING_MAX) refuse(Code.BUSY, 'Too many writes are waiting: try again')
     this.#writesWaiting++
-    const written = this.#writing.then(() => this.#writeUntil(deadlineMs, decide))
-    this.#writing = written.catch(() => {}).then(() => this.#writesWaiting--)
-    return await written
+    return await this.#writes.run(() => this.#writeUntil(deadlineMs, decide)).finally(() => this.#writesWaiting--)
   }
 
   async clusterId(): Promise<string | null | undefined> {
@@ -121,7 +119,7 @@ export class Store {
     for (let attempt = 0; clock.monotonicMs() < deadlineMs && !this.#isClosed; attempt++) {
       try {
         const producer = this.#producer ?? (await this.#fence())
-        await this.#afterReads(() => this.#readToEnd('read_uncommitted'))
+        await this.#reads.run(() => this.#readToEnd('read_uncommitted'))
         // A commit that failed may have happened, and a second decision would then delete or add another version.
         if (sent?.isReplayed) return sent.response
         const repairs = await this.#repairs()
@@ -134,7 +132,7 @@ export class Store {
         this.#commit = sent
         await producer.commitTransaction(CALL)
         const end = sent.offset + 1
-        await this.#afterReads(() => this.#replayUntil(end))
+        await this.#reads.run(() => this.#replayUntil(end))
         assert(this.#position >= end, 'a write is confirmed after its replay')
         return response
       } catch (error) {
@@ -237,12 +235,6 @@ export class Store {
     if (Buffer.byteLength(text) > RECORD_BYTES_MAX)
       refuse(Code.SCHEMA_TOO_LARGE, `The record would be larger than ${RECORD_BYTES_MAX} bytes`)
     return [{ key: keyText, value: text }]
-  }
-
-  #afterReads(read: () => Promise<void>): Promise<void> {
-    const done = this.#reading.then(read)
-    this.#reading = done.catch(() => {})
-    return done
   }
 
   async #readToEnd(isolationLevel: 'read_committed' | 'read_uncommitted'): Promise<void> {

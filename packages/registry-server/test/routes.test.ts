@@ -286,7 +286,7 @@ test('a stored text that cannot be parsed is found as it is, and nothing counts 
   await open(
     [
       post('s', unknown, { id: 1 }),
-      post('s', { schema: '?' }, 42201),
+      ['POST /subjects/s', 42201, { schema: '?' }],
       post('t', unknown, 42201),
       post('s', INT, /40901.*NOT_COMPARABLE/)
     ],
@@ -304,6 +304,7 @@ test('two spellings are one schema only when they are normalized, on request or 
     ['POST /subjects/s', 40403, first],
     ['POST /subjects/s?normalize=true', { id: 1 }, first],
     ['POST /subjects/s', 40403, first],
+    ['POST /subjects/u/versions?normalize=true', first, second],
     config('', { normalize: true }),
     post('s', first, { id: 1 }),
     post('t', second, first)
@@ -380,4 +381,13 @@ test('a record whose key and value do not fit is skipped, and leaves the earlier
   cluster.append({ keytype: 'DELETE_SUBJECT', subject: 's' }, { version: 1 })
   cluster.append({ keytype: 'CLEAR_SUBJECT', subject: 's' }, null)
   await expect(registry, [['GET /subjects/s/versions?deleted=true&deletedAsNegative=true', [-1, 2]]])
+})
+
+test('a restarted registry resolves a schema in its first request, and a fraction is no id', async () => {
+  const { cluster, unchangedBy } = await open([post('r', INNER), post('u', outer('r')), mode('i', 'IMPORT')])
+  await expect(cluster.open(), [['GET /schemas/ids/2?format=resolved', /int/]])
+  await unchangedBy([
+    post('i', { ...INT, id: 7.5 }, 42201),
+    post('s', { ...INT, schemaType: 'XML' }, /Invalid schema type XML/)
+  ])
 })

@@ -245,3 +245,34 @@ test('the log of transactions is created only where the brokers cannot, and nobo
   await assert.rejects(ensure({ source: 'STATIC_BROKER_CONFIG' }), /state.log.replication.factor=3 needs more/)
   await assert.rejects(ensure({ refusal: 'denied' }), /denied/)
 })
+
+test('aborted records that cannot be read are repaired by the next attempt', async () => {
+  for (let step = 0, left = -1; left < 0; step++) {
+    const cluster = new FakeCluster()
+    const registry = cluster.open()
+    cluster.once('commit', () => failure('SASL_AUTHENTICATION_FAILED'))
+    await register(registry, 'aborted', 'long')
+    left = step
+    cluster.intercept = (name) => name === 'poll' && left-- === 0 && failure('NETWORK_EXCEPTION')
+    await register(registry, 's')
+    assert.deepEqual([cluster.uncommittedView, cluster.clients.size], [[version('s', 1, 'int')], 3])
+  }
+})
+
+test('a reader goes on when a broker reports an earlier end of the log, but a writer does not', async () => {
+  const cluster = new FakeCluster()
+  const registry = cluster.open()
+  await register(registry, 's')
+  cluster.log.length = 0
+  assert.deepEqual(await call(registry, 'GET /subjects'), ['s'])
+  assert.match((await register(registry, 't')).message, /has lost records/)
+})
+
+test('a decision that must wait for a check in its turn leaves the queue, and keeps the producer', async () => {
+  const cluster = new FakeCluster()
+  const registry = cluster.open({ runElsewhere: async () => ({ failure: 'checked elsewhere' }) })
+  const large = version('s', 1, 'long', { schema: '"long"'.padEnd(40_000) })
+  cluster.once('init', () => cluster.append(schemaKey(large), large))
+  assert.match((await register(registry, 's')).message, /checked elsewhere/)
+  assert.deepEqual([cluster.nowMs, cluster.clients.size], [0, 3])
+})
