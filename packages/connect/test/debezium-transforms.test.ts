@@ -110,3 +110,200 @@ test('a setting that is not served is refused by its name', () => {
   const make = new Map(debeziumTransforms).get('io.debezium.transforms.ExtractNewRecordState')
   assert.throws(() => make?.({ 'add.source.fields': 'table' }, { now: () => 0 }), /add.source.fields/)
 })
+
+const TEXT: Schema = { type: 'STRING', optional: true }
+const create = (name: string, settings = {}) =>
+  new Map(debeziumTransforms).get(`io.debezium.transforms.${name}`)?.(settings, { now: () => 0 }) ?? assert.fail(name)
+const header = (name: string, value: ConnectValue) => ({ name, schema: null, value })
+
+/** A change whose columns are optional texts, except for those in `types`. */
+function changed(
+  op: string,
+  before: ConnectValue,
+  after: ConnectValue,
+  types: Record<string, Schema> = {}
+): ConnectRecord {
+  const fields = Object.keys(after ?? before ?? {}).map((name) => ({ name, schema: types[name] ?? TEXT }))
+  const rows = ['before', 'after'].map((name) => ({ name, schema: { type: 'STRUCT', fields } as const }))
+  return { ...record, valueSchema: { type: 'STRUCT', fields: rows }, value: { op, source, before, after, ts_ms: 5 } }
+}
+
+test('a heartbeat passes each transform, and a truncate or a removal from an outbox becomes no event', () => {
+  const heartbeat = { ...changed('', null, null), value: { ts_ms: 1 } }
+  const settings = {
+    'converted.timezone': '+01:00',
+    'partition.payload.fields': 'ts_ms',
+    'partition.topic.num': '2',
+    'header.changed.name': 'c'
+  }
+  for (const name of [
+    'ExtractNewRecordState',
+    'ExtractChangedRecordState',
+    'TimezoneConverter',
+    'outbox.EventRouter',
+    'partitions.PartitionRouting'
+  ])
+    assert.equal(create(name, settings)(heartbeat), heartbeat)
+  assert.equal(extractNewRecordState({})(changed('t', null, null)), null)
+  const strict = eventRouter({ 'table.op.invalid.behavior': 'fatal' })
+  assert.deepEqual([strict(record), strict(changed('d', { id: 'e' }, null))], [null, null])
+})
+
+test('a delete becomes a tombstone without a schema, and a header drops a required field only on request', () => {
+  assert.partialDeepStrictEqual(extractNewRecordState({})(changed('d', { id: 'a' }, null)), {
+    valueSchema: null,
+    value: null
+  })
+  const given = {
+    ...changed('c', null, { id: 1, a: 'x', b: 'y' }, { id: { type: 'INT32' } }),
+    key: { id: 1 },
+    headers: [header('drop', ['id', 'a'])]
+  }
+  for (const [settings, key, value] of [
+    [{}, { id: 1 }, { id: 1, b: 'y' }],
+    [{ 'drop.fields.keep.schema.compatible': 'false', 'drop.fields.from.key': 'true' }, {}, { b: 'y' }]
+  ]) {
+    const flat = extractNewRecordState({ 'drop.fields.header.name': 'drop', ...settings } as Record<string, string>)(
+      given
+    )
+    assert.deepEqual(
+      [flat?.key, flat?.value, flat?.valueSchema?.fields?.map(({ name }) => name)],
+      [key, value, Object.keys(value)]
+    )
+  }
+  assert.throws(() => extractNewRecordState({ 'route.by.field': 'id' })(given), /is no text/)
+})
+
+test('a row of an outbox with a missing, empty or wrong column is handled as the settings say', () => {
+  const row = { id: 'e', aggregatetype: 'Order', aggregateid: 'k', payload: ' ', at: 7000, none: null }
+  const placement = (item: string) => ({ 'table.fields.additional.placement': item })
+  const tombstones = { 'route.tombstone.on.empty.payload': 'true' }
+  const cases: [settings: object, expected: object, row?: object][] = [
+    [
+      { 'table.expand.json.payload': 'true', 'table.op.invalid.behavior': 'fatal' },
+      { value: ' ', partition: null }
+    ],
+    [tombstones, { value: null, valueSchema: null }],
+    [tombstones, { value: 'a' }, { payload: 'a' }],
+    [
+      { 'table.field.event.timestamp': 'at', ...placement('at:partition') },
+      { timestamp: 7, partition: 7000 }
+    ],
+    [{ 'table.field.event.timestamp': 'none' }, { timestamp: 5 }],
+    [{ 'table.field.event.timestamp': 'none' }, /must name a timestamp/, { none: 1 }],
+    [{ 'table.field.event.timestamp': 'at' }, /must name a timestamp/, { at: '1' }],
+    [placement('gone:header'), /no column gone/],
+    [
+      { ...placement('gone:envelope,id:envelope'), 'table.fields.additional.error.on.missing': 'false' },
+      { value: { id: 'e' } }
+    ],
+    [placement('id:partition'), /must be an integer/],
+    [{}, /must be text/, { aggregatetype: null }]
+  ]
+  for (const [settings, expected, more] of cases) {
+    const given = changed(
+      'c',
+      null,
+      { ...row, ...more },
+      { at: { type: 'INT64', name: 'io.debezium.time.MicroTimestamp' } }
+    )
+    const route = () => create('outbox.EventRouter', settings)(given)
+    if (expected instanceof RegExp) assert.throws(route, expected)
+    else assert.partialDeepStrictEqual(route(), expected)
+  }
+})
+
+test("a delete goes to the partition of its row, by Java's hashes without their sign", () => {
+  const route = create('partitions.PartitionRouting', {
+    'partition.payload.fields': 'change.a,change.gone',
+    'partition.topic.num': '1000'
+  })
+  for (const [type, a, partition] of [
+    ['STRING', 'a', 97],
+    ['INT32', -2, 646],
+    ['INT64', 2 ** 32, 1],
+    ['STRING', null, 5]
+  ] as const)
+    for (const given of [changed('u', { a: 0 }, { a }, { a: { type } }), changed('d', { a }, null, { a: { type } })])
+      assert.equal(route({ ...given, partition: 5 })?.partition, partition)
+  assert.throws(() => route(changed('c', null, { a: [] })), /cannot be chosen/)
+})
+
+test('only the selected times change their zone, and infinite or missing ones never', () => {
+  const time: Schema = { type: 'INT64', optional: true, name: 'io.debezium.time.Timestamp' }
+  const row = { a: 3_600_000, none: null, endless: 9223372036825200000n, zoned: 'infinity' }
+  const given = changed('u', row, row, {
+    a: time,
+    none: time,
+    endless: time,
+    zoned: { ...TEXT, name: 'io.debezium.time.ZonedTimestamp' }
+  })
+  for (const [settings, before, after] of [
+    [{}, 0, 0],
+    [{ 'include.list': 'source:other' }, row.a, row.a],
+    [{ 'exclude.list': 'topic:t' }, row.a, row.a],
+    [{ 'include.list': 'source:items:after.a' }, row.a, 0],
+    [{ 'exclude.list': 'source:items,topic:t:after.a' }, 0, row.a]
+  ] as const) {
+    const converted = create('TimezoneConverter', { 'converted.timezone': '+01:00', ...settings })(given)
+    assert.partialDeepStrictEqual(converted?.value, { before: { ...row, a: before }, after: { ...row, a: after } })
+  }
+})
+
+test('tombstones and other topics pass a script or a move of headers, and a result of another type is refused', () => {
+  const script = { language: 'jsr223.groovy', condition: 'false', 'topic.expression': 'null' }
+  const filled = { ...record, value: {}, headers: [header('h', 1), header('other', 2)] }
+  const kept = (settings = {}) =>
+    [record, filled].map((given) => create('Filter', { ...script, ...settings })(given) !== null)
+  assert.deepEqual(
+    [kept(), kept({ 'topic.regex': 'u' }), kept({ condition: 'true', 'null.handling.mode': 'drop' })],
+    [
+      [true, false],
+      [true, true],
+      [false, true]
+    ]
+  )
+  assert.throws(() => kept({ condition: '1' }), /not a boolean/)
+  assert.equal(create('ContentBasedRouter', script)(filled), filled)
+  assert.throws(() => create('ContentBasedRouter', { ...script, 'topic.expression': '1' })(filled), /not a text/)
+  for (const [operation, first] of [
+    ['move', 1],
+    ['copy', 0]
+  ] as const) {
+    const transform = create('HeaderToValue', { headers: 'h', fields: 'f', operation })
+    assert.deepEqual(transform(filled), { ...filled, value: { f: 1 }, headers: filled.headers.slice(first) })
+    assert.deepEqual(transform({ ...filled, value: null }), { ...filled, value: null })
+  }
+})
+
+test('a schema that two topics share gets the name of each, and a record without a key gets none', () => {
+  const route = logicalTableRouter({ 'topic.regex': '(.)_\\d', 'topic.replacement': '$1' })
+  const given = { ...changed('c', null, {}), key: null }
+  for (const topic of 'ab')
+    assert.partialDeepStrictEqual(route({ ...given, topic: `${topic}_1` }), {
+      key: null,
+      valueSchema: { name: `${topic}.Envelope` }
+    })
+  assert.equal(route({ ...given, topic: 'aa_1' })?.topic, 'aa_1')
+})
+
+test('a malformed setting is refused by its name', () => {
+  const others = {
+    headers: 'h',
+    operation: 'copy',
+    'converted.timezone': 'UTC',
+    'topic.regex': 'a',
+    'include.list': 't',
+    'operation.header': 'false'
+  }
+  for (const [name, setting, ...values] of [
+    ['ExtractNewRecordState', 'add.fields', 'a:b:c', 'a.b.c'],
+    ['outbox.EventRouter', 'table.fields.additional.placement', 'a', 'a:header:b:c'],
+    ['HeaderToValue', 'fields', 'a,b', 'a.b'],
+    ['TimezoneConverter', 'exclude.list', 'u'],
+    ['TimezoneConverter', 'include.list', 'a b', 'topic:t:source.ts_ms'],
+    ['ByLogicalTableRouter', 'topic.replacement', '$1']
+  ])
+    for (const value of values)
+      assert.throws(() => create(name, { ...others, [setting]: value }), new RegExp(`configuration ${setting}:`))
+})

@@ -51,3 +51,14 @@ test('Avro encodes the data under a subject of its own, or inside of JSON', asyn
   assert.deepEqual({ ...event, data: Buffer.from(event.data, 'base64') }, calls[1][2])
   assert.deepEqual([event.dataschema, event.iodebeziumtsms], ['http://127.0.0.1:1/schemas/ids/9', '1000'])
 })
+
+test('a change without its source in PostgreSQL or without a needed header is refused', async () => {
+  const convert = async (value: ConnectObject | number, settings = {}) =>
+    cloudEventsConverter(new Plugins(), '1')
+      .create(settings, { now: () => 0, isKey: false })
+      .fromConnect(schema, value, 't', [])
+  await assert.rejects(convert(1), /must be a struct/)
+  for (const other of [null, { ...source, connector: 'mysql' }])
+    await assert.rejects(convert({ ...change, source: other }), /needs the source/)
+  await assert.rejects(convert(change, { 'metadata.source': 'value,id:header,type:generate' }), /no header id/)
+})

@@ -160,3 +160,25 @@ test('the keys of upserts and deletes go into one file for all partitions', asyn
     [FileContent.EQUALITY_DELETES, 1, [], [2], [1, 2, 3].map((id) => [null, id])]
   ])
 })
+
+test('a file that reaches its target size is given out at once, and finished files hold no memory', () => {
+  const writer = createWriter(table({ n: 'int' }), '', { properties: { 'write.target-file-size-bytes': '1' } })
+  for (let n = 0; n < 15_000; n++) writer.add([0])
+  const counts = (files: Iterable<WrittenFile>) => Array.from(files, ({ description }) => description.recordCount)
+  assert.deepEqual(counts(writer.takeFiles(Infinity)), [10_000])
+  assert.deepEqual(counts(writer.takeFiles(writer.memoryBytes - 1)), [], 'compression makes enough room')
+  assert.deepEqual([counts(writer.finish()), writer.memoryBytes], [[5000], 0])
+})
+
+test("another writer's file without field ids or in another unit of time is not read", async () => {
+  for (const column of [
+    { field_id: undefined },
+    { type: 'INT96' },
+    { converted_type: 'TIMESTAMP_MILLIS' },
+    { logical_type: { unit: 'NANOS' } }
+  ]) {
+    const parquetMetadataAsync = () => ({ schema: [{ name: 'at', type: 'INT64', field_id: 1, ...column }] })
+    const rows = readRows({ parquetMetadataAsync } as never, Buffer.of(), table({ at: 'timestamp' }))
+    await assert.rejects(Array.fromAsync(rows), /no field id, or is not in microseconds/)
+  }
+})

@@ -184,3 +184,16 @@ test('a partition spec that cannot work is refused', () => {
   for (const text of ['c', 'hour(a)', 'day(b)', 'bucket(b, 0)', 'bucket(8, b)', 'b,b', 'day(a),month(a)', 'year(a)'])
     assert.throws(() => parsePartitionSpec(schema, text), { name: 'ConfigException' }, text)
 })
+
+test('no table is made that other engines could not load, and no column is added without evolution', () => {
+  const infer =
+    (value: ConnectValue, idColumns: string[] = []) =>
+    () =>
+      inferSchema({ schema: null, value }, { idColumns })
+  for (const id of [1.5, [1]]) assert.throws(infer({ id }, ['id']), /other than float and double/)
+  assert.throws(infer({ a: 1, id: null }, ['id']), /is an id column/)
+  assert.throws(infer({ '': 1 }), /empty or ambiguous/)
+  assert.throws(infer({ a: new Decimal(10n ** 38n, 0) }), /more than 38 digits/)
+  assert.equal(format(infer({ a: new Decimal(10n ** 37n, 1) })()), '<1 a decimal(38, 1)>')
+  assert.deepEqual(new RowConverter(table({ a: 'long' })).convert(json('{"a":1,"b":2}')), [1])
+})
