@@ -11,6 +11,8 @@ test('tasks may store their offsets in the file at the same time', async () => {
   const backing = new FileBacking(createMemoryDisk(), '/offsets')
   await Promise.all(['a', 'b', 'c'].map((key) => backing.write(entry(key))))
   assert.equal((await backing.load()).size, 3)
+  await backing.write(new Map([['b', null]]))
+  assert.deepEqual([...(await backing.load()).keys()], ['a', 'c'])
 })
 
 test('a change whose write has failed is not stored by a later one, and a damaged file is refused', async (t) => {

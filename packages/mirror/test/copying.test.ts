@@ -256,3 +256,50 @@ for (const [settings, copies, calls] of [
     await clusters.run(mirrorSource, { 'emit.offset-syncs.enabled': 'false', ...settings })
     assert.deepEqual([take(clusters), clusters.trace(/Alter|createAcls|west.create/)], [copies, calls])
   })
+
+test('the last offset of a quiet topic is published while another topic fills every poll', async (t) => {
+  const clusters = new FakeClusters(t)
+  const busy = fakeTopic()
+  clusters.west.set('b', busy)
+  clusters.slow('west.consumer.poll', 200)
+  await clusters.run(mirrorSource, { 'consumer.poll.timeout.ms': '0' })
+  for (let step = 0; step < 20; step++) {
+    busy.records.push({})
+    await clusters.pass(100)
+    if (step === 2) for (const offset of [0, 1, 2]) clusters.deliver(clusters.yielded[offset], { offset })
+    if (step === 10) assert.deepEqual(syncs(clusters), ['a,0,0,0 A'])
+  }
+  busy.records.push({})
+  await clusters.pass(100)
+  assert.deepEqual(syncs(clusters), ['a,0,0,0 A', 'a,0,2,2 A'])
+})
+
+test('a replaced topic is copied from its start also when new topics begin at their end', async (t) => {
+  const clusters = Object.assign(new FakeClusters(t), { startsAtEnd: true })
+  clusters.west.set('b', fakeTopic(2))
+  clusters.offsets.set('a', { offset: 1, topicId: SECOND_ID })
+  await clusters.run(mirrorSource)
+  assert.equal(take(clusters), 'a0 a1 a2')
+})
+
+test('a record is not skipped in place of the last copied one, when that is deleted before the first fetch', async (t) => {
+  const clusters = new FakeClusters(t)
+  clusters.offsets.set('a', { offset: 1, timestampAt: 1, timestamp: 7 })
+  const release = clusters.hold('west.consumer.poll')
+  await clusters.run(mirrorSource)
+  clusters.west.set('a', { ...fakeTopic(3), start: 2 })
+  release()
+  await clusters.pass(100)
+  assert.match(take(clusters), /a2$/)
+})
+
+test('searches do not overlap, and a stop waits for the last one without reporting its failure', async (t) => {
+  const clusters = new FakeClusters(t)
+  await clusters.run(mirrorSource, OFTEN)
+  clusters.clear()
+  clusters.slow('west.listTopics', 4000)
+  clusters.fail('west.listTopics', AWAY)
+  await clusters.pass(2000)
+  await clusters.stop()
+  assert.deepEqual([clusters.trace(/listTopics|done/), clusters.warnings], [['west.listTopics', 'done'], []])
+})

@@ -58,6 +58,7 @@ test('only consumer groups get checkpoints, for copied topics and known offsets,
 test('a restart publishes no checkpoint behind a stored one, unless its topic is new and has pairs', async (t) => {
   const { clusters, addSync, addCheckpoint, published } = prepare(t)
   addCheckpoint('g', 20)
+  clusters.slow('east.consumer.poll', 500)
   await clusters.run(mirrorCheckpoints, EMITTING)
   clusters.west.set('a', fakeTopic(3, SECOND_ID))
   await clusters.pass(2000)

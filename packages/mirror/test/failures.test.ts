@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Consumer } from '@odradek/client'
+import { setImmediate } from 'node:timers/promises'
+import { type Consumer, Kafka } from '@odradek/client'
+import { FakeCalls } from '@odradek/testkit/fake-calls'
 import { Deliveries } from '../src/deliveries.ts'
 import { HeldPartitions } from '../src/held-partitions.ts'
 import { listWarnings, parseRoutes } from '../src/index.ts'
@@ -10,6 +12,7 @@ import { Schedule, untilStarted } from '../src/schedule.ts'
 import { statusOfFlow } from '../src/status.ts'
 import { TaskRestarts } from '../src/task-restarts.ts'
 import { Topics } from '../src/topics.ts'
+import { FIRST_ID, SECOND_ID } from './fake-clusters.ts'
 import { createPair, failure, outcomes, topics, world } from './pairs.ts'
 
 test('an error of a poll is logged once and ends no task, unless it is a bug', async () => {
@@ -189,18 +192,24 @@ test('the status names each open problem, also a cluster that is away', async (t
   const statuses = [
     ['status-task-gone-0', { state: 'FAILED' }],
     ['status-task-gone-0', null],
+    ['status-task-well-0', { state: 'RUNNING' }],
     ['status-task-c-0', { state: 'FAILED', trace: 'why' }]
   ]
   const offsets = [
     [key(0), { offset: 4 }],
     [key(0, 'refusal'), { kind: 'refusal', offset: 5, reason: 'large' }],
+    [key(0).replace('west', 'north'), { offset: 0 }],
+    [key(0).replace('Source', 'Checkpoint'), { offset: 0 }],
+    [key(1, 'gap'), { kind: 'gap', atMs: 0 }],
+    [key(0, 'gap'), { kind: 'gap', from: 1, offset: 2, atMs: 1 }],
+    [key(2, 'refusal'), { kind: 'refusal', offset: 5, topicId: SECOND_ID }],
     [key(1), { offset: 9 }],
     [key(1, 'refusal'), { kind: 'refusal', offset: 9 }]
   ]
   const admin = {
     listTopics: () => ({ has: (name: string) => name !== 'west.a', keys: () => ['a'] }),
-    listGroups: () => [],
-    describeTopics: () => outcomes({ a: { partitions: [{}, {}] } })
+    listGroups: () => [{ groupId: 'other', groupState: 'Stable' }, { groupId: 'west-mm2-odradek', groupState: 'Empty' }],
+    describeTopics: () => outcomes({ a: { topicId: FIRST_ID, partitions: [{}, {}] } })
   }
   t.mock.method(Pair.prototype, 'admin', () => admin)
   t.mock.method(Pair.prototype, 'consumer', () => ({
@@ -210,7 +219,8 @@ test('the status names each open problem, also a cluster that is away', async (t
   t.mock.method(
     Pair.prototype,
     'readInternalTopic',
-    (_: unknown, topic: string, onRecord: (record: object) => void) => {
+    async (_: unknown, topic: string, onRecord: (record: object) => void) => {
+      await setImmediate()
       for (const [rawKey, value] of topic.includes('status') ? statuses : offsets)
         onRecord({ rawKey, rawValue: value && JSON.stringify(value) })
     }
@@ -219,7 +229,7 @@ test('the status names each open problem, also a cluster that is away', async (t
   const status = await statusOfFlow(world, createPair({}).settings)
   assert.match(
     status.problems.join('\n'),
-    /^no process.*\nc-0 has failed.*\na-0 waits at offset 5.*\nwest.a does not exist yet\na-1 ends before.*$/
+    /^no process.*\nc-0 has failed.*\na-0 waits at offset 5.*\nthe offsets 1 to 2 of a-0.*\nwest.a does not exist yet\na-1 ends before.*$/
   )
   assert.equal(status.topics[0].lag, 2)
   admin.listGroups = () => assert.fail('away')
@@ -237,4 +247,55 @@ test('an internal topic that cannot be read leaves no consumer', async (t) => {
     /away/
   )
   assert.equal(close.mock.callCount(), 1)
+})
+
+test('only a second failed poll in a row is followed by a pause, and each error has its own warning', async (t) => {
+  const calls = new FakeCalls()
+  const poller = new Poller(calls.world, { poll: calls.method('poll') }, () => calls.note('warning'))
+  const paused: boolean[] = []
+  for (const code of ['A', 'B', '', 'A']) {
+    const startMs = calls.nowMs
+    if (code !== '') calls.fail('poll', failure(code, false))
+    await calls.complete(poller.poll({ timeoutMs: 0, signal: t.signal }))
+    paused.push(calls.nowMs - startMs >= 50)
+  }
+  assert.deepEqual([paused, calls.count('warning')], [[false, true, false, false], 2])
+})
+
+test('a try follows the last delivery of the one before, and passes an offset that compaction has removed', () => {
+  let nowMs = 0
+  const seeks: number[] = []
+  const consumer = { pause() {}, resume() {}, seek: (_: unknown, offset: number) => seeks.push(offset) }
+  const held = new HeldPartitions({ clock: { monotonicMs: () => nowMs } } as never, consumer as never)
+  const record = (offset: number) => ({ value: null, partition: { topic: 'a', partition: 0 }, offset: { offset } })
+  const refuse = (offset: number, error?: Error) => held.onRefused({ record: record(offset), error, resume() {} })
+  const attempt = (...offsets: number[]) => ({
+    reported: held.update(new Set(['a-0'])).map(([, { offset }]) => offset),
+    sent: held.admit(offsets.map(record)).flat().map(({ offset }) => offset.offset)
+  })
+  refuse(1)
+  refuse(3, new Error('large'))
+  refuse(4)
+  assert.deepEqual([held.update(new Set()), attempt(1)], [[], { reported: [3], sent: [] }])
+  nowMs += 2000
+  assert.deepEqual(attempt(1, 2).sent, [1])
+  held.onDelivered(record(1))
+  assert.deepEqual(attempt(2, 3).sent, [2, 3])
+  held.onDelivered(record(2))
+  assert.deepEqual(attempt(4).sent, [])
+  refuse(3)
+  assert.deepEqual(attempt(7, 8).sent, [7])
+  nowMs += 30_000
+  assert.deepEqual([attempt(8, 9).sent, seeks], [[8, 9], [1, 2, 3, 8]])
+})
+
+test("a pair's consumers neither commit nor create topics, its own topics are read committed, and both clusters are closed", async (t) => {
+  const calls = new FakeCalls()
+  const pair = createPair({ 'consumer.enable.auto.commit': 'true', 'consumer.auto.offset.reset': 'latest' })
+  const consumer = t.mock.method(Kafka.prototype, 'consumer', () => calls.client('consumer', { partitionsFor: () => assert.fail(), close() {} }))
+  t.mock.method(Kafka.prototype, 'close', calls.method('close'))
+  await assert.rejects(calls.complete(pair.readInternalTopic(pair.sourceKafka, 'a', () => {})))
+  await calls.complete(pair.close())
+  assert.deepEqual(consumer.mock.calls[0].arguments, [{ 'auto.offset.reset': 'earliest', 'allow.auto.create.topics': false, 'isolation.level': 'read_committed', 'enable.auto.commit': false }])
+  assert.deepEqual(calls.trace(/close|done/), ['consumer.close', 'done', 'close', '&close', 'done'])
 })

@@ -50,6 +50,8 @@ export class FakeClusters extends FakeCalls {
   readonly offsets = new Map<string, ConnectObject>()
   readonly yielded: SourceRecord[] = []
   readonly warnings: string[] = []
+  /** As with auto.offset.reset=latest. */
+  startsAtEnd = false
   deliver: (record: SourceRecord, place: { offset: number }) => void = () => {}
   refuse: (refusal: Refusal) => void = () => {}
   /** Resolves with the error of the connector. */
@@ -147,7 +149,7 @@ export class FakeClusters extends FakeCalls {
     const fetch = ([topic, position]: [string, number | undefined]) => {
       const { topicId, start, records } = find(topic)
       if (paused.has(topic)) return []
-      let from = position ?? start
+      let from = position ?? (this.startsAtEnd ? records.length : start)
       if (from < start || from > records.length) {
         onOffsetReset?.({ topic, partition: 0, offset: from })
         from = start
@@ -183,7 +185,7 @@ export class FakeClusters extends FakeCalls {
       }),
       assign: (all: TopicPartition[]) => (positions = new Map(all.map(({ topic }) => [topic, positions.get(topic)]))),
       seek: ({ topic }: TopicPartition, offset: number) => positions.set(topic, offset),
-      seekToBeginning: ([{ topic }]: TopicPartition[]) => positions.set(topic, undefined),
+      seekToBeginning: ([{ topic }]: TopicPartition[]) => positions.set(topic, find(topic).start),
       pause: ([{ topic }]: TopicPartition[]) => paused.add(topic),
       resume: ([{ topic }]: TopicPartition[]) => paused.delete(topic)
     }

@@ -165,3 +165,12 @@ test('a new flow with wrong settings creates nothing, and one that has run goes 
   clusters.east.set('mm2-odradek-configs.west.internal', fakeTopic())
   await start({ 'topics.exlude': 'secret' })
 })
+
+test('the deletion of a disabled connector is repeated after a failure', async (t) => {
+  const { clusters, connectors, start } = prepare(t)
+  connectors.set(HEARTBEAT, {})
+  clusters.fail('herder.delete')
+  await start()
+  await clusters.pass(4000)
+  assert.deepEqual([...connectors.keys()], [SOURCE, CHECKPOINT])
+})

@@ -65,3 +65,12 @@ test('a translated group misses no record, and repeats few near the end, through
     assert.equal(syncs.translate(orders, source[source.length - 1] + 1), copy.length, `seed ${seed}`)
   }
 })
+
+test('a partition keeps 64 pairs, with its first and last', () => {
+  const syncs = new OffsetSyncs()
+  const partition = { topic: 'a', partition: 0 }
+  const offsets = Array.from({ length: 100 }, (_, at) => at * 10)
+  for (const offset of offsets) syncs.add({ ...partition, upstreamOffset: offset, downstreamOffset: offset })
+  const exact = offsets.filter((offset) => syncs.translate(partition, offset) === offset)
+  assert.deepEqual([exact.length, exact[0], exact.at(-1)], [64, 0, 990])
+})

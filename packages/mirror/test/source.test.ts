@@ -80,6 +80,8 @@ test('an altered offset needs its whole partition and a number that is not negat
   const check = (change: ConnectObject, offset: ConnectObject | null) =>
     source.checkOffsets?.({}, [{ partition: { cluster: 'west', topic: 'a', partition: 0, ...change }, offset }])
   check({ topic: null }, null)
+  for (const topicId of [null, TOPIC_ID]) check({}, { offset: 0, topicId })
+  assert.throws(() => check({}, { offset: 0, topicId: 'a' }), /topicId/)
   for (const name of ['cluster', 'topic', 'partition'])
     assert.throws(() => check({ [name]: null }, { offset: 0 }), /source partition/)
   for (const offset of [-1, '1', null]) assert.throws(() => check({}, { offset }), /source offset/)

@@ -32,6 +32,9 @@ test('a topic with a temporary error keeps being copied beside the others, and u
   await found.find()
   assert.deepEqual([found.isIncomplete, found.unmatched], [false, ['c.*']])
   assert.deepEqual([Object.fromEntries(await found.find()), found.isIncomplete], [{ a: 3, b: 2 }, true])
+  found.isIncomplete = false
+  responses.push(outcomes({ a: partitions(3) }, { b: failure('DENIED', false) }))
+  assert.deepEqual([Object.fromEntries(await found.find()), found.isIncomplete], [{ a: 3 }, false])
 })
 
 test('a copy gets the partitions and own settings of its topic, and waits until those are known', async () => {
@@ -63,7 +66,7 @@ test('a copy gets the partitions and own settings of its topic, and waits until 
 })
 
 test('no copied ACL allows writing, and denials stay whole', async () => {
-  const acls = ['a ALLOW ALL', 'a ALLOW WRITE', 'a DENY ALL', 'a DENY WRITE', 'other ALLOW READ'].map((line) => {
+  const acls = ['a ALLOW ALL', 'a ALLOW WRITE', 'a DENY ALL', 'a DENY WRITE', 'a ALLOW DESCRIBE', 'other ALLOW READ'].map((line) => {
     const [resourceName, permission, operation] = line.split(' ')
     return { resourceName, permission, operation }
   })
@@ -76,7 +79,7 @@ test('no copied ACL allows writing, and denials stay whole', async () => {
   await new Topics(createPair({ topics: 'a' }, { describeAcls: async () => acls }, target), () => undefined).syncAcls()
   assert.deepEqual(
     created.map((acl) => Object.values(acl).join(' ')),
-    ['west.a ALLOW READ', 'west.a DENY ALL', 'west.a DENY WRITE']
+    ['west.a ALLOW READ', 'west.a DENY ALL', 'west.a DENY WRITE', 'west.a ALLOW DESCRIBE']
   )
 })
 
@@ -134,4 +137,39 @@ test('a copy gets all settings but the refused ones and those of schemas, and ke
   await copies.syncConfigs(['a'])
   assert.deepEqual(stored, { ...expected, 'retention.ms': '-1' })
   assert.deepEqual(warnings, Array(2).fill('west.a does not get message.format.version=3.0'))
+})
+
+/** The target responds to the changes of the copy of `a` with `codes`; an empty one is a success. */
+function refusing(codes: string[], described = outcomes()) {
+  const entries = [{ name: 'retention.ms', value: '-1' }]
+  const source = { listTopics: topics('a'), describeConfigs: () => outcomes({ a: { name: 'a', entries } }) }
+  const dryRuns: boolean[] = []
+  const respond = (_: unknown, { validateOnly = false } = {}) => {
+    const code = codes[dryRuns.push(validateOnly) - 1]
+    return outcomes({}, code ? { 'west.a': failure(code, code === 'AWAY') } : {})
+  }
+  const target = { listTopics: topics(), createTopics: respond, incrementalAlterConfigs: respond, describeTopics: () => described, describeConfigs: () => outcomes() }
+  const warnings: string[] = []
+  return { dryRuns, warnings, copies: new Topics(createPair({}, source, target), (line) => warnings.push(line)) }
+}
+
+test('settings are tried in dry runs, and a copy that another task creates meanwhile is used', async () => {
+  for (const [code, count] of [['TOPIC_ALREADY_EXISTS', 1], ['DENIED', 0]] as const) {
+    const { copies, dryRuns } = refusing(['INVALID_CONFIG', '', code])
+    const { size } = await copies.createRemoteTopics(new Map([['a', 1]]))
+    assert.deepEqual([size, dryRuns, copies.isIncomplete], [count, [false, true, false], false])
+  }
+})
+
+test('the partitions of a copy that its broker does not know yet are checked again soon', async () => {
+  const { copies } = refusing([], outcomes({}, { 'west.a': unknown }))
+  assert.deepEqual([(await copies.createRemoteTopics(new Map([['a', 1]]))).size, copies.isIncomplete], [1, true])
+})
+
+test('a copy that keeps its settings is reported, and tried again soon after an outage', async () => {
+  for (const codes of [['DENIED'], ['AWAY'], ['INVALID_CONFIG', 'AWAY']]) {
+    const { copies, warnings } = refusing(codes)
+    await copies.syncConfigs(['a'])
+    assert.deepEqual([warnings.length, copies.isIncomplete], [1, codes.includes('AWAY')])
+  }
 })

@@ -1,4 +1,5 @@
 // A standalone or distributed worker whose clients and tasks are fakes, so that a test can fail or hold each of their calls.
+import assert from 'node:assert/strict'
 import { createHmac } from 'node:crypto'
 import type { TestContext } from 'node:test'
 import type { Kafka } from '@odradek/client'
@@ -38,6 +39,8 @@ export class FakeCluster extends FakeCalls {
   assignment: Partial<Assignment> = {}
   protocol = 'sessioned'
   needsJoin = true
+  /** The coordinator does not respond to the next join. */
+  isSilent = false
   herder = {} as Herder & { stop(): Promise<void> }
   readonly #t: TestContext
   readonly #wakes = new Set<() => void>()
@@ -78,7 +81,9 @@ export class FakeCluster extends FakeCalls {
     const member = Object.getPrototypeOf(openGroupMember(this.world, clients, {} as never))
     let [running, generationId]: [Work, number] = [new Map(), 0]
     const join = () => {
-      const { protocol, configs } = this
+      const { protocol, configs, isSilent } = this
+      this.isSilent = false
+      if (isSilent) return undefined
       const { assigned = configs.view.work() } = this.assignment
       const usual = { error: 0, leader: 'me', leaderUrl: LEADER_URL, configOffset: configs.offset, delayMs: 0 }
       const assignment = encodeAssignment(protocolNamed(protocol), {
@@ -177,7 +182,7 @@ export class FakeCluster extends FakeCalls {
       workerId: 'w',
       resolve: (settings: Settings) =>
         Object.fromEntries(
-          Object.entries(settings).map(([name, value]) => [name, value.replace(REFERENCE, 'hunter2')])
+          Object.entries(settings).map(([name, value]) => [name, value === 'unknown secret' ? assert.fail(value) : value.replace(REFERENCE, 'hunter2')])
         ),
       launch: (host: TaskHost, spec: TaskSpec) => this.#launch(host, spec)
     }

@@ -372,3 +372,60 @@ test("a connector's own offsets topic is not used before it is checked", async (
     [500, ['admin.close', 'done']]
   )
 })
+
+test('a worker whose session has ended stops its tasks before it joins again', async (t) => {
+  const cluster = new FakeCluster(t)
+  await cluster.distributed()
+  await cluster.put()
+  cluster.isSilent = true
+  await cluster.rebalance({})
+  assert.deepEqual(cluster.trace(/task0|join/), ['group.join', 'task0.stop', 'group.join', 'task0.start'])
+})
+
+test('a restart ends before the next request, and the workers of MirrorMaker fence only with exactly-once', async (t) => {
+  const cluster = new FakeCluster(t)
+  const herder = await cluster.distributed({}, { url: undefined })
+  await cluster.put()
+  cluster.clear()
+  await cluster.complete(Promise.all([herder.restart('c', { includeTasks: true, onlyFailed: false }), herder.delete('c')]))
+  await cluster.pass(200)
+  assert.deepEqual(cluster.trace(/task0|configs.write/).slice(1, 4), ['task0.stop', 'task0.start', 'configs.write'])
+  assert.equal(cluster.configs.view.taskCountRecord('c'), undefined)
+})
+
+test('a follower without REST reads the newest task configs before it trusts a fencing', async (t) => {
+  const cluster = new FakeCluster(t)
+  await cluster.distributed(EXACTLY_ONCE, { url: undefined })
+  await cluster.put()
+  await cluster.rebalance({ leader: 'other' })
+  cluster.topics.configs.push(configRecords.commit('c', 0))
+  void fence(cluster).then(() => cluster.note('fenced'))
+  await cluster.pass(1000)
+  assert.deepEqual(cluster.trace(/fenced|divide/), [])
+  cluster.append('configs', configRecords.fencing('c', 0))
+  await cluster.until(() => cluster.count('fenced'))
+})
+
+test('a failed poll is logged and repeated after a second, and neither a read nor a stop waits for an idle one', async (t) => {
+  const cluster = new FakeCluster(t)
+  cluster.fail('offsets.read')
+  const herder = await cluster.distributed()
+  assert.deepEqual([cluster.world.errors.length, cluster.nowMs > 1000], [1, true])
+  await cluster.put()
+  cluster.clear()
+  await cluster.pass(100)
+  assert.deepEqual(cluster.trace(), [])
+  const startMs = cluster.nowMs
+  await cluster.complete(herder.connectorOffsets('c'))
+  const refused = assert.rejects(herder.health(), { status: 503 })
+  cluster.slow('group.leave', 20)
+  await cluster.complete(Promise.all([herder.stop(), refused]))
+  assert.deepEqual([cluster.nowMs - startMs < 200, cluster.world.pendingTimers, cluster.trace(/group|done/)], [true, 0, ['done', 'group.leave', 'group.close', 'done']])
+})
+
+test("a sink whose name gives it the workers' group needs another group", async (t) => {
+  const cluster = new FakeCluster(t)
+  await cluster.distributed({ 'group.id': 'connect-c' })
+  const sink = { 'connector.class': 'sink', topics: 'in', 'errors.deadletterqueue.topic.name': 'dead' }
+  assert.deepEqual([await cluster.put(sink), await cluster.put({ ...sink, 'consumer.override.group.id': 'own' })], [400, 201])
+})

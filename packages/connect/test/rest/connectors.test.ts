@@ -2,7 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
-import type { Settings } from '../../src/settings.ts'
+import { DataError } from '../../src/data/schema.ts'
+import { handleRequest } from '../../src/rest/api.ts'
+import { ConfigError, type Settings } from '../../src/settings.ts'
 import { FakeCluster, REFERENCE, SOURCE } from '../distributed/fake-cluster.ts'
 
 const OFFSETS = [{ partition: { file: 'a' }, offset: { at: 1 } }]
@@ -96,7 +98,7 @@ onBoth('a connector that cannot name its tasks logs no secret, and gets them at 
 
 onBoth('a stopped connector stays without tasks through changes and restarts', async (cluster) => {
   await cluster.ask('PUT /connectors/c/stop')
-  assert.deepEqual(cluster.trace(/task0/), ['task0.stop'])
+  assert.deepEqual([cluster.trace(/task0/), cluster.states()], [['task0.stop'], 'STOPPED'])
   assert.equal(await cluster.put({ a: 'b' }), 200)
   await cluster.ask(RESTART)
   assert.deepEqual([cluster.states(), cluster.trace(/task|divide/)], ['STOPPED', []])
@@ -145,9 +147,9 @@ onBoth('offsets change only when the connector is stopped, accepts them, and the
   await cluster.ask('PUT /connectors/c/pause')
   assert.equal(await alter(), 400)
   await cluster.ask('PUT /connectors/c/stop')
-  for (const call of ['checkOffsets', 'offsets.write']) {
-    cluster.fail(call)
-    assert.deepEqual([await alter(), await stored()], [500, []])
+  for (const [call, status, error] of [['checkOffsets', 400, new DataError('bad')], ['checkOffsets', 400, new ConfigError('bad')], ['offsets.write', 500]] as const) {
+    cluster.fail(call, error)
+    assert.deepEqual([await alter(), await stored()], [status, []])
   }
   assert.deepEqual([await alter(), await stored()], [200, OFFSETS])
   for (const offsets of [[], {}, [{ partition: 1 }], [{ partition: {}, offset: [] }]])
@@ -227,6 +229,9 @@ const REFUSED: readonly (readonly [status: number, line: string, body?: unknown]
     { name: null },
     { 'connector.class': null },
     { 'errors.tolerance': 'some' },
+    { 'tasks.max': '2147483648' },
+    { 'tasks.max': '1.5' },
+    { login: 'unknown secret' },
     { 'value.converter': 'Gone' },
     { 'producer.override.acks': '0' },
     { 'producer.override.linger.ms': 'x' },
@@ -253,6 +258,8 @@ onBoth(
       )
     cluster.fail('validate')
     assert.equal(await cluster.put({ a: 'b' }), 400)
+    const form = { method: 'PATCH', url: '/connectors/c/config', contentType: 'text/plain', body: '{"a":"b"}' }
+    assert.equal((await cluster.complete(handleRequest(cluster.herder, form))).status, 415)
     cluster.fail('admin.describeCluster')
     assert.deepEqual([await cluster.ask('GET /'), cluster.trace(/close|done/)], [500, ['admin.close', 'done']])
     assert.deepEqual([cluster.herder.names, cluster.herder.connectorInfo('c').config], [['c'], SOURCE])

@@ -349,3 +349,12 @@ test('a refusal ends a transaction of an interval at once, and a failed commit t
     assert.deepEqual([await outcome(), calls.nowMs < 100, calls.count('signal')], [[TOO_LARGE.message, []], true, 1])
   }
 })
+
+test('an exactly-once source is not read on before its records are sent', async () => {
+  const steps = [record(1), record(2)]
+  const { calls, producer } = start(true, steps, INTERVAL)
+  producer.isFull = true
+  calls.hold('producer.ready')
+  await calls.pass(100)
+  assert.equal(steps.length, 1)
+})
