@@ -24,11 +24,14 @@ test('only groups without members are moved, and never back or blindly', async (
       { groupId: 'new', groupState: 'Dead' },
       { groupId: 'running', groupState: 'Stable' }
     ],
-    listConsumerGroupOffsets: () => outcomes({ behind: at(4), ahead: at(6), equal: at(5) }, { unread: failure('DENIED', false) }),
+    listConsumerGroupOffsets: () =>
+      outcomes({ behind: at(4), ahead: at(6), equal: at(5) }, { unread: failure('DENIED', false) }),
     alterConsumerGroupOffsets: (group: string) => moved.push(group) && outcomes()
   }
   const groups = new Groups(world, createPair({}, {}, target), () => undefined)
-  await groups.syncGroupOffsets(['behind', 'ahead', 'equal', 'running', 'unread', 'new'].map((group) => checkpoint(group, 9, 5)))
+  await groups.syncGroupOffsets(
+    ['behind', 'ahead', 'equal', 'running', 'unread', 'new'].map((group) => checkpoint(group, 9, 5))
+  )
   assert.deepEqual(moved, ['behind', 'new'])
 })
 

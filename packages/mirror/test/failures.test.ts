@@ -208,7 +208,10 @@ test('the status names each open problem, also a cluster that is away', async (t
   ]
   const admin = {
     listTopics: () => ({ has: (name: string) => name !== 'west.a', keys: () => ['a'] }),
-    listGroups: () => [{ groupId: 'other', groupState: 'Stable' }, { groupId: 'west-mm2-odradek', groupState: 'Empty' }],
+    listGroups: () => [
+      { groupId: 'other', groupState: 'Stable' },
+      { groupId: 'west-mm2-odradek', groupState: 'Empty' }
+    ],
     describeTopics: () => outcomes({ a: { topicId: FIRST_ID, partitions: [{}, {}] } })
   }
   t.mock.method(Pair.prototype, 'admin', () => admin)
@@ -271,7 +274,10 @@ test('a try follows the last delivery of the one before, and passes an offset th
   const refuse = (offset: number, error?: Error) => held.onRefused({ record: record(offset), error, resume() {} })
   const attempt = (...offsets: number[]) => ({
     reported: held.update(new Set(['a-0'])).map(([, { offset }]) => offset),
-    sent: held.admit(offsets.map(record)).flat().map(({ offset }) => offset.offset)
+    sent: held
+      .admit(offsets.map(record))
+      .flat()
+      .map(({ offset }) => offset.offset)
   })
   refuse(1)
   refuse(3, new Error('large'))
@@ -286,16 +292,31 @@ test('a try follows the last delivery of the one before, and passes an offset th
   refuse(3)
   assert.deepEqual(attempt(7, 8).sent, [7])
   nowMs += 30_000
-  assert.deepEqual([attempt(8, 9).sent, seeks], [[8, 9], [1, 2, 3, 8]])
+  assert.deepEqual(
+    [attempt(8, 9).sent, seeks],
+    [
+      [8, 9],
+      [1, 2, 3, 8]
+    ]
+  )
 })
 
 test("a pair's consumers neither commit nor create topics, its own topics are read committed, and both clusters are closed", async (t) => {
   const calls = new FakeCalls()
   const pair = createPair({ 'consumer.enable.auto.commit': 'true', 'consumer.auto.offset.reset': 'latest' })
-  const consumer = t.mock.method(Kafka.prototype, 'consumer', () => calls.client('consumer', { partitionsFor: () => assert.fail(), close() {} }))
+  const consumer = t.mock.method(Kafka.prototype, 'consumer', () =>
+    calls.client('consumer', { partitionsFor: () => assert.fail(), close() {} })
+  )
   t.mock.method(Kafka.prototype, 'close', calls.method('close'))
   await assert.rejects(calls.complete(pair.readInternalTopic(pair.sourceKafka, 'a', () => {})))
   await calls.complete(pair.close())
-  assert.deepEqual(consumer.mock.calls[0].arguments, [{ 'auto.offset.reset': 'earliest', 'allow.auto.create.topics': false, 'isolation.level': 'read_committed', 'enable.auto.commit': false }])
+  assert.deepEqual(consumer.mock.calls[0].arguments, [
+    {
+      'auto.offset.reset': 'earliest',
+      'allow.auto.create.topics': false,
+      'isolation.level': 'read_committed',
+      'enable.auto.commit': false
+    }
+  ])
   assert.deepEqual(calls.trace(/close|done/), ['consumer.close', 'done', 'close', '&close', 'done'])
 })

@@ -66,7 +66,14 @@ test('a copy gets the partitions and own settings of its topic, and waits until 
 })
 
 test('no copied ACL allows writing, and denials stay whole', async () => {
-  const acls = ['a ALLOW ALL', 'a ALLOW WRITE', 'a DENY ALL', 'a DENY WRITE', 'a ALLOW DESCRIBE', 'other ALLOW READ'].map((line) => {
+  const acls = [
+    'a ALLOW ALL',
+    'a ALLOW WRITE',
+    'a DENY ALL',
+    'a DENY WRITE',
+    'a ALLOW DESCRIBE',
+    'other ALLOW READ'
+  ].map((line) => {
     const [resourceName, permission, operation] = line.split(' ')
     return { resourceName, permission, operation }
   })
@@ -148,13 +155,22 @@ function refusing(codes: string[], described = outcomes()) {
     const code = codes[dryRuns.push(validateOnly) - 1]
     return outcomes({}, code ? { 'west.a': failure(code, code === 'AWAY') } : {})
   }
-  const target = { listTopics: topics(), createTopics: respond, incrementalAlterConfigs: respond, describeTopics: () => described, describeConfigs: () => outcomes() }
+  const target = {
+    listTopics: topics(),
+    createTopics: respond,
+    incrementalAlterConfigs: respond,
+    describeTopics: () => described,
+    describeConfigs: () => outcomes()
+  }
   const warnings: string[] = []
   return { dryRuns, warnings, copies: new Topics(createPair({}, source, target), (line) => warnings.push(line)) }
 }
 
 test('settings are tried in dry runs, and a copy that another task creates meanwhile is used', async () => {
-  for (const [code, count] of [['TOPIC_ALREADY_EXISTS', 1], ['DENIED', 0]] as const) {
+  for (const [code, count] of [
+    ['TOPIC_ALREADY_EXISTS', 1],
+    ['DENIED', 0]
+  ] as const) {
     const { copies, dryRuns } = refusing(['INVALID_CONFIG', '', code])
     const { size } = await copies.createRemoteTopics(new Map([['a', 1]]))
     assert.deepEqual([size, dryRuns, copies.isIncomplete], [count, [false, true, false], false])

@@ -3,10 +3,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { KafkaError } from '@odradek/client'
 import { ErrorCode } from '@odradek/protocol'
+import { FakeCalls } from '@odradek/testkit/fake-calls'
 import { RecordQueues } from '../src/processor/record-queues.ts'
 import { type Restoration, seekToStores } from '../src/restore/restorer.ts'
 import { StandbyReader } from '../src/restore/standby-reader.ts'
-import { decodeOffsetMetadata, encodeOffsetMetadata } from '../src/thread/offset-metadata.ts'
+import { committedTime, decodeOffsetMetadata, encodeOffsetMetadata } from '../src/thread/offset-metadata.ts'
 import { RecordCollector } from '../src/thread/record-collector.ts'
 import { type StartOptions, seekToStart } from '../src/thread/start-offsets.ts'
 import { canCommit, nextState, type ThreadEvent } from '../src/thread/thread-state.ts'
@@ -211,4 +212,49 @@ test('the offset to commit passes markers and skipped records, but no record tha
   assert.equal(offsetAt(9), '7@20')
   queues.take()
   assert.deepEqual([offsetAt(0), offsetAt(9), queues.streamTime], ['8@20', '9@20', 20])
+})
+
+test('no record follows a refused one to the producer', async () => {
+  const { collector, events, send } = createCollector({ refusal: TOO_LARGE })
+  send('first')
+  await collector.drain()
+  send('second')
+  await assert.rejects(collector.drain(), TOO_LARGE)
+  assert.deepEqual(events, ['first'])
+})
+
+test('a transaction with records and no offsets is not committed, and a reset forgets all of it', async () => {
+  const calls = new FakeCalls()
+  const producer = {
+    ...calls.client('producer', { initTransactions() {}, abortTransaction() {}, close() {} }),
+    beginTransaction: () => calls.note('begin'),
+    send: (topic: string, _: unknown, onSent: (error: null, place: object) => void) =>
+      onSent(null, { topic, partition: 0, offset: 6 })
+  }
+  const collector = new RecordCollector({ producer: () => producer } as never, { settings: {} } as never, 't')
+  const send = (topic: string, length = 0) =>
+    collector.send({ topic, key: null, value: { length } as Buffer, timestamp: 1, headers: [] })
+  const state = () => [collector.hasRecords, collector.wantsCommit, collector.writtenOffset('second', 0)]
+  send('first')
+  await assert.rejects(collector.commit([], {} as never, new AbortController().signal), { code: 'UNKNOWN_MEMBER_ID' })
+  send('second')
+  await collector.drain()
+  send('third', 40_000_000)
+  assert.deepEqual(state(), [true, true, 7])
+  await calls.complete(collector.reset())
+  assert.deepEqual(
+    [state(), calls.trace(/begin|init|done/)],
+    [
+      [false, false, 0],
+      ['begin', 'producer.initTransactions', 'done']
+    ]
+  )
+})
+
+test('the committed time of a task is the latest of its inputs, and has no limit after a reset by a tool', () => {
+  const inputs = [0, 1].map((partition) => ({ topic: 'in', partition }))
+  const at = (partitionTime: number) => encodeOffsetMetadata({ partitionTime, processors: new Map() })
+  const time = (...all: string[]) =>
+    committedTime(inputs, new Map(all.map((metadata, partition) => [`in-${partition}`, { offset: 0, metadata }])))
+  assert.deepEqual([time(), time(at(3), at(7)), time('', at(7)), time('')], [-1, 7, 7, Infinity])
 })

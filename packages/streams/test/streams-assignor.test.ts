@@ -14,9 +14,10 @@ interface Instance {
   /** Partitions whose stores are complete there. */
   readonly copies?: readonly number[]
   readonly zone?: string
+  readonly endsApplication?: boolean
 }
 
-/** `racks` has a letter for each partition. Returns `active/standby` for each instance, and `@time` for a scheduled rebalance. */
+/** `racks` has a letter for each partition. Returns `active/standby` for each instance, and `@time` for a scheduled rebalance. A negative `end` is unknown. */
 async function rebalance(
   racks: string,
   end: number,
@@ -25,7 +26,7 @@ async function rebalance(
 ): Promise<string[]> {
   const builder = new StreamsBuilder()
   builder.table('in', { store: 's' })
-  const members = instances.map(({ owns = [], copies = [], zone = '' }, at) => {
+  const members = instances.map(({ owns = [], copies = [], zone = '', endsApplication = false }, at) => {
     const assignor = new StreamsAssignor({
       processId: randomUuid((size) => Buffer.alloc(size, at + 1)),
       world: { clock: { now: () => 0, monotonicMs: () => 0 }, logger: { isEnabled: () => false, log() {} } },
@@ -33,11 +34,14 @@ async function rebalance(
       taskOffsetSums: () =>
         new Map([...owns, ...copies].map((each) => [formatTaskId(0, each), owns.includes(each) ? RUNS_HERE : end])),
       listEndOffsets: async (topicPartitions) =>
-        new Map(topicPartitions.map(({ topic, partition }) => [`${topic}-${partition}`, end])),
+        end < 0
+          ? assert.fail('away')
+          : new Map(topicPartitions.map(({ topic, partition }) => [`${topic}-${partition}`, end])),
       prepare: async (counts) =>
         planTopics(builder.build().builder, { applicationId: 'app', counts, additionalRetentionMs: 0 }),
       onAssignment() {}
     })
+    assignor.endsApplication = endsApplication
     const ownedPartitions = owns.map((partition) => ({ topic: 'in', partition }))
     return {
       assignor,
@@ -55,7 +59,8 @@ async function rebalance(
     members: new Map(members.map((each) => [each.memberId, each]))
   })
   return [...assigned.values()].map(({ userData }) => {
-    const { activeTasks, standbyTasks, nextRebalanceMs } = decodeAssignmentInfo(userData as Buffer)
+    const { activeTasks, standbyTasks, nextRebalanceMs, errorCode } = decodeAssignmentInfo(userData as Buffer)
+    if (errorCode !== 0) return `error ${errorCode}${activeTasks}`
     return `${activeTasks}/${[...standbyTasks.keys()]}${Number.isFinite(nextRebalanceMs) ? `@${nextRebalanceMs}` : ''}`.replaceAll(
       '0_',
       ''
@@ -97,4 +102,10 @@ test('standbys go to another zone than their task', async () => {
   const instances = [...'aabb'].map((zone) => ({ zone }))
   const options = { numStandbyReplicas: 1, rackAwareAssignmentTags: ['zone'] }
   assert.deepEqual(await rebalance('aaaa', 0, instances, options), ['0/2', '1/3', '2/0', '3/1'])
+})
+
+test('all members learn of a missing topic or a shutdown, and no task moves while the ends of changelogs are unknown', async () => {
+  assert.deepEqual(await rebalance('', 0, [{}, {}]), ['error 1', 'error 1'])
+  assert.deepEqual(await rebalance('aa', 0, [{}, { endsApplication: true }]), ['error 4', 'error 4'])
+  assert.deepEqual(await rebalance('aa', -1, [{ owns: [0, 1] }, {}]), ['0,1/@600000', '/1'])
 })

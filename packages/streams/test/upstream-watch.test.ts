@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { partitionKey, string } from '@odradek/client'
+import { FakeCalls } from '@odradek/testkit/fake-calls'
 import { StreamsBuilder } from '../src/dsl/streams-builder.ts'
 import { UpstreamWatch } from '../src/thread/upstream-watch.ts'
 
@@ -30,4 +31,39 @@ test('the idle clock waits for uncommitted records of an earlier subtopology unt
   }
   assert.equal(await caughtUpAgoMs({ earliest: 4, latest: 5 }), Infinity)
   assert.equal(await caughtUpAgoMs({ earliest: 5, latest: 5 }), 0)
+})
+
+test('the ends of earlier inputs are kept until they are committed, and read again after a failure', async () => {
+  const calls = new FakeCalls()
+  const builder = new StreamsBuilder()
+  builder.stream('in').to('between')
+  builder.stream('between')
+  const offsets = { earliest: 0, latest: 5, committed: 4 }
+  const at = (spec: keyof typeof offsets) => new Map([['in-0', { offset: offsets[spec] }]])
+  const admin = calls.client('admin', {
+    describeTopics: () => new Map([['in', { partitions: [{ partition: 0 }] }]]),
+    listOffsets: ([first]: { spec: 'latest' }[]) => at(first?.spec)
+  })
+  const host = { admin, topology: builder.build().builder, world: calls.world, options: { settings: {} } }
+  const watch = new UpstreamWatch(
+    host as never,
+    calls.method('committed', () => at('committed'))
+  )
+  /** A round takes two seconds. Returns the time up to which all records have arrived. */
+  const round = async (change: Partial<typeof offsets>, fetchedAgoMs = 0): Promise<number> => {
+    Object.assign(offsets, change)
+    watch.caughtUpAgoMs('between', 0)
+    await calls.pass(500)
+    const arrivedMs = calls.nowMs - watch.caughtUpAgoMs('between', fetchedAgoMs)
+    await calls.pass(1500)
+    return arrivedMs
+  }
+  assert.deepEqual([await round({}), await round({ latest: 9, committed: 5 }), await round({})], [-Infinity, 0, 0])
+  calls.fail('committed')
+  assert.deepEqual([await round({ latest: 2 }), await round({}), await round({}, 600)], [0, 8000, 8000])
+  calls.hold('admin.describeTopics')
+  await round({})
+  watch.close()
+  await calls.pass(10)
+  assert.deepEqual([calls.world.lines.length, calls.args<AbortSignal>('committed', 1)[0].aborted], [1, true])
 })

@@ -114,7 +114,7 @@ export class StatusStore {
       this.#toldTopics.delete(record.key)
       this.#world.logger.log('ERROR', LOGGER, `${this.#topic}: ${record.key} could not be written`, error)
     })
-    this.#writing = Promise.all([this.#writing, written])
+    this.#writing = this.#writing.then(() => written)
   }
 }
 

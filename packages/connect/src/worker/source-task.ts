@@ -1,6 +1,7 @@
 // Runs a task of a source: records are transformed, converted and sent, many at a time, and their offsets are remembered once all records
 // before them are acknowledged. After a crash records may be duplicated, but none is lost.
 
+import { SerialQueue } from '@odradek/base'
 import type { Producer, SendCallback } from '@odradek/client'
 import { KafkaError } from '@odradek/client'
 import type { DeliveredPlace, SourceConnector, SourceContext, SourceRecord } from '../connector.ts'
@@ -55,7 +56,7 @@ export class SourceTask implements RunningTask {
   #sentSize = 0
   /** Offsets of acknowledged records that are not stored yet. */
   #offsets = new Map<string, SourceOffset>()
-  #committing: Promise<void> = Promise.resolve()
+  readonly #commits = new SerialQueue()
   #failure: Error | undefined
   #isCancelled = false
   #onProgress: () => void = () => undefined
@@ -257,8 +258,7 @@ export class SourceTask implements RunningTask {
   }
 
   #commit(): Promise<void> {
-    this.#committing = this.#committing.catch(() => undefined).then(() => this.#writeOffsets())
-    return this.#committing
+    return this.#commits.run(() => this.#writeOffsets())
   }
 
   async #writeOffsets(): Promise<void> {

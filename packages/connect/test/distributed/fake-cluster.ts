@@ -182,7 +182,10 @@ export class FakeCluster extends FakeCalls {
       workerId: 'w',
       resolve: (settings: Settings) =>
         Object.fromEntries(
-          Object.entries(settings).map(([name, value]) => [name, value === 'unknown secret' ? assert.fail(value) : value.replace(REFERENCE, 'hunter2')])
+          Object.entries(settings).map(([name, value]) => [
+            name,
+            value === 'unknown secret' ? assert.fail(value) : value.replace(REFERENCE, 'hunter2')
+          ])
         ),
       launch: (host: TaskHost, spec: TaskSpec) => this.#launch(host, spec)
     }

@@ -387,7 +387,9 @@ test('a restart ends before the next request, and the workers of MirrorMaker fen
   const herder = await cluster.distributed({}, { url: undefined })
   await cluster.put()
   cluster.clear()
-  await cluster.complete(Promise.all([herder.restart('c', { includeTasks: true, onlyFailed: false }), herder.delete('c')]))
+  await cluster.complete(
+    Promise.all([herder.restart('c', { includeTasks: true, onlyFailed: false }), herder.delete('c')])
+  )
   await cluster.pass(200)
   assert.deepEqual(cluster.trace(/task0|configs.write/).slice(1, 4), ['task0.stop', 'task0.start', 'configs.write'])
   assert.equal(cluster.configs.view.taskCountRecord('c'), undefined)
@@ -420,12 +422,18 @@ test('a failed poll is logged and repeated after a second, and neither a read no
   const refused = assert.rejects(herder.health(), { status: 503 })
   cluster.slow('group.leave', 20)
   await cluster.complete(Promise.all([herder.stop(), refused]))
-  assert.deepEqual([cluster.nowMs - startMs < 200, cluster.world.pendingTimers, cluster.trace(/group|done/)], [true, 0, ['done', 'group.leave', 'group.close', 'done']])
+  assert.deepEqual(
+    [cluster.nowMs - startMs < 200, cluster.world.pendingTimers, cluster.trace(/group|done/)],
+    [true, 0, ['done', 'group.leave', 'group.close', 'done']]
+  )
 })
 
 test("a sink whose name gives it the workers' group needs another group", async (t) => {
   const cluster = new FakeCluster(t)
   await cluster.distributed({ 'group.id': 'connect-c' })
   const sink = { 'connector.class': 'sink', topics: 'in', 'errors.deadletterqueue.topic.name': 'dead' }
-  assert.deepEqual([await cluster.put(sink), await cluster.put({ ...sink, 'consumer.override.group.id': 'own' })], [400, 201])
+  assert.deepEqual(
+    [await cluster.put(sink), await cluster.put({ ...sink, 'consumer.override.group.id': 'own' })],
+    [400, 201]
+  )
 })

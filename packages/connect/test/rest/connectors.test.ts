@@ -147,7 +147,11 @@ onBoth('offsets change only when the connector is stopped, accepts them, and the
   await cluster.ask('PUT /connectors/c/pause')
   assert.equal(await alter(), 400)
   await cluster.ask('PUT /connectors/c/stop')
-  for (const [call, status, error] of [['checkOffsets', 400, new DataError('bad')], ['checkOffsets', 400, new ConfigError('bad')], ['offsets.write', 500]] as const) {
+  for (const [call, status, error] of [
+    ['checkOffsets', 400, new DataError('bad')],
+    ['checkOffsets', 400, new ConfigError('bad')],
+    ['offsets.write', 500]
+  ] as const) {
     cluster.fail(call, error)
     assert.deepEqual([await alter(), await stored()], [status, []])
   }

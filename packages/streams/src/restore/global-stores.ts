@@ -167,9 +167,7 @@ export class GlobalStores {
     const texts = [...this.#checkpoints].map(
       ([topic, each]) => [this.#storeForTopic({ topic }), [each.topic, ...each.offsets].join(' ')] as const
     )
-    this.#isWritable = false
     this.#storage?.commit(new Map(texts))
-    this.#isWritable = true
     this.#nextWriteMs = this.#world.clock.monotonicMs() + WRITE_MS
   }
 

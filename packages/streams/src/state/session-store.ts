@@ -72,6 +72,10 @@ export abstract class SessionBase<K, Raw, V>
   protected abstract encode(value: V): Buffer
   protected abstract fromLog(value: Buffer, headers: readonly RecordHeader[]): Buffer
 
+  onCleared(): void {
+    this.#segments.onCleared()
+  }
+
   removeExpired(): boolean {
     return this.#segments.removeExpired()
   }

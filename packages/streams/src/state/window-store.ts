@@ -119,6 +119,10 @@ export abstract class WindowBase<K, Raw, V>
     return this.#segments.isRemoved(start)
   }
 
+  onCleared(): void {
+    this.#segments.onCleared()
+  }
+
   removeExpired(): boolean {
     return this.#segments.removeExpired()
   }

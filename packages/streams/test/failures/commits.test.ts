@@ -68,6 +68,7 @@ test('a fenced transaction is aborted before its task is restored, also when the
   const streams = await cluster.start(EXACTLY_ONCE)
   await cluster.process('a')
   streams.onStateChange((state) => cluster.note(state))
+  cluster.slow('producer.initTransactions', 300)
   cluster.fail('producer.commitTransaction', kafkaError('PRODUCER_FENCED'))
   for (const call of ['producer.abortTransaction', 'producer.close']) cluster.fail(call)
   await cluster.until(() => cluster.count('init'))

@@ -54,6 +54,7 @@ export class FakeCluster extends FakeCalls {
   assignment = { active: ['in-0'], standby: [] as number[], isLost: false }
   /** The rest of an assignment of a classic group. */
   info: Partial<AssignmentInfo> = {}
+  isProducerFull = false
   topicId = 'A'
   pollRecordsMax = Number.POSITIVE_INFINITY
   readonly #logs = new Map<string, Written[]>()
@@ -181,8 +182,13 @@ export class FakeCluster extends FakeCalls {
       for (const send of sends.splice(0)) send()
     }
     this.note('producer.new', transactionalId)
+    const isFull = () => this.isProducerFull
     return {
+      get isFull() {
+        return isFull()
+      },
       ...this.client('producer', {
+        ready() {},
         initTransactions() {},
         sendOffsetsToTransaction: (offsets: Offset[]) => sends.push(() => this.#commit(offsets)),
         commitTransaction: flush,
@@ -191,7 +197,7 @@ export class FakeCluster extends FakeCalls {
         flush,
         close() {}
       }),
-      beginTransaction() {},
+      beginTransaction: () => this.note('begin'),
       send: (topic: string, record: Written, onSent: (error: unknown, place: Offset | null) => void) =>
         sends.push(() => {
           const place = { topic, partition: record.partition ?? 0 }

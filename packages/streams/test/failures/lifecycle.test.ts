@@ -157,6 +157,7 @@ for (const call of [
 test('a task that cannot be built closes its stores', async (t) => {
   const cluster = new FakeCluster(t)
   const topology = cluster.topology().addProcessor('bad', () => assert.fail('no processor'), 'p')
+  cluster.slow('store.close', 500)
   await assert.rejects(cluster.start({}, topology), /no processor/)
   assert.deepEqual(cluster.trace(/^store|main.close/), ['store.open', 'store.close', 'main.close'])
 })

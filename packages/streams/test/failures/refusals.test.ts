@@ -35,6 +35,9 @@ const topology = () =>
     .addSink('sink', 'out', 'p', text)
     .addStateStore(store(), 'p')
 
+const withGlobal = (given: Topology, change: object) =>
+  given.addGlobalStore(store('g'), { source: 'x', topic: 'y', processor: 'z', supplier: idle, ...change })
+
 function pipe(built: Topology): void {
   using driver = new TopologyTestDriver(built)
   for (const key of ['a', 'b']) driver.createInputTopic('in').pipeInput(key, 'v')
@@ -65,6 +68,13 @@ const REFUSALS: [RegExp, () => unknown][] = [
   [/read by source x already/, () => topology().addSource('x', /a.*/).addSource('y', 'ab')],
   [/matches a topic that source source reads/, () => topology().addSource('x', /i./)],
   [/another node named p/, () => topology().addSource('p', 'other')],
+  [/another node named sink/, () => topology().addProcessor('sink', idle, 'p')],
+  [/another node named source/, () => topology().addSink('source', 'x', 'p')],
+  [/parent y of z does not exist/, () => topology().addSink('z', 'x', 'y')],
+  [/node named p/, () => withGlobal(topology(), { source: 'p' })],
+  [/node named sink/, () => withGlobal(topology(), { processor: 'sink' })],
+  [/by source source already/, () => withGlobal(topology(), { topic: 'in' })],
+  [/another store named g/, () => withGlobal(withGlobal(topology(), {}), { source: 'a', topic: 'b', processor: 'c' })],
   [/has no parents/, () => topology().addProcessor('x', idle, [])],
   [/parent y of x does not exist/, () => topology().addProcessor('x', idle, 'y')],
   [/nothing comes out/, () => topology().addProcessor('x', idle, 'sink')],
@@ -114,6 +124,14 @@ const REFUSALS: [RegExp, () => unknown][] = [
   [/the least is 1/, () => inProcessor((context) => context.schedule(0, 'STREAM_TIME', () => {}))],
   [/not one of its children/, () => inProcessor((context) => context.forward(new StreamRecord('k', 'v', 1), 'sink'))],
   [/needs an applicationId/, () => readOptions({ applicationId: '' })],
+  [
+    /of 10 bytes/,
+    () =>
+      run((builder) =>
+        builder.table('in', text).suppress({ untilTimeLimitMs: 1e9, maxBytes: 10, whenFull: 'shutDown' })
+      )
+  ],
+  [/has version 0/, () => decodeAssignmentInfo(hex('00000000'))],
   [/has version 12/, () => decodeAssignmentInfo(hex('0000000c'))],
   [/has a list of -1/, () => decodeAssignmentInfo(hex('00000001 ffffffff'))],
   [/has a list of 255/, () => decodeAssignmentInfo(hex('00000001 000000ff'))],

@@ -1,0 +1,244 @@
+// One task after a failure, a cancellation or its close: nothing of the lost work may reach a later commit.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
+import {
+  type KeyValueStore,
+  keyValueStore,
+  type ProcessorContext,
+  type StreamRecord,
+  StreamsBuilder,
+  Topology
+} from '../../src/index.ts'
+import { ObservedTime } from '../../src/processor/observed-time.ts'
+import type { TaskOptions } from '../../src/processor/task.ts'
+import { StoreBuilder } from '../../src/state/state-store.ts'
+import { TopologyTestDriver } from '../../src/testing/topology-test-driver.ts'
+import { TaskRun } from '../task-run.ts'
+import { text } from './fake-cluster.ts'
+
+type Context = ProcessorContext<string, string>
+type Process = (record: StreamRecord<string, string>, context: Context) => unknown
+
+const storeOf = (context: Context) => context.getStateStore<KeyValueStore<string, string>>('s')
+
+/** The processor p has the cached store s, a store that notes its calls, and a child that fails on `bad`. */
+function start(process: Process, options: Partial<TaskOptions> = {}) {
+  const events: string[] = []
+  const contexts: Context[] = []
+  const note = (event: string) => () => void events.push(event)
+  const noting = {
+    name: 'own',
+    init() {},
+    restore() {},
+    flush: note('flush'),
+    removeExpired: () => events.push('expire') < 0,
+    close: note('close')
+  }
+  const topology = new Topology()
+    .addSource('source', 'in')
+    .addProcessor(
+      'p',
+      () => ({
+        init: (given: Context) => void contexts.push(given),
+        process: (record: StreamRecord<string, string>) => process(record, contexts[0])
+      }),
+      'source'
+    )
+    .addProcessor(
+      'child',
+      () => ({
+        process: ({ value }: StreamRecord<string, string>) => assert.ok(events.push(value) && value !== 'bad', 'bad')
+      }),
+      'p'
+    )
+    .addSink('sink', 'out', 'p')
+    .addStateStore(keyValueStore('s', { caching: true }), 'p')
+    .addStateStore(new StoreBuilder({ name: 'own', build: () => noting }), 'p')
+  const run = new TaskRun(topology, options)
+  run.task.start()
+  return {
+    run,
+    task: run.task,
+    events,
+    context: contexts[0],
+    sent: () => run.sent.splice(0).map(({ key, value }) => `${key}=${value}`)
+  }
+}
+
+for (const end of ['cancel', 'close'] as const)
+  test(`after its ${end} a task runs and sends nothing, also when an async call goes on`, async () => {
+    let nowMs = 0
+    const { run, task, events, context, sent } = start(
+      async (record, given) => {
+        const store = storeOf(given)
+        await setImmediate()
+        store.put('k', 'late')
+        given.forward(record)
+      },
+      { now: () => nowMs, idleAdvanceMs: 0 }
+    )
+    context.schedule(10, 'WALL_CLOCK_TIME', () => void events.push('tick'))
+    for (const value of ['a', 'b']) run.add('in', 'k', value, 1)
+    task.process()
+    void task[end]()
+    nowMs = 100
+    await setImmediate()
+    task.punctuateWallClock()
+    task.followWallClock(() => 0)
+    task.flush()
+    task.removeExpired()
+    assert.deepEqual(
+      [context.signal.aborted, task.isBusy, task.agenda.isReady, task.process(), task.streamTime],
+      [true, false, false, false, 1]
+    )
+    assert.deepEqual([events, sent()], [end === 'close' ? ['close'] : [], []])
+  })
+
+test('a record that a processor forwards by its own timer is dropped after the cancellation', async () => {
+  const records: StreamRecord<string, string>[] = []
+  const { run, task, context, events } = start((record) => void records.push(record))
+  run.add('in', 'k', 'a', 1)
+  await run.work()
+  task.cancel()
+  context.forward(records[0])
+  assert.deepEqual(events, [])
+})
+
+test('the failure of a child is decided once, and the next failure has its own record or none', async () => {
+  const failures: unknown[] = []
+  const onFailure: TaskOptions['onFailure'] = (error, record, node) => {
+    if (failures.push([node, record?.offset]) > 3) throw error
+    return undefined
+  }
+  const { run, context } = start(
+    (record, given) => (record.value === 'other' ? given.getStateStore('missing') : given.forward(record)),
+    { onFailure }
+  )
+  context.schedule(100, 'STREAM_TIME', () => assert.fail())
+  for (const value of ['bad', 'other', 'bad']) run.add('in', 'k', value, 1)
+  await assert.rejects(run.work(), /^OdradekError: child failed/)
+  assert.deepEqual(
+    [failures, context.signal.aborted],
+    [
+      [
+        ['child', 0],
+        ['p', undefined],
+        ['p', 1],
+        ['child', 2]
+      ],
+      true
+    ]
+  )
+})
+
+test('a forward with another time leaves the time of its caller, and a time beyond 64 bits is refused', async () => {
+  const { run } = start((record, context) => {
+    context.forward(record.withTimestamp(Number(record.value)))
+    storeOf(context).put('k', 'v')
+  })
+  for (const value of ['9', '1e19']) run.add('in', 'k', value, 1)
+  await assert.rejects(run.work(), /has the timestamp/)
+  assert.deepEqual(
+    run.sent.map(({ timestamp }) => timestamp),
+    [9, 1]
+  )
+})
+
+test('a cancelled punctuation is not called, also when it already waits for an async call', async () => {
+  let nowMs = 0
+  const { run, task, context, events } = start(() => setImmediate(), { now: () => nowMs })
+  const [early, late] = ['early', 'late', 'kept'].map((name) =>
+    context.schedule(10, 'WALL_CLOCK_TIME', () => void events.push(name))
+  )
+  run.add('in', 'k', 'a', 1)
+  task.process()
+  early.cancel()
+  for (nowMs of [10, 20]) task.punctuateWallClock()
+  late.cancel()
+  await run.work()
+  assert.deepEqual(events, ['kept'])
+})
+
+test('a full cache is flushed each time, all stores are flushed for a commit, and a closed task returns its memory', async () => {
+  const cache = { maxBytes: 200, usedBytes: 0 }
+  const { run, task, context, events, sent } = start(({ key, value }, given) => storeOf(given).put(key, value), {
+    cache
+  })
+  for (const [at, key] of [...'aaabcd'].entries()) run.add('in', key, String(at), 1)
+  await run.commit()
+  assert.deepEqual([sent(), events, cache.usedBytes], [['a=2', 'b=3', 'c=4', 'd=5'], ['flush', 'flush', 'flush'], 0])
+  run.add('in', 'e', 'lost', 1)
+  await run.work()
+  const store = storeOf(context)
+  void task.close()
+  assert.deepEqual([sent(), cache.usedBytes, store.approximateNumEntries(), [...task.stores()]], [[], 0, 0, []])
+})
+
+test('a processor serves one task at a time', () => {
+  const shared = { init() {}, process() {} }
+  const topology = new Topology().addSource('source', 'in').addProcessor('p', () => shared, 'source')
+  const started = new WeakSet()
+  const [first, second, third] = [1, 2, 3].map(() => new TaskRun(topology, { started }).task)
+  first.start()
+  assert.throws(() => second.start(), /same processor for two tasks/)
+  void first.close()
+  third.start()
+})
+
+test('a rejection stops the task before the results and calls that are ready with it', async () => {
+  const begun: string[] = []
+  const builder = new StreamsBuilder()
+  builder
+    .stream('in', text)
+    .peek(async (_, value) => assert.ok(begun.push(value) && value !== 'bad'))
+    .to('out', text)
+  const run = new TaskRun(builder.build())
+  run.task.start()
+  for (const [key, value] of [
+    ['a', 'first'],
+    ['a', 'second'],
+    ['b', 'bad']
+  ])
+    run.add('in', key, value, 1)
+  while (run.task.process()) {}
+  await setImmediate()
+  assert.throws(() => run.task.advance(), { code: 'PROCESSING_FAILED' })
+  assert.deepEqual([begun, run.sent], [['first', 'bad'], []])
+})
+
+test('a test driver throws each failure once, drops the input behind it, and goes on with a new signal', async () => {
+  const events: string[] = []
+  let context: Context
+  const processor = {
+    init: (given: Context) => void (context = given),
+    process: async ({ value }: StreamRecord<string, string>) =>
+      assert.ok(events.push(`${value} ${context.signal.aborted}`) && value !== 'bad'),
+    close: () => void events.push('close')
+  }
+  const driver = new TopologyTestDriver(
+    new Topology().addSource('source', 'in', text).addProcessor('p', () => processor, 'source')
+  )
+  const pipe = (value: string) => driver.createInputTopic('in').pipeInput('k', value)
+  for (const next of [() => pipe('refused'), () => driver.advanceWallClockTime(1)]) {
+    pipe('bad')
+    driver.advanceWallClockTime(1)
+    pipe('dropped')
+    await setImmediate()
+    assert.throws(next, { code: 'PROCESSING_FAILED' })
+  }
+  pipe('good')
+  await driver.settle()
+  driver.close()
+  assert.deepEqual(events, ['bad false', 'bad false', 'good false', 'close'])
+})
+
+test('the metadata of an offset has the times of 32 aggregations, which go on advancing', () => {
+  const metadata = new Map<string, number>()
+  const create = () => Array.from({ length: 33 }, (_, at) => new ObservedTime({ metadata, nodeName: String(at) }, 's'))
+  for (const time of [5, 7, 6]) for (const each of create()) each.advance(time)
+  assert.deepEqual(
+    create().map(({ value }) => value),
+    [...Array(32).fill(7), -1]
+  )
+})
