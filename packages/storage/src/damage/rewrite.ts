@@ -46,6 +46,8 @@ export async function rewriteSegments(
     const producers = await producersAt(log, segments[0].baseOffset)
     for (const replacement of replacements) await write(log, replacement, producers, rewrite)
     if (rewrite.isCleanedAgain) {
+      // A start ignores notes that are behind the checkpoint, and would take the holes for gaps of compaction.
+      await log.runTask(() => log.damage.note({ cleanedOffset: CLEANED_AFTER_COPY }))
       log.state.cleaned(CLEANED_AFTER_COPY)
       await writeCleanerOffsets(log.directory)
     }

@@ -3,7 +3,7 @@
 // disk makes the directory read-only: reads continue, appends are refused, and it recovers when there is space.
 
 import type { Uuid } from '@odradek/base'
-import { BufferPool } from '@odradek/base'
+import { BufferPool, SerialQueue } from '@odradek/base'
 import { type DiskError, NamedFolders, patientDisk, systemMessage, type World } from '@odradek/world'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { ReadAhead } from '../log/read-ahead.ts'
@@ -119,7 +119,7 @@ export class LogDirectory {
   /** Partitions whose logs were removed from here, with the checkpoint files that may still contain them. */
   readonly departed = new Map<string, Set<string>>()
   forgetting: Promise<void> | undefined
-  #queue = Promise.resolve()
+  readonly #queue = new SerialQueue()
   readonly #nameSyncs = new SharedRun(() => this.node.world.disk.syncDir(this.path))
   readonly #recoveryPointWrites = new SharedRun(() => writeRecoveryPoints(this))
   readonly #startWrites = new SharedRun(() => writeLogStartOffsets(this))
@@ -174,8 +174,7 @@ export class LogDirectory {
 
   /** Background work runs for one log at a time: more of it at once would delay appends. */
   enqueue(work: () => Promise<void>): Promise<void> {
-    this.#queue = this.#queue.then(work).catch(() => undefined)
-    return this.#queue
+    return this.#queue.run(work).catch(() => undefined)
   }
 
   keepCheckpointsOfCopy({ topic, partition }: TopicPartition, found: DirectoryCheckpoints): void {

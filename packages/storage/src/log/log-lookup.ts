@@ -84,7 +84,7 @@ async function findInSegment(
 ): Promise<TimestampAndOffset | undefined> {
   const { startOffset, from } = await withIndexes(log, segment, () => {
     const offset = Math.max(segment.times.lookup(timestamp), log.logStartOffset)
-    return { startOffset: offset, from: segment.offsets.lookup(offset) }
+    return { startOffset: offset, from: Math.max(segment.offsets.lookup(offset), segment.intactAround(offset).from) }
   })
   let found: TimestampAndOffset | undefined
   await scanSegment(segment.file, log.node.buffers, { from, to: segment.writtenSize, checkCrc: false }, (batch) => {

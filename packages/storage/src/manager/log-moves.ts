@@ -1,6 +1,6 @@
 // The running moves of logs between directories of a node, at most one for each log.
 
-import { OdradekError, randomUuid } from '@odradek/base'
+import { OdradekError, randomUuid, SerialQueue } from '@odradek/base'
 import { parsePartitionMetadata } from '../directory/checkpoints.ts'
 import { forgetDeparted, writeCleanerOffsets, writeLogStartOffsets } from '../directory/directory-files.ts'
 import type { TopicPartition } from '../directory/layout.ts'
@@ -21,8 +21,8 @@ export class LogMoves {
   readonly #scheduler: LogScheduler
   readonly #maxBytesPerSecond: () => number
   readonly #moves = new Map<string, LogMove>()
-  /** The last unfinished start or cancellation for each log. It never rejects. */
-  readonly #changes = new Map<string, Promise<void>>()
+  /** By log. Requests of two connections would otherwise make two copies, or remove one copy twice. */
+  readonly #changes = new SerialQueue()
 
   constructor(node: StorageNode, scheduler: LogScheduler, maxBytesPerSecond: () => number) {
     this.#node = node
@@ -41,7 +41,7 @@ export class LogMoves {
 
   /** Starts to move `log` to `directory`, and cancels a move to another directory. A move to the current directory only cancels. */
   start(log: PartitionLog, directory: LogDirectory): Promise<void> {
-    return this.#inTurn(log.name, () => this.#start(log, directory))
+    return this.#changes.run(() => this.#start(log, directory), log.name)
   }
 
   async #start(log: PartitionLog, directory: LogDirectory): Promise<void> {
@@ -78,18 +78,7 @@ export class LogMoves {
     const metadata = `${path}/${PARTITION_METADATA}`
     const topicId = (await disk.exists(metadata)) ? parsePartitionMetadata(await disk.readFile(metadata)) : undefined
     if (topicId === undefined || topicId !== log.topicId) await disk.removeTree(path)
-    else await this.#inTurn(log.name, () => this.#grow(log, directory, path))
-  }
-
-  /** Requests of two connections would otherwise make two copies of one log, or remove one copy twice. */
-  #inTurn(name: string, work: () => Promise<void>): Promise<void> {
-    const done = Promise.resolve(this.#changes.get(name)).then(work)
-    const forget = (): void => {
-      if (this.#changes.get(name) === ended) this.#changes.delete(name)
-    }
-    const ended = done.then(forget, forget)
-    this.#changes.set(name, ended)
-    return done
+    else await this.#changes.run(() => this.#grow(log, directory, path), log.name)
   }
 
   async #grow(log: PartitionLog, directory: LogDirectory, path: string): Promise<void> {
@@ -156,7 +145,7 @@ export class LogMoves {
 
   /** Cancels a move and deletes its copy. */
   cancel(name: string): Promise<void> {
-    return this.#inTurn(name, () => this.#cancel(name))
+    return this.#changes.run(() => this.#cancel(name), name)
   }
 
   async #cancel(name: string): Promise<void> {
@@ -183,7 +172,7 @@ export class LogMoves {
 
   /** Stops all moves; the next start continues them. */
   async stop(): Promise<void> {
-    await Promise.all(this.#changes.values())
+    await this.#changes.whenIdle()
     for (const move of this.#moves.values()) move.cancel()
     await Promise.all([...this.#moves.values()].map(({ done }) => done))
     for (const { future } of this.#moves.values()) await future.abandon()

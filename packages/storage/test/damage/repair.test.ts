@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { patchRange, repairLog, scrubSegment } from '../../src/index.ts'
+import { deleteOldSegments, patchRange, repairLog, scrubSegment } from '../../src/index.ts'
 import { before, COMPACT, copyOf, diskError, pathAt, type Replica, replicaTest, span } from './replica.ts'
 
 const lose = (replica: Replica, offset: number) => replica.restart('clean', () => replica.remove(offset))
@@ -287,3 +287,75 @@ replicaTest('a follower counts as compacted after its second gap', 'a_b', async 
   await replica.restart()
   assert.equal(replica.log.damage.isCompacted, true)
 })
+
+replicaTest(
+  'a compacted log whose repair has stopped after its tombstones were replaced is repaired later',
+  'ab|c|Ad|e',
+  async (replica) => {
+    await lose(replica, 2)
+    replica.node.storage.failNext({ operation: 'rename', path: /0\.log\.cleaned/, code: 'ENOSPC' })
+    await assert.rejects(replica.repair(['_bc_de']), { code: 'ENOSPC' })
+    await replica.restart()
+    await replica.repair(['_bc__e'])
+    assert.equal(await replica.read(), 'ab?_de')
+    await replica.repair(['_bc_de'])
+    assert.equal(await replica.read(), '_bc_de')
+  },
+  COMPACT
+)
+
+replicaTest(
+  'a hole that is half filled is inspected again, and no new segment overlaps the old one',
+  'ab|cd|e',
+  async (replica) => {
+    replica.config.segmentBytes = 70
+    await lose(replica, 2)
+    replica.node.storage.failNext({ operation: 'rename', path: /2\.log\.cleaned/, code: 'ENOSPC' })
+    await assert.rejects(replica.repair(['abcde']), { code: 'ENOSPC' })
+    await replica.repair(['abcde'])
+    assert.equal(replica.segments[0].isSuspect, true)
+    await replica.inspect()
+    await replica.repair(['abcde'])
+    assert.deepEqual(
+      [await replica.read(), replica.segments.map(({ baseOffset }) => baseOffset), replica.log.damage.isCompacted],
+      ['abcde', [0, 2, 3, 4], false]
+    )
+  }
+)
+
+replicaTest('a replay stops a follower, and is repeated after a truncation', 'x~|a', async (replica) => {
+  const { log } = replica
+  for (const offset of [1, 0, 2]) log.damage.requireReplay(offset)
+  await replica.inspect()
+  assert.deepEqual([log.damage.skipped, log.damage.segments.length], [[0, 2], 1])
+  log.damage.hasNoCopy = true
+  const { runTask } = log
+  log.runTask = async (task) => {
+    await runTask.call(log, task)
+    if (log.damage.repairCount === 0) return
+    log.runTask = runTask
+    assert.throws(() => replica.append('b'))
+    await log.truncateTo(2)
+  }
+  await replica.repair([])
+  assert.equal(log.damage.awaitsReplay, true)
+  await replica.repair([])
+  assert.deepEqual([log.damage.awaitsReplay, log.damage.repairCount, log.lastStableOffset], [false, 2, 2])
+})
+
+replicaTest(
+  'the scrubber finds no damage in a segment that is still being written, or was deleted',
+  'a',
+  async (replica) => {
+    const { log } = replica
+    const [segment] = replica.segments
+    replica.append('x~|b')
+    await scrubSegment(log, segment, async () => {})
+    await log.flush()
+    await scrubSegment(log, replica.segments[1], async () => {})
+    log.updateHighWatermark(4)
+    await scrubSegment(log, segment, async () => void (await deleteOldSegments(log)))
+    assert.equal(replica.suspicions, 0)
+  },
+  { retentionBytes: 1 }
+)

@@ -57,3 +57,20 @@ test('a missing or unreadable file is damage, and any other error is none', asyn
   for (const code of ['ENOENT', 'EIO']) assert.deepEqual(await survey(bytes, 2, { code }), [[0, 2, 0, 2]])
   await assert.rejects(survey(bytes, 2, { code: 'EMFILE' }), { code: 'EMFILE' })
 })
+
+test('in a compacted log a batch is damaged when the next one contradicts its offset', async () => {
+  for (const [index, offset, expected] of [
+    [1, 5, [1, 3, 1, 6]],
+    [2, 0, [2, 3, 3, 6]],
+    [2, 99, [2, 3, 3, 6]]
+  ] as const) {
+    const bytes = Buffer.concat(encode('a_b_c_d'))
+    bytes[index * BATCH_BYTES + 7] = offset
+    assert.deepEqual(await survey(bytes, 7, { isCompacted: true }), [expected])
+  }
+})
+
+test('a damaged range does not end at a batch of earlier offsets', async () => {
+  const [a, b, , d] = encode('abcd')
+  assert.deepEqual(await survey(Buffer.concat([a, b.fill(0), a, d]), 4), [[1, 3, 1, 3]])
+})

@@ -1,6 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ErrorCode, type RecordBatch, readBatchHeader, setBaseOffset } from '@odradek/protocol'
+import {
+  ErrorCode,
+  encodeEndTransactionMarker,
+  type RecordBatch,
+  readBatchHeader,
+  setBaseOffset
+} from '@odradek/protocol'
 import { formatProducerSnapshot, parseProducerSnapshot } from '../../src/producers/producer-snapshot.ts'
 import { BATCHES_KEPT, ProducerState } from '../../src/producers/producer-state.ts'
 import { type BatchOptions, batchOf, NOW } from '../support.ts'
@@ -120,4 +126,65 @@ test('a snapshot has the last batch of each producer and open transactions, and 
   }
   for (let size = 0; size < bytes.length; size++)
     assert.equal(parseProducerSnapshot(bytes.subarray(0, size)), undefined)
+})
+
+const marker = (baseOffset: number, producerEpoch: number, producerId = 1) =>
+  readBatchHeader(
+    encodeEndTransactionMarker({
+      baseOffset,
+      producerId,
+      producerEpoch,
+      type: 'ABORT',
+      coordinatorEpoch: 0,
+      timestamp: NOW
+    })
+  )
+
+test('sequences go on after a marker of the same epoch, and start again with a new epoch', () => {
+  const state = new ProducerState()
+  const accepted = (producerEpoch: number) =>
+    [0, 1, 2].filter((sequence) => check(state, batch(9, sequence, { producerEpoch })) === ErrorCode.NONE)
+  state.apply(batch(0, 0, { count: 2 }))
+  assert.deepEqual(
+    [state.findDuplicate(batch(2, 1)), state.apply(marker(2, 0)), accepted(0)],
+    [undefined, undefined, [2]]
+  )
+  state.apply(batch(3, 0, { producerEpoch: 1 }))
+  assert.equal(state.findDuplicate(batch(4, 0, { producerEpoch: 1, count: 2 })), undefined)
+  state.apply(marker(4, 2))
+  assert.deepEqual([accepted(1), accepted(2)], [[], [0]])
+  assert.equal(state.checkData(batch(5, 7, { producerEpoch: 3 }), false), undefined)
+  assert.equal(state.checkMarker(marker(5, 1), 0, 2)?.errorCode, ErrorCode.INVALID_PRODUCER_EPOCH)
+  state.apply(batch(5, 2147483647, { producerEpoch: 3 }))
+  assert.deepEqual(accepted(3), [0])
+  state.apply(batch(6, 0, { producerEpoch: 32767, isTransactional: true }))
+  assert.equal(state.checkMarker(marker(7, 32767), 0, 2), undefined)
+})
+
+test('only with transaction version 2 must an unknown producer begin at sequence 0', () => {
+  const codes = [true, false].map(
+    (supportsEpochBump) =>
+      new ProducerState().checkData(batch(0, 5), true, { supportsEpochBump, lowestSequence: 5 })?.errorCode
+  )
+  assert.deepEqual(codes, [ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, undefined])
+})
+
+test('a transaction is unstable until its marker is committed, and a snapshot replaces all that was known', () => {
+  const state = new ProducerState()
+  for (const each of [
+    batch(0, 0, { isTransactional: true }),
+    batch(1, 1, { isTransactional: true }),
+    marker(2, 0),
+    batch(3, 2, { isTransactional: true })
+  ])
+    state.apply(each)
+  state.onHighWatermark(2)
+  assert.equal(state.firstUnstableOffset, 0)
+  state.load([], 7)
+  const other = new ProducerState()
+  other.replace(state)
+  assert.deepEqual(
+    [other.size, other.firstUnstableOffset, other.mapEndOffset, other.snapshotOffset, other.loadedSnapshotOffset],
+    [0, undefined, 7, 7, 7]
+  )
 })

@@ -47,6 +47,17 @@ const operations: Record<string, Operation> = {
     after: ['x~ab', /^x~(ab?)?$/],
     order: '0.log >3.snapshot 0.index 0.timeindex 0.txnindex 3.log topic-0'
   },
+  'a roll after unsynced index files': {
+    text: 'ab',
+    prepare: (replica) =>
+      replica
+        .sleep(500)
+        .then(() => replica.write('x~'))
+        .then(() => replica.log.completeActiveFiles()),
+    run: (replica) => replica.write('|'),
+    after: ['abx~'],
+    order: '0.index 0.timeindex 0.txnindex topic-0'
+  },
   'a clean stop': {
     text: 'x~',
     run: (replica) => stop(replica).then(() => assert.equal(replica.files(/cleanshutdown$/).length, 1)),

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FilePool, LogFile } from '../../src/segment/file-pool.ts'
+import { before, diskError, pathAt, replicaTest } from '../damage/replica.ts'
 import { memoryWorld } from '../support.ts'
 
 test('files above the limit are closed, the longest unused first, and reopened when needed', async () => {
@@ -34,3 +35,40 @@ test('a removed file never opens again', async () => {
   await assert.rejects(file.write(0, [Buffer.from('x')]), { code: 'ENOENT' })
   assert.equal(await disk.exists('/d/f'), false)
 })
+
+replicaTest(
+  'a file is usable after a failed open or rename, and is not created again after its removal',
+  'a',
+  async (replica) => {
+    const { disk } = replica
+    const pool = new FilePool(disk)
+    const file = new LogFile(pool, pathAt(0), true)
+    const failing = { open: () => file.size(), rename: () => file.rename('/data/other'), unlink: () => file.remove() }
+    for (const name of ['open', 'rename', 'unlink'] as const) {
+      pool.closeIdle()
+      assert.equal(pool.openCount, 0)
+      before(disk, name, () => Promise.reject(diskError('EIO')))
+      await assert.rejects(failing[name], { code: 'EIO' })
+      if (name !== 'unlink') assert.equal(await file.size(), 70)
+    }
+    await file.remove().then(() => file.remove())
+    await assert.rejects(file.create(), { code: 'ENOENT' })
+    assert.deepEqual(replica.files(/log$/), [])
+  }
+)
+
+for (const operation of ['truncate', 'write', 'sync', 'rename'] as const)
+  replicaTest(
+    `a file with lent pages stays whole when the ${operation} of its truncated copy fails`,
+    'ab',
+    async (replica) => {
+      const [{ file }] = replica.segments
+      Object.defineProperty(file, 'pageCache', { value: { lend: () => ({}) } })
+      file.lend(70, 70)
+      file.lend(0, 70)
+      await replica.sleep(100)
+      replica.node.storage.failNext({ operation })
+      await assert.rejects(file.truncate(70), { code: 'EIO' })
+      assert.deepEqual([await file.size(), replica.files(/prefix/)], [140, []])
+    }
+  )

@@ -1,0 +1,137 @@
+// Reads and searches of a log that is damaged, or that changes under them.
+import assert from 'node:assert/strict'
+import { ErrorCode } from '@odradek/protocol'
+import { deleteOldSegments } from '../../src/index.ts'
+import { before, diskError, pathAt, type Replica, replicaTest } from './replica.ts'
+
+const { NONE, CORRUPT_MESSAGE, KAFKA_STORAGE_ERROR, OFFSET_OUT_OF_RANGE } = ErrorCode
+const read = async ({ log }: Replica, offset: number) => {
+  const { errorCode, nextOffset } = await log.read(offset, { maxBytes: 1000, minOneBatch: true })
+  return [errorCode, nextOffset]
+}
+
+const harms: Record<string, (replica: Replica) => unknown> = {
+  'a lower offset': (replica) => replica.flip(3, { byte: 7 }),
+  'a higher offset': (replica) => replica.flip(3, { byte: 6 }),
+  'a length beyond the file': (replica) => replica.flip(2, { byte: 10 }),
+  'a file that ends early': ({ node }) => node.storage.truncate(pathAt(2), 30),
+  'an unreadable sector': ({ node }) => node.storage.failNext({ operation: 'read', path: /log$/ })
+}
+for (const [what, harm] of Object.entries(harms))
+  replicaTest(`${what} fails a read and raises a suspicion`, 'ab|cd|e', async (replica) => {
+    harm(replica)
+    assert.deepEqual(
+      [await read(replica, 2), replica.suspicions, replica.log.isWritable],
+      [[CORRUPT_MESSAGE, 2], 1, true]
+    )
+  })
+
+replicaTest('the CRCs are checked for a reader that asks for one offset a fourth time', 'abc', async (replica) => {
+  replica.flip(2)
+  const codes: number[] = []
+  for (const offset of [0, 1, 2, 2, 2, 2]) codes.push((await read(replica, offset))[0])
+  assert.deepEqual(codes, [NONE, NONE, NONE, NONE, NONE, CORRUPT_MESSAGE])
+})
+
+replicaTest('an index entry that points past its offset skips no record', 'abcd|e', async (replica) => {
+  await replica.restart('clean', () =>
+    replica.disk.writeFileAtomic(pathAt(0, '.index'), Buffer.from([0, 0, 0, 1, 0, 0, 0, 140]))
+  )
+  assert.equal(await replica.read(), 'abcde')
+})
+
+for (const indexIntervalBytes of [1, 4096])
+  replicaTest(
+    `reads and searches stop at damage, with an index interval of ${indexIntervalBytes}`,
+    'abcde|f',
+    async (replica) => {
+      const { log } = replica
+      const first = replica.segments[0].firstTimestamp
+      const search = async (offset: number) => (await log.offsetForTimestamp(first + offset))?.offset
+      for (const offset of [3, 2]) replica.flip(offset, { byte: 10 })
+      await replica.inspect()
+      assert.deepEqual(
+        [await read(replica, 0), await read(replica, 2), await read(replica, 4)],
+        [
+          [NONE, 2],
+          [CORRUPT_MESSAGE, 2],
+          [NONE, 5]
+        ]
+      )
+      assert.deepEqual([await search(1), await search(3), await search(5)], [1, 2, 5])
+      for (const offset of [3, 4]) {
+        log.advanceLogStartOffset(offset)
+        assert.equal(await search(0), offset)
+      }
+    },
+    { indexIntervalBytes }
+  )
+
+replicaTest(
+  'the outcome of a transaction is not guessed across a hole or before a replay',
+  'x!x|~|a',
+  async (replica) => {
+    await replica.restart('clean', () => replica.remove(3))
+    const { log } = replica
+    assert.deepEqual([await log.abortedTransactions(0, 2), await log.abortedTransactions(4, 5)], [[], []])
+    await assert.rejects(replica.aborted(), /at offset 2 is in a missing segment/)
+    log.damage.requireReplay(4)
+    await assert.rejects(async () => log.abortedTransactions(4, 5), /unknown until its repair/)
+  }
+)
+
+replicaTest(
+  'a transaction index that vanishes is built again, and one that cannot be read is an error',
+  'x~|a',
+  async (replica) => {
+    await replica.restart()
+    replica.node.storage.failNext({ operation: 'read', path: /txnindex/ })
+    await assert.rejects(replica.aborted(), { code: 'EIO' })
+    await replica.remove(0, ['.txnindex'])
+    assert.equal(await replica.aborted(), '0-1')
+  }
+)
+
+for (const [what, change, expected] of [
+  ['a truncation before it', ({ log }: Replica) => log.truncateTo(0), [OFFSET_OUT_OF_RANGE, 1]],
+  ['a truncation to it', ({ log }: Replica) => log.truncateTo(1), [NONE, 1]],
+  ['a truncation after it', ({ log }: Replica) => log.truncateTo(2), [NONE, 2]],
+  ['the retention', ({ log }: Replica) => deleteOldSegments(log), [OFFSET_OUT_OF_RANGE, 1]],
+  ['the end of its log', ({ log }: Replica) => log.abandon(), [KAFKA_STORAGE_ERROR, 1]],
+  ['a failed disk', () => {}, [KAFKA_STORAGE_ERROR, 1]]
+] as const)
+  replicaTest(
+    `a read that fails during ${what} has the result of a later one`,
+    'abc|d',
+    async (replica) => {
+      before(replica.segments[0].file, 'read', async () => {
+        await change(replica)
+        throw diskError('EBADF')
+      })
+      assert.deepEqual(
+        [await read(replica, 1), await read(replica, 1), replica.halts, replica.suspicions],
+        [expected, expected, Number(what === 'a failed disk'), 0]
+      )
+    },
+    { retentionBytes: 1 }
+  )
+
+replicaTest(
+  'searches by time see unwritten records, and segments whose indexes are not loaded or lost',
+  'ab|cd|',
+  async (replica) => {
+    const first = replica.segments[0].firstTimestamp
+    await replica.segments[2].file.create()
+    await replica.restart('clean', () => replica.remove(2, ['.timeindex']))
+    assert.equal((await replica.log.offsetOfMaxTimestamp())?.offset, 3)
+    await replica.restart()
+    assert.equal((await replica.log.offsetForTimestamp(first + 1))?.offset, 1)
+    await replica.log.offsetOfMaxTimestamp()
+    replica.append('e')
+    const found = await Promise.all([replica.log.offsetForTimestamp(first + 4), replica.log.offsetOfMaxTimestamp()])
+    assert.deepEqual(
+      found.map((each) => each?.offset),
+      [4, 4]
+    )
+  }
+)
