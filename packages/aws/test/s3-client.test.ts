@@ -82,6 +82,7 @@ test('the code of an error decides whether keys are renewed and whether a retry 
     [refusal(501, 'NotImplemented'), 'final', 0],
     [refusal(403, 'RequestTimeTooSkewed'), 'clock', 0],
     [refusal(400, 'ExpiredToken'), 'keys', 1],
+    [refusal(400), 'denied', 1],
     [refusal(403), 'denied', 1]
   ]
   for (const [response, kind, renewals] of cases) {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng } from '@odradek/base'
 import { encodeBatch, encodeEndTransactionMarker } from '@odradek/protocol'
-import { simulate } from '@odradek/testkit'
+import { failEachDiskCall, simulate } from '@odradek/testkit'
 import type { Disk, World } from '@odradek/world'
 import { createMemoryDisk } from '@odradek/world/node'
 import { indexTypes, type RemoteStorage } from '../src/index.ts'
@@ -262,4 +262,42 @@ test('LocalTieredStorage takes a missing transaction index for empty unless the 
     const index = storage.fetchIndex({ ...segment, isTxnIndexEmpty: false }, 'transaction', signal)
     assert.equal(await index.then(String, ({ code }) => code), expected)
   }
+})
+
+for (const name of ['LocalTieredStorage', 'the built-in store'])
+  test(`${name} reports each failed call of its disk as unavailable`, async () => {
+    const { segment, data } = createSegmentData(1, 100)
+    const steps: ((storage: RemoteStorage) => Promise<unknown>)[] = [
+      (storage) => storage.copySegment(segment, data, signal),
+      (storage) => storage.fetchIndex(segment, 'transaction', signal),
+      (storage) => storage.deleteSegment(segment, signal),
+      (storage) => storage.writeMark('mark', 'a', signal),
+      (storage) => storage.writeMark('mark', undefined, signal)
+    ]
+    for (const [index, step] of steps.entries())
+      await failEachDiskCall({ only: /^(sync|unlink|read)/ }, async (sim, calls) => {
+        const node = sim.node('a')
+        const storage = await onDisk[name](node.world)
+        for (const earlier of steps.slice(0, index)) await sim.complete(earlier(storage))
+        const outcome = await calls.during(node, () =>
+          sim.complete(
+            step(storage).then(
+              () => undefined,
+              ({ code }) => code
+            )
+          )
+        )
+        assert.equal(outcome, calls.failed && 'REMOTE_UNAVAILABLE')
+      })
+  })
+
+test('LocalTieredStorage takes no other missing index for empty, and an empty mark for none', async () => {
+  const { segment, data } = createSegmentData(1, 100)
+  const world = createWorld()
+  const storage = await onDisk.LocalTieredStorage(world)
+  await storage.copySegment(segment, data, signal)
+  await world.disk.unlink((await listFiles(world.disk)).find((path) => path.endsWith('.snapshot'))!)
+  await assert.rejects(storage.fetchIndex(segment, 'producerSnapshot', signal), { code: 'REMOTE_NOT_FOUND' })
+  await storage.writeMark('mark', '', signal)
+  assert.equal(await storage.readMark('mark', signal), undefined)
 })

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
 import type { HttpRequest, HttpResponse } from '@odradek/world'
 import { MemoryBucket, s3Error } from './memory-bucket.ts'
 import { createSegmentData, openStorage, signal } from './support.ts'
@@ -275,4 +276,47 @@ test('a mark that cannot be read is not a missing one, and foreign custom metada
   )
   bucket.intercept = () => s3Error(403, 'AccessDenied')
   await assert.rejects(storage.readMark('mark', signal), { code: 'REMOTE_UNAVAILABLE' })
+})
+
+test('a refused step of a deletion fails it, and a cancelled one sends nothing', async () => {
+  const bucket = new MemoryBucket()
+  const storage = await bucket.open()
+  await assert.rejects(storage.deleteSegment(large.segment, AbortSignal.abort()), { name: 'AbortError' })
+  assert.deepEqual(bucket.requests, [])
+  const key = `a&b/ledger-u3Xk0b7rQ_qk1c9Jv2m8Zw/7/00000000000000000100-${large.segment.segmentId}.log`
+  bucket.uploads.set('left', { key, parts: [] })
+  for (const pattern of [/manifest$/, /indexes$/, /uploads=/, /uploadId=/, /log$/]) {
+    bucket.intercept = (request, serve) => (pattern.test(request.url) ? s3Error(400, 'Refused') : serve(request))
+    await assert.rejects(storage.deleteSegment(large.segment, signal), /Refused/)
+  }
+})
+
+test('an upload is aborted after its last part has arrived, and before its copy fails', async () => {
+  const bucket = new MemoryBucket()
+  const served: string[] = []
+  const { network } = bucket.world
+  const { request } = network
+  const refused = Promise.withResolvers<void>()
+  network.request = async (given) => {
+    if (given.url.includes('partNumber=2')) {
+      refused.resolve()
+      return s3Error(400, 'Refused')
+    }
+    if (given.method === 'PUT') await refused.promise.then(() => setImmediate()).then(() => setImmediate())
+    await setImmediate()
+    served.push(given.method)
+    return request(given)
+  }
+  await assert.rejects((await bucket.open()).copySegment(large.segment, large.data, signal), /Refused/)
+  assert.deepEqual(served, ['POST', 'PUT', 'DELETE'])
+})
+
+test('a failed download of a compressed chunk is not kept', async () => {
+  const bucket = new MemoryBucket()
+  const storage = await bucket.open({ 'compression.enabled': 'true' })
+  await storage.copySegment(small.segment, small.data, signal)
+  let refusals = 1
+  bucket.intercept = (request, serve) => (isLog(request) && refusals-- > 0 ? s3Error(400, 'Refused') : serve(request))
+  await assert.rejects(storage.fetchSegment(small.segment, all, signal), /Refused/)
+  assert.deepEqual(await storage.fetchSegment(small.segment, all, signal), small.log)
 })

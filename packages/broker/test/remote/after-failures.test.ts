@@ -75,3 +75,42 @@ test('a segment whose objects were not deleted is not finished, and an abandoned
   await abandoned.retry(services)
   assert.deepEqual(deleted, ['b', 'a'])
 })
+
+test('the cache evicts spent entries first, and then those that were unused for longest', async () => {
+  const evicted: number[] = []
+  const cache = new RemoteCache(
+    new VirtualWorld().clock,
+    () => 340,
+    ({ sizeInBytes }) => evicted.push(sizeInBytes - 80)
+  )
+  const use = async (...keys: number[]) => {
+    for (const key of keys) await cache.get(String(key), async () => ({ sizeInBytes: 80 + key }))
+  }
+  cache.readAhead('1', 81, async () => ({ sizeInBytes: 81 }))
+  await use(1, 2, 3, 4)
+  for (const key of '139') cache.markSpent(key)
+  await use(1, 5, 6, 7)
+  assert.deepEqual([evicted, cache.sizeInBytes, cache.has('2')], [[3, 2, 4], 339, false])
+  assert.deepEqual(
+    ['a', 'b'].map((key) => cache.readAhead(key, 80, () => new Promise(() => {}))),
+    [true, false]
+  )
+})
+
+test('a task that is woken while it runs goes on at once, without overlapping itself or outlasting its end', async () => {
+  const { world, cluster } = scriptedCluster([], () => ({}))
+  const times: number[] = []
+  const closing = new AbortController()
+  const work = (): Promise<void> => {
+    times.push(world.clock.monotonicMs())
+    return new Promise((resolve) => world.timers.schedule(100, resolve))
+  }
+  const task = new RepeatedTask(cluster as never, '', work, closing.signal)
+  for (const ms of [50, 950, 30_150]) {
+    await world.advance(ms)
+    task.wake()
+  }
+  closing.abort()
+  await world.advance(100_000)
+  assert.deepEqual(times, [0, 100, 1000, 31_100])
+})

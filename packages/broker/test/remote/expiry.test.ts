@@ -95,3 +95,9 @@ replicaTest(
     assert.equal(check(inEpoch(1)), false)
   }
 )
+
+replicaTest('no local segment expires behind remote offsets that the metadata lacks', 'a|b|c', async (replica) => {
+  await replica.dropLocal(1)
+  replica.configure({ retentionMs: 0 })
+  assert.equal(retainedStartOffset(replica.segments, replica.log, { now: 2000, overdueOffset: 2 }), 0)
+})

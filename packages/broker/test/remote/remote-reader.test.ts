@@ -311,3 +311,49 @@ for (const [what, expected] of Object.entries({ nothing: 6, 'the end of the fetc
     replica.chunks.trim()
     assert.deepEqual([replica.chunks.records.sizeInBytes, replica.chunks.indexes.sizeInBytes], [0, 0])
   })
+
+replicaTest(
+  'a read names no transaction that begins after it, and needs the index only for read_committed',
+  'ax|X|b',
+  async (replica) => {
+    await replica.tier()
+    const { fetch } = openReader(replica)
+    const bringBack = replica.lose(1, 'transaction')
+    assert.deepEqual(offsetsIn(await fetch(0)), [0, 1])
+    bringBack()
+    assert.deepEqual((await fetch(0, { ...COMMITTED, maxBytes: 1 })).aborted, [])
+  }
+)
+
+replicaTest(
+  'a commit that an unclean election has replaced does not end the search for markers',
+  'x^X|b',
+  async (replica) => {
+    await replica.copyFromPeer('x!|')
+    await replica.tier()
+    assert.deepEqual(ranges(await openReader(replica).reader.abortedTransactions(0, 1)), [[0, 1]])
+  }
+)
+
+replicaTest('of copies with different gaps the one with the earliest record is read', 'abc_de|f', async (replica) => {
+  for (const text of ['a_c_de|', 'a____e|']) await replica.copyFromPeer(text)
+  await replica.dropLocal()
+  assert.deepEqual(await openReader(replica).readAll(), [0, 2, 4, 5, 6])
+})
+
+replicaTest(
+  'readers keep the quota, and one client leaves room for the loads of others',
+  'ab|cd|e',
+  async (replica) => {
+    await replica.tier()
+    const { chunks, services, settings } = replica
+    settings['remote.log.manager.fetch.max.bytes.per.second'] = 10
+    await openReader(replica).readAll()
+    assert.ok(services.limits.fetchQuota.throttledMs > 10_000)
+    for (let reads = 0; reads < 50; reads++) chunks.beginRead('busy')
+    assert.deepEqual(
+      ['busy', 'quiet'].map((owner) => chunks.beginRead(owner) !== undefined),
+      [false, true]
+    )
+  }
+)

@@ -374,3 +374,97 @@ replicaTest(
     assert.deepEqual([offsets(replica), replica.topic.end, await disk.exists(marker)], [[0, 4, 4], 4, false])
   }
 )
+
+replicaTest(
+  'an empty leader continues after the last copy of the latest epoch, from its own start on',
+  '',
+  async (replica) => {
+    for (const text of ['a^bc|', 'a^b|', 'abcd|']) await replica.copyFromPeer(text)
+    for (const [offset, expected] of [
+      [2, [2, 3, 3]],
+      [4, [4, 4, 4]]
+    ] as const) {
+      await replica.log.truncateFullyAndStartAt(offset)
+      const tiered = replica.start('elected')
+      await replica.sleep()
+      assert.deepEqual(offsets(replica), expected)
+      tiered.close()
+    }
+  }
+)
+
+for (const [what, change, expected] of [
+  ['its log is truncated', ({ log }: Replica) => log.truncateTo(3), '0@0 1@2'],
+  ['its role ends', (_: Replica, close: () => void) => close(), '0@0 1@2'],
+  [
+    'they would hide its remote records',
+    (replica: Replica) => replica.parts(1).set('leaderEpoch', Buffer.from('0\n1\n1 0\n')),
+    '0@0 1@2'
+  ],
+  [
+    'they begin after its own',
+    (replica: Replica) => replica.parts(1).set('leaderEpoch', Buffer.from('0\n1\n1 1\n')),
+    '0@0 1@1'
+  ]
+] as const)
+  replicaTest(
+    `a follower has ${expected} after reading the epochs of a copy when ${what}`,
+    'a|_^cd',
+    async (replica) => {
+      await replica.copyFromPeer('a|^bcd|')
+      await replica.dropLocal()
+      const tiered = replica.start('follower')
+      before(replica.storage, 'fetchIndex', () => change(replica, () => tiered.close()))
+      await replica.sleep(2 * INTERVAL_MS)
+      assert.deepEqual([epochs(replica), replica.store.calls.fetchIndex], [expected, 1])
+    }
+  )
+
+replicaTest(
+  'epochs from the store are not put before a log that has changed, and come from finished copies',
+  'a|^b|c',
+  async (replica) => {
+    await replica.copyFromPeer('a^^b|')
+    await replica.setState(0, 'DELETE_SEGMENT_STARTED')
+    await replica.tier()
+    await replica.log.truncateTo(2)
+    const tiered = replica.start('follower')
+    await replica.sleep()
+    replica.log.replaceEpochs([])
+    before(replica.storage, 'fetchIndex', () => replica.log.state.filesMoved())
+    await assert.rejects(tiered.refresh(), /has changed while/)
+    before(replica.topic, 'endOffset', away)
+    await assert.rejects(tiered.refresh(), /away/)
+    await tiered.refresh()
+    assert.equal(epochs(replica), '0@0 1@1')
+  }
+)
+
+replicaTest(
+  'a part of a copy is given up with its own markers, and not while the store is away',
+  'xXxXxX|a',
+  async (replica) => {
+    await replica.tier()
+    replica.flip(0, 3)
+    const tiered = replica.start('leader')
+    await replica.sleep()
+    await tiered.checks.findEvidence(span(0, 6), replica.signal)
+    before(replica.chunks, 'abortedTxns', away)
+    await assert.rejects(tiered.giveUp([span(3, 4)], nowhere), /away/)
+    await tiered.giveUp([span(3, 4)], nowhere)
+    assert.deepEqual([replica.listed, replica.parts(1).get('transaction')?.length], ['0-5 3-3', 34])
+    assert.ok(await tiered.checks.findEvidence(span(3, 4), replica.signal))
+  }
+)
+
+replicaTest('the local retention wakes its task, which reports a failure and tries again', 'ab|c', async (replica) => {
+  replica.log.advanceLogStartOffset(1)
+  const tiered = replica.start('leader')
+  await replica.sleep()
+  before(replica.storage, 'fetchSegment', away)
+  tiered.offload(2)
+  await replica.sleep(200)
+  assert.equal(tiered.status.heldUp?.reason, 'away')
+  await replica.sleep(1000)
+  assert.deepEqual(offsets(replica), [1, 2, 3])
+})
