@@ -181,3 +181,16 @@ test('only a heartbeat that was sent is an event, and none follows the stop', as
   }
   assert.equal(onHeartbeat.mock.callCount(), 1)
 })
+
+test('run waits for the join and disconnect for the connections, and a removed listener is not called', async (t) => {
+  const { consumer, native, advance } = await subscribed(t)
+  const onStop = t.mock.fn()
+  consumer.on(consumer.events.STOP, onStop)()
+  assert.throws(() => consumer.on('stop' as never, onStop), FINAL)
+  native.subscribe = native.closeAll = () => new Promise(() => {})
+  for (const call of [consumer.run, consumer.disconnect]) {
+    const result = watch(call())
+    await advance()
+    assert.deepEqual([result.state, onStop.mock.callCount()], ['pending', 0])
+  }
+})

@@ -213,3 +213,52 @@ for (const [end, count] of [
     await transaction[end]()
     assert.equal(uncommitted().topics.length, count)
   })
+
+test('a marker after an unresolved message is neither committed nor an event', async (t) => {
+  const { consumer, deliver, commits } = await running(t, {
+    eachMessage: undefined,
+    eachBatchAutoResolve: false,
+    eachBatch: async ({ resolveOffset }) => resolveOffset('0')
+  })
+  await deliver({ 0: [0, 1] })
+  const onEnd = t.mock.fn()
+  consumer.on(consumer.events.END_BATCH_PROCESS, onEnd)
+  await deliver({}, [{ ...ASSIGNED[0], from: 2, to: 3 }])
+  assert.deepEqual([commits, onEnd.mock.callCount()], [['0@1'], 0])
+})
+
+test('a batch that fails is not resolved, and a seek gives its partition all retries again', async (t) => {
+  const { consumer, deliver, advance, commits, seeks, crashes, notify } = await running(t, {
+    eachMessage: undefined,
+    eachBatch: () => Promise.reject(new Error())
+  })
+  for (let round = 0; round < 2; round++) {
+    await deliver({ 0: [4] })
+    await advance(100)
+    consumer.seek(at(0, -2))
+  }
+  await notify('onRevoked')
+  await notify('onAssigned')
+  assert.deepEqual([commits, crashes, seeks.join(' ')], [[], [], '0@4 0@beginning 0@4 0@beginning'])
+})
+
+test('without autoCommit a heartbeat during a rebalance commits nothing', async (t) => {
+  const { deliver, notify, commits, handled } = await running(t, {
+    autoCommit: false,
+    async eachMessage({ message, heartbeat }): Promise<void> {
+      if (message.offset === '0') return
+      void notify('onRevoked')
+      await heartbeat().catch(({ type }) => handled.push(type))
+    }
+  })
+  await deliver({ 0: [0, 1] })
+  assert.deepEqual([commits, handled], [[], ['REBALANCE_IN_PROGRESS']])
+})
+
+test('a handler that fails during a stop causes neither a crash nor a back-off', async (t) => {
+  const { consumer, deliver, finish, crashes } = await running(t, { partitionsConsumedConcurrently: 2 })
+  await deliver({ 0: [0], 1: [0] })
+  const stopped = watch(consumer.stop())
+  for (const error of [new TypeError(), new Error()]) await finish(error)
+  assert.deepEqual([stopped.state, crashes], ['done', []])
+})

@@ -204,3 +204,68 @@ for (const isBehind of [false, true])
     if (!isBehind) await brokers.respond('Fetch', LOST)
     assert.deepEqual([closed.state, brokers.pendingTimers, brokers.connections.size], ['done', 0, 0])
   })
+
+for (const [isolationLevel, offsets, lag] of [
+  ['read_committed', '0 3', 2],
+  ['read_uncommitted', '0 2 3', 5]
+] as const)
+  test(`with ${isolationLevel}, an aborted transaction hides no earlier records and none outside of transactions`, async (t) => {
+    const { consumer, deliver, poll } = await assigned(t, { isolationLevel })
+    const produced = (offset: number, isTransactional = true) =>
+      batch(offset, 'k', { producerId: 7, producerEpoch: 0, baseSequence: 0, isTransactional })
+    const abortedTransactions = [
+      { producerId: 8, firstOffset: 9 },
+      { producerId: 7, firstOffset: 2 }
+    ]
+    await deliver({
+      records: Buffer.concat([produced(0), produced(2), produced(3, false)]),
+      abortedTransactions,
+      highWatermark: 9,
+      lastStableOffset: 6
+    })
+    await deliver({ highWatermark: -1, lastStableOffset: -1 })
+    assert.deepEqual([await poll(), consumer.currentLag(A0)], [offsets, lag])
+    if (isolationLevel === 'read_uncommitted') return
+    for (const offset of [4, 5]) await deliver({ records: produced(offset), abortedTransactions })
+    for (const skipped of [[{ ...A0, from: 4, to: 6 }], []]) assert.deepEqual((await consumer.poll(0)).skipped, skipped)
+    for (const records of [produced(6), batch(7)]) await deliver({ records, abortedTransactions })
+    assert.deepEqual((await consumer.poll(0)).skipped, [])
+  })
+
+test('records in the old format are read from the position on', async (t) => {
+  const { consumer, deliver, poll } = await assigned(t, { checkCrcs: false })
+  // Offset, size, CRC, magic 0, attributes, and a null key and value.
+  const message = (offset: number) =>
+    Buffer.from(`000000000000000${offset}0000000e000000000000${'ff'.repeat(8)}`, 'hex')
+  consumer.seek(A0, 2)
+  await deliver()
+  await deliver(Buffer.concat([0, 1, 2, 3].map(message)))
+  assert.deepEqual([await poll(), await consumer.position(A0)], ['2 3', 4])
+})
+
+test('a paused partition that fills the buffer leaves room for the others', async (t) => {
+  const { consumer, deliver, poll } = await assigned(t, { prefetchBytes: batch(0).length }, [A0, A1])
+  consumer.pause([A0])
+  await deliver(batch(0))
+  await deliver({}, batch(5))
+  assert.deepEqual([await poll(), consumer.paused()], ['5', [A0]])
+})
+
+test('a reset asks the leader, and ignores the fetch that was in flight', async (t) => {
+  const { brokers, consumer, deliver, poll } = await assigned(t, { autoOffsetReset: 'none' })
+  await deliver({ preferredReadReplica: 2 })
+  consumer.seekToEnd()
+  await deliver(refusal('OFFSET_OUT_OF_RANGE'))
+  await brokers.respond('ListOffsets', { topics: about({ offset: 9 }) })
+  assert.deepEqual([await poll(), brokers.requests('Fetch').map(({ nodeId }) => nodeId)], ['', [1, 2, 1]])
+})
+
+test('a partition that has lost its leader is looked up until it has one', async (t) => {
+  const { brokers, consumer, deliver } = await assigned(t)
+  brokers.topics.a.leaders = [-1]
+  await consumer.listTopics()
+  await deliver()
+  brokers.topics.a.leaders = [2]
+  await brokers.advance(1000)
+  assert.equal(brokers.requests('Fetch')[1].nodeId, 2)
+})

@@ -288,3 +288,55 @@ for (const [call, commit] of [
     await brokers.advance(call ? 0 : 1)
     assert.deepEqual([closed.state, commits(), brokers.pendingTimers], ['done', [commit], 0])
   })
+
+test('the revocation of one partition leaves the handlers and the waiting records of another alone', async (t) => {
+  const { consumer, deliver, rebalance, finish, handled, calls, commits } = await running(t)
+  await rebalance(heartbeat(1, [0, 1]))
+  await deliver()
+  await deliver(batch(0, 'kk'), batch(5, 'kk'))
+  await rebalance(heartbeat(1, [1]))
+  await finish(0)
+  assert.deepEqual([consumer.assignment(), commits()], [[A1], ['0@1']])
+  await rebalance()
+  await finish(5)
+  assert.deepEqual([handled, calls[5].signal.aborted], [[0, 5, 6], false])
+})
+
+test('the waiting records of a paused partition are handled when it is resumed', async (t) => {
+  const { brokers, consumer, deliver, finish, handled } = await running(t)
+  await deliver(batch(0, 'kk'))
+  consumer.pause([A0])
+  await finish(0)
+  assert.deepEqual(handled, [0])
+  consumer.resume([A0])
+  await brokers.advance(0)
+  assert.deepEqual(handled, [0, 1])
+})
+
+test('a record that closes a gap at the end has a signal that aborts only with the deadline', async (t) => {
+  const { brokers, deliver, finish, calls, stop, run } = await running(t, { ...BY_KEY, endTimeoutMs: 400 })
+  delete brokers.handlers[BEAT]
+  await deliver(batch(0, 'kkl'))
+  stop.abort()
+  await finish(0)
+  assert.equal(calls[1].signal.aborted, false)
+  await brokers.advance(300)
+  assert.deepEqual([calls[1].signal.aborted, run.state, brokers.last(BEAT).memberEpoch], [true, 'pending', -1])
+})
+
+test('a failure drops the waiting records of other keys, also before a finished one', async (t) => {
+  const { brokers, deliver, finish, handled, run } = await running(t, { ...BY_KEY, deadLetter: 'a' })
+  await deliver(batch(0, 'kklm'))
+  await finish(2)
+  await finish(3, 'its topic is the dead letter topic')
+  await finish(0)
+  assert.deepEqual([handled, run.state, brokers.count('InitProducerId')], [[0, 2, 3], 'INVALID_CONFIG', 0])
+})
+
+test('a close aborts the signal of a running handler', async (t) => {
+  const { brokers, consumer, deliver, calls } = await running(t)
+  await deliver(batch(0))
+  void consumer.close()
+  await brokers.advance(0)
+  assert.equal(calls[0].signal.reason.code, 'CLIENT_CLOSED')
+})

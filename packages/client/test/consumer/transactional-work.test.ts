@@ -1,6 +1,6 @@
 // Consume, transform, produce: the position of the consumer after a failed transaction.
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { type TestContext, test } from 'node:test'
 import { ErrorCode } from '@odradek/protocol'
 import { createSimulation } from '@odradek/world/sim'
 import type { Consumer } from '../../src/consumer/consumer.ts'
@@ -10,6 +10,8 @@ import type { ConsumerRecord } from '../../src/consumer/record.ts'
 import { TransactionalWork } from '../../src/consumer/transactional-work.ts'
 import { KafkaError } from '../../src/errors.ts'
 import type { Producer } from '../../src/producer/producer.ts'
+import { BACKOFF_MS, type Code, refusal, watch } from '../support/scripted-brokers.ts'
+import { about, assigned, batch, committed } from '../support/scripted-consumer.ts'
 
 const topicPartition = { topic: 'a', partition: 0 }
 const MEMBER = { groupId: 'g', generationId: 3, memberId: 'm' }
@@ -106,3 +108,73 @@ for (const retries of [0, 10])
     }
     assert.deepEqual([processed, errors], [[10, 11, 12], retries === 0 ? [timeout, timeout] : []])
   })
+
+/** Real clients. Each fetch from offset 0 gets one record. */
+async function start(t: TestContext) {
+  const { brokers, kafka, consumer } = await assigned(t, { enableAutoCommit: false })
+  brokers.features.set('transaction.version', 2)
+  brokers.handlers.InitProducerId = brokers.handlers.EndTxn = () => ({})
+  const deliver = async () => {
+    for (const records of [null, batch(0)]) await brokers.respond('Fetch', { responses: about({ records }) })
+  }
+  return {
+    brokers,
+    consumer,
+    deliver,
+    run: (retries: number, body = async () => {}) =>
+      watch(kafka.transaction(consumer, body, { transactionalId: 'x', retries })),
+    respond: (code: Code) => brokers.respond('TxnOffsetCommit', { topics: about(refusal(code)) })
+  }
+}
+
+test('a transaction that meets a rebalance is repeated after a back-off, by the same producer', async (t) => {
+  const { brokers, consumer, run, deliver, respond } = await start(t)
+  const result = run(1)
+  await brokers.advance(0)
+  assert.equal(
+    brokers.count('InitProducerId'),
+    1,
+    'the transaction of a predecessor is aborted before any record arrives'
+  )
+  await deliver()
+  await respond('ILLEGAL_GENERATION')
+  await deliver()
+  await brokers.expectRetry('TxnOffsetCommit')
+  await respond('NONE')
+  run(0)
+  await brokers.advance(0)
+  await Promise.all([consumer.close(), brokers.advance(0)])
+  assert.deepEqual(
+    [result.value, brokers.count('InitProducerId'), brokers.count('OffsetFetch'), brokers.connections.size],
+    [1, 1, 1, 0]
+  )
+})
+
+test('a final error is not retried, and the next transaction has a new producer', async (t) => {
+  const { brokers, run, deliver, respond } = await start(t)
+  const results = [run(5, () => Promise.reject(Object.assign(new Error('of the body'), { retriable: true })))]
+  await deliver()
+  const { size } = brokers.connections
+  results.push(run(5))
+  await deliver()
+  await respond('PRODUCER_FENCED')
+  assert.deepEqual(
+    [results.map(({ state }) => state), brokers.count('InitProducerId'), brokers.connections.size],
+    [['of the body', 'PRODUCER_FENCED'], 2, size]
+  )
+})
+
+test('a failed commit waits for the offsets of the group, and goes back when those are refused', async (t) => {
+  const { brokers, consumer, run, deliver, respond } = await start(t)
+  brokers.handlers.EndTxn = ({ committed }) => refusal(committed ? 'TRANSACTION_ABORTABLE' : 'NONE')
+  delete brokers.handlers.OffsetFetch
+  const result = run(5)
+  await deliver()
+  await respond('NONE')
+  for (let count = 0; count < 2; count++) {
+    await brokers.advance(BACKOFF_MS)
+    assert.equal(brokers.waiting, 'Fetch OffsetFetch')
+    await brokers.respond('OffsetFetch', committed(refusal('TOPIC_AUTHORIZATION_FAILED')))
+  }
+  assert.deepEqual([result.state, await consumer.position(topicPartition)], ['TOPIC_AUTHORIZATION_FAILED', 0])
+})

@@ -296,3 +296,22 @@ test('a worker leaves once, also when that fails, and has no work to give up aft
   await brokers.advance(5000)
   await Promise.all([rejoin(), join(brokers, 2)])
 })
+
+for (const listener of ['lose', 'revoke'])
+  test(`a rebalance does not go on while the host is busy with ${listener}`, async (t) => {
+    const { brokers, member, poll, listeners, events } = await joined(t)
+    listeners[listener] = t.mock.fn(() => new Promise(() => {}))
+    member.rejoin('a test')
+    await poll(AbortSignal.abort())
+    await join(brokers, 2, [A1])
+    if (listener === 'lose') member.onFenced(failure('UNKNOWN_MEMBER_ID'))
+    assert.deepEqual([(await poll()).state, events(), brokers.waiting], ['pending', '', ''])
+  })
+
+test('a leader assigns only when it knows the partitions of the topics', async (t) => {
+  const { brokers, poll } = scriptedMember(t, OPTIONS)
+  await poll()
+  delete brokers.handlers.Metadata
+  await brokers.respond('JoinGroup', { ...generation(1), ...LEADING })
+  assert.equal(brokers.waiting, 'Metadata')
+})

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
+import { getEventListeners } from 'node:events'
 import { type TestContext, test } from 'node:test'
 import { RecordBatch } from '@odradek/protocol'
 import type { ProducerOptions } from '../../src/index.ts'
+import type { Delivery } from '../../src/producer/delivery.ts'
 import {
   BACKOFF_MS,
   type Code,
@@ -32,6 +34,7 @@ async function start(t: TestContext, options: ProducerOptions = {}, producerEpoc
       responses: [{ topicId: TOPIC_ID, partitionResponses: [{ ...refusal(code), logStartOffset: 0, ...more }] }]
     })
   await send()
+  await brokers.advance(Number(options.lingerMs ?? 0))
   if (options.enableIdempotence !== false) await brokers.respond('InitProducerId', { producerId: 7, producerEpoch })
   await respond()
   results.length = 0
@@ -323,5 +326,147 @@ test('a topic is not forgotten while its sequences are open, and continues them 
     assert.equal(inFlight(), expected)
     await brokers.advance(DELIVERY_MS)
     await respond()
+  }
+})
+
+test('a record that is refused at once reaches its callback, and is not sent', async (t) => {
+  const { brokers, producer } = await start(t)
+  const errors: unknown[] = []
+  for (const options of [{ maxRequestSize: 200 }, { bufferMemory: 200 }])
+    void brokers
+      .kafka()
+      .producer(options)
+      .send('a', { value: 'v'.repeat(200) }, (error) => errors.push(error?.name))
+  await brokers.advance(0)
+  assert.deepEqual([errors, brokers.waiting], [['MESSAGE_TOO_LARGE', 'MESSAGE_TOO_LARGE'], ''])
+  assert.throws(() => producer.beginTransaction(), { code: 'INVALID_TXN_STATE' })
+  assert.throws(() => brokers.kafka().producer({ transactionalId: 'x', acks: 1 }), { code: 'INVALID_CONFIG' })
+})
+
+test('a list fails when a later record has failed before the first one succeeds', async (t) => {
+  const { brokers, producer } = await start(t)
+  const sent = watch(
+    producer.sendBatch(
+      'a',
+      [0, 1].map((partition) => ({ partition, value: 'v' }))
+    )
+  )
+  await brokers.respond('Produce', {
+    responses: [{ name: 'a', partitionResponses: [{}, { index: 1, ...refusal('INVALID_RECORD') }] }]
+  })
+  assert.equal(sent.state, 'INVALID_RECORD')
+})
+
+for (const isAborted of [false, true])
+  test(`a list that exceeds the memory ${isAborted ? 'sends no more after its signal' : 'does not linger, and may outlast max.block.ms'}`, async (t) => {
+    const { brokers, producer, respond } = await start(t, {
+      bufferMemory: 200,
+      batchSize: 200,
+      maxBlockMs: 100,
+      lingerMs: 10
+    })
+    const stop = new AbortController()
+    const sent = watch(
+      producer.sendBatch('a', Array(4).fill({ partition: 0, value: 'v'.repeat(70) }), { signal: stop.signal })
+    )
+    await brokers.advance(0)
+    assert.equal(brokers.waiting, 'Produce')
+    if (isAborted) stop.abort('stopped')
+    for (let count = 0; count < (isAborted ? 1 : 4); count++) await brokers.advance(90).then(() => respond())
+    await brokers.advance(10)
+    assert.deepEqual(
+      [sent.value?.length ?? sent.state, brokers.waiting, getEventListeners(stop.signal, 'abort')],
+      [isAborted ? 'stopped' : 4, '', []]
+    )
+    const next = watch(producer.sendBatch('a', [{ partition: 0, value: 'v' }]))
+    await brokers.advance(10).then(() => respond())
+    assert.equal(next.state, 'done')
+  })
+
+test('each record waits its own max.block.ms for a partition, also after an earlier one has failed', async (t) => {
+  const { brokers, send, results } = await start(t, { maxBlockMs: 100 })
+  for (const [partition, waitMs] of [
+    [2, 100],
+    [2, 50],
+    [2, 0],
+    [3, 0]
+  ])
+    await send(1, partition).then(() => brokers.advance(waitMs))
+  await brokers.advance(50)
+  assert.equal(results(), 'REQUEST_TIMED_OUT REQUEST_TIMED_OUT pending pending')
+  await brokers.advance(50)
+  assert.equal(results(), Array(4).fill('REQUEST_TIMED_OUT').join(' '))
+})
+
+test('partitions that are added one after the other get their waiting records', async (t) => {
+  const { brokers, send } = await start(t)
+  for (const partition of [3, 2, 4]) await send(1, partition)
+  for (const count of [2, 3, 4]) {
+    brokers.topics.a.leaders.push(1)
+    await brokers.advance(1200)
+    assert.equal(brokers.count('Produce'), count)
+  }
+})
+
+test('a request stays within max.request.size, and the partitions take turns', async (t) => {
+  const { brokers, producer, respond } = await start(t, {
+    maxRequestSize: 130,
+    batchSize: 1,
+    maxInFlightRequestsPerConnection: 1
+  })
+  const partitions = [0, 1, 0, 1]
+  const sent = watch(Promise.all(partitions.map((partition) => producer.send('a', { partition, value: 'v' }))))
+  for (const index of partitions) await respond('NONE', { index })
+  assert.deepEqual([sent.state, brokers.waiting], ['done', ''])
+})
+
+test('a flush ends the lingering only of earlier records, and waits for the parts of a split batch', async (t) => {
+  const { brokers, producer, send, respond } = await start(t, { lingerMs: 10 })
+  await send(2)
+  const flushed = watch(producer.flush())
+  for (const code of ['MESSAGE_TOO_LARGE', 'NONE', 'NONE'] as const) {
+    assert.equal(flushed.state, 'pending')
+    await respond(code)
+  }
+  await send()
+  assert.deepEqual([flushed.state, brokers.waiting], ['done', ''])
+})
+
+test('a batch with new numbers that is refused again gets another epoch', async (t) => {
+  const { brokers, send, respond, inFlight } = await start(t)
+  await send()
+  for (const expected of ['1:0', '2:0']) {
+    await respond('UNKNOWN_PRODUCER_ID')
+    await brokers.advance(2 * BACKOFF_MS)
+    assert.equal(inFlight(), expected)
+  }
+})
+
+test('records without a key avoid a partition without a leader, and a broker that accepts nothing', async (t) => {
+  const { brokers, producer, send, respond } = await start(t, {
+    metadataMaxAgeMs: 100,
+    batchSize: 1,
+    maxInFlightRequestsPerConnection: 1,
+    partitionerAvailabilityTimeoutMs: 50
+  })
+  brokers.topics.a.leaders = [1, -1, 2]
+  const chosen = () =>
+    new Set(Array.from({ length: 20 }, () => (producer.send('a', { value: 'v' }) as Delivery).partition))
+  await send(2)
+  await brokers.advance(100)
+  assert.deepEqual(chosen(), new Set([2]))
+  await respond()
+  assert.ok(chosen().has(0))
+})
+
+test('a broker is connected again each time that its connection is lost', async (t) => {
+  const { brokers, send } = await start(t, { metadataMaxAgeMs: 100 })
+  brokers.topics.a.leaders = [2]
+  await brokers.advance(100)
+  await send()
+  for (const count of [3, 4]) {
+    for (const connection of brokers.connections) if (connection.host === 'b2') connection.hangUp()
+    await brokers.advance(400)
+    assert.equal(brokers.count('Produce'), count)
   }
 })

@@ -317,3 +317,74 @@ test('initTransactions can be repeated after a failure, and looks for a coordina
   await brokers.advance(1000)
   assert.deepEqual([first.state, second.state], ['INVALID_REQUEST', 'done'])
 })
+
+test('transaction() reports a failed commit after its abort, and refuses late calls of its function', async (t) => {
+  const { brokers, start, ends } = await begun(t)
+  const producer = brokers.kafka().producer({ transactionalId: 'y' })
+  delete brokers.handlers.EndTxn
+  let late = producer.send
+  const result = await start(() =>
+    producer.transaction(async ({ send, sendOffsets }) => {
+      late = send
+      await assert.rejects(sendOffsets([{ ...A0, offset: -5 }], 'g'), { code: 'INVALID_CONFIG' })
+      await sendOffsets(OFFSETS, 'g')
+    })
+  )
+  await brokers.respond('EndTxn', refusal('TRANSACTION_ABORTABLE'))
+  assert.equal(result.state, 'pending')
+  await brokers.respond('EndTxn')
+  producer.beginTransaction()
+  const refused = await start(() => new Promise((_, reject) => late('a', { value: 'v' }, reject)))
+  assert.deepEqual(
+    [result.state, ends(), refused.state, brokers.count('Produce')],
+    ['TRANSACTION_ABORTABLE', ['commit 0', 'abort 0'], 'INVALID_TXN_STATE', 0]
+  )
+})
+
+test('an abort waits longer than max.block.ms for a record that is being retried, whose sequence is in use', async (t) => {
+  const { brokers, once, send, sendOffsets, abort, ends } = await begun(t, 1, { maxBlockMs: 50 })
+  once('Produce', 'REQUEST_TIMED_OUT')
+  once('TxnOffsetCommit', 'TRANSACTION_ABORTABLE')
+  const results = [await send(), await sendOffsets(), await abort()]
+  assert.deepEqual(ends(), [])
+  await brokers.advance(BACKOFF_MS)
+  assert.equal(results.map(({ state }) => state).join(), 'done,TRANSACTION_ABORTABLE,done')
+})
+
+test('a record that expires during an abort leads to a new epoch, which the coordinator gives', async (t) => {
+  const { brokers, producer, once, send, abort, commit, ends } = await begun(t)
+  once('Produce')
+  await send()
+  await abort()
+  await brokers.advance(120_000)
+  producer.beginTransaction()
+  await send()
+  await commit()
+  assert.deepEqual([ends(), brokers.count('InitProducerId')], [['abort 0', 'commit 1'], 2])
+})
+
+test('neither the rest of a list nor the failure of an aborted transaction reaches the next one', async (t) => {
+  const { brokers, producer, start } = await begun(t, 1, { bufferMemory: 200, batchSize: 200 })
+  const record = { partition: 0, value: 'v'.repeat(70) }
+  const list = watch(producer.sendBatch('a', Array(4).fill({ ...record, partition: 1 })))
+  const next = await start(async () => {
+    await producer.abortTransaction()
+    producer.beginTransaction()
+    for (let count = 0; count < 2; count++) void producer.send('a', { value: undefined })
+    await producer.abortTransaction()
+    producer.beginTransaction()
+    await producer.send('a', record)
+  })
+  assert.deepEqual([list.state, next.state, brokers.count('Produce')], ['TRANSACTION_ABORTED', 'done', 1])
+  assert.deepEqual(brokers.last('AddPartitionsToTxn').v3AndBelowTopics, [{ name: 'a', partitions: [0] }])
+})
+
+test('a commit without a response stays undecided when its repetition is cancelled', async (t) => {
+  const { brokers, once, send, commit } = await begun(t)
+  once('EndTxn')
+  await send()
+  await commit({ timeoutMs: 10 })
+  await brokers.advance(10)
+  await commit({ signal: AbortSignal.abort() })
+  assert.equal((await send()).state, 'INVALID_TXN_STATE')
+})

@@ -2,7 +2,16 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { BatchLayout, type ShareFetchRequest } from '@odradek/protocol'
 import type { ShareConsumerOptions } from '../../src/index.ts'
-import { A0, BACKOFF_MS, failure, LOST, refusal, ScriptedBrokers, watch } from '../support/scripted-brokers.ts'
+import {
+  A0,
+  BACKOFF_MS,
+  failure,
+  LOST,
+  OTHER_ID,
+  refusal,
+  ScriptedBrokers,
+  watch
+} from '../support/scripted-brokers.ts'
 import { about, batch, heartbeat } from '../support/scripted-consumer.ts'
 
 const [BEAT, FETCH, ACK] = ['ShareGroupHeartbeat', 'ShareFetch', 'ShareAcknowledge']
@@ -335,4 +344,106 @@ test('a member leaves after max.poll.interval.ms without a poll, and not during 
   await poll()
   await brokers.advance(0)
   assert.deepEqual([brokers.waiting, brokers.last(BEAT).memberEpoch], [BEAT, 0])
+})
+
+test('a record that is accepted during its renewal is sent afterwards, for its own partition', async (t) => {
+  const { brokers, consumer, deliver, poll } = await start(t)
+  await deliver(acquired(0), acquired(0))
+  const stream = consumer.stream(undefined, { ack: 'manual' })
+  await stream.next()
+  const { value } = await stream.next()
+  consumer.acknowledge(at(0), 'renew')
+  consumer.commitAsync()
+  consumer.acknowledge(at(0))
+  value?.ack()
+  await brokers.respond(ACK, OK)
+  consumer.commitAsync()
+  const acknowledgementBatches = [{ firstOffset: 0, lastOffset: 0, acknowledgeTypes: [1] }]
+  assert.deepEqual(
+    brokers.last<ShareFetchRequest>(ACK).topics[0].partitions,
+    [0, 1].map((partitionIndex) => ({ partitionIndex, acknowledgementBatches }))
+  )
+  assert.equal(await poll(), 'ILLEGAL_STATE')
+})
+
+test('the verdict of a handler applies to its own partition, and a run that has subscribed leaves at its end', async (t) => {
+  const { brokers, consumer, deliver, sent } = await start(t)
+  brokers.handlers[BEAT] = ({ memberEpoch }) => (memberEpoch < 0 ? undefined : heartbeat(1))
+  const stop = new AbortController()
+  const slow = Promise.withResolvers<void>()
+  const run = watch(
+    consumer.run('a', ({ partition }) => (partition === 0 ? slow.promise : 'reject'), {
+      concurrency: 2,
+      signal: stop.signal,
+      endTimeoutMs: 100
+    })
+  )
+  await deliver(acquired(0), acquired(0))
+  slow.resolve()
+  await brokers.advance(0)
+  assert.equal(sent(FETCH), 'accept 0-0,reject 0-0')
+  stop.abort()
+  await deliver({}, {})
+  assert.deepEqual([run.state, brokers.last(BEAT).memberEpoch], ['pending', -1])
+  await brokers.advance(100)
+  assert.equal(run.state, 'done')
+})
+
+test('a loop gets no further record after its signal, and keeps its own verdict', async (t) => {
+  const { brokers, consumer, deliver, sent } = await start(t)
+  await deliver(acquired(1))
+  const stop = new AbortController()
+  const stream = consumer.stream(undefined, { signal: stop.signal })
+  await stream.next()
+  consumer.acknowledge(at(0), 'reject')
+  stop.abort()
+  const [{ done }] = await Promise.all([stream.next(), brokers.respond(ACK, OK)])
+  assert.deepEqual([done, sent()], [true, 'reject 0-0,release 1-1'])
+})
+
+test('wakeup and close end a waiting poll', async (t) => {
+  const { brokers, consumer, poll } = await start(t)
+  for (const [method, expected] of [
+    ['wakeup', 'WAKEUP'],
+    ['close', '']
+  ] as const) {
+    const polled = watch(poll(900))
+    consumer[method]()
+    await brokers.advance(0)
+    assert.equal(polled.value, expected)
+  }
+})
+
+test('acknowledgements are sent although buffered records or a lost assignment leave nothing to fetch', async (t) => {
+  const { brokers, deliver, poll, sent } = await start(t, { shareAcknowledgementMode: 'implicit', maxPollRecords: 1 })
+  await deliver(acquired(0), acquired(1))
+  await brokers.advance(1000)
+  await brokers.respond(BEAT, heartbeat(2, []))
+  assert.deepEqual([await poll(), await poll(), sent()], ['0', '0 1', 'accept 0-0'])
+  await brokers.respond(ACK, OK)
+  assert.deepEqual([await poll(), sent()], ['', 'accept 0-1'])
+})
+
+test('an assignment waits for the name of its topic and for leaders, of which record_limit asks one at a time', async (t) => {
+  const { brokers, deliver, poll } = await start(t, { shareAcquireMode: 'record_limit' })
+  await deliver()
+  await brokers.advance(1000)
+  brokers.handlers[BEAT] = () => heartbeat(2)
+  await brokers.respond(BEAT, {
+    ...heartbeat(2),
+    assignment: { topicPartitions: [{ topicId: OTHER_ID, partitions: [0, 1] }] }
+  })
+  brokers.topics.b = { topicId: OTHER_ID, leaders: [-1, -1] }
+  await brokers.advance(BACKOFF_MS)
+  brokers.topics.b.leaders = [1, 2]
+  void poll(900)
+  await brokers.advance(0)
+  await brokers.respond(FETCH, LOST)
+  assert.equal(brokers.waiting, FETCH)
+  await deliver()
+  await brokers.advance(BACKOFF_MS)
+  assert.deepEqual(
+    brokers.requests(FETCH).map(({ nodeId }) => nodeId),
+    [1, 2, 1, 1]
+  )
 })

@@ -1,0 +1,278 @@
+// The calls of a consumer at the wrong time, and what interrupts or follows them.
+import assert from 'node:assert/strict'
+import { getEventListeners } from 'node:events'
+import { type TestContext, test } from 'node:test'
+import { type ConsumerOptions, retryTopics } from '../../src/index.ts'
+import { A0, A1, LOST, OTHER_ID, refusal, watch } from '../support/scripted-brokers.ts'
+import { about, assigned, batch, heartbeat, scriptedConsumer } from '../support/scripted-consumer.ts'
+
+const BEAT = 'ConsumerGroupHeartbeat'
+const [ILLEGAL, INVALID, CLOSED] = ['ILLEGAL_STATE', 'INVALID_CONFIG', 'CLIENT_CLOSED'].map((code) => ({ code }))
+
+/** A member with partition 0, whose first fetch waits. */
+async function member(t: TestContext, options?: ConsumerOptions) {
+  const fixture = scriptedConsumer(t, options)
+  const { brokers, consumer, poll } = fixture
+  consumer.subscribe('a')
+  await poll()
+  await brokers.respond(BEAT, heartbeat(1, [0]))
+  await poll()
+  await brokers.respond(BEAT, heartbeat(1))
+  return fixture
+}
+
+test('calls that do not fit the state of a consumer are refused', async (t) => {
+  const { kafka, consumer, poll } = await member(t)
+  assert.throws(() => consumer.assign([A1]), ILLEGAL)
+  assert.throws(() => kafka.transaction(consumer, async () => {}), INVALID)
+  assert.deepEqual(await Promise.all([poll(), poll()]), ['', ILLEGAL.code])
+  for (const options of [
+    { enableAutoCommit: true },
+    { groupId: 'g', groupProtocol: 'consumer', sessionTimeoutMs: 9000 }
+  ] as const)
+    assert.throws(() => kafka.consumer(options), INVALID)
+  const alone = kafka.consumer({ enableAutoCommit: false })
+  for (const call of [() => alone.subscribe('a'), () => alone.groupMetadata(), () => alone.enforceRebalance()])
+    assert.throws(call, INVALID)
+  await assert.rejects(alone.poll(0), ILLEGAL)
+  const manual = kafka.consumer({ groupId: 'g', enableAutoCommit: true })
+  manual.assign([])
+  assert.throws(() => manual.subscribe('a'), ILLEGAL)
+  await manual.close()
+  for (const call of [() => manual.subscribe('a'), () => manual.assign([])]) assert.throws(call, CLOSED)
+})
+
+test('a consumer leaves after each max.poll.interval.ms without a poll, and not during a long one', async (t) => {
+  const { brokers, consumer, poll } = await member(t, { maxPollIntervalMs: 100 })
+  void consumer.poll(250)
+  await brokers.advance(250)
+  await poll()
+  for (let round = 0; round < 2; round++) {
+    await brokers.advance(99)
+    assert.equal(brokers.waiting, 'Fetch')
+    await brokers.advance(1)
+    await brokers.respond(BEAT)
+    await poll()
+    assert.deepEqual(consumer.assignment(), [])
+    await brokers.respond(BEAT, heartbeat(2))
+  }
+})
+
+test('a fenced commit costs the partitions, with their fetched records', async (t) => {
+  const { brokers, consumer, deliver, poll } = await member(t)
+  await deliver(batch(0))
+  brokers.handlers.OffsetCommit = () => ({ topics: about(refusal('UNKNOWN_MEMBER_ID')) })
+  await assert.rejects(consumer.commitSync())
+  assert.deepEqual([await poll(), consumer.assignment()], ['', []])
+})
+
+for (const [end, expected] of [
+  ['time', 'done'],
+  ['wakeup', 'WAKEUP'],
+  ['signal', 'stopped'],
+  ['refusal', 'INVALID_GROUP_ID'],
+  ['close', 'done']
+])
+  test(`a poll that waits for its join is ended by a ${end}`, async (t) => {
+    const { brokers, consumer } = scriptedConsumer(t, { groupProtocol: 'classic' })
+    const stop = new AbortController()
+    consumer.subscribe('a')
+    const polled = watch(consumer.poll({ timeoutMs: 100, signal: stop.signal }))
+    await brokers.advance(99)
+    assert.equal(polled.state, 'pending')
+    if (end === 'wakeup' || end === 'close') consumer[end]()
+    if (end === 'signal') stop.abort('stopped')
+    if (end === 'refusal') await brokers.respond('JoinGroup', refusal('INVALID_GROUP_ID'))
+    await brokers.advance(end === 'time' ? 1 : 0)
+    assert.deepEqual([polled.state, getEventListeners(stop.signal, 'abort')], [expected, []])
+  })
+
+test('calls leave no listener on their signal, and do nothing with one that has aborted', async (t) => {
+  const { brokers, consumer, deliver, poll, commits } = await assigned(t)
+  const stop = new AbortController()
+  const { signal } = stop
+  await consumer.committed([A0], { signal })
+  await Promise.all([consumer.poll({ signal, timeoutMs: 1 }), brokers.advance(1)])
+  assert.deepEqual(getEventListeners(signal, 'abort'), [])
+  await deliver(batch(0))
+  stop.abort(LOST)
+  await assert.rejects(consumer.poll({ signal }), LOST)
+  await assert.rejects(consumer.commitSync(undefined, { signal }), LOST)
+  assert.deepEqual([commits(), await poll()], [[], '0'])
+  await deliver(batch(1))
+  await consumer.run(undefined, () => assert.fail(), { signal })
+  assert.deepEqual(consumer.assignment(), [])
+})
+
+test('unsubscribe waits for the coordinator, and so does a close during it', async (t) => {
+  const { brokers, consumer } = await member(t)
+  const results = [watch(consumer.unsubscribe())]
+  assert.throws(() => consumer.subscribe('a'), ILLEGAL)
+  await brokers.advance(0)
+  results.push(watch(consumer.close()))
+  await brokers.advance(0)
+  assert.equal(results.map(({ state }) => state).join(), 'pending,pending')
+  await brokers.respond(BEAT)
+  assert.deepEqual([results.map(({ state }) => state).join(), brokers.pendingTimers], ['done,done', 0])
+})
+
+test('the deadline of an unsubscribe does not end later calls', async (t) => {
+  const { brokers, consumer } = await member(t)
+  await Promise.all([consumer.unsubscribe({ timeoutMs: 10 }), brokers.advance(10)])
+  assert.equal((await consumer.committed([A0])).get('a-0')?.offset, 0)
+})
+
+test('the close of a Kafka object waits for its consumers before it closes its producers', async (t) => {
+  const interceptor = { onCommit: () => assert.fail('this has no effect'), close: t.mock.fn() }
+  const { brokers, kafka, consumer } = await assigned(t, { interceptorClasses: [interceptor] })
+  const producer = kafka.producer({ enableIdempotence: false })
+  delete brokers.handlers.OffsetCommit
+  const polled = watch(consumer.poll(5000))
+  await brokers.advance(0)
+  const closed = watch(kafka.close())
+  await brokers.advance(0)
+  const sent = watch(producer.send('a', { partition: 0, value: 'v' }))
+  await brokers.respond('OffsetCommit')
+  assert.deepEqual([polled.state, closed.state, interceptor.close.mock.callCount()], ['done', 'pending', 1])
+  await brokers.respond('Produce', { responses: [{ name: 'a', partitionResponses: [{}] }] })
+  assert.deepEqual([sent.state, closed.state, brokers.pendingTimers], ['done', 'done', 0])
+})
+
+for (const [what, expected] of [
+  ['breaks', '0@1,1@5'],
+  ['seeks', '0@0,1@5'],
+  ['commits', '0@2,1@5'],
+  ['commits all', '0@3,1@7'],
+  ['commits an earlier offset', '0@1,1@5']
+])
+  test(`a loop over a poll that ${what} at its second record leaves the group at ${expected}`, async (t) => {
+    const { brokers, consumer, deliver, commits } = await assigned(t, {}, [A0, A1])
+    brokers.handlers.OffsetCommit = () => ({ topics: about(refusal('INVALID_REQUEST')) })
+    await deliver(batch(0, 'kkk'), batch(5, 'kk'))
+    const records = (await consumer.poll(0))[Symbol.iterator]()
+    records.next()
+    records.next()
+    if (what === 'seeks') consumer.seek(A0, 0)
+    records.return()
+    if (what.startsWith('commits'))
+      consumer.commitAsync(what === 'commits all' ? undefined : [{ ...A0, offset: what === 'commits' ? 2 : 0 }])
+    await consumer.close()
+    assert.equal(commits().at(-1), expected)
+  })
+
+test('records from before a seek finish none of those that are read again', async (t) => {
+  const { consumer, deliver } = await assigned(t)
+  await deliver(batch(0, 'kkk'))
+  const stream = consumer.stream(undefined, { ack: 'manual' })
+  const next = async () => (await stream.next()).value
+  const [first, second] = [await next(), await next()]
+  second?.ack()
+  consumer.seek(A0, 0)
+  await deliver()
+  await deliver(batch(0, 'kkk'))
+  for (const [record, offset] of [
+    [first, 0],
+    [await next(), 1]
+  ] as const) {
+    record?.ack()
+    assert.equal(consumer.consumedOffsets()[0].offset, offset)
+  }
+  await stream[Symbol.asyncDispose]()
+  assert.deepEqual([await consumer.position(A0), await next()], [1, undefined])
+  await deliver()
+  await deliver(batch(1))
+  await consumer.poll(0)
+  assert.equal(consumer.consumedOffsets()[0].offset, 2)
+})
+
+test('a stream that its signal ends has committed by then', async (t) => {
+  const { brokers, consumer } = await assigned(t)
+  delete brokers.handlers.OffsetCommit
+  const stop = new AbortController()
+  const next = watch(consumer.stream(undefined, { signal: stop.signal }).next())
+  stop.abort()
+  await brokers.advance(0)
+  assert.equal(next.state, 'pending')
+  await brokers.respond('OffsetCommit')
+  assert.equal(next.value?.done, true)
+})
+
+test('records wait for all that their deserializer loads, 16 at a time', async (t) => {
+  const loads: (() => void)[] = []
+  const load = () => new Promise<void>((_, reject) => loads.push(reject))
+  const { brokers, consumer, deliver, poll } = await assigned(t, {
+    valueDeserializer: { load, deserialize: (bytes) => bytes }
+  })
+  await deliver(batch(0, 'k'.repeat(17)))
+  const polled = watch(poll())
+  for (const count of [16, 1]) {
+    await brokers.advance(0)
+    assert.deepEqual([loads.length, polled.state], [count, 'pending'])
+    for (const fail of loads.splice(0)) fail()
+  }
+  await brokers.advance(0)
+  assert.equal(polled.state, 'done')
+  await consumer.close()
+  assert.equal(brokers.pendingTimers, 0)
+})
+
+for (const [event, expected] of [
+  ['TOPIC_ALREADY_EXISTS', 'pending'],
+  ['POLICY_VIOLATION', 'POLICY_VIOLATION'],
+  ['a signal', 'done'],
+  ['a close', 'done']
+] as const)
+  test(`a run that meets ${event} while it creates its retry topics is ${expected}`, async (t) => {
+    const { brokers, consumer } = scriptedConsumer(t)
+    const stop = new AbortController()
+    const run = watch(
+      consumer.run('a', () => {}, { signal: stop.signal, retry: retryTopics({ delaysMs: [1], create: true }) })
+    )
+    await brokers.advance(0)
+    assert.deepEqual(consumer.subscription(), [])
+    if (event === 'a signal') stop.abort()
+    else if (event === 'a close') await consumer.close()
+    else await brokers.respond('CreateTopics', { topics: [{ name: 'a.retry.1', ...refusal(event) }] })
+    await brokers.advance(0)
+    assert.deepEqual([run.state, consumer.subscription()], [expected, expected === 'pending' ? ['a', 'a.retry.1'] : []])
+  })
+
+for (const create of [true, false])
+  test(`the retry topics of a topic that appears later are ${create ? 'created with its first failure' : 'not created unasked'}`, async (t) => {
+    const { brokers, consumer, deliver } = scriptedConsumer(t)
+    const { a } = brokers.topics
+    delete brokers.topics.a
+    void consumer.run('a', () => assert.fail(), { retry: retryTopics({ delaysMs: [1], create }) })
+    await brokers.advance(0)
+    brokers.topics.a = a
+    await brokers.respond(BEAT, heartbeat(1, [0]))
+    await deliver(batch(0))
+    assert.equal(brokers.count('CreateTopics'), Number(create))
+  })
+
+test('a record of a retry topic waits at most its delay, and the end of the run ends that wait', async (t) => {
+  const { brokers, consumer, deliver, commits } = scriptedConsumer(t)
+  brokers.topics.origin = { topicId: OTHER_ID, leaders: [1] }
+  brokers.handlers[BEAT] = ({ memberEpoch }) => heartbeat(1, memberEpoch === 0 ? [0] : undefined)
+  const stop = new AbortController()
+  const handler = t.mock.fn()
+  const run = consumer.run('origin', handler, {
+    signal: stop.signal,
+    retry: retryTopics({ delaysMs: [50], topic: () => 'a' })
+  })
+  const record = { key: null, value: 'v', timestamp: 1, headers: [{ key: 'retry.due.ms', value: String(2 ** 50) }] }
+  await deliver(batch(0, '', { records: [record, record] }))
+  for (const [waitMs, count] of [
+    [49, 0],
+    [1, 1]
+  ]) {
+    await brokers.advance(waitMs)
+    assert.equal(handler.mock.callCount(), count)
+  }
+  stop.abort()
+  await run
+  consumer.subscribe('origin')
+  assert.deepEqual(consumer.subscription(), ['origin'])
+  await Promise.all([consumer.close(), brokers.advance(0)])
+  assert.deepEqual([commits(), brokers.pendingTimers], [['0@1'], 0])
+})
