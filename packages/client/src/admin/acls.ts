@@ -57,12 +57,12 @@ export function aclKey(acl: AclBinding | AclBindingFilter): string {
     .join(' ')
 }
 
-const complete = (acl: AclBinding): Required<AclBinding> => ({
-  ...acl,
-  patternType: acl.patternType ?? 'LITERAL',
-  host: acl.host ?? '*',
-  permission: acl.permission ?? 'ALLOW'
-})
+const complete = ({
+  patternType = 'LITERAL',
+  host = '*',
+  permission = 'ALLOW',
+  ...acl
+}: AclBinding): Required<AclBinding> => ({ ...acl, patternType, host, permission })
 
 /** Keys are `aclKey`s of the bindings. */
 export function createAcls(

@@ -3,13 +3,7 @@ import { type Named, partitionKey, type TopicPartition, withNames } from '../typ
 
 /** Grouped by topic, in the given order. */
 export function byTopic<P extends TopicPartition>(partitions: Iterable<P>): Map<string, P[]> {
-  const topics = new Map<string, P[]>()
-  for (const each of partitions) {
-    const own = topics.get(each.topic)
-    if (own === undefined) topics.set(each.topic, [each])
-    else own.push(each)
-  }
-  return topics
+  return Map.groupBy(partitions, ({ topic }) => topic)
 }
 
 /** By key (`orders-0`); the last of several equal partitions applies. */

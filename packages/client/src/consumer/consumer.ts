@@ -306,7 +306,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
         }
       })
     )
-    return state.unfinished.first === undefined ? state.position.offset : Math.max(state.position.offset, 0)
+    return state.position.offset
   }
 
   /** Takes effect at once: fetched records are kept but not delivered. */

@@ -8,7 +8,7 @@ import type { Uuid } from '@odradek/base'
 import type { ConsumerSettings } from '@odradek/config'
 import { ErrorCode, FetchRequest, FetchResponse, IsolationLevel } from '@odradek/protocol'
 import { type ClientConnection, FetchSession, type SessionPartition, type SessionRequest } from '@odradek/transport'
-import { KafkaError } from '../errors.ts'
+import { KafkaError, toKafkaError } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { LeaderHint } from '../network/metadata.ts'
 import { backoffMs } from '../network/retry.ts'
@@ -157,10 +157,6 @@ export class Fetcher {
     return bytes
   }
 
-  get hasRecords(): boolean {
-    return this.#arrived.some((fetched) => fetched.isStale || fetched.state.canDeliver)
-  }
-
   /** Appends up to `max` records to `out`. A partition's error is thrown only while `out` is empty. */
   collect<K, V>(
     max: number,
@@ -202,7 +198,7 @@ export class Fetcher {
       // Later responses must not move the position past the damage, which the next call reports.
       if (fetched.isDamaged) break
     }
-    if (hasDrained) this.#sweep()
+    if (hasDrained) this.sweep()
     if (out.length > 0) this.#options.metrics.handedOut(out.length)
     return taken
   }
@@ -214,11 +210,6 @@ export class Fetcher {
     if (room <= 0) return
     const now = this.#options.cluster.world.clock.monotonicMs()
     for (const [nodeId, wanted] of this.#wanted(now)) if (wanted.states.length > 0) this.#send(nodeId, wanted, room)
-  }
-
-  /** Drops the buffered data of partitions that are no longer read. */
-  sweep(): void {
-    this.#sweep()
   }
 
   /** Ends the sessions and drops requests in flight. */
@@ -255,7 +246,8 @@ export class Fetcher {
     return Math.max(bufferBytesMax - this.bufferedBytes, reserve)
   }
 
-  #sweep(): void {
+  /** Drops the buffered data that was delivered, and that of partitions that are no longer read. */
+  sweep(): void {
     const left: FetchedRecords[] = []
     for (const fetched of this.#arrived) {
       if (!fetched.isStale && !fetched.isDrained) left.push(fetched)
@@ -521,20 +513,8 @@ export class Fetcher {
       this.#options.refresh(state.topic)
     }
     cluster.invalidate()
-    if (error instanceof KafkaError ? error.fatal : !(error as { retriable?: boolean }).retriable) {
-      const code = (error as { code?: string }).code
-      if (code === 'PROTOCOL_VIOLATION' || code === 'UNSUPPORTED_VERSION')
-        this.#options.onError(
-          error instanceof KafkaError
-            ? error
-            : new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, {
-                code,
-                message: String((error as Error).message),
-                cause: error,
-                retriable: false
-              })
-        )
-    }
+    const failure = toKafkaError(error)
+    if (failure.code === 'PROTOCOL_VIOLATION' || failure.code === 'UNSUPPORTED_VERSION') this.#options.onError(failure)
   }
 
   #later(failures: number): number {

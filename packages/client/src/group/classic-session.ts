@@ -195,9 +195,8 @@ export class ClassicSession {
       const verdict = this.#noticed(errorCode, member.onHeartbeat(errorCode, generationId))
       if (verdict.kind === 'fatal') this.#options.onRefused(verdict.error)
       if (verdict.kind === 'retry') delayMs = cluster.backoff.initialMs
-    } catch (error) {
+    } catch {
       if (signal.aborted) return
-      cluster.noticeError(target, error)
       delayMs = Math.min(heartbeatIntervalMs, backoffMs(cluster.backoff, this.#failures++, cluster.world))
       if (this.isSilent && member.generationId === generationId) this.#options.onSilence()
     } finally {

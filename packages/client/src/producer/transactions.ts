@@ -454,7 +454,6 @@ export class TransactionManager implements SenderTransactions {
   }
 
   #becomeAbortable(error: KafkaError): void {
-    if (this.#state === 'fatal') return
     this.#state = 'abortable'
     this.#error ??= error
     this.#onFailure(this.#abortableError(), false)

@@ -4,11 +4,11 @@
 // As in the consumer, everything runs in one event loop, records are delivered inside `poll` (stream and run also poll), and there is one
 // poll at a time. With implicit acknowledgement the next poll, a commit or close accepts the records of the last poll.
 import type { ShareConsumerSettings } from '@odradek/config'
-import type { TimerHandle } from '@odradek/world'
 import type { PollMetrics } from '../consumer/consumer-metrics.ts'
 import { ConsumerRecords, type Taken } from '../consumer/consumer-records.ts'
 import { checkDeserializer, Turn, topicTypes } from '../consumer/engine.ts'
 import type { Deserializers } from '../consumer/fetched-records.ts'
+import { PollTimer } from '../consumer/poll-timer.ts'
 import { PollWait } from '../consumer/poll-wait.ts'
 import type { ConsumerRecord } from '../consumer/record.ts'
 import { Subscriber, type SubscribeTo } from '../consumer/subscriber.ts'
@@ -63,7 +63,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   #isPolling = false
   /** A stream or run decides about acknowledgements. */
   #isStreaming = false
-  #pollTimer: TimerHandle | undefined
+  readonly #pollTimer: PollTimer
   /** Aborts with `close`. */
   readonly #closing = new AbortController()
   /** Settles when the current stream or run has finished its work. */
@@ -86,6 +86,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     }
     this.#isImplicit = settings['share.acknowledgement.mode'].toLowerCase() === 'implicit'
     this.#wait = new PollWait(cluster.world)
+    this.#pollTimer = new PollTimer(cluster.world, settings['max.poll.interval.ms'], () => this.#onPollTimeout())
     this.#gave = new Turn(cluster.world)
     const onError = (error: KafkaError): void => this.#wait.fail(error)
     this.#membership = new ShareMembership({
@@ -132,7 +133,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     for (const name of this.#topics.keys()) if (!assigned.has(name)) this.#topics.delete(name)
     for (const [name, types] of topicTypes<K, V>(to)) this.#topics.set(name, types)
     this.#subscriber.subscribe(to as SubscribeTo)
-    this.#armPollTimer()
+    this.#pollTimer.restart()
     this.#wait.wake()
   }
 
@@ -150,7 +151,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
 
   async #unsubscribe({ signal, leftMs: timeoutMs }: Ending): Promise<void> {
     const isSubscribed = this.#subscriber.isAutomatic
-    this.#pollTimer?.cancel()
+    this.#pollTimer.cancel()
     this.#subscriber.unsubscribe()
     this.#giveBack()
     await this.#flush('Committing acknowledgements', { timeoutMs, signal }).finally(
@@ -347,7 +348,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     const deadlineMs = this.#deadline(timeoutMs)
     const responseMs = this.#deadline(this.#cluster.apiTimeoutMs)
     this.#metrics.polled()
-    this.#armPollTimer()
+    this.#pollTimer.restart()
     this.#membership.start()
     try {
       for (;;) {
@@ -467,19 +468,13 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   }
 
   /** max.poll.interval.ms: a consumer that does not poll leaves the group. */
-  #armPollTimer(): void {
-    this.#pollTimer?.cancel()
+  #onPollTimeout(): void {
+    if (this.#isPolling) return void this.#pollTimer.restart()
     const intervalMs = this.#settings['max.poll.interval.ms']
-    this.#pollTimer = this.#cluster.world.timers.schedule(intervalMs, () => {
-      if (this.#isPolling) {
-        this.#armPollTimer()
-        return
-      }
-      this.#log(`No poll for max.poll.interval.ms (${intervalMs} ms): leaving the group until the next one`)
-      this.#membership
-        .leave({ timeoutMs: 5000 })
-        .catch((error) => this.#log('The coordinator could not be notified that this member left', error))
-    })
+    this.#log(`No poll for max.poll.interval.ms (${intervalMs} ms): leaving the group until the next one`)
+    this.#membership
+      .leave({ timeoutMs: 5000 })
+      .catch((error) => this.#log('The coordinator could not be notified that this member left', error))
   }
 
   async #close({ timeoutMs = END_TIMEOUT_MS, signal }: CallOptions): Promise<void> {
@@ -487,7 +482,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     // A handler or loop has called close() and may be awaiting it, so close() waits for that work only briefly.
     if (this.#gave.isNow) ending.workMsMax = OWN_WORK_MS
     this.#acceptImplicitly()
-    this.#pollTimer?.cancel()
+    this.#pollTimer.cancel()
     this.#closing.abort(closedError())
     this.#wait.wake()
     try {

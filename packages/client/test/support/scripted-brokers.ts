@@ -63,11 +63,16 @@ export class ScriptedBrokers extends VirtualWorld {
   readonly connects: ClientConnectionOptions[] = []
   readonly connections = new Set<{ host: string; hangUp(): void }>()
   readonly #requests: Request[] = []
+  #hasDeferred = false
 
   constructor(t: TestContext) {
     super()
     const { clock, timers, random, logger } = this
-    this.world = { clock, timers, random, logger } as unknown as World
+    const defer = (callback: () => void) => {
+      this.#hasDeferred = true
+      timers.defer(callback)
+    }
+    this.world = { clock, timers: { ...timers, defer }, random, logger } as unknown as World
     t.mock.method(ClientConnection, 'connect', async (options: ClientConnectionOptions) => this.connect(options))
   }
 
@@ -111,11 +116,13 @@ export class ScriptedBrokers extends VirtualWorld {
     assert.ok(this.waiting.split(' ').includes(api), `${api} is not retried`)
   }
 
+  /** The chains of promises in a client are longer than those that the base class waits for. */
   override async settle(): Promise<void> {
-    for (let turn = 0; turn < 4; turn++) {
+    do {
+      this.#hasDeferred = false
       await super.settle()
       await setImmediate()
-    }
+    } while (this.#hasDeferred)
   }
 
   metadata({ topics }: Pick<MetadataRequest, 'topics'>): object {
