@@ -437,3 +437,11 @@ test("a sink whose name gives it the workers' group needs another group", async 
     [400, 201]
   )
 })
+
+test('a leader that cannot be reached is a failure of the forwarded request', async (t) => {
+  const cluster = new FakeCluster(t)
+  cluster.assignment = { leader: 'other' }
+  await cluster.distributed()
+  cluster.fail('http')
+  assert.deepEqual([await cluster.put(), await cluster.put(), cluster.topics.configs], [500, 204, []])
+})

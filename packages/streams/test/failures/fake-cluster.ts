@@ -54,6 +54,10 @@ export class FakeCluster extends FakeCalls {
   assignment = { active: ['in-0'], standby: [] as number[], isLost: false }
   /** The rest of an assignment of a classic group. */
   info: Partial<AssignmentInfo> = {}
+  /** The numbers of records that the consumers have returned. */
+  readonly fetched: Record<string, number> = { main: 0, restore: 0 }
+  /** The positions pass these offsets at the end of each log, as they do the markers of transactions. */
+  markerCount = 0
   isProducerFull = false
   topicId = 'A'
   pollRecordsMax = Number.POSITIVE_INFINITY
@@ -239,6 +243,7 @@ export class FakeCluster extends FakeCalls {
         await rebalance(this.assignment)
       }
       const records = state.fetch()
+      this.fetched[role] += records.count
       if (records.count === 0) await sleep(this.world, timeoutMs, signal)
       return records
     }
@@ -247,7 +252,7 @@ export class FakeCluster extends FakeCalls {
       ...state.methods(),
       ...this.client(role, {
         poll,
-        position: (each: TopicPartition) => state.position(nameOf(each)),
+        position: (each: TopicPartition) => state.position(nameOf(each)) + this.markerCount,
         committed: (wanted: TopicPartition[]) => byName(wanted, (name) => this.committed.get(name)),
         commitSync: (offsets: Offset[]) => this.#commit(offsets),
         beginningOffsets: (wanted: TopicPartition[]) => byName(wanted, (name) => this.starts.get(name) ?? 0),

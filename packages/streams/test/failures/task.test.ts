@@ -211,7 +211,9 @@ test('a test driver throws each failure once, drops the input behind it, and goe
   const events: string[] = []
   let context: Context
   const processor = {
-    init: (given: Context) => void (context = given),
+    init(given: Context) {
+      context = given
+    },
     process: async ({ value }: StreamRecord<string, string>) =>
       assert.ok(events.push(`${value} ${context.signal.aborted}`) && value !== 'bad'),
     close: () => void events.push('close')
@@ -241,4 +243,35 @@ test('the metadata of an offset has the times of 32 aggregations, which go on ad
     create().map(({ value }) => value),
     [...Array(32).fill(7), -1]
   )
+})
+
+test('a record that fails after it has flushed a cache is reported with its own bytes', async () => {
+  const failed: string[] = []
+  const { run } = start(
+    ({ key, value }, context) => {
+      if (key === 'a') return storeOf(context).put(key, value)
+      storeOf(context).flush()
+      assert.fail()
+    },
+    {
+      cache: { maxBytes: 1000, usedBytes: 0 },
+      keepsRawRecords: true,
+      onFailure: ({ message }, record) => void failed.push(`${record?.key} ${message}`)
+    }
+  )
+  for (const key of 'ab') run.add('in', key, 'v', 1)
+  await run.work()
+  assert.match(failed.join(), /^b p failed on .*\b1\b/)
+  assert.equal(run.sent.length, 1)
+})
+
+test('a cache that fills again is flushed again, without a commit', async () => {
+  const { run, sent } = start(({ key, value }, context) => storeOf(context).put(key, value), {
+    cache: { maxBytes: 100, usedBytes: 0 }
+  })
+  for (const key of 'ab') {
+    run.add('in', key, 'v', 1)
+    await run.work()
+    assert.deepEqual(sent(), [`${key}=v`])
+  }
 })

@@ -1,7 +1,7 @@
 // What a thread waits for, and what it must not do meanwhile.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { keyValueStore, type ProcessorContext, StreamRecord, Topology } from '../../src/index.ts'
+import { keyValueStore, type ProcessorContext, StreamRecord, StreamsBuilder, Topology } from '../../src/index.ts'
 import { StreamTask } from '../../src/processor/task.ts'
 import { StateFolder } from '../../src/state/disk/state-folder.ts'
 import { OwnStorage } from '../../src/state/own-storage.ts'
@@ -344,4 +344,75 @@ test('a global store waits for its schemas, is written when it needs much memory
     [cluster.trace(/load|process$|store.commit/), streams.state],
     [['load', 'process', 'store.commit', 'load'], 'ERROR']
   )
+})
+
+test('no record is fetched for a task that waits for its folder, its restoration or a new producer', async (t) => {
+  const cluster = new FakeCluster(t)
+  t.mock.method(StateFolder.prototype, 'isInUse', () => cluster.nowMs < 300)
+  cluster.append('in-0', 'a')
+  cluster.append('in-1', 'b')
+  cluster.slow('admin.listOffsets', 300)
+  void cluster.create({ ...EXACTLY_ONCE, commitIntervalMs: 9000 }).start()
+  await cluster.pass(500)
+  const counts = [cluster.fetched.main]
+  for (const disturb of [
+    () => cluster.rebalance(['in-0', 'in-1']),
+    () => cluster.rebalance(['in-0'], { isLost: true }),
+    () => {
+      cluster.fail('main.poll', TIMED_OUT)
+      cluster.append('in-0', 'c')
+      return cluster.pass(300)
+    }
+  ]) {
+    await cluster.pass(700)
+    cluster.fetched.main = 0
+    await disturb()
+    counts.push(cluster.fetched.main)
+  }
+  assert.deepEqual(counts, [0, 0, 0, 0])
+})
+
+test('the markers after the last record are committed with it', async (t) => {
+  const cluster = new FakeCluster(t)
+  await cluster.start()
+  await cluster.process('a')
+  cluster.markerCount = 1
+  await cluster.until(() => cluster.committed.size)
+  assert.equal(cluster.committed.get('in-0')?.offset, 2)
+})
+
+test('a standby stops fetching at the committed offset of its table, and goes on after a rebalance', async (t) => {
+  const cluster = Object.assign(new FakeCluster(t), { pollRecordsMax: 1 })
+  const builder = new StreamsBuilder()
+  builder.table('in', { ...text, store: 's' })
+  Object.assign(cluster.assignment, { active: [], standby: [0] })
+  cluster.append('in-0', ...'abcd')
+  await cluster.start({}, builder.build({ topologyOptimization: 'reuse.ktable.source.topics' }))
+  await cluster.pass(100)
+  cluster.committed.set('in-0', { offset: 2 })
+  await cluster.rebalance([], { standby: [0, 1] })
+  assert.equal(cluster.fetched.restore, 2)
+})
+
+test('a poll that fails while a commit waits for its calls ends that commit', async (t) => {
+  const cluster = new FakeCluster(t)
+  const topology = cluster.topology().addProcessor('slow', () => ({ process: cluster.method('slow') }), 'p')
+  const streams = await cluster.start({ commitIntervalMs: 200 }, topology)
+  cluster.slow('slow', 1500)
+  await cluster.process('a')
+  await cluster.pass(400)
+  cluster.fail('main.poll')
+  await cluster.until(() => streams.state === 'ERROR')
+  assert.equal(cluster.committed.size, 0)
+})
+
+test('a rebalance during a close does not make the application RUNNING again', async (t) => {
+  const cluster = new FakeCluster(t)
+  cluster.slow('main.poll', 100)
+  const streams = await cluster.start({ pollMs: 0 })
+  await cluster.pass(50)
+  streams.onStateChange((state) => cluster.note(state))
+  cluster.assignment = { ...cluster.assignment, active: [] }
+  await cluster.complete(streams.close())
+  assert.deepEqual(cluster.trace(/^[A-Z]/), ['PENDING_SHUTDOWN', 'NOT_RUNNING'])
 })

@@ -155,7 +155,10 @@ testKind('the buffer of suppress', {
 })
 
 test('a store with a limit evicts the key that was used first, also among restored ones', () => {
-  const { store, changelog } = open(new KeyValueStore<string, string>('s', { entriesMax: 2 }))
+  const { store, changelog, countStored } = open(new KeyValueStore<string, string>('s', { entriesMax: 2 }))
+  store.put('first', 'v')
+  countStored()
+  changelog.length = 0
   for (const key of 'abc') store.restore({ ...RECORD, key: Buffer.from(key), value: Buffer.from('v') })
   for (const key of 'bx') store.get(key)
   store.put('d', 'v')

@@ -33,6 +33,7 @@ test('a file gets no checkpoint after a failed commit, and is free when it is cl
   const [first, second] = ['s', 't'].map((name) => storage.open(keyValueStore(name), undefined, true))
   first.set('kept', VALUE)
   await storage.commitInBackground(at(1))
+  assert.deepEqual([storage.storeOffset('s'), storage.unwrittenBytes], [1, 0])
   first.set('lost', VALUE)
   second.delete('a')
   t.mock.method(LmdbMap.prototype, 'remove', () => assert.fail('full'), { times: 1 })
@@ -112,4 +113,14 @@ test('the folder of a task is released after the stores of the user, also when o
   calls.slow('slow', 50)
   await assert.rejects(calls.complete(storage.close()), /quick fails/)
   assert.deepEqual(calls.trace(), ['quick', '&slow', 'folder', 'done'])
+})
+
+test('a close waits for its batch, and then for the release of its lock', async () => {
+  const folder = mkdtempSync(join(root, 'task'))
+  const held = { release: async () => assert.fail(`released with ${storage.unwrittenBytes} bytes`) }
+  const storage: DiskStorage = await DiskStorage.open(world, folder, { held: held as never })
+  storage.open(keyValueStore('s'), undefined).set('k', VALUE)
+  const written = storage.commitInBackground(at(1))
+  await assert.rejects(storage.close(), /released with 0 bytes/)
+  await written
 })
