@@ -16,7 +16,7 @@ interface BrokerSession {
 export class BrokerSessions {
   readonly #timeoutMs: number
   readonly #sessions = new Map<number, BrokerSession>()
-  /** Offsets of the registration records replayed here. */
+  /** Offsets of the registration records that were written in this term. */
   readonly #registrationOffsets = new Map<number, number>()
 
   constructor(timeoutMs: number) {
@@ -26,6 +26,8 @@ export class BrokerSessions {
   /** A new leader has no sessions, and creates one for each broker in `brokerIds`. */
   reset(brokerIds: Iterable<number>, now: number): void {
     this.#sessions.clear()
+    // Brokers may have registered with another leader since the last term.
+    this.#registrationOffsets.clear()
     for (const brokerId of brokerIds) this.touch(brokerId, { metadataOffset: -1, isFenced: false }, now)
   }
 

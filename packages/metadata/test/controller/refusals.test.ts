@@ -13,7 +13,7 @@ import { deltaBetween } from '../../src/image/image-difference.ts'
 import { imageHash } from '../../src/image/image-writer.ts'
 import { MetadataDelta } from '../../src/image/metadata-delta.ts'
 import { metadataRecord } from '../../src/records.ts'
-import { errorName, incarnation, newTopic, TestController } from './support.ts'
+import { errorName, incarnation, newTopic, registration, TestController } from './support.ts'
 
 interface Refusals {
   readonly api: ControllerApi
@@ -295,4 +295,95 @@ test('a record that contradicts the image is not replayed', () => {
   ]
   for (const record of records)
     assert.throws(() => new MetadataDelta(image).replay(record), { code: 'METADATA_RECORD_INVALID' }, record.type)
+})
+
+test('a topic with the state of brokers or of the registry keeps its partitions and its compaction', () => {
+  const controller = new TestController({ brokers: [1] })
+  for (const name of ['__consumer_offsets', '_schemas']) {
+    controller.createTopic(name, {
+      configs: { 'cleanup.policy': 'compact', 'retention.ms': `${Number.MAX_SAFE_INTEGER}` }
+    })
+    assertRefused(controller, 'deleteTopics', { topicNames: [name] }, 'INVALID_REQUEST')
+    assertRefused(
+      controller,
+      'createPartitions',
+      { topics: [{ name, count: 2, assignments: null }] },
+      'INVALID_PARTITIONS'
+    )
+    for (const change of [{ value: 'compact,delete' }, { value: 'delete' }]) {
+      const resources = [{ resourceType: 2, resourceName: name, configs: [{ name: 'cleanup.policy', ...change }] }]
+      assertRefused(controller, 'incrementalAlterConfigs', { resources }, 'INVALID_CONFIG')
+    }
+  }
+})
+
+test('negative counts, a topic named three times, exhausted producer ids and a broker that is too new are refused', () => {
+  const controller = new TestController({ brokers: [1], metadataVersion: '4.0-IV3' })
+  const { topicId } = controller.createTopic('t')
+  assertRefused(controller, 'createTopics', { topics: [newTopic('u', { partitions: -2 })] }, 'INVALID_PARTITIONS')
+  assertRefused(
+    controller,
+    'createTopics',
+    { topics: [newTopic('u', { replicationFactor: -2 })] },
+    'INVALID_REPLICATION_FACTOR'
+  )
+  assertRefused(controller, 'deleteTopics', { topics: [{ topicId }, { topicId }, { name: 't' }] }, 'INVALID_REQUEST')
+  controller.append([metadataRecord('ProducerIdsRecord', 0, { nextProducerId: Number.MAX_SAFE_INTEGER - 5 })])
+  assertRefused(
+    controller,
+    'allocateProducerIds',
+    { brokerId: 1, brokerEpoch: controller.image.brokers.get(1)?.epoch },
+    'UNKNOWN_SERVER_ERROR'
+  )
+  const from = (level: number) => ({
+    ...registration(),
+    features: registration().features.map((one) =>
+      one.name === 'metadata.version' ? { ...one, minSupportedVersion: level } : one
+    )
+  })
+  assert.equal(errorsIn(controller.call('registerBroker', from(26))), 'UNSUPPORTED_VERSION')
+  controller.call('registerBroker', from(25))
+  assertRefused(
+    controller,
+    'updateFeatures',
+    { featureUpdates: [{ feature: 'metadata.version', maxVersionLevel: 24, upgradeType: 2 }] },
+    'INVALID_UPDATE_VERSION'
+  )
+})
+
+test('brokers have their own min.insync.replicas until ELR is turned on, which keeps that of the cluster', () => {
+  const controller = new TestController({ brokers: [2], metadataVersion: '4.0-IV3' })
+  controller.call('registerController', { ...registration(), controllerId: 3, zkMigrationReady: false })
+  const setting = (name: string, value: string) => ({
+    resources: ['', '1', '2', '3'].map((resourceName) => ({
+      resourceType: 4,
+      resourceName,
+      configs: [{ name, value }]
+    }))
+  })
+  assertRefused(controller, 'alterConfigs', setting('cordoned.log.dirs', '*'), 'INVALID_CONFIG')
+  controller.call('alterConfigs', createRequest('alterConfigs', setting('min.insync.replicas', '2')))
+  assert.deepEqual(
+    controller.last.map(({ type }) => type),
+    Array(4).fill('ConfigRecord')
+  )
+  for (const [feature, expected] of Object.entries({
+    'group.version': '2,2',
+    'eligible.leader.replicas.version': '2,'
+  })) {
+    controller.call(
+      'updateFeatures',
+      createRequest('updateFeatures', { featureUpdates: [{ feature, maxVersionLevel: 1 }] })
+    )
+    assert.equal(['', '2'].map((id) => controller.image.configs(4, id).get('min.insync.replicas')).join(), expected)
+  }
+})
+
+test('a token is removed at once by its owner, and none is made without a secret key', () => {
+  const controller = new TestController()
+  const { hmac } = controller.call('createDelegationToken', createRequest('createDelegationToken', {}))
+  controller.call('expireDelegationToken', createRequest('expireDelegationToken', { hmac, expiryTimePeriodMs: -1 }))
+  assertRefused(controller, 'expireDelegationToken', { hmac, expiryTimePeriodMs: -1 }, 'DELEGATION_TOKEN_NOT_FOUND')
+  Object.assign(controller.options.tokens, { secretKey: undefined })
+  assertRefused(controller, 'createDelegationToken', {}, 'DELEGATION_TOKEN_AUTH_DISABLED')
 })

@@ -13,11 +13,12 @@ import {
   type Input,
   type VoteRequest
 } from '@odradek/protocol'
-import { simulate } from '@odradek/testkit'
+import { simulate, watchOpenFiles } from '@odradek/testkit'
+import { sleep } from '@odradek/world'
 import type { Simulation } from '@odradek/world/sim'
 import { bootstrapFeatureLevels, bootstrapFeatureRecords, encodeBootstrapFile } from '../../src/bootstrap.ts'
 import { encodeMetadataRecord, metadataRecord, type Peer } from '../../src/index.ts'
-import { CLUSTER_ID, incarnation, openNode, testConfig } from '../support.ts'
+import { CLUSTER_ID, incarnation, newTopic, openNode, testConfig } from '../support.ts'
 
 type Fetched = Input<FetchResponse['responses'][number]['partitions'][number]>
 const { NONE, NOT_CONTROLLER, REQUEST_TIMED_OUT } = ErrorCode
@@ -244,4 +245,55 @@ scenario('a follower halts at a record that it cannot read', async (sim) => {
     records: encodeBatch({ partitionLeaderEpoch: 1, timestamp: 1, records: [{ value: Buffer.of(1, 120, 0) }] })
   })
   assert.match(sim.node('one').halts[0].reason, /type 120 is not known/)
+})
+
+scenario('a close waits for a running snapshot, and leaves the committed offset and no open file', async (sim) => {
+  const { world, storage } = sim.node('one')
+  const openFiles = watchOpenFiles(world.disk, /metadata-0/)
+  const { node, elect } = await start(sim)
+  await elect()
+  assert.equal(
+    Number.parseInt(String(storage.peek('/data/__cluster_metadata-0/committed-offset')), 10),
+    node.highWatermark
+  )
+  const written = node.writeSnapshot()
+  const rename = world.disk.rename.bind(world.disk)
+  world.disk.rename = (from, to) => sleep(world, from.endsWith('.part') ? 1000 : 0).then(() => rename(from, to))
+  await sim.complete(Promise.race([written, node.close()]))
+  assert.ok(storage.list().some((path) => path.endsWith('.checkpoint')))
+  await sim.complete(node.close())
+  assert.deepEqual(openFiles(), [])
+})
+
+scenario(
+  'a call without a leader ends with the timeout of its request or with the close, which waits for the stored vote',
+  async (sim) => {
+    const { world } = sim.node('one')
+    const { node } = await start(sim)
+    const create = async (timeoutMs: number) =>
+      (await node.call('createTopics', { topics: [newTopic('t')], timeoutMs, validateOnly: false })).topics[0].errorCode
+    assert.equal(await sim.complete(create(100), { maxVirtualMs: 200 }), REQUEST_TIMED_OUT)
+    const write = world.disk.writeFileAtomic.bind(world.disk)
+    world.disk.writeFileAtomic = (path, bytes) =>
+      sleep(world, path.endsWith('quorum-state') ? 1000 : 0).then(() => write(path, bytes))
+    await sim.run({ until: () => node.leaderEpoch === 1 })
+    assert.equal((await sim.complete(Promise.all([create(5000), node.close()])))[0], NOT_CONTROLLER)
+    assert.match(String(sim.node('one').storage.peek('/data/__cluster_metadata-0/quorum-state')), /"votedId":1/)
+  }
+)
+
+scenario('the stored ACLs apply until there is a leader, and the committed ones from then on', async (sim) => {
+  const first = await start(sim)
+  await first.elect()
+  const endOffset = first.node.logEndOffset
+  first.allow('a')
+  await sim.advance(100)
+  sim.node('one').kill()
+  sim.node('one').restart()
+  const { node, depose, send } = await start(sim)
+  assert.equal(node.accessImage.acls.size, 1)
+  await depose()
+  await send({ divergingEpoch: { epoch: 1, endOffset } })
+  await send({ highWatermark: endOffset })
+  assert.equal(node.accessImage.acls.size, 0)
 })
