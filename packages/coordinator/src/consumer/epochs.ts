@@ -202,15 +202,18 @@ export function scheduleRevocation(state: GroupState, groupId: string, member: C
     timers.cancel(key)
     return
   }
-  timers.schedule(key, member.rebalanceTimeoutMs, () =>
-    putOut(
+  timers.schedule(key, member.rebalanceTimeoutMs, () => {
+    const step = putOut(
       state,
       groupId,
       member.memberId,
       'it did not give up its partitions in time',
       ({ epoch, state: now }) => epoch === member.epoch && now === member.state
     )
-  )
+    // The log may refuse the removal, and the member's heartbeats keep its session alive.
+    if (step !== DONE) scheduleRevocation(state, groupId, member)
+    return step
+  })
 }
 
 /** Starts new sessions after a load, because the last heartbeat of each member is unknown. */

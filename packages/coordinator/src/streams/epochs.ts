@@ -227,15 +227,18 @@ export function scheduleRevocation(state: GroupState, groupId: string, member: S
     timers.cancel(key)
     return
   }
-  timers.schedule(key, profile.rebalanceTimeoutMs, () =>
-    putOut(
+  timers.schedule(key, profile.rebalanceTimeoutMs, () => {
+    const step = putOut(
       state,
       groupId,
       memberId,
       'it did not give up its tasks in time',
       (now) => isRevoking(now) && now.epoch === epoch
     )
-  )
+    // The log may refuse the removal, and the member's heartbeats keep its session alive.
+    if (step !== DONE) scheduleRevocation(state, groupId, member)
+    return step
+  })
 }
 
 /** Starts new sessions after a load, because the last heartbeat of each member is unknown. */

@@ -128,6 +128,7 @@ export class GroupBench {
   prunedTo = -1
   /** The end of every partition. */
   endOffset = 100
+  endOffsetError = 0
   coordinator: GroupCoordinator
   epoch = 0
   image = MetadataImage.EMPTY
@@ -179,7 +180,7 @@ export class GroupBench {
   #create(): GroupCoordinator {
     const { world, config, log } = this
     const image = () => this.image
-    const endOffset = async () => ({ errorCode: 0, offset: this.endOffset })
+    const endOffset = async () => ({ errorCode: this.endOffsetError, offset: this.endOffset })
     return new GroupCoordinator({
       world,
       config,

@@ -41,6 +41,9 @@ export class TransactionBench {
   holdsMarkers = false
   /** While true, markers fail and there are no producer ids. */
   isCutOff = false
+  /** Replaces every new producer id. */
+  lateProducerId: Promise<number> | undefined
+  areMarkersWanted = (): boolean => false
   transactionVersion = 2
   epoch = 0
   nextProducerId = 1_000
@@ -63,7 +66,8 @@ export class TransactionBench {
 
   #create(): TransactionCoordinator {
     const markers: MarkerWriter = {
-      write: async (marker, partitions) => {
+      write: async (marker, partitions, isWanted) => {
+        this.areMarkersWanted = isWanted
         if (this.isCutOff) throw new Error('cut off')
         if (this.holdsMarkers) await new Promise<void>((resolve) => this.#held.push(resolve))
         const names = Array.from(partitions, ([topic, indexes]) => indexes.map((index) => `${topic}-${index}`)).flat()
@@ -75,7 +79,8 @@ export class TransactionBench {
       config: this.#config,
       log: this.log,
       partitions: () => 1,
-      nextProducerId: () => (this.isCutOff ? Promise.reject(new Error('cut off')) : this.nextProducerId++),
+      nextProducerId: () =>
+        this.isCutOff ? Promise.reject(new Error('cut off')) : (this.lateProducerId ?? this.nextProducerId++),
       transactionVersion: () => this.transactionVersion,
       markers
     })

@@ -1,0 +1,139 @@
+// What consumer groups and streams groups have in common: sessions, revocations, epochs and commits.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { ErrorCode, TxnOffsetCommitRequest } from '@odradek/protocol'
+import { ConsumerClient } from '../support/consumer-member.ts'
+import { GroupBench, TOPIC_ID } from '../support/group-bench.ts'
+import { StreamsClient } from '../support/streams-member.ts'
+
+const { NONE, NOT_ENOUGH_REPLICAS, UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH, FENCED_MEMBER_EPOCH } = ErrorCode
+const topology = { subtopologies: [{ subtopologyId: '0', sourceTopics: ['topic'] }] }
+
+async function prepare(type: string) {
+  const bench = await GroupBench.start()
+  bench.setTopics({ topic: 2 }, { topic: TOPIC_ID })
+  bench.upgradeToKafka44()
+  const [a, b] = ['a', 'b'].map((id) =>
+    type === 'consumer'
+      ? new ConsumerClient(bench, id, { subscribedTopicNames: ['topic'] })
+      : new StreamsClient(bench, id, { topology })
+  )
+  const described = () =>
+    (type === 'consumer'
+      ? bench.coordinator.describeConsumerGroups(['g'])
+      : bench.coordinator.describeStreamsGroups(['g']))[0]
+  const settle = async (...members: (typeof a)[]) => {
+    for (const member of [...members, ...members, ...members]) await member.beat().then(() => member.reconcile())
+  }
+  await settle(a)
+  return {
+    bench,
+    a,
+    b,
+    described,
+    settle,
+    ids: () =>
+      described()
+        .members.map(({ memberId }) => memberId)
+        .sort()
+        .join('')
+  }
+}
+
+for (const type of ['consumer', 'streams']) {
+  test(`a silent member of a ${type} group is removed after a refused removal, and by a new coordinator`, async () => {
+    for (const movesOn of [false, true]) {
+      const { bench, b, ids, settle } = await prepare(type)
+      bench.log.failures.push(NOT_ENOUGH_REPLICAS)
+      assert.equal(await bench.advance(45_000).then(ids), 'a')
+      if (movesOn) await bench.failOver()
+      assert.equal(await bench.advance(45_000).then(ids), '')
+      await settle(b)
+      assert.equal(b.owned.size, 2)
+    }
+  })
+
+  test(`a member of a ${type} group that sends heartbeats and revokes nothing is removed, also after a refused removal`, async () => {
+    const { bench, a, b, ids, described } = await prepare(type)
+    for (const expected of ['ab', 'b']) {
+      for (const member of [b, a]) await member.beat()
+      assert.equal(described().groupState, 'Reconciling')
+      if (expected === 'ab') bench.log.failures.push(NOT_ENOUGH_REPLICAS)
+      assert.equal(await bench.advance(30_000).then(ids), expected)
+    }
+    assert.equal(described().groupState, 'Assigning')
+  })
+
+  test(`a member of a ${type} group has the rebalance timeout and the rack of its last heartbeat`, async () => {
+    const { bench, a, b, ids, described } = await prepare(type)
+    await a.beat({ rackId: 'new' })
+    assert.equal(described().members[0].rackId, 'new')
+    await a.beat({ rebalanceTimeoutMs: 1000 })
+    for (const member of [b, a]) await member.beat()
+    assert.equal(await bench.advance(1000).then(ids), 'b')
+  })
+
+  test(`a ${type} group accepts only the current and the previous epoch, and writes nothing while nothing changes`, async () => {
+    const { bench, a, settle } = await prepare(type)
+    for (const topic of [3, 4]) await Promise.resolve(bench.setTopics({ topic })).then(() => settle(a))
+    const [{ epoch }, { appends }] = [a, bench.log]
+    assert.equal(a.owned.size, 4)
+    bench.setTopics({ unrelated: 1 })
+    const codes = []
+    for (const step of [0, -1, -2, 1])
+      codes.push((await Object.assign(a, { epoch: epoch + step, isSubscriptionSent: false }).beat()).errorCode)
+    assert.deepEqual([codes, bench.log.appends], [[NONE, NONE, FENCED_MEMBER_EPOCH, FENCED_MEMBER_EPOCH], appends])
+  })
+
+  test(`a new epoch of a ${type} group that the log refuses begins with the next heartbeat`, async () => {
+    const { bench, a, settle } = await prepare(type)
+    bench.setTopics({ topic: 3 })
+    bench.log.failures.push(NOT_ENOUGH_REPLICAS)
+    await settle(a)
+    assert.equal(a.owned.size, 3)
+  })
+
+  test(`a ${type} group takes a commit without a member only when it is empty, or from a transaction that names none`, async () => {
+    const { bench, a } = await prepare(type)
+    const commit = async (memberId: string, generationIdOrMemberEpoch: number) =>
+      (await bench.group().commit({ 9: 1 }, { memberId, generationIdOrMemberEpoch }).value()).topics[0].partitions[0]
+        .errorCode
+    const inTransaction = async (fields: object) => {
+      const request = TxnOffsetCommitRequest.create({
+        groupId: 'g',
+        producerId: 1,
+        topics: [{ name: 'topic', partitions: [{}] }],
+        ...fields
+      })
+      return (
+        await bench
+          .answer(
+            bench.coordinator.commitTransactionalOffsets({ apiVersion: 4, clientId: '', clientHost: '' }, request)
+          )
+          .value()
+      ).topics[0].partitions[0].errorCode
+    }
+    assert.deepEqual(
+      [await commit('a', a.epoch), await commit('a', -1), await commit('', -1)],
+      [NONE, STALE_MEMBER_EPOCH, UNKNOWN_MEMBER_ID]
+    )
+    assert.deepEqual(
+      [await inTransaction({}), await inTransaction({ memberId: 'x' }), await inTransaction({ groupInstanceId: 'x' })],
+      [NONE, UNKNOWN_MEMBER_ID, UNKNOWN_MEMBER_ID]
+    )
+    await a.beat({ memberEpoch: -1 })
+    assert.deepEqual([await commit('a', a.epoch), await commit('', -1)], [UNKNOWN_MEMBER_ID, NONE])
+  })
+
+  test(`a static member of a ${type} group repeats its join, and its instance is free after it has left`, async () => {
+    const { a, b, ids } = await prepare(type)
+    await a.beat({ memberEpoch: -1 })
+    a.owned.clear()
+    const join = async (member: typeof a) =>
+      (await Object.assign(member, { epoch: 0 }).beat({ instanceId: 'i' })).errorCode
+    assert.deepEqual([await join(a), await join(a), await join(b)], [NONE, NONE, ErrorCode.UNRELEASED_INSTANCE_ID])
+    await a.beat({ memberEpoch: -1, instanceId: 'i' })
+    await Object.assign(a, { epoch: 0 }).beat()
+    assert.deepEqual([await join(b), ids()], [NONE, 'ab'])
+  })
+}
