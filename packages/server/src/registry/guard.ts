@@ -1,5 +1,6 @@
 // The door of a secured node's registry: a request is parsed only after its user is known, and it gets the rights
 // that the cluster's ACLs give to its user at its address.
+import { SerialQueue } from '@odradek/base'
 import type { Admin, Kafka } from '@odradek/client'
 import { AclOperation, AclPermissionType, PatternType, ResourceType } from '@odradek/protocol'
 import type { Registry, Rights } from '@odradek/registry-server'
@@ -39,7 +40,7 @@ export class Guard {
   readonly #visitors: Visitors
   readonly #audit: Audit | undefined
   #acls: { readonly authorizer: StandardAuthorizer; readonly atMs: number } | undefined
-  #reading: Promise<unknown> = Promise.resolve()
+  readonly #reads = new SerialQueue()
   #nextRead: Promise<StandardAuthorizer> | undefined
 
   constructor(registry: Pick<Registry, 'handle'> & { readonly kafka: Kafka }, options: GuardOptions, audit?: Audit) {
@@ -109,7 +110,7 @@ export class Guard {
 
   /** Callers share a request that has not begun yet, so each sees all changes before its call. */
   #readAcls(): Promise<StandardAuthorizer> {
-    this.#nextRead ??= this.#reading.then(async () => {
+    this.#nextRead ??= this.#reads.run(async () => {
       this.#nextRead = undefined
       const atMs = performance.now()
       const { superUsers = [], allowsWithoutAcl = false } = this.#options.authorizer ?? {}
@@ -130,7 +131,6 @@ export class Guard {
       this.#acls = { authorizer, atMs }
       return authorizer
     })
-    this.#reading = this.#nextRead.catch(() => {})
     return this.#nextRead
   }
 }

@@ -1,4 +1,5 @@
 // Parses and compares large schemas in a child process, one at a time, so that the registry serves its other clients.
+import { SerialQueue } from '@odradek/base'
 import type { Job, Outcome } from '@odradek/registry-server/jobs'
 import { Child, programPath, SERVICE_HEAP_BYTES_MAX, Supervisor } from '../services/supervisor.ts'
 
@@ -9,7 +10,7 @@ const WAITING_MAX = 1000
 export class LargeSchemas {
   readonly #supervisor = new Supervisor({ start: () => this.#start(), onLost: (reason) => this.#onLost(reason) })
   #running: PromiseWithResolvers<Outcome> | undefined
-  #queue: Promise<unknown> = Promise.resolve()
+  readonly #queue = new SerialQueue()
   #waiting = 0
   #timer: NodeJS.Timeout | undefined
   #isClosed = false
@@ -17,9 +18,7 @@ export class LargeSchemas {
   async run(job: Job): Promise<Outcome> {
     if (this.#waiting >= WAITING_MAX) throw new Error('too many large schemas are waiting')
     this.#waiting++
-    const outcome = this.#queue.then(() => this.#send(job))
-    this.#queue = outcome.catch(() => {}).then(() => this.#waiting--)
-    return await outcome
+    return await this.#queue.run(() => this.#send(job)).finally(() => this.#waiting--)
   }
 
   close(): Promise<void> {

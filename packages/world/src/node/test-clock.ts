@@ -1,4 +1,5 @@
 // A clock that runs like the machine's and can be moved forward, so that tests need not wait for timeouts.
+import { SerialQueue } from '@odradek/base'
 import type { Clock, TimerHandle, Timers } from '../ports.ts'
 import { nodeClock, nodeTimers } from './clock.ts'
 
@@ -10,7 +11,7 @@ const TURNS = 3
 export class TestClock implements Clock, Timers {
   #leapMs = 0
   readonly #pending = new Set<TestTimer>()
-  #advancing: Promise<void> = Promise.resolve()
+  readonly #advances = new SerialQueue()
   #speedMax = Infinity
 
   now(): number {
@@ -47,9 +48,7 @@ export class TestClock implements Clock, Timers {
   advance(ms: number): Promise<void> {
     if (!(ms >= 0 && ms < Infinity))
       return Promise.reject(new RangeError(`the time can be moved forward only, by ms: ${ms}`))
-    const done = this.#advancing.then(() => this.#advance(this.monotonicMs() + ms))
-    this.#advancing = done.catch(() => {})
-    return done
+    return this.#advances.run(() => this.#advance(this.monotonicMs() + ms))
   }
 
   async #advance(targetMs: number): Promise<void> {
