@@ -39,3 +39,12 @@ test('a pool drops the buffers that were unused for 30 s, and has room for new o
   pool.trim(64_999)
   assert.ok(pool.take(1) === second && pool.take(1) === first)
 })
+
+test('a cleared pool is empty and has all its room', () => {
+  const pool = new BufferPool(16 * KIB)
+  const [old, fresh] = [pool.take(1), pool.take(1)]
+  pool.release(old)
+  pool.clear()
+  pool.release(fresh)
+  assert.ok(pool.take(1) === fresh && pool.take(1) !== old)
+})

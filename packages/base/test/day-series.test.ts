@@ -39,3 +39,10 @@ test('a part without room is unknown, until others have been 0 for a day', () =>
   for (let minute = 1; minute <= DAY_MINUTES; minute++) series.add(START + minute, figures({ new: 2 }))
   assert.deepEqual(series.read('new').slice(-2), [UNKNOWN, 2])
 })
+
+test('a clock that was set back leaves no part of the later minutes', () => {
+  const series = new DaySeries()
+  series.add(100, { total: 1, parts: new Map(Array.from({ length: 500 }, (_, index) => [`${index}`, 1])) })
+  series.add(99, { total: 2, parts: new Map([['new', 2]]) })
+  assert.deepEqual(series.read('new'), [2])
+})

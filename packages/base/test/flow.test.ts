@@ -103,3 +103,24 @@ test('an owner that uses a whole fair share leaves the others a quarter together
   share.add('a', -100)
   assert.deepEqual([share.hasRoom('c', 80), share.hasRoom('c', 81)], [true, false])
 })
+
+test('a new task does not overtake waiting ones when the limit of a semaphore has grown', async () => {
+  let limit = 1
+  const semaphore = new Semaphore(() => limit)
+  const started: number[] = []
+  await Promise.all(
+    [1, 1, 2].map((next, id) => {
+      limit = next
+      return semaphore.run(async () => started.push(id))
+    })
+  )
+  assert.deepEqual(started, [0, 1, 2])
+})
+
+test('a cleared LRU is empty and has all its room', () => {
+  const lru = new Lru<string, number>(1)
+  lru.set('a', 1)
+  lru.clear()
+  lru.set('b', 2)
+  assert.deepEqual([lru.get('a'), lru.get('b')], [undefined, 2])
+})

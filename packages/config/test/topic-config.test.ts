@@ -136,3 +136,27 @@ test('an override of the retention that cannot be parsed keeps all records', () 
     [[], -1, -1]
   )
 })
+
+test('a topic cannot have an invalid value, a reference to a provider, or scheduled records that compaction would remove', () => {
+  assert.match(String(wrong({ 'segment.bytes': 'many' })), /Not a number/)
+  assert.match(String(wrong({ 'cleanup.policy': `\${env:A}` })), /References to config providers/)
+  assert.match(
+    String(wrong({ 'odradek.deliver.at.enable': 'true', 'cleanup.policy': 'compact' })),
+    /needs cleanup.policy=delete/
+  )
+  assert.deepEqual(
+    [wrong({ 'odradek.deliver.at.enable': 'true' }), wrong({ 'cleanup.policy': 'compact' })],
+    [undefined, undefined]
+  )
+})
+
+test('a tiered topic may stop copying when it keeps its records locally for the whole retention', () => {
+  const enabled = { 'remote.storage.enable': 'true' }
+  const isRefused = (local: string) =>
+    wrong(
+      { ...enabled, 'remote.log.copy.disable': 'true', 'retention.ms': '9', 'local.retention.ms': local },
+      tiered,
+      enabled
+    ) !== undefined
+  assert.deepEqual(['-2', '9', '8'].map(isRefused), [false, false, true])
+})

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import dns from 'node:dns/promises'
-import { syncBuiltinESMExports } from 'node:module'
 import { test } from 'node:test'
 import { checkHost, listenAt } from '../src/client-listener.ts'
+import { shareMocks } from './fakes.ts'
 
 const listeners = 'SASL_SSL://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093'
 
@@ -17,11 +17,7 @@ test('an address is bound, a name is advertised, and the controller stays on loo
 
 test('a host that brokers could not use for each other is refused, and gets a warning for a single one', async (t) => {
   t.mock.method(dns, 'lookup', async (host: string) => (host === 'known' ? {} : assert.fail()))
-  syncBuiltinESMExports()
-  t.after(() => {
-    t.mock.restoreAll()
-    syncBuiltinESMExports()
-  })
+  shareMocks(t)
   const rows = {
     'a:1': 'USAGE USAGE',
     '0.0.0.0': 'fine USAGE',

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import fs, { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { ErrorCode } from '@odradek/protocol'
@@ -20,6 +20,7 @@ import {
   fakeTime,
   nodeConfig,
   occupyPort,
+  shareMocks,
   temporaryFolder,
   turn,
   until
@@ -332,4 +333,24 @@ test('the folder of a core outlives a failed removal of its marker, and a lost o
   await quiet.disk.removeTree(folder)
   await formatCoreFolders(quiet, config, 2)
   await assert.rejects(check(), { code: 'STORAGE_NOT_FORMATTED' })
+})
+
+test('a core gets no folder on another disk than that of its node, or where it cannot be created', async (t) => {
+  const config = nodeConfig({ 'log.dirs': temporaryFolder(t) })
+  const devices = [1, 2, 1, 1]
+  t.mock.method(fs, 'statSync', () => ({ dev: devices.shift() }))
+  t.mock.method(fs, 'accessSync', () => assert.fail())
+  shareMocks(t)
+  for (const reason of [/would not be on the disk/, /cannot create/])
+    await assert.rejects(checkCoreFolders(createMemoryDisk(), config, 2), reason)
+})
+
+test('a folder that cannot be removed is reported, and none is removed while its marker stays', async (t) => {
+  const data = join(temporaryFolder(t), 'data')
+  const [config, folder] = [nodeConfig({ 'log.dirs': data }), `${data}-core-2`]
+  for (const path of [folder, `${data}/core-2.marker`]) mkdirSync(path, { recursive: true })
+  assert.deepEqual([await removeCoreFolders(quiet.disk, config, 2), existsSync(folder)], [[folder], true])
+  t.mock.method(fs.promises, 'rm', async (path: string) => path === folder && failDisk())
+  shareMocks(t)
+  assert.deepEqual(await removeCoreFolders(quiet.disk, config, 2), [folder])
 })

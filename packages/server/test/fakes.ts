@@ -110,16 +110,21 @@ export function fakeParent(t: TestContext) {
   return { sent, events: fakeProcessEvents(t) }
 }
 
+/** Gives the mocks of Node's modules also to the sources that import their functions by name. */
+export function shareMocks(t: TestContext): void {
+  syncBuiltinESMExports()
+  t.after(() => {
+    t.mock.reset()
+    syncBuiltinESMExports()
+  })
+}
+
 /** Returns the function that lets time pass for timers and for `performance.now`. */
 export function fakeTime(t: TestContext): (ms: number) => Promise<void> {
   let nowMs = 0
   t.mock.method(performance, 'now', () => nowMs)
   t.mock.timers.enable({ apis: ['setTimeout'] })
-  syncBuiltinESMExports()
-  t.after(() => {
-    t.mock.timers.reset()
-    syncBuiltinESMExports()
-  })
+  shareMocks(t)
   return (ms) => {
     nowMs += ms
     t.mock.timers.tick(ms)

@@ -103,3 +103,20 @@ test('logins that wait hold no share of their address, and a close refuses them 
   accepted.resolve()
   assert.equal(await closing.then(() => closes), 33)
 })
+
+test('all shares are free again after logins have waited for them, also with the same password', async (t) => {
+  const checks = t.mock.method(Kafka.prototype, 'admin', () => ({
+    describeCluster: turn,
+    async [Symbol.asyncDispose]() {}
+  })).mock
+  await using logins = new Logins({ brokers: '127.0.0.1:1', settings: {}, clientsOf: () => ({}) })
+  for (const round of 'ab') {
+    checks.resetCalls()
+    const all = Array.from({ length: 35 }, (_, index) =>
+      logins.clientsFor({ username: 'a', password: round + Math.min(index, 32) })
+    )
+    assert.equal(checks.callCount(), 32)
+    await Promise.all(all)
+    assert.equal(checks.callCount(), 33)
+  }
+})

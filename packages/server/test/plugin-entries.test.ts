@@ -3,7 +3,9 @@ import { mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { findPluginEntries } from '../src/connect/load-plugins.ts'
+import { createNodeWorld } from '@odradek/world/node'
+import { findPluginEntries, loadPlugins } from '../src/connect/load-plugins.ts'
+import { fakeProcessEvents, temporaryFolder } from './fakes.ts'
 
 test('the entry of a connector package is what an import of it loads', (t) => {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), 'odradek-plugin-')))
@@ -14,4 +16,16 @@ test('the entry of a connector package is what an import of it loads', (t) => {
     writeFileSync(join(folder, 'package.json'), JSON.stringify({ odradek: 'connector', ...entry }))
     assert.deepEqual(findPluginEntries(folder), [join(folder, 'a.js')])
   }
+})
+
+test('a missing or broken plug-in stops the start, but a missing folder and the files of Java do not', async (t) => {
+  const folder = temporaryFolder(t)
+  writeFileSync(join(folder, 'broken.mjs'), 'throw new Error("its own")')
+  writeFileSync(join(folder, 'package.json'), '{ "main": "broken.mjs" }')
+  fakeProcessEvents(t)
+  const load = (...path: string[]) => loadPlugins(createNodeWorld({ logLevel: 'OFF' }), '1', {}, path)
+  assert.equal((await load(folder, join(folder, 'missing'), 'libs/connect-file-4.3.1.jar')).packageFiles.size, 0)
+  for (const item of ['not-installed', join(folder, 'missing.js')])
+    await assert.rejects(load(item), /neither a folder nor/)
+  await assert.rejects(load(join(folder, 'broken.mjs')), /cannot be used as a connector: its own/)
 })

@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict'
 import childProcess from 'node:child_process'
 import { readdirSync, statSync, writeFileSync, writeSync } from 'node:fs'
-import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { OdradekError } from '@odradek/base'
 import { BrokerServer, type BrokerServerOptions } from '@odradek/broker'
 import { developmentProperties } from '@odradek/config'
 import { freePort } from '@odradek/testkit/ports'
+import { createMemoryDisk } from '@odradek/world/node'
 import { runNode } from '../src/broker-child.ts'
 import { untilStopped } from '../src/connect/worker-command.ts'
 import { notifyStarted, startDaemon } from '../src/daemon.ts'
@@ -22,6 +22,7 @@ import {
   fakeProcesses,
   fakeTime,
   occupyPort,
+  shareMocks,
   temporaryFolder,
   turn,
   until
@@ -75,7 +76,7 @@ test('an interrupted start is no failure, unlike a failed start or a failed prep
   const { run, start, events } = setUp(t)
   await assert.rejects(run({ prepare: () => Promise.reject(new Error('no disk')) }), /no disk/)
   assert.equal(start.callCount(), 0)
-  start.mockImplementation(() => Promise.reject(new OdradekError('STORAGE_NOT_FORMATTED', 'empty')))
+  start.mockImplementation((): Promise<never> => Promise.reject(new OdradekError('STORAGE_NOT_FORMATTED', 'empty')))
   await assert.rejects(run(), { code: 'STORAGE_NOT_FORMATTED' })
   start.mockImplementation(async ({ interrupted }: BrokerServerOptions): Promise<never> => {
     events.emit('SIGTERM', 'SIGTERM')
@@ -154,20 +155,12 @@ test('a daemon that ends is a failure with its last output, and one that starts,
   const printed: string[] = []
   const children: (FakeProcess & { isLeft?: boolean })[] = []
   t.mock.method(console, 'error', (text: string) => printed.push(text))
-  const spawn = t.mock.method(
-    childProcess,
-    'spawn',
-    (_node: string, _args: unknown, { stdio }: { stdio: number[] }) => {
-      writeSync(stdio[2], 'the reason')
-      children.unshift(Object.assign(new FakeProcess(), { unref: () => (children[0].isLeft = !children[0].connected) }))
-      return children[0]
-    }
-  )
-  syncBuiltinESMExports()
-  t.after(() => {
-    spawn.mock.restore()
-    syncBuiltinESMExports()
+  t.mock.method(childProcess, 'spawn', (_node: string, _args: unknown, { stdio }: { stdio: number[] }) => {
+    writeSync(stdio[2], 'the reason')
+    children.unshift(Object.assign(new FakeProcess(), { unref: () => (children[0].isLeft = !children[0].connected) }))
+    return children[0]
   })
+  shareMocks(t)
   for (const [act, code, expected] of [
     [() => children[0].exit(), 1, /out:\nthe reason$/],
     [() => children[0].report('started'), 0, /^$/],
@@ -191,4 +184,23 @@ test('a Connect worker stops at either signal, and its process ends also after a
   assert.equal(await untilStopped(() => Promise.reject(new Error('failed'))), 1)
   await pass(500)
   assert.deepEqual([events.eventNames(), sent.length], [[], 3])
+})
+
+test('a node with cores that has served fails with a broker that cannot return, and closes its console', async (t) => {
+  const { run, calls } = setUp(t)
+  const children = fakeProcesses(t)
+  const running = run({
+    disk: createMemoryDisk(),
+    console: spare,
+    overrides: new Map([['odradek.cores', '2']]),
+    prepare: formatNewDirectories,
+    onServing: () => calls.push('serving')
+  })
+  await until(() => children.length === 1)
+  await children[0].report({ type: 'registered' })
+  for (const child of children.toReversed()) await child.report({ type: 'started', plan: { access: {}, registry: {} } })
+  await until(() => calls.length > 0)
+  await children[1].exit()
+  await Promise.all([assert.rejects(running, { code: 'BROKER_ENDED' }), children[0].exit()])
+  assert.equal(await isInUse(spare), false)
 })

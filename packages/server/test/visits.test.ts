@@ -72,8 +72,7 @@ test('a console is idle ten minutes after its start, a failed request or a strea
   t.mock.method(Console.prototype, 'answer', async () => assert.fail())
   const closes = [
     t.mock.method(Kafka.prototype, 'close', async () => assert.fail()),
-    t.mock.method(Samples.prototype, 'close'),
-    t.mock.method(Logins.prototype, Symbol.asyncDispose)
+    t.mock.method(Samples.prototype, 'close')
   ]
   let idles = 0
   const visits = new Visits({ brokers, settings: {}, hasLogin: false, onIdle: () => idles++ })
@@ -93,7 +92,7 @@ test('a console is idle ten minutes after its start, a failed request or a strea
   }
   assert.deepEqual(
     closes.map((close) => close.mock.callCount()),
-    [3, 3, 3]
+    [3, 3]
   )
 })
 

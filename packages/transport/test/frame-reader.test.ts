@@ -143,3 +143,15 @@ test('a large frame needs few bytes beside its own buffer, and at most 32 times 
     assert.ok(allocatedBytes < body.length * 1.04, `${allocatedBytes} bytes`)
   }
 })
+
+test('a reader gives no frame after an invalid size, and keeps nothing when it is cleared', () => {
+  for (const rest of [Buffer.of(1), frame('half').subarray(0, 6), Buffer.concat([sizePrefix(-1), frame('late')])]) {
+    const frames = reader()
+    frames.push(Buffer.concat([frame('a'), frame('b'), rest]))
+    frames.next()
+    if (rest.length > 6) assert.throws(() => frames.next() && frames.next(), DecodeError)
+    frames.clear()
+    frames.push(frame('new'))
+    assert.deepEqual([String(frames.next()), frames.next(), frames.isMidFrame], ['new', undefined, false])
+  }
+})

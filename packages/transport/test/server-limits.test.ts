@@ -233,3 +233,34 @@ test('each request of a peer that has finished sending gets its own five seconds
   connection.onBudget()
   assert.deepEqual([socket.isDestroyed, await fake.advance(1).then(() => socket.isDestroyed)], [false, true])
 })
+
+test('an empty frame ends a connection, unless its client has shown a Kerberos ticket', async () => {
+  for (const hasTicket of [true, false]) {
+    const { socket, connection, send } = await setUp()
+    connection.hasTicket = hasTicket
+    send('')
+    assert.equal(socket.isEnded, !hasTicket)
+  }
+})
+
+test('buffers that the kernel has taken late and without a drain are given back at the next request', async () => {
+  const { fake, socket, started, events, send } = await setUp()
+  socket.bufferedBytes = 1
+  send('a')
+  started[0].resolve({ buffers: [frame('a')], onSent: () => events.push('sent') })
+  assert.equal(await fake.turn().then(() => events.length), 0)
+  socket.bufferedBytes = 0
+  send('b')
+  assert.deepEqual(events, ['sent'])
+})
+
+test('a connection that is closed by one that its response has woken gets no response, and stops no node', async () => {
+  const requestMemory = new MemoryBudget(100)
+  const { fake, socket, connection, started, send } = await setUp({ requestMemory })
+  send('a')
+  requestMemory.pin(95)
+  requestMemory.mayGrow({ onBudget: () => connection.destroy() })
+  started[0].resolve([frame('a')])
+  await fake.turn()
+  assert.deepEqual([socket.answers, fake.halted, requestMemory.usedBytes], [[], undefined, 95])
+})

@@ -220,3 +220,15 @@ test('a collection that changed long ago keeps no later snapshot in memory', asy
   assert.ok(kept <= 2, `${kept} of 50 old values are still there`)
   assert.equal(idle.get('once', 50), 1)
 })
+
+test('a deleted snapshot keeps neither its changes nor later snapshots alive', () => {
+  const registry = new SnapshotRegistry()
+  const set = new TimelineSet<string>(registry)
+  set.add('a')
+  registry.getOrCreateSnapshot(1)
+  set.clear()
+  const deleted = registry.snapshotAt(1)
+  registry.getOrCreateSnapshot(2)
+  registry.deleteSnapshotsUpTo(2)
+  assert.deepEqual([deleted.next, deleted.deltas.size, set.sizeAt(2)], [undefined, 0, 0])
+})

@@ -90,3 +90,33 @@ test('a lock file with content is taken over, and one that cannot be opened is n
   await lock.release().then(() => lock.release())
   await assert.rejects(nodeDisk.lock(root.path), codeIs('EACCES'))
 })
+
+test('a memory disk replaces no folder or file that a real one would keep', async () => {
+  const disk = createMemoryDisk()
+  for (const path of ['/full/inner', '/empty']) await disk.mkdir(path)
+  await disk.writeFileAtomic('/file', Buffer.of(1))
+  const refused = {
+    EISDIR: [
+      () => disk.unlink('/full'),
+      () => disk.open('/full', 'create'),
+      () => disk.writeFileAtomic('/full', Buffer.of()),
+      () => disk.rename('/file', '/empty')
+    ],
+    ENOTDIR: [() => disk.readdir('/file'), () => disk.rename('/empty', '/file')],
+    ENOTEMPTY: [() => disk.rename('/empty', '/full')],
+    EINVAL: [() => disk.rename('/full', '/full/new')],
+    EEXIST: [() => disk.mkdir('/file')]
+  }
+  for (const [code, operations] of Object.entries(refused))
+    for (const operation of operations) await assert.rejects(operation, { code })
+  await Promise.all([disk.rename('/full', '/full'), disk.rename('/full', '/empty'), disk.unlink('/file')])
+  assert.deepEqual([await disk.readdir('/'), await disk.readdir('/empty')], [['empty'], ['inner']])
+})
+
+test('a replacement without a sync still reports its failure', async () => {
+  using root = fs.mkdtempDisposableSync(join(tmpdir(), 'odradek-disk-'))
+  await assert.rejects(
+    nodeDisk.writeFileAtomic(join(root.path, 'missing/f'), Buffer.of(), { sync: false }),
+    codeIs('ENOENT')
+  )
+})

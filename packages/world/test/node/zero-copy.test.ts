@@ -5,7 +5,7 @@ import { Duplex } from 'node:stream'
 import { type TestContext, test } from 'node:test'
 import { createPrng } from '@odradek/base'
 import { NodeFile } from '../../src/node/file.ts'
-import { REGION_GRACE_MS } from '../../src/node/page-cache.ts'
+import { type NodePageCache, REGION_GRACE_MS } from '../../src/node/page-cache.ts'
 import { NodeSocket, ReadBuffers } from '../../src/node/socket.ts'
 import { fakeTime, replaceBuiltin, systemError, turn } from './mocks.ts'
 
@@ -211,4 +211,22 @@ test('an error closes a socket whose stream stays open, and its end is not repor
   stream.emit('end')
   await turn()
   assert.deepEqual(events, ['failed'])
+})
+
+test('the descriptor of a file stays open until the last of several reads has ended', async (t) => {
+  const { open } = setUp(t)
+  for (const isOfRegion of [true, false]) {
+    const { kernel, events, file, cache } = open()
+    for (const target of [Buffer.alloc(1), Buffer.alloc(1)])
+      if (isOfRegion) (cache as NodePageCache).read(0, target, () => {})
+      else void file.read(0, target, 0, 1)
+    void file.close()
+    for (const expected of [[], ['file closed']])
+      assert.deepEqual(
+        await turn()
+          .then(kernel.pending.shift())
+          .then(() => events),
+        expected
+      )
+  }
 })

@@ -1,0 +1,23 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { runInNewContext } from 'node:vm'
+import { errorText } from '../src/errors.ts'
+import { FieldReader } from '../src/fields.ts'
+
+test('an error of another realm, a list of errors and any thrown value have a text', () => {
+  const thrown = [
+    runInNewContext('new Error("a")'),
+    new DOMException('b'),
+    new AggregateError([new Error('c'), 'd']),
+    new AggregateError([], 'e'),
+    new Error(),
+    null
+  ]
+  assert.deepEqual(thrown.map(errorText), ['a', 'b', 'c, d', 'e', '', 'null'])
+})
+
+test('a field or a list that does not fit into its bytes is a RangeError', () => {
+  for (const bytes of [Buffer.of(0, 2, 97), Buffer.of(255, 255)])
+    assert.throws(() => new FieldReader(bytes).text(), RangeError)
+  assert.throws(() => new FieldReader(Buffer.of(0, 0, 0, 5)).list(() => 0), RangeError)
+})

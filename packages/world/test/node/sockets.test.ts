@@ -1,0 +1,122 @@
+// Sockets above streams that a test drives.
+import assert from 'node:assert/strict'
+import dns from 'node:dns/promises'
+import net from 'node:net'
+import { PassThrough } from 'node:stream'
+import { test } from 'node:test'
+import tls from 'node:tls'
+import { promisify } from 'node:util'
+import { VirtualWorld } from '@odradek/testkit/virtual-world'
+import { Resolver } from '../../src/node/dns.ts'
+import { createNodeNetwork } from '../../src/node/network.ts'
+import { ReadBuffers, securedSocket } from '../../src/node/socket.ts'
+import { readInto, writeInSlices } from '../../src/node/tls/tls-streams.ts'
+import { fakeTime, replaceBuiltin, systemError, turn } from './mocks.ts'
+
+test('the timeout of a connect covers the TLS handshake, destroys the socket, and ends with the attempt', async (t) => {
+  let opened = Promise.withResolvers<PassThrough>()
+  const connect = (_: unknown, socket = new PassThrough()) => {
+    opened.resolve(socket)
+    return socket
+  }
+  replaceBuiltin(t, net, { connect })
+  replaceBuiltin(t, tls, { connect: ({ socket, key }: tls.ConnectionOptions) => (key ? assert.fail() : socket) })
+  const [network, pass] = [createNodeNetwork(new VirtualWorld().logger), fakeTime(t)]
+  const rows: [object | undefined, string[], string, isDestroyed: boolean][] = [
+    [undefined, [], 'ETIMEDOUT', true],
+    [undefined, ['connect'], 'open', false],
+    [undefined, ['error'], 'ECONNREFUSED', false],
+    [{}, ['connect'], 'ETIMEDOUT', true],
+    [{}, ['connect', 'secureConnect'], 'open', false],
+    [{ key: 'broken' }, ['connect'], 'ERR_TLS', true]
+  ]
+  for (const [options, events, ...expected] of rows) {
+    opened = Promise.withResolvers()
+    const outcome = network.connect({ host: '127.0.0.1', port: 1, timeoutMs: 100, tls: options }).then(
+      () => 'open',
+      ({ code }) => code
+    )
+    const socket = await opened.promise
+    for (const event of events) socket.emit(event, systemError('ECONNREFUSED'))
+    await turn().then(() => pass(100))
+    assert.deepEqual([await outcome, socket.destroyed, socket.isPaused()], [...expected, true])
+  }
+})
+
+test('a failed look-up is reported and not kept', async (t) => {
+  const codes = ['EAI_AGAIN', 'ENOTFOUND']
+  replaceBuiltin(t, dns, { lookup: () => Promise.reject(systemError(String(codes.shift()))) })
+  const lookup = promisify(new Resolver().lookup)
+  for (const code of [...codes]) await assert.rejects(lookup('a', {}), { code })
+})
+
+test('an accepted socket loses no early byte, stays paused if its owner says so at once, and may respond after the end', async () => {
+  const stream = new PassThrough({ allowHalfOpen: false })
+  const socket = securedSocket(stream as never, Buffer.of())
+  const events: string[] = []
+  for (const chunk of ['early', null]) stream.push(chunk)
+  await turn()
+  const ended = Promise.withResolvers<void>()
+  socket.setHandlers({
+    onData: (chunk) => events.push(String(chunk)),
+    onEnd: () => Boolean(turn().then(ended.resolve)),
+    onDrain() {},
+    onClose() {}
+  })
+  socket.pause()
+  await turn().then(() => events.push('resumed'))
+  socket.resume()
+  await ended.promise
+  assert.deepEqual([events, stream.writable], [['resumed', 'early'], true])
+})
+
+test("TLS reads into its owner's buffer only when no earlier byte waits, and reports each part of it once", async () => {
+  const [current, next, callback] = ['kBuffer', 'kBufferGen', 'kBufferCb'].map((name) => Symbol(name))
+  const stream = Object.assign(new PassThrough(), {
+    [current]: null,
+    [next]: null,
+    [callback]: null,
+    _handle: { useUserBuffer() {} }
+  })
+  const [reads, own] = [new ReadBuffers(Buffer.alloc(9)), Buffer.alloc(5)]
+  const received: string[] = []
+  readInto(stream as never, reads)
+  for (const [target, waitingBytes, isPaused] of [
+    [undefined, 0, false],
+    [own, 1, false],
+    [own, 0, true],
+    [own, 0, false]
+  ] as const) {
+    assert.equal(Reflect.get(stream, next), null)
+    Object.assign(reads, {
+      isPaused,
+      handlers: { target: () => target, onData: (chunk: Buffer) => received.push(String(chunk)) }
+    })
+    Object.defineProperty(stream, 'readableLength', { value: waitingBytes, configurable: true }).emit('data', '')
+  }
+  const hooks = stream as unknown as Record<symbol, (...values: unknown[]) => Buffer>
+  for (const records of ['ab', 'c', 'de']) {
+    received.length = 0
+    for (const text of records) hooks[callback](hooks[next]().write(text))
+    await turn()
+    assert.deepEqual(received, [records])
+  }
+  assert.equal(String(own), 'abcde')
+})
+
+test('no slice of a TLS write follows a failed one, or the end of its socket', () => {
+  for (const failure of [new Error('EPIPE'), undefined]) {
+    const events: unknown[] = []
+    const socket = {
+      destroyed: false,
+      _writev(_: object[], done: (error?: Error) => void): void {
+        socket.destroyed = failure === undefined
+        events.push('slice')
+        done(failure)
+      }
+    }
+    writeInSlices(socket as never)
+    socket._writev([{ chunk: Buffer.alloc(300_000) }], (error) => events.push(error))
+    assert.deepEqual(events, ['slice', failure])
+  }
+})
