@@ -342,3 +342,48 @@ test('on a disk each new folder is synced before it is used, and a failed step i
   }
   assert.match(String(await run('', '', (files) => files.remove('s3://lake/f'))), /not on the disk/)
 })
+
+test("eight small manifests are merged with all their files, unless they are another writer's or the table forbids it", async () => {
+  const { lake, commit, load } = await open()
+  await commit()
+  const [table, [file]] = [await load(), await lake.files()]
+  for (const name of 'abcdefg') await commitSnapshot(table, { ...EMPTY, added: [{ ...file, file_path: name }] })
+  const [{ metadata }, files] = [lake, await lake.files()]
+  for (const [change, count] of [
+    [{ 'table-uuid': 'other' }, 8],
+    [{ properties: { 'commit.manifest-merge.enabled': 'false' } }, 8],
+    [{}, 1]
+  ] as const) {
+    lake.tables.set('db.t', { metadata: { ...metadata, ...change }, 'metadata-location': '' })
+    await commitSnapshot(await load(), EMPTY)
+    assert.equal((await readManifestList(table, lake.metadata.snapshots.at(-1))).length, count)
+  }
+  assert.deepEqual(await lake.files(), files)
+})
+
+test('a commit that keeps losing and a folder that stays locked are given up only after waits', async () => {
+  const { lake, set } = await open()
+  const busy = Object.assign(new Error(), { code: 'EBUSY' })
+  const disk = { exists: () => true, lock: () => Promise.reject(busy) }
+  lake.intercept = (request) => isCommit(request) && reply(409)
+  for (const attempt of [
+    () => set('a'),
+    () => new DiskFiles({ ...lake.world, disk } as never).replace('/a/f', Buffer.of())
+  ]) {
+    const startMs = lake.time.clock.monotonicMs()
+    await assert.rejects(lake.complete(attempt()), RetriableError)
+    assert.deepEqual([lake.time.clock.monotonicMs() - startMs > 5000, lake.time.pendingTimers], [true, 0])
+  }
+})
+
+test('a lease is removed only after its last renewal', async () => {
+  const { lake, load } = await open()
+  const lock = await lockTable(lake.world, (await load()).files, 's3://lake/t')
+  lake.before(
+    ({ method }) => method === 'PUT',
+    () => reply(503)
+  )
+  await lake.complete(Promise.resolve(lock[Symbol.asyncDispose]()))
+  await pass(lake.time, 500)
+  assert.equal(lake.objects.size, 0)
+})

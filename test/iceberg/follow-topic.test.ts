@@ -208,3 +208,21 @@ test('a refusal of the new table or of a commit by the clock ends the run', asyn
     await assert.rejects(topic.follow({ 'iceberg.control.commit.interval-ms': '0' }), /refuses/)
   }
 })
+
+test('a failure makes the command read again only what the table lacks, and an empty topic ends it at once', async () => {
+  const topic = new Topic([])
+  assert.deepEqual([await topic.follow(), topic.announced], [{ read: 0, skipped: 0 }, []])
+  topic.logs[0].push(...rows(0, 1, 2))
+  await topic.follow()
+  topic.logs[0].push('{', ...rows(4), '{', ...rows(6))
+  const failing = new Set([3])
+  topic.onPoll = (position) => assert.ok(!failing.delete(position), new RetriableError('away'))
+  assert.deepEqual([await topic.follow({}, { skipsMisfits: true }), topic.announced], [{ read: 4, skipped: 2 }, [1, 2]])
+})
+
+test('a command that fails removes the files that it has not committed', async () => {
+  const topic = new Topic(rows(0, 1, 2))
+  topic.onPoll = () => assert.equal(topic.lake.parquetPaths.length, 0, 'denied')
+  await assert.rejects(topic.follow({ 'iceberg.buffer.bytes': '100' }), /denied/)
+  assert.equal(topic.lake.objects.size, 0)
+})

@@ -244,3 +244,21 @@ test("beside another writer's data small files are merged, but that data and the
   const data = (await lake.files()).filter(({ content }) => content === 0)
   assert.deepEqual([await lake.ids(), data.length, data[0].file_path], [[0, 1, 2], 2, foreign.file_path])
 })
+
+test('a merge whose early upload fails commits nothing, and reports that although the table has changed', async () => {
+  const { lake, commit } = await withUpdate()
+  lake.before(isUpload, () => commit({ id: 2 }).then(() => reply(400)))
+  await assert.rejects((await lake.open({ 'iceberg.buffer.bytes': '1000' })).upkeep(), /refuses/)
+  assert.deepEqual(await lake.rows(), [...UPDATED, { id: 2 }])
+})
+
+test('a file is not rewritten when its own commit has deletes of positions, which are not read for omitted values', async () => {
+  const { lake, commit, upkeep, rejected } = await new VirtualLake().open(UPSERTS)
+  await commit({ id: 0, text: 'long' })
+  const [table, files] = [await lake.table(), await lake.files()]
+  const added = [{ ...files[0], content: 1, file_path: 's3://lake/positions' } as const]
+  await commitSnapshot(table, { ...EMPTY, added, replaces: { paths: new Set(), sequence: 1 } })
+  await commit(...[0, 1].map((id) => ({ id, text: '__debezium_unavailable_value' })))
+  await upkeep()
+  assert.deepEqual([lake.metadata.snapshots.length, rejected], [3, [2]])
+})

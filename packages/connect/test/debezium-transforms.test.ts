@@ -96,7 +96,8 @@ test('expanded JSON keeps all fields and digits, or stays text', () => {
     ['INT64', 'FLOAT64']
   )
   assert.deepEqual(value, { items: [{ a: 1 }, { a: 9007199254740993n, b: 2 }] })
-  for (const text of ['{', '[1]', '{"a":[1,"b"]}', '{"a":123456789012345678901}']) assert.equal(expand(text), undefined)
+  for (const text of ['{', '[1]', '{"a":[null]}', '{"a":[1,"b"]}', '{"a":123456789012345678901}'])
+    assert.equal(expand(text), undefined)
 })
 
 test('joined tables keep their keys apart, also in tombstones', () => {

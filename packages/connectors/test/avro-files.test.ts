@@ -5,6 +5,7 @@ import avsc from 'avsc'
 import { avroFormat as converterFormat } from '../src/converters/avro.ts'
 import { avroFormat } from '../src/formats/avro.ts'
 import { confluentClass, ownClass } from '../src/s3/settings.ts'
+import { struct } from './iceberg/data/tables.ts'
 
 test('an Avro file has the unions, enums, defaults and values of its topic', async () => {
   const fields = [
@@ -52,4 +53,15 @@ test("Odradek's own class writes plain schemas, and Confluent's those of the con
     JSON.stringify(await new avsc.streams.BlockDecoder().end(file).toArray()),
     '[{"count":null,"notes":[{"key":7,"value":"x"}]}]'
   )
+})
+
+test('different structs of one name keep their own fields in a file', async () => {
+  const named = (type: 'INT32' | 'STRING' | 'BOOLEAN') => ({ ...struct({ x: { type } }), name: 'T' })
+  const schema = struct({ a: named('INT32'), b: named('STRING'), c: named('BOOLEAN'), d: named('STRING') })
+  const value = { a: { x: 1 }, b: { x: 'b' }, c: { x: true }, d: { x: 'd' } }
+  for (const schemas of ['converter', 'plain']) {
+    const encoder = avroFormat({ 'odradek.avro.schemas': schemas }).encoderFor(schema, {} as SinkRecord)
+    const file = await encoder.file([encoder.row(value, schema, {} as SinkRecord).data])
+    assert.equal(JSON.stringify(await new avsc.streams.BlockDecoder().end(file).toArray()), JSON.stringify([value]))
+  }
 })

@@ -201,6 +201,7 @@ test('a record is given up after five retries only for a 500, when errors are to
   const cases: [Settings, string, requests: number, RegExp][] = [
     [tolerant, '500', 6, /^0$/],
     [{ ...tolerant, 'max.retries': '7' }, '500', 8, /^0$/],
+    [{ ...tolerant, 'errors.retry.timeout': '63000' }, '500', 7, /^0$/],
     [tolerant, '503', 100, /still wait/],
     [tolerant, '408', 100, /still wait/],
     [{}, '500', 100, /still wait/],

@@ -18,7 +18,7 @@ import { createNodeWorld } from '@odradek/world/node'
 import { ownConnectors } from '../src/index.ts'
 import { isConverted } from '../src/s3/compatibility.ts'
 import { Credentials } from '../src/s3/credentials.ts'
-import { openSink } from './sinks.ts'
+import { openSink, type Response } from './sinks.ts'
 
 const base = {
   'store.url': 'http://127.0.0.1:1',
@@ -617,4 +617,12 @@ test('a record is converted to the schema of its file only if each of its values
   ]
   for (const [from, to, expected] of cases)
     assert.equal(isConverted('BACKWARD', { from: { version: 1, ...from }, to: { version: 2, ...to } }), expected)
+})
+
+test('a file without its last offset does not count as stored, and a busy store is given the time that it asks for', async () => {
+  const responses: Response[] = [{ status: 503, headers: { 'retry-after': '9' } }]
+  const foreign = { status: 200, headers: { 'x-amz-meta-first-timestamp': '0' } }
+  const run = await openSink('S3Sink', base, () => responses.pop() ?? foreign)
+  await assert.rejects(run.write([{ value: 1 }]), /another program/)
+  assert.deepEqual(run.waitsMs, [9000])
 })

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { addWellKnown } from '@odradek/schema-registry/protobuf-files'
 import protobufjs from 'protobufjs'
 import * as avro from '../src/formats/avro.ts'
-import type { Parse } from '../src/formats/format.ts'
+import { Pairs, type Parse, type Reason } from '../src/formats/format.ts'
 import * as json from '../src/formats/json-schema.ts'
 import * as protobuf from '../src/formats/protobuf.ts'
 import { int, record } from './support.ts'
@@ -181,4 +181,150 @@ test('changes of Avro unions, names and sizes, and of Protobuf packages and requ
     [protobuf.parse, old(''), old('required int32 a = 1;'), 'REQUIRED_FIELD_ADDED']
   ]
   for (const [parse, writer, reader, expected] of rows) assert.equal(verdict(parse, [writer, reader]), expected, reader)
+})
+
+test('each keyword of a JSON Schema may be kept and widened, and not narrowed', () => {
+  const [integer, number] = [{ type: 'integer' }, { type: 'number' }]
+  const closed = { additionalProperties: false }
+  const counts = ['Length', 'Items', 'Properties', 'Contains', 'imum'].flatMap((name) => [
+    [{ [`min${name}`]: 2 }, { [`min${name}`]: 1 }],
+    [{ [`max${name}`]: 1 }, { [`max${name}`]: 2 }]
+  ])
+  for (const pair of [
+    ...counts,
+    [{ maximum: 1 }, { exclusiveMaximum: 2 }],
+    [{ exclusiveMinimum: 1 }, { minimum: 1 }],
+    [{ maximum: 1, exclusiveMaximum: true }, { maximum: 1 }],
+    [{ multipleOf: 0.3 }, { multipleOf: 0.1 }],
+    [{ const: 'a' }, { enum: ['a', 'b'] }],
+    [{ enum: [1] }, integer],
+    [{ uniqueItems: true }, { uniqueItems: false }],
+    [{ contains: integer }, { contains: integer, minContains: 0 }],
+    [{ propertyNames: { maxLength: 1 } }, {}],
+    [{ if: integer, else: false }, {}],
+    [{ not: integer }, {}],
+    [{ items: integer }, { items: number }],
+    [{ items: [number, integer] }, { items: [number] }],
+    [{ items: [number], additionalItems: false }, { items: [number] }],
+    [
+      { prefixItems: [number], items: integer },
+      { prefixItems: [number], unevaluatedItems: number }
+    ],
+    [{ unevaluatedProperties: false }, {}],
+    [{ patternProperties: { a: integer } }, { patternProperties: { a: number } }],
+    [{ patternProperties: { a: integer } }, {}],
+    [closed, { ...closed, patternProperties: { a: integer } }],
+    [{ ...closed, patternProperties: { a: number, b: integer } }, { patternProperties: { a: number } }],
+    [{ dependentRequired: { a: ['b', 'c'] } }, { dependentRequired: { a: ['b'] } }],
+    [{ dependentSchemas: { a: { required: ['b'] } } }, {}],
+    [{ dependencies: { a: ['b'] } }, {}],
+    [{ allOf: [number, { minimum: 0 }] }, number],
+    [integer, { anyOf: [integer, { type: 'null' }] }],
+    [false, true]
+  ]) {
+    const [narrow, wide] = pair.map((schema) => JSON.stringify(schema))
+    const changes = [
+      [narrow, narrow],
+      [wide, wide],
+      [narrow, wide],
+      [wide, narrow]
+    ]
+    assert.deepEqual(
+      changes.map((change) => verdict(json.parse, change) === undefined),
+      [true, true, true, false],
+      narrow
+    )
+  }
+  const conditional = (id: object) => JSON.stringify({ if: { $ref: '#/$defs/id' }, $defs: { id } })
+  for (const change of [
+    [integer, number],
+    [number, integer]
+  ])
+    assert.equal(verdict(json.parse, change.map(conditional)), 'IF_CHANGED')
+  const defaulted = { properties: { a: { default: 1 } } }
+  assert.equal(
+    verdict(
+      json.parse,
+      [defaulted, { ...defaulted, required: ['a'] }].map((each) => JSON.stringify(each))
+    ),
+    undefined
+  )
+})
+
+test("Avro has the promotions of its specification, also for items, and follows only the reader's aliases", () => {
+  const numbers = ['int', 'long', 'float', 'double']
+  for (const [from, written] of numbers.entries())
+    for (const [to, read] of numbers.entries()) {
+      const texts = [written, read].map((items) => JSON.stringify({ type: 'map', values: { type: 'array', items } }))
+      assert.equal(verdict(avro.parse, texts) === undefined, from <= to)
+    }
+  const renamed = record([int('b', { aliases: ['a'] })])
+  const [old, next] = [
+    { name: 'x.A', symbols: ['A'] },
+    { name: 'x.B', aliases: ['A'], symbols: ['B', 'A'] }
+  ].map((more) => JSON.stringify({ type: 'enum', ...more }))
+  for (const [writer, reader, expected] of [
+    ['"string"', '"bytes"'],
+    ['"bytes"', '"string"'],
+    [old, next],
+    [next, old, 'NAME_MISMATCH'],
+    [record([], 'a.R'), record([], 'b.R')],
+    [record([int('a')]), renamed],
+    [record([{ name: 'a', type: 'long' }]), renamed, 'TYPE_MISMATCH'],
+    [renamed, record([int('a')]), 'READER_FIELD_MISSING_DEFAULT_VALUE'],
+    [record([int('a'), int('b')]), renamed, 'AMBIGUOUS_ALIAS'],
+    [record([]), record([{ name: 'a', type: 'null', default: null }])]
+  ])
+    assert.equal(verdict(avro.parse, [writer, reader]), expected, reader)
+})
+
+test('an Avro default must be a value of its type at every depth, and types need names and fields', () => {
+  const inner = { type: 'error', name: 'I', fields: [int('a'), int('b', { default: 0 })] }
+  for (const [type, valid, ...invalid] of [
+    ['int', 2 ** 31 - 1, 2 ** 31, 0.5],
+    ['double', 'NaN', 'x'],
+    [['null', 'boolean'], true, 0],
+    [{ type: 'array', items: 'string' }, ['a'], ['a', 1], {}],
+    [{ type: 'map', values: 'int' }, { a: 1 }, { a: 1, b: '' }, []],
+    [inner, { a: 1 }, { b: 1 }, { a: '' }]
+  ]) {
+    const validate = (value: unknown) => avro.parse(record([{ name: 'f', type, default: value }]), []).validate()
+    validate(valid)
+    for (const value of invalid) assert.throws(() => validate(value), /default of R.f/)
+  }
+  assert.throws(() => avro.parse('{"type":"record","fields":[]}', []), /has no name/)
+  assert.throws(() => avro.parse('{"type":"record","name":"R"}', []), /has no fields/)
+})
+
+test('Protobuf takes the numbers and changes next to those that it refuses', () => {
+  const validate = (body: string) => () => protobuf.parse(proto(body), []).validate()
+  validate('int32 a = 18999; int32 b = 20000; int32 c = 536870911; reserved 1 to 2; int32 d = 3;')()
+  validate('enum E { option allow_alias = true; A = 0; B = 0; }')()
+  for (const number of [0, 19000, 19999, 536870912]) assert.throws(validate(`int32 a = ${number};`), /invalid number/)
+  for (const body of ['int32 a = 1; reserved "a";', 'enum E { A = 0; B = 2; reserved 1 to 2; }'])
+    assert.throws(validate(body), /is reserved/)
+  for (const body of ['} message M {', 'int32 N = 1; message N {}']) assert.throws(validate(body), /duplicate name/)
+  for (const [writer, reader, expected] of [
+    ['string a = 1;', 'repeated bytes a = 1;'],
+    ['optional int32 a = 1; oneof o { int32 b = 2; }', ''],
+    ['int32 a = 1;', 'oneof o { int32 a = 1; int32 b = 2; }'],
+    ['oneof o { int32 a = 1; int32 b = 2; }', 'oneof p { int32 a = 1; int32 b = 2; }'],
+    ['oneof o { int32 a = 1; int32 b = 2; }', 'oneof p { int32 a = 1; }', 'ONEOF_FIELD_REMOVED'],
+    ['oneof o { int32 a = 1; }', 'oneof o { int32 b = 2; }', 'ONEOF_FIELD_REMOVED'],
+    ['message N {} N a = 1;', 'message N {} M a = 1;', 'FIELD_NAMED_TYPE_CHANGED']
+  ])
+    assert.equal(verdict(protobuf.parse, [proto(writer), proto(reader)]), expected, reader)
+})
+
+test('a pair that was compatible only by a wrong assumption is compared again, and work and depth have limits', () => {
+  const pairs = new Pairs<number>()
+  const compare = (node: number, find: () => Reason[]) => pairs.compare({ reader: node, writer: node }, find)
+  const reason = { errorType: 'WRONG', description: '' }
+  const outer = (): Reason[] => compare(-1, () => [...inner(), reason])
+  const inner = () => compare(-2, outer)
+  assert.deepEqual([outer(), inner()], [[reason], [reason]])
+  const chain = (node: number, end: number): Reason[] => compare(node, () => (node < end ? chain(node + 1, end) : []))
+  assert.deepEqual([chain(0, 300), chain(1000, 1300)], [[], []])
+  assert.throws(() => chain(2000, 2500), /too complex/)
+  assert.throws(() => new Pairs().step(1_000_001), /too complex/)
 })

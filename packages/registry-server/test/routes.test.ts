@@ -253,6 +253,7 @@ test('a reference pins the latest version, is in the context of its schema, and 
     post('u', outer('r'), 42201),
     post(':.c:u', { ...outer('r'), schemaType: 'JSON', schema: '{}' }, /r is AVRO/),
     post(':.c:u', outer('r', -1), outer('r', 2)),
+    ['GET /subjects/:.c:r/versions/2/referencedby', [3]],
     ['DELETE /subjects/:.c:r/versions/2', 42206],
     ['DELETE /subjects/:.c:u', [1]],
     ['GET /subjects/:.c:r/versions/2/referencedby', []],

@@ -276,3 +276,12 @@ test('a decision that must wait for a check in its turn leaves the queue, and ke
   assert.match((await register(registry, 's')).message, /checked elsewhere/)
   assert.deepEqual([cluster.nowMs, cluster.clients.size], [0, 3])
 })
+
+test('a write is confirmed without a second attempt when its replay is slow, and not begun without a log of transactions', async () => {
+  const cluster = new FakeCluster()
+  const registry = cluster.open()
+  cluster.once('describeCluster', () => failure('CLUSTER_AUTHORIZATION_FAILED'))
+  assert.deepEqual([(await register(registry, 's')).error_code, cluster.created], [50001, []])
+  cluster.intercept = (name) => name === 'poll' && setImmediate()
+  assert.deepEqual([(await register(registry, 's')).id, cluster.nowMs], [1, 0])
+})

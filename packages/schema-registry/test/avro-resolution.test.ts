@@ -115,3 +115,9 @@ test('a record in a union that lacks a field is refused with that reason, and is
   assert.deepEqual(await read(null), { a: null })
   assert.match(String(await read({})), /the field a of record shop.Inner has no default/)
 })
+
+test('a number is never narrowed, and takes the first branch that can hold it', async () => {
+  const written = record('long', 'old.Order')
+  assert.match(String(await brought(written, record('int'), { a: 1 })), /long cannot be read as int/)
+  assert.deepEqual(await brought(written, record(['int', 'double']), { a: 1 }), { a: { double: 1 } })
+})

@@ -241,3 +241,43 @@ for (const [code, expected] of [
     assert.equal((await decode(Buffer.of(0, 0, 0, 0, 1, 2))).text, '1')
     await assert.rejects(decode(Buffer.of(0, 0, 0, 0, 1, 2, 2)), /do not fit it: trailing data/)
   })
+
+test('the last value of each type is kept, and the next one is refused', () => {
+  const ofAvro = (type: unknown) => resolved('AVRO', { type: 'record', name: 'R', fields: [{ name: 'a', type }] })
+  const ofProtobuf = (type: string) =>
+    resolved('PROTOBUF', `syntax="proto3"; enum E { Z=0; } message M { ${type} a=1; }`)
+  for (const [schema, kept, ...refused] of [
+    [ofAvro('int'), '2147483647', '2147483648', '"1"'],
+    [ofAvro('long'), '"9223372036854775807"', '9223372036854775808'],
+    [ofAvro('string'), '"a"', '"\\ud800"', '1'],
+    [ofAvro(['null', 'boolean']), 'false', '0', '[]'],
+    [ofAvro({ type: 'enum', name: 'E', symbols: ['A'] }), '"A"', '"B"'],
+    [ofAvro({ type: 'fixed', name: 'F', size: 1 }), '"AA=="', '"AAA="', '"AA"'],
+    [ofAvro([{ type: 'record', name: 'I', fields: [] }, 'int']), '{}', '{"int":"x"}'],
+    [ofProtobuf('sint32'), '-2147483648', '-2147483649', '2147483648', '0.5'],
+    [ofProtobuf('uint32'), '4294967295', '4294967296', '-1'],
+    [ofProtobuf('int64'), '"9223372036854775807"', '9223372036854775808'],
+    [ofProtobuf('float'), '"Infinity"', '1e39'],
+    [ofProtobuf('bytes'), '"AA=="', '"?"'],
+    [ofProtobuf('E'), '7', '"Y"', '0.5'],
+    [ofProtobuf('repeated bool'), '[false]', 'false', '[0]'],
+    [ofProtobuf('map<bool,bool>'), '{"false":true}', '{"no":true}', '1'],
+    [ofProtobuf('map<uint32,bool>'), '{"4294967295":true}', '{"4294967296":true}', '{"-1":true}', '{"":true}']
+  ] as const) {
+    assert.equal(roundTrip(schema, `{"a":${kept}}`), `{"a":${kept}}`)
+    for (const text of refused) assert.throws(() => jsonMapping(schema).encode(`{"a":${text}}`), Error, text)
+  }
+})
+
+test('a branch that does not fit leaves the value to the next, and counts and lengths must fit their bytes', () => {
+  const branches = ['a', 'b'].map((name) => ({
+    type: 'record',
+    name: name.toUpperCase(),
+    fields: [{ name, type: 'int' }]
+  }))
+  assert.equal(roundTrip(resolved('AVRO', branches), '{"b":1}'), '{"B":{"b":1}}')
+  const print = (items: string, hex: string) => () =>
+    jsonMapping(resolved('AVRO', { type: 'array', items })).print(Buffer.from(hex, 'hex'))
+  assert.throws(print('null', 'feff0f00'), /more items than bytes/)
+  for (const hex of ['020861', '0201']) assert.throws(print('string', hex), /ends too early/)
+})

@@ -9,6 +9,7 @@ import {
   type SchemaRegistryOptions,
   withSchemas
 } from '../src/index.ts'
+import { Readers } from '../src/readers.ts'
 import { type FakeRegistry, startFakeRegistry } from './fake-registry.ts'
 import { scripted, stored } from './scripted-registry.ts'
 
@@ -312,4 +313,34 @@ test('a record waits for the schemas of its key and its value, and fails with ei
     const record = { topic: 't', rawKey: framedInt(1), rawValue: framedInt(2) }
     await assert.rejects(withSchemas([record], serdes).next(), { status: 503 })
   }
+})
+
+test('options that a serde could not follow are refused before any request', async () => {
+  const { registry, requests } = scripted(() => stored(1, { schema: '"bytes"' }))
+  const given = { registry, topic: 't', schema: '"bytes"', autoRegisterSchemas: true, preloadVersions: 0 }
+  for (const wrong of [
+    { useLatestVersion: true },
+    { schema: undefined },
+    { preloadVersions: -1 },
+    { preloadVersions: 0.5 }
+  ])
+    await assert.rejects(avro({ ...given, ...wrong }), { code: 'CONFIG_INVALID' })
+  assert.deepEqual(requests, [])
+  const serde = await avro(given)
+  assert.throws(() => serde.serialize('text', 't'), /must be a Uint8Array/)
+})
+
+test('failed ids of a topic make room before its loaded ones do', async () => {
+  const absent = new Error('absent')
+  const registry = { getById: (id: number) => (id < 0 ? Promise.reject(absent) : {}), resolve: () => ({}) }
+  const readers = new Readers({
+    registry: registry as never,
+    subject: undefined,
+    subjectOfTopic: String,
+    compile: () => String
+  })
+  for (let id = 0; id > -1010; id--) await readers.load(id, 't')?.catch(() => undefined)
+  assert.equal(readers.load(0, 't'), undefined)
+  for (let id = 1; id <= 1000; id++) await readers.load(id, 't')
+  assert.ok(readers.load(0, 't'))
 })

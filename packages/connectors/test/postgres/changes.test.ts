@@ -192,8 +192,9 @@ test('a large value that the log omits comes from the old row, or from the table
     [RESELECTS, update(['1', 'old'], ['1', undefined]), ['u a1 old'], 0],
     [{}, update(['1', null], ['2', undefined]), ['d a1', 'c a2 stored2'], 7]
   ] as const) {
-    const { events, changes } = await open(settings)
+    const { events, changes, server } = await open(settings)
     assert.deepEqual([await events(message), changes.reselectedBytes], [expected, bytes])
+    assert.equal(server.matching(/ONLY/).length, Math.sign(bytes))
   }
   const { server, logged, events, warnings } = await open()
   for (const table of [logged, server.tables.a]) table.columns[1].typeId = 0
@@ -270,4 +271,11 @@ test('an update is skipped as unchanged only on request, with its whole old row 
   const { events, relation } = await open(skips)
   assert.deepEqual(await events(same, relation({ key: [] }), same, moved), ['u a1', 'd a1', 'c a2 x'])
   assert.deepEqual(await (await open()).events(relation({ key: [] }), same), ['u a1'])
+})
+
+test("Odradek's format has the counts of transactions on request, and never Debezium's headers", async () => {
+  const { send, relation } = await open({ 'provide.transaction.metadata': 'true' })
+  const [, , created] = await send(begin(), relation(), update(['1', null], ['2', 'x']))
+  assert.deepEqual([fields(created).transaction.total_order, created.headers], [2, []])
+  assert.ok(created.valueSchema?.fields?.some(({ name }) => name === 'transaction'))
 })

@@ -19,6 +19,8 @@ export const SETTINGS = {
   'table.poll.interval.ms': '1000',
   'tombstones.on.delete': 'false'
 }
+/** A large value that the log omits. */
+export const UNCHANGED = 'unchanged'
 export const TYPES = ['int4', 'text'].map((name, id) => ({ id, name, isBuiltIn: true, kind: 'b', labels: null }))
 
 function createTable(id: number, name: string, names: string[]) {
@@ -37,7 +39,7 @@ const frame = (lsn: bigint, ...parts: (string | Buffer)[]) =>
   Buffer.concat(['w', int(8, lsn), int(16, 0), ...parts].map((part) => Buffer.from(part)))
 const tuple = (row: Text[]) => [
   int(2, row.length),
-  ...row.flatMap((value) => (value === null ? ['n'] : ['t', int(4, value.length), value]))
+  ...row.flatMap((value) => (value === null ? ['n'] : value === UNCHANGED ? ['u'] : ['t', int(4, value.length), value]))
 ]
 
 function relationFrame({ id, name, columns }: Table): Buffer {

@@ -5,7 +5,7 @@ import type { ConnectObject, SourceRecord } from '@odradek/connect'
 import { formatLsn } from '../../src/postgres/position.ts'
 import { postgresSource } from '../../src/postgres/source.ts'
 import { refusal } from './fake-driver.ts'
-import { describe, FakePrimary } from './fake-primary.ts'
+import { describe, FakePrimary, UNCHANGED } from './fake-primary.ts'
 
 const PARTITION = '{"server":"db"}'
 const DEBEZIUM = { 'record.format': 'debezium' }
@@ -571,4 +571,16 @@ test('a slot that may not be dropped is reported', async (t) => {
   assert.match(task.warnings.join(), /remains.*42501/)
   server.slot = { lsn: 1n, isLost: true }
   await assert.rejects(server.run(), /42501/)
+})
+
+test('large values that are read from the table end a batch early', async (t) => {
+  const server = new FakePrimary(t).create('a')
+  const task = await server.start({ 'unavailable.value.reselect': 'true', 'max.batch.size': '9' })
+  server.once(/^SELECT "note"/, () => [['x'.repeat(4 << 20)]])
+  server.commit(['a', 1, UNCHANGED], ['a', 2, 'x'], ['a', 3, 'x'])
+  await task.pass()
+  assert.deepEqual(
+    task.batches.map(({ length }) => length - 1),
+    [0, 1, 2]
+  )
 })
