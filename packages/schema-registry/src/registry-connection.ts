@@ -54,6 +54,7 @@ interface Call {
 const mediaType = 'application/vnd.schemaregistry.v1+json'
 const responseBytesMax = 16 * 1024 * 1024
 const backoffMaxMs = 1_000
+const neverConnected = /^(?:connect |getaddrinfo |ECONNREFUSED)/i
 
 export class RegistryConnection {
   readonly #urls: readonly string[]
@@ -99,6 +100,8 @@ export class RegistryConnection {
     const call = { method, path, body: body === undefined ? undefined : JSON.stringify(body), signal: ends }
     // A deletion is sent to an address only once: after a lost response, a repetition would find nothing to delete.
     const rounds = method === 'DELETE' ? 1 : this.#retries + 1
+    // A repetition at the next address would even delete the version before.
+    const deletesLatest = method === 'DELETE' && path.includes('/versions/latest')
     let last: unknown
     for (let round = 0; round < rounds && !ends.aborted; round++) {
       if (round > 0) await this.#pause(round - 1, ends)
@@ -113,6 +116,7 @@ export class RegistryConnection {
           signal?.throwIfAborted()
           if (error instanceof RegistryError && !error.retriable) throw error
           last = error
+          if (deletesLatest && !neverConnected.test(describeCause(error))) break
         }
       }
     }

@@ -215,10 +215,7 @@ export class SchemaRegistry {
     version: number | 'latest',
     options: RequestOptions & { readonly permanent?: boolean } = {}
   ): Promise<void> {
-    // After a lost response the next address gets the request too, and another version is the latest by then.
-    const lookUp = { signal: options.signal, deleted: options.permanent }
-    const number = version === 'latest' ? (await this.getVersion(subject, version, lookUp)).version : version
-    const path = `/subjects/${encodeURIComponent(subject)}/versions/${number}${query({ permanent: options.permanent })}`
+    const path = `/subjects/${encodeURIComponent(subject)}/versions/${version}${query({ permanent: options.permanent })}`
     await this.#connection.request('DELETE', path, undefined, options)
   }
 

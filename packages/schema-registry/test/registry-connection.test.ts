@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { scripted, stored } from './scripted-registry.ts'
+import { scripted } from './scripted-registry.ts'
 
 const url = ['http://a:b@127.0.0.1:1', 'http://127.0.0.1:2']
 
@@ -17,15 +17,20 @@ test('each round asks all addresses with their own logins, after a pause that do
   }
 })
 
-test('a lost response to the deletion of the latest version costs no second version at the next address', async () => {
-  const versions = new Set([1, 2])
-  const respond = (request: string) => {
-    const version = Number(/\d+/.exec(request) ?? Math.max(...versions))
-    if (request.startsWith('GET')) return stored(version)
-    return versions.delete(version) ? new Error('reset') : 40402
+test('the deletion of the latest version goes to the next address only if it cannot have reached the first', async () => {
+  const refused = new Error('fetch failed', { cause: new Error('connect ECONNREFUSED 127.0.0.1:1') })
+  for (const [failure, asked] of [
+    [new Error('read ECONNRESET'), '1'],
+    [50002, '1'],
+    [refused, '12']
+  ] as const) {
+    const { registry, ports } = scripted(() => failure, { url })
+    await assert.rejects(registry.deleteVersion('s', 'latest'))
+    assert.equal(ports.splice(0).join(''), asked)
+    await assert.rejects(registry.deleteVersion('s', 1))
+    await assert.rejects(registry.getLatest('s'))
+    assert.equal(ports.join(''), '1212')
   }
-  await assert.rejects(scripted(respond, { url }).registry.deleteVersion('s', 'latest'))
-  assert.deepEqual([...versions], [1])
 })
 
 test('a signal ends a call before it begins, between its addresses, in its pause and while it waits for a token', async (t) => {

@@ -277,8 +277,7 @@ test('the options of a call reach the registry, and a check without a verdict is
   assert.deepEqual(requests, [
     'DELETE /subjects/s',
     'DELETE /subjects/s?permanent=true',
-    'GET /subjects/s/versions/latest?deleted=true',
-    'DELETE /subjects/s/versions/2?permanent=true',
+    'DELETE /subjects/s/versions/latest?permanent=true',
     'POST /subjects/s?normalize=true&deleted=true',
     'GET /schemas/ids/1/subjects?deleted=true&subject=:.c:s',
     'POST /compatibility/subjects/s/versions?verbose=true'

@@ -43,7 +43,12 @@ const tuple = (row: Text[]) => [
 ]
 
 function relationFrame({ id, name, columns }: Table): Buffer {
-  const parts = columns.flatMap(({ name, typeId }) => [int(1, 1 - typeId), `${name}\0`, int(4, typeId), int(4, 0)])
+  const parts = columns.flatMap(({ name, typeId }) => [
+    int(1, 1 - typeId),
+    `${name}\0`,
+    int(4, typeId),
+    int(4, -1 >>> 0)
+  ])
   return frame(0n, 'R', int(4, id), `public\0${name}\0d`, int(2, columns.length), ...parts)
 }
 
