@@ -6,7 +6,7 @@ export const clientMutants: MutantsBySimulation = {
       name: 'the client commits unfinished records',
       breaks: 'G2',
       file: 'packages/client/src/consumer/partition-state.ts',
-      edits: [['return this.unfinished.first ?? this.position.offset', 'return this.position.offset']]
+      edits: [['return this.unfinished.first ?? this.deliveredOffset', 'return this.position.offset']]
     }
   ],
   'test/client/faults/producer-faults.sim.ts': [

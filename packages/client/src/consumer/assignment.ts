@@ -76,7 +76,7 @@ export class Assignment {
   consumed(isPoll: boolean): TopicPartitionOffset[] {
     const offsets: TopicPartitionOffset[] = []
     for (const state of this.#states.values()) {
-      const offset = isPoll && state.hasPosition ? state.position.offset : state.finishedOffset
+      const offset = isPoll && state.hasPosition ? state.deliveredOffset : state.finishedOffset
       if (offset !== undefined) offsets.push(toPartitionOffset(state, offset))
     }
     return offsets

@@ -51,7 +51,7 @@ import type {
   RebalanceListener,
   TopicPartitionOffset
 } from './types.ts'
-import { untilLoaded, warmUp } from './warm-up.ts'
+import { holdUntilLoaded, warmUp } from './warm-up.ts'
 
 const POLL_TIMEOUT_MS = 1000
 const OWN_WORK_MS = 100
@@ -423,6 +423,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   /** Commits finished records (with automatic commits), leaves the group and closes the connections. Can be called twice. */
   close(options: CloseOptions = {}): Promise<void> {
     this.#closed ??= this.#close(options)
+    this.#wait.wake()
     return this.#closed
   }
 
@@ -523,7 +524,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       const found = max > 0 ? this.#fetcher.collect(max, typesFor, records, options.maxOf) : []
       this.#fetcher.pump()
       const loading = warmUp(records, found, typesFor)
-      if (loading !== undefined) await untilLoaded(loading, this.#waiting(signal))
+      if (loading !== undefined && !(await holdUntilLoaded(loading, records, found, this.#waiting(signal)))) return []
       const taken = this.#interceptors.consume(records as ConsumerRecord<unknown, unknown>[], found)
       if (taken.length > 0) {
         publish('consumer:records', () => ({ clientId: this.#cluster.metrics.clientId, records: records.length }))
@@ -558,7 +559,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     signal?.throwIfAborted()
   }
 
-  #waiting(signal: AbortSignal | undefined): Parameters<typeof untilLoaded>[1] {
+  #waiting(signal: AbortSignal | undefined): Parameters<typeof holdUntilLoaded>[3] {
     const isClosed = (): boolean => this.#closed !== undefined
     return { world: this.#world, wait: this.#wait, timeoutMs: this.#cluster.requestTimeoutMs, signal, isClosed }
   }
@@ -661,7 +662,6 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     const ending = new Ending(this.#cluster, 'Closing the consumer', timeoutMs)
     // A handler or loop has called close() and may be awaiting it, so close() waits for that work only briefly.
     if (this.#gave.isNow) ending.workMsMax = OWN_WORK_MS
-    this.#wait.wake()
     try {
       await unlessAborted(this.#end(ending, leaveGroup), signal)
     } catch (error) {

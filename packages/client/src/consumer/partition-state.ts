@@ -44,6 +44,8 @@ export class PartitionState {
   isPaused = false
   /** Where the position began to pass offsets without records for the reader, such as markers and aborted records. */
   skippedFrom: number | undefined
+  /** The first of the records that the position has passed and that still wait for their deserializer. */
+  loadingFrom: number | undefined
   /** The partition waits until its next record is due (retry topics). */
   isHeld = false
   /** Handlers are idle, and none may take the records of this partition. Like a paused one, it leaves room for others. */
@@ -143,7 +145,12 @@ export class PartitionState {
   /** The offset up to which all records are finished; undefined before the first record. */
   get finishedOffset(): number | undefined {
     if (!this.hasPosition) return undefined
-    return this.unfinished.first ?? this.position.offset
+    return this.unfinished.first ?? this.deliveredOffset
+  }
+
+  /** The offset after the last delivered record. */
+  get deliveredOffset(): number {
+    return Math.min(this.loadingFrom ?? Number.POSITIVE_INFINITY, this.position.offset)
   }
 }
 

@@ -73,7 +73,7 @@ async function settleAll(first: Promise<void>, loads: Iterable<Promise<void>>): 
 }
 
 /**
- * Waits until the data is loaded, the time is over or the poll has to end. The records are delivered in any case, because they were
+ * Waits until the data is loaded, the time is over or the poll has to end. It never rejects, because the records were
  * already taken.
  */
 export async function untilLoaded(
@@ -99,4 +99,21 @@ export async function untilLoaded(
   wait.onWake(undefined)
   signal?.removeEventListener('abort', onAbort)
   timer.cancel()
+}
+
+/** Keeps the records out of commits while they wait. If the consumer closes meanwhile, they are dropped and the result is false. */
+export async function holdUntilLoaded(
+  loading: Promise<void>,
+  records: { readonly offset: number }[],
+  taken: readonly Taken[],
+  waiting: Parameters<typeof untilLoaded>[1]
+): Promise<boolean> {
+  for (const { state, from } of taken) state.loadingFrom ??= records[from].offset
+  await untilLoaded(loading, waiting)
+  if (waiting.isClosed()) {
+    records.length = 0
+    return false
+  }
+  for (const { state } of taken) state.loadingFrom = undefined
+  return true
 }

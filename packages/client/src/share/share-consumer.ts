@@ -266,6 +266,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   /** Sends the last acknowledgements, releases every other lock, leaves the group and closes the connections. Idempotent. */
   close(options: CallOptions = {}): Promise<void> {
     this.#closed ??= this.#close(options)
+    this.#wait.wake()
     return this.#closed
   }
 
@@ -484,7 +485,6 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     this.#acceptImplicitly()
     this.#pollTimer.cancel()
     this.#closing.abort(closedError())
-    this.#wait.wake()
     try {
       await unlessAborted(this.#end(ending), signal)
     } catch (error) {

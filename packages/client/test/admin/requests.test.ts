@@ -352,6 +352,8 @@ test('older brokers are asked for each group, and for the defaults of a topic', 
   )
   void admin.createTopics([{ name: 'b', numPartitions: 2 }])
   const configs = ['num.partitions', 'default.replication.factor'].map((name) => ({ name, value: '3' }))
+  await brokers.advance(0)
+  assert.equal(brokers.waiting, 'DescribeConfigs')
   await brokers.respond('DescribeConfigs', { results: [{ resourceType: 4, resourceName: '1', configs }] })
   assert.partialDeepStrictEqual(brokers.last('CreateTopics').topics, [{ numPartitions: 2, replicationFactor: 3 }])
 })

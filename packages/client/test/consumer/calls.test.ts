@@ -211,7 +211,7 @@ test('records wait for all that their deserializer loads, 16 at a time', async (
     for (const fail of loads.splice(0)) fail()
   }
   await brokers.advance(0)
-  assert.equal(polled.state, 'done')
+  assert.deepEqual([polled.state, consumer.consumedOffsets()[0].offset], ['done', 17])
   await consumer.close()
   assert.equal(brokers.pendingTimers, 0)
 })
@@ -276,3 +276,24 @@ test('a record of a retry topic waits at most its delay, and the end of the run 
   await Promise.all([consumer.close(), brokers.advance(0)])
   assert.deepEqual([commits(), brokers.pendingTimers], [['0@1'], 0])
 })
+
+for (const way of ['poll', 'run'] as const)
+  test(`a close ends a ${way} whose records wait for their deserializer, and does not commit them`, async (t) => {
+    const { brokers, consumer, deliver, commits } = await assigned(t, {
+      valueDeserializer: { load: () => new Promise(() => {}), deserialize: (bytes) => bytes }
+    })
+    for (const offset of [0, 1]) await deliver(batch(offset))
+    const handler = t.mock.fn()
+    const reading = watch(
+      way === 'run'
+        ? consumer.run(undefined, handler)
+        : consumer.poll().then((records) => records.toArray().forEach(handler))
+    )
+    await brokers.advance(0)
+    const [{ offset }] = consumer.consumedOffsets()
+    await Promise.all([consumer.close(), brokers.advance(0)])
+    assert.deepEqual(
+      [offset, commits(), reading.state, handler.mock.callCount(), brokers.pendingTimers],
+      [0, ['0@0'], 'done', 0, 0]
+    )
+  })

@@ -115,3 +115,24 @@ for (const end of ['unsubscribe', 'close', 'subscribe'] as const)
     assert.equal(brokers.pendingTimers, end === 'close' ? 0 : 1)
     if ((await requestsWithin(60_000)) > 0) assert.deepEqual(brokers.last('Metadata').topics, [])
   })
+
+for (const end of ['close', 'unsubscribe'] as const)
+  test(`a response after ${end} is not matched, and no request follows it`, async (t) => {
+    const { brokers, subscriber, events } = start(t)
+    delete brokers.handlers.Metadata
+    subscriber.subscribe(/a/)
+    subscriber[end]()
+    await brokers.respond('Metadata', brokers.metadata({ topics: null }))
+    await brokers.advance(10_000)
+    assert.deepEqual([events, brokers.waiting], [[], ''])
+  })
+
+test('an outdated topic of a pattern is requested at once, and matches that cannot be expanded are an error', async (t) => {
+  const { brokers, subscriber, events } = start(t)
+  subscriber.subscribe(/./, (names) => (names.length > 1 ? assert.fail(failure('INVALID_CONFIG')) : names))
+  await brokers.advance(0)
+  brokers.topics.b = { leaders: [1] }
+  subscriber.refresh('a')
+  await brokers.advance(0)
+  assert.deepEqual([events, subscriber.topics], [['[a]', 'INVALID_CONFIG'], ['a']])
+})

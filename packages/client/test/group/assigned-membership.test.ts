@@ -71,7 +71,7 @@ for (const kind of [CONSUMER, STREAMS]) {
       return gate
     })
     await poll()
-    for (const gate of gates.toReversed()) {
+    for (const gate of kind === CONSUMER ? gates : gates.toReversed()) {
       assert.deepEqual([brokers.waiting, owned(thread.body)], ['', [0]])
       gate.resolve()
       await brokers.advance(0)

@@ -315,3 +315,24 @@ test('a leader assigns only when it knows the partitions of the topics', async (
   await brokers.respond('JoinGroup', { ...generation(1), ...LEADING })
   assert.equal(brokers.waiting, 'Metadata')
 })
+
+test('a loss is reported once, and the next join waits for that', async (t) => {
+  for (const isAfterJoin of [false, true]) {
+    const { brokers, member, poll, listeners } = await joined(t)
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const lose = t.mock.fn(() => promise)
+    listeners.lose = lose
+    if (isAfterJoin) {
+      member.rejoin('a test')
+      await poll(AbortSignal.abort())
+      await join(brokers, 2)
+    }
+    member.onFenced(failure('UNKNOWN_MEMBER_ID'))
+    await poll()
+    assert.equal(brokers.waiting, '')
+    resolve()
+    await join(brokers, 3)
+    assert.equal(lose.mock.callCount(), 1)
+    t.mock.reset()
+  }
+})

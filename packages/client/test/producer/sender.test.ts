@@ -470,3 +470,25 @@ test('a broker is connected again each time that its connection is lost', async 
     assert.equal(brokers.count('Produce'), count)
   }
 })
+
+for (const problem of ['has no such topic', 'refuses the login'])
+  test(`the pauses between requests for metadata grow while the cluster ${problem}, and the timeout has a cause`, async (t) => {
+    const { brokers, producer, respond } = await start(t)
+    const sent = producer.send('a', { partition: 0, value: 'v' }).catch(({ cause }) => cause?.code)
+    delete brokers.topics.a
+    await respond('UNKNOWN_TOPIC_ID')
+    const code = problem === 'refuses the login' ? 'SASL_AUTHENTICATION_FAILED' : 'UNKNOWN_TOPIC_ID'
+    if (problem === 'refuses the login') brokers.handlers.Metadata = () => failure(code)
+    await brokers.advance(DELIVERY_MS)
+    // Pauses of 200, 400 and 800 ms, and then of about a second.
+    assert.deepEqual([await sent, brokers.count('Metadata') <= 10], [code, true])
+  })
+
+test('a list that has no room for its first record does not resolve without it', async (t) => {
+  const { producer, send, respond } = await start(t, { bufferMemory: 200, batchSize: 200 })
+  await send()
+  await send()
+  const sent = watch(producer.sendBatch('a', [{ partition: 1, value: 'v' }]))
+  for (const index of [0, 0, 1]) await respond('NONE', { index })
+  assert.equal(sent.value?.length, 1)
+})

@@ -447,3 +447,35 @@ test('an assignment waits for the name of its topic and for leaders, of which re
     [1, 2, 1, 1]
   )
 })
+
+test('records wait for their deserializer, and a signal ends the wait of close', async (t) => {
+  const { brokers, consumer, deliver, poll } = await start(t, {
+    valueDeserializer: { load: () => new Promise(() => {}), deserialize: (bytes) => bytes }
+  })
+  await deliver(acquired(0))
+  const polled = watch(poll())
+  await brokers.advance(0)
+  assert.equal(polled.state, 'pending')
+  await Promise.all([consumer.close({ signal: AbortSignal.abort() }), brokers.advance(0)])
+  assert.deepEqual([brokers.connections.size, brokers.pendingTimers], [0, 0])
+})
+
+test('an acknowledgement that waits behind a lost one fails with it', async (t) => {
+  const { brokers, consumer, results } = await holding(t, 1)
+  for (const offset of [0, 1]) {
+    consumer.acknowledge(at(offset))
+    consumer.commitAsync()
+  }
+  await brokers.respond(ACK, LOST)
+  assert.deepEqual(results, ['0 NETWORK_EXCEPTION', '1 NETWORK_EXCEPTION'])
+})
+
+test('a renewed record that is accepted before the next poll is not delivered again, and hides no other', async (t) => {
+  const { brokers, consumer, poll } = await holding(t, 1)
+  consumer.acknowledge(at(0), 'renew')
+  await Promise.all([consumer.commitSync(), brokers.respond(ACK, OK)])
+  consumer.acknowledge(at(0))
+  assert.equal(await poll(), 'ILLEGAL_STATE')
+  consumer.acknowledge(at(1))
+  assert.equal(await poll(), '')
+})
