@@ -183,7 +183,13 @@ test('the partitions of a copy that its broker does not know yet are checked aga
 })
 
 test('a copy that keeps its settings is reported, and tried again soon after an outage', async () => {
-  for (const codes of [['DENIED'], ['AWAY'], ['INVALID_CONFIG', 'AWAY']]) {
+  for (const codes of [
+    ['DENIED'],
+    ['AWAY'],
+    ['INVALID_CONFIG', 'AWAY'],
+    ['INVALID_REQUEST', 'AWAY'],
+    ['POLICY_VIOLATION', 'AWAY']
+  ]) {
     const { copies, warnings } = refusing(codes)
     await copies.syncConfigs(['a'])
     assert.deepEqual([warnings.length, copies.isIncomplete], [1, codes.includes('AWAY')])

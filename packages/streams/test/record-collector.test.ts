@@ -8,7 +8,7 @@ import { RecordQueues } from '../src/processor/record-queues.ts'
 import { type Restoration, seekToStores } from '../src/restore/restorer.ts'
 import { StandbyReader } from '../src/restore/standby-reader.ts'
 import { committedTime, decodeOffsetMetadata, encodeOffsetMetadata } from '../src/thread/offset-metadata.ts'
-import { RecordCollector } from '../src/thread/record-collector.ts'
+import { isRecoverable, RecordCollector } from '../src/thread/record-collector.ts'
 import { type StartOptions, seekToStart } from '../src/thread/start-offsets.ts'
 import { canCommit, nextState, type ThreadEvent } from '../src/thread/thread-state.ts'
 
@@ -60,6 +60,8 @@ test('onRecordFailure may skip a refused result, but no record of a changelog, a
     createCollector({ refusal, onRecordFailure: () => 'continue' }).sendAndCommit(topic)
   assert.equal(await commit('out', TOO_LARGE), true)
   await assert.rejects(commit('app-counts-changelog', TOO_LARGE), /could not be written/)
+  assert.equal(await commit('other-counts-changelog', TOO_LARGE), true)
+  await assert.rejects(commit('out', new KafkaError(ErrorCode.SASL_AUTHENTICATION_FAILED)), /SASL/)
   const denied = new KafkaError(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
   await assert.rejects(commit('out', denied), { code: 'TOPIC_AUTHORIZATION_FAILED' })
 })
@@ -257,4 +259,12 @@ test('the committed time of a task is the latest of its inputs, and has no limit
   const time = (...all: string[]) =>
     committedTime(inputs, new Map(all.map((metadata, partition) => [`in-${partition}`, { offset: 0, metadata }])))
   assert.deepEqual([time(), time(at(3), at(7)), time('', at(7)), time('')], [-1, 7, 7, Infinity])
+})
+
+test('work is repeated after each error of a rebalance or of a fenced transaction', () => {
+  const ofGroup = 'ILLEGAL_GENERATION UNKNOWN_MEMBER_ID STALE_MEMBER_EPOCH REBALANCE_IN_PROGRESS FENCED_INSTANCE_ID'
+  const ofProducer = 'PRODUCER_FENCED INVALID_PRODUCER_EPOCH INVALID_PRODUCER_ID_MAPPING'
+  const ofTransaction = 'TRANSACTION_ABORTABLE TRANSACTION_ABORTED INVALID_TXN_STATE CONCURRENT_TRANSACTIONS'
+  for (const code of `${ofGroup} ${ofProducer} ${ofTransaction}`.split(' '))
+    assert.ok(isRecoverable(new KafkaError(-1, { code, retriable: false })), code)
 })

@@ -174,7 +174,7 @@ export class FakeCluster extends FakeCalls {
       world: this.world,
       kafka: {
         admin: () => this.#admin(),
-        consumer: () => this.#consumer(),
+        consumer: (options: object) => this.#consumer(options),
         producer: () => this.#producer()
       } as unknown as Kafka,
       worker: { 'key.converter': 'StringConverter', 'value.converter': 'StringConverter', ...worker },
@@ -221,7 +221,7 @@ export class FakeCluster extends FakeCalls {
     })
   }
 
-  #consumer(): object {
+  #consumer(options: object): object {
     let [topic, position] = ['', 0]
     const poll = async ({ timeoutMs, signal }: { timeoutMs: number; signal: AbortSignal }) => {
       await this.method(`${topic}.read`)({ signal })
@@ -237,7 +237,7 @@ export class FakeCluster extends FakeCalls {
         offset: position++
       }))
     }
-    this.note('consumer.new')
+    this.note('consumer.new', options)
     return {
       ...this.client('consumer', { partitionsFor: () => [{ partition: 0 }], position: () => position, close() {} }),
       assign: ([given]: { topic: string }[]) => (topic = given.topic),

@@ -445,3 +445,19 @@ test('a leader that cannot be reached is a failure of the forwarded request', as
   cluster.fail('http')
   assert.deepEqual([await cluster.put(), await cluster.put(), cluster.topics.configs], [500, 204, []])
 })
+
+for (const [support, claims, committedReaders] of [
+  ['disabled', 0, 0],
+  ['preparing', 1, 0],
+  ['enabled', 1, 2]
+] as const)
+  test(`with exactly-once ${support}, ${committedReaders} topics are read without their aborted records`, async (t) => {
+    const cluster = new FakeCluster(t)
+    await cluster.distributed({ 'exactly.once.source.support': support })
+    const readers = cluster
+      .args<Record<string, string>>('consumer.new')
+      .filter((each) => each['isolation.level'] === 'read_committed')
+    assert.deepEqual([cluster.count('producer.initTransactions'), readers.length], [claims, committedReaders])
+    await cluster.put()
+    assert.equal(cluster.tasks[0].exactlyOnce !== undefined, support === 'enabled')
+  })

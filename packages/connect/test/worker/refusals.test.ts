@@ -2,6 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { OdradekError } from '@odradek/base'
 import { checkExactlyOnce } from '../../src/herder/exactly-once-checks.ts'
+import { OverridePolicy } from '../../src/herder/override-policy.ts'
+import { hidePasswords } from '../../src/herder/secrets.ts'
 import { ConfigError, DataError, RetriableError } from '../../src/index.ts'
 import { createTopic } from '../../src/worker/topic-maker.ts'
 
@@ -43,4 +45,21 @@ test("the errors of Connect have Java's names and Odradek's codes", () => {
       'RetriableException CONNECTOR_FAILED true'
     ]
   )
+})
+
+test('a policy limits the overrides of each kind of client', () => {
+  const names = ['bootstrap.servers', 'security.protocol', 'sasl.mechanism', 'sasl.jaas.config']
+  for (const kind of ['producer', 'consumer', 'admin'])
+    for (const [name, refusedCount] of Object.entries({ All: 0, Principal: 1, None: 4, Allowlist: 4 })) {
+      const settings = Object.fromEntries(names.map((each) => [`${kind}.override.${each}`, '']))
+      const policy = new OverridePolicy({ 'connector.client.config.override.policy': name })
+      assert.deepEqual([...policy.validateOverrides(settings).keys()], Object.keys(settings).slice(0, refusedCount))
+    }
+})
+
+test('each kind of secret setting is hidden in a message', () => {
+  const names =
+    'db.password secret.key sasl.jaas.config session.token auth.user.info ssl.keystore.key api.key private.key authorization'
+  for (const name of names.split(' '))
+    assert.equal(hidePasswords({ [name]: 'twelve chars' }, 'twelve chars, twelve chars'), '[hidden], [hidden]', name)
 })

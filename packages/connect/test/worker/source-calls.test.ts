@@ -312,6 +312,12 @@ test('a source waits while more than 10,000 records follow one that is not ackno
 for (const [code, tolerance, expected] of [
   ['MESSAGE_TOO_LARGE', 'all', [0, false, [1]]],
   ['TOPIC_AUTHORIZATION_FAILED', 'all', [1, false, []]],
+  ['INVALID_RECORD', 'none', [1, false, []]],
+  ['INVALID_TIMESTAMP', 'none', [1, false, []]],
+  ['RECORD_LIST_TOO_LARGE', 'none', [1, false, []]],
+  ['INVALID_TOPIC_EXCEPTION', 'none', [1, false, []]],
+  ['POLICY_VIOLATION', 'none', [1, false, []]],
+  ['CLIENT_CLOSED', 'all', [0, true, []]],
   ['UNKNOWN_SERVER_ERROR', 'none', [0, true, []]],
   ['SASL_AUTHENTICATION_FAILED', 'all', [0, true, []]]
 ] as const)
@@ -320,7 +326,7 @@ for (const [code, tolerance, expected] of [
     const { calls, outcome } = start(false, [({ onRefused }) => onRefused?.(listener), record(1)], {
       'errors.tolerance': tolerance
     })
-    calls.fail('send out', new KafkaError(ErrorCode[code]))
+    calls.fail('send out', new KafkaError(-1, { code, retriable: false }))
     const [failure, stored] = await outcome()
     assert.deepEqual([listener.mock.callCount(), failure !== undefined, stored], expected)
   })

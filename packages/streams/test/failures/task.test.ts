@@ -89,7 +89,7 @@ for (const end of ['cancel', 'close'] as const)
     task.flush()
     task.removeExpired()
     assert.deepEqual(
-      [context.signal.aborted, task.isBusy, task.agenda.isReady, task.process(), task.streamTime],
+      [context.signal?.aborted, task.isBusy, task.agenda.isReady, task.process(), task.streamTime],
       [true, false, false, false, 1]
     )
     assert.deepEqual([events, sent()], [end === 'close' ? ['close'] : [], []])
@@ -119,7 +119,7 @@ test('the failure of a child is decided once, and the next failure has its own r
   for (const value of ['bad', 'other', 'bad']) run.add('in', 'k', value, 1)
   await assert.rejects(run.work(), /^OdradekError: child failed/)
   assert.deepEqual(
-    [failures, context.signal.aborted],
+    [failures, context.signal?.aborted],
     [
       [
         ['child', 0],
@@ -215,7 +215,7 @@ test('a test driver throws each failure once, drops the input behind it, and goe
       context = given
     },
     process: async ({ value }: StreamRecord<string, string>) =>
-      assert.ok(events.push(`${value} ${context.signal.aborted}`) && value !== 'bad'),
+      assert.ok(events.push(`${value} ${context.signal?.aborted}`) && value !== 'bad'),
     close: () => void events.push('close')
   }
   const driver = new TopologyTestDriver(

@@ -90,7 +90,7 @@ test('a processor that fails is reported once, and the calls of other tasks are 
   cluster.assignment.active.push('in-1')
   const aborted: boolean[] = []
   const onThreadFailure = () => {
-    aborted.push(...cluster.args<ProcessorContext>('init').map(({ signal }) => signal.aborted))
+    aborted.push(...cluster.args<ProcessorContext>('init').map(({ signal }) => signal?.aborted))
     return 'shutdownClient' as const
   }
   const streams = await cluster.start({ onThreadFailure })
