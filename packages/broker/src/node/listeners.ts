@@ -1,5 +1,5 @@
 // The sockets of a node: one server for each listener, broker and controller ones, with shared quotas and memory bounds.
-import { isLocalOnly, isLoopback, isWildcard, OdradekError, RESPONSES } from '@odradek/base'
+import { isLocalOnly, isLoopback, isWildcard, OdradekError, RESPONSES, SerialQueue } from '@odradek/base'
 import type { BrokerConfig, Endpoint, HostPort } from '@odradek/config'
 import { isSingleNode } from '@odradek/metadata'
 import { SecurityProtocol } from '@odradek/protocol'
@@ -50,7 +50,7 @@ export class Listeners {
   #isOpen = false
   #isClosed = false
   /** Changes of `listeners` and other slow changes run one after the other. */
-  #changes = Promise.resolve()
+  readonly #changes = new SerialQueue()
   /** `max.connections.per.ip.overrides` may name hosts; connections come from addresses. */
   #perIpOverrides: ReadonlyMap<string, number> = new Map()
 
@@ -73,9 +73,8 @@ export class Listeners {
       responseMemory: new MemoryBudget(this.responseMemory.limitBytes)
     }
     this.#unsubscribe = config.subscribe((changed) => {
-      if (changed.has('listeners')) this.#changes = this.#changes.then(() => this.#follow())
-      if (changed.has('max.connections.per.ip.overrides'))
-        this.#changes = this.#changes.then(() => this.#resolveOverrides())
+      if (changed.has('listeners')) void this.#changes.run(() => this.#follow())
+      if (changed.has('max.connections.per.ip.overrides')) void this.#changes.run(() => this.#resolveOverrides())
     })
   }
 
@@ -224,7 +223,7 @@ export class Listeners {
   async close(): Promise<void> {
     this.#isClosed = true
     this.#unsubscribe()
-    await this.#changes
+    await this.#changes.whenIdle()
     this.#options.authentication.listeners.close()
     await Promise.all(Array.from(this.#servers.values(), (server) => server.close(CLOSE_GRACE_MS)))
   }
@@ -238,7 +237,7 @@ export class Listeners {
 
   async closeBrokers(): Promise<void> {
     this.#isClosed = true
-    await this.#changes
+    await this.#changes.whenIdle()
     const controllers = this.#config.controllerListenerNames
     const brokers = [...this.#servers].filter(([name]) => !controllers.includes(name))
     await Promise.all(brokers.map(([, server]) => server.close(CLOSE_GRACE_MS)))
