@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { encodeEndMarker } from '@odradek/coordinator'
 import { decodeRecords, ErrorCode, encodeBatch, iterateBatches } from '@odradek/protocol'
 import { Deliveries } from '../../src/delivery/deliveries.ts'
+import { holdEarly } from '../../src/delivery/hold-early.ts'
+import { readOpenGroups } from '../../src/delivery/open-groups.ts'
 import type { Partition } from '../../src/replica/partition.ts'
 import { configRecord, fail, type Placement, VirtualNode } from '../support/virtual-node.ts'
 
@@ -169,4 +172,89 @@ test('records that exceed one append are all moved before retention by size, and
   await world.advance(60_000)
   log.advanceLogStartOffset(6)
   assert.equal(await deliveredAfter(40_000), 'nabc')
+})
+
+const TRANSACTION = { producerEpoch: 0, baseSequence: 0, isTransactional: true }
+
+test('the records of an open transaction are neither moved nor delivered, and only those of an aborted one are dropped', async () => {
+  const { world, partition, log, send, deliveredAfter } = await openDelivering()
+  log.updateConfig({ ...log.config, retentionMs: 4000 })
+  send('x', 1000, { ...TRANSACTION, producerId: 1 })
+  send('a', 1000, { ...TRANSACTION, producerId: 2 })
+  assert.deepEqual([await deliveredAfter(5000), log.logEndOffset, log.retainedFrom?.()], ['', 4, 0])
+  const now = world.clock.now()
+  for (const producerId of [1, 2])
+    partition.append(
+      encodeEndMarker(
+        { producerId, producerEpoch: 0, isCommit: producerId === 2, coordinatorEpoch: 0, transactionVersion: 1 },
+        0,
+        now
+      ),
+      { origin: 'coordinator', now }
+    )
+  assert.deepEqual([await deliveredAfter(0), log.retainedFrom?.()], ['a', Infinity])
+})
+
+test('a batch that is refused or repeated leaves nothing waiting', async () => {
+  const { world, log, send } = await openDelivering()
+  for (const [baseSequence, delayMs] of [
+    [0, 1000],
+    [0, 9000],
+    [5, 9000]
+  ])
+    send('a', delayMs, { producerId: 1, producerEpoch: 0, baseSequence })
+  await world.advance(1000)
+  assert.equal(log.retainedFrom?.(), Infinity)
+})
+
+test('a new leader finds a record that was not written yet at its election', async (t) => {
+  const { world, log, send, elect, deliveredAfter } = await openDelivering()
+  const { file } = log.state.activeSegment
+  const [slow, write] = [Promise.withResolvers<void>(), file.write.bind(file)]
+  t.mock.method(file, 'write', (...given: Parameters<typeof write>) => slow.promise.then(() => write(...given)))
+  send('a')
+  for (const leader of [-1, 1]) elect(leader)
+  await world.advance(0)
+  slow.resolve()
+  assert.equal(await deliveredAfter(1000), 'a')
+})
+
+test('records are read again when segments have changed during their read, and the buffers are returned', async (t) => {
+  const { world, log, send, deliveredAfter } = await openDelivering()
+  send('x')
+  await world.settle()
+  const [found, release] = [await log.read(0, { maxBytes: 1000, minOneBatch: true }), t.mock.fn()]
+  t.mock.method(log, 'read', () => {
+    log.advanceLogStartOffset(2)
+    log.state.filesMoved()
+    return { ...found, release }
+  })
+  assert.deepEqual([await deliveredAfter(1000), release.mock.callCount()], ['', 1])
+})
+
+test('the search for waiting records continues after a deletion, and stops at a control record of a later version', async (t) => {
+  const { world, partition, log, send } = await openDelivering()
+  send('x')
+  send('a')
+  await world.settle()
+  t.mock.method(log, 'read', () => log.advanceLogStartOffset(2) && { errorCode: ErrorCode.OFFSET_OUT_OF_RANGE }, {
+    times: 1
+  })
+  const search = () => readOpenGroups(log, log.logEndOffset, () => undefined)
+  assert.deepEqual([...(await search()).keys()], [2])
+  const records = [{ key: Buffer.from('00004f46', 'hex'), value: Buffer.of(0, 1) }]
+  partition.append(encodeBatch({ records, baseOffset: 4, partitionLeaderEpoch: 3, isControl: true }), {
+    origin: 'replication',
+    now: 1
+  })
+  await world.settle()
+  await assert.rejects(search(), /later version/)
+})
+
+test('a batch with more times than its partition has room for is refused', () => {
+  const records = [2e12, 3e12].map((ms) => ({ value: 'v', headers: [{ key: 'deliverAt', value: String(ms) }] }))
+  const checked = { errorCode: ErrorCode.NONE, batches: iterateBatches(encodeBatch({ records })) }
+  const hold = (groupsMax: number) =>
+    holdEarly(checked as never, { now: 0, leaderEpoch: 0, decompressedBytesMax: 1000, groupsMax }).records.errorCode
+  assert.deepEqual([hold(1), hold(2)], [ErrorCode.INVALID_RECORD, ErrorCode.NONE])
 })

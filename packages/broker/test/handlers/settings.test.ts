@@ -1,4 +1,5 @@
 // Settings without a test elsewhere: directories for new logs, supported features, internal topics, and the time to register.
+
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { developmentProperties, loadBrokerConfig } from '@odradek/config'
@@ -24,6 +25,7 @@ import {
 import { simulate } from '@odradek/testkit'
 import { createMemoryDisk } from '@odradek/world/node'
 import { BrokerLifecycle } from '../../src/lifecycle/broker-lifecycle.ts'
+import { isCordoned } from '../../src/lifecycle/cordoned.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { createTopic, produce, startBroker, type TestBroker } from '../support/test-broker.ts'
 

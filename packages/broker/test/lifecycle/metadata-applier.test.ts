@@ -22,6 +22,7 @@ import {
   directoryOf,
   fail,
   idFor,
+  never,
   type Placement,
   partitionRecord,
   removeTopicRecord,
@@ -392,4 +393,36 @@ test('recovery learns from the metadata who owns a log', () => {
       undefined
     ]
   )
+})
+
+test('a log of unknown origin does not serve before it is emptied, given its topic id or set aside', async (t) => {
+  for (const step of ['empty', 'name', 'keep', 'delete']) {
+    const { node, apply, errorCode, deleted } = await openApplier()
+    const log = await node.createLog({ topicId: GONE })
+    log.append(batchAt(0), { origin: 'replication', now: 1, leaderEpoch: 3 })
+    if (step === 'empty' || step === 'name') log.topicId = undefined
+    if (step === 'delete') deleted.add(GONE)
+    if (step === 'name') t.mock.method(log, 'runTask', never)
+    t.mock.method(log, 'truncateFullyAndStartAt', fail)
+    t.mock.method(node.logs, 'retire', fail)
+    await apply(partitionRecord({ leader: 2, isr: step === 'name' ? [1, 2] : [2] }))
+    assert.equal(errorCode(), step === 'name' ? NOT_LEADER_OR_FOLLOWER : KAFKA_STORAGE_ERROR, step)
+  }
+})
+
+test('a log that was created once is not created again while its directory is offline', async () => {
+  const { node, logs, apply, errorCode } = await openApplier()
+  logs.checkDirectory = (_, log) => log.directory.fail(new Error('planned'), 'a write')
+  await apply(partitionRecord())
+  await apply(partitionRecord())
+  assert.deepEqual([errorCode(), node.logs.liveDirectories.length], [KAFKA_STORAGE_ERROR, 1])
+})
+
+test('the second log of a partition is kept aside before the start goes on', async (t) => {
+  const { node, logs, folders } = await openApplier()
+  const log = await node.createLog()
+  node.publish(partitionRecord())
+  t.mock.method(node.logs, 'duplicates', () => [log])
+  await logs.setStraysAside(node.image)
+  assert.deepEqual(await folders(), ['events-0 stray'])
 })

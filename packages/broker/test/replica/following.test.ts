@@ -1,4 +1,5 @@
 // A follower with real logs and its Replication, whose leader and controller are played by the test.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { LOG_END_PENDING, type MetadataRecord } from '@odradek/metadata'
@@ -16,6 +17,7 @@ import { Replication } from '../../src/replica/replication.ts'
 import {
   batchAt,
   brokerRecord,
+  configRecord,
   type Placement,
   TOPIC_ID,
   VirtualNode,
@@ -461,4 +463,64 @@ test("the age of a log's end is that of its last record, but not less than that 
       expected
     )
   }
+})
+
+test('a log that has started again continues with the next records', async () => {
+  const { respond, range } = await openFollower(OUT_OF_SYNC)
+  for (const endOffset of [3, 4]) {
+    await respond({ records: batchAt(3), logStartOffset: 3 })
+    assert.deepEqual(range(), [3, endOffset])
+  }
+})
+
+test("a log keeps its records when the leader's range begins at its end, and starts anew for a batch at the leader's start", async () => {
+  const { respond, range, leader } = await openFollower()
+  Object.assign(leader, { earliest: 3, latest: 9 })
+  await respond({ errorCode: OFFSET_OUT_OF_RANGE })
+  assert.deepEqual(range(), [0, 3])
+  await respond({ records: batchAt(2, 3, 4), logStartOffset: 2 })
+  assert.deepEqual(range(), [2, 6])
+})
+
+test('an idle partition is left out when others use up its quota, and one that got records is named last', async () => {
+  const { node, replication, respond, waiting, partition } = await openFollower(OUT_OF_SYNC)
+  await node.addReplica({ leader: 2, partitionId: 1 }, replication)
+  partition.throttles.asFollower = true
+  await respond({ records: batchAt(3) })
+  assert.deepEqual(
+    Array.from(replication.fetchers.all()[0].fetcher.copied, (one) => one.partition.partition),
+    [1, 0]
+  )
+  node.reconfigure({ 'follower.replication.throttled.rate': '1' })
+  await respond({ partitionIndex: 1 })
+  assert.deepEqual(waiting[0].body.forgottenTopicsData, [{ topicId: TOPIC_ID, partitions: [0] }])
+})
+
+test('a full follower fetches until it has refused records, and ignores a response without news', async () => {
+  const { node, log, respond, waiting, partition } = await openFollower()
+  const reading = node.replicas.parkFetch({
+    partitions: [partition],
+    end: 'highWatermark',
+    missingBytes: 1,
+    atMs: 9000,
+    onDone() {}
+  })
+  log.directory.setReadOnly('planned')
+  await respond()
+  assert.deepEqual([waiting.length, reading.isDone], [1, false])
+})
+
+test('a stop leaves no timer of a leader or of a pausing follower', async () => {
+  const { node, world, replication, respond } = await openFollower()
+  await respond({ records: batchAt(3) })
+  await respond({ errorCode: NOT_LEADER_OR_FOLLOWER })
+  node.publish(configRecord('odradek.deliver.at.enable', 'true'))
+  const led = await node.addReplica({ partitionId: 1, isr: [1, 2] }, replication)
+  await world.advance(10)
+  led.takeLateRole()
+  led.onFollowerFetch({ replicaId: 3, brokerEpoch: 200, fetchOffset: 0, logStartOffset: 0 })
+  for (let index = 0; index < 20; index++) replication.events.write('truncated', 'line')
+  replication.close()
+  await world.settle()
+  assert.equal(world.pendingTimers, 0)
 })

@@ -1,14 +1,17 @@
 // A leader's waits, in-sync replicas and high watermark, when followers, the controller or the disk fail.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { encodeEndMarker } from '@odradek/coordinator'
 import { DIRECTORY_LOST } from '@odradek/metadata'
-import { ErrorCode } from '@odradek/protocol'
+import { ErrorCode, encodeBatch } from '@odradek/protocol'
 import type { ReadableEnd } from '../../src/fetch/delayed-fetch.ts'
 import { REMOVAL_HOLD_MS } from '../../src/replica/missed-removals.ts'
 import { OffsetWaiters } from '../../src/replica/offset-waiters.ts'
+import { ReplicaEvents } from '../../src/replica/replica-events.ts'
 import { closestReplica } from '../../src/replica/replica-selector.ts'
 import { appendTo, committed, written } from '../support/partitions.ts'
-import { brokerRecord, directoryOf, type Placement, VirtualNode, watch } from '../support/virtual-node.ts'
+import { brokerRecord, createWorld, directoryOf, type Placement, VirtualNode, watch } from '../support/virtual-node.ts'
 
 const { NONE, NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR, REQUEST_TIMED_OUT } = ErrorCode
 
@@ -266,5 +269,101 @@ test('a consumer is sent only to a running in-sync replica in its rack that has 
       closestReplica(partition, node.image, { rackId: 'near', listenerName: 'PLAINTEXT', fetchOffset }),
       closest
     )
+  }
+})
+
+test('the high watermark is the end of the slowest required replica, also of a fenced one or one that is only proposed', async () => {
+  const { host, partition, fetch, append } = await openLeader({ replicas: [1, 2, 3], isr: [1, 3] })
+  fetch(2)
+  host.ineligible.add(2).add(3)
+  await append()
+  fetch(3, 3)
+  assert.equal(partition.highWatermark, 2)
+  await append()
+  fetch(4)
+  assert.equal(partition.highWatermark, 3)
+})
+
+test('the low watermark is the lowest log start, whichever replica has it', async () => {
+  const { partition, log, fetch } = await openLeader({ replicas: [1, 2, 3] })
+  log.advanceLogStartOffset(2)
+  fetch(2, 2, 1)
+  fetch(2, 3, 2)
+  assert.equal(partition.lowWatermark, 1)
+})
+
+test('a reader of committed records wakes when the first of two open transactions ends', async () => {
+  const { partition, log, park } = await openLeader({ replicas: [1] })
+  const [stable, any] = [park('lastStableOffset'), park()]
+  for (const producerId of [1, 2])
+    partition.append(
+      encodeBatch({
+        producerId,
+        producerEpoch: 0,
+        baseSequence: 0,
+        isTransactional: true,
+        timestamp: 1,
+        records: [{ value: 'v' }]
+      }),
+      { origin: 'client', now: 1 }
+    )
+  await written(partition, log.logEndOffset)
+  assert.deepEqual([stable.isDone, any.isDone], [false, true])
+  partition.append(
+    encodeEndMarker(
+      { producerId: 1, producerEpoch: 0, isCommit: true, coordinatorEpoch: 0, transactionVersion: 1 },
+      0,
+      1
+    ),
+    { origin: 'coordinator', now: 1 }
+  )
+  await written(partition, log.logEndOffset)
+  assert.equal(stable.isDone, true)
+})
+
+test('only committed bytes count for the minimum of a fetch', async () => {
+  const { park, append, fetch } = await openLeader()
+  const wait = park('highWatermark', 100)
+  await append()
+  await append()
+  fetch(3)
+  assert.equal(wait.isDone, false)
+  fetch(4)
+  assert.equal(wait.isDone, true)
+})
+
+test('a leader that may not begin its next epoch ends the earlier one', async () => {
+  const { node, host, partition } = await openLeader()
+  const wait = committed(partition, 3)
+  host.mayLead = () => false
+  node.place({ leaderEpoch: 4 })
+  assert.deepEqual([partition.isLeader, await wait], [false, NOT_LEADER_OR_FOLLOWER])
+})
+
+test('a damaged replica steps aside while the others are just enough for min.insync.replicas, or its producers are wrong', async () => {
+  const { partition, log } = await openLeader({ replicas: [1, 2, 3] })
+  log.damage.record(log.state.segments[0], [{ position: 0, endPosition: 1, startOffset: 0, endOffset: 1 }])
+  for (const [minIsr, skipped, stepsAside] of [
+    [2, [], true],
+    [3, [], false],
+    [3, [0], true]
+  ] as const) {
+    partition.reconfigure(log.config, minIsr)
+    log.damage.skipped = skipped
+    assert.equal(partition.stepsAsideForRepair, stepsAside)
+  }
+})
+
+test('a flood of events is summarized, except losses of committed records, and is logged again afterwards', async () => {
+  const world = createWorld()
+  const events = new ReplicaEvents(world)
+  for (const [kind, count] of [
+    ['truncated', 11],
+    ['committedLost', 20],
+    ['truncated', 11]
+  ] as const) {
+    for (let index = 0; index < 20; index++) events.write(kind, 'line')
+    await world.advance(5000)
+    assert.equal(world.lines.splice(0).length, count)
   }
 })

@@ -357,7 +357,7 @@ test('an inherited gap stays in doubt while a replica is out of sync or returns 
   ]
   for (const [peer, placement, damaged, hasDoubts] of rows) {
     const { repairs, partition, log } = await openDamaged(t, { 2: peer, 3: peer }, placement, damaged)
-    log.damage.restore({ gaps: [{ startOffset: 1, endOffset: 2 }], cleanedOffset: 0, hasDoubts: true })
+    log.damage.restore({ gaps: [{ startOffset: 1, endOffset: 2 }], cleanedOffset: 0, hasDoubts: true, damaged: [] })
     await repairs.compareGaps(partition)
     assert.equal(log.damage.hasDoubts, hasDoubts)
   }

@@ -1,15 +1,19 @@
 // Share fetches and acknowledgements at a real log, with a state store and dead letters that the test holds up or fails.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ShareStateWrite } from '@odradek/coordinator'
+import { encodeEndMarker } from '@odradek/coordinator'
 import { CONFIG_RESOURCE_GROUP, metadataRecord } from '@odradek/metadata'
-import { ApiKey, ErrorCode, type ShareFetchResponse } from '@odradek/protocol'
+import { ApiKey, ErrorCode, encodeBatch, type ShareFetchResponse } from '@odradek/protocol'
+import type { Need } from '../../src/access/authorizer.ts'
 import { shareFetchHandler } from '../../src/handlers/78-share-fetch.ts'
 import { shareAcknowledgeHandler } from '../../src/handlers/79-share-acknowledge.ts'
 import type { Partition } from '../../src/replica/partition.ts'
 import { SharePartitions } from '../../src/share/share-partitions.ts'
 import { type ShareSession, ShareSessions } from '../../src/share/share-sessions.ts'
 import { AcknowledgeType, type DeadLetter, RecordState } from '../../src/share/shared-records.ts'
+import { appendTo, written } from '../support/partitions.ts'
 import { callHandler, contextFor, errorCodesIn } from '../support/virtual-handlers.ts'
 import { batchAt, configRecord, fail, TOPIC_ID, VirtualNode, watch } from '../support/virtual-node.ts'
 
@@ -341,4 +345,107 @@ test('a replaced or ended session frees its slot once', () => {
     [sessions.end(replaced), create('b'), sessions.end(current), create('b').epoch],
     [false, ErrorCode.SHARE_SESSION_LIMIT_REACHED, true, 1]
   )
+})
+
+test('only the batches of an aborted transaction are withheld, also after a release', async () => {
+  const { world, partition, fetch } = await openSharing({}, { 'share.isolation.level': 'read_committed' })
+  const send = (producerId: number, baseSequence: number) =>
+    partition.append(
+      encodeBatch({
+        producerId,
+        producerEpoch: 0,
+        baseSequence,
+        isTransactional: true,
+        timestamp: 1,
+        records: [{ value: 'v' }]
+      }),
+      { origin: 'client', now: 1 }
+    )
+  const end = (producerId: number, isCommit: boolean) =>
+    partition.append(
+      encodeEndMarker({ producerId, producerEpoch: 0, isCommit, coordinatorEpoch: 0, transactionVersion: 1 }, 0, 1),
+      { origin: 'coordinator', now: 1 }
+    )
+  send(1, 0)
+  end(1, true)
+  const aborted = [send(1, 1), send(1, 2)]
+  send(2, 0)
+  aborted.push(send(1, 3))
+  end(1, false)
+  send(1, 4)
+  end(1, true)
+  end(2, true)
+  assert.deepEqual(
+    aborted.map(({ baseOffset }) => baseOffset),
+    [4, 5, 7]
+  )
+  for (const count of [1, 2]) {
+    await world.advance(LOCK_MS)
+    assert.deepEqual(
+      (await fetch('a', { maxRecords: 99, batchSize: 9 })).value,
+      ['0-3', '6-6', ...(count === 1 ? ['8-8', '9-11'] : ['8-11'])].map((range) => `${range} #${count}`)
+    )
+  }
+})
+
+test('a response has exactly the batches of its acquired records, after those that were deleted during its read', async (t) => {
+  const { node, partition, body } = await openSharing()
+  await written(partition, appendTo(partition, 'c'))
+  t.mock.method(
+    partition.log,
+    'read',
+    () => partition.log.advanceLogStartOffset(1) && { errorCode: ErrorCode.OFFSET_OUT_OF_RANGE },
+    { times: 1 }
+  )
+  const { responses } = await callHandler<ShareFetchResponse>(shareFetchHandler, node, {
+    ...body('a'),
+    maxWaitMs: 500,
+    maxRecords: 1
+  })
+  assert.deepEqual([responses[0].partitions[0].records].flat(), [batchAt(1)])
+})
+
+test('a member that may no longer read a topic neither gets nor acknowledges its records', async () => {
+  const { node, fetch, body, calls } = await openSharing()
+  await fetch('a', { maxRecords: 1 })
+  Object.assign(node, { authorizer: { allows: (_: object, { name }: Need) => name !== 'events' } })
+  assert.deepEqual(
+    [(await fetch('a', body('a', [ack(0, 0, ACCEPT)]))).value, calls.length],
+    [Array(2).fill(ErrorCode.TOPIC_AUTHORIZATION_FAILED), 1]
+  )
+})
+
+test('a lock that ends before an older one expires first', async () => {
+  const { node, world, fetch } = await openSharing()
+  await fetch('a', { maxRecords: 1 })
+  node.publish(configRecord('share.record.lock.duration.ms', '15000', 'g', CONFIG_RESOURCE_GROUP))
+  await fetch('b')
+  const waiting = await fetch('c')
+  await world.advance(15_000)
+  assert.deepEqual(waiting.value, ['1-1 #2'])
+})
+
+test('a member that leaves waits for the release of its own records, without those that it is acknowledging', async () => {
+  const { world, partition, fetch, acknowledge, hold, calls } = await openSharing()
+  await fetch('a')
+  appendTo(partition, 'c', 'd')
+  await fetch('b')
+  hold('write')
+  void acknowledge('a', [ack(0, 0, ACCEPT)])
+  const left = watch(acknowledge('a', [], { shareSessionEpoch: -1 }))
+  await world.settle()
+  void acknowledge('b', [ack(2, 3, AcknowledgeType.GAP, ACCEPT)])
+  assert.deepEqual(
+    [left.isDone, calls.slice(1)],
+    [false, ['0-0=2', '1-1=0', '2-2=4 3-3=2'].map((batches) => `write 7/3 from 0 ${batches}`)]
+  )
+})
+
+test('a member can leave while the state loads, and cannot acknowledge then', async () => {
+  const { fetch, acknowledge, hold, partitions, calls } = await openSharing()
+  const endRead = hold('read')
+  await fetch('a', { maxWaitMs: 0 })
+  const left = acknowledge('a', [ack(0, 0, ACCEPT)], { shareSessionEpoch: -1 })
+  await endRead()
+  assert.deepEqual([await left, partitions.all(), calls.length], [ErrorCode.INVALID_RECORD_STATE, [], 1])
 })

@@ -239,3 +239,66 @@ test('records that Apache Kafka left in ARCHIVING get their dead letters, and th
   records.settle(change, true)
   assert.equal(records.startOffset, 2)
 })
+
+test('a stored state counts from its start, and its free records come again with their own counts, also in a full window', () => {
+  const stored = [
+    [0, 0, 2, 1],
+    [1, 2, 0, 1],
+    [3, 3, 2, 1],
+    [4, 4, 0, 1],
+    [5, 5, 0, 2],
+    [6, 6, 2, 2],
+    [7, 7, 4, 2]
+  ]
+  const records = new SharedRecords(
+    2,
+    stored.map(([firstOffset, lastOffset, deliveryState, deliveryCount]) => ({
+      firstOffset,
+      lastOffset,
+      deliveryState,
+      deliveryCount
+    }))
+  )
+  const limits = { deliveriesMax: 10, recordsMax: 6, renewedLockEndMs: 0 }
+  assert.deepEqual(
+    [records.startOffset, records.completeCount, records.spanCount, records.canAcquire(limits)],
+    [2, 3, 6, true]
+  )
+  const acquired = records.acquire(
+    {
+      memberId: 'a',
+      batches: [{ firstOffset: 0, lastOffset: 9 }],
+      fromOffset: 2,
+      maxRecords: 9,
+      batchSize: 9,
+      isStrict: false,
+      lockEndMs: 1
+    },
+    limits
+  )
+  assert.deepEqual(
+    [acquired.map(Object.values), records.canAcquire(limits)],
+    [
+      [
+        [2, 2, 2],
+        [4, 4, 2],
+        [5, 5, 3]
+      ],
+      false
+    ]
+  )
+  const accept = (memberId: string, firstOffset: number, lastOffset: number) =>
+    records.beginAcknowledge(memberId, [{ firstOffset, lastOffset, types: [AcknowledgeType.ACCEPT] }], limits)
+  assert.deepEqual(
+    [accept('a', 2, 3), accept('b', 4, 4), accept('b', 0, 1)],
+    [ErrorCode.INVALID_RECORD_STATE, ErrorCode.INVALID_RECORD_STATE, { batches: [], deadLetters: [] }]
+  )
+  records.archiveAcquired('b', { firstOffset: 2, lastOffset: 5 })
+  records.skipTo(4)
+  assert.deepEqual(
+    records.beginRelease(undefined, limits).batches.map(({ firstOffset }) => firstOffset),
+    [4, 5]
+  )
+  records.skipTo(20)
+  assert.deepEqual([records.startOffset, records.nextOffset], [20, 20])
+})

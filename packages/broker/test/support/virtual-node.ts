@@ -33,7 +33,7 @@ export const WITHOUT_DIRECTORIES = 7
 
 /** Deferred work runs by itself, so that a test can await its logs. Timers run only in `advance`. */
 export class NodeWorld extends VirtualWorld {
-  readonly disk = createMemoryDisk({ now: this.clock.now })
+  readonly disk = createMemoryDisk()
   readonly halts: string[] = []
   readonly halt = (reason: string): void => void this.halts.push(reason)
   #deferredCount = 0

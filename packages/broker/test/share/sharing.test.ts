@@ -1,0 +1,147 @@
+// What the share groups of a broker ask of other brokers.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { CONFIG_RESOURCE_GROUP } from '@odradek/metadata'
+import {
+  decodeRecords,
+  ErrorCode,
+  iterateBatches,
+  type ProduceRequest,
+  type WriteShareGroupStateRequest
+} from '@odradek/protocol'
+import { Sharing } from '../../src/share/sharing.ts'
+import {
+  batchAt,
+  configRecord,
+  fail,
+  idFor,
+  mockPeers,
+  partitionRecord,
+  TOPIC_ID,
+  topicRecord,
+  VirtualNode,
+  watch
+} from '../support/virtual-node.ts'
+
+const KEY = { groupId: 'g', topicId: TOPIC_ID, partition: 0 }
+
+async function openSharing(overrides = {}) {
+  const node = await VirtualNode.open(overrides)
+  const creations: number[] = []
+  const refusals: number[] = []
+  const create = async ([name]: string[]) => {
+    creations.push(node.world.clock.monotonicMs())
+    await undefined
+    if (refusals.length > 0) return new Map([[name, refusals.shift()]])
+    node.publish(
+      topicRecord(name),
+      partitionRecord({ topicId: idFor(name), leader: 2 }),
+      configRecord('errors.deadletterqueue.group.enable', 'true', name),
+      configRecord('max.message.bytes', '1300', name)
+    )
+    return new Map()
+  }
+  const sharing = new Sharing({ cluster: node, replicas: node.replicas, topicCreation: { create } as never })
+  return { node, world: node.world, sharing, creations, refusals }
+}
+
+test('dead letters cover exactly the remaining records of their range, with their content only on request', async (t) => {
+  const rows: [topic: string, copies: boolean, refusals: number[], string[][]][] = [
+    ['dead', true, [], [['2 k2', '3 k3'], ['4 k4']]],
+    ['dead', false, [ErrorCode.REQUEST_TIMED_OUT], [['2 null', '3 null'], ['4 null']]],
+    ['dead', true, [ErrorCode.POLICY_VIOLATION], []],
+    ['__dead', true, [], []]
+  ]
+  for (const [topic, copies, codes, expected] of rows) {
+    const { node, world, sharing, refusals } = await openSharing({
+      'errors.deadletterqueue.auto.create.topics.enable': 'true',
+      'errors.deadletterqueue.topic.name.prefix': ''
+    })
+    refusals.push(...codes)
+    node.publish(
+      configRecord('errors.deadletterqueue.topic.name', topic, 'g', CONFIG_RESOURCE_GROUP),
+      configRecord('errors.deadletterqueue.copy.record.enable', String(copies), 'g', CONFIG_RESOURCE_GROUP)
+    )
+    const partition = await node.addReplica({ replicas: [1] })
+    partition.append(batchAt(0, 3, 6), { origin: 'client', now: 1 })
+    await world.settle()
+    partition.log.advanceLogStartOffset(2)
+    const sent: string[][] = []
+    mockPeers(t, (_, { acks, topicData }: ProduceRequest) => {
+      assert.equal(acks, -1)
+      const [batch] = iterateBatches(topicData[0].partitionData[0].records as Buffer)
+      sent.push(decodeRecords(batch).map(({ key, headers }) => `${headers[2].value} ${key}`))
+      return { responses: [{ partitionResponses: [{ errorCode: ErrorCode.NONE }] }] }
+    })
+    const letters = [
+      [1, 4],
+      [6, 7]
+    ].map(([firstOffset, lastOffset]) => ({ firstOffset, lastOffset, deliveryCount: 1, isRejected: true }))
+    const done = watch(sharing.deadLetters.write('g', partition, letters, () => true))
+    await world.advance(1000)
+    assert.deepEqual(
+      [sent, done.isDone, sharing.deadLetters.counts.get('g')?.failures],
+      [expected, true, Number(expected.length === 0)]
+    )
+  }
+})
+
+test('a write of the state creates its topic, pauses between attempts, and carries all fields to and from the other broker', async (t) => {
+  const { world, sharing, creations } = await openSharing()
+  const stateBatches = [{ firstOffset: 5, lastOffset: 6, deliveryState: 2, deliveryCount: 1 }]
+  const fields = { stateEpoch: 7, leaderEpoch: 3, startOffset: 4, deliveryCompleteCount: 2 }
+  const sent: unknown[] = []
+  mockPeers(t, (_, { topics }: WriteShareGroupStateRequest) => {
+    const errorCode = sent.push(topics[0].partitions[0]) === 1 ? ErrorCode.NOT_COORDINATOR : ErrorCode.NONE
+    return { results: [{ partitions: [{ errorCode, ...fields, stateBatches }] }] }
+  })
+  const state = { ...fields, batches: stateBatches }
+  const outcome = watch(sharing.state.write(KEY, state))
+  await world.settle()
+  assert.deepEqual([sent, creations], [[{ partition: 0, ...fields, stateBatches }], [0]])
+  await world.advance(1000)
+  assert.partialDeepStrictEqual(
+    [outcome.value, await sharing.state.read(KEY, 3)],
+    [{ errorCode: ErrorCode.NONE }, { state }]
+  )
+})
+
+test('the end of a partition comes from its leader, or is an error', async (t) => {
+  const { node, sharing } = await openSharing()
+  await node.addReplica({ records: 2 })
+  mockPeers(t, (id) => (id === 2 ? { topics: [{ partitions: [{ errorCode: 0, offset: 9 }] }] } : fail()))
+  for (const [leader, offset] of [
+    [1, 2],
+    [3, -1],
+    [-1, -1],
+    [2, 9]
+  ]) {
+    node.place({ leader })
+    assert.deepEqual(await sharing.endOffset('events', 0), {
+      errorCode: offset < 0 ? ErrorCode.LEADER_NOT_AVAILABLE : 0,
+      offset
+    })
+  }
+  sharing.close()
+  assert.equal((await sharing.endOffset('events', 0)).offset, -1)
+})
+
+test('old states are deleted only after the newer ones are synced', async (t) => {
+  const { node, world, sharing } = await openSharing()
+  const topic = '__share_group_state'
+  node.publish(topicRecord(topic), partitionRecord({ topicId: idFor(topic) }))
+  const partition = await node.addReplica({ replicas: [1] })
+  node.replicas.get = () => partition
+  sharing.coordinator.onElection(0, 3)
+  for (const stateEpoch of [1, 2]) {
+    await world.advance(100)
+    void sharing.state.initialize(KEY, { stateEpoch, startOffset: 0 })
+  }
+  t.mock.method(partition.log, 'flush', fail, { times: 1 })
+  for (const isDeleted of [false, true]) {
+    await world.advance(node.config.get('share.coordinator.state.topic.prune.interval.ms'))
+    assert.equal(partition.log.logStartOffset > 0, isDeleted)
+  }
+  sharing.close()
+  assert.equal(world.pendingTimers, 0)
+})
