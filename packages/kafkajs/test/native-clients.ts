@@ -2,9 +2,8 @@
 import { syncBuiltinESMExports } from 'node:module'
 import type { TestContext } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
-import { KafkaError, Kafka as NativeKafka } from '@odradek/client'
+import { KafkaError, Kafka as NativeKafka, PartialFailureError } from '@odradek/client'
 import { ErrorCode } from '@odradek/protocol'
-import { KeyedResult } from '../../client/src/admin/keyed-result.ts'
 import { Kafka, type KafkaConfig, logLevel } from '../src/index.ts'
 
 export type Code = keyof typeof ErrorCode
@@ -13,9 +12,16 @@ type Methods = Record<string, (...args: never[]) => unknown>
 export const failure = (code: Code) => new KafkaError(ErrorCode[code])
 export const refuse = (code: Code) => () => Promise.reject(failure(code))
 
+/** Like the KeyedResult of the native admin. */
 export function keyed(values: object = {}, errors: Record<string, Code> = {}) {
   const failed = Object.entries(errors).map(([key, code]) => [key, failure(code)] as const)
-  return new KeyedResult(Promise.resolve({ values: new Map(Object.entries(values)), errors: new Map(failed) }))
+  const outcomes = { values: new Map(Object.entries(values)), errors: new Map(failed) }
+  const result: Promise<unknown> =
+    failed.length === 0
+      ? Promise.resolve(outcomes.values)
+      : Promise.reject(new PartialFailureError(outcomes.errors, outcomes.values))
+  result.catch(() => {})
+  return Object.assign(result, { outcomes: async () => outcomes })
 }
 
 export const partitionsLedBy = (...leaders: (number | undefined)[]) =>
