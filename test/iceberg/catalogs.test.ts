@@ -6,7 +6,8 @@ import type { HttpRequest } from '@odradek/world'
 import { lockTable } from '../../packages/connectors/src/iceberg/command/writer-lock.ts'
 import { addUnpartitionedSpec, evolveTable, loadTable } from '../../packages/connectors/src/iceberg/lake.ts'
 import { DiskFiles } from '../../packages/connectors/src/iceberg/table/disk-files.ts'
-import { readManifestList } from '../../packages/connectors/src/iceberg/table/manifests.ts'
+import { readManifest, readManifestList, writeManifest } from '../../packages/connectors/src/iceberg/table/manifests.ts'
+import { applyUpdates } from '../../packages/connectors/src/iceberg/table/metadata.ts'
 import { RestSession } from '../../packages/connectors/src/iceberg/table/rest-session.ts'
 import { commitSnapshot } from '../../packages/connectors/src/iceberg/table/snapshots.ts'
 import { ConflictError } from '../../packages/connectors/src/iceberg/table/table.ts'
@@ -386,4 +387,45 @@ test('a lease is removed only after its last renewal', async () => {
   await lake.complete(Promise.resolve(lock[Symbol.asyncDispose]()))
   await pass(lake.time, 500)
   assert.equal(lake.objects.size, 0)
+})
+
+test("entries without numbers inherit their manifest's, and partitions outlast their column with their bounds", async () => {
+  const { lake, commit, load } = await open({ 'iceberg.tables.default-partition-by': 'id' })
+  await commit({ id: null }, { id: -1 })
+  const [schema] = lake.metadata.schemas
+  Object.assign(lake.metadata, { schemas: [schema, { ...schema, 'schema-id': 1, fields: [] }], 'current-schema-id': 1 })
+  const table = await load()
+  const entries = (await lake.files()).map((file) => ({ status: 1, data_file: file }))
+  const manifest = await writeManifest(table, entries as never, { path: 's3://lake/m', id: 7, sequence: 5 })
+  assert.partialDeepStrictEqual(await readManifest(table, manifest), [
+    { status: 0, snapshot_id: 7, sequence_number: 5, file_sequence_number: 5 }
+  ])
+  const bounds = { lower_bound: Buffer.alloc(8, 255), upper_bound: Buffer.alloc(8) }
+  assert.deepEqual(manifest.partitions, [{ contains_null: true, contains_nan: false, ...bounds }])
+})
+
+test('the next version keeps unknown fields and the order of time, and loses the statistics of removed snapshots', () => {
+  const lists = (...ids: number[]) => {
+    const list = ids.map((id) => ({ 'snapshot-id': id }))
+    return {
+      snapshots: list,
+      statistics: list,
+      'partition-statistics': list,
+      'snapshot-log': list,
+      'last-updated-ms': 9,
+      unknown: 1
+    }
+  }
+  assert.deepEqual(
+    applyUpdates(lists(1, 2) as never, [{ action: 'remove-snapshots', 'snapshot-ids': [1] }], 5),
+    lists(2)
+  )
+})
+
+test("a commit reads its offsets again, since the catalog's requirements do not cover properties", async () => {
+  const task = await open()
+  const offsets = { version: 1, commits: 1, topics: [{ name: 't', id: 'A', offsets: { 0: 1 } }] }
+  Object.assign(task.lake.metadata.properties, { 'odradek.offsets.main.c': JSON.stringify(offsets) })
+  await task.commit()
+  assert.deepEqual([task.rewinds, task.lake.objects.size], [1, 0])
 })

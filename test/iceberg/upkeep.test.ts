@@ -262,3 +262,20 @@ test('a file is not rewritten when its own commit has deletes of positions, whic
   await upkeep()
   assert.deepEqual([lake.metadata.snapshots.length, rejected], [3, [2]])
 })
+
+test('small files stay out of a merge while later deletes for them are not applied, or are foreign', async () => {
+  const { lake, commit } = await new VirtualLake().open(UPSERTS)
+  await commit(...Array.from({ length: 60 }, (_, id) => ({ id, n: 0 })))
+  for (const n of [1, 2, 3, 4, 5]) await commit({ id: 0, n })
+  const [rows, files, version] = [await lake.rows(), await lake.files(), lake.tables.get('db.t')]
+  const { upkeep } = await lake.open({ 'iceberg.buffer.bytes': '10000' })
+  await upkeep()
+  assert.deepEqual(await lake.rows(), rows)
+  lake.tables.set('db.t', version ?? assert.fail())
+  for (const sequence of [1, 6]) {
+    const added = [{ ...files[0], content: 1, file_path: `s3://lake/positions-${sequence}` } as const]
+    await commitSnapshot(await lake.table(), { ...EMPTY, added, replaces: { paths: new Set(), sequence } })
+  }
+  await upkeep()
+  assert.equal(lake.metadata.snapshots.length, 8)
+})

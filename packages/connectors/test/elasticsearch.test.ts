@@ -6,6 +6,7 @@ import { type GivenRecord, type Schema, type Settings, TIMESTAMP_SCHEMA } from '
 import { testSeeds } from '@odradek/testkit'
 import type { HttpRequest } from '@odradek/world'
 import { Conflicts } from '../src/elasticsearch/conflicts.ts'
+import { classify, parseCurrentVersion } from '../src/elasticsearch/outcomes.ts'
 import { openSink, PARTITION, type Response, seeded } from './sinks.ts'
 
 const CONFLUENT = 'io.confluent.connect.elasticsearch.ElasticsearchSinkConnector'
@@ -532,4 +533,44 @@ test('a tombstone deletes nothing without a key as the id, and cannot delete in 
   }
   const stream = await open({ ...STREAM, 'key.ignore': 'false' }, results())
   await assert.rejects(stream.write([{ key: 'a', value: null }]), /cannot be deleted/)
+})
+
+test('each known error of a document, an index or a server has its outcome', () => {
+  const outcome = (type: string, reason = '', status = 400) =>
+    classify({ action: 'index' }, { status, error: { type: `${type}_exception`, reason } })
+  for (const type of [
+    'mapper_parsing',
+    'document_parsing',
+    'strict_dynamic_mapping',
+    'action_request_validation',
+    'illegal_argument'
+  ])
+    assert.deepEqual(
+      [outcome(type, 'For input string: "fielddata"'), outcome(type, '', 500)],
+      ['malformed', 'wait'],
+      type
+    )
+  for (const type of ['cluster_block', 'index_closed', 'validation']) assert.equal(outcome(type), 'wait', type)
+  for (const reason of [
+    'Number of documents in the index cannot exceed [2147483519]',
+    'this cluster currently has [1000]/[1000] maximum shards open',
+    'pipeline with id [p] does not exist',
+    'only write ops with an op_type of create are allowed in data streams',
+    'alias [t] has more than one index associated with it',
+    'index [t] is read-only'
+  ])
+    assert.equal(outcome('illegal_argument', reason), 'wait', reason)
+  const forged = `[${conflictWith(99).error.reason}]: ${conflictWith(5).error.reason}`
+  assert.equal(parseCurrentVersion({ status: 409, error: { reason: forged } }), 5, 'a key cannot name the version')
+})
+
+test('the end of a log is read again for each request with conflicts', async () => {
+  const run = await open({}, results(conflictWith(1), { status: 200 }, conflictWith(1)))
+  for (const [endOffset, held] of [
+    [1, undefined],
+    [2, 0]
+  ] as const) {
+    await Object.assign(run, { endOffset }).write(keyed('a'))
+    assert.deepEqual([run.sink.heldFrom?.(PARTITION), run.warnings.length], [held, 1])
+  }
 })

@@ -50,7 +50,8 @@ test("a record's headers are sent, but replace neither those of the settings nor
   const login = { 'auth.type': 'basic', 'connection.user': 'u', 'connection.password': 'p' }
   const run = await open({ ...login, headers: 'Content-Type: a/b|X-Time:1:2' })
   const header = (name: string, value = 'x') => ({ name, schema: null, value })
-  const names = ['Trace', 'Host', 'Content-Length', 'Authorization', 'content-type']
+  const ofConnection = 'Host Content-Length Transfer-Encoding Connection Keep-Alive Upgrade Expect TE Trailer Proxy-A'
+  const names = ['Trace', ...ofConnection.split(' '), 'Authorization', 'content-type']
   await run.write([{ value: 'a', headers: names.map((name) => header(name)) }])
   const expected = { trace: 'x', authorization: 'Basic dTpw', 'content-type': 'a/b', 'x-time': '1:2' }
   assert.deepEqual(run.requests[0].headers, expected)
@@ -179,4 +180,10 @@ test('writes, flushes and the close wait for the producer of reports, and fail w
     () => sink.close?.()
   ])
     await assert.rejects(async () => call(), /broken/)
+})
+
+test('the report of a large record fits into a record, and names the topic that it was read from', async (t) => {
+  const run = await openWithReports(t)
+  await run.write([{ value: '400'.padEnd(1 << 20), topic: 'routed', originalTopic: 't' }])
+  assert.ok(run.headers.join().length < 300_000 && run.headers.includes('input_record_topic=t'))
 })

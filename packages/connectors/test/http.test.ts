@@ -248,3 +248,26 @@ test('a task that is stopped sends no further record', async () => {
   await assert.rejects(run.write(values('a', 'b')), { name: 'AbortError' })
   assert.deepEqual(run.bodies(), ['a'])
 })
+
+test('four statuses blame a record, three others and a lost connection are waited for, and no redirect is followed', async () => {
+  const run = await open({ ...tolerant, 'max.retries': '0' }, (request) =>
+    String(request.body) ? echo(request) : assert.fail('lost')
+  )
+  await run.write(values('400', '409', '413', '422', '299'))
+  for (const status of ['408', '425', '429', ''])
+    await assert.rejects(run.write(values(status)), /^(?!.*secret).*max.retries ends/)
+  const [{ followsRedirects, timeoutMs, bodyBytesMax }] = run.requests
+  assert.deepEqual(
+    [run.rejected, followsRedirects, timeoutMs, bodyBytesMax],
+    [[0, 1, 2, 3], undefined, 30_000, 64 << 20]
+  )
+})
+
+test('a busy server of tokens gets its time, and a 500 of it blames no record', async () => {
+  const run = await open({ ...tolerant, ...oauth, 'max.retries': '1' }, () => ({
+    status: 500,
+    headers: { 'retry-after': '9' }
+  }))
+  await assert.rejects(run.write(values('a')), /no token/)
+  assert.deepEqual([run.waitsMs, run.rejected], [[9000], []])
+})

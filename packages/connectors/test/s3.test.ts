@@ -1,5 +1,6 @@
 // The rules of the S3 sink, with a store in memory whose requests can fail. test/connect/s3.e2e.ts has the real server.
 import assert from 'node:assert/strict'
+import { hash } from 'node:crypto'
 import { test } from 'node:test'
 import { gunzipSync } from 'node:zlib'
 import { AwsCredentialsSource } from '@odradek/aws'
@@ -439,7 +440,7 @@ test('the file of another topic with the same name, time and offsets does not co
   await assert.rejects(second.write([{ value: 1 }]), /exists with records from another/)
 })
 
-test('uploads ask for the configured encryption', async () => {
+test('uploads ask for the configured encryption, and have the checksum that Object Lock needs', async () => {
   const run = await openSink('S3Sink', { ...base, 's3.ssea.name': 'aws:kms', 's3.sse.kms.key.id': 'k' }, missing)
   await run.write([{ value: 1 }])
   const { headers } = run.requests[1]
@@ -447,6 +448,7 @@ test('uploads ask for the configured encryption', async () => {
     [headers['x-amz-server-side-encryption'], headers['x-amz-server-side-encryption-aws-kms-key-id']],
     ['aws:kms', 'k']
   )
+  assert.equal(headers['content-md5'], hash('md5', '1\n', 'base64'))
 })
 
 test('the records of a released partition are left to its next owner', async () => {

@@ -392,3 +392,17 @@ test('a restarted registry resolves a schema in its first request, and a fractio
     post('s', { ...INT, schemaType: 'XML' }, /Invalid schema type XML/)
   ])
 })
+
+test('a local registry takes only local names, a web page may only read, and references lend their right in a chain', async () => {
+  const chained = { ...INT, references: [{ name: 'Outer', subject: 'middle', version: 1 }] }
+  const { cluster } = await open([post('r', INNER), post('middle', outer('r')), post('t-value', chained)])
+  const registry = cluster.open({ isLocal: true })
+  const status = async (method: string, headers: Record<string, string>, rights?: Rights) =>
+    (await registry.handle({ method, url: '/subjects/r/versions/1', headers }, rights)).status
+  const hosts = ['localhost:1', '127.0.0.1', '[::1]:1', 'a.localhost', 'localhost.example', '127.0.0.1.example']
+  assert.deepEqual(await Array.fromAsync(hosts, (host) => status('GET', { host })), [200, 200, 200, 200, 403, 403])
+  const methods = ['GET', 'HEAD', 'DELETE', 'PUT']
+  assert.deepEqual(await Array.fromAsync(methods, (method) => status(method, { origin: 'null' })), [200, 200, 403, 403])
+  const reader: Rights = (_, topic) => topic === 't'
+  assert.deepEqual([await status('GET', {}, reader), await status('DELETE', {}, reader)], [200, 403])
+})

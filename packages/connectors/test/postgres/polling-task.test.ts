@@ -231,3 +231,12 @@ test('the loss of an idle connection is no failed poll', async (t) => {
   await task.pass(1000)
   assert.deepEqual([task.rows().at(-1), task.warnings], ['a4', []])
 })
+
+test('a failed poll is followed by a pause also without intervals', async (t) => {
+  const server = new FakeTables(t)
+  server.intercept = (text) => text === 'BEGIN' && refusal('42501')
+  const task = await server.start({ 'connection.backoff.ms': '0', 'query.retry.attempts': '3' })
+  await task.pass(100)
+  await task.stop()
+  assert.equal(task.warnings.length, 2)
+})

@@ -89,6 +89,7 @@ test('a bad row that is not tolerated leaves no rows of its delivery', async (t)
   const server = new FakeTarget(t)
   await assert.rejects((await server.openSink()).write(ids(1, '!23505', 3)), /23505/)
   assert.deepEqual([server.written, server.open.size], [[], 0])
+  assert.match(server.matching(/^BEGIN/)[0], /lock_timeout = '30s'.*TimeZone = 'UTC'/)
 })
 
 test('a failure of any one statement rejects no good record, and the next delivery writes each row once', async (t) => {

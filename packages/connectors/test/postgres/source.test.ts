@@ -584,3 +584,63 @@ test('large values that are read from the table end a batch early', async (t) =>
     [0, 1, 2]
   )
 })
+
+test('the locks of a snapshot end before its last batch, and no default of the role hides rows or ends it', async (t) => {
+  const server = new FakePrimary(t).create('a')
+  const task = await server.start()
+  const atCommit: string[][] = []
+  server.create('b', [1]).once(/^COMMIT/, () => void atCommit.push(task.events()))
+  await task.pass(1000)
+  assert.deepEqual([atCommit, task.events()], [[[]], read('b1')])
+  const fixed = { row_security: 'off', DateStyle: 'ISO', TimeZone: 'UTC', bytea_output: 'hex', extra_float_digits: 3 }
+  const timeouts = ['statement', 'transaction', 'idle_session', 'idle_in_transaction_session'].map((name) => [
+    `${name}_timeout`,
+    0
+  ])
+  for (const [name, value] of [...Object.entries(fixed), ...timeouts])
+    assert.equal(server.matching(new RegExp(`'${name}', '${value}'`)).length, server.matching(/^connect/).length)
+})
+
+test('a change whose place in the snapshot is unknown is delivered', async (t) => {
+  const server = new FakePrimary(t).create('a', [1, 2, 3])
+  server.tables.a.key = []
+  const task = await server.start()
+  await task.stop()
+  task.store(task.records()[0])
+  server.commit(['a', 1, UNCHANGED])
+  assert.equal((await server.run())[0], 'u a1 __debezium_unavailable_value')
+})
+
+test('rows of a snapshot are progress, although the log stands still', async (t) => {
+  const server = new FakePrimary(t).create('a', [1, 2, 3, 4])
+  server.intercept = (text) =>
+    text.startsWith('FETCH') && server.matching(/^FETCH/).length % 2 === 0 && refusal('57P01')
+  const task = await server.start({ 'errors.max.retries': '1' })
+  await task.pass(1000)
+  assert.deepEqual(task.events(), read('a1 a2 a3 a4'))
+})
+
+test('a table that is created between two runs has its events once, and a dropped one leaves the offset', async (t) => {
+  const server = new FakePrimary(t).create('a')
+  await server.run(DEBEZIUM)
+  assert.deepEqual(await server.create('b', [1]).run(), ['c b1 old'])
+  const interrupted = await interruptedSnapshot(t)
+  delete interrupted.tables.a
+  assert.deepEqual([await interrupted.run(), interrupted.offsets.get(PARTITION)?.partial], [[], null])
+})
+
+test('the batches of a snapshot grow for small rows and shrink for large ones, and equal rows have a limit', async (t) => {
+  const server = new FakePrimary(t).create('a')
+  const large = 'x'.repeat(1 << 20)
+  const responses = [
+    Array(16).fill(['1', '', '1']),
+    Array(64).fill(['1', large, '1']),
+    Array(100_000).fill(['1', '', '1'])
+  ]
+  server.intercept = (text) => text.startsWith('FETCH') && responses.shift()
+  const { batches } = await server.start({ 'max.batch.size': '1000' })
+  assert.deepEqual(
+    [server.matching(/^FETCH/).map((text) => text.split(' ')[1]), batches.length],
+    [['16', '64', '4', '16'], 2]
+  )
+})
