@@ -25,7 +25,6 @@ import {
 import { simulate } from '@odradek/testkit'
 import { createMemoryDisk } from '@odradek/world/node'
 import { BrokerLifecycle } from '../../src/lifecycle/broker-lifecycle.ts'
-import { isCordoned } from '../../src/lifecycle/cordoned.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { createTopic, produce, startBroker, type TestBroker } from '../support/test-broker.ts'
 
