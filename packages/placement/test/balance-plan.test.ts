@@ -1,7 +1,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng } from '@odradek/base'
-import { type BalancedBroker, type BalancedPartition, planBalance, planDisks, runAtOnce } from '../src/index.ts'
+import {
+  type BalancedBroker,
+  type BalancedPartition,
+  planBalance,
+  planDisks,
+  planSteps,
+  runAtOnce,
+  runInSlices
+} from '../src/index.ts'
 
 const brokers = (...ids: number[]): BalancedBroker[] => ids.map((id) => ({ id }))
 const countsOf = (
@@ -141,4 +149,45 @@ test('a full broker is relieved by the emptiest one, and a replica that fits now
     [[1], [3]]
   )
   assert.throws(() => planBalance(partitions, staying.slice(1)), /No remaining broker has room .* of a-0/)
+})
+
+test('no plan moves a pinned partition, or exceeds the slots, the room or the closure of a broker', () => {
+  const reasons = new Set<string>()
+  for (let seed = 0; seed < 150; seed++) {
+    const random = createPrng(seed)
+    // The second broker is another core of the first.
+    const ids = [1, 1_001_002, 2, 3, 4]
+    const all = ids.map((id) => ({
+      id,
+      isClosed: random.below(4) === 0,
+      slots: random.below(3),
+      disks: [{ id: 'd', totalBytes: 100e9, freeBytes: random.below(3) === 0 ? 5e9 : 90e9 }]
+    }))
+    const partitions = Array.from({ length: 8 }, (_, partition) => ({
+      topic: 't',
+      partition,
+      bytes: 4e9,
+      isPinned: random.below(3) === 0,
+      replicas: random.shuffle(ids.slice(0, 3)).slice(1)
+    }))
+    const { moves } = runAtOnce(planSteps(partitions, all, { balances: true }))
+    for (const { id, isClosed, slots, disks } of all) {
+      const copies = moves.filter(({ from, to }) => to.includes(id) && !from.includes(id))
+      assert.ok(copies.length <= (isClosed || disks[0].freeBytes < 9e9 ? 0 : slots), `seed ${seed}: copies to ${id}`)
+      const elections = moves.filter(({ from, to, bytes }) => bytes === 0 && [from[0], to[0]].includes(id))
+      assert.ok(!isClosed || elections.length === 0, `seed ${seed}: leaders on ${id}`)
+    }
+    for (const { partition, to, reason } of moves) {
+      assert.deepEqual([partitions[partition].isPinned, new Set(to).size], [false, 2], `seed ${seed}`)
+      reasons.add(reason)
+    }
+  }
+  for (const reason of ['machine', 'space', 'bytes', 'leaders']) assert.ok(reasons.has(reason), reason)
+})
+
+test('a plan waits for its pauses, and ends with one that fails', async () => {
+  await assert.rejects(
+    runInSlices(planSteps([], brokers(1), { balances: true }), () => Promise.reject(new Error('planned'))),
+    /planned/
+  )
 })

@@ -1,5 +1,5 @@
 // Answers the requests of the other servers' quorum members. They are those of Kafka's metadata quorum, in Kafka's frames.
-import { DecodeError } from '@odradek/base'
+import { DecodeError, SerialQueue } from '@odradek/base'
 import {
   ApiKey,
   ApiVersionsRequest,
@@ -41,7 +41,7 @@ export function listenForQuorum(
 ): Promise<Listener> {
   return world.network.listen(address, (socket) => {
     const reader = new FrameReader(() => REQUEST_BYTES_MAX)
-    let response = Promise.resolve()
+    const requests = new SerialQueue()
     socket.setHandlers({
       onData(chunk) {
         try {
@@ -49,7 +49,7 @@ export function listenForQuorum(
           // one after the other, as Kafka handles the requests of a connection
           for (let frame = reader.next(); frame !== undefined; frame = reader.next()) {
             const request = frame
-            response = response.then(() => respond(socket, log, request)).catch(() => socket.destroy())
+            void requests.run(() => respond(socket, log, request).catch(() => socket.destroy()))
           }
         } catch {
           socket.destroy()

@@ -6,7 +6,14 @@ import { failEachDiskCall, serialDisk } from '@odradek/testkit'
 import { VirtualWorld } from '@odradek/testkit/virtual-world'
 import type { World } from '@odradek/world'
 import { createMemoryDisk } from '@odradek/world/node'
-import { type MigrationOptions, migrateDirectories, planMigration, undoMigration } from '../src/migration/index.ts'
+import { ZkError, type ZooKeeperClient, ZooKeeperError } from '../src/client.ts'
+import {
+  type MigrationOptions,
+  migrateDirectories,
+  planMigration,
+  readOldCluster,
+  undoMigration
+} from '../src/migration/index.ts'
 
 const partition = (index: number) => ({
   partition: index,
@@ -154,4 +161,16 @@ test('directories that were locked, replaced or started since the plan are refus
   await refuses(undo, /The new cluster has run/)
   await disk.writeFileAtomic('/logs/meta.properties', meta)
   await refuses(migrate, /left from an earlier attempt/)
+})
+
+test('a znode that cannot be read is not taken for a missing one, and the view of a KRaft cluster is not migrated', async () => {
+  const rows = [
+    [new ZooKeeperError(ZkError.connectionLoss, ''), /connectionLoss/],
+    ['{', /is no JSON/],
+    ['{"id":"c","metadata":"odradek"}', /has a metadata log already/]
+  ] as const
+  for (const [found, message] of rows) {
+    const getData = async () => (typeof found === 'string' ? { data: Buffer.from(found) } : Promise.reject(found))
+    await assert.rejects(readOldCluster({ getData } as unknown as ZooKeeperClient), message)
+  }
 })

@@ -192,3 +192,61 @@ scenario(
     }
   }
 )
+
+scenario(
+  'a session that ends takes its watches along, but not a znode in the place of its deleted one',
+  async ({ pass, start, connect }) => {
+    const { watches, log } = await start('zk1', {})
+    const [leaving, staying] = [await connect('zk1', { timeoutMs: 1000 }), await connect('zk1')]
+    for (const path of ['/replaced', '/own']) await leaving.create(path, null, { flags: CreateFlag.ephemeral })
+    await leaving.exists('/watched', { watch: true })
+    await staying.multi([
+      { type: 'delete', path: '/replaced' },
+      { type: 'create', path: '/replaced' }
+    ])
+    await leaving.close()
+    const { lastZxid } = log.tree
+    await pass(2000)
+    assert.deepEqual(
+      [(await staying.getChildren('/')).children, watches.sizeInBytes, log.tree.lastZxid],
+      [['replaced', 'zookeeper'], 0, lastZxid]
+    )
+  }
+)
+
+scenario(
+  'a stop gives up its clients after five seconds of a hanging disk, and expires no session meanwhile',
+  async ({ sim, pass, start, connect }) => {
+    const server = await start('zk1', {})
+    const client = await connect('zk1')
+    await connect('zk1', { timeoutMs: 1000 }).then((silent) => silent.abandon())
+    sim.node('zk1').storage.stall(20_000)
+    const refused = assert.rejects(client.create('/a', null), LOST)
+    const stopped = pass(100).then(() => server.stop())
+    await pass(5500)
+    assert.deepEqual([client.isClosed, server.log.tree.sessions.size], [true, 2])
+    await Promise.all([stopped, refused])
+  }
+)
+
+scenario('a refused or failed start leaves the folder free for the next', async ({ sim, start }) => {
+  const {
+    world: { disk, network },
+    storage
+  } = sim.node('zk1')
+  const moved = { dataLogDir: '/other' }
+  await disk.mkdir('/data/version-2')
+  await assert.rejects(start('zk1', {}), { code: 'DATA_DIR_FOREIGN' })
+  await disk.removeTree('/data/version-2')
+  for (const path of [/dataLogDir/, /standalone/]) {
+    storage.failNext({ operation: 'rename', path })
+    await assert.rejects(start('zk1', moved), { code: 'EIO' })
+  }
+  const listener = await network.listen({ host: '', port: 2181 }, () => {})
+  await assert.rejects(start('zk1', moved), { code: 'LISTENER_BIND_FAILED' })
+  await listener.close()
+  await (await start('zk1', moved)).stop()
+  await assert.rejects(start('zk1', {}), /is in \/other\/odradek/)
+  await disk.mkdir('/data/odradek')
+  await start('zk1', {})
+})

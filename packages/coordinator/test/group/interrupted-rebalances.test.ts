@@ -217,3 +217,18 @@ test('a coordinator that cannot write or still loads says so in the form that ea
   bench.log.loseUncommitted()
   assert.equal(list(), NONE, 'a partition that has failed is left out')
 })
+
+test('an error of the log becomes the error of a coordinator that Apache Kafka gives for it', async () => {
+  const { bench, group } = await prepare(0)
+  const rows = [
+    ['COORDINATOR_NOT_AVAILABLE', 'UNKNOWN_TOPIC_OR_PARTITION', 'NOT_ENOUGH_REPLICAS', 'REQUEST_TIMED_OUT'],
+    ['NOT_COORDINATOR', 'NOT_LEADER_OR_FOLLOWER', 'KAFKA_STORAGE_ERROR'],
+    ['UNKNOWN_SERVER_ERROR', 'MESSAGE_TOO_LARGE', 'RECORD_LIST_TOO_LARGE', 'INVALID_FETCH_SIZE'],
+    ['COORDINATOR_LOAD_IN_PROGRESS', 'NETWORK_EXCEPTION']
+  ] as const
+  for (const [expected, ...causes] of rows)
+    for (const cause of causes) {
+      bench.log.failures.push(ErrorCode[cause])
+      await group.join('', { version: 3 }).expect({ errorCode: ErrorCode[expected] })
+    }
+})

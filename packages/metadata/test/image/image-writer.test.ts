@@ -1,0 +1,104 @@
+// The hash of an image is that of its snapshot, so a comparison of hashes cannot show a field that the snapshot loses.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { deltaBetween } from '../../src/image/image-difference.ts'
+import {
+  decodeMetadataRecord,
+  encodeMetadataRecord,
+  imageToRecords,
+  MetadataImage,
+  metadataRecord
+} from '../../src/index.ts'
+import { imageFromSnapshot } from '../../src/metadata-loader.ts'
+import { incarnation } from '../support.ts'
+
+const [id, other] = [1, 2].map(incarnation)
+const node = {
+  incarnationId: id,
+  endPoints: [{ name: 'A', host: 'h', port: 1, securityProtocol: 2 }],
+  features: [{ name: 'f', minSupportedVersion: 1, maxSupportedVersion: 2 }]
+}
+const records = [
+  metadataRecord('FeatureLevelRecord', 0, { name: 'metadata.version', featureLevel: 30 }),
+  metadataRecord('FeatureLevelRecord', 0, { name: 'eligible.leader.replicas.version', featureLevel: 1 }),
+  metadataRecord('RegisterBrokerRecord', 4, {
+    ...node,
+    brokerId: 1,
+    brokerEpoch: 5,
+    rack: 'r',
+    fenced: false,
+    inControlledShutdown: true,
+    logDirs: [id, other],
+    cordonedLogDirs: [other]
+  }),
+  metadataRecord('RegisterControllerRecord', 0, { ...node, controllerId: 2 }),
+  metadataRecord('TopicRecord', 0, { name: 't', topicId: id }),
+  metadataRecord('PartitionRecord', 2, {
+    topicId: id,
+    partitionId: 0,
+    replicas: [1, 2, 3],
+    directories: [id, other, id],
+    isr: [1],
+    removingReplicas: [2],
+    addingReplicas: [3],
+    eligibleLeaderReplicas: [2, 3],
+    lastKnownElr: [3, 1],
+    leader: 1,
+    leaderRecoveryState: 1,
+    leaderEpoch: 6,
+    partitionEpoch: 7
+  }),
+  metadataRecord('ConfigRecord', 0, { resourceType: 4, resourceName: '1', name: 'n', value: '' }),
+  metadataRecord('ClientQuotaRecord', 0, {
+    entity: [
+      { entityType: 'client-id', entityName: null },
+      { entityType: 'user', entityName: 'u' }
+    ],
+    key: 'k',
+    value: 1.5
+  }),
+  metadataRecord('ProducerIdsRecord', 0, { brokerId: -1, brokerEpoch: -1, nextProducerId: 1000 }),
+  metadataRecord('AccessControlEntryRecord', 0, {
+    id,
+    resourceType: 2,
+    resourceName: 't',
+    patternType: 4,
+    principal: 'User:u',
+    host: 'h',
+    operation: 5,
+    permissionType: 3
+  }),
+  metadataRecord('UserScramCredentialRecord', 0, {
+    name: 'u',
+    mechanism: 2,
+    salt: Buffer.of(1),
+    storedKey: Buffer.of(2),
+    serverKey: Buffer.of(3),
+    iterations: 4096
+  }),
+  metadataRecord('DelegationTokenRecord', 0, {
+    tokenId: 't',
+    owner: 'User:a',
+    requester: 'User:b',
+    renewers: ['User:c'],
+    issueTimestamp: 1,
+    expirationTimestamp: 2,
+    maxTimestamp: 3
+  })
+].map(encodeMetadataRecord)
+const restore = (count?: number) => imageFromSnapshot(records.slice(0, count), { offset: 1, epoch: 1 }, 0)
+
+test('a snapshot has every field of every kind of record', () => {
+  assert.deepEqual(
+    Array.from(imageToRecords(restore()), encodeMetadataRecord).map(decodeMetadataRecord),
+    records.map(decodeMetadataRecord)
+  )
+})
+
+test('the difference to an image with only its version removes everything else but the used producer ids', () => {
+  const left = deltaBetween(restore(), restore(1)).apply(MetadataImage.EMPTY.provenance)
+  assert.deepEqual(
+    Array.from(imageToRecords(left), ({ type }) => type),
+    ['FeatureLevelRecord', 'ProducerIdsRecord']
+  )
+})
