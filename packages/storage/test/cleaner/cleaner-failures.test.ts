@@ -163,3 +163,64 @@ for (const [ms, state] of [
     },
     COMPACT
   )
+
+replicaTest(
+  'without a transaction to check, a damaged key or offset still stops the cleaner',
+  'bca|d',
+  async (replica) => {
+    const [segment] = replica.segments
+    for (const position of [70 + 66, 70 + 7, 140 + 7]) {
+      replica.node.storage.flipBit(pathAt(0), position)
+      await new Cleaner(replica.manager).runOnce()
+      assert.deepEqual([segment.isSuspect, segment.isRemoved, replica.log.state.cleanedOffset], [true, false, 0])
+      replica.node.storage.flipBit(pathAt(0), position)
+      await replica.inspect()
+    }
+  },
+  COMPACT
+)
+
+replicaTest(
+  'keys that were read before a truncation remove no value',
+  'a|a|c',
+  async (replica) => {
+    const { file } = replica.segments[1]
+    const read = file.read.bind(file)
+    file.read = (...range) => read(...range).finally(() => replica.log.truncateTo(1).then(() => replica.write('b|c')))
+    assert.equal(await clean(replica), 'abc')
+  },
+  COMPACT
+)
+
+replicaTest(
+  'a key map for one key removes no tombstone before the value that it deletes',
+  'abcdBD|e',
+  async (replica) => {
+    const { manager, log } = replica
+    manager.updateSettings({ cleaner: { ...manager.settings.cleaner, dedupeBufferBytes: 40 } })
+    assert.match(await clean(replica), /^a_c_[_B][_D-]e$/)
+    assert.equal(log.state.cleanedOffset, 6)
+  },
+  { ...UNMERGED, segmentBytes: 1000, deleteRetentionMs: 0 }
+)
+
+replicaTest(
+  'a pass ends after its last marker, and is postponed when it lacks room',
+  'x~y!|a',
+  async (replica) => {
+    const { log } = replica
+    const cleaner = new Cleaner(replica.manager)
+    for (const [roomBytes, cleanedOffset] of [
+      [10, 0],
+      [1000, 4]
+    ]) {
+      log.directory.setRoom(roomBytes)
+      await cleaner.runOnce()
+      assert.deepEqual(
+        [log.state.cleanedOffset, cleaner.stats.uncleanable().length],
+        [cleanedOffset, Number(cleanedOffset === 0)]
+      )
+    }
+  },
+  COMPACT
+)

@@ -135,3 +135,29 @@ replicaTest(
     )
   }
 )
+
+replicaTest(
+  'aborted transactions across segments are known after all indexes were removed',
+  'x|~y|~',
+  async (replica) => {
+    await replica.restart('clean', () => Promise.all(replica.files(/index$/).map((path) => replica.disk.unlink(path))))
+    assert.equal(await replica.aborted(), '0-1 2-3')
+  }
+)
+
+for (const [what, position] of Object.entries({ version: 0, 'first offset': 16 }))
+  replicaTest(`a transaction index with a damaged ${what} is built again`, 'x~|a', async (replica) => {
+    const { storage } = replica.node
+    const intact = Buffer.from(storage.peek(pathAt(0, '.txnindex')))
+    await replica.restart('clean', () => storage.flipBit(pathAt(0, '.txnindex'), position))
+    assert.deepEqual([await replica.aborted(), storage.peek(pathAt(0, '.txnindex'))], ['0-1', intact])
+  })
+
+replicaTest('a truncation does not follow an index entry that points past its offset', 'abcd|e', async (replica) => {
+  await replica.restart('clean', () =>
+    replica.disk.writeFileAtomic(pathAt(0, '.index'), Buffer.from([0, 0, 0, 1, 0, 0, 0, 210]))
+  )
+  await replica.log.truncateTo(1)
+  await replica.write('f')
+  assert.equal(await replica.read(), 'af')
+})

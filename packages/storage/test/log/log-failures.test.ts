@@ -1,5 +1,6 @@
 // An open log after failed writes, truncations and deletions.
 import assert from 'node:assert/strict'
+import { ErrorCode } from '@odradek/protocol'
 import {
   deleteOldSegments,
   findOffsetGaps,
@@ -7,7 +8,7 @@ import {
   producerSnapshotAt,
   recoverLocalEpochs
 } from '../../src/index.ts'
-import { before, diskError, FOLDER, pathAt, type Replica, replicaTest, span } from '../damage/replica.ts'
+import { before, diskError, encode, FOLDER, pathAt, type Replica, replicaTest, span } from '../damage/replica.ts'
 
 const tier = { isCopying: true, localRetentionMs: -1, localRetentionBytes: 1, copyLagMs: 0, copyLagBytes: 0 }
 const TIERED = { isRemoteStorageEnabled: true, tier }
@@ -288,4 +289,50 @@ replicaTest(
     await assert.rejects(recoverLocalEpochs(replica.log), /cannot be read at offset 1/)
     assert.equal(segment.damagedUntilMs, next.lastModifiedMs)
   }
+)
+
+replicaTest('a log without a copy for its skipped batches takes records only from its leader', '', async ({ log }) => {
+  Object.assign(log.damage, { skipped: [0], hasNoCopy: true })
+  const codes = (['client', 'coordinator', 'replication'] as const).map(
+    (origin) => log.append(encode('a')[0], { origin, leaderEpoch: 0, now: 0 }).errorCode
+  )
+  assert.deepEqual(codes, [ErrorCode.KAFKA_STORAGE_ERROR, ErrorCode.KAFKA_STORAGE_ERROR, ErrorCode.NONE])
+})
+
+replicaTest('truncated offsets no longer count as copied, cleaned or deleted', 'abc', async ({ log }) => {
+  const { state } = log
+  state.copied(3)
+  state.cleaned(3)
+  log.advanceLogStartOffset(2)
+  await log.truncateTo(1)
+  assert.deepEqual([state.copiedEndOffset, state.cleanedOffset, state.logStartOffset], [1, 1, 1])
+})
+
+replicaTest(
+  'a tiered log syncs each new epoch, and a batch larger than its segments is replicated',
+  '',
+  async (replica) => {
+    await replica.write('a')
+    replica.node.storage.failNext({ operation: 'sync', path: /leader-epoch/ })
+    replica.log.assignEpoch(1, 1)
+    await replica.log.whenIdle()
+    assert.equal(replica.log.directory.state, 'offline')
+  },
+  { ...TIERED, segmentBytes: 50 }
+)
+
+replicaTest(
+  'flush.messages goes on after a flush that a full disk has refused',
+  '',
+  async (replica) => {
+    const { log } = replica
+    for (let times = 0; times < 2; times++) fill(replica, /leader-epoch/)
+    for (const expected of [0, 4]) {
+      log.directory.setWritable()
+      replica.append('ab')
+      await replica.sleep(500)
+      assert.equal(log.state.syncedOffset, expected)
+    }
+  },
+  { flushMessages: 2 }
 )

@@ -194,3 +194,26 @@ replicaTest(
     tier: { isCopying: true, localRetentionMs: -1, localRetentionBytes: 1, copyLagMs: 0, copyLagBytes: 0 }
   }
 )
+
+replicaTest(
+  'a moved log has its epochs, and does not fail with the directory that it has left',
+  'a^b',
+  async (replica) => {
+    await replica.addDirectory()
+    const { log, manager } = replica
+    log.assignEpoch(5, 2)
+    await replica.move()
+    assert.deepEqual(
+      manager.liveDirectories.map(({ logs, departed }) => [logs.size, departed.size]),
+      [
+        [0, 1],
+        [1, 0]
+      ]
+    )
+    manager.liveDirectories[0].fail(diskError('EIO'), 'a write')
+    assert.deepEqual(
+      [log.isWritable, String(replica.node.storage.peek(`${log.path}/leader-epoch-checkpoint`))],
+      [true, '0\n3\n0 0\n1 1\n5 2\n']
+    )
+  }
+)
