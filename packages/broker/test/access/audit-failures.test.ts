@@ -3,6 +3,7 @@ import { hash } from 'node:crypto'
 import { test } from 'node:test'
 import { simulate, watchOpenFiles } from '@odradek/testkit'
 import { type AuditEvent, AuditLog } from '../../src/access/audit-log.ts'
+import { createWorld } from '../support/virtual-node.ts'
 
 for (const operation of ['open', 'stat', 'read', 'write'] as const)
   test(`after a failed ${operation} each line is written once and in its chain, later or at the stop`, async () => {
@@ -32,3 +33,41 @@ for (const operation of ['open', 'stat', 'read', 'write'] as const)
         await sim.run({ maxEvents: 0 })
       })
   })
+
+test('each minute counts its refusals anew, and a stop on a full disk leaves no timer', async () => {
+  const world = createWorld()
+  const audit = new AuditLog(world, '/audit')
+  for (let minute = 0; minute < 2; minute++) {
+    for (let index = 0; index <= 101; index++)
+      audit.logOnce({ principal: 'a', resource: String(index % 101) } as AuditEvent)
+    audit.countOmitted('b')
+    await world.advance(60_000)
+    const lines = String(await world.disk.readFile('/audit'))
+      .trim()
+      .split('\n')
+    assert.partialDeepStrictEqual(
+      lines.slice(minute * 103 + 100).map((line) => JSON.parse(line)),
+      [{ repeats: 1 }, { principal: 'a', others: 1 }, { others: 1 }]
+    )
+  }
+  world.disk.isFullFor = () => true
+  for (const principal of 'ab') {
+    audit.logOnce({ principal } as AuditEvent)
+    await world.settle()
+  }
+  await audit.close()
+  audit.logOnce({} as AuditEvent)
+  audit.countOmitted('b')
+  assert.deepEqual([world.pendingTimers, world.errors.length], [0, 2])
+})
+
+test('written lines do not count against the limit of waiting ones', async () => {
+  const world = createWorld()
+  const audit = new AuditLog(world, '/audit')
+  const event = Object.fromEntries(Array.from({ length: 1000 }, (_, at) => [at, 'x'.repeat(1000)]))
+  for (let count = 0; count < 9; count++) {
+    audit.log(event as never)
+    await world.settle()
+  }
+  assert.ok((await world.disk.stat('/audit')).size > 9e6)
+})

@@ -2,16 +2,20 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { metadataRecord } from '@odradek/metadata'
 import { AclOperation, ApiKey, ErrorCode, type FetchResponse, iterateBatches, ReplicaId } from '@odradek/protocol'
+import { anonymous } from '@odradek/security'
 import { MemoryBudget } from '@odradek/transport'
 import type { Need } from '../../src/access/authorizer.ts'
 import { FetchSessionCache } from '../../src/fetch/fetch-session.ts'
+import type { FetchPartition } from '../../src/fetch/session-partitions.ts'
 import { fetchHandler } from '../../src/handlers/01-fetch.ts'
 import { ClientQuotas } from '../../src/quotas/client-quotas.ts'
+import { throttleMs } from '../../src/quotas/throttle.ts'
 import { Parking } from '../../src/request/parking.ts'
 import { appendTo, written } from '../support/partitions.ts'
 import { callHandler, contextFor } from '../support/virtual-handlers.ts'
-import { batchAt, fail, TOPIC_ID, VirtualNode, watch } from '../support/virtual-node.ts'
+import { batchAt, brokerRecord, fail, idFor, TOPIC_ID, VirtualNode, watch } from '../support/virtual-node.ts'
 
 const {
   NONE,
@@ -25,8 +29,8 @@ const FOLLOWER = { replicaState: { replicaId: 2, replicaEpoch: 200 } }
 const WAITING = { maxWaitMs: 500 }
 
 /** Offsets 0 and 1 are committed, and offset 2 is not. */
-async function openFetching() {
-  const node = await VirtualNode.open()
+async function openFetching(overrides = {}) {
+  const node = await VirtualNode.open(overrides)
   const partition = await node.addReplica({ records: 2, replicas: [1, 2] })
   await written(partition, appendTo(partition, 'a'))
   const { log } = partition
@@ -233,4 +237,96 @@ test('the partition of a follower does not rest outside the ISR, or above the hi
     for (const sessionEpoch of [0, 1, 2]) await fetch({ ...FOLLOWER, sessionId: 7, sessionEpoch }, { fetchOffset: 3 })
     assert.equal(partition.restingReaders.size, 0)
   }
+})
+
+test('a consumer is sent to the replica of its rack at once and in each response, and a follower serves it', async () => {
+  const { broker, fetch } = await openFetching({
+    'replica.selector.class': 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
+  })
+  broker.publish(brokerRecord(2, { rack: 'near' }))
+  await fetch(FOLLOWER, { fetchOffset: 2 })
+  for (const [sessionEpoch, expected] of [
+    [0, [2, []]],
+    [1, [2, []]],
+    [2, [-1, [0, 1]]]
+  ] as const) {
+    if (sessionEpoch === 2) broker.place({ leader: 3 })
+    const { preferredReadReplica, offsets } = await fetch({ ...WAITING, rackId: 'near', sessionId: 7, sessionEpoch })
+    assert.deepEqual([preferredReadReplica, offsets], expected)
+  }
+})
+
+test('unread responses and quotas hold consumers back, but no follower', async () => {
+  const { broker, world, fetch } = await openFetching()
+  broker.quotas.onImage(
+    broker.publish(
+      metadataRecord('ClientQuotaRecord', 0, {
+        entity: [{ entityType: 'user', entityName: null }],
+        key: 'consumer_byte_rate',
+        value: 1
+      })
+    ),
+    broker.image
+  )
+  const identity = anonymous('127.0.0.1')
+  const memory = broker.responseMemory.seenBy(identity.owner)
+  broker.quotas.record('consumer_byte_rate', identity, 'test', { amount: 1000, nowMs: 0 })
+  memory.reserve(1e6)
+  const [consumer, follower] = [watch(fetch()), watch(fetch(FOLLOWER))]
+  await world.settle()
+  assert.deepEqual([consumer.isDone, follower.value?.offsets], [false, [0, 1, 2]])
+  memory.release(1e6)
+  await world.settle()
+  assert.deepEqual(consumer.value?.offsets, [])
+  const served = { handler: fetchHandler, response: {}, context: contextFor(ApiKey.FETCH, 17), handledMs: 0, nowMs: 0 }
+  const isThrottledFetch = () => throttleMs(broker.quotas, { ...served, request: { replicaId: -1, ...FOLLOWER } }) > 0
+  assert.equal(isThrottledFetch(), false)
+  served.context.countRefusal()
+  assert.equal(isThrottledFetch(), true)
+})
+
+test('a session reports a divergence and a withdrawn permission although the offsets are the same', async () => {
+  const { broker, fetch } = await openFetching()
+  const next = (sessionEpoch: number, wanted = {}) =>
+    fetch({ sessionId: 7, sessionEpoch }, { fetchOffset: 2, ...wanted })
+  await next(0)
+  assert.equal((await next(1, { fetchOffset: 4, lastFetchedEpoch: 3 })).divergingEpoch?.endOffset, 3)
+  await next(2)
+  broker.publish(metadataRecord('AccessControlEntryRecord', 0, { id: idFor('acl') }))
+  Object.assign(broker, { authorizer: { allows: () => false } })
+  assert.equal(
+    (await fetch({ sessionId: 7, sessionEpoch: 3, topics: [] })).errorCode,
+    ErrorCode.TOPIC_AUTHORIZATION_FAILED
+  )
+})
+
+test('a failed read makes its segment suspect, and a gap after the tiered records leads to the local ones', async (t) => {
+  const { broker, log, fetch } = await openFetching()
+  const segment = log.state.activeSegment
+  broker.logs.node.onSuspect = () => undefined
+  t.mock.method(log, 'read', () => ({ errorCode: OFFSET_MOVED_TO_TIERED_STORAGE }), { times: 1 })
+  Object.assign(log, { remote: { poll: () => ({ errorCode: NONE, sizeInBytes: 0, nextOffset: 1 }) } })
+  assert.deepEqual((await fetch()).offsets, [1])
+  Object.assign(log, {
+    read: () => Promise.reject(Object.assign(new Error('planned'), { code: 'EIO', path: segment.file.path }))
+  })
+  await fetch()
+  assert.equal(segment.isSuspect, true)
+})
+
+test('a session that outgrows the memory ends, and a follower evicts only as many idle consumers as it needs', () => {
+  let id = 0
+  const cache = new FetchSessionCache(
+    () => 99,
+    () => ++id,
+    { bytesMax: () => 40 * 400, existingPartitions: () => 99 }
+  )
+  const entries = (length: number) =>
+    Array.from({ length }, (_, partition) => ({ topic: '', topicId: TOPIC_ID, partition }) as FetchPartition)
+  const next = (sessionId: number, sessionEpoch: number, count = 0) =>
+    cache.begin({ sessionId, sessionEpoch, usesTopicIds: true, partitions: entries(count), forgotten: [] }, 0).errorCode
+  for (const _ of [1, 2]) cache.create(entries(14), true, 0)
+  next(1, 1)
+  assert.deepEqual([cache.create(entries(14), true, 0, true), next(1, 2), cache.size], [3, NONE, 2])
+  assert.deepEqual([next(1, 3, 40), cache.partitionCount], [ErrorCode.FETCH_SESSION_ID_NOT_FOUND, 14])
 })

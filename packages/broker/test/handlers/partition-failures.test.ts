@@ -1,15 +1,18 @@
 // The handlers that work on local logs, when the replica does not lead, its followers lag or its disk fails.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { OdradekError, restoreMark } from '@odradek/base'
+import { FairShare, OdradekError, RESTORE_ACKS, RESTORE_PRODUCER_ID, restoreMark } from '@odradek/base'
 import {
   ApiKey,
   type DeleteRecordsResponse,
   type DescribeLogDirsResponse,
   ErrorCode,
   encodeBatch,
+  iterateBatches,
   type ProduceResponse
 } from '@odradek/protocol'
+import { ReplicatedLog } from '../../src/groups/replicated-log.ts'
 import { produceHandler } from '../../src/handlers/00-produce.ts'
 import { listOffsetsHandler } from '../../src/handlers/02-list-offsets.ts'
 import { deleteRecordsHandler } from '../../src/handlers/21-delete-records.ts'
@@ -18,9 +21,10 @@ import { writeTxnMarkersHandler } from '../../src/handlers/27-write-txn-markers.
 import { alterReplicaLogDirsHandler } from '../../src/handlers/34-alter-replica-log-dirs.ts'
 import { describeLogDirsHandler } from '../../src/handlers/35-describe-log-dirs.ts'
 import { describeProducersHandler } from '../../src/handlers/61-describe-producers.ts'
+import { SchemaValidation } from '../../src/produce/schema-validation.ts'
 import type { Partition } from '../../src/replica/partition.ts'
 import { CLOSE_CONNECTION, NO_RESPONSE } from '../../src/request/handler.ts'
-import { written } from '../support/partitions.ts'
+import { appendTo, written } from '../support/partitions.ts'
 import { callHandler, contextFor, errorCodesIn } from '../support/virtual-handlers.ts'
 import {
   batchAt,
@@ -235,4 +239,89 @@ test('a directory that is full, hangs or has failed takes no log, and is describ
     })
     assert.partialDeepStrictEqual(results[1], described)
   }
+})
+
+test('a restore takes only batches without a producer that continue a marked log, and waits for all replicas', async () => {
+  const { broker, world, partition, log } = await openBroker()
+  const restore = (fields: object, index = 0) => {
+    const records = encodeBatch({
+      baseOffset: 2,
+      timestamp: 1,
+      records: [{ key: Buffer.alloc(4), value: Buffer.alloc(6) }],
+      ...fields
+    })
+    return callHandler(produceHandler, broker, {
+      acks: RESTORE_ACKS,
+      topicData: [{ topicId: TOPIC_ID, partitionData: [{ index, records }] }]
+    }).then(errorCodesIn)
+  }
+  assert.deepEqual([await restore({}), await restore({}, -1)], [[ErrorCode.POLICY_VIOLATION], [NONE]])
+  partition.reconfigure({ ...log.config, retentionMs: restoreMark(0) }, 1)
+  const producer = { producerId: 1, producerEpoch: 0, baseSequence: 0 }
+  for (const fields of [
+    { baseOffset: 3 },
+    producer,
+    { ...producer, isTransactional: true, isControl: true },
+    { ...producer, producerId: RESTORE_PRODUCER_ID, isTransactional: true }
+  ])
+    assert.deepEqual([await restore(fields), log.logEndOffset], [[ErrorCode.INVALID_RECORD], 2])
+  const repeated = Promise.all([restore({}), restore({})])
+  await world.advance(1000)
+  assert.deepEqual(
+    [await repeated, log.logEndOffset, log.latestEpoch],
+    [[[REQUEST_TIMED_OUT], [REQUEST_TIMED_OUT]], 3, 3]
+  )
+})
+
+test('DeleteRecords leaves internal and purely compacted topics alone, and wakes the readers of others', async () => {
+  const rows: [name: string, offset: number, config: object, number][] = [
+    ['__consumer_offsets', 1, {}, ErrorCode.INVALID_TOPIC_EXCEPTION],
+    ['events', -2, {}, ErrorCode.OFFSET_OUT_OF_RANGE],
+    ['events', 1, { isCompact: true, isDelete: false }, ErrorCode.POLICY_VIOLATION],
+    ['events', 1, { isCompact: true }, NONE],
+    ['events', 1, { isDelete: false }, NONE]
+  ]
+  for (const [name, offset, config, errorCode] of rows) {
+    const { broker, partition, log } = await openBroker({ replicas: [1] })
+    const reading = broker.replicas.parkFetch({
+      partitions: [partition],
+      end: 'logEnd',
+      missingBytes: 1,
+      atMs: 9000,
+      onDone() {}
+    })
+    log.updateConfig({ ...log.config, ...config })
+    const response = await callHandler(deleteRecordsHandler, broker, { topics: [{ name, partitions: [{ offset }] }] })
+    assert.deepEqual(
+      [errorCodesIn(response), log.logStartOffset > 0, reading.isDone],
+      [[errorCode], errorCode === NONE, errorCode === NONE]
+    )
+  }
+})
+
+test('a coordinator loads records that were not written yet at its election', async () => {
+  const { broker, partition } = await openBroker()
+  appendTo(partition, 'late')
+  const { buffers } = await new ReplicatedLog({ ...broker, topic: 'events' }).read(0, 2, 1000)
+  assert.equal(iterateBatches(Buffer.concat(buffers)).length, 1)
+})
+
+test('a batch whose schema check has failed is refused, also when the topic has lost its rules meanwhile, and frees its place', async (t) => {
+  const add = t.mock.method(FairShare.prototype, 'add')
+  const { broker, partition, log } = await openBroker({ replicas: [1] })
+  const { config } = log
+  const check = async () => {
+    partition.reconfigure(config, 1)
+    return fail()
+  }
+  Object.assign(broker, { schemaValidation: new SchemaValidation(broker.world, { check, async close() {} }) })
+  partition.reconfigure({ ...config, schemaRules: [{ part: 'value' }] as never }, 1)
+  assert.deepEqual(
+    [errorCodesIn(await callHandler(produceHandler, broker, production(1))), log.logEndOffset],
+    [[ErrorCode.NOT_ENOUGH_REPLICAS], 2]
+  )
+  assert.deepEqual(
+    add.mock.calls.map((call) => call.arguments[1]),
+    [1, -1]
+  )
 })

@@ -15,6 +15,7 @@ import { LargeRequests } from '../../src/request/large-requests.ts'
 import { ShareSessions } from '../../src/share/share-sessions.ts'
 import { ClientTelemetry } from '../../src/telemetry/client-telemetry.ts'
 import { pushedGauge } from '../hostile/special-inputs.ts'
+import { createWorld } from '../support/virtual-node.ts'
 
 const clock = { now: () => 0, monotonicMs: () => 0 }
 
@@ -126,4 +127,35 @@ test('internal topics of one owner that cannot be created do not hold up those o
   await setImmediate()
   begin('127.0.0.3', 3)
   assert.deepEqual(asked, [10_000, 3])
+})
+
+test('a cache evicts only the least recently stored entries of its largest owner, by their current sizes', () => {
+  const cache = new FairCache<string, number>(() => 100)
+  const put = (key: string, bytes: number) => cache.set(key, bytes, { owner: key[0], bytes })
+  put('b1', 90)
+  put('b2', 5)
+  put('b1', 15)
+  for (const key of ['a1', 'a2', 'a3', 'a1']) put(key, 20)
+  put('c1', 30)
+  assert.deepEqual(Array.from(cache, ([key]) => key).sort(), ['a1', 'a3', 'b1', 'b2', 'c1'])
+})
+
+test('a client has at most 500 series of 16 labels, and is forgotten after three silent intervals', async () => {
+  const world = createWorld()
+  const telemetry = new ClientTelemetry(world.clock, () => 1 << 20)
+  const push = (metrics: string[], points: Record<string, string>[]) => {
+    telemetry.take(
+      { id: 1, intervalMs: 100, metrics },
+      PushTelemetryRequest.create({ metrics: pushedGauge('m', points) }),
+      { clientId: 'c', owner: 'o' }
+    )
+    return [...telemetry.families()].flatMap(({ samples }) => [...samples]).length
+  }
+  const many = Array.from({ length: 501 }, (_, at) => ({ [`l${at}`]: 'v' }))
+  assert.deepEqual(
+    [push([], [{}]), push(['*'], [Object.assign({}, ...many.slice(0, 17))]), push(['*'], many)],
+    [0, 0, 500]
+  )
+  await world.advance(301)
+  assert.equal(telemetry.clientCount, 0)
 })

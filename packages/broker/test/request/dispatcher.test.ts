@@ -1,7 +1,24 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ErrorCode, FetchRequest, FetchResponse } from '@odradek/protocol'
+import { AssertionError, DecodeError } from '@odradek/base'
+import { MetadataImage } from '@odradek/metadata'
+import {
+  ErrorCode,
+  encodeRequestFrame,
+  FetchRequest,
+  FetchResponse,
+  JoinGroupRequest,
+  JoinGroupResponse
+} from '@odradek/protocol'
+import { anonymous } from '@odradek/security'
+import { anyone } from '../../src/access/access.ts'
+import { park } from '../../src/groups/parked-response.ts'
+import { Dispatcher } from '../../src/node/dispatcher.ts'
+import { HandlerSlot } from '../../src/node/handler-slot.ts'
+import { defineHandler, type Handle, handlerTable } from '../../src/request/handler.ts'
+import type { RequestContext } from '../../src/request/request-context.ts'
 import { createTopic, fetchOne, startBroker } from '../support/test-broker.ts'
+import { createWorld, watch } from '../support/virtual-node.ts'
 
 test('a handler that fails gives an error response, and the connection and the node keep working', async () => {
   await using broker = await startBroker()
@@ -23,4 +40,83 @@ test('a handler that fails gives an error response, and the connection and the n
   }
   assert.equal(broker.lines.filter((line) => / ERROR .*Fetch version 12/.test(line)).length, 2)
   assert.deepEqual(broker.halted, [])
+})
+
+/** A dispatcher whose only handler is that of JoinGroup, and a connection to it. */
+function dispatchTo(handle: Handle<object, JoinGroupRequest, JoinGroupResponse>, options: object = {}) {
+  const events: unknown[] = []
+  const broker = { quotas: {}, authentication: { onClosed: () => events.push('logged out') } } as never
+  const handlers = handlerTable([
+    defineHandler(JoinGroupRequest, JoinGroupResponse, handle, { access: anyone, ...options })
+  ])
+  const dispatcher = new HandlerSlot()
+  dispatcher.fill(
+    new Dispatcher({
+      world: createWorld(),
+      broker,
+      handlers: handlers as never,
+      onDisconnected: () => events.push('disconnected')
+    })
+  )
+  const connection = { identity: anonymous('127.0.0.1'), socket: {}, respond: () => events.push('responded') } as never
+  const frame = Buffer.concat(
+    encodeRequestFrame(
+      JoinGroupRequest,
+      { apiVersion: 2, correlationId: 1, clientId: 'c' },
+      { protocols: [{ metadata: Buffer.alloc(5000) }] }
+    )
+  ).subarray(4)
+  const send = async () => dispatcher.onFrame(frame, connection, (how) => events.push(how ?? 'released'))
+  return { dispatcher, connection, events, frame, send }
+}
+
+test('a rejection of a waiting handler is answered or closes the connection, and a bug or invalid bytes are passed on', async () => {
+  const rejecting = (error: Error, options = {}) =>
+    dispatchTo((_, request, context) => park(context, request, Promise.reject<never>(error)), options).send()
+  assert.equal(
+    Buffer.concat((await rejecting(new Error('planned'))) as Buffer[]).readInt16BE(12),
+    ErrorCode.UNKNOWN_SERVER_ERROR
+  )
+  assert.equal(await rejecting(new Error('planned'), { failure: () => undefined }), 'close')
+  for (const error of [new AssertionError('planned'), new DecodeError('planned')])
+    await assert.rejects(rejecting(error), error)
+})
+
+test('a waiting join gives up its bytes, and gets no response after its connection has closed', async () => {
+  const joined = Promise.withResolvers<object>()
+  const seen: [JoinGroupRequest, RequestContext][] = []
+  const { dispatcher, connection, events, frame, send } = dispatchTo((_, request, context) => {
+    seen.push([request, context])
+    return park(context, request, joined.promise)
+  })
+  const response = watch(send())
+  const [[request, context]] = seen
+  assert.deepEqual(
+    [dispatcher.isParked(connection), dispatcher.mayOverlap(frame), request.protocols],
+    [true, false, []]
+  )
+  dispatcher.onClosed(connection)
+  joined.resolve({})
+  await createWorld().settle()
+  assert.deepEqual(
+    [events, response.isDone, context.isAbandoned, dispatcher.isParked(connection)],
+    [['released', 'stored', 'disconnected', 'logged out'], false, true, false]
+  )
+})
+
+test('a connection no longer counts as waiting after its response', async () => {
+  const joining = dispatchTo((_, request, context) => park(context, request, Promise.resolve({})))
+  const parked = dispatchTo(
+    (_, __, { parking, isResumed }) =>
+      isResumed || parking === undefined
+        ? {}
+        : parking.park({ finish: parking.wake, abandon() {} }, MetadataImage.EMPTY),
+    { mayPark: true }
+  )
+  for (const { dispatcher, connection, send } of [joining, parked, parked]) {
+    await send()
+    dispatcher.onClosing(connection)
+    assert.equal(dispatcher.isParked(connection), false)
+  }
+  assert.deepEqual(parked.events, ['responded', 'responded'])
 })

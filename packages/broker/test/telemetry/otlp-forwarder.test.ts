@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import type { HttpRequest, World } from '@odradek/world'
 import { OtlpForwarder } from '../../src/telemetry/otlp-forwarder.ts'
+import { createWorld } from '../support/virtual-node.ts'
 
 const NO_CONNECTION = 0
 
@@ -43,4 +44,24 @@ test('pushes are dropped after a refusal, after five attempts, and beyond the li
     bodies: ['a'],
     warnings: dropped('too many are waiting')
   })
+})
+
+test('pushes that arrive during a request follow it, and a stop ends the retries', async () => {
+  for (const isAnswered of [false, true]) {
+    const responses: ((response: object) => void)[] = []
+    const world = createWorld()
+    Object.assign(world, { network: { request: () => new Promise((resolve) => responses.push(resolve)) } })
+    const forwarder = new OtlpForwarder(world, 'http://127.0.0.1:4318')
+    for (const _ of [1, 2]) {
+      forwarder.add(Buffer.alloc(3 << 20))
+      await world.advance(1000)
+    }
+    responses[0]({ status: 400 })
+    await world.advance(1000)
+    responses[1]({ status: 503 })
+    if (isAnswered) await world.settle()
+    forwarder.close()
+    await world.settle()
+    assert.equal(world.pendingTimers, 0)
+  }
 })

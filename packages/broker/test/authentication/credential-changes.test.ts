@@ -1,0 +1,156 @@
+// Logins and listeners while passwords are guessed, tokens expire, and keys or certificates are replaced.
+import assert from 'node:assert/strict'
+import { generateKeyPairSync } from 'node:crypto'
+import { test } from 'node:test'
+import { ErrorCode } from '@odradek/protocol'
+import type { MadeCertificate } from '@odradek/security'
+import { makeCertificate } from '@odradek/security'
+import { Authentication } from '../../src/authentication/authentication.ts'
+import { checkCertificateChange } from '../../src/authentication/certificate-change.ts'
+import { TokenLogins } from '../../src/authentication/delegation-tokens.ts'
+import { ListenerSecurity } from '../../src/authentication/listener-security.ts'
+import { SaslSession } from '../../src/authentication/sasl-session.ts'
+import { respondWithFailure } from '../../src/handlers/36-sasl-authenticate.ts'
+import { identityProvider } from '../support/identity-provider.ts'
+import { contextFor } from '../support/virtual-handlers.ts'
+import { configWith, createWorld, VirtualNode, watch } from '../support/virtual-node.ts'
+
+const NOW_MS = createWorld().clock.now()
+
+function issue(commonName: string, fields: { issuer?: MadeCertificate; hosts?: string[]; notAfterMs?: number } = {}) {
+  const keyPair = generateKeyPairSync('ec', { namedCurve: 'P-256' })
+  return makeCertificate({
+    commonName,
+    keyPair,
+    serial: Buffer.of(1),
+    notBeforeMs: NOW_MS - 1e9,
+    notAfterMs: NOW_MS + 1e10,
+    ...fields
+  })
+}
+
+test('each failed login of an address doubles its delay, until a success or a minute without one', async () => {
+  const node = new VirtualNode()
+  const { world } = node
+  const authentication = new Authentication({ ...node, image: () => node.image })
+  const refuse = (host = 'a') => authentication.onFailure({ host, connectionId: 'c', listenerName: 'L' }, '')
+  assert.deepEqual([...'aabaaaaa'].map(refuse), [100, 200, 100, 400, 800, 1600, 3200, 5000])
+  authentication.onSuccess('a')
+  assert.equal(refuse(), 100)
+  const refused = watch(
+    respondWithFailure({ world, authentication } as never, contextFor(36, 2), '', {}).then(world.clock.monotonicMs)
+  )
+  await world.advance(60_001)
+  assert.deepEqual([refuse(), refused.value], [100, 100])
+})
+
+test('a delegation token is no login after its expiry, also with cached keys, or without the secret of the cluster', () => {
+  const logins = new TokenLogins(Buffer.alloc)
+  const token = { tokenId: 't', owner: 'User:alice', expirationTimestamp: 50, maxTimestamp: 90 } as never
+  const find = (secretKey: string | null, nowMs: number) => logins.find(token, secretKey, 'SCRAM-SHA-256', nowMs)?.proof
+  assert.deepEqual(
+    [find('s', 0), find('s', 51), find(null, 0)],
+    [{ user: 'alice', isByToken: true, expiresAtMs: 50 }, undefined, undefined]
+  )
+})
+
+test('a login without request headers ends with its proof and cannot be repeated, and a bug is no refusal', () => {
+  const exchange = {
+    proof: { user: 'alice' },
+    step: (bytes: Buffer) => (bytes.length > 0 ? assert.fail('planned') : bytes)
+  }
+  const session = new SaslSession(
+    { mechanisms: ['PLAIN'], begin: () => exchange, sessionMs: () => 0 },
+    { identity: undefined, host: 'a' },
+    createWorld().clock
+  )
+  session.handshake('PLAIN', 0)
+  assert.equal(session.takesAsToken(Buffer.of(0)), true)
+  session.authenticate(Buffer.of())
+  assert.deepEqual(
+    [session.takesAsToken(Buffer.of(0)), session.handshake('PLAIN', 0).errorCode],
+    [false, ErrorCode.ILLEGAL_SASL_STATE]
+  )
+  session.handshake('PLAIN', 1)
+  assert.throws(() => session.authenticate(Buffer.of(1)), /planned/)
+})
+
+test('a new certificate keeps its names unless that is allowed, and brokers must still trust each other', () => {
+  const [issuer, other] = [issue('authority'), issue('authority')]
+  const stores = (name: string, fields = {}, trusted = [issuer]) =>
+    ({
+      cert: issue(name, { issuer, hosts: ['a'], ...fields }).certificate,
+      ca: trusted.map(({ certificate }) => certificate)
+    }) as never
+  const rows: [after: unknown, RegExp | undefined, allowed?: string, listener?: string][] = [
+    [stores('BROKER', { hosts: ['a', 'b'] }, [other, issuer]), undefined],
+    [stores('new'), /DistinguishedName/, 'san'],
+    [stores('new'), undefined, 'dn'],
+    [stores('broker', { hosts: ['b'] }), /SubjectAltNames/, 'dn'],
+    [stores('broker', { hosts: ['b'] }), undefined, 'san'],
+    [stores('broker', { notAfterMs: NOW_MS - 5000 }), /expired/],
+    [stores('broker', { issuer: other }), /trust/],
+    [stores('broker', {}, [other]), /trust/],
+    [stores('broker', {}, [other]), undefined, 'dn', 'PUBLIC']
+  ]
+  const before = stores('broker')
+  for (const [after, refusal, allowed, listener = 'PLAINTEXT'] of rows) {
+    const config = configWith(allowed ? { [`ssl.allow.${allowed}.changes`]: 'true' } : {})
+    const check = () => checkCertificateChange(config, listener, { before, after: after as never, wallClockMs: NOW_MS })
+    if (refusal === undefined) check()
+    else assert.throws(check, refusal)
+  }
+})
+
+const JWKS = 'listener.name.plaintext.oauthbearer.sasl.oauthbearer.jwks.endpoint.url'
+const endpointWith = (securityProtocol: string) => ({ listenerName: 'PLAINTEXT', securityProtocol }) as never
+
+test('a key store is read every minute, also after a failure, until its listener is closed', async () => {
+  const { world, config } = new VirtualNode({ 'ssl.keystore.type': 'PEM', 'ssl.keystore.location': '/store' })
+  Object.assign(world, { network: {} })
+  const [first, second] = [issue('first'), issue('second')]
+  const store = ({ certificate, key }: MadeCertificate) =>
+    world.disk.writeFileAtomic('/store', Buffer.from(certificate + key))
+  await store(first)
+  const security = new ListenerSecurity(world, config)
+  await security.open(endpointWith('SSL'))
+  const tls = await security.open(endpointWith('SSL'))
+  for (const [stored, expected] of [
+    [{ ...second, key: '' }, first],
+    [second, second]
+  ]) {
+    await store(stored)
+    await world.advance(60_000)
+    assert.equal(String(tls?.current.cert).trim(), expected.certificate.trim())
+  }
+  const slow = Promise.withResolvers<Buffer>()
+  world.disk.readFile = () => slow.promise
+  await world.advance(60_000)
+  security.close()
+  slow.reject(new Error('planned'))
+  await world.settle()
+  assert.equal(world.pendingTimers, 0)
+})
+
+test("a provider's keys end with its mechanism, and its late response does not bring them back", async (t) => {
+  const { world, config } = new VirtualNode({ 'sasl.enabled.mechanisms': 'OAUTHBEARER', [JWKS]: 'file:///old' })
+  const keySet = Buffer.from(identityProvider().keySet)
+  const security = new ListenerSecurity(world, config)
+  await assert.rejects(security.open(endpointWith('SASL_PLAINTEXT')), { code: 'CONFIG_INVALID' })
+  await world.disk.writeFileAtomic('/old', keySet)
+  await security.open(endpointWith('SASL_PLAINTEXT'))
+  const slow = Promise.withResolvers<Buffer>()
+  t.mock.method(world.disk, 'readFile', () => slow.promise, { times: 1 })
+  const early = watch(Promise.race([security.reload(), security.whenCurrent()]))
+  config.reconfigure({
+    perBroker: new Map([['listener.name.plaintext.sasl.enabled.mechanisms', 'SCRAM-SHA-256']]),
+    clusterWide: new Map()
+  })
+  await world.settle()
+  assert.equal(early.isDone, false)
+  slow.resolve(keySet)
+  await security.whenCurrent()
+  assert.deepEqual(security.tokenKeys('PLAINTEXT')?.keys, [])
+  security.close()
+  assert.deepEqual([security.tokenKeys('PLAINTEXT'), world.pendingTimers], [undefined, 0])
+})
