@@ -200,9 +200,11 @@ describe('a broker', () => {
     await using admin = it.client.admin()
     const listed = async () => [...(await admin.listTopics()).keys()].sort()
     it.kafka.metadataDelayMs = 3_600_000
-    await admin.createTopics(['first'])
+    // The call waits this long for the broker to know the topic.
+    const call = { timeoutMs: 5000 }
+    await admin.createTopics(['first'], call)
     it.kafka.metadataDelayMs = 1
-    await admin.createTopics(['second'])
+    await admin.createTopics(['second'], call)
     await it.kafka.clock.advance(10)
     assert.deepEqual(await listed(), ['orders'])
     it.kafka.metadataDelayMs = 0

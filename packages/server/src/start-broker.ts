@@ -22,7 +22,8 @@ export async function startBroker(options: StartBrokerOptions): Promise<number> 
   const properties =
     options.config === undefined ? developmentProperties({ port, dataDir: data }) : readProperties(options.config)
   const isElsewhere = !overrides.has('log.dirs') && settingsFromEnvironment(process.env).has('log.dirs')
-  if (options.config === undefined && !isEphemeral && !isElsewhere) await checkDataFolder(data)
+  const staysAbsent = options.join?.isDryRun === true && !existsSync(data)
+  if (options.config === undefined && !isEphemeral && !isElsewhere && !staysAbsent) await checkDataFolder(data)
   const server: RunServerOptions = {
     properties,
     overrides,

@@ -105,8 +105,8 @@ async function setUp(t: TestContext) {
 }
 
 test('a dry run claims no id, formats nothing and starts nothing', async (t) => {
-  const { start, printed, assertUnchanged } = await setUp(t)
-  assert.equal(await start({ isDryRun: true }, { isVoter: true }), 0)
+  const { start, data, printed, assertUnchanged } = await setUp(t)
+  assert.equal(await start({ isDryRun: true }, { isVoter: true, data: join(data, 'new') }), 0)
   assert.deepEqual(printed, [`This machine would join cluster ${CLUSTER_ID} as node 3, with a vote.`])
   assertUnchanged()
 })

@@ -6,7 +6,16 @@ import { makeShareConsumer, readSettings } from '../tool/clients.ts'
 import { type Arguments, programUsageError } from '../tool/command-line.ts'
 import type { CommandLine, Group } from '../tool/command-line-definition.ts'
 import { runProgram } from '../tool/program-tool.ts'
-import { exitCodeOf, javaError, logError, processIo, ToolError, type ToolIo, withAdmin } from '../tool/tool.ts'
+import {
+  exitCodeOf,
+  javaError,
+  logError,
+  processIo,
+  type Target,
+  ToolError,
+  type ToolIo,
+  withAdmin
+} from '../tool/tool.ts'
 
 const LOGGER = 'org.apache.kafka.tools.VerifiableShareConsumer'
 
@@ -82,12 +91,13 @@ async function run(args: Arguments, io: ToolIo): Promise<number> {
     )
   const pattern = types.length === 0 ? undefined : new AckPattern(types)
   const groupId = args.value('--group-id') as string
-  const bootstrapServers = args.value('--bootstrap-server') as string
-  const file = await readSettings(args.value('--command-config'), io)
+  const bootstrapServer = args.value('--bootstrap-server') as string
+  const commandConfig = args.value('--command-config')
+  const file = await readSettings(commandConfig, io)
   const consumer = await makeShareConsumer(
     {
       ...file,
-      'bootstrap.servers': bootstrapServers,
+      'bootstrap.servers': bootstrapServer,
       'group.id': groupId,
       'share.acknowledgement.mode': pattern === undefined ? 'implicit' : 'explicit'
     },
@@ -99,7 +109,7 @@ async function run(args: Arguments, io: ToolIo): Promise<number> {
   io.signal.addEventListener('abort', requested, { once: true })
   try {
     const strategy = args.value('--offset-reset-strategy') ?? ''
-    if (strategy !== '') await setStrategy(strategy, { groupId, bootstrapServers }, report, io)
+    if (strategy !== '') await setStrategy(strategy, { groupId, bootstrapServer, commandConfig }, report, io)
     consumer.setAcknowledgementCommitCallback((acknowledged, error) =>
       report.acknowledged(acknowledged, error, error === undefined ? pattern?.complete(acknowledged) : undefined)
     )
@@ -153,14 +163,14 @@ function parseMode(text: string): (typeof modes)[number] {
 
 async function setStrategy(
   strategy: string,
-  { groupId, bootstrapServers }: { groupId: string; bootstrapServers: string },
+  { groupId, ...target }: Target & { groupId: string },
   report: Report,
   io: ToolIo
 ): Promise<void> {
   if (!/^(earliest|latest|none|by_duration:.*)$/i.test(strategy))
     throw new ToolError(`Unknown auto offset reset strategy: ${strategy}`)
   const ops = [{ name: 'share.auto.offset.reset', value: strategy.toLowerCase() }]
-  await withAdmin({ bootstrapServer: bootstrapServers }, io, async (admin) => {
+  await withAdmin(target, io, async (admin) => {
     await admin.incrementalAlterConfigs([{ type: 'GROUP', name: groupId, ops }])
     return 0
   })
