@@ -1,7 +1,14 @@
 // Elections and searches for a leader with late, lost and refused messages.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { BeginQuorumEpochRequest, EndQuorumEpochRequest, ErrorCode, encodeBatch, VoteRequest } from '@odradek/protocol'
+import {
+  BeginQuorumEpochRequest,
+  EndQuorumEpochRequest,
+  ErrorCode,
+  encodeBatch,
+  RemoveRaftVoterRequest,
+  VoteRequest
+} from '@odradek/protocol'
 import { CommitTimes } from '../src/commit-times.ts'
 import { Delays } from '../src/delays.ts'
 import { DEFAULT_QUORUM_TIMEOUTS } from '../src/raft-events.ts'
@@ -162,4 +169,52 @@ test('a batch of an ended leadership does not count for the commit time', () => 
   times.onAppend(5, 100)
   for (const offset of [5, 6, 7]) times.onHighWatermark(offset, 100 + offset)
   assert.deepEqual({ ...times }, { count: 1, totalMs: 6, maxMs: 6 })
+})
+
+test('a vote is not repeated for the same node with another disk', async () => {
+  const member = new ScriptedMember(stored({}))
+  for (const id of [3, 8, 3]) assert.equal(await grants(member, { replicaDirectoryId: directory(id) }), id === 3)
+})
+
+test('a leader whose own removal is not committed stands again, and names both directories and its log', async () => {
+  const member = await new ScriptedMember().lead()
+  await member.ask(RemoveRaftVoterRequest, { clusterId: null, voterId: 1, voterDirectoryId: directory(1) })
+  await until(await member.follow(), 'prospective')
+  const partition = {
+    replicaEpoch: 2,
+    replicaId: 1,
+    replicaDirectoryId: directory(1),
+    voterDirectoryId: directory(3),
+    lastOffsetEpoch: 1,
+    lastOffset: 5,
+    preVote: true
+  }
+  assert.partialDeepStrictEqual(await member.reply('Vote n3', ballot(2, true)), {
+    clusterId: 'ours',
+    voterId: 3,
+    topics: [{ partitions: [partition] }]
+  })
+  assert.equal(member.raft.role, 'prospective', 'its own vote does not count')
+})
+
+test('each request of a member names its cluster, and each fetch its directory', async () => {
+  const member = await new ScriptedMember().lead()
+  await until(member, 'resigned')
+  const fetch = await (await member.follow()).deliver({ snapshotId: { endOffset: 50, epoch: 1 } })
+  const part = await member.reply('FetchSnapshot n2', PLANNED)
+  for (const body of [fetch, part])
+    assert.partialDeepStrictEqual(body, {
+      clusterId: 'ours',
+      topics: [{ partitions: [{ currentLeaderEpoch: 2, replicaDirectoryId: directory(1) }] }]
+    })
+  const notices = {
+    BeginQuorumEpoch: { voterDirectoryId: directory(3) },
+    EndQuorumEpoch: { preferredSuccessors: [2, 3] }
+  }
+  for (const [name, partition] of Object.entries(notices))
+    assert.partialDeepStrictEqual(await member.reply(`${name} n3`, PLANNED), {
+      clusterId: 'ours',
+      leaderEndpoints: [{ host: 'n1' }],
+      topics: [{ partitions: [partition] }]
+    })
 })

@@ -8,11 +8,12 @@ import {
   encodeBatch,
   encodeControlBatch,
   type FetchRequest,
+  type FetchResponse,
   FetchSnapshotRequest,
   RemoveRaftVoterRequest,
   VoteRequest
 } from '@odradek/protocol'
-import { MembershipHistory, SnapshotBatches } from '../src/index.ts'
+import { MembershipHistory, SnapshotBatches, type SnapshotStore } from '../src/index.ts'
 import { updateVoter, votersToRecord } from '../src/voter-set.ts'
 import { directory, errorName, listeners, onlyPartition, ScriptedMember, voter } from './support/scripted-member.ts'
 
@@ -459,4 +460,27 @@ test('the voters before an offset exclude a change at that offset, and any detai
   )
   for (const detail of [{ directoryId: directory(0) }, { minSupportedVersion: 1 }, { maxSupportedVersion: 0 }])
     assert.deepEqual(updateVoter([{ ...voter(1), ...detail }], voter(1)), [voter(1)])
+})
+
+test('a leader serves only synced records', async () => {
+  const member = await new ScriptedMember().lead()
+  const gate = member.hold('sync')
+  member.raft.append(batch(0), 1)
+  const served = async () =>
+    ((await member.fetchBy(3, { fetchOffset: 0 })).response as FetchResponse).responses[0].partitions[0].records?.length
+  assert.equal(await served(), 1)
+  gate.resolve()
+  assert.equal(await member.pass().then(served), 2)
+})
+
+test('a restarted member takes its snapshot as committed, and reports its log only after a sync', async () => {
+  const snapshots = { latest: { offset: 3, epoch: 2 } } as SnapshotStore
+  const member = await new ScriptedMember({
+    snapshots,
+    snapshotEpoch: 2,
+    offsets: { logEndOffset: 5, syncedOffset: 3 }
+  }).follow()
+  assert.deepEqual([member.raft.highWatermark, member.waiting()], [3, []])
+  member.logListener?.onSynced(5)
+  assert.deepEqual(await nextFetch(member), [5, 2])
 })

@@ -249,3 +249,21 @@ test('a new folder is private and durable before its log is opened, and a failed
   ])
   assert.doesNotMatch(String(error), /^undefined|another ZooKeeper/)
 })
+
+scenario(
+  'a leader that is elected again commits its earlier transactions once, and large ones in several batches',
+  async (site) => {
+    const { sim, log, loaded, events, append, acknowledge, depose, elect } = site
+    for (const count of [1, 1]) await Promise.resolve(append(count)).then(() => sim.advance(10))
+    await depose()
+      .then(elect)
+      .then(() => acknowledge())
+    const before = loaded.log.logEndOffset
+    log.append({ ...session(3), changes: [{ type: 'setData', path: '/', data: Buffer.alloc(4 << 20), version: 1 }] })
+    log.append(session(4))
+    assert.deepEqual(
+      [events, log.committedZxid, loaded.log.logEndOffset],
+      [['active', 'inactive', 'active'], 2, before + 1]
+    )
+  }
+)

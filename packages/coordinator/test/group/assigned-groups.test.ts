@@ -137,3 +137,57 @@ for (const type of ['consumer', 'streams']) {
     assert.deepEqual([await join(b), ids()], [NONE, 'ab'])
   })
 }
+
+for (const type of ['consumer', 'streams'])
+  test(`an empty ${type} group is replaced neither by the other type nor for a classic member id`, async () => {
+    const { bench, a, described } = await prepare(type)
+    await a.beat({ memberEpoch: -1 })
+    const other =
+      type === 'consumer' ? new StreamsClient(bench, 'x') : new ConsumerClient(bench, 'x', { subscribedTopicNames: [] })
+    await bench.group().join('old').expect({ errorCode: UNKNOWN_MEMBER_ID })
+    assert.deepEqual([(await other.beat()).errorCode, described().groupState], [ErrorCode.GROUP_ID_NOT_FOUND, 'Empty'])
+  })
+
+test('a static streams member keeps its session when the log refuses its successor', async () => {
+  const { bench, b, ids } = await prepare('streams')
+  await b.beat({ instanceId: 'i' })
+  await b.beat({ instanceId: 'i', memberEpoch: -2 })
+  bench.log.failures.push(NOT_ENOUGH_REPLICAS)
+  await new StreamsClient(bench, 'c', { topology, instanceId: 'i' }).beat()
+  assert.deepEqual([ids(), await bench.advance(45_000).then(ids)], ['ab', ''])
+})
+
+test('each changed detail of a streams member is stored', async () => {
+  const { bench, a } = await prepare('streams')
+  const tags = (value: string) => ({ clientTags: [{ key: 'zone', value }] })
+  for (const detail of [{ processId: 'p' }, tags('1'), tags('2'), { userEndpoint: { host: 'h', port: 1 } }]) {
+    await (a as StreamsClient).beat(detail)
+    await bench.failOver()
+    assert.partialDeepStrictEqual(bench.coordinator.describeStreamsGroups(['g'])[0].members[0], detail)
+  }
+})
+
+for (const type of ['consumer', 'streams'])
+  test(`reads of a ${type} group show neither uncommitted records nor a difference after their loss`, async () => {
+    const { bench, a, b, described } = await prepare(type)
+    const group = bench.group()
+    const committer = { memberId: 'a', generationIdOrMemberEpoch: a.epoch }
+    const read = async () => [
+      described(),
+      bench.coordinator.listGroups(
+        { apiVersion: 5, clientId: '', clientHost: '' },
+        { statesFilter: [], typesFilter: [] }
+      ),
+      await group.fetch(null).value(),
+      await group.fetch([0, 1]).value()
+    ]
+    await group.commit({ 0: 1 }, { ...committer, metadata: 'kept' }).value()
+    const before = await read()
+    bench.log.isAutoCommitting = false
+    group.commit({ 0: 2, 1: 2 }, committer)
+    bench.group('new').commit({ 0: 1 })
+    for (const member of [b, a]) await assert.rejects(member.beat(), /parked/)
+    assert.deepEqual(await read(), before)
+    bench.log.loseUncommitted()
+    assert.deepEqual(await bench.advance(0).then(read), before)
+  })

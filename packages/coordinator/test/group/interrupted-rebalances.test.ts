@@ -1,7 +1,7 @@
 // Classic members that leave, repeat a request or go silent in the middle of a rebalance.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ErrorCode, TxnOffsetCommitRequest } from '@odradek/protocol'
+import { ErrorCode, encodeConsumerSubscription, TxnOffsetCommitRequest } from '@odradek/protocol'
 import { GroupBench } from '../support/group-bench.ts'
 
 const { NONE, REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ID, NOT_ENOUGH_REPLICAS } = ErrorCode
@@ -231,4 +231,50 @@ test('an error of the log becomes the error of a coordinator that Apache Kafka g
       bench.log.failures.push(ErrorCode[cause])
       await group.join('', { version: 3 }).expect({ errorCode: ErrorCode[expected] })
     }
+})
+
+test('a leader that has joined again stays the leader when an earlier static member returns', async () => {
+  const {
+    bench,
+    group,
+    join,
+    members: [a, b]
+  } = await prepareStatic()
+  group.leave({ groupInstanceId: 'c' })
+  join('b', b)
+  await bench.advance(30_000)
+  await group.sync(b, 2).expect({ errorCode: NONE })
+  join('b', b)
+  await join('a', a).expect({ generationId: 3, leader: b })
+})
+
+test('a member id of a deleted group is unknown, and a join with too many protocols is refused', async () => {
+  const { group } = await prepare(0)
+  const { memberId } = await group.join('').value()
+  assert.equal(await group.delete(), NONE)
+  await group.commit({ 0: 1 }).value()
+  await group.join(memberId).expect({ errorCode: UNKNOWN_MEMBER_ID })
+  await group
+    .join('', { protocols: Array.from({ length: 101 }, (_, index) => ({ name: `${index}` })) })
+    .expect({ errorCode: ErrorCode.INCONSISTENT_GROUP_PROTOCOL })
+})
+
+test('no offset expires during a rebalance, whose new members may read its topic', async () => {
+  const { bench, group } = await prepare(0, { offsetsRetentionMs: 1, offsetsRetentionCheckIntervalMs: 8000 })
+  await group.commit({ 0: 5 }).value()
+  await group.stable(1, { protocols: [{ name: 'range', metadata: encodeConsumerSubscription({ topics: ['other'] }) }] })
+  await group.enter()
+  await bench.advance(3000)
+  assert.equal(await group.offset(0), 5)
+})
+
+test('a static member keeps its id, metadata and session timeout when the log refuses its successor', async () => {
+  const { bench, group } = await prepareStatic()
+  const members = () => new Set(group.describe().members)
+  const before = members()
+  bench.log.failures.push(NOT_ENOUGH_REPLICAS)
+  await group
+    .join('', { groupInstanceId: 'c', protocols: [{ name: 'range' }] })
+    .expect({ errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE, memberId: '' })
+  assert.deepEqual(await bench.advance(20_000).then(members), before)
 })

@@ -143,3 +143,19 @@ test('a postponed timer has its new time and payload, and outlasts the removal o
     [undefined, 'new', undefined]
   )
 })
+
+test('a partition is loaded again after doubling delays, and then writes in its newest epoch', async () => {
+  const { world, log, runtime, write, committed } = prepare({ appendLingerMs: 0 })
+  write('a')
+  await world.settle()
+  for (const epoch of [5, 3]) runtime.load(0, epoch)
+  log.readFailures.push(REFUSED, REFUSED)
+  log.loseUncommitted()
+  assert.deepEqual(
+    [await world.advance(2999).then(committed), await world.advance(1).then(committed)],
+    [failed(ErrorCode.NOT_COORDINATOR), 'a']
+  )
+  runtime.unload(0, 4)
+  write('b')
+  assert.deepEqual(log.epochs, [0, 5])
+})

@@ -187,3 +187,63 @@ test('a silent member whose removal the log refuses is removed after another ses
   for (const count of [1, 0])
     assert.equal(await bench.advance(45_000).then(() => share.describe(['g'])[0].members.length), count)
 })
+
+test('a state keeps its epochs, start, count and batches through updates, snapshots, late writes and loads', async (t) => {
+  const { bench, shareState, finish, alter } = await prepare(t)
+  await finish(shareState.initialize(key(0), { stateEpoch: 0, startOffset: 0 }))
+  const batches = []
+  for (let step = 1; step <= 8; step++) {
+    const added = { firstOffset: step * 10, lastOffset: step * 10 + 1, deliveryState: 2, deliveryCount: step }
+    const change = {
+      stateEpoch: 0,
+      leaderEpoch: step,
+      startOffset: step,
+      deliveryCompleteCount: 20 - step,
+      batches: [added]
+    }
+    batches.push(added)
+    await finish(shareState.write(key(0), change))
+    if (step > 4)
+      await finish(
+        shareState.write(key(0), { ...change, leaderEpoch: -1, startOffset: 0, deliveryCompleteCount: 99, batches: [] })
+      )
+    if (step === 7) await bench.advance(300_000)
+    shareState.onResignation(0)
+    shareState.onElection(0, step)
+    await bench.advance(0)
+    assert.partialDeepStrictEqual(shareState.states(1), [{ ...change, batches }])
+  }
+  await alter()
+  assert.equal(
+    (await finish(shareState.read(key(0), 7))).errorCode,
+    ErrorCode.FENCED_LEADER_EPOCH,
+    'a reset keeps the fence'
+  )
+})
+
+test('a state whose creation timed out but happened is deleted with its group', async (t) => {
+  const { bench, share, finish, alter, starts } = await prepare(t)
+  bench.shareLog.isAutoCommitting = false
+  const altered = alter()
+  await finish(0).then(() => bench.advance(5000))
+  bench.shareLog.isAutoCommitting = true
+  assert.deepEqual(
+    [await finish(altered), starts()],
+    [
+      [AWAY, AWAY],
+      [7, 7]
+    ]
+  )
+  assert.deepEqual([await finish(share.deleteProgress('g')), starts()], [NONE, [undefined, undefined]])
+})
+
+test('the log of states is deleted only up to its oldest snapshot, and not while newer ones are uncommitted', async (t) => {
+  const { bench, alter } = await prepare(t)
+  await alter()
+  bench.shareLog.isAutoCommitting = false
+  await bench.advance(610_000)
+  assert.equal(bench.prunedTo, -1)
+  bench.shareLog.commit()
+  await bench.advance(300_000)
+  assert.equal(bench.prunedTo, 2)
+})

@@ -142,3 +142,38 @@ test('two-phase commit is unsupported where it is allowed, and an empty id is in
   const { errorCode } = await bench.answer(bench.coordinator.initProducerId({ apiVersion: 6 }, request))
   assert.deepEqual([errorCode, bench.state('')?.errorCode], [ErrorCode.UNSUPPORTED_VERSION, ErrorCode.INVALID_REQUEST])
 })
+
+test('the timeout of a transaction counts from its first partition, and the expiry of its id from its end', async () => {
+  const bench = await TransactionBench.start({ idExpirationMs: 50_000, expirationIntervalMs: 10_000 })
+  const producer = await bench.expect(bench.init())
+  for (const partition of [0, 1])
+    await bench.world.advance(40_000).then(() => bench.expect(bench.add(producer, [partition])))
+  await bench.failOver()
+  assert.deepEqual(
+    [await after(bench, 20_000), await after(bench, 10_000), await after(bench, 40_000)],
+    ['Ongoing 1000/0', 'CompleteAbort 1000/1', 'CompleteAbort 1000/1']
+  )
+})
+
+test('a new coordinator completes a decision with the version and the next id of its producer', async () => {
+  for (const [clientVersion, nextProducerId, expected] of [
+    [0, -1, '7/32766'],
+    [2, 8, '8/0']
+  ] as const) {
+    const bench = await load({ state: 'PrepareCommit', clientVersion, nextProducerId })
+    assert.equal(await after(bench, 0), `CompleteCommit ${expected}`)
+    assert.deepEqual(bench.markers, [
+      { ...LAST, isCommit: true, coordinatorEpoch: 0, transactionVersion: clientVersion, partitions: ['topic-0'] }
+    ])
+  }
+})
+
+test('every field of a transaction but its last epoch is in its record', () => {
+  const record = transactionRecord(
+    't',
+    { ...ongoing, previousProducerId: 6, nextProducerId: 8, startMs: 3, updatedMs: 4 },
+    2
+  )
+  const { key, value } = transactionRecordSerde.encode(record)
+  assert.deepEqual(transactionRecordSerde.decode(key, value), record)
+})

@@ -314,3 +314,67 @@ test('a broker with full disks takes a replica when the others are too few, and 
     )
   }
 })
+
+test('a broker that is unfenced with a failed directory does not lead in it', () => {
+  const { controller, shown } = prepare({ isr: [1] })
+  controller.beat(1, { fence: true })
+  controller.beat(1, { offline: [first] })
+  assert.equal(shown(), '-1 isr elr 1 last 1')
+})
+
+test('a replica that was out of sync at its crash does not count as eligible in a later outage', () => {
+  const { crash, report, recover } = prepare({ isr: [1], eligibleLeaderReplicas: [3] })
+  for (const id of [3, 2, 1]) crash(id)
+  for (const id of [1, 3]) report(id, id)
+  assert.deepEqual([recover(), recover(30_000)], ['awaited 2', 'elected 3'])
+})
+
+test('the removal of a setting is checked together with the settings that stay', () => {
+  const { controller } = prepare({}, { configs: { 'max.compaction.lag.ms': '5' } })
+  const configs = [
+    { name: 'min.compaction.lag.ms', configOperation: 0, value: '9' },
+    { name: 'max.compaction.lag.ms', configOperation: 1, value: null }
+  ]
+  const alter = (count: number) =>
+    controller.call('incrementalAlterConfigs', {
+      validateOnly: false,
+      resources: [{ resourceType: 2, resourceName: 't', configs: configs.slice(0, count) }]
+    }).responses[0].errorCode
+  assert.deepEqual([1, 2].map(alter).map(errorName), ['INVALID_CONFIG', 'NONE'])
+})
+
+test('a repeated registration changes neither the epoch, nor the shutdown, nor the partitions of a broker', () => {
+  const { controller, shown } = prepare({})
+  controller.beat(1, { shutDown: true })
+  const state = () => [
+    shown(),
+    Array.from(controller.image.brokers.values(), ({ epoch, fenced, inControlledShutdown }) => [
+      epoch,
+      fenced,
+      inControlledShutdown
+    ])
+  ]
+  const before = state()
+  for (const brokerId of [1, 2]) controller.register({ brokerId })
+  assert.deepEqual(state(), before)
+})
+
+test('a replica stays eligible only after a clean stop of the registered epoch, with its directory', () => {
+  const spare = directoryIdOf(9)
+  const rows = [
+    [0, [first], 'elr 1 last 1'],
+    [1, [first], 'elr last 1'],
+    [0, [spare], 'elr last 1']
+  ] as const
+  for (const [age, directories, expected] of rows) {
+    const { controller, shown } = prepare({ isr: [1] })
+    const { brokerEpoch } = controller.register({ directories: [first, spare] })
+    controller.beat(1, { fence: true, shutDown: true })
+    controller.register({
+      incarnationId: incarnation(9),
+      previousBrokerEpoch: brokerEpoch - age,
+      directories: [...directories]
+    })
+    assert.equal(shown(), `-1 isr ${expected}`)
+  }
+})

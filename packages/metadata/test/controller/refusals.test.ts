@@ -387,3 +387,44 @@ test('a token is removed at once by its owner, and none is made without a secret
   Object.assign(controller.options.tokens, { secretKey: undefined })
   assertRefused(controller, 'createDelegationToken', {}, 'DELEGATION_TOKEN_AUTH_DISABLED')
 })
+
+test('an ACL that differs in any field from a stored one is stored too', () => {
+  const controller = new TestController()
+  const differences = [
+    {},
+    { resourceType: 3 },
+    { resourceName: 'b' },
+    { resourcePatternType: 4 },
+    { principal: 'User:b' },
+    { host: '10.0.0.1' },
+    { operation: 4 },
+    { permissionType: 2 }
+  ]
+  const all = differences.map((difference) => ({ ...creations[0].item('a'), ...difference }))
+  for (const _ of [1, 2]) controller.call('createAcls', createRequest('createAcls', { creations: [...all, ...all] }))
+  assert.equal(controller.image.acls.size, differences.length)
+})
+
+test('a token for another user is renewed by its owner and its renewers, by the wall clock and within its lifetime', () => {
+  const controller = new TestController()
+  const token = {
+    ownerPrincipalType: 'User',
+    ownerPrincipalName: 'owner',
+    renewers: [{ principalType: 'User', principalName: 'renewer' }],
+    maxLifetimeMs: 1500
+  }
+  const { hmac } = controller.call('createDelegationToken', createRequest('createDelegationToken', token))
+  const renew = (name: string, afterMs: number) => {
+    const state = { ...controller.state(), wallClockMs: controller.now + afterMs }
+    const { response } = handleControllerRequest(state, 'renewDelegationToken', {
+      hmac,
+      renewPeriodMs: 5000,
+      requester: { principal: { type: 'User', name }, host: '' }
+    })
+    return errorsIn(response) || response.expiryTimestampMs - controller.now
+  }
+  assert.deepEqual(
+    [renew('owner', 100), renew('renewer', 900), renew('stranger', 0), renew('owner', 1001)],
+    [1100, 1500, 'DELEGATION_TOKEN_OWNER_MISMATCH', 'DELEGATION_TOKEN_EXPIRED']
+  )
+})

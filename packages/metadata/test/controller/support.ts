@@ -100,7 +100,8 @@ export class TestController {
   state(): ControllerState {
     return {
       image: this.#chain.newest,
-      committedImage: this.#chain.published,
+      // No decision may rest on this image, which lags behind in a real quorum.
+      committedImage: MetadataImage.EMPTY,
       sessions: this.sessions,
       recovery: this.recovery,
       voters: this.voters,
@@ -117,7 +118,8 @@ export class TestController {
 
   call<K extends ControllerApi>(api: K, request: ControllerRequest<K>): ControllerResponse<K> {
     const before = imageHash(this.image)
-    const { records, response } = handleControllerRequest(this.state(), api, request)
+    const images = api === 'listPartitionReassignments' && { image: MetadataImage.EMPTY, committedImage: this.image }
+    const { records, response } = handleControllerRequest({ ...this.state(), ...images }, api, request)
     assert.equal(imageHash(this.image), before, 'a handler changed the image')
     this.append(records)
     return response

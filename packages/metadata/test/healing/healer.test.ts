@@ -147,3 +147,14 @@ test('only a throttle of a command that is unused and unchanged at two checks gi
     'min.insync.replicas': '2'
   })
 })
+
+test('a planned move is dropped when a broker or its partition has changed since the plan', () => {
+  const cluster = new ModelCluster(HEALING, 5).create([[1, 2]])
+  cluster.kill(2)
+  cluster.tick(6)
+  cluster.tick(1, () => cluster.kill(3))
+  cluster.tick(1, () => change(cluster, 0, { leader: 1 }))
+  assert.deepEqual(cluster.replicas, ['1,2'])
+  cluster.tick()
+  assert.deepEqual(cluster.replicas, ['1,4,2'])
+})

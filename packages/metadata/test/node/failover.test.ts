@@ -297,3 +297,27 @@ scenario('the stored ACLs apply until there is a leader, and the committed ones 
   await send({ highWatermark: endOffset })
   assert.equal(node.accessImage.acls.size, 0)
 })
+
+scenario(
+  'a failed disk rejects the start of a single node and refuses waiting calls, where a halt lets the process live',
+  async (sim) => {
+    const halts: string[] = []
+    const failSync = (name: string) => {
+      sim.node(name).storage.failNext({ operation: 'sync', path: /\.log$/ })
+      return Object.assign(sim.node(name).world, { halt: () => halts.push(name) })
+    }
+    await assert.rejects(sim.complete(openNode(failSync('single')), { maxVirtualMs: 5000 }), {
+      code: 'METADATA_FAILED'
+    })
+    const { node, elect, allow } = await start(sim)
+    await elect()
+    assert.equal(await sim.complete(node.whenCaughtUp(1)), true)
+    failSync('one')
+    const call = allow('a')
+    await sim.advance(100)
+    assert.deepEqual(
+      [call(), await sim.complete(node.whenCaughtUp(1)), new Set(halts)],
+      [NOT_CONTROLLER, false, new Set(['single', 'one'])]
+    )
+  }
+)

@@ -120,7 +120,10 @@ async function prepareSnapshots(config = voter) {
     config,
     store,
     log: log as RaftLog,
-    membershipBefore: () => STATIC,
+    membershipBefore: (offset) => ({
+      kraftVersion: 1,
+      voters: [{ id: offset, directoryId: CLUSTER_ID, endpoints: [], minSupportedVersion: 0, maxSupportedVersion: 1 }]
+    }),
     bytesSinceSnapshot: 0
   })
   return { ...site, log, snapshots, offsets: () => store.ids.map(({ offset }) => offset) }
@@ -331,4 +334,27 @@ test('an unreadable directory is not taken for an unformatted one', async () => 
   assert.match(await read(), /is the metadata directory.*never with --standalone/)
   await format(world).then(() => disk.removeTree('/new/b'))
   assert.match(await read(), /No meta.properties in \/new\/b.*--no-initial-controllers/)
+})
+
+test('a snapshot restores the position of its image, and the voters at that position', async () => {
+  const { world, store, snapshots } = await prepareSnapshots()
+  await snapshots.write(image(5))
+  const log = {
+    logStartOffset: 5,
+    logEndOffset: 6,
+    lastEpoch: 1,
+    firstEpoch: { epoch: 1 },
+    read: async () => [batch(5, removal(1))]
+  }
+  const { chain, memberships, deletedTopics } = await loadMetadata(
+    store,
+    log as unknown as RaftLog,
+    STATIC,
+    world.logger
+  )
+  assert.deepEqual(
+    [chain.published.provenance, ...deletedTopics],
+    [{ offset: 4, epoch: 1, timestampMs: 1 }, incarnation(1)]
+  )
+  assert.partialDeepStrictEqual(memberships.latest, { offset: 4, membership: { kraftVersion: 1, voters: [{ id: 5 }] } })
 })

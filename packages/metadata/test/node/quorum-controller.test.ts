@@ -238,3 +238,11 @@ for (const isWished of [true, false])
       [Number(isWished), false, 0]
     )
   })
+
+test('a decision is logged once in a later term', async () => {
+  const { world, controller, elect, beat } = await prepare()
+  controller.onResigned()
+  await elect()
+  await beat(1, { wantFence: true })
+  assert.equal(world.lines.filter(({ message }) => /^Broker 1 .*fenced/.test(message)).length, 1)
+})

@@ -48,7 +48,12 @@ interface Sent {
   settle(reply: object): void
 }
 
-type Options = Partial<LoadedRaftNode> & { readonly voters?: readonly Voter[]; readonly kraftVersion?: number }
+type Options = Partial<LoadedRaftNode> & {
+  readonly voters?: readonly Voter[]
+  readonly kraftVersion?: number
+  /** The offsets of the log at the start. */
+  readonly offsets?: object
+}
 
 export class ScriptedMember {
   readonly world = new VirtualWorld()
@@ -65,7 +70,7 @@ export class ScriptedMember {
   logListener: RaftLogListener | undefined
   openLines = 0
 
-  constructor({ voters = [1, 2, 3].map(voter), kraftVersion = 1, ...options }: Options = {}) {
+  constructor({ voters = [1, 2, 3].map(voter), kraftVersion = 1, offsets, ...options }: Options = {}) {
     const membership = {
       kraftVersion,
       voters: kraftVersion > 0 ? voters : voters.map((one) => ({ ...one, directoryId: ZERO_UUID }))
@@ -83,7 +88,7 @@ export class ScriptedMember {
     const parts = {
       world: Object.assign(this.world, { disk: { writeFileAtomic: () => this.#step('persist') } }),
       node: { id: 1, directoryId: directory(1) },
-      log: this.#createLog(),
+      log: Object.assign(this.#createLog(), offsets),
       snapshots: this.#createSnapshots(),
       snapshotEpoch: 0,
       memberships: new MembershipHistory({ offset: -1, membership }),
@@ -202,7 +207,12 @@ export class ScriptedMember {
       firstEpoch: { epoch: 1, startOffset: 0 },
       setListener: (listener: RaftLogListener) => (this.logListener = listener),
       updateHighWatermark() {},
-      read: () => this.#step('read').then(() => []),
+      read: (offset: number, _: number, endOffset = Infinity) =>
+        this.#step('read').then(() =>
+          this.batches
+            .filter(({ baseOffset }) => baseOffset >= offset && baseOffset < endOffset)
+            .map((batch) => batch.bytes())
+        ),
       endOffsetForEpoch: (epoch: number) => ({
         epoch,
         endOffset: this.batches.find((batch) => batch.partitionLeaderEpoch > epoch)?.baseOffset ?? log.logEndOffset
