@@ -1,4 +1,5 @@
 // Logins and listeners while passwords are guessed, tokens expire, and keys or certificates are replaced.
+
 import assert from 'node:assert/strict'
 import { generateKeyPairSync } from 'node:crypto'
 import { test } from 'node:test'
@@ -10,6 +11,7 @@ import { checkCertificateChange } from '../../src/authentication/certificate-cha
 import { TokenLogins } from '../../src/authentication/delegation-tokens.ts'
 import { ListenerSecurity } from '../../src/authentication/listener-security.ts'
 import { SaslSession } from '../../src/authentication/sasl-session.ts'
+import { unsecuredOptions } from '../../src/authentication/token-keys.ts'
 import { respondWithFailure } from '../../src/handlers/36-sasl-authenticate.ts'
 import { identityProvider } from '../support/identity-provider.ts'
 import { contextFor } from '../support/virtual-handlers.ts'
@@ -153,4 +155,31 @@ test("a provider's keys end with its mechanism, and its late response does not b
   assert.deepEqual(security.tokenKeys('PLAINTEXT')?.keys, [])
   security.close()
   assert.deepEqual([security.tokenKeys('PLAINTEXT'), world.pendingTimers], [undefined, 0])
+})
+
+test('unsigned tokens end with any setting for signatures, and a refused token has the keys read again', async (t) => {
+  const jaas = {
+    'sasl.enabled.mechanisms': 'OAUTHBEARER',
+    'listener.name.plaintext.oauthbearer.sasl.jaas.config':
+      'org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required other="x" unsecuredLoginStringClaim_sub="a";'
+  }
+  const node = new VirtualNode({
+    ...jaas,
+    [JWKS]: 'file:///keys',
+    'sasl.mechanism.inter.broker.protocol': 'OAUTHBEARER'
+  })
+  assert.deepEqual(
+    [configWith(jaas), node.config].map((config) => unsecuredOptions(config, 'PLAINTEXT') !== undefined),
+    [true, false]
+  )
+  Object.defineProperty(node.config, 'securityProtocols', { value: new Map([['PLAINTEXT', 'SASL_PLAINTEXT']]) })
+  const authentication = new Authentication({ ...node, image: () => node.image })
+  const refreshSoon = t.mock.fn()
+  t.mock.method(authentication.listeners, 'tokenKeys', () => ({ keys: [], refreshSoon }))
+  const connection = { listenerName: 'PLAINTEXT', socket: { remoteAddress: '127.0.0.1' } } as never
+  const session = authentication.createSaslSession(connection)
+  session?.handshake('OAUTHBEARER', 1)
+  await session?.authenticate(Buffer.from('n,,\x01auth=Bearer a.b.c\x01\x01'))
+  authentication.onClosed(connection)
+  assert.deepEqual([refreshSoon.mock.callCount(), authentication.loginCounts('PLAINTEXT').failed], [1, 1])
 })

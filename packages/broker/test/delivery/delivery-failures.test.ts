@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { encodeEndMarker } from '@odradek/coordinator'
 import { decodeRecords, ErrorCode, encodeBatch, iterateBatches } from '@odradek/protocol'
 import { Deliveries } from '../../src/delivery/deliveries.ts'
+import { decodeDelivery, encodeOpen } from '../../src/delivery/delivery-records.ts'
 import { holdEarly } from '../../src/delivery/hold-early.ts'
 import { readOpenGroups } from '../../src/delivery/open-groups.ts'
 import type { Partition } from '../../src/replica/partition.ts'
@@ -185,11 +186,7 @@ test('the records of an open transaction are neither moved nor delivered, and on
   const now = world.clock.now()
   for (const producerId of [1, 2])
     partition.append(
-      encodeEndMarker(
-        { producerId, producerEpoch: 0, isCommit: producerId === 2, coordinatorEpoch: 0, transactionVersion: 1 },
-        0,
-        now
-      ),
+      encodeEndMarker({ producerId, producerEpoch: 0, isCommit: producerId === 2, coordinatorEpoch: 0 }, 0, now),
       { origin: 'coordinator', now }
     )
   assert.deepEqual([await deliveredAfter(0), log.retainedFrom?.()], ['a', Infinity])
@@ -257,4 +254,49 @@ test('a batch with more times than its partition has room for is refused', () =>
   const hold = (groupsMax: number) =>
     holdEarly(checked as never, { now: 0, leaderEpoch: 0, decompressedBytesMax: 1000, groupsMax }).records.errorCode
   assert.deepEqual([hold(1), hold(2)], [ErrorCode.INVALID_RECORD, ErrorCode.NONE])
+})
+
+test('a record that is lost while a new leader loads is not taken for waiting', async (t) => {
+  const { world, partition, log, send, elect, deliveredAfter } = await openDelivering()
+  send('a')
+  for (const leader of [-1, 1]) elect(leader)
+  const slow = Promise.withResolvers<void>()
+  t.mock.method(log.writer, 'whenWritten', () => slow.promise, { times: 1 })
+  await world.advance(0)
+  world.disk.isFullFor = (path) => path.endsWith('.log')
+  send('x')
+  await world.settle()
+  world.disk.isFullFor = undefined
+  log.directory.setWritable()
+  slow.resolve()
+  assert.equal(await deliveredAfter(5000), 'a')
+  const batches = iterateBatches(await world.disk.readFile(log.state.activeSegment.file.path))
+  assert.deepEqual(
+    batches.map((batch) => batch.partitionLeaderEpoch),
+    [3, 3, partition.leaderEpoch, partition.leaderEpoch]
+  )
+})
+
+test('a move that fails is repeated a second later', async (t) => {
+  const { world, log, send } = await openDelivering()
+  log.updateConfig({ ...log.config, retentionMs: 80_000 })
+  send('a', 500_000)
+  t.mock.method(log, 'read', fail, { times: 1 })
+  for (const [ms, firstOffset] of [
+    [50_000, 0],
+    [1000, 3]
+  ]) {
+    await world.advance(ms)
+    assert.equal(log.retainedFrom?.(), firstOffset)
+  }
+})
+
+test('the list of waiting records keeps the origin and the producer of each', () => {
+  const groups = [
+    { offset: 1, dueMs: 2, originOffset: 3, producerId: 4 },
+    { offset: 5, dueMs: 6, originOffset: 7, producerId: -1 }
+  ]
+  assert.deepEqual(decodeDelivery(iterateBatches(encodeOpen({ baseOffset: 9, leaderEpoch: 1, now: 1 }, groups))[0]), [
+    { type: 'open', groups }
+  ])
 })

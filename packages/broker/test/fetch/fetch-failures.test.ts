@@ -330,3 +330,30 @@ test('a session that outgrows the memory ends, and a follower evicts only as man
   assert.deepEqual([cache.create(entries(14), true, 0, true), next(1, 2), cache.size], [3, NONE, 2])
   assert.deepEqual([next(1, 3, 40), cache.partitionCount], [ErrorCode.FETCH_SESSION_ID_NOT_FOUND, 14])
 })
+
+test('committed records are read again, up to the new stable offset, when the log has changed during the search for aborted ones', async (t) => {
+  const { log, fetch, found, seen } = await openFetching()
+  t.mock.method(log, 'read', () => found, { times: 1 })
+  t.mock.method(
+    log,
+    'abortedTransactions',
+    async () => {
+      Object.defineProperty(log, 'lastStableOffset', { value: 1 })
+      log.state.filesMoved()
+      return []
+    },
+    { times: 1 }
+  )
+  const { offsets, lastStableOffset } = await fetch({ isolationLevel: 1 })
+  assert.deepEqual([offsets, lastStableOffset, seen.releases], [[0], 1, 1])
+})
+
+test('a missing topic does not end the wait for the others', async () => {
+  const { world, fetch } = await openFetching()
+  const partitions = [0, 9].map((partition) => ({ partition, fetchOffset: 2 }))
+  const outcome = watch(
+    fetch({ ...WAITING, topics: [TOPIC_ID, idFor('gone')].map((topicId) => ({ topicId, partitions })) })
+  )
+  await world.advance(499)
+  assert.equal(outcome.isDone, false)
+})

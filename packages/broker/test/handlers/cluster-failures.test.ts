@@ -1,12 +1,23 @@
 // Handlers with a controller and coordinators that the test plays: fenced brokers, partial permissions, dry runs and slow metadata.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { RESTORE_ACKS } from '@odradek/base'
 import { CONFIG_RESOURCE_BROKER, metadataRecord } from '@odradek/metadata'
-import { AclOperation, ApiKey, type CreateTopicsResponse, ErrorCode, type MetadataResponse } from '@odradek/protocol'
+import {
+  AclOperation,
+  ApiKey,
+  type CreateTopicsResponse,
+  ErrorCode,
+  encodeRequestFrame,
+  type MetadataResponse,
+  UpdateFeaturesRequest
+} from '@odradek/protocol'
 import { Identity } from '@odradek/security'
+import { onlyShownTopics } from '../../src/access/access.ts'
 import type { AuditEvent } from '../../src/access/audit-log.ts'
 import { type Need, nameIn } from '../../src/access/authorizer.ts'
+import { createGate } from '../../src/access/gate.ts'
 import { TopicCreation } from '../../src/cluster/topic-creation.ts'
 import { StreamsTopics } from '../../src/groups/streams-topics.ts'
 import { produceHandler } from '../../src/handlers/00-produce.ts'
@@ -25,11 +36,13 @@ import { expireDelegationTokenHandler } from '../../src/handlers/40-expire-deleg
 import { describeDelegationTokenHandler } from '../../src/handlers/41-describe-delegation-token.ts'
 import { incrementalAlterConfigsHandler } from '../../src/handlers/44-incremental-alter-configs.ts'
 import { updateFeaturesHandler } from '../../src/handlers/57-update-features.ts'
+import { envelopeHandler } from '../../src/handlers/58-envelope.ts'
 import { describeClusterHandler } from '../../src/handlers/60-describe-cluster.ts'
 import { describeTopicPartitionsHandler } from '../../src/handlers/75-describe-topic-partitions.ts'
 import { streamsGroupHeartbeatHandler } from '../../src/handlers/88-streams-group-heartbeat.ts'
 import { describeClusterMetrics } from '../../src/history/describe-metrics.ts'
 import { ClientQuotas } from '../../src/quotas/client-quotas.ts'
+import { handlerTable } from '../../src/request/handler.ts'
 import { callHandler, contextFor, errorCodesIn } from '../support/virtual-handlers.ts'
 import {
   brokerRecord,
@@ -387,4 +400,36 @@ test('the reports for a console show damage and trouble only of topics that the 
       [{ isHealthy: offline + underReplicated === 0 }, { items: [{ offline, underReplicated }] }]
     )
   }
+})
+
+test('a group is hidden when one of the topics of its members is', () => {
+  const group = (...names: string[]) => ({
+    members: [{ targetAssignment: { topicPartitions: names.map((topicName) => ({ topicName })) } }]
+  })
+  const gate = createGate(createBroker(['DESCRIBE a']) as never, contextFor(ApiKey.CONSUMER_GROUP_DESCRIBE, 0))
+  const shown = onlyShownTopics()({}, { gate } as never)?.filter?.({ groups: [group('a'), group('a', 'b')] })
+  assert.deepEqual(shown?.groups?.map(errorCodesIn), [[], [TOPIC_AUTHORIZATION_FAILED]])
+})
+
+test('a forwarded request that finds no active controller fails its envelope, so that the broker asks again', async () => {
+  const broker = createBroker()
+  broker.state.errorCode = ErrorCode.NOT_CONTROLLER
+  const requestData = Buffer.concat(
+    encodeRequestFrame(UpdateFeaturesRequest, { apiVersion: 1, correlationId: 1, clientId: 'c' }, {})
+  ).subarray(4)
+  const request = {
+    requestData,
+    requestPrincipal: Buffer.from('\0\0\x05User\x02a\0\0'),
+    clientHostAddress: Buffer.of(127, 0, 0, 1)
+  }
+  assert.deepEqual(
+    errorCodesIn(
+      await callHandler(
+        envelopeHandler(() => handlerTable([updateFeaturesHandler])),
+        broker,
+        request
+      )
+    ),
+    [ErrorCode.NOT_CONTROLLER]
+  )
 })

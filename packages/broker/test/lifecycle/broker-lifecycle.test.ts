@@ -1,10 +1,17 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type BrokerHeartbeatRequest, type BrokerRegistrationRequest, ErrorCode } from '@odradek/protocol'
+import {
+  type AssignReplicasToDirsRequest,
+  type BrokerHeartbeatRequest,
+  type BrokerRegistrationRequest,
+  ErrorCode
+} from '@odradek/protocol'
 import { BrokerLifecycle } from '../../src/lifecycle/broker-lifecycle.ts'
+import { DIRECTORY_DAMAGED, reportLostReplicas } from '../../src/lifecycle/lost-replicas.ts'
 import {
   brokerRecord,
   fail,
+  TOPIC_ID,
   VirtualNode,
   versionRecord,
   WITH_DIRECTORIES,
@@ -243,4 +250,38 @@ test('a response that arrives after a stop has begun starts no more heartbeats',
       slow.resolve({})
       assert.deepEqual(await during(SESSION_MS), [], `${before} ${stop}`)
     }
+})
+
+test('lost replicas are reported as damaged and then in their directory, step by step, until the start is cancelled', async () => {
+  const rows: [level: number, cancelledAfter: number, string[], isDone: boolean][] = [
+    [
+      WITH_DIRECTORIES,
+      9,
+      [`0 ${DIRECTORY_DAMAGED}`, `500 ${DIRECTORY_DAMAGED}`, '500 own', '1000 own', 'catch up'],
+      false
+    ],
+    [WITH_DIRECTORIES, 1, [`0 ${DIRECTORY_DAMAGED}`], true],
+    [WITHOUT_DIRECTORIES, 9, [], true]
+  ]
+  for (const [level, cancelledAfter, expected, isDone] of rows) {
+    const node = new VirtualNode()
+    node.publish(versionRecord(level))
+    const calls: string[] = []
+    const call = async (_: string, { directories, brokerEpoch }: AssignReplicasToDirsRequest) => {
+      assert.equal(brokerEpoch, 200)
+      return {
+        errorCode:
+          calls.push(`${node.world.clock.monotonicMs()} ${directories[0].id}`) % 2 === 1 ? NOT_CONTROLLER : NONE
+      }
+    }
+    const metadata = { image: node.image, call, whenCaughtUp: () => new Promise(() => calls.push('catch up')) } as never
+    const startup = { throwIfCancelled: () => assert.ok(calls.length < cancelledAfter) }
+    const outcome = watch(
+      reportLostReplicas({ ...node, metadata, brokerEpoch: 200, startup }, [
+        { name: 'events-0', topicId: TOPIC_ID, partition: 0, directoryId: 'own' }
+      ])
+    )
+    await node.world.advance(5000)
+    assert.deepEqual([calls, outcome.isDone], [expected, isDone])
+  }
 })

@@ -18,6 +18,7 @@ import {
   batchAt,
   brokerRecord,
   configRecord,
+  never,
   type Placement,
   TOPIC_ID,
   VirtualNode,
@@ -34,14 +35,28 @@ async function openFollower(placement: Placement & { records?: number } = {}, ov
   const { world } = node
   const lines: { host: string; isClosed: boolean }[] = []
   const waiting: ({ body: FetchRequest } & PromiseWithResolvers<object>)[] = []
-  const leader = { errorCode: NONE as number, earliest: 0, latest: 0, lookups: 0, onLookup: (): unknown => undefined }
+  const leader = {
+    errorCode: NONE as number,
+    earliest: 0,
+    latest: 0,
+    lookups: 0,
+    returnedBuffers: 0,
+    onLookup: (): unknown => undefined
+  }
   const remote = {
     restore: async (_: Partition, _leader: TieredLeader): Promise<void> => undefined,
     updatePartition() {},
     mayLead: (): boolean => true
   }
-  const request = async (codec: unknown, _: unknown, body: FetchRequest & ListOffsetsRequest) => {
+  const request = async (
+    codec: unknown,
+    _: unknown,
+    body: FetchRequest & ListOffsetsRequest,
+    options?: { onBorrowed(giveBack: () => void): void }
+  ) => {
+    options?.onBorrowed(() => leader.returnedBuffers++)
     if (codec === FetchRequest) return waiting[waiting.push({ body, ...Promise.withResolvers<object>() }) - 1].promise
+    assert.equal(body.topics[0].partitions[0].currentLeaderEpoch, node.image.partition('events', 0)?.leaderEpoch)
     leader.lookups++
     await leader.onLookup()
     const offset = body.topics[0].partitions[0].timestamp === -2 ? leader.earliest : leader.latest
@@ -364,6 +379,11 @@ test('changes of the ISR go one request at a time, and are repeated while the pa
   await node.addReplica({ partitionId: 1 }, replication)
   await world.advance(1500)
   assert.deepEqual(sent(), ['0@0'])
+  assert.partialDeepStrictEqual(isrRequests[0].body, {
+    brokerId: 1,
+    brokerEpoch: 200,
+    topics: [{ partitions: [{ leaderEpoch: 3, newIsrWithEpochs: [{ brokerId: 1, brokerEpoch: 200 }] }] }]
+  })
   isrRequests.shift()?.reject(new Error('planned'))
   await world.advance(49)
   assert.deepEqual(sent(), [])
@@ -523,4 +543,15 @@ test('a stop leaves no timer of a leader or of a pausing follower', async () => 
   replication.close()
   await world.settle()
   assert.equal(world.pendingTimers, 0)
+})
+
+test('the buffer of a response is not reused while one of its partitions still needs its records', async () => {
+  const { node, world, replication, partition, respond, waiting, leader } = await openFollower()
+  await node.addReplica({ leader: 2, partitionId: 1 }, replication)
+  await respond()
+  partition.startAnewAt = never
+  const partitions = [{ partitionIndex: 0, records: batchAt(1, 3, 4), logStartOffset: 2 }, { partitionIndex: 1 }]
+  waiting[0].resolve(FetchResponse.create({ sessionId: 7, responses: [{ topicId: TOPIC_ID, partitions }] }))
+  await world.settle()
+  assert.equal(leader.returnedBuffers, 1)
 })

@@ -3,15 +3,25 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeEndMarker } from '@odradek/coordinator'
-import { DIRECTORY_LOST } from '@odradek/metadata'
+import { DIRECTORY_LOST, MetadataImage } from '@odradek/metadata'
 import { ErrorCode, encodeBatch } from '@odradek/protocol'
 import type { ReadableEnd } from '../../src/fetch/delayed-fetch.ts'
+import { type FetchPartition, SessionPartitions } from '../../src/fetch/session-partitions.ts'
 import { REMOVAL_HOLD_MS } from '../../src/replica/missed-removals.ts'
 import { OffsetWaiters } from '../../src/replica/offset-waiters.ts'
 import { ReplicaEvents } from '../../src/replica/replica-events.ts'
 import { closestReplica } from '../../src/replica/replica-selector.ts'
-import { appendTo, committed, written } from '../support/partitions.ts'
-import { brokerRecord, createWorld, directoryOf, type Placement, VirtualNode, watch } from '../support/virtual-node.ts'
+import { findQuota, isThrottled } from '../../src/replica/replication-quota.ts'
+import { appendTo, committed, TestHost, written } from '../support/partitions.ts'
+import {
+  brokerRecord,
+  createWorld,
+  directoryOf,
+  type Placement,
+  TOPIC_ID,
+  VirtualNode,
+  watch
+} from '../support/virtual-node.ts'
 
 const { NONE, NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR, REQUEST_TIMED_OUT } = ErrorCode
 
@@ -309,14 +319,10 @@ test('a reader of committed records wakes when the first of two open transaction
     )
   await written(partition, log.logEndOffset)
   assert.deepEqual([stable.isDone, any.isDone], [false, true])
-  partition.append(
-    encodeEndMarker(
-      { producerId: 1, producerEpoch: 0, isCommit: true, coordinatorEpoch: 0, transactionVersion: 1 },
-      0,
-      1
-    ),
-    { origin: 'coordinator', now: 1 }
-  )
+  partition.append(encodeEndMarker({ producerId: 1, producerEpoch: 0, isCommit: true, coordinatorEpoch: 0 }, 0, 1), {
+    origin: 'coordinator',
+    now: 1
+  })
   await written(partition, log.logEndOffset)
   assert.equal(stable.isDone, true)
 })
@@ -366,4 +372,57 @@ test('a flood of events is summarized, except losses of committed records, and i
     await world.advance(5000)
     assert.equal(world.lines.splice(0).length, count)
   }
+})
+
+test('a follower that has rested for long stays in sync when records arrive', async () => {
+  const { host, partition, fetch, append, proposals } = await openLeader()
+  const session = new SessionPartitions()
+  const entry = { topicId: TOPIC_ID, partition: 0, sentLogStartOffset: 0 } as FetchPartition
+  fetch(2)
+  host.clockMs = 100_000
+  session.put(entry)
+  session.review({ metadata: MetadataImage.EMPTY, end: 'logEnd', replicaId: 2, nowMs: host.clockMs })
+  session.rest(entry, partition)
+  await append()
+  partition.reviewIsr()
+  assert.deepEqual([proposals(), session.awake(), session.isAnyResting], [[], [entry], false])
+})
+
+test('the removal of a replica leaves the other partitions of its topic, and a later replica of its name', async () => {
+  const { node, replicas, partition } = await openLeader()
+  await node.addReplica({ partitionId: 1 })
+  replicas.remove(partition)
+  await node.addReplica()
+  replicas.remove(partition)
+  assert.equal(replicas.size, 2)
+})
+
+test('waits end at their own times, once, and leave their partition', async () => {
+  const { world, replicas, partition } = await openLeader()
+  const ends: number[] = []
+  const waits = [300, 100, 200].map((atMs) =>
+    replicas.parkFetch({
+      partitions: [partition],
+      end: 'logEnd',
+      missingBytes: 1,
+      atMs,
+      onDone: () => ends.push(world.clock.monotonicMs())
+    })
+  )
+  assert.equal(world.pendingTimers, 1)
+  await world.advance(1000)
+  waits[0].finish()
+  assert.deepEqual([ends, partition.fetchWaiters.size], [[100, 200, 300], 0])
+})
+
+test('a replica that is throttled in one role is not throttled in the other', () => {
+  const host = new TestHost(1)
+  for (const asLeader of [true, false]) {
+    const partition = { throttles: { asLeader, asFollower: !asLeader }, isAdding: () => false }
+    assert.deepEqual(
+      [findQuota(host, partition, 2), findQuota(host, partition)],
+      asLeader ? [host.leaderQuota, undefined] : [undefined, host.followerQuota]
+    )
+  }
+  assert.equal(isThrottled(['0:2', ' 0:1'], 0, 1), true)
 })

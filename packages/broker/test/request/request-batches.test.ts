@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { RequestBatches } from '../../src/cluster/request-batches.ts'
+import { fail } from '../support/virtual-node.ts'
 
 test('entries that arrive during a request share the next one, each key once and in order', async () => {
   const send = async (nodeId: number, entries: string[]) => `${nodeId}: ${entries}`
@@ -15,4 +16,14 @@ test('a failed request ends the waits behind it, and the next entry is sent agai
   const batches = new RequestBatches({ key: (entry: string) => entry, send })
   assert.deepEqual(await Promise.all([batches.send(1, 'a'), batches.send(1, 'b')]), [undefined, undefined])
   assert.equal(await batches.send(1, 'c'), 'c')
+})
+
+test('entries that wait behind a failed request fail with it, and the next one is sent', async () => {
+  const sent: number[][] = []
+  const batches = new RequestBatches<number, string>({
+    key: (entry) => entry,
+    send: async (_, entries) => (sent.push(entries) === 1 ? fail() : 'response')
+  })
+  assert.deepEqual(await Promise.all([batches.send(1, 1), batches.send(1, 2)]), [undefined, undefined])
+  assert.deepEqual([await batches.send(1, 3), sent], ['response', [[1], [3]]])
 })

@@ -362,10 +362,10 @@ test('only the batches of an aborted transaction are withheld, also after a rele
       { origin: 'client', now: 1 }
     )
   const end = (producerId: number, isCommit: boolean) =>
-    partition.append(
-      encodeEndMarker({ producerId, producerEpoch: 0, isCommit, coordinatorEpoch: 0, transactionVersion: 1 }, 0, 1),
-      { origin: 'coordinator', now: 1 }
-    )
+    partition.append(encodeEndMarker({ producerId, producerEpoch: 0, isCommit, coordinatorEpoch: 0 }, 0, 1), {
+      origin: 'coordinator',
+      now: 1
+    })
   send(1, 0)
   end(1, true)
   const aborted = [send(1, 1), send(1, 2)]
