@@ -88,7 +88,7 @@ test('a punctuator that fails stops the application before any commit', async (t
 test('a processor that fails is reported once, and the calls of other tasks are aborted before the thread closes', async (t) => {
   const cluster = new FakeCluster(t)
   cluster.assignment.active.push('in-1')
-  const aborted: boolean[] = []
+  const aborted: unknown[] = []
   const onThreadFailure = () => {
     aborted.push(...cluster.args<ProcessorContext>('init').map(({ signal }) => signal?.aborted))
     return 'shutdownClient' as const
