@@ -48,7 +48,7 @@ export class Gate {
     this.#context = context
   }
 
-  /** NONE, or the error for a refused client; the refusal is logged. An empty resource name is never refused. */
+  /** NONE, or the error for a refused client; the refusal is logged. A missing resource name is never refused. */
   codeFor(operation: number, type: number, name: string | null | undefined): number {
     if (name === null || name === undefined) return ErrorCode.NONE
     if (name === REMOTE_LOG_METADATA_TOPIC && this.#isBrokersAccess(operation, type)) return ErrorCode.NONE

@@ -74,6 +74,8 @@ export class TokenKeys {
   #url: string | undefined
   #isUnsecured = false
   #keys: readonly VerificationKey[] = []
+  /** Reads overlap, and the late response to an earlier one may still have a revoked key. */
+  readonly #reads = { begun: 0, applied: 0 }
   #readAtMs: number
   #timer: TimerHandle | undefined
 
@@ -154,8 +156,11 @@ export class TokenKeys {
     if (source?.url !== this.#url) this.#keys = []
     this.#url = source?.url
     if (source === undefined) return
+    const sequence = ++this.#reads.begun
     const keys = await read(this.#world, source)
-    if (source.url === this.#url) this.#keys = keys
+    if (source.url !== this.#url || sequence < this.#reads.applied) return
+    this.#reads.applied = sequence
+    this.#keys = keys
   }
 
   async reload(): Promise<void> {

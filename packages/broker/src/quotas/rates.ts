@@ -17,7 +17,6 @@ export class Rate {
   #window = 0
   /** The start time of the oldest window that still counts. */
   #beganMs: number
-  lastMs: number
   /** The last pause that the quota has demanded, and its end. */
   pause: { readonly ms: number; readonly endMs: number } | undefined
 
@@ -26,13 +25,11 @@ export class Rate {
     this.#sums = new Array<number>(shape.windows).fill(0)
     this.#window = Math.floor(nowMs / shape.windowMs)
     this.#beganMs = nowMs
-    this.lastMs = nowMs
   }
 
   record(amount: number, nowMs: number): void {
     this.#advance(nowMs)
     this.#sums[this.#window % this.#shape.windows] += amount
-    this.lastMs = nowMs
   }
 
   /** The amount for each second. */

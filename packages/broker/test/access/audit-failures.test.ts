@@ -71,3 +71,35 @@ test('written lines do not count against the limit of waiting ones', async () =>
   }
   assert.ok((await world.disk.stat('/audit')).size > 9e6)
 })
+
+test('a minute has room for 100 different events of each principal, and for 2,000 in all', async () => {
+  const world = createWorld()
+  const audit = new AuditLog(world, '/audit')
+  for (let user = 0; user <= 20; user++)
+    for (let index = 0; index < 100; index++)
+      audit.logOnce({ principal: `u${user}`, client: `c${index}` } as AuditEvent)
+  await audit.close()
+  audit.log({ principal: 'late' } as AuditEvent)
+  await world.settle()
+  const lines = String(await world.disk.readFile('/audit'))
+    .trim()
+    .split('\n')
+  assert.deepEqual([lines.length, JSON.parse(lines[2_000]).others], [2_001, 100])
+})
+
+test('a stop tries once more when the write that is under way fails', async (t) => {
+  const world = createWorld()
+  const audit = new AuditLog(world, '/audit')
+  t.mock.method(world.disk, 'open', () => world.settle().then(() => assert.fail('planned')), { times: 1 })
+  audit.log({ principal: 'a' } as AuditEvent)
+  await audit.close()
+  assert.equal(JSON.parse(String(await world.disk.readFile('/audit'))).principal, 'a')
+})
+
+test("a file that cannot be made private fails the start, and an operator's file keeps its permissions", async () => {
+  const world = createWorld()
+  Object.assign(world.disk, { makePrivate: async () => assert.fail('planned') })
+  await assert.rejects(new AuditLog(world, '/new').open(), { code: 'AUDIT_LOG_UNWRITABLE' })
+  await world.disk.writeFileAtomic('/given', Buffer.of())
+  await new AuditLog(world, '/given').open()
+})

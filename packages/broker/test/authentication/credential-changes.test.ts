@@ -1,11 +1,9 @@
 // Logins and listeners while passwords are guessed, tokens expire, and keys or certificates are replaced.
 
 import assert from 'node:assert/strict'
-import { generateKeyPairSync } from 'node:crypto'
 import { test } from 'node:test'
 import { ErrorCode } from '@odradek/protocol'
 import type { MadeCertificate } from '@odradek/security'
-import { makeCertificate } from '@odradek/security'
 import { Authentication } from '../../src/authentication/authentication.ts'
 import { checkCertificateChange } from '../../src/authentication/certificate-change.ts'
 import { TokenLogins } from '../../src/authentication/delegation-tokens.ts'
@@ -13,23 +11,9 @@ import { ListenerSecurity } from '../../src/authentication/listener-security.ts'
 import { SaslSession } from '../../src/authentication/sasl-session.ts'
 import { unsecuredOptions } from '../../src/authentication/token-keys.ts'
 import { respondWithFailure } from '../../src/handlers/36-sasl-authenticate.ts'
-import { identityProvider } from '../support/identity-provider.ts'
+import { issue, NOW_MS, signingKey } from '../support/secured-node.ts'
 import { contextFor } from '../support/virtual-handlers.ts'
 import { configWith, createWorld, VirtualNode, watch } from '../support/virtual-node.ts'
-
-const NOW_MS = createWorld().clock.now()
-
-function issue(commonName: string, fields: { issuer?: MadeCertificate; hosts?: string[]; notAfterMs?: number } = {}) {
-  const keyPair = generateKeyPairSync('ec', { namedCurve: 'P-256' })
-  return makeCertificate({
-    commonName,
-    keyPair,
-    serial: Buffer.of(1),
-    notBeforeMs: NOW_MS - 1e9,
-    notAfterMs: NOW_MS + 1e10,
-    ...fields
-  })
-}
 
 test('each failed login of an address doubles its delay, until a success or a minute without one', async () => {
   const node = new VirtualNode()
@@ -136,7 +120,7 @@ test('a key store is read every minute, also after a failure, until its listener
 
 test("a provider's keys end with its mechanism, and its late response does not bring them back", async (t) => {
   const { world, config } = new VirtualNode({ 'sasl.enabled.mechanisms': 'OAUTHBEARER', [JWKS]: 'file:///old' })
-  const keySet = Buffer.from(identityProvider().keySet)
+  const { keySet } = signingKey('old')
   const security = new ListenerSecurity(world, config)
   await assert.rejects(security.open(endpointWith('SASL_PLAINTEXT')), { code: 'CONFIG_INVALID' })
   await world.disk.writeFileAtomic('/old', keySet)

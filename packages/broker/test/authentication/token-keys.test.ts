@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { TokenKeys } from '../../src/authentication/token-keys.ts'
-import { identityProvider } from '../support/identity-provider.ts'
 import { type Outcome, scriptedCluster } from '../support/scripted-cluster.ts'
+import { SecuredNode, signingKey } from '../support/secured-node.ts'
 
-const body = Buffer.from(identityProvider().keySet)
+const body = signingKey('first').keySet
 const settings = {
   'sasl.enabled.mechanisms': 'OAUTHBEARER',
   'sasl.oauthbearer.jwks.endpoint.url': 'http://127.0.0.1:1'
@@ -30,4 +30,50 @@ test('the keys outlast failed reloads, which go on, and refused tokens cause one
   await world.advance(2 * 3_600_000)
   keys.close()
   assert.deepEqual([state.requests, keys.keys.length, world.pendingTimers], [6, 1, 0])
+})
+
+/** Keys that have been read once. Each later request waits until the test responds with a key of an id, or with a failure. */
+async function openHeld() {
+  const { world, config } = new SecuredNode('SASL_PLAINTEXT', settings)
+  const responders: ((response: object) => void)[] = []
+  Object.assign(world.network, { request: () => new Promise((resolve) => responders.push(resolve)) })
+  const opening = TokenKeys.open(world, config, 'ONE')
+  responders.shift()?.({ status: 200, body })
+  const keys = await opening
+  const ids = () => keys.keys.map(({ id }) => id)
+  async function respond(index: number, id?: string) {
+    responders[index](id === undefined ? { status: 503, body } : { status: 200, body: signingKey(id).keySet })
+    await world.settle()
+    return ids()
+  }
+  return { config, keys, ids, respond }
+}
+
+test('the keys of a replaced provider are dropped at once, and stay away while the new one is down', async () => {
+  const { config, keys, ids, respond } = await openHeld()
+  void keys.reload()
+  assert.deepEqual(ids(), ['first'])
+  const perBroker = new Map([['listener.name.one.sasl.oauthbearer.jwks.endpoint.url', 'http://127.0.0.1:1/new']])
+  config.reconfigure({ perBroker, clusterWide: new Map() })
+  void keys.reload()
+  assert.deepEqual([ids(), await respond(1), await respond(0, 'late')], [[], [], []])
+  void keys.reload()
+  assert.deepEqual(await respond(2, 'new'), ['new'])
+})
+
+test('a slow response does not bring a revoked key back, but counts if no later request has succeeded', async () => {
+  const { keys, respond } = await openHeld()
+  for (let count = 0; count < 3; count++) void keys.reload()
+  assert.deepEqual(
+    [await respond(2), await respond(1, 'new'), await respond(0, 'revoked')],
+    [['first'], ['new'], ['new']]
+  )
+})
+
+test('the pauses between the attempts of a start grow', async () => {
+  const { world, state, opening, finish } = open([503])
+  const failing = assert.rejects(opening)
+  await world.advance(1_000)
+  assert.equal(state.requests, 4)
+  await finish(failing)
 })
