@@ -303,3 +303,32 @@ test('searches do not overlap, and a stop waits for the last one without reporti
   await clusters.stop()
   assert.deepEqual([clusters.trace(/listTopics|done/), clusters.warnings], [['west.listTopics', 'done'], []])
 })
+
+test('each partition of a topic has its own position, hold, gap, pairs and wait for its copy', async (t) => {
+  const clusters = new FakeClusters(t)
+  const takeOf = (wanted: number) =>
+    clusters.yielded
+      .filter(({ partition }) => partition.partition === wanted)
+      .map(
+        ({ partition, offset, topicPartition }) =>
+          `${partition.incident ?? topicPartition ?? 'position'}@${offset.offset}`
+      )
+  clusters.west.set('a#1', { ...fakeTopic(3), start: 1 })
+  clusters.east.set('west.a', fakeTopic()).set('west.a#1', fakeTopic())
+  clusters.offsets.set('a', { offset: 1, topicId: FIRST_ID }).set('a#1', { offset: -1, topicId: FIRST_ID })
+  await clusters.run(mirrorSource)
+  assert.deepEqual([takeOf(0), takeOf(1)], [['0@2'], ['gap@0', 'position@0', '1@1', '1@2']])
+  const [first, ...others] = clusters.yielded.splice(0).slice(2)
+  for (const [offset, record] of others.entries()) clusters.deliver(record, { offset })
+  await clusters.until(() => clusters.count('east.listTopics') > 1)
+  assert.ok(clusters.nowMs < 10_000)
+  clusters.refuse({ record: first, error: new Error('large'), resume() {} })
+  clusters.west.set('a#1', fakeTopic(4))
+  await clusters.pass(1200)
+  assert.deepEqual([takeOf(0), takeOf(1)], [['refusal@2'], ['1@3']])
+  clusters.deliver(first, { offset: 9 })
+  for (const record of clusters.yielded.filter(({ topicPartition }) => topicPartition === 1))
+    clusters.deliver(record, { offset: 10 })
+  await clusters.stop()
+  assert.deepEqual(syncs(clusters), ['a,1,1,0 A', 'a,1,2,1 A', 'a,0,2,9 A', 'a,1,3,10 A'])
+})

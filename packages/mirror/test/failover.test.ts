@@ -20,9 +20,9 @@ function prepare(t: TestContext) {
   clusters.west.set(SYNCS, syncs)
   clusters.east.set(CHECKPOINTS, checkpoints).set('west.a', fakeTopic(20))
   clusters.groups.set('g', { a: 2 })
-  const addSync = (downstreamOffset: number, topicId = FIRST_ID, topic = 'a') =>
+  const addSync = (downstreamOffset: number, topicId = FIRST_ID, topic = 'a', partition = 0) =>
     syncs.records.push({
-      ...formatOffsetSync({ topic, partition: 0, upstreamOffset: 2, downstreamOffset }),
+      ...formatOffsetSync({ topic, partition, upstreamOffset: 2, downstreamOffset }),
       headers: topicIdHeaders({ topicId })
     })
   const addCheckpoint = (group: string, downstreamOffset: number) =>
@@ -134,3 +134,26 @@ for (const [create, calls] of [
     )
   })
 }
+
+test('each partition and topic of a group is translated by its own pairs, within its own copy', async (t) => {
+  const { clusters, addSync, published } = prepare(t)
+  clusters.groups.set('g', { a: 2, 'a#1': 2, b: 2, 'b#1': 2 })
+  for (const [topic, partition, offset, end] of [
+    ['a', 1, 5, 5],
+    ['b', 0, 4, 9],
+    ['b', 1, 8, 7]
+  ] as const) {
+    clusters.west.set(topic, fakeTopic())
+    clusters.east.set(`west.${topic}${partition === 0 ? '' : '#1'}`, fakeTopic(end))
+    addSync(offset, FIRST_ID, topic, partition)
+  }
+  await clusters.run(mirrorCheckpoints, SYNCING)
+  assert.deepEqual(
+    published(),
+    ['a,0,2,12', 'a,1,2,5', 'b,0,2,4'].map((text) => `g,west.${text},m ${FIRST_ID}`)
+  )
+  assert.deepEqual(
+    clusters.args<object[]>(ALTER, 1)[0].map((each) => String(Object.values(each))),
+    ['west.a,0,12,m', 'west.a,1,5,m', 'west.b,0,4,m']
+  )
+})

@@ -25,7 +25,10 @@ interface Stored {
   readonly headers?: Record<string, Buffer>
 }
 
-/** A topic has one partition. */
+/** A second partition is stored like a topic, under the name `topic#1`. */
+const logName = ({ topic, partition }: TopicPartition): string => (partition === 0 ? topic : `${topic}#1`)
+const parseLogName = (name: string) => ({ topic: name.split('#')[0], partition: Number(name.includes('#')) })
+
 export const fakeTopic = (length = 0, topicId: string | undefined = FIRST_ID) => ({
   topicId: topicId as string | undefined,
   start: 0,
@@ -89,7 +92,7 @@ export class FakeClusters extends FakeCalls {
         ...settings
       },
       signal: this.#stopping.signal,
-      offsetOf: async ({ topic }: { topic: string }) => this.offsets.get(topic),
+      offsetOf: async (each: TopicPartition) => this.offsets.get(logName(each)),
       onDelivered: (listener: FakeClusters['deliver']) => (this.deliver = listener),
       onRefused: (listener: FakeClusters['refuse']) => (this.refuse = listener),
       log: (message: string, level?: string) => level === 'WARN' && this.warnings.push(message)
@@ -110,16 +113,17 @@ export class FakeClusters extends FakeCalls {
     const topics = this[side]
     const offsetsOf = (group: string) =>
       Object.entries(this.groups.get(group) ?? {}).map(([topic, offset]) => ({
-        topic,
-        partition: 0,
+        ...parseLogName(topic),
         offset,
         metadata: 'm'
       }))
     return this.client(side, {
-      listTopics: () => new Map(topics),
+      listTopics: () => new Map([...topics].filter(([name]) => !name.includes('#'))),
       describeCluster: () => ({ nodes: [{ host: 'one' }] }),
       describeTopics: (names: string[]) =>
-        results(names.map((name) => [name, { ...topics.get(name), partitions: [{}] }])),
+        results(
+          names.map((name) => [name, { ...topics.get(name), partitions: topics.has(`${name}#1`) ? [{}, {}] : [{}] }])
+        ),
       describeConfigs: (all: { name: string }[]) =>
         results(all.map(({ name }) => [name, { name, entries: [{ name: 'retention.ms', value: '-1' }] }])),
       incrementalAlterConfigs: () => results(),
@@ -136,7 +140,10 @@ export class FakeClusters extends FakeCalls {
         side === 'west' ? [...this.groups.keys()].map((groupId) => ({ groupId, type: groupId.split(':')[1] })) : [],
       listConsumerGroupOffsets: (groups: string[]) =>
         results(side === 'west' ? groups.map((group) => [group, { offsets: [null, ...offsetsOf(group)] }]) : []),
-      listOffsets: () => results([...topics].map(([name, { records }]) => [`${name}-0`, { offset: records.length }])),
+      listOffsets: () =>
+        results(
+          [...topics].map(([name, { records }]) => [topicPartitionKey(parseLogName(name)), { offset: records.length }])
+        ),
       alterConsumerGroupOffsets: () => results(),
       close() {}
     })
@@ -151,14 +158,14 @@ export class FakeClusters extends FakeCalls {
       if (paused.has(topic)) return []
       let from = position ?? (this.startsAtEnd ? records.length : start)
       if (from < start || from > records.length) {
-        onOffsetReset?.({ topic, partition: 0, offset: from })
+        onOffsetReset?.({ ...parseLogName(topic), offset: from })
         from = start
       }
       positions.set(topic, records.length)
       return records.slice(from).map(({ key = null, value = null, timestamp = 7, headers }, at) => ({
-        topic,
+        ...parseLogName(topic),
         topicId,
-        partition: 0,
+
         offset: from + at,
         timestamp,
         rawKey: key,
@@ -178,16 +185,17 @@ export class FakeClusters extends FakeCalls {
         partitionsFor: () => [],
         position: ({ topic }: TopicPartition) => positions.get(topic) ?? 0,
         beginningOffsets: (all: TopicPartition[]) =>
-          new Map(all.map((each) => [topicPartitionKey(each), find(each.topic).start])),
+          new Map(all.map((each) => [topicPartitionKey(each), find(logName(each)).start])),
         endOffsets: (all: TopicPartition[]) =>
-          new Map(all.map((each) => [topicPartitionKey(each), find(each.topic).records.length])),
+          new Map(all.map((each) => [topicPartitionKey(each), find(logName(each)).records.length])),
         close() {}
       }),
-      assign: (all: TopicPartition[]) => (positions = new Map(all.map(({ topic }) => [topic, positions.get(topic)]))),
-      seek: ({ topic }: TopicPartition, offset: number) => positions.set(topic, offset),
-      seekToBeginning: ([{ topic }]: TopicPartition[]) => positions.set(topic, find(topic).start),
-      pause: ([{ topic }]: TopicPartition[]) => paused.add(topic),
-      resume: ([{ topic }]: TopicPartition[]) => paused.delete(topic)
+      assign: (all: TopicPartition[]) =>
+        (positions = new Map(all.map(logName).map((name) => [name, positions.get(name)]))),
+      seek: (each: TopicPartition, offset: number) => positions.set(logName(each), offset),
+      seekToBeginning: ([each]: TopicPartition[]) => positions.set(logName(each), find(logName(each)).start),
+      pause: ([each]: TopicPartition[]) => paused.add(logName(each)),
+      resume: ([each]: TopicPartition[]) => paused.delete(logName(each))
     }
   }
 }

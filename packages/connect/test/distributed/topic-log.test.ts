@@ -43,3 +43,27 @@ test('the start waits until the broker knows the topic, and until its records ar
 test('a topic that never appears stops the start', async () => {
   await assert.rejects(logKnownAt(Infinity).started, /do not know the topic configs/)
 })
+
+test('the start waits for the end of each partition, which may be a marker', async () => {
+  const fake = new FakeHost()
+  const ends = [
+    { partition: 0, offset: 9 },
+    { partition: 1, offset: 2 }
+  ]
+  const polls = [
+    [0, 8],
+    [1, 0]
+  ].map(([partition, offset]) => [{ rawKey: null, partition, offset }])
+  const consumer = {
+    partitionsFor: async () => ends,
+    assign() {},
+    seekToBeginning() {},
+    position: async ({ partition }: { partition: number }) => (partition === 0 ? 9 : fake.nowMs < 3000 ? 1 : 2),
+    poll: () => sleep(fake.world, 100).then(() => polls.shift() ?? [])
+  }
+  const kafka = { consumer: () => consumer, admin: () => ({ listOffsets: async () => ends }) } as never
+  await fake.outcome(
+    new TopicLog({ world: fake.world, kafka, topic: 't', clientId: 'c', isReadCommitted: true, onRecord() {} }).start()
+  )
+  assert.equal(fake.nowMs, 3000)
+})

@@ -314,3 +314,28 @@ test('a standalone worker responds when its tasks have stopped or started', asyn
   await cluster.complete(herder.stop())
   assert.deepEqual(cluster.trace(/task1|done/), ['task1.start', 'task1.stop', 'done'])
 })
+
+onBoth('requests for one connector leave the tasks, states and topics of another', async (cluster) => {
+  const [, other] = cluster.tasks
+  other.host.onTopic(other.id, 'shared')
+  await cluster.ask('POST /connectors', {
+    name: 'c-1',
+    config: { ...SOURCE, name: 'c-1', 'tasks.max': '1' },
+    initial_state: 'paused'
+  })
+  for (const line of [
+    'PUT /resume',
+    'PUT /pause',
+    'POST /restart?includeTasks=true',
+    'PUT /topics/reset',
+    'PUT /stop',
+    'DELETE '
+  ]) {
+    assert.ok((await cluster.ask(line.replace(' ', ' /connectors/c-1'))) < 300, line)
+    assert.deepEqual(
+      [cluster.trace(/task1/), other.isPaused, cluster.states(), cluster.herder.activeTopics('c')],
+      [[], false, 'RUNNING RUNNING RUNNING', ['shared']],
+      line
+    )
+  }
+})

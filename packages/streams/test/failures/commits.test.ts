@@ -349,3 +349,36 @@ test('a partitioner gets the count of the producer while the topic cannot be des
   }
   assert.equal(cluster.log(CHANGELOG).length, 4)
 })
+
+test('each partition has its own first offset, committed offset and checkpoint, through two losses of work', async (t) => {
+  const cluster = new FakeCluster(t)
+  cluster.assignment.active.push('in-1')
+  cluster.append('in-1', 'old')
+  const streams = await cluster.start(EXACTLY_ONCE, cluster.topology('in', { offsetReset: 'latest' }))
+  cluster.append('in-0', 'a')
+  cluster.append('in-1', 'x', 'y')
+  cluster.fail('producer.commitTransaction', kafkaError('PRODUCER_FENCED'), 2)
+  await cluster.until(() => cluster.committed.size)
+  await cluster.rebalance(['in-1'])
+  await cluster.complete(streams.close())
+  assert.deepEqual(
+    [[...cluster.committed.values()].map(({ offset }) => offset), cluster.stored(), cluster.stored('0_1')],
+    [[1, 3], 'a@1', 'xy@2']
+  )
+})
+
+test('each partition of a repartition topic is deleted up to its own offset', async (t) => {
+  const cluster = new FakeCluster(t)
+  const builder = new StreamsBuilder()
+  builder
+    .stream('in', text)
+    .repartition({ ...text, name: 'r' })
+    .to('out', text)
+  cluster.assignment.active = ['app-r-repartition-0', 'app-r-repartition-1']
+  for (const [at, name] of cluster.assignment.active.entries()) cluster.append(name, ...'ab'.slice(at))
+  await cluster.start({}, builder.build())
+  await cluster.pass(1500)
+  assert.deepEqual(cluster.args('admin.deleteRecords'), [
+    [2, 1].map((beforeOffset, partition) => ({ topic: 'app-r-repartition', partition, beforeOffset }))
+  ])
+})
