@@ -176,7 +176,7 @@ test('a store keeps its snapshots in order and once, closes a file that it canno
   assert.deepEqual(await disk.readdir('/log'), [])
   const store = await SnapshotStore.open(disk, '/log')
   for (const index of [2, 1, 0, 1]) await (await store.create(ids[index])).finish()
-  assert.deepEqual(store.ids, ids)
+  assert.deepEqual([store.ids, store.latest], [ids, ids[2]])
   assert.equal((await trace(() => store.readPart(ids[0], 0, 1), /^read/)).calls.at(-1), `close ${store.path(ids[0])}`)
   assert.match(String((await trace(() => store.delete(ids[0]), 0)).error), /planned/)
   assert.deepEqual(store.ids, ids.slice(1))

@@ -484,3 +484,17 @@ test('a restarted member takes its snapshot as committed, and reports its log on
   member.logListener?.onSynced(5)
   assert.deepEqual(await nextFetch(member), [5, 2])
 })
+
+test('a leader at another port of the same host gets its own connection', async () => {
+  const member = await new ScriptedMember().follow()
+  const before = member.openLines
+  const leaderEndpoints = [
+    { name: 'OTHER', host: 'other', port: 3 },
+    { name: 'C', host: 'n2', port: 2 }
+  ]
+  await member.ask(BeginQuorumEpochRequest, { ...onlyPartition({ leaderId: 3, leaderEpoch: 2 }), leaderEndpoints })
+  assert.deepEqual(
+    [member.openLines, member.raft.leaderEndpoint, member.waiting().at(-1)],
+    [before + 1, leaderEndpoints[1], 'Fetch n2']
+  )
+})

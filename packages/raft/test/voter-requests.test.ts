@@ -13,7 +13,7 @@ const about = (voterId: number) => ({
   clusterId: 'ours',
   voterId,
   voterDirectoryId: directory(voterId),
-  listeners: listeners(`n${voterId}`)
+  listeners: [...listeners(`n${voterId}`), { name: 'SECOND', host: 'second', port: 2 }]
 })
 const add = (member: ScriptedMember, changes = {}) => member.ask(AddRaftVoterRequest, { ...about(4), ...changes })
 const remove = (member: ScriptedMember, changes = {}) => member.ask(RemoveRaftVoterRequest, { ...about(3), ...changes })

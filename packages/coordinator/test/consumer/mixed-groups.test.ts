@@ -158,3 +158,35 @@ test('a member of a full group goes on, and gets its assignment again only with 
   assert.deepEqual(assigned, [true, false, false])
   assert.deepEqual((await modern.beat({ subscribedTopicNames: ['other'] })).assignment?.topicPartitions, [])
 })
+
+test('classic members need one protocol in common, and keep it, their instances and their generation in a downgrade', async () => {
+  const { bench, group, join, beat } = await prepare()
+  const metadata = encodeConsumerSubscription({ topics: ['other'] })
+  const offer = (groupInstanceId: string, names: string) =>
+    join('', { groupInstanceId, protocols: [...names].map((name) => ({ name, metadata })) })
+  await beat()
+  const joined = [await offer('a', 'xy'), await offer('b', 'zy'), await offer('c', 'xz'), await offer('i', 'y')]
+  assert.deepEqual(
+    joined.map(({ errorCode }) => errorCode),
+    [NONE, NONE, ErrorCode.INCONSISTENT_GROUP_PROTOCOL, NONE]
+  )
+  await bench.failOver()
+  assert.equal(group.describe().protocolData, 'y')
+  await group.heartbeat(joined[1].memberId, joined[1].generationId, 'b').expect({ errorCode: NONE })
+})
+
+test('a subscription or an expression that changes in one of two topics changes the assignment', async () => {
+  const { bench, modern, beat } = await prepare()
+  const owned = () =>
+    beat()
+      .then(beat)
+      .then(beat)
+      .then(() => [...modern.owned].sort().join())
+  bench.setTopics({ a: 1, b: 1, c: 1 })
+  for (const name of 'bc')
+    assert.equal(await modern.beat({ subscribedTopicNames: ['a', name] }).then(owned), `a 0,${name} 0`)
+  await modern.beat({ subscribedTopicNames: [], subscribedTopicRegex: '.' })
+  bench.setTopics({ d: 1 })
+  modern.hidden.add('c')
+  assert.equal(await bench.advance(10_000).then(owned), 'a 0,b 0,d 0')
+})

@@ -191,3 +191,37 @@ for (const type of ['consumer', 'streams'])
     bench.log.loseUncommitted()
     assert.deepEqual(await bench.advance(0).then(read), before)
   })
+
+test('groups with the same member ids have their own sessions, revocations and rebalances', async () => {
+  const { bench } = await prepare('consumer')
+  const classic = ['c1', 'c2'].map((id) => bench.group(id))
+  for (const groupId of 'xy') {
+    const [a, b] = ['a', 'b'].map((id) => new ConsumerClient(bench, id, { subscribedTopicNames: ['topic'] }, groupId))
+    await a.beat().then(() => a.reconcile())
+    for (const member of [b, a]) await member.beat()
+  }
+  for (const group of classic) await group.enter({ sessionTimeoutMs: 100_000 })
+  const shown = () => [
+    ...bench.coordinator.describeConsumerGroups(['x', 'y']).map(({ members }) => members.length),
+    ...classic.map(({ state }) => state)
+  ]
+  assert.deepEqual(await bench.advance(30_000).then(shown), [1, 1, 'CompletingRebalance', 'CompletingRebalance'])
+  assert.deepEqual(await bench.advance(15_000).then(shown), [0, 0, 'Empty', 'Empty'])
+})
+
+test('deleted topics take the offsets of all their partitions in all groups, and no others', async () => {
+  const bench = await GroupBench.start({ partitions: 2 })
+  for (const groupId of 'abc')
+    for (const topic of 'xyz') await bench.group(groupId).commit({ 0: 1, 1: 1 }, { topic }).value()
+  await Promise.all([
+    bench.coordinator.onTopicsDeleted([...'xy'].map((name) => ({ name, topicId: TOPIC_ID }))),
+    bench.world.settle()
+  ])
+  assert.equal(
+    [...bench.coordinator.committedOffsets()]
+      .flat()
+      .map(({ topic }) => topic)
+      .join(''),
+    'zzzzzz'
+  )
+})

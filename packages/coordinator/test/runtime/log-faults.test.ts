@@ -1,7 +1,7 @@
 // A runtime whose log refuses, delays or commits at awkward moments.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ErrorCode, encodeBatch, iterateBatches } from '@odradek/protocol'
+import { decodeControlRecords, ErrorCode, encodeBatch, iterateBatches } from '@odradek/protocol'
 import { VirtualWorld } from '@odradek/testkit/virtual-world'
 import type { CoordinatorReadResult, RuntimeConfig } from '../../src/index.ts'
 import { DeadlineTimers } from '../../src/runtime/deadline-timers.ts'
@@ -9,7 +9,7 @@ import { createCounterRuntime, failed } from '../support/counter-shard.ts'
 import { MemoryLog } from '../support/memory-log.ts'
 
 const REFUSED = ErrorCode.NOT_ENOUGH_REPLICAS
-const marker = { producerId: 5, producerEpoch: 0, coordinatorEpoch: 0, isCommit: true }
+const marker = { producerId: 5, producerEpoch: 3, coordinatorEpoch: 4, isCommit: true }
 
 function prepare(config: Partial<RuntimeConfig> = {}) {
   const world = new VirtualWorld()
@@ -158,4 +158,13 @@ test('a partition is loaded again after doubling delays, and then writes in its 
   runtime.unload(0, 4)
   write('b')
   assert.deepEqual(log.epochs, [0, 5])
+})
+
+test('the log gets the epochs by which it fences an old producer and an old coordinator', () => {
+  const { log, runtime } = prepare()
+  void runtime.writeTransactional('set', 0, marker, (shard) => shard.set(['a', 1]), failed)
+  void runtime.completeTransaction(0, marker)
+  const [data, end] = iterateBatches(log.bytes())
+  assert.deepEqual([data.producerEpoch, end.producerEpoch], [3, 3])
+  assert.partialDeepStrictEqual(decodeControlRecords(end)[0].record, { type: 'COMMIT', value: { coordinatorEpoch: 4 } })
 })

@@ -51,7 +51,7 @@ test('a full node replaces offsets, and takes neither longer metadata nor new of
   const request = TxnOffsetCommitRequest.create({
     groupId: 'g',
     producerId: 1,
-    topics: [{ name: 'new', partitions: [{}] }]
+    topics: [[{}], [{}, { partitionIndex: 1 }]].map((partitions) => ({ name: 'topic', partitions }))
   })
   const { topics } = await bench
     .answer(bench.coordinator.commitTransactionalOffsets({ apiVersion: 4, clientId: '', clientHost: '' }, request))

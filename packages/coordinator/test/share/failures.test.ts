@@ -121,7 +121,12 @@ test('a group stays until its states are deleted, and does not wait for those of
       continue
     }
     bench.setTopics({ t: null })
-    await finish(bench.coordinator.onTopicsDeleted([{ name: 't', topicId: TOPIC_ID }]))
+    await finish(
+      bench.coordinator.onTopicsDeleted([
+        { name: 't', topicId: TOPIC_ID },
+        { name: 'other', topicId: 'other' }
+      ])
+    )
     assert.equal(await remove(), NONE)
   }
 })
@@ -189,13 +194,13 @@ test('a silent member whose removal the log refuses is removed after another ses
 })
 
 test('a state keeps its epochs, start, count and batches through updates, snapshots, late writes and loads', async (t) => {
-  const { bench, shareState, finish, alter } = await prepare(t)
-  await finish(shareState.initialize(key(0), { stateEpoch: 0, startOffset: 0 }))
+  const { bench, shareState, finish } = await prepare(t)
+  await finish(shareState.initialize(key(0), { stateEpoch: 1, startOffset: 0 }))
   const batches = []
   for (let step = 1; step <= 8; step++) {
     const added = { firstOffset: step * 10, lastOffset: step * 10 + 1, deliveryState: 2, deliveryCount: step }
     const change = {
-      stateEpoch: 0,
+      stateEpoch: 1,
       leaderEpoch: step,
       startOffset: step,
       deliveryCompleteCount: 20 - step,
@@ -213,7 +218,7 @@ test('a state keeps its epochs, start, count and batches through updates, snapsh
     await bench.advance(0)
     assert.partialDeepStrictEqual(shareState.states(1), [{ ...change, batches }])
   }
-  await alter()
+  await finish(shareState.initialize(key(0), { stateEpoch: 2, startOffset: 0 }))
   assert.equal(
     (await finish(shareState.read(key(0), 7))).errorCode,
     ErrorCode.FENCED_LEADER_EPOCH,
@@ -246,4 +251,41 @@ test('the log of states is deleted only up to its oldest snapshot, and not while
   bench.shareLog.commit()
   await bench.advance(300_000)
   assert.equal(bench.prunedTo, 2)
+})
+
+test('a failed creation of states does not hold up another group, which gets one for each of many partitions and topics', async (t) => {
+  const { bench, share, shareState, finish, fail, beat } = await prepare(t)
+  fail('initialize')
+  await beat()
+  bench.setTopics({ wide: 101 })
+  const request = ShareGroupHeartbeatRequest.create({
+    groupId: 'other',
+    memberId: 'm',
+    subscribedTopicNames: ['t', 'wide']
+  })
+  await finish(share.heartbeat({ apiVersion: 1, clientId: '', clientHost: '' }, request))
+  assert.equal(shareState.states(999)?.length, 1 + 2 + 101)
+})
+
+test('a member that missed its new epoch goes on with the previous one', async (t) => {
+  const { share, beat } = await prepare(t)
+  const { memberEpoch } = await beat().then(() => share.describe(['g'])[0].members[0])
+  assert.deepEqual(
+    [await beat(memberEpoch), await beat(memberEpoch), await beat(memberEpoch + 2)],
+    ['0,1', '0,1', ErrorCode.FENCED_MEMBER_EPOCH]
+  )
+})
+
+test('one partition that cannot be loaded makes the offsets and states of a node incomplete', async (t) => {
+  const { bench, shareState, alter } = await prepare(t)
+  await alter()
+  for (const [coordinator, log] of [
+    [bench.coordinator, bench.log],
+    [shareState, bench.shareLog]
+  ] as const) {
+    log.put(1, log.bytes())
+    log.readFailures.push(ErrorCode.KAFKA_STORAGE_ERROR)
+    coordinator.onElection(1, 0)
+  }
+  assert.deepEqual([bench.coordinator.isLoading, shareState.states(9)], [true, undefined])
 })

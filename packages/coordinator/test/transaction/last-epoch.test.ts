@@ -177,3 +177,23 @@ test('every field of a transaction but its last epoch is in its record', () => {
   const { key, value } = transactionRecordSerde.encode(record)
   assert.deepEqual(transactionRecordSerde.decode(key, value), record)
 })
+
+test('two transactions whose markers fail again and again each end their waits, and are each completed', async () => {
+  const bench = await TransactionBench.start()
+  const producers = [await bench.expect(bench.init('0')), await bench.expect(bench.init('1'))]
+  bench.isCutOff = true
+  for (const [index, producer] of producers.entries()) {
+    await bench.expect(bench.add(producer, [index], { transactionalId: `${index}` }))
+    await bench.expect(bench.end(producer, index === 0, { transactionalId: `${index}` }))
+  }
+  const refusals: number[] = []
+  for (const id of '001') void bench.init(id).then(({ errorCode }) => refusals.push(errorCode))
+  await bench.world.advance(3000)
+  assert.deepEqual(refusals, Array(3).fill(CONCURRENT_TRANSACTIONS))
+  bench.isCutOff = false
+  await bench.world.advance(500)
+  assert.deepEqual(
+    [...'01'].map((id) => bench.state(id)?.transactionState),
+    ['CompleteCommit', 'CompleteAbort']
+  )
+})

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { AlterPartitionRequest, ElectLeadersRequest, type Input, type PartitionRecord } from '@odradek/protocol'
 import { BrokerSessions } from '../../src/controller/broker-sessions.ts'
 import { electUncleanLeaders } from '../../src/controller/elections.ts'
-import { continues } from '../../src/controller/log-ends.ts'
+import { continues, isMoreComplete } from '../../src/controller/log-ends.ts'
 import { DIRECTORY_LOST, DIRECTORY_UNASSIGNED, metadataRecord } from '../../src/index.ts'
 import { directoryIdOf, errorName, incarnation, TestController, testConfig } from './support.ts'
 
@@ -294,9 +294,15 @@ test('another min.insync.replicas ends the eligibility beside a leader, and keep
       const { controller, shown } = prepare({ ...partition, eligibleLeaderReplicas: [2] })
       controller.call('alterConfigs', {
         validateOnly: false,
-        resources: [{ resourceType, resourceName, configs: [{ name: 'min.insync.replicas', value: '1' }] }]
+        resources: [
+          {
+            resourceType,
+            resourceName,
+            configs: ['min.insync.replicas', 'compression.lz4.level'].map((name) => ({ name, value: '1' }))
+          }
+        ]
       })
-      assert.equal(shown(), expected)
+      assert.deepEqual([shown(), controller.partition('t').partitionEpoch > 0], [expected, true])
     }
 })
 
@@ -377,4 +383,66 @@ test('a replica stays eligible only after a clean stop of the registered epoch, 
     })
     assert.equal(shown(), `-1 isr ${expected}`)
   }
+})
+
+test('each partition of each topic is recovered by its own reports, and reassigned by its own entry', () => {
+  const { controller, crash } = prepare({})
+  const ids = [...'xy'].map(
+    (name) =>
+      controller.createTopic(name, {
+        assignments: [
+          [1, 2],
+          [1, 2]
+        ]
+      }).topicId
+  )
+  const all = () => [...'xy'].flatMap((name) => [0, 1].map((index) => controller.partition(name, index)))
+  const longest = [1, 2, 2, 1]
+  for (const id of [2, 1]) crash(id)
+  for (const id of [1, 2]) {
+    const logEnds = all().map(({ leaderEpoch }, at) => ({
+      topicId: ids[at >> 1],
+      partition: at % 2,
+      leaderEpoch,
+      endOffset: longest[at] === id ? 9 : 5,
+      epochs: []
+    }))
+    controller.beat(id, { logEnds })
+  }
+  controller.append(controller.recovery.recover(controller.state()).records)
+  const topics = [...'xy'].map((name) => ({
+    name,
+    partitions: [0, 1].map((partitionIndex) => ({ partitionIndex, replicas: [3] }))
+  }))
+  controller.call('alterPartitionReassignments', { timeoutMs: 1, allowReplicationFactorChange: true, topics })
+  assert.deepEqual(
+    all().map(({ leader, addingReplicas }) => [leader, addingReplicas]),
+    longest.map((leader) => [leader, [3]])
+  )
+})
+
+test('logs with the same first epoch are compared by their last ones', () => {
+  const log = (epoch: number, endOffset: number) => ({
+    endOffset,
+    epochs: [
+      { epoch: 1, startOffset: 0 },
+      { epoch, startOffset: 5 }
+    ]
+  })
+  assert.deepEqual(
+    [isMoreComplete(log(3, 6), log(2, 9)), continues(log(3, 9), log(2, 6)), continues(log(3, 9), log(2, 5))],
+    [true, false, true]
+  )
+})
+
+test('a leader that returns with a new disk does not lead again, although no log is reported', () => {
+  const { controller, crash, recover } = prepare({
+    replicas: [1, 2],
+    isr: [1],
+    directories: [DIRECTORY_UNASSIGNED, second]
+  })
+  crash(1, [directoryIdOf(9)])
+  recover()
+  for (const id of [1, 2]) controller.beat(id)
+  assert.equal(recover(), 'elected 2')
 })

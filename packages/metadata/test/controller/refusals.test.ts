@@ -428,3 +428,36 @@ test('a token for another user is renewed by its owner and its renewers, by the 
     [1100, 1500, 'DELEGATION_TOKEN_OWNER_MISMATCH', 'DELEGATION_TOKEN_EXPIRED']
   )
 })
+
+test('resources, quota entities and credentials that share a name are no duplicates', () => {
+  const controller = new TestController({ brokers: [1] })
+  const call = (api: ControllerApi, fields: object) =>
+    assert.equal(errorsIn(controller.call(api, createRequest(api, fields))), '')
+  controller.createTopic('1')
+  call('alterConfigs', {
+    resources: [2, 4].map((resourceType) => ({
+      resourceType,
+      resourceName: '1',
+      configs: [{ name: 'compression.type', value: resourceType === 2 ? 'gzip' : 'lz4' }]
+    }))
+  })
+  const entities = [
+    [entity('user')],
+    [entity('user', 'null')],
+    [entity('client-id', 'null')],
+    [entity('user', 'null'), entity('client-id', 'null')]
+  ]
+  call('alterClientQuotas', { entries: entities.map((each) => ({ entity: each, ops: [rate(1)] })) })
+  for (const mechanism of [1, 2])
+    call('alterUserScramCredentials', { upsertions: [{ name: 'u', mechanism, iterations: 4096, salt: Buffer.of(1) }] })
+  call('alterUserScramCredentials', { deletions: [{ name: 'u', mechanism: 2 }] })
+  const { image } = controller
+  assert.deepEqual(
+    [
+      image.configs(2, '1').get('compression.type'),
+      image.clientQuotas.size,
+      Array.from(image.scramCredentials.values(), ({ mechanism }) => mechanism)
+    ],
+    ['gzip', 4, [1]]
+  )
+})

@@ -158,3 +158,15 @@ test('a planned move is dropped when a broker or its partition has changed since
   cluster.tick()
   assert.deepEqual(cluster.replicas, ['1,4,2'])
 })
+
+test('each missing broker has its own wait', () => {
+  const cluster = new ModelCluster(HEALING, 6).create([
+    [1, 2],
+    [1, 3]
+  ])
+  for (const id of [2, 3]) {
+    cluster.kill(id)
+    cluster.tick(4)
+  }
+  assert.deepEqual(cluster.replicas, ['1,4', '1,3'])
+})
