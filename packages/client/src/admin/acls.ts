@@ -183,7 +183,19 @@ const filterNames: NamesOf<AclBindingFilter> = {
 /** The names in kafkajs. */
 const filterHints = { resourcePatternType: 'patternType', permissionType: 'permission' }
 
-/** Keys are `aclKey`s of the filters. */
+/** `aclKey` writes a missing field as `*`, but a filter with `*` matches only that text. */
+function keyFilters(filters: readonly AclBindingFilter[]): Map<string, AclBindingFilter> {
+  const keyed = new Map<string, AclBindingFilter>()
+  const seen = new Set<string>()
+  for (const [index, filter] of filters.entries()) {
+    const [key, exact] = [aclKey(filter), JSON.stringify(filter, Object.keys(filterNames))]
+    if (!seen.has(exact)) keyed.set(keyed.has(key) ? `${key} #${index}` : key, filter)
+    seen.add(exact)
+  }
+  return keyed
+}
+
+/** Keys are `aclKey`s of the filters. A filter whose key belongs to another one gets its index appended: ` #1`. */
 export function deleteAcls(
   cluster: Cluster,
   filters: readonly AclBindingFilter[],
@@ -191,7 +203,7 @@ export function deleteAcls(
 ): KeyedResult<DeletedAcls> {
   // An ignored field would match everything.
   for (const filter of filters) requireNames('A filter of deleteAcls()', filter, filterNames, filterHints)
-  const wanted = new Map(filters.map((filter) => [aclKey(filter), filter]))
+  const wanted = keyFilters(filters)
   return drive<DeletedAcls>(
     cluster,
     {

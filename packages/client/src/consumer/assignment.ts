@@ -103,7 +103,7 @@ export class Assignment {
       const first = state?.unfinished.first
       if (state === undefined || first === undefined || first >= offset) continue
       state.unfinished.finishUpTo(offset - 1)
-      if (isPoll && offset < state.position.offset) state.unfinished.add(offset)
+      if (isPoll && offset < state.position.offset) state.unfinished.addFirst(offset)
     }
   }
 

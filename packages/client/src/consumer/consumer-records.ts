@@ -12,6 +12,20 @@ export interface Taken {
   readonly to: number
 }
 
+/** Filters `records` in place, and returns their new ranges. */
+export function keepRecords<R>(
+  records: R[],
+  taken: readonly Taken[],
+  isKept: (record: R, state: PartitionState) => boolean
+): Taken[] {
+  const all = records.splice(0)
+  return taken.flatMap(({ state, from, to }) => {
+    const start = records.length
+    for (let at = from; at < to; at++) if (isKept(all[at], state)) records.push(all[at])
+    return records.length === start ? [] : { state, from: start, to: records.length }
+  })
+}
+
 export class ConsumerRecords<K = Buffer, V = Buffer> implements Iterable<ConsumerRecord<K, V>> {
   /** The offsets that this poll has passed without records: markers of transactions, and aborted records. */
   readonly skipped: readonly SkippedOffsets[]

@@ -150,6 +150,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       states,
       wake,
       refresh,
+      onLeaders: () => this.#positions.onMetadata(),
       onOutOfRange: (state) => this.#positions.outOfRange(state),
       onError
     })
@@ -230,8 +231,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       for (const state of this.#assignment.states()) state.unfinished.clear()
       const records: ConsumerRecord<K, V>[] = []
       const taken = await this.#take(records, { timeoutMs, signal, max: this.#settings['max.poll.records'] })
-      for (const { state, from } of taken)
-        if (state.unfinished.first === undefined) state.unfinished.add(records[from].offset)
+      // A partition may have several ranges, and a loop may break between them.
+      for (const { state, from } of taken) state.unfinished.add(records[from].offset)
       return new ConsumerRecords(records, taken, this.#assignment.takeSkipped())
     } finally {
       this.#isPolling = false
@@ -306,7 +307,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
         }
       })
     )
-    return state.position.offset
+    return state.deliveredOffset
   }
 
   /** Takes effect at once: fetched records are kept but not delivered. */
@@ -408,11 +409,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   /** The partitions of a topic, with `leader`, `replicas`, `inSyncReplicas` and `offlineReplicas`. Empty for a missing topic. */
   async partitionsFor(topic: TopicName, options: CallOptions = {}): Promise<PartitionInfo[]> {
     const allowAutoTopicCreation = this.#settings['allow.auto.create.topics']
-    return (
-      (await fetchPartitionInfos(this.#cluster, toTopicName(topic), { ...options, allowAutoTopicCreation })).get(
-        toTopicName(topic)
-      ) ?? []
-    )
+    const name = toTopicName(topic)
+    return (await fetchPartitionInfos(this.#cluster, name, { ...options, allowAutoTopicCreation })).get(name) ?? []
   }
 
   /** All topics that this client may see, by name. */
@@ -521,18 +519,20 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       this.#positions.update(true)
       this.#wait.throwPending()
       const typesFor = (topic: string): Deserializers<K, V> => this.#topics.get(topic) ?? this.#defaults
-      const found = max > 0 ? this.#fetcher.collect(max, typesFor, records, options.maxOf) : []
+      let found = max > 0 ? this.#fetcher.collect(max, typesFor, records, options.maxOf) : []
       this.#fetcher.pump()
       const loading = warmUp(records, found, typesFor)
-      if (loading !== undefined && !(await holdUntilLoaded(loading, records, found, this.#waiting(signal)))) return []
+      if (loading !== undefined) {
+        found = await holdUntilLoaded(loading, records, found, this.#waiting(signal))
+        if (found.length === 0) continue
+      }
       const taken = this.#interceptors.consume(records as ConsumerRecord<unknown, unknown>[], found)
       if (taken.length > 0) {
         publish('consumer:records', () => ({ clientId: this.#cluster.metrics.clientId, records: records.length }))
         return taken
       }
-      if (options.until?.()) return taken
       const leftMs = deadlineMs - this.#now()
-      if (leftMs <= 0) return taken
+      if (options.until?.() || leftMs <= 0) return taken
       await this.#wait.changed(leftMs, signal)
     }
   }

@@ -37,6 +37,8 @@ export interface FetcherOptions {
   readonly wake: () => void
   /** The known metadata of this topic is outdated. */
   readonly refresh: (topic: string) => void
+  /** A response has named new leaders, whose logs may lack records that were read. */
+  readonly onLeaders: () => void
   readonly onOutOfRange: (state: PartitionState) => void
   readonly onError: (error: KafkaError) => void
 }
@@ -433,7 +435,10 @@ export class Fetcher {
     // A session leaves out the partitions that have not changed.
     for (const { state, version, hasFailed } of sent.values())
       if (!hasFailed && state.fetchVersion === version) state.endSeenAtMs = atMs
-    if (hints.length > 0) this.#options.cluster.updateLeaders(hints, endpoints)
+    if (hints.length > 0) {
+      this.#options.cluster.updateLeaders(hints, endpoints)
+      this.#options.onLeaders()
+    }
     const isShortened = maxWaitMs < Math.min(NOTICEABLE_WAIT_MS, this.#options.maxWaitMs)
     this.#pace(node, isIdle && !isShortened && now - atMs < maxWaitMs / 2)
     this.#options.wake()

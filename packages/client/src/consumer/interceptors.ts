@@ -1,7 +1,7 @@
 // Calls the interceptors of a consumer in order. Their errors are logged and have no effect, as in Java.
 import type { Logger } from '@odradek/world'
 import { invalidConfig } from '../options.ts'
-import type { Taken } from './consumer-records.ts'
+import { keepRecords, type Taken } from './consumer-records.ts'
 import type { ConsumerRecord } from './record.ts'
 import type { TopicPartitionOffset } from './types.ts'
 
@@ -38,12 +38,7 @@ export class ConsumerInterceptors {
         left = each.onConsume?.(left) ?? left
       })
     const kept = new Set(left)
-    const all = records.splice(0)
-    return taken.flatMap(({ state, from, to }) => {
-      const start = records.length
-      for (let at = from; at < to; at++) if (kept.has(all[at])) records.push(all[at])
-      return records.length === start ? [] : { state, from: start, to: records.length }
-    })
+    return keepRecords(records, taken, (record) => kept.has(record))
   }
 
   committed(offsets: readonly TopicPartitionOffset[]): void {

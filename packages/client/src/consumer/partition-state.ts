@@ -45,7 +45,7 @@ export class PartitionState {
   /** Where the position began to pass offsets without records for the reader, such as markers and aborted records. */
   skippedFrom: number | undefined
   /** The first of the records that the position has passed and that still wait for their deserializer. */
-  loadingFrom: number | undefined
+  loadingFrom: Position | undefined
   /** The partition waits until its next record is due (retry topics). */
   isHeld = false
   /** Handlers are idle, and none may take the records of this partition. Like a paused one, it leaves room for others. */
@@ -81,6 +81,7 @@ export class PartitionState {
   /** Changes the position and drops buffered records. */
   seek(offset: number, epoch = -1, phase: PartitionPhase = 'fetching'): void {
     this.position = { offset, epoch }
+    this.loadingFrom = undefined
     this.topicId = undefined
     this.dropFetched()
     this.phase = phase
@@ -106,8 +107,10 @@ export class PartitionState {
     this.seek(-1, -1, 'initializing')
   }
 
-  /** Drops the buffered records and fetches again from the position. */
+  /** Drops the records that are not delivered yet, and fetches them again. */
   dropFetched(): void {
+    this.position = this.loadingFrom ?? this.position
+    this.loadingFrom = undefined
     this.fetchOffset = this.position.offset
     this.bufferedBytes = 0
     this.skippedFrom = undefined
@@ -150,7 +153,7 @@ export class PartitionState {
 
   /** The offset after the last delivered record. */
   get deliveredOffset(): number {
-    return Math.min(this.loadingFrom ?? Number.POSITIVE_INFINITY, this.position.offset)
+    return (this.loadingFrom ?? this.position).offset
   }
 }
 

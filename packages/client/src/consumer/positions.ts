@@ -89,6 +89,7 @@ export class Positions {
     if (state.topicId === undefined || topicId === undefined || topicId === state.topicId) return
     const message = `${state.topic} was deleted and recreated: the earlier records of ${state.key} are gone`
     cluster.world.logger.log('WARN', 'odradek.client.Consumer', message)
+    state.validatedEpoch = -1
     if (resetStrategyFor(state.topic) === undefined) state.forgetPosition()
     else state.requestReset({ kind: 'earliest' })
   }

@@ -2,7 +2,7 @@
 // When it fails or takes too long, the records are delivered anyway and `deserialize` reports the error.
 import type { RecordHeader } from '@odradek/protocol'
 import type { World } from '@odradek/world'
-import type { Taken } from './consumer-records.ts'
+import { keepRecords, type Taken } from './consumer-records.ts'
 import type { Deserializers } from './fetched-records.ts'
 import type { PollWait } from './poll-wait.ts'
 
@@ -101,19 +101,22 @@ export async function untilLoaded(
   timer.cancel()
 }
 
-/** Keeps the records out of commits while they wait. If the consumer closes meanwhile, they are dropped and the result is false. */
+/**
+ * Keeps the records out of commits while they wait. Removes those that may no longer be delivered, after a seek, a pause or the end of
+ * the poll, and returns the ranges of the others.
+ */
 export async function holdUntilLoaded(
   loading: Promise<void>,
-  records: { readonly offset: number }[],
+  records: { readonly offset: number; readonly leaderEpoch: number | undefined }[],
   taken: readonly Taken[],
   waiting: Parameters<typeof untilLoaded>[1]
-): Promise<boolean> {
-  for (const { state, from } of taken) state.loadingFrom ??= records[from].offset
+): Promise<Taken[]> {
+  for (const { state, from } of taken)
+    state.loadingFrom ??= { offset: records[from].offset, epoch: records[from].leaderEpoch ?? -1 }
   await untilLoaded(loading, waiting)
-  if (waiting.isClosed()) {
-    records.length = 0
-    return false
-  }
+  const isEnded = waiting.signal?.aborted || waiting.wait.isWokenUp || waiting.isClosed()
+  for (const { state } of taken) if (isEnded || !state.canDeliver) state.dropFetched()
+  const kept = keepRecords(records, taken, (_, state) => state.loadingFrom !== undefined)
   for (const { state } of taken) state.loadingFrom = undefined
-  return true
+  return kept
 }

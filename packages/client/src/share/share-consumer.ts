@@ -284,10 +284,10 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     try {
       while (!signal.aborted) {
         for (const record of await this.#taking(signal)) {
+          if (signal.aborted) break
           this.#gave.mark()
           yield record
           if (options.ack !== 'manual') this.#acknowledgeIfHeld(record, 'accept')
-          if (signal.aborted) break
         }
       }
     } catch (error) {
@@ -363,7 +363,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
           this.#fetcher.wantNot()
           void this.#fetcher.flush(responseMs)
           const loading = warmUp(records, taken, (topic) => this.#topics.get(topic) ?? this.#defaults)
-          const isClosed = (): boolean => this.#closed !== undefined
+          const isClosed = (): boolean => this.#closed !== undefined || !this.#subscriber.isAutomatic
           const { requestTimeoutMs: waitMs } = this.#cluster
           if (loading !== undefined)
             await untilLoaded(loading, {
@@ -373,7 +373,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
               signal,
               isClosed
             })
-          return new ConsumerRecords(records, taken)
+          return loading !== undefined && isClosed() ? new ConsumerRecords([], []) : new ConsumerRecords(records, taken)
         }
         this.#fetcher.want(responseMs)
         const leftMs = deadlineMs - this.#now()
@@ -400,13 +400,17 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
 
   #settleLast(): void {
     if (this.#isStreaming) throw illegalState('A stream or run of this consumer is running')
-    if (this.#isImplicit) this.#acceptImplicitly()
+    if (this.#isImplicit) this.#acknowledgeAll('accept')
     else this.#requireAcknowledged()
   }
 
+  /** The records of a poll that is still running have not been delivered. */
   #acceptImplicitly(): void {
-    if (!this.#isImplicit || this.#isStreaming) return
-    for (const partition of this.#fetcher.partitions()) partition.acknowledgeAll('accept')
+    if (this.#isImplicit && !this.#isStreaming && !this.#isPolling) this.#acknowledgeAll('accept')
+  }
+
+  #acknowledgeAll(type: Acknowledgement): void {
+    for (const partition of this.#fetcher.partitions()) partition.acknowledgeAll(type)
   }
 
   #requireAcknowledged(): void {
@@ -442,7 +446,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   /** Releases delivered and buffered records for other members. */
   #giveBack(): void {
     this.#acceptImplicitly()
-    for (const partition of this.#fetcher.partitions()) partition.acknowledgeAll('release')
+    this.#acknowledgeAll('release')
     this.#fetcher.release()
   }
 

@@ -445,3 +445,19 @@ test('the pages of a description are joined, as long as the cursor advances', as
     assert.partialDeepStrictEqual(brokers.last('DescribeTopicPartitions'), { cursor, topics: [{ name: 'a' }] })
   }
 })
+
+test('a filter with "*" and one without that field are both applied, and equal ones once', async (t) => {
+  const { brokers, admin } = start(t)
+  const result = watch(
+    admin.deleteAcls([ACL, { ...ACL, host: '*' }, { host: undefined, ...ACL }, { ...ACL, host: '*' }])
+  )
+  await brokers.respond('DeleteAcls', { filterResults: [{}, {}] })
+  const { filters } = brokers.last<{ filters: { hostFilter: unknown }[] }>('DeleteAcls')
+  assert.deepEqual(
+    [filters.map(({ hostFilter }) => hostFilter), [...(result.value?.keys() ?? [])]],
+    [
+      [null, '*'],
+      ['TOPIC * a User:u * READ *', 'TOPIC * a User:u * READ * #1']
+    ]
+  )
+})

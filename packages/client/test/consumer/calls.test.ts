@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { type TestContext, test } from 'node:test'
-import { type ConsumerOptions, retryTopics } from '../../src/index.ts'
+import { type Consumer, type ConsumerOptions, retryTopics } from '../../src/index.ts'
 import { A0, A1, LOST, OTHER_ID, refusal, watch } from '../support/scripted-brokers.ts'
 import { about, assigned, batch, heartbeat, scriptedConsumer } from '../support/scripted-consumer.ts'
 
@@ -296,4 +296,71 @@ for (const way of ['poll', 'run'] as const)
       [offset, commits(), reading.state, handler.mock.callCount(), brokers.pendingTimers],
       [0, ['0@0'], 'done', 0, 0]
     )
+  })
+
+/** The records 0 and 1 of partition 0, and 5 of partition 1, have arrived. Their deserializer loads until `loaded`. */
+async function loading(t: TestContext) {
+  const { promise, resolve } = Promise.withResolvers<void>()
+  const valueDeserializer = { load: () => promise, deserialize: (bytes: Buffer) => bytes }
+  const fixture = await assigned(t, { valueDeserializer }, [A0, A1])
+  await fixture.deliver(batch(0), batch(5))
+  await fixture.deliver(batch(1))
+  return { ...fixture, loaded: resolve }
+}
+
+for (const [call, act, polled, offsets] of [
+  ['seek', (consumer) => consumer.seek(A0, 9), '5', '0@9,1@6'],
+  ['seekToEnd', (consumer) => consumer.seekToEnd([A0]), '5', '1@6'],
+  ['pause', (consumer) => consumer.pause([A0]), '5', '0@0,1@6'],
+  ['assign', (consumer) => consumer.assign([A0]), '0 1', '0@2'],
+  ['wakeup', (consumer) => consumer.wakeup(), 'WAKEUP', '0@0,1@5']
+] satisfies [string, (consumer: Consumer) => void, string, string][])
+  test(`${call} also applies to records that wait for their deserializer`, async (t) => {
+    const { brokers, consumer, poll, deliver, loaded, fetching } = await loading(t)
+    const result = poll()
+    await brokers.advance(0)
+    assert.equal(await consumer.position(A0), 0)
+    act(consumer)
+    if (call === 'seek') assert.equal(consumer.consumedOffsets()[0].offset, 9)
+    loaded()
+    assert.equal(await result, polled)
+    assert.equal(String(consumer.consumedOffsets().map(({ partition, offset }) => `${partition}@${offset}`)), offsets)
+    await deliver()
+    assert.equal(fetching(), call === 'pause' ? '1@6' : offsets)
+  })
+
+test('a run that is stopped gives its handler no record whose deserializer is not ready', async (t) => {
+  const { brokers, consumer, commits } = await loading(t)
+  const [stop, handler] = [new AbortController(), t.mock.fn()]
+  const run = watch(consumer.run(undefined, handler, { signal: stop.signal }))
+  await brokers.advance(0)
+  stop.abort()
+  await brokers.advance(0)
+  assert.deepEqual([run.state, handler.mock.callCount(), commits()], ['done', 0, ['0@0,1@5']])
+})
+
+for (const [breaksAt, expected] of [
+  [1, '0@1,1@5'],
+  [5, '0@2,1@5'],
+  [2, '0@2,1@6'],
+  [3, '0@3,1@6'],
+  [undefined, '0@4,1@6']
+] as const)
+  test(`a loop over the records of two responses that breaks at offset ${breaksAt} commits ${expected}`, async (t) => {
+    const { consumer, deliver, commits } = await assigned(t, {}, [A0, A1])
+    await deliver(batch(0, 'kk'), batch(5))
+    await deliver(batch(2, 'kk'))
+    for (const { offset } of await consumer.poll(0)) if (offset === breaksAt) break
+    await consumer.close()
+    assert.deepEqual(commits(), [expected])
+  })
+
+for (const offset of [1, 2, 3, 4])
+  test(`close adds nothing to a commit of the offset ${offset} within the records of two responses`, async (t) => {
+    const { consumer, deliver, poll, commits } = await assigned(t)
+    for (const first of [0, 2]) await deliver(batch(first, 'kk'))
+    await poll()
+    await consumer.commitSync([{ ...A0, offset }])
+    await consumer.close()
+    assert.deepEqual(commits(), [`0@${offset}`])
   })

@@ -126,3 +126,31 @@ test('without a reset strategy, a recreated topic is not read from the old posit
   await Promise.all([consumer.listTopics(), brokers.advance(BACKOFF_MS)])
   assert.deepEqual([await poll(), consumer.consumedOffsets()], ['NO_OFFSET_FOR_PARTITION', []])
 })
+
+test('a leader that a fetch has named validates the position first, also while metadata is slow', async (t) => {
+  const { brokers, deliver, poll } = await assigned(t)
+  await deliver(batch(0, 'k', { partitionLeaderEpoch: 1 }))
+  await poll()
+  delete brokers.handlers.Metadata
+  await deliver({ ...refusal('NOT_LEADER_OR_FOLLOWER'), currentLeader: { leaderId: 2, leaderEpoch: 2 } })
+  await brokers.advance(BACKOFF_MS)
+  await poll()
+  await brokers.advance(0)
+  assert.equal(brokers.waiting, `Metadata ${EPOCHS}`)
+  assert.deepEqual(brokers.last(EPOCHS), {
+    replicaId: -1,
+    topics: [{ topic: 'a', partitions: [{ partition: 0, currentLeaderEpoch: 2, leaderEpoch: 1 }] }]
+  })
+})
+
+test('a recreated topic is validated at a leader epoch that the deleted one had reached', async (t) => {
+  const { brokers, consumer, deliver } = await assigned(t)
+  await deliver(batch(0))
+  await consumer.listTopics()
+  Object.assign(brokers.topics.a, { topicId: OTHER_ID, epoch: 0 })
+  await consumer.listTopics()
+  await brokers.respond('ListOffsets', { topics: about({ offset: 3, leaderEpoch: 0 }) })
+  brokers.topics.a.epoch = 1
+  await Promise.all([consumer.listTopics(), brokers.advance(0)])
+  assert.equal(brokers.count(EPOCHS), 1)
+})

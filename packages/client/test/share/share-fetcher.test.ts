@@ -479,3 +479,25 @@ test('a renewed record that is accepted before the next poll is not delivered ag
   consumer.acknowledge(at(1))
   assert.equal(await poll(), '')
 })
+
+for (const [end, expected] of [
+  ['close', ''],
+  ['unsubscribe', 'release 0-0'],
+  ['signal', 'release 0-0']
+] as const)
+  test(`${end} neither accepts nor delivers a record that waits for its deserializer`, async (t) => {
+    const { brokers, consumer, deliver, poll, sent } = await start(t, {
+      shareAcknowledgementMode: 'implicit',
+      valueDeserializer: { load: () => new Promise(() => {}), deserialize: (bytes) => bytes }
+    })
+    brokers.handlers[BEAT] = () => ({})
+    await deliver(acquired(0))
+    const stop = new AbortController()
+    const stream = consumer.stream(undefined, { signal: stop.signal })
+    const read = watch(end === 'signal' ? stream.next().then(({ value }) => String(value?.offset ?? '')) : poll())
+    await brokers.advance(0)
+    consumer.commitAsync()
+    watch(end === 'signal' ? Promise.resolve(stop.abort()) : consumer[end]())
+    await brokers.respond(ACK, OK)
+    assert.deepEqual([sent(), read.value], [expected, ''])
+  })
