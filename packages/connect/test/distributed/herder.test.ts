@@ -343,6 +343,7 @@ test('the failure of a task replaces the status of another worker, unless that i
     await cluster.pass(10)
   }
   assert.deepEqual([cluster.states(), cluster.world.errors.length], ['RUNNING FAILED PAUSED FAILED', 3])
+  assert.equal(JSON.parse(String(cluster.topics.statuses.at(-1)?.value)).generation, current)
   assert.equal(cluster.herder.connectorStatus('c').tasks[0].trace, 'no Error')
 })
 
@@ -461,3 +462,21 @@ for (const [support, claims, committedReaders] of [
     await cluster.put()
     assert.equal(cluster.tasks[0].exactlyOnce !== undefined, support === 'enabled')
   })
+
+test('tasks start again when one of their configs differs, or one value of their connector', async (t) => {
+  const cluster = new FakeCluster(t)
+  const { connector, task, commit } = configRecords
+  const config = { url: `db/${SOURCE.login}`, 'task.class': 'source' }
+  cluster.append(
+    'configs',
+    connector('c', { ...SOURCE, a: '1' }),
+    task('c', 0, config),
+    task('c', 1, { ...config, url: 'old' }),
+    commit('c', 2)
+  )
+  const herder = await cluster.distributed()
+  await cluster.pass(200)
+  assert.deepEqual(herder.taskConfigs('c'), [config, config])
+  await cluster.put({ a: '2' })
+  assert.equal(cluster.tasks[0].settings.a, '2')
+})

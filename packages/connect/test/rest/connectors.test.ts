@@ -175,6 +175,8 @@ onBoth('the offsets of a sink are changed in its own group, and none when one is
   assert.deepEqual([cluster.trace(/Group/), cluster.nowMs - startMs < 1000], [[], true])
   await cluster.ask('PATCH /connectors/c/offsets', { offsets: [valid] })
   assert.deepEqual(cluster.trace(/Group|close|done/), ['admin.alterConsumerGroupOffsets', 'admin.close', 'done'])
+  assert.deepEqual(cluster.args('admin.alterConsumerGroupOffsets', 1), [[{ topic: 'in', partition: 0, offset: 0 }]])
+  assert.deepEqual((await cluster.complete(cluster.herder.connectorOffsets('c')))[0].offset, { kafka_offset: 7 })
   await cluster.ask('DELETE /connectors/c/offsets')
   const deletion = 'admin.deleteConsumerGroupOffsets'
   assert.deepEqual(cluster.trace(/Group|close|done/), [

@@ -35,7 +35,7 @@ const NO_TASKS: AssignmentInfo = {
 }
 
 type Offset = TopicPartition & { offset: number; metadata?: string }
-type Written = { key: Buffer | null; value: Buffer | null; partition?: number; timestamp?: number }
+type Written = { key: Buffer | null; value: Buffer | null; partition?: number; timestamp?: number; headers?: object[] }
 type Listener = Record<'onAssigned' | 'onRevoked' | 'onLost', (partitions: TopicPartition[]) => Promise<void>>
 
 const nameOf = ({ topic, partition }: TopicPartition): string => `${topic}-${partition}`
@@ -299,9 +299,9 @@ class Positions {
       const from = this.position(name)
       const found = this.#cluster.log(name).slice(from, from + this.#cluster.pollRecordsMax)
       this.#positions.set(name, from + found.length)
-      return found.map(({ key, value, timestamp = 5 }, at) => {
+      return found.map(({ key, value, timestamp = 5, headers = [] }, at) => {
         const bytes = { key, value, rawKey: key, rawValue: value }
-        return { ...parseName(name), ...bytes, offset: from + at, timestamp, headers: [] }
+        return { ...parseName(name), ...bytes, offset: from + at, timestamp, headers }
       })
     })
     return Object.assign(all, {

@@ -1,7 +1,14 @@
 // What a thread waits for, and what it must not do meanwhile.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { keyValueStore, type ProcessorContext, StreamRecord, StreamsBuilder, Topology } from '../../src/index.ts'
+import {
+  keyValueStore,
+  keyValueStoreWithHeaders,
+  type ProcessorContext,
+  StreamRecord,
+  StreamsBuilder,
+  Topology
+} from '../../src/index.ts'
 import { StreamTask } from '../../src/processor/task.ts'
 import { StateFolder } from '../../src/state/disk/state-folder.ts'
 import { OwnStorage } from '../../src/state/own-storage.ts'
@@ -415,4 +422,86 @@ test('a rebalance during a close does not make the application RUNNING again', a
   cluster.assignment = { ...cluster.assignment, active: [] }
   await cluster.complete(streams.close())
   assert.deepEqual(cluster.trace(/^[A-Z]/), ['PENDING_SHUTDOWN', 'NOT_RUNNING'])
+})
+
+test('one task of two can ask for a commit, which waits for the call of the other', async (t) => {
+  const cluster = new FakeCluster(t)
+  cluster.assignment.active.push('in-1')
+  await cluster.start(
+    { commitIntervalMs: 60_000 },
+    cluster.topology().addProcessor('slow', () => ({ process: cluster.method('slow') }), 'p')
+  )
+  cluster.slow('slow', 400)
+  cluster.append('in-1', 'a')
+  await cluster.until(() => cluster.count('slow'))
+  contextOf(cluster).commit()
+  await cluster.pass(600)
+  assert.deepEqual(cluster.trace(/slow|commitSync/), ['slow', 'main.commitSync'])
+})
+
+test('a store is unavailable while one of its partitions is restored, and is restored with its headers from committed records', async (t) => {
+  const cluster = new FakeCluster(t)
+  const headers = [{ key: 'h', value: Buffer.from('v') }]
+  cluster.assignment.active.push('in-1')
+  cluster.log('app-h-changelog-1').push({ key: Buffer.from('k'), value: Buffer.from('a'), headers })
+  cluster.slow('restore.poll', 300)
+  const streams = cluster.create(
+    EXACTLY_ONCE,
+    cluster.topology().addStateStore(keyValueStoreWithHeaders('h', text), 'p')
+  )
+  const read = () => streams.keyValueStoreWithHeaders('h').get('k')
+  const started = streams.start()
+  await cluster.until(() => cluster.count('init'))
+  assert.throws(read, /is being restored/)
+  await cluster.complete(started)
+  assert.deepEqual(read(), { value: 'a', timestamp: 5, headers })
+  for (const role of ['main', 'restore'])
+    assert.partialDeepStrictEqual(cluster.args(`${role}.new`)[0], { isolationLevel: 'read_committed' })
+})
+
+test('a task with one store without a changelog is written at each commit, and a dead letter keeps its headers', async (t) => {
+  const cluster = new FakeCluster(t)
+  const headers = [{ key: 'h', value: null }]
+  await cluster.start(
+    { errorsDeadLetterQueueTopicName: 'dead' },
+    cluster.topology().addStateStore(keyValueStore('u', { ...text, logging: false }), 'p')
+  )
+  await cluster.pass(1500)
+  cluster.fail('send out', kafkaError('MESSAGE_TOO_LARGE'))
+  cluster.log('in-0').push({ key: null, value: Buffer.from('a'), headers })
+  await cluster.pass(1500)
+  assert.deepEqual([cluster.stored(), cluster.log('dead-0')[0].headers?.[0]], ['a@1', headers[0]])
+})
+
+for (const call of ['offsets.committed', 'admin.describeTopics'])
+  test(`a close gives up a thread whose ${call} hangs before its first record`, async (t) => {
+    const cluster = new FakeCluster(t)
+    const streams = cluster.create(
+      {},
+      cluster.topology().addSink('last', 'out', 'source', { ...text, partitioner: () => 0 })
+    )
+    cluster.hold(call)
+    void streams.start()
+    await cluster.until(() => cluster.count(call))
+    await cluster.complete(streams.close({ timeoutMs: 100 }))
+    assert.equal(streams.state, 'NOT_RUNNING')
+  })
+
+for (const call of ['start', 'openGlobal'] as const)
+  test(`an application whose folder fails in ${call} closes its clients`, async (t) => {
+    const cluster = new FakeCluster(t)
+    t.mock.method(StateFolder.prototype, call, async () => assert.fail('no folder'))
+    await assert.rejects(cluster.start({}, withGlobalStore(cluster)), /no folder/)
+    assert.deepEqual(cluster.trace(/(global|kafka).close/), ['global.close', 'kafka.close'])
+  })
+
+test('a global store is loaded again when one of its partitions has lost unread records', async (t) => {
+  const cluster = new FakeCluster(t)
+  cluster.topics.set('in', 2)
+  cluster.append('in-1', 'a')
+  await cluster.complete((await cluster.start({}, withGlobalStore(cluster))).close())
+  cluster.append('in-1', 'b', 'c')
+  cluster.starts.set('in-1', 2)
+  await cluster.start({}, withGlobalStore(cluster))
+  assert.equal(cluster.stored('-1_-1'), 'c@in:A 0 3')
 })

@@ -34,6 +34,9 @@ test('a file gets no checkpoint after a failed commit, and is free when it is cl
   first.set('kept', VALUE)
   await storage.commitInBackground(at(1))
   assert.deepEqual([storage.storeOffset('s'), storage.unwrittenBytes], [1, 0])
+  first.set('unlogged', VALUE)
+  keys(first)
+  await storage.commitInBackground(at(1))
   first.set('lost', VALUE)
   second.delete('a')
   t.mock.method(LmdbMap.prototype, 'remove', () => assert.fail('full'), { times: 1 })
@@ -43,7 +46,7 @@ test('a file gets no checkpoint after a failed commit, and is free when it is cl
   t.after(() => again.close())
   assert.deepEqual(
     [keys(again.open(keyValueStore('s'), undefined)), again.storeOffset('s'), again.offsetSum],
-    [['kept'], 1, 2]
+    [['kept', 'unlogged'], 1, 2]
   )
 })
 
