@@ -13,7 +13,7 @@ import { eventually } from '@odradek/testkit'
 import { freePort } from '@odradek/testkit/ports'
 import { createNodeWorld } from '@odradek/world/node'
 
-const odradek = join(import.meta.dirname, '../bin/odradek.mjs')
+const odradek = join(import.meta.dirname, '../../bin/odradek.mjs')
 const cwd = mkdtempSync(join(tmpdir(), 'odradek-schema-'))
 const adminFile = join(cwd, 'data-secure/admin.properties')
 let child: ChildProcess

@@ -4,9 +4,9 @@ import { Readable } from 'node:stream'
 import { after, test } from 'node:test'
 import { checkSameCluster } from '@odradek/cli/registry-access'
 import { SchemaRegistry } from '@odradek/schema-registry'
-import type { CommandIo } from '../src/commands/support/io.ts'
-import { startKafka } from '../src/index.ts'
-import { main } from '../src/main.ts'
+import type { CommandIo } from '../../src/commands/support/io.ts'
+import { startKafka } from '../../src/index.ts'
+import { main } from '../../src/main.ts'
 
 const broker = await startKafka({ schemaRegistry: true })
 after(() => broker[Symbol.asyncDispose]())

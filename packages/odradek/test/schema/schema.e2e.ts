@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 
-const odradek = join(import.meta.dirname, '../bin/odradek.mjs')
-const registryStart = join(import.meta.dirname, '../../cli/bin/schema-registry-start.mjs')
+const odradek = join(import.meta.dirname, '../../bin/odradek.mjs')
+const registryStart = join(import.meta.dirname, '../../../cli/bin/schema-registry-start.mjs')
 
 test('odradek schema works with the registry of odradek start and with one of its own', {
   timeout: 120_000
