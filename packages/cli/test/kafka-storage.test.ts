@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { appendFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
@@ -223,4 +223,54 @@ test('version-mapping and feature-dependencies refuse unknown versions and featu
   )
   assert.equal(await asked('group.version=x'), 'Invalid version format: x for feature group.version\n')
   assert.equal(await asked('metadata.version=99'), 'Unknown metadata.version 99\n')
+})
+
+test('only a controller that names no other one becomes the only voter without being asked', async (t) => {
+  for (const [setting, args, expected] of [
+    ['', [], /^0.*dynamic metadata voter/s],
+    ['', ['-N'], /^0(?!.*voter)/s],
+    ['', ['-I', '1@localhost:19531:MvDxzVmcRsaTz33bUuRU6A'], /^0/],
+    ['controller.quorum.bootstrap.servers=localhost:19531,other:19531', [], /^1/],
+    ['controller.quorum.voters=1@localhost:19531', [], /^0(?!.*voter)/s]
+  ] as const) {
+    const { run, folder } = setUp(t, 'dynamic')
+    appendFileSync(join(folder, 's.properties'), `odradek.format.standalone=true\n${setting}`)
+    const { exitCode, stdout } = await run('format', '-t', 'abc', ...args, ...config(folder))
+    assert.match(exitCode + stdout, expected, setting + args)
+  }
+})
+
+test('a broker leaves ZooKeeper only with --standalone, a new directory and no authorizer', async (t) => {
+  const { run, folder } = setUp(t, 'dynamic')
+  const marker = join(folder, 'd1/.kraft_standalone')
+  const format = async (setting: string, ...args: string[]) => {
+    writeFileSync(
+      join(folder, 's.properties'),
+      `zookeeper.connect=fake.invalid\nbroker.id=4\nlog.dirs=${folder}/d1,${folder}/d2\n${setting}`
+    )
+    const { exitCode, stderr } = await run('format', '-t', 'abc', '-g', ...args, ...config(folder))
+    return `${exitCode} ${existsSync(marker)} ${stderr}`
+  }
+  assert.match(await format('', '-N'), /^1 false.*starts without a format/)
+  assert.match(
+    await format('authorizer.class.name=kafka.security.authorizer.AclAuthorizer', '-s'),
+    /^1 false.*only without/
+  )
+  assert.equal(await format('', '-s'), '0 true ')
+  assert.match((await run('info', ...config(folder))).stdout, /node.id=4/)
+  rmSync(marker)
+  assert.equal(await format('', '-s'), '0 false ')
+})
+
+test('info fails for a file, an unformatted directory, and the directory of another node', async (t) => {
+  const { run, folder } = setUp(t, 'static')
+  const info = async () => Object.values(await run('info', ...config(folder))).join()
+  const [first, second] = [join(folder, 'd1'), join(folder, 'd2')]
+  mkdirSync(first)
+  writeFileSync(second, '')
+  assert.match(await info(), /^1.*d1 is not formatted.*d2 is not a directory/s)
+  rmSync(second)
+  await run('format', '-t', 'abc', ...config(folder))
+  appendFileSync(join(second, 'meta.properties'), '\nnode.id=2')
+  assert.match(await info(), /^1.*Mismatched node IDs/s)
 })

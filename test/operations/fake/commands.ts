@@ -36,6 +36,7 @@ export function openCommands(files: Record<string, string | object>) {
     shareConsumer: noting((given) => current.clients.openConsumer(given))
   })
   return {
+    cwd,
     close: () => rmSync(cwd, { recursive: true }),
     /** The input follows ` < `, and arrives in pieces that `|` separates. */
     async run(line: string, cluster: FakeCluster, more: Parameters<typeof memoryIo>[0] = {}) {
@@ -59,7 +60,7 @@ export function openCommands(files: Record<string, string | object>) {
       const bootstrap = ['--bootstrap-server', BROKER]
       const code: number =
         command === 'odradek'
-          ? await main([...args, '--brokers', BROKER], io)
+          ? await main(args[0] === 'migrate' ? args : [...args, '--brokers', BROKER], io)
           : await (await import(`../../../packages/cli/src/commands/${command}.ts`)).main(
               command === 'kafka-cluster' ? [...args, ...bootstrap] : [...bootstrap, ...args],
               io

@@ -27,6 +27,7 @@ async function runWorker(given: Settings, signal: AbortSignal): Promise<void> {
     const running = new DistributedHerder({ ...options, kafka, clients, workerId: advertisedId, url })
     herder = running
     await Promise.race([running.start(), aborted(signal)])
+    if (signal.aborted) return
     rest.serve(createRestHandler(running))
     world.logger.log(
       'INFO',
