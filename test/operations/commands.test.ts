@@ -625,3 +625,14 @@ test('a move between disks is repeated for the replicas that have not arrived ye
   const { isSuccess } = await commands.run(`${REASSIGN} both --execute`, cluster, { out })
   assert.deepEqual([isSuccess, cluster.writes.slice(1)], [true, ['move orders-0@1 /b', 'move orders-0@3 /b']])
 })
+
+test('a verifiable producer that ends within a millisecond prints its summary', async (t) => {
+  t.mock.timers.enable({ apis: ['Date'] })
+  for (const [count, rate] of ['NaN', 'Infinity'].entries()) {
+    const { text } = await commands.run(
+      `kafka-verifiable-producer --topic orders --max-messages ${count}`,
+      createShop()
+    )
+    assert.match(text, new RegExp(`^0.*"avg_throughput":"${rate}"`, 's'))
+  }
+})

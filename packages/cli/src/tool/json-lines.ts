@@ -2,8 +2,8 @@
 import { rawJson } from '@odradek/base'
 import type { ToolIo } from './tool-io.ts'
 
-/** Numbers that JavaScript cannot print: longs beyond 2^53, doubles with Java's `.0`. */
-export const digits = (text: string): unknown => rawJson(text)
+/** Numbers that JavaScript cannot print: longs beyond 2^53, doubles with Java's `.0`. JSON has no NaN and no Infinity, so they are strings. */
+export const digits = (text: string): unknown => (/^(NaN|-?Infinity)$/.test(text) ? text : rawJson(text))
 
 /** For JSON.stringify: writes longs beyond 2^53 with all their digits. */
 export const exactNumbers = (_name: string, value: unknown): unknown =>
