@@ -407,10 +407,12 @@ class Loader {
     // The local part of a tiered log may begin anywhere, so only the indexes of a lost segment show it.
     const orphanStart = this.#orphans.reduce((start, name) => Math.min(start, Number.parseInt(name, 10)), Infinity)
     const knownStart = this.epochs.entries[0]?.startOffset ?? Infinity
-    const { wasCleanlyShutDown, holes } = this.options
+    const { wasCleanlyShutDown, holes, copiedStartOffset = 0 } = this.options
     // Unlike Apache Kafka, a clean stop checkpoints every start offset. The recovery point shows that the checkpoints are still there.
     const isStartExact = wasCleanlyShutDown && holes?.isInherited === false && this.recoveryPoint > 0
-    const filesStart = isStartExact ? this.logStartOffset : orphanStart
+    // A healthy log without records has no leader epochs either, so a lost checkpoint alone must not give it a hole.
+    const hasRecords = this.segments.some(({ size }) => size > 0)
+    const filesStart = isStartExact && hasRecords ? Math.max(this.logStartOffset, copiedStartOffset) : orphanStart
     // Leader epochs that were read from the batches, now or at an earlier start, do not reach back to a lost segment.
     const epochsStart = !isTiered && (lacksEpochs || knownStart > first.baseOffset) ? filesStart : knownStart
     const startOffset = Math.max(this.logStartOffset, epochsStart, isTiered ? orphanStart : 0)

@@ -13,6 +13,7 @@ import {
 import { simulate } from '@odradek/testkit'
 import { sleep } from '@odradek/world'
 import type { SimNode, Simulation } from '@odradek/world/sim'
+import type { StorageLimits } from '../../src/directory/log-directory.ts'
 import {
   inspect,
   type LogConfig,
@@ -29,6 +30,8 @@ const TIME = 4_000_000_000_000
 export const FOLDER = '/data/topic-0'
 export const INDEXED = ['.log', '.index', '.timeindex', '.txnindex', '.snapshot']
 export const COMPACT = { isCompact: true }
+export const TIER = { isCopying: true, localRetentionMs: -1, localRetentionBytes: 1, copyLagMs: 0, copyLagBytes: 0 }
+export const TIERED = { isRemoteStorageEnabled: true, tier: TIER }
 
 export const span = (startOffset: number, endOffset: number) => ({ startOffset, endOffset })
 export const pathAt = (offset: number, suffix = '.log'): string => `${FOLDER}/${offsetName(offset)}${suffix}`
@@ -89,6 +92,7 @@ export class Replica {
   manager!: LogManager
   log!: PartitionLog
   logDirs = ['/data']
+  limits: Partial<StorageLimits> = {}
   replicaCount = 2
   /** Apache Kafka has run before the next start. */
   isInherited = false
@@ -128,6 +132,7 @@ export class Replica {
     this.manager = await LogManager.open({
       world: { ...this.node.world, halt: () => this.halts++ as never },
       logDirs: this.logDirs,
+      limits: this.limits,
       nodeId: 1,
       clusterId: TOPIC_ID,
       configFor,

@@ -1,7 +1,7 @@
 // What the start of a replicated log finds and reports.
 import assert from 'node:assert/strict'
-import { compareGaps, dropTornEnd, scrubSegment } from '../../src/index.ts'
-import { COMPACT, copyOf, FOLDER, pathAt, type Replica, replicaTest, span } from './replica.ts'
+import { compareGaps, deleteOldSegments, dropTornEnd, scrubSegment } from '../../src/index.ts'
+import { COMPACT, copyOf, FOLDER, pathAt, type Replica, replicaTest, span, TIERED } from './replica.ts'
 
 const EPOCHS = `${FOLDER}/leader-epoch-checkpoint`
 const NOTES = `${FOLDER}/odradek-segments`
@@ -50,6 +50,10 @@ for (const [what, [how, change, expected]] of Object.entries(firstSegments))
 replicaTest('lost leader epochs make no hole of deleted records', 'ab|cd|e', async (replica) => {
   replica.log.advanceLogStartOffset(2)
   await replica.restart('clean', () => replica.remove(0).then(() => replica.disk.unlink(EPOCHS)))
+  assert.deepEqual([await replica.read(), replica.isReported], ['cde', false])
+  await replica.restart('clean', () =>
+    Promise.all([EPOCHS, '/data/log-start-offset-checkpoint'].map((path) => replica.disk.unlink(path)))
+  )
   assert.deepEqual([await replica.read(), replica.isReported], ['cde', false])
 })
 
@@ -238,3 +242,74 @@ for (const [what, harm] of Object.entries<(replica: Replica) => unknown>({
         assert.equal(replica.log.damage.tornOffset, undefined)
       }
     )
+
+replicaTest(
+  'lost start offsets make no hole of a log whose records have all expired',
+  'ab',
+  async (replica) => {
+    await deleteOldSegments(replica.log)
+    await replica.restart()
+    await replica.restart('clean', () =>
+      Promise.all(replica.files(/log-start/).map((path) => replica.disk.unlink(path)))
+    )
+    assert.deepEqual([replica.log.logStartOffset, replica.isReported], [2, false])
+  },
+  { retentionBytes: 0 }
+)
+
+replicaTest(
+  'a first segment is missed at a later start too, when its leader epochs came from the batches',
+  'a|b|c',
+  async (replica) => {
+    await replica.restart('clean', () => replica.disk.unlink(EPOCHS))
+    await replica.restart('clean', () => replica.remove(0))
+    assert.deepEqual([await replica.read(), replica.isReported], ['?bc', true])
+  }
+)
+
+for (const [how, config, offset, expected] of [
+  ['recover', { retentionMs: 1 }, 0, 'bc'],
+  ['recover', { retentionMs: 1 }, 1, '?bc'],
+  ['clean', { retentionMs: 1 }, 0, '?bc']
+] as const)
+  replicaTest(
+    `a deleted file of offset ${offset} leaves ${expected} of a log without its first segment (${how})`,
+    'a|b|c',
+    async (replica) => {
+      await replica.restart(how, async () => {
+        await replica.remove(0)
+        for (const at of [offset, 2]) await replica.disk.writeFileAtomic(pathAt(at, '.log.deleted'), Buffer.alloc(0))
+      })
+      assert.equal(await replica.read(), expected)
+    },
+    config
+  )
+
+for (const [what, lost, expected] of [
+  ['its producers', [], 2],
+  ['only the indexes of an earlier segment', ['.snapshot'], 1]
+] as const)
+  replicaTest(
+    `the local part of a tiered log that has ${what} begins at ${expected}`,
+    'a|b|c',
+    async (replica) => {
+      await replica.restart('clean', () =>
+        Promise.all([replica.remove(0), replica.remove(1, ['.log']), replica.remove(2, [...lost])])
+      )
+      assert.deepEqual([replica.log.localLogStartOffset, replica.isReported], [expected, expected === 1])
+    },
+    TIERED
+  )
+
+replicaTest(
+  'several inherited gaps stay known, and hide no damaged offset before them',
+  'a_|b_|c|d',
+  async (replica) => {
+    replica.isInherited = true
+    await replica.restart()
+    await replica.restart('power-loss')
+    await replica.restart('clean', () => replica.flip(0, { byte: 6 }))
+    assert.deepEqual([await replica.read(), replica.isReported], ['??b_cd', true])
+  },
+  COMPACT
+)

@@ -8,10 +8,19 @@ import {
   producerSnapshotAt,
   recoverLocalEpochs
 } from '../../src/index.ts'
-import { before, diskError, encode, FOLDER, pathAt, type Replica, replicaTest, span } from '../damage/replica.ts'
+import {
+  before,
+  diskError,
+  encode,
+  FOLDER,
+  pathAt,
+  type Replica,
+  replicaTest,
+  span,
+  TIER,
+  TIERED
+} from '../damage/replica.ts'
 
-const tier = { isCopying: true, localRetentionMs: -1, localRetentionBytes: 1, copyLagMs: 0, copyLagBytes: 0 }
-const TIERED = { isRemoteStorageEnabled: true, tier }
 const UNUSABLE = { code: 'STORAGE_LOG_UNUSABLE' }
 
 const fill = ({ node }: Replica, path: RegExp) => node.storage.failNext({ operation: 'write', path, code: 'ENOSPC' })
@@ -188,7 +197,7 @@ replicaTest(
       { epoch: 7, startOffset: 1 }
     ])
     assert.equal(replica.epochs, '1@1 2@2')
-    log.updateConfig({ ...config, retentionBytes: 0, tier: { ...tier, isCopying: false } })
+    log.updateConfig({ ...config, retentionBytes: 0, tier: { ...TIER, isCopying: false } })
     await replica.write('e|f')
     assert.deepEqual([await deleteOldSegments(log), offsets(replica)], [0, [1, 3, 5]])
     log.updateConfig({ ...config, tier: undefined })
@@ -213,7 +222,7 @@ replicaTest(
     await deleteOldSegments(log, { copies: [{ ...span(0, 1), seenMs: log.node.world.clock.monotonicMs() }] })
     assert.deepEqual([asked, replica.segments.length], [[1], 3])
   },
-  { ...TIERED, tier: { ...tier, localRetentionBytes: 0 } }
+  { ...TIERED, tier: { ...TIER, localRetentionBytes: 0 } }
 )
 
 replicaTest(

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { simulate } from '@odradek/testkit'
 import { Cleaner } from '../../src/cleaner/cleaner.ts'
 import { deleteOldSegments, type LogConfig, producerSnapshotAt } from '../../src/index.ts'
-import { COMPACT, diskError, pathAt, Replica, span } from '../damage/replica.ts'
+import { COMPACT, diskError, pathAt, Replica, span, TIERED } from '../damage/replica.ts'
 import { createLog } from '../support.ts'
 
 interface Operation {
@@ -21,8 +21,6 @@ interface Operation {
   readonly tolerated?: RegExp
 }
 
-const tier = { isCopying: true, localRetentionMs: -1, localRetentionBytes: 1, copyLagMs: 0, copyLagBytes: 0 }
-const TIERED = { isRemoteStorageEnabled: true, tier }
 const start = (replica: Replica) => replica.start()
 const clean = ({ manager }: Replica) => new Cleaner(manager).runOnce()
 const fill = ({ node }: Replica, path: RegExp) => node.storage.failNext({ operation: 'rename', path, code: 'ENOSPC' })
