@@ -17,7 +17,7 @@ export interface LogMoveOptions {
   maxBytesPerSecond: () => number
   /** Removes the old folder and gives its name to the new one. Called within a task of the log, while its writer pauses. */
   finish(log: PartitionLog, left: { directory: PartitionLog['directory']; path: string }): Promise<void>
-  /** Removes the copy of a move that has failed. */
+  /** Removes the copy of a move that has failed. Does not reject. */
   discard(): Promise<void>
 }
 
@@ -69,9 +69,7 @@ export class LogMove {
         error
       )
       // The copy would keep a full disk full, and the next start would continue it beside the copy of a repeated request.
-      await this.#options
-        .discard()
-        .catch((failure: unknown) => future.directory.failUnlessFull(failure, `removing ${future.path}`))
+      await this.#options.discard()
     }
   }
 

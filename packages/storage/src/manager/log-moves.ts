@@ -153,7 +153,6 @@ export class LogMoves {
     if (move === undefined) return
     move.cancel()
     await move.done
-    if (this.#moves.get(name) === move) this.#moves.delete(name)
     const { future } = move
     if (future.isClosed || future.directory.isOffline) return
     await this.#discard(future)
@@ -164,19 +163,22 @@ export class LogMoves {
     const { disk } = this.#node.world
     const { directory } = future
     await future.abandon()
-    const target = await renameAway(future, 'delete')
-    if (target === undefined) return removeInPlace(future)
-    await directory.syncNames()
-    await disk.removeTree(target)
+    try {
+      const target = await renameAway(future, 'delete')
+      if (target === undefined) return await removeInPlace(future)
+      await directory.syncNames()
+      await disk.removeTree(target)
+    } catch (error) {
+      // The deletion of the log must go on, or a new topic of the same name would find its records.
+      directory.failUnlessFull(error, `removing ${future.path}`)
+    }
   }
 
-  /** Stops all moves; the next start continues them. */
+  /** Stops all moves; their directories close the copies, and the next start continues them. */
   async stop(): Promise<void> {
     await this.#changes.whenIdle()
     for (const move of this.#moves.values()) move.cancel()
     await Promise.all([...this.#moves.values()].map(({ done }) => done))
-    for (const { future } of this.#moves.values()) await future.abandon()
-    this.#moves.clear()
   }
 
   #futureName({ topic, partition }: TopicPartition): string {

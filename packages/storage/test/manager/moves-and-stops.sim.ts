@@ -1,0 +1,187 @@
+// A move that meets a deletion, a failure or a stop, and what a stop leaves behind.
+import assert from 'node:assert/strict'
+import { watchOpenFiles } from '@odradek/testkit'
+import { deleteOldSegments } from '../../src/index.ts'
+import { before, diskError, type Replica, replicaTest, span, TIERED } from '../damage/replica.ts'
+import { createLog, logConfig, TOPIC_ID } from '../support.ts'
+
+const states = ({ manager }: Replica) =>
+  manager.directories().map(({ isOffline }) => (isOffline ? 'offline' : 'online'))
+
+/** The copy has the first segment, and waits for its throttle. */
+async function beginMove(replica: Replica): Promise<void> {
+  await replica.addDirectory()
+  replica.manager.updateSettings({ moveMaxBytesPerSecond: 1 })
+  await replica.manager.move(replica.log.topicPartition, '/other')
+  await replica.sleep(200)
+}
+
+for (const [what, cause] of Object.entries<(replica: Replica) => unknown>({
+  'cannot be renamed': ({ node }) => node.storage.failNext({ operation: 'rename', path: /other.*-delete/ }),
+  'cannot be synced': ({ manager }) =>
+    before(manager.liveDirectories[1], 'syncNames', () => Promise.reject(diskError('EIO'))),
+  'is offline': ({ manager }) => manager.liveDirectories[1].fail(diskError('EIO'), 'a write')
+}))
+  replicaTest(`a deleted log whose copy ${what} does not come back in a new topic`, 'a|b', async (replica) => {
+    await beginMove(replica)
+    const { manager, log, config } = replica
+    cause(replica)
+    await manager.delete(log.topicPartition)
+    const next = await manager.create(log.topicPartition, {
+      topicId: 'AAAAAAAAAAAAAAAAAAAAAg',
+      config,
+      directory: '/data'
+    })
+    assert.deepEqual(
+      [next.logEndOffset, states(replica), replica.files(/other.*log$/).length],
+      [0, ['online', 'offline'], 1]
+    )
+  })
+
+for (const index of [0, 1])
+  replicaTest(
+    `a move ends when the directory of its ${index ? 'copy' : 'log'} fails, and keeps both folders`,
+    'a|b',
+    async (replica) => {
+      await beginMove(replica)
+      const { manager, log } = replica
+      manager.liveDirectories[index].fail(diskError('EIO'), 'a write')
+      await replica.sleep(2000)
+      assert.deepEqual(
+        [manager.isMoving(log), log.path, manager.liveDirectories.length, replica.files(/future.*log$/).length],
+        [false, '/data/topic-0', 1, 1]
+      )
+    }
+  )
+
+replicaTest('a move that is cancelled during its swap is followed by a move back', 'ab', async (replica) => {
+  await replica.addDirectory()
+  const { manager, log } = replica
+  const back = Promise.withResolvers<void>()
+  before(log, 'moveFolder', () => back.resolve(manager.move(log.topicPartition, '/data')))
+  await replica.move()
+  await back.promise
+  await manager.whenMoved(log.topicPartition)
+  assert.deepEqual([log.path, await replica.read(), states(replica)], ['/data/topic-0', 'ab', ['online', 'online']])
+})
+
+replicaTest('a move that is cancelled just before its swap does not happen', 'ab', async (replica) => {
+  await replica.addDirectory()
+  const { manager, log } = replica
+  before(log.writer, 'between', () => void manager.move(log.topicPartition, '/data'))
+  await replica.move()
+  assert.equal(log.path, '/data/topic-0')
+})
+
+replicaTest(
+  'a move is refused for a topic whose name leaves no room, and for a folder that cannot be written',
+  'a',
+  async (replica) => {
+    const long = await createLog(replica.manager, replica.config, 't'.repeat(240))
+    await replica.addDirectory()
+    await assert.rejects(replica.manager.move(long.topicPartition, '/other'), /name would be too long/)
+    replica.node.storage.failNext({ operation: 'write', path: /future.*metadata/, code: 'ENOSPC' })
+    await assert.rejects(replica.move(), { code: 'ENOSPC' })
+  }
+)
+
+for (const isFull of [false, true])
+  replicaTest(
+    `records that arrive while both writers pause ${isFull ? 'stay beside a full copy' : 'are written in the new folder'}`,
+    'a',
+    async (replica) => {
+      await replica.addDirectory()
+      const { manager, log } = replica
+      await manager.move(log.topicPartition, '/other')
+      const [future] = manager.futures()
+      before(future.writer, 'between', () => {
+        replica.append('b^c')
+        if (isFull) future.directory.setReadOnly('it is full')
+      })
+      await manager.whenMoved(log.topicPartition)
+      await log.flush()
+      await replica.restart('power-loss')
+      assert.deepEqual(
+        [replica.log.directory.path, await replica.read(), replica.epochs, replica.files(/future/)],
+        [isFull ? '/data' : '/other', 'abc', '0@0 1@2', []]
+      )
+    },
+    { segmentBytes: 100 }
+  )
+
+replicaTest('a log that becomes tiered during its move arrives with its open transaction', 'a|x|b', async (replica) => {
+  await beginMove(replica)
+  const { log, manager } = replica
+  replica.config = { ...replica.config, ...TIERED }
+  log.updateConfig(replica.config)
+  log.state.copied(2)
+  await deleteOldSegments(log, { unwanted: [span(0, 2)] })
+  await manager.whenMoved(log.topicPartition)
+  await replica.restart('kill')
+  assert.deepEqual([replica.log.directory.path, replica.log.lastStableOffset], ['/other', 1])
+})
+
+for (const [what, [owner, method, begin]] of Object.entries<
+  [(replica: Replica) => object, string, (replica: Replica) => Promise<unknown>]
+>({
+  'the start of a move': [({ log }) => log.node.world.disk, 'mkdir', (replica) => replica.move()],
+  'the swap of a move': [({ log }) => log, 'moveFolder', (replica) => replica.move()],
+  'a deletion': [({ log }) => log.node.files, 'rename', ({ manager, log }) => manager.delete(log.topicPartition)],
+  'a truncation': [({ segments }) => segments[0].file, 'truncate', ({ log }) => log.truncateTo(1)],
+  'a write': [({ segments }) => segments[0].file, 'write', async (replica) => replica.append('c')]
+}))
+  for (const clean of [true, false])
+    replicaTest(
+      `a ${clean ? 'clean' : 'hasty'} stop waits for ${what}, and nothing touches the disk after it`,
+      'ab',
+      async (replica) => {
+        const openFiles = watchOpenFiles(replica.disk, /topic-0/)
+        await replica.addDirectory()
+        const { manager, node, log } = replica
+        before(owner(replica), method as never, () => replica.sleep(5000))
+        const work = begin(replica)
+        await replica.sleep(1000)
+        await manager.shutdown({ clean })
+        const late: string[] = []
+        node.storage.submit = ({ operation, path }) => void late.push(`${operation} ${path}`)
+        await replica.sleep(100_000)
+        assert.deepEqual(
+          [late, openFiles(), replica.files(/cleanshutdown/).length, log.tail.firstOffset],
+          [[], [], clean ? 2 : 0, Infinity]
+        )
+        await work
+      }
+    )
+
+replicaTest('the epoch of a clean stop counts only while every directory has its checkpoints', 'a', async (replica) => {
+  await replica.addDirectory()
+  for (const [lost, expected] of [
+    [/^$/, 7],
+    [/other.recovery-point/, -1],
+    [/other.*cleanshutdown/, -1]
+  ] as const) {
+    await replica.manager.shutdown({ clean: true, brokerEpoch: 7 })
+    for (const path of replica.files(lost)) await replica.disk.unlink(path)
+    await replica.start()
+    assert.equal(replica.manager.previousBrokerEpoch, expected)
+  }
+})
+
+replicaTest('an offline directory without logs gets no mark of a clean stop', '', async (replica) => {
+  await replica.addDirectory()
+  replica.manager.liveDirectories[1].fail(diskError('EIO'), 'a write')
+  await replica.manager.shutdown({ clean: true })
+  assert.deepEqual(replica.files(/cleanshutdown/), ['/data/.kafka_cleanshutdown'])
+})
+
+replicaTest(
+  'a metadata log is refused in a failed directory, and beside one in another directory',
+  '',
+  async ({ manager, log, disk }) => {
+    const open = () => manager.openMetadataLog('/metadata', logConfig(), TOPIC_ID)
+    before(log.node.world.disk, 'lock', () => Promise.reject(diskError('EIO')))
+    await assert.rejects(open, { code: 'STORAGE_NO_DIRECTORY' })
+    await disk.mkdir('/data/__cluster_metadata-0')
+    await assert.rejects(open, { code: 'STORAGE_METADATA_ELSEWHERE' })
+  }
+)
