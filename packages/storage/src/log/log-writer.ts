@@ -43,10 +43,6 @@ export class LogWriter {
     this.#writtenOffset = writtenOffset
   }
 
-  get isIdle(): boolean {
-    return this.#queue.length === 0 && this.#inFlight === undefined
-  }
-
   get isPaused(): boolean {
     return this.#isPaused
   }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { iterateBatches, setBaseOffset } from '@odradek/protocol'
-import { LogTail, TailCache } from '../../src/log/tail-cache.ts'
+import { addBuffer, LogTail, TailCache } from '../../src/log/tail-cache.ts'
 import { batchOf } from '../support.ts'
 
 const MIB = 1024 * 1024
@@ -125,4 +125,42 @@ test('the number of tiny batches of logs that take turns is limited, because eac
     offsetsOf(logs[0].tail.collect(start, MIB, 10_000, false).buffers),
     Array.from({ length: 10_000 - start }, (_, i) => start + i)
   )
+})
+
+for (const [what, isReused, use] of [
+  ['was written', true, () => {}],
+  ['was lent and given back', true, ({ tail }: TestLog) => tail.collect(0, MIB, 2, true).release()],
+  [
+    'is still lent to one of two readers',
+    false,
+    ({ tail }: TestLog) => {
+      const [{ release }] = [0, 1].map((offset) => tail.collect(offset, MIB, 2, true))
+      release()
+      release()
+    }
+  ],
+  ['is half written', false, (log: TestLog) => Object.assign(log, { written: 1 })],
+  ['was dropped before its write', false, (log: TestLog) => Object.assign(log, { written: 1 }).tail.clear()]
+] as const)
+  test(`an evicted slab that ${what} is ${isReused ? 'used again' : 'left alone'}`, () => {
+    const log = logOn(new TailCache(2 * MIB))
+    const [first] = [0, 1].map((offset) => log.push(offset, 100))
+    use(log)
+    assert.equal(log.tail.push(Buffer.alloc(2 * MIB), 2, 3).buffer === first.buffer, isReused)
+  })
+
+test('a tail forgets the batches that begin below an offset, and starts afresh when it is cleared', () => {
+  const { tail, push } = logOn(new TailCache(2 * MIB))
+  for (const offset of [0, 1, 2]) push(offset, 5000)
+  tail.forgetBelow(1)
+  assert.equal(tail.firstOffset, 1)
+  tail.clear()
+  for (const offset of [7, 8]) push(offset, 5000)
+  assert.deepEqual(offsetsOf(tail.collect(7, MIB, 9, true).buffers), [7, 8])
+})
+
+test('buffers are joined only within one piece of memory', () => {
+  const buffers: Buffer[] = [Buffer.alloc(2, 'a').subarray(0, 1)]
+  addBuffer(buffers, Buffer.alloc(2, 'b').subarray(1))
+  assert.equal(buffers.join(''), 'ab')
 })
