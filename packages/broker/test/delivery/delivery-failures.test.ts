@@ -182,9 +182,10 @@ test('the records of an open transaction are neither moved nor delivered, and on
   log.updateConfig({ ...log.config, retentionMs: 4000 })
   send('x', 1000, { ...TRANSACTION, producerId: 1 })
   send('a', 1000, { ...TRANSACTION, producerId: 2 })
-  assert.deepEqual([await deliveredAfter(5000), log.logEndOffset, log.retainedFrom?.()], ['', 4, 0])
+  send('y', 1000, { ...TRANSACTION, producerId: 3 })
+  assert.deepEqual([await deliveredAfter(5000), log.logEndOffset, log.retainedFrom?.()], ['', 6, 0])
   const now = world.clock.now()
-  for (const producerId of [1, 2])
+  for (const producerId of [1, 2, 3])
     partition.append(
       encodeEndMarker({ producerId, producerEpoch: 0, isCommit: producerId === 2, coordinatorEpoch: 0 }, 0, now),
       { origin: 'coordinator', now }

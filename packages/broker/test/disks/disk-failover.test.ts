@@ -5,7 +5,7 @@ import { type AssignReplicasToDirsRequest, ErrorCode } from '@odradek/protocol'
 import { DirectoryAssignments, type ReplicaLog } from '../../src/lifecycle/directory-assignments.ts'
 import { DiskFailover } from '../../src/lifecycle/disk-failover.ts'
 import { DiskWatchdog } from '../../src/lifecycle/disk-watchdog.ts'
-import { unlessMetadataHangs } from '../../src/lifecycle/stale-metadata.ts'
+import { isMetadataStale, unlessMetadataHangs } from '../../src/lifecycle/stale-metadata.ts'
 import { CLOSE_CONNECTION, NO_RESPONSE } from '../../src/request/handler.ts'
 import {
   brokerRecord,
@@ -249,4 +249,13 @@ test('directory assignments wait for a registration, go one request at a time, a
   add(0)
   assignments.close()
   assert.deepEqual(await during(5000), [[], 1])
+})
+
+test('one other active broker is enough to step aside, and one hanging directory to ask for it', async (t) => {
+  t.mock.method(DiskWatchdog.prototype, 'check', () => undefined)
+  const { node, failover, events } = await openFailover()
+  node.publish(brokerRecord(3, { fenced: true }))
+  events.stalled()
+  events.metadataStalled()
+  assert.deepEqual([failover.report().wantFence, isMetadataStale(node)], [true, true])
 })

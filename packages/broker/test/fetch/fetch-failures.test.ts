@@ -357,3 +357,39 @@ test('a missing topic does not end the wait for the others', async () => {
   await world.advance(499)
   assert.equal(outcome.isDone, false)
 })
+
+test('an idle partition does not delay one that has records, gets some during the read, or loads them from the store', async () => {
+  for (const kind of ['local', 'growing', 'tiered']) {
+    const { broker, world, log, partition, fetch, found } = await openFetching()
+    await broker.addReplica({ partitionId: 1 })
+    const polls = [{ isDone: true }, found]
+    const grow = async () => {
+      Object.assign(log, { read: () => found })
+      partition.onFollowerFetch({ replicaId: 2, brokerEpoch: 200, fetchOffset: 3, logStartOffset: 0 })
+      return { ...found, sizeInBytes: 0 }
+    }
+    if (kind === 'growing') Object.assign(log, { read: grow })
+    if (kind === 'tiered')
+      Object.assign(log, {
+        read: () => ({ errorCode: OFFSET_MOVED_TO_TIERED_STORAGE }),
+        remote: { poll: () => polls.shift() }
+      })
+    const outcome = watch(
+      fetch({
+        maxWaitMs: kind === 'tiered' ? 0 : 500,
+        topics: [{ topicId: TOPIC_ID, partitions: [{ partition: 0 }, { partition: 1 }] }]
+      })
+    )
+    await world.settle()
+    assert.deepEqual(outcome.value?.offsets, [0], kind)
+  }
+})
+
+test("the leader learns a follower's new log start within a session", async () => {
+  const { log, partition, fetch } = await openFetching()
+  log.advanceLogStartOffset(2)
+  for (const step of [0, 1]) {
+    await fetch({ ...FOLLOWER, sessionId: 7, sessionEpoch: step }, { fetchOffset: 3, logStartOffset: step })
+    assert.equal(partition.lowWatermark, step)
+  }
+})

@@ -395,6 +395,8 @@ test('the removal of a replica leaves the other partitions of its topic, and a l
   await node.addReplica()
   replicas.remove(partition)
   assert.equal(replicas.size, 2)
+  for (const one of [...replicas.partitions()]) replicas.remove(one)
+  assert.equal(replicas.topic('events'), undefined)
 })
 
 test('waits end at their own times, once, and leave their partition', async () => {

@@ -449,3 +449,30 @@ test('a member can leave while the state loads, and cannot acknowledge then', as
   await endRead()
   assert.deepEqual([await left, partitions.all(), calls.length], [ErrorCode.INVALID_RECORD_STATE, [], 1])
 })
+
+test('offsets that compaction removes before or after their delivery are skipped, and no others', async (t) => {
+  const { partition, fetch, acknowledge, calls } = await openSharing()
+  await written(partition, appendTo(partition, ...'cdefg'))
+  await fetch('a', { maxRecords: 2 })
+  await acknowledge('a', [ack(0, 1, RELEASE)])
+  t.mock.method(partition.log, 'read', () => ({
+    errorCode: NONE,
+    buffers: [batchAt(1), batchAt(4, 3, 3)],
+    sizeInBytes: 200,
+    nextOffset: 7
+  }))
+  assert.deepEqual((await fetch('a', { maxRecords: 4, shareAcquireMode: 1 })).value, ['1-1 #2', '4-6 #1'])
+  assert.deepEqual(
+    [await acknowledge('a', [ack(4, 6, ACCEPT, RELEASE, ACCEPT)]), calls.at(-1)],
+    [NONE, 'write 7/3 from 1 4-4=2 5-5=0 6-6=2']
+  )
+})
+
+test("a member of another group does not make a leaving member release its fellows' records", async () => {
+  const { fetch, acknowledge } = await openSharing()
+  await fetch('a')
+  await fetch('b', { maxWaitMs: 0 })
+  await fetch('c', { groupId: 'other' })
+  await acknowledge('b', [], { shareSessionEpoch: -1 })
+  assert.equal(await acknowledge('a', [ack(0, 1, ACCEPT)]), NONE)
+})
