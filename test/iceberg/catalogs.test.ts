@@ -13,7 +13,7 @@ import { commitSnapshot } from '../../packages/connectors/src/iceberg/table/snap
 import { ConflictError } from '../../packages/connectors/src/iceberg/table/table.ts'
 import { pass } from '../../packages/connectors/test/virtual-time.ts'
 import { BUCKET, readTable, reply } from './support/fake-lake.ts'
-import { isCommit, VirtualLake } from './support/virtual-task.ts'
+import { isCommit, UPSERTS, VirtualLake } from './support/virtual-task.ts'
 
 const FOLDER = 's3://lake/db/t/metadata/'
 const PROPERTIES = 'iceberg.tables.auto-create-props.write.metadata'
@@ -428,4 +428,53 @@ test("a commit reads its offsets again, since the catalog's requirements do not 
   Object.assign(task.lake.metadata.properties, { 'odradek.offsets.main.c': JSON.stringify(offsets) })
   await task.commit()
   assert.deepEqual([task.rewinds, task.lake.objects.size], [1, 0])
+})
+
+test('keys that expire are fetched again each time, and each bucket gets its own requests', async () => {
+  const { lake, load } = await open()
+  const rotate = (id: string) => {
+    lake.vended = { config: { 's3.access-key-id': id, 's3.secret-access-key': 's', 's3.session-token': id } }
+    lake.intercept = ({ method, headers }) => method === 'PUT' && headers['x-amz-security-token'] !== id && reply(403)
+  }
+  rotate('first')
+  const { files } = await load()
+  for (const id of ['second', 'third']) {
+    rotate(id)
+    await lake.time.advance(3_600_000)
+    await lake.complete(files.write(`s3://${id}/a`, Buffer.of()))
+  }
+  assert.deepEqual([...lake.objects.keys()], ['s3://second/a', 's3://third/a'])
+})
+
+test("the catalog's overrides win over the settings, and those over its defaults", async () => {
+  const { lake, commit } = await new VirtualLake().open({
+    'iceberg.catalog.prefix': 'own',
+    'iceberg.catalog.header.X-A': 'a'
+  })
+  const config = { defaults: { 's3.access-key-id': 'default' }, overrides: { prefix: 'p' } }
+  lake.before(
+    () => true,
+    () => reply(200, config)
+  )
+  await commit({ id: 0 })
+  assert.match(String(lake.requests.find(({ method }) => method === 'PUT')?.headers.authorization), /=own\//)
+  assert.equal(lake.requests.find(isCommit)?.headers['x-a'], 'a')
+})
+
+test('each branch has its own offsets, and a snapshot with deletes is no append', async () => {
+  const lake = new VirtualLake()
+  for (const branch of ['dev', 'main'])
+    await (await lake.open({ ...UPSERTS, 'iceberg.tables.default-commit-branch': branch })).commit({ id: 0 })
+  assert.deepEqual(
+    lake.metadata.snapshots.map(({ summary }) => summary?.operation),
+    ['overwrite', 'overwrite']
+  )
+})
+
+test('a lost response is recognized among older snapshots, also for a change without offsets', async () => {
+  const { lake, commit, load } = await open()
+  await commit()
+  lake.before(isCommit, (request) => ({ ...lake.handle(request), status: 503 }))
+  await lake.complete(commitSnapshot(await load(), EMPTY))
+  assert.equal(lake.metadata.snapshots.length, 2)
 })

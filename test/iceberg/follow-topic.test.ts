@@ -226,3 +226,13 @@ test('a command that fails removes the files that it has not committed', async (
   await assert.rejects(topic.follow({ 'iceberg.buffer.bytes': '100' }), /denied/)
   assert.equal(topic.lake.objects.size, 0)
 })
+
+test('a running command counts each partition, and starts again in a topic that is created anew', async () => {
+  const topic = new Topic(rows(0), rows(1))
+  const running = topic.start({}, { stopsAtEnd: false })
+  await pass(topic.lake.time, 8000)
+  Object.assign(topic, { id: 'B' }).logs[0] = rows(2, 3)
+  await pass(topic.lake.time, 1000)
+  topic.abort.abort()
+  assert.deepEqual([(await topic.lake.complete(running)).read, await topic.lake.ids()], [4, [0, 1, 2, 3]])
+})

@@ -140,3 +140,23 @@ test("a control topic that is denied or missing matters only where Apache's sink
   await adopt([], { partitionsFor: async () => [] })
   assert.match(warnings.join(), /^there is no topic control-iceberg/)
 })
+
+test('each partition of the control topic is read to its own end, and has its own offset', async () => {
+  const { adopt, commitAsApache, summary } = await open()
+  await commitAsApache(1)
+  const [topic, logs] = ['control-iceberg', [['a'], ['b', 'c']]]
+  let [partition, position] = [0, 0]
+  const adopted = await adopt([], {
+    partitionsFor: async () => logs.map((_, partition) => ({ partition })),
+    endOffsets: () => new Map(logs.map((log, at) => [`${topic}-${at}`, log.length])),
+    assign([assigned]: { partition: number }[]) {
+      partition = assigned.partition
+      position = 0
+    },
+    position: (_: unknown, { signal }: AbortController) => (signal.aborted ? Infinity : position),
+    poll: ({ signal }: AbortController) =>
+      !signal.aborted &&
+      [{ topic, partition, rawValue: written(logs[partition][position]), offset: position++ }].values()
+  })
+  assert.deepEqual([adopted, summary()], ['bc', '{"0":1,"1":2}'])
+})

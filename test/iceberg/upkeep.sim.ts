@@ -132,7 +132,8 @@ test("files that another writer's deletes may refer to are not rewritten, also w
       .slice(0, 2)
       .filter(({ content }) => content === 2)
       .map((file) => ({ ...file, file_path: table.newPath('data'), ...foreign }))
-    lake.before(isCommit, () => commitSnapshot(table, { ...EMPTY, added }))
+    const data = { ...files[0], content: 0, file_path: 's3://lake/their-data' } as const
+    lake.before(isCommit, () => commitSnapshot(table, { ...EMPTY, added: [...added, data] }))
     await upkeep()
     assert.deepEqual([lake.metadata['last-sequence-number'], lake.parquetPaths], [3, paths])
   }
@@ -278,4 +279,20 @@ test('small files stay out of a merge while later deletes for them are not appli
   }
   await upkeep()
   assert.equal(lake.metadata.snapshots.length, 8)
+})
+
+test('deletes by two different keys are both applied', async () => {
+  const { lake, upkeep } = await withUpdate()
+  await (await lake.open({ ...UPSERTS, name: 'other', 'iceberg.tables.default-id-columns': 'n' })).commit({
+    id: 2,
+    n: 1
+  })
+  await upkeep()
+  assert.deepEqual(
+    [await lake.ids(), await contents(lake)],
+    [
+      [1, 2],
+      [0, 0]
+    ]
+  )
 })

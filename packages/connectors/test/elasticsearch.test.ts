@@ -574,3 +574,29 @@ test('the end of a log is read again for each request with conflicts', async () 
     assert.deepEqual([run.sink.heldFrom?.(PARTITION), run.warnings.length], [held, 1])
   }
 })
+
+test('conflicts are kept apart by partition and by index, and requests have the login', async () => {
+  const run = await open(
+    { 'connection.username': 'u', 'connection.password': 'p' },
+    results(conflictWith(5), conflictWith(5))
+  )
+  const [first, second] = [PARTITION, { ...PARTITION, partition: 1 }]
+  const held = () => [first, second].map((partition) => run.sink.heldFrom?.(partition))
+  await run.write(
+    [first, second, { topic: 'other', originalTopic: 't' }].map((place) => ({ ...place, key: 'a', value: {} }))
+  )
+  assert.deepEqual(held(), [0, 1])
+  run.sink.release?.([second])
+  assert.deepEqual([held(), run.requests[0].headers.authorization], [[0, undefined], 'Basic dTpw'])
+})
+
+test('a mapping is left alone when any index behind the name has a field beside its time', async () => {
+  const body = { a: {}, b: { mappings: { properties: { '@timestamp': {}, own: {} } } } }
+  const run = await open(
+    {},
+    (request) => (request.method === 'GET' ? { status: 200, body } : results()(request)),
+    CONFLUENT
+  )
+  await run.write([TYPED])
+  assert.deepEqual(steps(run), ['GET _mapping', 'POST _bulk'])
+})

@@ -102,3 +102,13 @@ test('an idle source looks at its file once a second, and a line has a limit', a
   await assert.rejects(read(''), /line at 0 has more than/)
   assert.throws(() => source.checkOffsets?.({}, [{ partition: {}, offset: null }]), /filename/)
 })
+
+test('each line of a chunk is read once, and only its rest begins the next', async () => {
+  const streams = { read: () => ['a\nb\nc', 'd\r', 'e'].map((text) => Buffer.from(text)) }
+  const source = fileSource(new VirtualWorld() as never, '1', streams as never)
+  const records = await Array.fromAsync(source.read({ settings: { topic: 't' } } as never))
+  assert.deepEqual(
+    records.flat().map(({ value }) => value),
+    ['a', 'b', 'cd']
+  )
+})

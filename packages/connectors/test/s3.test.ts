@@ -628,3 +628,14 @@ test('a file without its last offset does not count as stored, and a busy store 
   await assert.rejects(run.write([{ value: 1 }]), /another program/)
   assert.deepEqual(run.waitsMs, [9000])
 })
+
+test('a release leaves the other partitions of its topic, and the same partition of other topics', async () => {
+  const run = await openSink('S3Sink', { ...base, 'flush.size': '9' }, missing)
+  const all = [partition, { topic: 't', partition: 1 }, { topic: 'u', partition: 0 }]
+  await run.write(all.map((place) => ({ ...place, value: 1 })))
+  run.sink.release?.([partition])
+  assert.deepEqual(
+    all.map((place) => run.sink.heldFrom?.(place)),
+    [undefined, 1, 2]
+  )
+})

@@ -301,7 +301,7 @@ test('Protobuf takes the numbers and changes next to those that it refuses', () 
   validate('int32 a = 18999; int32 b = 20000; int32 c = 536870911; reserved 1 to 2; int32 d = 3;')()
   validate('enum E { option allow_alias = true; A = 0; B = 0; }')()
   for (const number of [0, 19000, 19999, 536870912]) assert.throws(validate(`int32 a = ${number};`), /invalid number/)
-  for (const body of ['int32 a = 1; reserved "a";', 'enum E { A = 0; B = 2; reserved 1 to 2; }'])
+  for (const body of ['int32 a = 1; reserved "a";', 'enum E { A = 0; B = 2; reserved 1 to 2, 5; }'])
     assert.throws(validate(body), /is reserved/)
   for (const body of ['} message M {', 'int32 N = 1; message N {}']) assert.throws(validate(body), /duplicate name/)
   for (const [writer, reader, expected] of [

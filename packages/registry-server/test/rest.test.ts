@@ -220,7 +220,7 @@ test('more partitions do no harm while they are empty', async () => {
   await kafka.admin().createTopics([{ name: 'wide', numPartitions: 1, configs: { 'cleanup.policy': 'compact' } }])
   const running = open('wide')
   await expect(running, [['POST /subjects/s/versions', { id: 1 }, one]])
-  await kafka.admin().createPartitions({ wide: 2 })
+  await kafka.admin().createPartitions({ wide: 3 })
   await expect(open('wide'), [['POST /subjects/s/versions', { id: 2 }, two]])
   await kafka.producer().send({ topic: 'wide', partition: 1, key: 'k', value: 'v' })
   for (const registry of [running, open('wide')])
@@ -324,7 +324,7 @@ test('others read and write while a large schema is checked, which is then decid
 })
 
 test('a web page of an allowed origin may write, with the allowed methods and headers', async () => {
-  const cors = { origins: ['https://*.example.org'], methods: [], headers: [] }
+  const cors = { origins: ['https://other.test', 'https://*.example.org'], methods: [], headers: [] }
   const registry = new Registry({ kafka, topic: 'cors', world: createNodeWorld({ logLevel: 'OFF' }), cors })
   const origin = 'https://ui.example.org'
   const ask = async (method: string, more = {}) => {

@@ -406,3 +406,24 @@ test('a local registry takes only local names, a web page may only read, and ref
   const reader: Rights = (_, topic) => topic === 't'
   assert.deepEqual([await status('GET', {}, reader), await status('DELETE', {}, reader)], [200, 403])
 })
+
+test('of several matching versions the latest counts, and one live version among deleted ones prevents an import', async () => {
+  const tagged = (b: string) => ({ metadata: { properties: { a: '1', b } } })
+  const { unchangedBy } = await open([
+    config('', { compatibility: 'NONE' }),
+    post('s', { ...INT, ...tagged('1') }),
+    post('s', LONG),
+    post('s', { ...INT, version: -1 }),
+    post('s', { ...STRING, ...tagged('2') }),
+    ['DELETE /subjects/s/versions/2', 2],
+    post(':.c:t', LONG),
+    post(':.c:u', LONG)
+  ])
+  await unchangedBy([
+    ['POST /subjects/s', { version: 3 }, { ...INT, ...tagged('1') }],
+    ['GET /subjects/s/metadata?key=a&value=1&key=b&value=1', { version: 3 }],
+    ['GET /schemas/ids/1?subject=u', LONG],
+    ['PUT /mode/s', 42205, { mode: 'IMPORT' }],
+    post('s', { ...INT, metadata: { tags: { a: [], b: ['x', 1] } } }, 42201)
+  ])
+})

@@ -281,3 +281,14 @@ test('a branch that does not fit leaves the value to the next, and counts and le
   assert.throws(print('null', 'feff0f00'), /more items than bytes/)
   for (const hex of ['020861', '0201']) assert.throws(print('string', hex), /ends too early/)
 })
+
+test('a decoder keeps the schemas and the failures of one id apart by subject', async () => {
+  const getById = async (_: number, { subject = '' }) => resolved('AVRO', `"${subject}"`)
+  const decode = jsonDecoder({ getById, resolve: (schema: unknown) => schema } as never, () => 0)
+  const show = (subject: string) =>
+    decode(Buffer.of(0, 0, 0, 0, 1, 0), subject).then(
+      ({ text }) => text,
+      () => 'refused'
+    )
+  assert.deepEqual(await Array.fromAsync(['unknown', 'int', 'string'], show), ['refused', '0', '""'])
+})

@@ -78,3 +78,11 @@ test('options that would be ignored or overflow are refused', () => {
   ])
     assert.throws(() => scripted(() => 500, options), { code: 'CONFIG_INVALID' })
 })
+
+test('each attempt asks for its token again, also after a failure to get one', async () => {
+  const tokens = ['old', undefined, 'new']
+  const bearer = async () => tokens.shift() ?? assert.fail('no token')
+  const { registry, logins } = scripted(() => (tokens.length > 0 ? 503 : []), { retries: 2, auth: { bearer } })
+  await registry.subjects()
+  assert.deepEqual(logins, ['Bearer old', 'Bearer new'])
+})

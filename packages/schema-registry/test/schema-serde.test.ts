@@ -344,3 +344,20 @@ test('failed ids of a topic make room before its loaded ones do', async () => {
   for (let id = 1; id <= 1000; id++) await readers.load(id, 't')
   assert.ok(readers.load(0, 't'))
 })
+
+test('a signal ends the creation of a serde at each request for its subject', async () => {
+  const references = [{ name: 'r', subject: 'r', version: 1 }]
+  for (const options of [{}, { autoRegisterSchemas: false }, { useLatestVersion: true }, { references }])
+    for (const last of [1, 2, 3]) {
+      const abort = new AbortController()
+      let count = 0
+      const { registry } = scripted((request) => {
+        if (++count < last) return /^GET.*versions$/.test(request) ? [1] : stored(1)
+        abort.abort()
+        return 503
+      })
+      await assert.rejects(avro({ registry, topic: 't', schema: '"int"', signal: abort.signal, ...options }), {
+        name: 'AbortError'
+      })
+    }
+})

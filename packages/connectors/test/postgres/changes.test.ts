@@ -279,3 +279,9 @@ test("Odradek's format has the counts of transactions on request, and never Debe
   assert.deepEqual([fields(created).transaction.total_order, created.headers], [2, []])
   assert.ok(created.valueSchema?.fields?.some(({ name }) => name === 'transaction'))
 })
+
+test('a change of one of two columns moves a key, and a BEGIN has the offset before its first change', async () => {
+  const { send, relation } = await open({ 'provide.transaction.metadata': 'true' })
+  const records = await send(begin(), relation({ key: ['id', 'note'] }), update(['1', 'x'], ['1', 'y']))
+  assert.deepEqual([records.map(describe), records[0].offset.changes], [['db.transaction', 'd a1', 'c a1 y'], 0])
+})

@@ -90,3 +90,15 @@ test('a stream asks a silent server for a response, and any message ends the sil
   client.connection.emit('replicationStart')
   assert.equal(server.world.pendingTimers, 0)
 })
+
+test('a keepalive replaces only a keepalive before it, and never a message of a transaction', async () => {
+  const { server, database, client } = await open('')
+  server.intercept = () => NO_RESPONSE
+  const stream = new ReplicationStream(server.world, database, { slot: 's', publication: 'p', startLsn: 1n } as never)
+  for (const text of ['k', `${'w'.padEnd(25)}C`, 'k', 'k'])
+    client.connection.emit('copyData', { chunk: Buffer.from(text.padEnd(60)) })
+  assert.deepEqual(
+    (await stream.take()).map(({ kind }) => kind),
+    ['keepalive', 'commit', 'keepalive']
+  )
+})

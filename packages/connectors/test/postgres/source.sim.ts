@@ -369,6 +369,7 @@ test('heartbeats come at their interval and after the snapshot, also when their 
   const task = await server.start({ 'heartbeat.interval.ms': '1000', 'heartbeat.action.query': 'beat' })
   await task.pass(1500)
   assert.deepEqual(task.events(), [...read('a3 a4'), '__debezium-heartbeat.db', '__debezium-heartbeat.db'])
+  assert.equal(task.records().at(-1)?.offset.lsn, formatLsn(server.lsn))
   assert.deepEqual([server.matching(/^beat/).length, task.warnings.length], [2, 1])
   server.once(/^beat/, () => refusal('57P01'))
   await task.pass(500)
@@ -639,6 +640,7 @@ test('the batches of a snapshot grow for small rows and shrink for large ones, a
   ]
   server.intercept = (text) => text.startsWith('FETCH') && responses.shift()
   const { batches } = await server.start({ 'max.batch.size': '1000' })
+  assert.partialDeepStrictEqual(batches[0][0].offset, { tables: '', partial: null })
   assert.deepEqual(
     [server.matching(/^FETCH/).map((text) => text.split(' ')[1]), batches.length],
     [['16', '64', '4', '16'], 2]
