@@ -511,3 +511,173 @@ test('no move begins without its throttle, and a late move that is refused fails
     /POLICY_VIOLATION/
   )
 })
+
+/** The broker on the second core of a node. */
+const core = (node: number) => 1_000_002 + 1000 * node
+const targets = ({ moves }: Pick<Task, 'moves'>) => moves.map(({ to }) => to)
+
+test('a node is cordoned, emptied, awaited and unregistered with the brokers of all its cores', async () => {
+  const cluster = create([1, core(3)], {
+    brokers: [1, 2, 3, core(3)],
+    voters: [1],
+    fenced: new Set([3]),
+    configs: { static: { 'odradek.balance.enable': 'true' } },
+    refusals: { unregisterController: 'UNSUPPORTED_VERSION' }
+  })
+  const stop: Watch = ({ obstacle }) => obstacle && cluster.write('stop', () => cluster.fenced.add(core(3)))
+  assert.deepEqual(await remove(cluster, stop), [
+    `BROKER:${core(3)} cordoned.log.dirs=*`,
+    'move a-0 1,2',
+    'stop',
+    'unregister broker 3',
+    `unregister broker ${core(3)}`
+  ])
+  await remove(create([1], { refusals: { unregisterBroker: 'BROKER_ID_NOT_REGISTERED' } }))
+})
+
+test('all cores of a successor inherit, and no core of a demoted node leads', async () => {
+  const cluster = create([3], { brokers: [1, 2, core(2), 3] }, { bytes: GB })
+  cluster.add('a', [3], { bytes: GB })
+  assert.deepEqual(
+    new Set(targets(await planRemoval(cluster.clients, { id: 3, successor: 2 })).flat()),
+    new Set([2, core(2)])
+  )
+  cluster.add('b', [core(2), 2, 1])
+  assert.deepEqual(await carryOut(cluster, planDemotion(cluster.clients, 2)), [
+    `move b-0 1,${core(2)},2`,
+    'elect PREFERRED b-0'
+  ])
+})
+
+test('a voter that runs and fetches, but is more than 3 s behind, does not count for the majority', async () => {
+  const { admin, clients } = create([1])
+  const quorum = await admin.describeMetadataQuorum()
+  admin.describeMetadataQuorum = async () => quorum
+  quorum.voters[1].lastCaughtUpTimestamp -= 3000
+  await planRemoval(clients, { id: 3 })
+  quorum.voters[1].lastCaughtUpTimestamp--
+  await assert.rejects(planRemoval(clients, { id: 3 }), /no majority/)
+})
+
+test('a replica, also an internal one, goes to another rack than its partner, where one good disk is enough', async () => {
+  for (const far of [2, 4]) {
+    const racks = { 1: 'a', 2: 'a', 3: 'b', 4: 'a', [far]: 'b' }
+    const disks = { [far]: [{ path: '/b', error: failure('KAFKA_STORAGE_ERROR') }, { path: '/a' }] }
+    const { clients } = create([1, 3], { brokers: [1, 2, 3, 4], racks, disks }, { topic: '__consumer_offsets' })
+    assert.deepEqual(targets(await planRemoval(clients, { id: 3 })), [[1, far]])
+    assert.deepEqual(targets(await planMoves(clients, { measureMs: 0, without: new Set([3]) })), [[1, far]])
+  }
+})
+
+test('a balancing avoids a broker that might put the replica on a full disk, and waits for one that is down', async () => {
+  for (const full of [1, 2]) {
+    const cluster = create([3], { disks: { [full]: [{ path: '/a' }, { path: '/b', usableBytes: 0 }] } }, { bytes: GB })
+    assert.deepEqual(targets(await planMoves(cluster.clients, { measureMs: 0, without: new Set([3]) })), [[3 - full]])
+    cluster.fenced.add(3)
+    await assert.rejects(planMoves(cluster.clients, { measureMs: 0 }), /Broker 3 is down/)
+  }
+})
+
+test('a passing obstacle is awaited beside a lasting one', async () => {
+  const cluster = create([1], { fenced: new Set([3]) })
+  cluster.after(500, () => cluster.fenced.clear())
+  assert.equal((await cluster.run(findStopObstacles(cluster.clients, { id: 1, waitMs: 9000 }))).length, 1)
+})
+
+test('a new node learns the fixed voters, their leader and the settings that keep records', async () => {
+  const names = [
+    'default.replication.factor',
+    MIN_ISR,
+    'unclean.leader.election.enable',
+    'log.retention.ms',
+    'log.cleanup.policy',
+    'message.max.bytes',
+    'offsets.retention.minutes',
+    'transaction.state.log.min.isr',
+    'delete.topic.enable',
+    'auto.create.topics.enable'
+  ]
+  const shared = Object.fromEntries(names.map((name) => [name, '1']))
+  const { admin, clients } = create(
+    [core(4)],
+    { isStatic: true, voters: [1, 2], configs: { static: shared } },
+    { target: [1] }
+  )
+  const quorum = await admin.describeMetadataQuorum()
+  admin.describeMetadataQuorum = async () => ({ ...quorum, leaderId: 2 })
+  const { id, properties, activeController } = await planJoin(clients, { isVoter: false })
+  assert.deepEqual(
+    [id, properties, activeController.port],
+    [5, { ...shared, 'controller.quorum.voters': '1@node1.test:1,2@node2.test:2' }, 2]
+  )
+})
+
+test('a refused claim is not taken for the claim of another node', async () => {
+  await assert.rejects(claimNodeId(create([1], { refusedAt: 0 }).clients, 4), /POLICY_VIOLATION/)
+})
+
+test('a cancellation spares a partition whose move has ended, and names a move that it could not end', async () => {
+  for (const [code, reason] of [
+    ['NO_REASSIGNMENT_IN_PROGRESS', /AbortError/],
+    ['UNKNOWN_TOPIC_OR_PARTITION', /AbortError/],
+    ['POLICY_VIOLATION', /a-1 continues/]
+  ] as const) {
+    const cluster = create([1], { copyMs: 9000 })
+    cluster.add('a')
+    cluster.after(100, () => {
+      Object.assign(cluster.find('a-0'), { replicas: [2], target: undefined })
+      cluster.refusals['alterPartitionReassignments a-1'] = code
+    })
+    await assert.rejects(
+      move(cluster, ({ share }, cancel) => share && cancel(), [MOVE, { ...MOVE, partition: 1 }]),
+      reason
+    )
+    assert.deepEqual(cluster.writes, ['move a-0 2', 'move a-1 2'])
+  }
+})
+
+test('the rates of a throttle stay while one of its topics moves, also an internal one', async () => {
+  const lists = { 'TOPIC:a': { [LIST]: '0:1' }, 'TOPIC:__consumer_offsets': { [LIST]: '0:1' } }
+  const cluster = create([1], { configs: { ...lists, 'BROKER:1': { [RATE]: '9', [EARLIER]: ',' } } })
+  cluster.add('__consumer_offsets', [1], { target: [2] })
+  await new Throttle(cluster.clients.admin, 9).remove()
+  assert.deepEqual([cluster.configs['TOPIC:a'], cluster.configs['BROKER:1'][RATE]], [{}, '9'])
+})
+
+test('a rate that is removed during a move is set again when another move ends', async () => {
+  const cluster = create([1], { copyMs: 3000 })
+  cluster.add('a')
+  cluster.after(100, () => {
+    Object.assign(cluster.find('a-0'), { replicas: [2], target: undefined })
+    cluster.configs['BROKER:1'] = {}
+  })
+  const writes = await move(cluster, undefined, [MOVE, { ...MOVE, partition: 1 }], 9)
+  assert.equal(writes.filter((line) => line.startsWith('BROKER:1 leader.rate=9')).length, 2)
+})
+
+test('with two replicas each internal topic can still be written while one is down', async () => {
+  for (const topic of ['_schemas', '__remote_log_metadata', '__transaction_state', '__share_group_state']) {
+    const cluster = create([1, 2], { configs: { static: { [MIN_ISR]: '2' } } }, { topic })
+    assert.deepEqual(await carryOut(cluster, planReplicationFactor(cluster.clients, { factor: 2 })), [
+      `TOPIC:${topic} ${MIN_ISR}=1`
+    ])
+  }
+})
+
+test('a task gives up when its plan is never empty', async () => {
+  const cluster = create([3])
+  const steps = moveSteps(cluster.clients, [MOVE], async () => [MOVE])
+  await assert.rejects(carryOut(cluster, Promise.resolve({ steps })), /keeps changing a-0/)
+})
+
+test('a balancing fails with a refused move between disks, and only reports a refused election', async () => {
+  const refused = Object.assign(withUnevenDisks(), { refusals: { alterReplicaLogDirs: 'POLICY_VIOLATION' } as const })
+  await assert.rejects(carryOut(refused, planBalancing(refused.clients, { measureMs: 0 })), /POLICY_VIOLATION/)
+  for (const [count, code] of (['ELECTION_NOT_NEEDED', 'POLICY_VIOLATION'] as const).entries()) {
+    const cluster = create([3], { refusals: { electLeaders: code } })
+    const obstacles: string[] = []
+    const task = planBalancing(cluster.clients, { measureMs: 0, without: new Set([3]) })
+    await carryOut(cluster, task, ({ obstacle }) => obstacle && obstacles.push(obstacle))
+    assert.equal(obstacles.length, count)
+  }
+})

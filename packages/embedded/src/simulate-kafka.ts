@@ -133,6 +133,8 @@ class Cluster implements SimulatedKafka {
         'offsets.topic.replication.factor': String(Math.min(brokers, 3)),
         'transaction.state.log.replication.factor': String(Math.min(brokers, 3)),
         'transaction.state.log.min.isr': String(Math.min(brokers, 2)),
+        'share.coordinator.state.topic.replication.factor': String(Math.min(brokers, 3)),
+        'share.coordinator.state.topic.min.isr': String(Math.min(brokers, 2)),
         'group.initial.rebalance.delay.ms': '0',
         ...given
       })

@@ -39,7 +39,7 @@ test('options with which a scenario would not run, or run without its faults, ar
     { seeds: Number.NaN },
     { seeds: '30' },
     { brokers: 0 },
-    { faults: ['kil'] }
+    { faults: ['kill', 'kil'] }
   ]) {
     const message = new RegExp(`^simulateKafka: ${Object.keys(options)[0]} must be`)
     await assert.rejects(

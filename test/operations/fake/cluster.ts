@@ -63,6 +63,7 @@ export class FakeCluster {
   /** Dynamic settings by `TYPE:name`, and under `static` those that every resource inherits. */
   readonly configs: Record<string, Record<string, string>> = { static: {} }
   readonly disks: Record<number, { path: string; [field: string]: unknown }[]> = {}
+  readonly racks: Partial<Record<number, string>> = {}
   brokers = [1, 2, 3]
   voters = [1, 2, 3]
   isStatic = false
@@ -130,7 +131,7 @@ export class FakeCluster {
   }
 
   node(id: number) {
-    return { id, host: `node${id}.test`, port: id, rack: null, isFenced: this.fenced.has(id) }
+    return { id, host: `node${id}.test`, port: id, rack: this.racks[id] ?? null, isFenced: this.fenced.has(id) }
   }
 
   after(ms: number, change: () => unknown): void {

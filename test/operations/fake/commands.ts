@@ -57,7 +57,7 @@ export function openCommands(files: Record<string, string | object>) {
         isErrorTerminal: false,
         isInputTerminal: false
       }
-      const bootstrap = ['--bootstrap-server', BROKER]
+      const bootstrap = command.startsWith('connect') ? [] : ['--bootstrap-server', BROKER]
       const code: number =
         command === 'odradek'
           ? await main(args[0] === 'migrate' ? args : [...args, '--brokers', BROKER], io)

@@ -76,8 +76,9 @@ async function requireNoMembers({ admin, options, io, applicationId }: Context):
     const described = admin.describeConsumerGroups([applicationId], { timeoutMs: DESCRIBE_TIMEOUT_MS })
     members = (await call('describeConsumerGroups(api=FIND_COORDINATOR)', described)).get(applicationId)?.members ?? []
   } catch (error) {
-    if ((firstOf(error) as { code?: string }).code === 'GROUP_ID_NOT_FOUND') return
-    throw executionException(error)
+    if ((firstOf(error) as { code?: string }).code !== 'GROUP_ID_NOT_FOUND') throw executionException(error)
+    if (!options.has('force')) await requireNoStreamsMembers(admin, applicationId)
+    return
   }
   if (members.length === 0) return
   if (!options.has('force'))
@@ -87,6 +88,19 @@ async function requireNoMembers({ admin, options, io, applicationId }: Context):
     )
   io.out(`Force deleting all active members in the group: ${applicationId}\n`)
   if (!options.has('dry-run')) await wrapped(admin.removeMembersFromConsumerGroup(applicationId), executionException)
+}
+
+/** An application with group.protocol=streams has no consumer group, and would lose its changelogs while it runs. */
+async function requireNoStreamsMembers(admin: Admin, applicationId: string): Promise<void> {
+  const described = admin.describeStreamsGroups([applicationId], { timeoutMs: DESCRIBE_TIMEOUT_MS })
+  const { values, errors } = await described.outcomes()
+  for (const error of errors.values())
+    if (error.code !== 'GROUP_ID_NOT_FOUND' && error.code !== 'UNSUPPORTED_VERSION') throw executionException(error)
+  if (values.get(applicationId)?.members.length)
+    throw new ToolError(
+      `Streams group '${applicationId}' is still active. Make sure to stop all running application instances before running the reset tool.`,
+      'java.lang.IllegalStateException'
+    )
 }
 
 function memberText(member: MemberDescription): string {

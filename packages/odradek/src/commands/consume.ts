@@ -69,8 +69,9 @@ export async function consume(argv: readonly string[], io: CommandIo): Promise<n
     const consumer = kafka.consumer({
       // A mistyped name must not create a topic.
       'allow.auto.create.topics': false,
+      'auto.offset.reset': 'latest',
       ...known,
-      'auto.offset.reset': isFromStart ? 'earliest' : 'latest',
+      ...(isFromStart || offset === 'end' ? { 'auto.offset.reset': isFromStart ? 'earliest' : 'latest' } : {}),
       ...(args.has('committed') ? { 'isolation.level': 'read_committed' } : {}),
       ...(group === undefined ? { 'enable.auto.commit': false } : { 'group.id': group })
     })
