@@ -636,3 +636,40 @@ test('a verifiable producer that ends within a millisecond prints its summary', 
     assert.match(text, new RegExp(`^0.*"avg_throughput":"${rate}"`, 's'))
   }
 })
+
+test('no command goes on without the file that has its login', async () => {
+  for (const [name, [[line]]] of Map.groupBy(CHANGES, ([words]) => words.split(' ')[0])) {
+    const [words, option] = [line.split(' < ')[0], '--command-config absent']
+    const isLast = name === 'odradek' || name === 'kafka-cluster'
+    const { cluster, text } = await commands.run(
+      isLast ? `${words} ${option}` : words.replace(' ', ` ${option} `),
+      createShop()
+    )
+    assert.deepEqual([cluster.calls, text.includes('absent')], [[], true], `${line}: ${text}`)
+  }
+})
+
+test('a token is asked for with its owner, renewers and times, and a refusal is a failure', async () => {
+  for (const [action, rest, expected] of [
+    [
+      'create',
+      '--max-life-time-period 5 --owner-principal User:a --renewer-principal User:b',
+      [{ owner: 'User:a', renewers: ['User:b'], maxLifetimeMs: 5 }]
+    ],
+    ['renew', '--hmac YQ== --renew-time-period 6', [Buffer.from('a'), { renewPeriodMs: 6 }]],
+    ['expire', '--hmac YQ== --expiry-time-period 7', [Buffer.from('a'), { expiryPeriodMs: 7 }]],
+    ['expire', '--hmac Y! --expiry-time-period 7', []],
+    ['expire', '--expiry-time-period 7', []]
+  ] as const) {
+    const [cluster, asked] = [createShop(refusing('token')), [] as unknown[]]
+    Reflect.set(cluster.admin, `${action}DelegationToken`, (...args: unknown[]) => {
+      asked.push(...args)
+      return cluster.call('token', () => {})
+    })
+    const { isSuccess } = await commands.run(
+      `kafka-delegation-tokens --command-config empty --${action} ${rest}`,
+      cluster
+    )
+    assert.deepEqual([isSuccess, asked], [false, expected])
+  }
+})

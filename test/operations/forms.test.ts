@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Console } from '@odradek/console'
 import { aclFields } from './fake/admin.ts'
-import { assertWholeOrStopped, type FakeCluster, type Tolerance } from './fake/cluster.ts'
+import { assertWholeOrStopped, type FakeCluster, records, type Tolerance } from './fake/cluster.ts'
 import { createShop, READ_ACL, refusing, type Setup, withMember, withOrders } from './fake/shop.ts'
 
 /** A line is `[METHOD] PATH [BODY]`. */
@@ -24,7 +24,9 @@ function withRegistry(cluster: FakeCluster, more = {}): void {
   const change =
     (name: string) =>
     (...args: unknown[]) =>
-      cluster.call(name, () => cluster.write([name, ...args.filter((one) => typeof one !== 'object')].join(' ')))
+      cluster.call(name, () =>
+        cluster.write([name, ...args.map((one) => (typeof one === 'object' ? JSON.stringify(one) : one))].join(' '))
+      )
   const registry = {
     ...Object.fromEntries(
       ['register', 'deleteSubject', 'deleteVersion', 'setCompatibilityLevel'].map((name) => [name, change(name)])
@@ -33,7 +35,10 @@ function withRegistry(cluster: FakeCluster, more = {}): void {
     lookup: () => cluster.call('lookup', () => ({ version: 3 })),
     getVersion: () => Promise.reject({ status: 404 }),
     compatibilityLevel: async () => 'FULL',
-    checkCompatibility: async () => ({ isCompatible: false, messages: [] }),
+    checkCompatibility: async (_subject: string, _draft: object, { version = '' } = {}) => ({
+      isCompatible: version !== 'all',
+      messages: []
+    }),
     ...more
   }
   Object.assign(cluster.clients, { schemaRegistry: async () => registry })
@@ -49,7 +54,7 @@ function withWorker(cluster: FakeCluster): void {
   const request = ({ method, url, body = '' }: Record<string, string>) =>
     cluster.call('request', () => {
       if (method !== 'GET' && !url.endsWith('/validate'))
-        cluster.write(`${method} ${new URL(url).pathname} ${body}`.trim())
+        cluster.write(`${method} ${url.replace('http://worker.test', '')} ${body}`.trim())
       const configs = body.includes('bad') ? [{ value: { name: 'bad', errors: ['wrong beside hush'] } }] : []
       return { status: 200, body: JSON.stringify({ name: 'c', config, connector: {}, tasks: [], configs }) }
     })
@@ -182,10 +187,14 @@ const CHANGES: [line: string, writes: string[], more?: Tolerance & { setup?: Set
     ['quota user=ann producer_byte_rate=null'],
     { optional: 'describeQuotas' }
   ],
-  ['/new-schema subject=s&confirmed', ['register s'], { setup: withRegistry }],
+  [
+    '/new-schema subject=s&schemaType=JSON&schema=x&references=n=t:2&confirmed',
+    ['register s {"schemaType":"JSON","schema":"x","references":[{"name":"n","subject":"t","version":2}]}'],
+    { setup: withRegistry }
+  ],
   ['/schemas/s/delete confirmed', ['deleteSubject s'], { setup: withRegistry }],
   ['/schemas/s/delete version=2&confirmed', ['deleteVersion s 2'], { setup: withRegistry }],
-  ['/schemas/s/level level=NONE', ['setCompatibilityLevel s'], { setup: withRegistry }],
+  ['/schemas/s/level level=NONE', ['setCompatibilityLevel s {"level":"NONE"}'], { setup: withRegistry }],
   [
     '/connectors name=c&unset=&further+settings=a=1',
     ['POST /connectors {"name":"c","config":{"name":"c","a":"1"}}'],
@@ -202,7 +211,8 @@ const CHANGES: [line: string, writes: string[], more?: Tolerance & { setup?: Set
     { setup: withWorker }
   ],
   ['/connectors/c/delete', ['DELETE /connectors/c'], { setup: withWorker }],
-  ['/connectors/c/restart', ['POST /connectors/c/restart'], { setup: withWorker }],
+  ['/connectors/c/restart', ['POST /connectors/c/restart?includeTasks=true'], { setup: withWorker }],
+  ['/connectors/c%3Fd/delete', ['DELETE /connectors/c%3Fd'], { setup: withWorker }],
   ['/connectors/c/pause', ['PUT /connectors/c/pause'], { setup: withWorker }]
 ]
 
@@ -376,4 +386,63 @@ test('a record has no form to edit it if a form would change its bytes', async (
     )
     assert.equal(text.includes('Change it first'), at === 0, `change ${at}`)
   }
+})
+
+/** `orders-1` has the offsets 0 to 2, with billing and a transaction at 1. `dead-1` has two letters for it, of which one was replayed. */
+function withSecondPartitions(cluster: FakeCluster): void {
+  const producers = [{ producerId: 7, producerEpoch: 2, coordinatorEpoch: 4, currentTransactionStartOffset: 1 }]
+  cluster.add('orders', [2, 1], { records: records(3), producers })
+  cluster.add('dead', [1], {
+    records: records(2, { headers: { 'dlq.original.topic': 'orders', 'dlq.original.partition': '1' } })
+  })
+  cluster.group('billing', { 'orders-0': 4, 'orders-1': 1 })
+  cluster.group('odradek-console-replay-dead', { 'dead-0': 3, 'dead-1': 1, 'orders-1': 0 })
+  cluster.acls.push(aclFields(NARROW_ACL))
+}
+
+const NARROW_ACL = 'DENY User:ann h DELETE GROUP PREFIXED orders'
+const importing = (more: object) =>
+  `/api/topics/orders/import ${JSON.stringify({ lines: '{"key":"k","value":"v","partition":1,"headers":{"a":"1"}}', ...more })}`
+
+for (const [line, writes] of Object.entries({
+  '/topics/orders/empty end=7&end=2&confirmed': ['truncate orders-0 7', 'truncate orders-1 2'],
+  '/topics/orders/empty end=7&confirmed': ['truncate orders-0 7'],
+  'DELETE /api/topics/orders/records': ['truncate orders-0 10', 'truncate orders-1 3'],
+  '/api/groups/billing/reset {"topic":"orders","to":"end","partition":1}': ['commit billing orders-1 3'],
+  '/groups/billing/skip topic=orders&partition=1&offset=1&deadLetterTopic=dead': [
+    'send dead-* null=v1 dlq.original.topic:orders dlq.original.partition:1 dlq.original.offset:1 dlq.error.message:Skipped by hand for the group billing',
+    'commit billing orders-1 2'
+  ],
+  '/topics/dead/replay confirmed': ['send orders-1 null=v1', 'commit odradek-console-replay-dead dead-1 2'],
+  '/api/topics/orders/records/1/2/copy {}': ['send orders-1 null=v2'],
+  '/api/topics/orders/records/1/2/copy {"to":"dead"}': ['send dead-* null=v2'],
+  [importing({})]: ['send orders-1 k=v a:1'],
+  [importing({ keepsPartitions: false, lines: '{"value":"v","partition":9}' })]: ['send orders-* null=v'],
+  'DELETE /api/topics/orders/transactions/1/1': ['abort orders,1,7,2,4'],
+  '/reassignments topic=orders&partition=1&cancel': ['cancel orders-1'],
+  '/api/topics/orders/settings {"name":"retention.ms","value":null}': ['TOPIC:orders -retention.ms'],
+  [`DELETE /api/acls ${JSON.stringify(aclFields(NARROW_ACL))}`]: [`delete ${NARROW_ACL}`],
+  '/access/quotas entity=user=CN=a,O=b,client-id=*&name=n&value=5': ['quota user=CN=a,O=b,client-id=null n=5']
+}))
+  test(`changes only what it names, where there is more than one: ${line}`, async () => {
+    const { cluster, isSuccess } = await submit(line, withSecondPartitions)
+    assert.deepEqual([isSuccess, cluster.writes], [true, writes])
+  })
+
+test('an import fails if only one of its records is refused', async () => {
+  const line = importing({ lines: '{"value":"a"}\n{"value":"b"}' })
+  const { calls } = (await submit(line)).cluster
+  assert.match((await submit(line, undefined, calls.lastIndexOf('send'))).text, /^400.*1 of 2 records/)
+})
+
+test('the plan of a task hands its fields to the form that runs it, and the task gets them all', async () => {
+  const fields = 'topic=orders&factor=3&minIsr=2'
+  const { text } = await submit(`GET /nodes/replicas?${fields}`)
+  for (const [name, value] of new URLSearchParams(fields)) assert.ok(text.includes(`name="${name}" value="${value}"`))
+  const { cluster } = await submit(`/nodes/replicas ${fields}&throttle=9`)
+  await cluster.pass(30_000)
+  assert.match(
+    cluster.writes.join('\n'),
+    /rate=9\nmove orders-0 1,2,3\n(?!.*move).*TOPIC:orders min.insync.replicas=2$/s
+  )
 })

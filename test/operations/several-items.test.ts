@@ -184,6 +184,27 @@ const CASES: Case[] = [
     refusing('deleteRecords orders-0')
   ],
   ['kafka-features upgrade --feature a=1 --feature b=2', ['feature b 2,UPGRADE'], /^1/, refusing('updateFeatures a')],
+  [
+    'kafka-features downgrade --metadata 3.9-IV0 --feature a=1',
+    ['feature metadata.version 21,SAFE_DOWNGRADE', 'feature a 1,SAFE_DOWNGRADE'],
+    /^0/
+  ],
+  [
+    'kafka-features upgrade --release-version 3.9-IV0',
+    ['feature metadata.version 21,UPGRADE', 'feature kraft.version 1,UPGRADE'],
+    /^0/
+  ],
+  ['kafka-features upgrade --release-version 3.9-IV0 --metadata 4.0', [], /^1/],
+  [
+    'kafka-configs --alter --user-defaults --client c --add-config producer_byte_rate=1,consumer_byte_rate=2',
+    ['quota client-id=c,user=null producer_byte_rate=1,consumer_byte_rate=2'],
+    /^0/
+  ],
+  [
+    'kafka-configs --alter --user ann --add-config SCRAM-SHA-256=[password=x],producer_byte_rate=1',
+    [],
+    /^1 Cannot alter both/
+  ],
   ['kafka-topics --delete --topic orders,dead', ['delete dead'], /^1/, refusing('deleteTopics orders')],
   [
     'kafka-transactions find-hanging --topic orders --partition 1',
