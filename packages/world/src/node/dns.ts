@@ -35,7 +35,7 @@ export class Resolver {
   watch(host: string): () => void {
     const passes = this.#passes.get(host) ?? 0
     return () => {
-      if (isIpAddress(host) || isLoopback(host)) return
+      if (isIpAddress(host) || isLoopback(host) || (this.#passes.get(host) ?? 0) !== passes) return
       if (this.#passes.size >= PASSED_NAMES_MAX) this.#passes.clear()
       this.#passes.set(host, passes + 1)
     }

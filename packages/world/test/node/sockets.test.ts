@@ -120,3 +120,45 @@ test('no slice of a TLS write follows a failed one, or the end of its socket', (
     assert.deepEqual(events, ['slice', failure])
   }
 })
+
+test('each name has its own look-up and order, and a late failure does not lead back to a silent address', async (t) => {
+  replaceBuiltin(t, dns, { lookup: async (host: string) => [1, 2, 3].map((last) => ({ address: host + last })) })
+  const resolver = new Resolver()
+  const firsts = () => Promise.all(['a', 'b', 'localhost'].map((host) => promisify(resolver.lookup)(host, {})))
+  const onLateSilence = resolver.watch('a')
+  for (const host of ['a', 'a', 'b', 'localhost']) resolver.watch(host)()
+  onLateSilence()
+  assert.deepEqual(await firsts(), ['a3', 'b2', 'localhost1'])
+  resolver.watch('a')()
+  assert.deepEqual(await firsts(), ['a1', 'b2', 'localhost1'])
+})
+
+test('only a connection that has received nothing makes the next one begin at another address', async (t) => {
+  replaceBuiltin(t, dns, { lookup: async () => [{ address: 'first' }, { address: 'second' }] })
+  const [reads, addresses] = [[1, 0, 1, 1], [] as unknown[]]
+  const connect = ({ host, lookup }: { host: string; lookup: net.LookupFunction }) => {
+    const socket = Object.assign(new PassThrough(), { bytesRead: reads[addresses.length] })
+    lookup(host, {}, (_, address) => socket.emit('connect', addresses.push(address)))
+    return socket
+  }
+  replaceBuiltin(t, net, { connect })
+  const network = createNodeNetwork(new VirtualWorld().logger)
+  for (const _ of reads)
+    await network
+      .connect({ host: 'a.invalid', port: 1 })
+      .then((socket) => socket.destroy())
+      .then(turn)
+  assert.deepEqual(addresses, ['first', 'first', 'second', 'second'])
+})
+
+test('a socket reports its first error, once and to its latest handlers', async () => {
+  const stream = new PassThrough()
+  const socket = securedSocket(stream as never, Buffer.of())
+  const events: unknown[] = []
+  for (const name of ['old', 'new'])
+    socket.setHandlers({ onData() {}, onEnd() {}, onDrain() {}, onClose: (error) => events.push(name, error) })
+  const errors = [systemError('ECONNRESET'), systemError('EPIPE')]
+  for (const error of errors) stream.emit('error', error)
+  await turn()
+  assert.deepEqual(events, ['new', errors[0]])
+})
