@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { gzipSync, zstdCompressSync } from 'node:zlib'
 import { createPrng } from '@odradek/base'
-import { compress, decompress, openDecompressor } from '../src/compression/index.ts'
+import { compress, decompress, openDecompressor, TooLargeToDecompress } from '../src/compression/index.ts'
 import { openNativeDecoder } from '../src/compression/native-decoder.ts'
 import { xxhash32 } from '../src/compression/xxhash32.ts'
 import { ErrorCode } from '../src/errors.ts'
@@ -221,6 +221,39 @@ test('the native decoders stream in this Node, and the fallback without their ha
       assert.equal(decoder.inputPosition, kind === 'zstd' ? compressed.length : compressed.length - 8)
       decoder.close()
     }
+  }
+})
+
+test('the fallback decoder tells a large output from a damaged input, and begins each frame at its start', () => {
+  const input = zstdCompressSync('abc')
+  const open = (start: number, outputBytesMax: number) =>
+    openNativeDecoder({ kind: 'zstd', input, start, end: input.length, outputBytesMax, withoutHandle: true })
+  assert.throws(() => open(0, 2), TooLargeToDecompress)
+  assert.throws(
+    () => open(1, 3),
+    (error) => error instanceof RecordDecodeError && !(error instanceof TooLargeToDecompress)
+  )
+  const [decoder, output] = [open(0, 3), Buffer.alloc(6)]
+  decoder.decode(output, 0, 3)
+  decoder.restart(0, input.length)
+  decoder.decode(output, 3, 3)
+  assert.equal(String(output), 'abcabc')
+})
+
+test('a native decoder is used again after a refusal, but not after a large window', () => {
+  const idleDecoder = (kind: 'zstd' | 'inflate-raw') => {
+    const decoder = openNativeDecoder({ kind, input: Buffer.of(), start: 0, end: 0, outputBytesMax: 1 })
+    decoder.close()
+    return decoder
+  }
+  for (const [type, kind, input, isKept] of [
+    ['gzip', 'inflate-raw', gzipSync('abc'), true],
+    ['zstd', 'zstd', zstdCompressSync('abc'), true],
+    ['zstd', 'zstd', Buffer.from('28b52ffd00601b000061', 'hex'), false]
+  ] as const) {
+    const before = idleDecoder(kind)
+    assert.throws(() => decompress(type, input, { outputBytesMax: 1 }), TooLargeToDecompress)
+    assert.equal(idleDecoder(kind) === before, isKept)
   }
 })
 

@@ -9,7 +9,7 @@ import { encodeBatch } from '../src/records/batch-builder.ts'
 import { setCompression } from '../src/records/record-batch.ts'
 import { type CompressionType, RecordDecodeError } from '../src/records/types.ts'
 import { validateAndAssign } from '../src/records/validate.ts'
-import { assignValidated, validateAhead } from '../src/records/validate-ahead.ts'
+import { assignValidated, isWorthValidatingAhead, validateAhead } from '../src/records/validate-ahead.ts'
 import type { RecordsConfig } from '../src/records/validate-types.ts'
 
 const hex = (text: string) => Buffer.from(text.replaceAll(' ', ''), 'hex')
@@ -77,6 +77,7 @@ test('a frame with a wrong header, a wrong length or too many parts is refused w
     ['zstd', '00000000 00000000', /not a zstd frame/],
     ['zstd', `${zstd} 0090 010000`, /asks for a window/],
     ['zstd', `${zstd} 0070 5b0000 61`, /10 bytes are allowed/],
+    ['zstd', `${zstd} 0000 0b0000 61 ${`${zstd} 0070 330000 61`.repeat(2)}`, /10 bytes are allowed/],
     ['zstd', `${zstd} 0000 070000`, /malformed/]
   ]
   for (const [type, bytes, message] of rows)
@@ -190,4 +191,88 @@ test('a follower refuses a repeated offset, and indexes the first batch with the
     validateAndAssign({ ...options(), origin: 'replication', records: join(...parts) })
   assert.partialDeepStrictEqual(replicate(...batches), { maxTimestampMs: 9, offsetOfMaxTimestamp: 1 })
   assert.equal(replicate(batches[0], batches[0]).errorCode, ErrorCode.UNKNOWN_SERVER_ERROR)
+})
+
+test('a record that is larger than the window ends where its length says, and has no header without a key', () => {
+  const value = join(70_000, Buffer.alloc(70_000))
+  const rest = join(0, 0, 0, -1, value, 0)
+  for (const body of [join(rest.length + 1, rest), join(rest.length - 1, rest), record(-1, value, 1, -1)])
+    assert.equal(validate(batchAround(gzipSync(body), 'gzip')).errorCode, ErrorCode.INVALID_RECORD)
+})
+
+test('a truncated record is not completed by what the batch before it has left in the window', () => {
+  const whole = record(-1, 2, 0, 0, 0)
+  assert.deepEqual(
+    [whole, whole.subarray(0, -1)].map((body) => validate(batchAround(gzipSync(body), 'gzip')).errorCode),
+    [ErrorCode.NONE, ErrorCode.INVALID_RECORD]
+  )
+})
+
+test('validation ahead keeps the producer, obeys the limit and level of the topic, and measures the compressed batch', async () => {
+  const asked: number[] = []
+  const codecs = {
+    decompress: async (_: string, input: Buffer, bytesMax: number) => {
+      asked.push(bytesMax)
+      return inflateRawSync(input)
+    },
+    compress: async (format: CompressionType, input: Buffer, level: number) => {
+      asked.push(level)
+      return compress(format, input, { level })
+    }
+  }
+  const producer = { producerId: 9, producerEpoch: 2, baseSequence: 4, isTransactional: true }
+  const records = [101, 105, 99].map((timestamp) => ({ timestamp, value: Buffer.alloc(1000) }))
+  for (const [timestampType, decompressedBytesMax] of [
+    ['CreateTime', 4000],
+    ['LogAppendTime', 2 ** 30]
+  ]) {
+    const config = {
+      compressionType: 'zstd',
+      compressionLevel: 5,
+      maxMessageBytes: 500,
+      timestampType,
+      decompressedBytesMax
+    }
+    const sent = () => encodeBatch({ ...producer, records, compression: 'gzip' })
+    const ahead = await validateAhead(sent(), { ...options(config), now: 95 }, codecs)
+    const assigned = assignValidated(ahead ?? assert.fail(), options())
+    assert.deepEqual(assigned, validate(sent(), config))
+    const [{ producerId, producerEpoch, baseSequence, isTransactional }] = assigned.batches
+    assert.deepEqual({ producerId, producerEpoch, baseSequence, isTransactional }, producer)
+  }
+  assert.deepEqual(asked, [4000, 5, 2 ** 23, 5])
+})
+
+test('only one whole batch of the current format, a known codec and an allowed size is validated ahead', () => {
+  const batch = batchAround(Buffer.alloc(100_000), 'gzip')
+  const config = { ...TOPIC, compressionType: 'zstd' } as const
+  const changed = (bytes: object) => Object.assign(Buffer.from(batch), bytes)
+  assert.ok(isWorthValidatingAhead(batch, config))
+  assert.ok(!isWorthValidatingAhead(batch, { ...config, maxMessageBytes: 100_000 }))
+  for (const records of [join(batch, batch), batch.subarray(0, -1), changed({ 16: 1, 17: 1 }), changed({ 22: 5 })])
+    assert.ok(!isWorthValidatingAhead(records, config))
+})
+
+test('a refusal names at most 10,000 records, and a wrong timestamp after them still decides its code', () => {
+  const records = [...Array(10_001).fill({ value: null, timestamp: 100 }), { key: 'k', value: null, timestamp: 0 }]
+  const { errorCode, recordErrors } = validate(encodeBatch({ records }), { isCompacted: true })
+  assert.deepEqual([errorCode, recordErrors.length], [ErrorCode.INVALID_TIMESTAMP, 10_000])
+})
+
+test('the checksum, the size and the epoch of each batch count, not only those of the first', () => {
+  const batch = (baseOffset: number, fields = {}) =>
+    encodeBatch({ records: [{ value: 'v' }], timestamp: 100, partitionLeaderEpoch: 3, baseOffset, ...fields })
+  for (const [origin, last, errorCode] of [
+    ['replication', Object.assign(batch(6), { 67: 0 }), ErrorCode.CORRUPT_MESSAGE],
+    ['replication', batch(4), ErrorCode.UNKNOWN_SERVER_ERROR],
+    ['raft', batch(6, { partitionLeaderEpoch: 4 }), ErrorCode.INVALID_RECORD],
+    ['raft', batch(6, { records: [{ value: 'vv' }] }), ErrorCode.MESSAGE_TOO_LARGE],
+    ['raft', batch(6), ErrorCode.NONE]
+  ] as const) {
+    const records = join(batch(0), batch(1, { lastOffsetDelta: 4 }), last)
+    assert.equal(
+      validateAndAssign({ ...options({ maxMessageBytes: batch(0).length }), origin, records }).errorCode,
+      errorCode
+    )
+  }
 })

@@ -4,8 +4,10 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { createPrng, type Prng } from '@odradek/base'
+import { decompress } from '../src/compression/index.ts'
 import { quickLz4Block, quickSnappyBlock } from '../src/compression/quick-blocks.ts'
 import { sourceHash } from '../src/generated/quick-blocks.ts'
+import { RecordDecodeError } from '../src/records/types.ts'
 
 const OUTPUT_BYTES_MAX = 5_000
 
@@ -88,6 +90,84 @@ test('quick decoders give the bytes that the formats define, and nothing for dam
   }
   assert.ok(valid.lz4 > 500 && valid.snappy > 150, JSON.stringify(valid))
 })
+
+const LARGE_BYTES = 2 ** 20 + 1
+const little = (value: number, bytes: number) => Array.from({ length: bytes }, (_, at) => (value >>> (8 * at)) & 255)
+const lz4Length = (length: number): number[] =>
+  length < 15 ? [] : [...Array(Math.floor((length - 15) / 255)).fill(255), (length - 15) % 255]
+
+/** The same literals and copies in both formats. `wrongOffset` gives the offset of one copy from the size of the output before it. */
+function randomElements(random: Prng, wrongOffset?: (size: number) => number) {
+  const [lz4, snappy]: number[][] = [[], []]
+  const wrongAt = random.below(20)
+  let size = 0
+  for (let index = 0; index < 20; index++) {
+    const literals = [...random.bytes(1 + random.below(20))]
+    const kind = 1 + random.below(3)
+    const length = 4 + random.below(kind === 1 ? 8 : 20)
+    size += literals.length
+    const offset =
+      (index === wrongAt ? wrongOffset?.(size) : undefined) ?? Math.min(size, random.pick([1, 2, 3, 4, 7, size]))
+    size += length
+    lz4.push(
+      (Math.min(literals.length, 15) << 4) | Math.min(length - 4, 15),
+      ...lz4Length(literals.length),
+      ...literals
+    )
+    lz4.push(...little(offset, 2), ...lz4Length(length - 4))
+    snappy.push((literals.length - 1) << 2, ...literals)
+    snappy.push(
+      kind === 1 ? ((offset >> 8) << 5) | ((length - 4) << 2) | 1 : ((length - 1) << 2) | kind,
+      ...little(offset, kind === 3 ? 4 : kind)
+    )
+  }
+  return { lz4, snappy, size }
+}
+
+/** A large block ends with zeros that make it too large for the quick decoders. */
+function decodeBlocks(
+  type: 'lz4' | 'snappy',
+  elements: ReturnType<typeof randomElements>,
+  areLarge: boolean[]
+): Buffer {
+  const blocks = areLarge.flatMap((isLarge) => {
+    const zeros = Buffer.alloc(isLarge ? LARGE_BYTES : 15)
+    const preamble = [0, 7, 14].map(
+      (shift) => (((elements.size + zeros.length) >> shift) & 127) | (shift < 14 ? 128 : 0)
+    )
+    const start =
+      type === 'lz4'
+        ? [...elements.lz4, 0xf0, ...lz4Length(zeros.length)]
+        : [...preamble, ...elements.snappy, 62 << 2, ...little(zeros.length - 1, 3)]
+    const length = little(start.length + zeros.length, 4)
+    return [Buffer.from(type === 'lz4' ? length : length.reverse()), Buffer.from(start), zeros]
+  })
+  const header = Buffer.from(type === 'lz4' ? '04224d18607073' : '82534e41505059000000000100000001', 'hex')
+  return decompress(type, Buffer.concat([header, ...blocks, Buffer.alloc(type === 'lz4' ? 4 : 0)]), {
+    outputBytesMax: 3 * LARGE_BYTES
+  })
+}
+
+for (const type of ['lz4', 'snappy'] as const) {
+  test(`${type}: blocks that are too large for the quick decoder give the same bytes, also beside a small one`, () => {
+    for (let seed = 0; seed < 5; seed++) {
+      const elements = randomElements(createPrng(seed))
+      const start = Buffer.from(decodeSnappy(Buffer.from(elements.snappy)) ?? assert.fail())
+      const expected = Buffer.concat([LARGE_BYTES, 15, LARGE_BYTES].flatMap((bytes) => [start, Buffer.alloc(bytes)]))
+      assert.ok(decodeBlocks(type, elements, [true, false, true]).equals(expected), `seed ${seed}`)
+    }
+  })
+
+  test(`${type}: a copy from itself or from before its block is refused at any position`, () => {
+    for (let seed = 0; seed < 40; seed++)
+      for (const wrongOffset of [() => 0, (size: number) => size + 1])
+        assert.throws(
+          () => decodeBlocks(type, randomElements(createPrng(seed), wrongOffset), [false]),
+          RecordDecodeError,
+          `seed ${seed}`
+        )
+  })
+}
 
 test('the compiled decoders match their source', () => {
   const source = readFileSync(join(import.meta.dirname, '../wasm/blocks.ts'))

@@ -57,7 +57,7 @@ export function assignOffsets(
   return assignCompressed(records, first, targetCompression, options)
 }
 
-/** The rules for a client's batch that do not depend on its records. */
+/** The rules for a client's v2 batch that do not depend on its records. */
 function validateBatch(batch: RecordBatch, options: AssignOptions): void {
   if (options.origin !== 'client') return
   const { topicPartition } = options
@@ -65,17 +65,15 @@ function validateBatch(batch: RecordBatch, options: AssignOptions): void {
     new Rejection(ErrorCode.INVALID_RECORD, `${message} in topic partition ${topicPartition}`, {
       reason: 'offset-or-sequence'
     })
-  if (batch.magic >= 2) {
-    const { count } = batch
-    const countFromOffsets = batch.lastOffsetDelta + 1
-    if (countFromOffsets <= 0)
-      throw refuse(`Batch has an invalid offset range: [${batch.baseOffset}, ${batch.lastOffset}]`)
-    if (count <= 0) throw refuse(`Invalid reported count for record batch: ${count}`)
-    if (countFromOffsets !== count)
-      throw refuse(
-        `Inconsistent batch offset range [${batch.baseOffset}, ${batch.lastOffset}] and count of records ${count}`
-      )
-  }
+  const { count } = batch
+  const countFromOffsets = batch.lastOffsetDelta + 1
+  if (countFromOffsets <= 0)
+    throw refuse(`Batch has an invalid offset range: [${batch.baseOffset}, ${batch.lastOffset}]`)
+  if (count <= 0) throw refuse(`Invalid reported count for record batch: ${count}`)
+  if (countFromOffsets !== count)
+    throw refuse(
+      `Inconsistent batch offset range [${batch.baseOffset}, ${batch.lastOffset}] and count of records ${count}`
+    )
   if (batch.isControl) throw refuse('Clients are not allowed to write control records')
   if (batch.hasProducerId && batch.baseSequence < 0) {
     throw refuse(`Invalid sequence number ${batch.baseSequence} in record batch with producerId ${batch.producerId}`)
@@ -209,7 +207,6 @@ function convertLegacy(batches: RecordBatch[], target: CompressionType, options:
         { reason: 'magic' }
       )
     }
-    validateBatch(batch, options)
     const checks = new RecordChecks(batch, options, 'LegacyRecordBatch')
     const records: LegacyRecord[] = decodeLegacyRecords(batch, outputBytesMax)
     builder ??= newBuilder(target, options, batch, batch.sizeInBytes)

@@ -17,7 +17,7 @@ const TWO_63 = 2n ** 63n
 type RecordName = 'DefaultRecord' | 'PartialDefaultRecord' | 'LegacyRecordBatch'
 
 export class RecordChecks {
-  /** Greatest timestamp of the records that passed. */
+  /** Greatest timestamp of the v2 records that passed. */
   maxTimestamp = NO_TIMESTAMP
   /** True while each record's offset equals its position in the batch. */
   hasConsecutiveOffsets: boolean
@@ -99,15 +99,9 @@ export class RecordChecks {
     }
     const { timestamp } = record
     if (this.#checksRange && timestamp !== NO_TIMESTAMP) {
-      if (timestamp < this.timestampMin || timestamp > this.timestampMax) {
+      if (timestamp < this.timestampMin || timestamp > this.timestampMax)
         this.#addOutOfRange(index, timestamp, BigInt(record.offset))
-        return
-      }
-    } else if (this.#batch.isLogAppendTime) {
-      this.#addWrongType(index, describeLegacy(record))
-      return
-    }
-    if (record.magic > 0 && timestamp > this.maxTimestamp) this.maxTimestamp = timestamp
+    } else if (this.#batch.isLogAppendTime) this.#addWrongType(index, describeLegacy(record))
   }
 
   /** Throws the {@link Rejection} of the batch if a record did not pass. */
