@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HttpRequest, HttpResponse } from '@odradek/world'
 import { AwsV4Signer } from 'aws4fetch'
-import { type S3Bucket, S3Client, type S3Request, s3ErrorKind } from '../src/index.ts'
+import { isS3Success, type S3Bucket, S3Client, type S3Request, s3ErrorKind } from '../src/index.ts'
 
 const credentials = { accessKeyId: 'id', secretAccessKey: 'secret', sessionToken: 'token' }
 const region = 'eu-west-1'
@@ -127,4 +127,106 @@ test('a refusal is explained with its remedy', () => {
   ]
   for (const [response, remedy] of rows) assert.match(client.explain(response, wording), remedy)
   for (const status of [408, 425, 429, 500]) assert.equal(s3ErrorKind(refusal(status)), 'temporary')
+})
+
+/** A client whose store gives these responses, and then accepts. Each request takes a second. */
+function scripted(responses: HttpResponse[], { adoptsRegion = true, rotated = {} } = {}) {
+  const sent: HttpRequest[] = []
+  let current = credentials
+  const client = new S3Client({
+    bucket: { name: 'b', region, adoptsRegion, usesPathStyle: true },
+    credentials: { get: async () => current, renew: async () => (current = { ...credentials, ...rotated }) },
+    clock: { now: () => 0, monotonicMs: () => sent.length * 1000 },
+    request: async (request) => responses[sent.push(request) - 1] ?? refusal(200)
+  })
+  return { sent, status: async (more = {}) => (await client.send({ method: 'GET', key: 'k', ...more })).status }
+}
+
+const MOVED = { status: 400, body: Buffer.from('<Code>AuthorizationHeaderMalformed</Code><Region>cn-north-1</Region>') }
+const at = (minutes: number, response: HttpResponse) => ({
+  ...response,
+  headers: { date: new Date(minutes * 60_000).toUTCString() }
+})
+
+test('one request is cured of its region, time and keys within its deadline, and later ones keep all three', async () => {
+  const skewed = {
+    status: 403,
+    body: Buffer.from('<Code>RequestTimeTooSkewed</Code><ServerTime>1970-01-01T01:00:00Z<')
+  }
+  const { sent, status } = scripted([MOVED, at(9, skewed), at(60, refusal(400, 'ExpiredToken'))], {
+    rotated: { accessKeyId: 'new', sessionToken: 'next' }
+  })
+  assert.deepEqual(
+    [
+      await status({ deadlineMs: 2_500 }),
+      await status({ expectedBytes: 2_500 }),
+      await status({ body: Buffer.alloc(500) })
+    ],
+    [200, 200, 200]
+  )
+  assert.deepEqual(
+    sent.map(({ timeoutMs }) => timeoutMs),
+    [2_500, 1_500, 500, 1, 30_010, 30_002]
+  )
+  for (const { url, headers } of sent.slice(3)) {
+    assert.deepEqual(
+      [url, headers['x-amz-date'], headers['x-amz-security-token']],
+      ['https://s3.cn-north-1.amazonaws.com.cn/b/k', '19700101T010000Z', 'next']
+    )
+    assert.match(headers.authorization, /Credential=new\/19700101\/cn-north-1\//)
+  }
+})
+
+test('requests that are refused together are all sent again, although the first has corrected the client', async () => {
+  const denied = refusal(403, 'AccessDenied')
+  for (const [response, rotated] of [
+    [MOVED, {}],
+    [at(60, denied), {}],
+    [at(-60, denied), {}],
+    ...Object.keys(credentials).map((part) => [denied, { [part]: 'new' }] as const)
+  ] as const) {
+    const { status } = scripted([response, response], { rotated })
+    assert.deepEqual(await Promise.all([status(), status()]), [200, 200])
+  }
+})
+
+test('a second correction of the time replaces the first', async () => {
+  const { sent, status } = scripted([at(60, refusal(403)), at(0, refusal(403))])
+  assert.deepEqual([await status(), sent[2].headers['x-amz-date']], [200, '19700101T000000Z'])
+})
+
+test('a request is not sent again to a region that was not asked for, with the same keys, or for a harmless time', async () => {
+  for (const response of [
+    MOVED,
+    at(3, refusal(403)),
+    at(60, refusal(503)),
+    at(60, refusal(404)),
+    refusal(200, 'RequestExpired')
+  ]) {
+    const { sent, status } = scripted([response], { adoptsRegion: false })
+    assert.deepEqual([await status(), sent.length], [response.status, 1])
+  }
+})
+
+test('only the response to a POST can be an error despite its status', () => {
+  const responses = [refusal(200), refusal(206, 'InternalError'), refusal(300)]
+  assert.deepEqual(
+    (['GET', 'POST'] as const).map((method) => responses.map((response) => isS3Success({ method }, response))),
+    [
+      [true, true, false],
+      [true, false, false]
+    ]
+  )
+})
+
+test('each code of throttling, a damaged transfer, the time or the keys counts whatever its status', () => {
+  const codes = {
+    temporary: `BadDigest BandwidthLimitExceeded ConditionalRequestConflict IncompleteBody InternalError KMS.ThrottlingException
+      PriorRequestNotComplete RequestLimitExceeded RequestThrottled ServiceUnavailable SlowDown Throttling
+      ThrottlingException XAmzContentSHA256Mismatch`,
+    clock: 'RequestExpired RequestInTheFuture',
+    keys: 'InvalidAccessKeyId InvalidToken SignatureDoesNotMatch TokenRefreshRequired'
+  }
+  for (const [kind, text] of Object.entries(codes))
+    for (const code of text.split(/\s+/)) assert.equal(s3ErrorKind(refusal(200, code)), kind, code)
 })

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import fs, { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { ErrorCode } from '@odradek/protocol'
+import { type AlterPartitionReassignmentsRequest, ErrorCode } from '@odradek/protocol'
 import { freePort } from '@odradek/testkit/ports'
 import { createMemoryDisk, createNodeWorld } from '@odradek/world/node'
 import type { NodeTask } from '../src/broker-process.ts'
@@ -353,4 +353,78 @@ test('a folder that cannot be removed is reported, and none is removed while its
   t.mock.method(fs.promises, 'rm', async (path: string) => path === folder && failDisk())
   shareMocks(t)
   assert.deepEqual(await removeCoreFolders(quiet.disk, config, 2), [folder])
+})
+
+test('a drain moves no replica to another leaving broker, and keeps the other replicas of each topic', async () => {
+  const moves: string[] = []
+  const server = {
+    whenMetadataApplied: turn,
+    image: {
+      topics: () => [
+        { name: 'a', partitions: [on([1]), on([1, 3])] },
+        { name: 'b', partitions: [on([4, 2])] }
+      ],
+      brokers: new Map([4, 3, 2, 1].map((id) => [id, { id, rack: null }]))
+    },
+    async callController(_: string, { topics }: AlterPartitionReassignmentsRequest) {
+      for (const { name, partitions } of topics)
+        moves.push(
+          ...partitions.map(({ partitionIndex, replicas }) => `${name}-${partitionIndex} ${replicas?.toSorted()}`)
+        )
+      return {
+        errorCode: 0,
+        responses: [{ partitions: [{ errorCode: 0 }] }, { partitions: [{ errorCode: ErrorCode.POLICY_VIOLATION }] }]
+      }
+    }
+  }
+  assert.match(String(await drain(server as never, [3, 4])), /POLICY_VIOLATION/)
+  assert.deepEqual(moves.sort(), ['a-1 1,2', 'b-0 1,2'])
+})
+
+test('a broker that is gone already does not end the removal of the others', async () => {
+  const { server, requests } = fakeServer([], () => ({ errorCode: ErrorCode.BROKER_ID_NOT_REGISTERED }))
+  assert.deepEqual([await unregister(server, [3, 2]), requests], ['the metadata of this node lags', [3, 2]])
+})
+
+test('a core has a folder beside each directory, and the failure of one disk does not hide the others', async (t) => {
+  const root = temporaryFolder(t)
+  const all = ['a', 'b', 'metadata'].map((name) => join(root, name))
+  const config = nodeConfig({ 'log.dirs': all.slice(0, 2).join(), 'metadata.log.dir': all[2] })
+  await formatNewDirectories(quiet, config)
+  for (const [index, failed] of all.entries()) {
+    const readFile = (path: string) => (path.startsWith(failed) ? failDisk() : quiet.disk.readFile(path))
+    const disk = {
+      ...quiet.disk,
+      readFile,
+      syncDir: async (path: string) => (path === failed ? failDisk() : undefined)
+    }
+    const core = index + 2
+    await formatCoreFolders({ ...quiet, disk }, config, core)
+    assert.deepEqual(
+      all.filter((path) => !markedCores(path).includes(core)),
+      [failed]
+    )
+    const next = `${all[(index + 1) % 3]}-core-${core}`
+    fs.rmSync(`${next}/meta.properties`)
+    await assert.rejects(checkCoreFolders(disk, config, core), { code: 'STORAGE_NOT_FORMATTED' })
+    assert.deepEqual(await removeCoreFolders(disk, config, core), [`${failed}-core-${core}`])
+    assert.equal(readdirSync(root).length, 3)
+  }
+})
+
+test('of two cores that leave, both have ended before either is removed, and both return after an obstacle', async (t) => {
+  const { data, children, pass, serve } = await planNode(t, { leaving: [3, 4] })
+  const [first] = await serve()
+  for (const obstacle of ['a new partition must move', undefined]) {
+    first.take()
+    await first.report({ type: 'progress' })
+    for (const child of children.slice(-2)) {
+      assert.deepEqual([first.sent, child.take()], [[], [STOP]])
+      await child.exit(0)
+    }
+    assert.deepEqual(first.take(), [{ ...UNREGISTER, brokerIds: [1001003, 1001004] }])
+    await first.report({ type: 'progress', obstacle }).then(() => pass(10_000))
+  }
+  await until(() => !existsSync(`${data}-core-4`))
+  assert.deepEqual([markedCores(data), children.length], [[2], 6])
 })

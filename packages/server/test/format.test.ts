@@ -138,3 +138,13 @@ test('a data folder with only the entries of its file system or a file browser i
   await assert.rejects(checkClusterData(data, 3), { code: 'DATA_DIR_FOREIGN' })
   assert.equal(await isHalfFormatted(nodeDisk, data), false)
 })
+
+test('an interrupted format keeps the cluster id of any directory that has one, whatever id the next start brings', async () => {
+  for (const lost of ['/a', '/b']) {
+    const { world, config, disk, start } = nodeWith({ [SERVERS]: 'one:9093' })
+    const clusterId = await start()
+    await disk.removeTree(lost)
+    await formatNewDirectories(world, config, 'another')
+    assert.equal(await readClusterId(disk, config), clusterId)
+  }
+})

@@ -6,7 +6,7 @@ import { type TestContext, test } from 'node:test'
 import { OdradekError } from '@odradek/base'
 import { BrokerServer } from '@odradek/broker'
 import { Kafka } from '@odradek/client'
-import type { BrokerConfig } from '@odradek/config'
+import { adminConfigDefinitions, type BrokerConfig } from '@odradek/config'
 import { freePort } from '@odradek/testkit/ports'
 import { type StartBrokerOptions, startBroker } from '../src/start-broker.ts'
 import type { JoinOptions } from '../src/start-options.ts'
@@ -249,4 +249,37 @@ test('without --join, a foreign folder stays unchanged, and a node of another qu
   await assert.rejects(start({}, alone), /holds a cluster/)
   await start({}, { ...alone, isEphemeral: true })
   assert.deepEqual(readdirSync(data), ['node-1', 'photo'])
+})
+
+test('a node with the authorizer of its cluster joins with the credentials of its file, and later also asks itself', async (t) => {
+  const { start, state, admin } = await setUp(t)
+  const settings = { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' }
+  state.settings = settings
+  const clientFile = join(temporaryFolder(t), 'client.properties')
+  writeFileSync(clientFile, 'security.protocol=SSL\nbootstrap.servers=a.invalid:1\nacks=1')
+  const clients: string[] = []
+  Kafka.prototype.admin = function (this: Kafka, options = {}) {
+    const resolved = this.resolve<Record<string, unknown>>('admin', adminConfigDefinitions, options).settings
+    clients.push(`${resolved['security.protocol']} ${resolved['bootstrap.servers']}`)
+    return admin as never
+  }
+  await start({ clientFile }, { overrides: new Map(Object.entries(settings)) })
+  const given = `SSL ${host}:${state.controller.port}`
+  assert.deepEqual(clients, [given, `${given},${host}:9092`])
+})
+
+test('a join whose format has failed is not remembered', async (t) => {
+  const { start, data, roles } = await setUp(t)
+  const [metadata, logs] = ['metadata', 'logs'].map((name) => join(data, name))
+  const overrides = new Map([
+    ['log.dirs', logs],
+    ['metadata.log.dir', metadata]
+  ])
+  for (const path of [metadata, join(logs, 'meta.properties.tmp')]) mkdirSync(path, { recursive: true })
+  const options = { data: join(data, 'unused'), overrides }
+  await assert.rejects(start({}, options), /EISDIR|EPERM/)
+  assert.ok(!readdirSync(metadata).includes('joined.json'))
+  rmSync(logs, { recursive: true })
+  await start({}, options)
+  assert.deepEqual([roles(), readdirSync(logs).includes('meta.properties')], [['3 broker'], true])
 })

@@ -120,3 +120,43 @@ test('all shares are free again after logins have waited for them, also with the
     assert.equal(checks.callCount(), 33)
   }
 })
+
+test('the guesses of one address leave other addresses their checks, and known visitors their renewals', async (t) => {
+  t.mock.timers.enable({ apis: ['Date'] })
+  const checks = t.mock.method(Kafka.prototype, 'admin', () => ({
+    describeCluster: turn,
+    async [Symbol.asyncDispose]() {}
+  })).mock
+  await using logins = new Logins({ brokers: '127.0.0.1:1', settings: {}, clientsOf: () => ({}), visitsMax: 999 })
+  const all: Promise<unknown>[] = []
+  const begins = (address: string, username: string, password: string) => {
+    checks.resetCalls()
+    all.push(logins.clientsFor({ username, password }, { address }))
+    return checks.callCount() === 1
+  }
+  begins('a', 'u0', 'known')
+  await all[0]
+  t.mock.timers.tick(60_000)
+  for (let index = 0; index < 256; index++) assert.ok(begins('a', `u${index % 8}`, `${index}`))
+  assert.deepEqual([begins('a', 'new', 'p'), begins('b', 'u0', 'p'), begins('a', 'u0', 'known')], [false, true, true])
+  await assert.rejects(
+    logins.clientsFor({ username: 'gone', password: 'p' }, { address: 'a', signal: AbortSignal.abort() }),
+    { code: 'CONSOLE_BUSY', retriable: true }
+  )
+  await Promise.all(all)
+})
+
+test('steady use does not prolong the trust in a password, which counts for no other name', async (t) => {
+  t.mock.timers.enable({ apis: ['Date'] })
+  let accepts = 1
+  t.mock.method(Kafka.prototype, 'admin', () => ({
+    describeCluster: async () => accepts-- > 0 || Promise.reject({ code: 'SASL_AUTHENTICATION_FAILED' }),
+    async [Symbol.asyncDispose]() {}
+  }))
+  await using logins = new Logins({ brokers: '127.0.0.1:1', settings: {}, clientsOf: () => ({}) })
+  for (const expected of [{ user: 'ab' }, { user: 'ab' }, undefined]) {
+    assert.deepEqual(await logins.clientsFor({ username: 'ab', password: 'c' }), expected)
+    assert.equal(await logins.clientsFor({ username: 'a', password: 'bc' }), undefined)
+    t.mock.timers.tick(30_000)
+  }
+})

@@ -131,3 +131,44 @@ test('the connections to the cluster end ten minutes after the last request, and
   while (sockets() > idle) await setImmediate()
   await visit()
 })
+
+test('the console and the registry take their trust, tokens and certificates from the listeners that have them', () => {
+  const { access, registry } = planFor(['INNER', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL'], {
+    ...ACLS,
+    'super.users': 'User:a;User:b',
+    'allow.everyone.if.no.acl.found': 'true',
+    'listener.security.protocol.map':
+      'INNER:SSL,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT',
+    'ssl.client.auth': 'required',
+    'ssl.truststore.location': 'brokers',
+    'listener.name.ssl.ssl.truststore.location': 'clients',
+    'listener.name.ssl.ssl.principal.mapping.rules': 'RULE:(.*)/$1/',
+    'listener.name.sasl_plaintext.sasl.enabled.mechanisms': 'OAUTHBEARER',
+    'listener.name.sasl_ssl.sasl.enabled.mechanisms': 'OAUTHBEARER,SCRAM-SHA-256',
+    'listener.name.sasl_ssl.sasl.oauthbearer.sub.claim.name': 'user',
+    'listener.name.sasl_ssl.ssl.truststore.location': 'logins'
+  })
+  const trusting = (name: string) => ({ 'ssl.truststore.location': name })
+  assert.partialDeepStrictEqual(access, { brokers: 'localhost:4', settings: trusting('logins'), hasLogin: true })
+  assert.partialDeepStrictEqual(registry, {
+    client: { brokers: 'localhost:1', settings: trusting('brokers') },
+    authorizer: { superUsers: ['User:a', 'User:b'], allowsWithoutAcl: true },
+    listenerTls: trusting('logins'),
+    hasAnonymousTls: false,
+    certificates: { tls: trusting('clients'), rules: 'RULE:(.*)/$1/' },
+    tokens: [
+      { brokers: 'localhost:3', subjectClaim: 'sub' },
+      { brokers: 'localhost:4', subjectClaim: 'user' }
+    ]
+  })
+  for (const [clientAuth, ...expected] of [
+    ['none', true, false],
+    ['requested', true, true],
+    ['required', false, true]
+  ] as const) {
+    const { hasAnonymousTls, certificates } = planFor(['SSL'], {
+      'listener.name.ssl.ssl.client.auth': clientAuth
+    }).registry
+    assert.deepEqual([hasAnonymousTls, certificates !== undefined], expected)
+  }
+})

@@ -197,3 +197,83 @@ test('a request shares only a read of ACLs that begins after it, whose age count
     ]
   )
 })
+
+test('each user gets the rights of all ACLs for its name and address, and the audit log names who changed what', async (t) => {
+  fakeTime(t)
+  t.mock.method(Logins.prototype, 'clientsFor', async () => ({}))
+  const allowed = {
+    resourceType: 'TOPIC',
+    resourceName: 't',
+    patternType: 'PREFIXED',
+    principal: 'User:ann',
+    host: '*',
+    operation: 'WRITE',
+    permission: 'ALLOW'
+  }
+  const acls = [
+    allowed,
+    { ...allowed, host: 'b', permission: 'DENY' },
+    { ...allowed, resourceType: 'CLUSTER', resourceName: 'kafka-cluster', patternType: 'LITERAL', operation: 'ALTER' }
+  ]
+  const describeAcls = async (filter: { resourceType: string }) =>
+    acls.filter(({ resourceType }) => resourceType === filter.resourceType)
+  let changes = 0
+  async function handle({ method, url }: { method: string; url: string }, isAllowed: (...asked: unknown[]) => boolean) {
+    isAllowed('DESCRIBE', 'hidden')
+    return { status: isAllowed(method, url || undefined) && ++changes > 0 ? (url === 'taken' ? 409 : 200) : 403 }
+  }
+  const audited: string[] = []
+  const guard = new Guard(
+    { kafka: { admin: () => ({ describeAcls }) }, handle } as never,
+    { login: { brokers: '', settings: {} }, authorizer: { superUsers: ['User:root'], allowsWithoutAcl: false } },
+    ({ principal, client, operation, resource, outcome }) =>
+      void audited.push([principal, client, operation, resource, outcome].join())
+  )
+  for (const [user, address, method, url, outcome] of [
+    ['ann', 'a', 'WRITE', 't1', 'DONE'],
+    ['ann', 'a', 'WRITE', 'taken', 'HTTP_409'],
+    ['bob', 'a', 'WRITE', 't1', 'DENIED'],
+    ['ann', 'b', 'WRITE', 't1', 'DENIED'],
+    ['ann', 'a', 'DELETE', 't1', 'DENIED'],
+    ['ann', 'a', 'ALTER', '', 'DONE'],
+    ['root', 'b', 'DELETE', 'u', 'DONE']
+  ]) {
+    await guard.handle({ method, url, address, headers: { authorization: `Basic ${btoa(`${user}:p`)}` } })
+    assert.deepEqual(audited.splice(0), [
+      [`User:${user}`, address, method, url ? `TOPIC:${url}` : 'CLUSTER:kafka-cluster', outcome].join()
+    ])
+  }
+  assert.equal(changes, 4)
+})
+
+test('a token is named by the claim of the listener that accepts it, and all listeners are closed', async (t) => {
+  const asked = t.mock.method(Logins.prototype, 'clientsFor', async ({ username }: { username: string }) =>
+    username === 'root' ? undefined : {}
+  ).mock
+  const closed = new Set<object>()
+  t.mock.method(Logins.prototype, Symbol.asyncDispose, function (this: object) {
+    return setImmediate().then(() => closed.add(this))
+  })
+  const login = { brokers: '', settings: {} }
+  const visitors = new Visitors({
+    login,
+    tokens: ['absent', 'sub', 'user'].map((subjectClaim) => ({ ...login, subjectClaim }))
+  })
+  const token = `a.${Buffer.from('{"sub":"root","user":" ann","exp":1e12}').toString('base64url')}.c`
+  const identify = async (text: string) =>
+    (await visitors.identify({ headers: { authorization: `Bearer ${text}` }, address: 'a' }))?.name
+  assert.deepEqual([await identify(token), await identify(token.padEnd(40_000, 'c'))], ['User:ann', undefined])
+  assert.partialDeepStrictEqual(asked.calls[1].arguments, [{ password: token }, { address: 'a' }])
+  await visitors.close()
+  assert.deepEqual([new Set(asked.calls.map((call) => call.this)).size, closed.size], [2, 4])
+})
+
+test('a large schema that waits gets its whole time, whatever the job before it has left', async (t) => {
+  const [started, pass, schemas] = [fakeProcesses(t), fakeTime(t), new LargeSchemas()]
+  const outcomes = [...'abc'].map((job) => schemas.run(job as never).catch(String))
+  for (const _ of outcomes)
+    await pass(0)
+      .then(() => pass(29_999))
+      .then(() => started[0].report(started[0].take().join()))
+  assert.deepEqual([await Promise.all(outcomes), started[0].isKilled], [[...'abc'], false])
+})

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, promises, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { openServerLog } from '../src/server-log.ts'
-import { fakeProcessEvents, until } from './fakes.ts'
+import { fakeProcessEvents, shareMocks, temporaryFolder, until } from './fakes.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'odradek-log-'))
 after(() => rmSync(root, { recursive: true }))
@@ -43,4 +43,20 @@ test('a failed rotation does not end the log, and the lines that wait have a lim
   events.emit('exit')
   assert.equal(size(), 2 ** 20)
   await until(() => size() === 2 ** 21)
+})
+
+test('the bytes of an earlier run count for the rotation, and a new file has its whole size', async (t) => {
+  fakeProcessEvents(t)
+  const folder = temporaryFolder(t)
+  const calls: string[] = []
+  writeFileSync(join(folder, 'server.log'), 'old')
+  t.mock.method(promises, 'rename', () => setImmediate().then(() => calls.push('|')))
+  t.mock.method(promises, 'appendFile', async (_: string, text: string) => assert.ok(calls.push(text) > 1, 'ENOSPC'))
+  shareMocks(t)
+  const write = openServerLog(folder, 4)
+  for (const line of 'abäcd') {
+    write(line)
+    await until(() => calls.includes(line))
+  }
+  assert.equal(calls.join(''), 'a|bäc|d')
 })

@@ -5,19 +5,22 @@ import { once } from 'node:events'
 import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { connect, Socket } from 'node:net'
 import { Readable } from 'node:stream'
+import { text } from 'node:stream/consumers'
 import { type TestContext, test } from 'node:test'
+import { connect as connectTls } from 'node:tls'
 import { CertificateFolder } from '../src/certificates.ts'
-import { createConsoleHandler } from '../src/console/server.ts'
+import { createConsoleHandler, createConsoleServer } from '../src/console/server.ts'
 import { serveNodeServices } from '../src/node-services.ts'
 import { serveNodeRegistry } from '../src/registry/node-registry.ts'
 import { Visitors } from '../src/registry/visitors.ts'
 import { secureNode } from '../src/secure.ts'
 import { readKeyStore } from '../src/services/key-store.ts'
+import { listenForConsole } from '../src/services/listener.ts'
 import { Logins } from '../src/services/logins.ts'
 import { serveParent } from '../src/services/serve-parent.ts'
 import { ServedByChild } from '../src/services/served-by-child.ts'
 import { Child } from '../src/services/supervisor.ts'
-import { assertPending, fakeParent, fakeProcesses, fakeTime, occupyPort, temporaryFolder } from './fakes.ts'
+import { assertPending, fakeParent, fakeProcesses, fakeTime, occupyPort, shareMocks, temporaryFolder } from './fakes.ts'
 
 const host = '127.0.0.1'
 const anywhere = { host, port: 0 }
@@ -85,7 +88,7 @@ test('the processes of the services get all brokers and their protection, and en
       client,
       authorizer,
       isAudited: true,
-      tokens: [{ ...client, subjectClaim: 'sub' }]
+      tokens: ['', '2'].map((digit) => ({ ...client, brokers: brokers + digit, subjectClaim: 'sub' }))
     }
     return {
       listener: anywhere,
@@ -111,7 +114,7 @@ test('the processes of the services get all brokers and their protection, and en
   assert.partialDeepStrictEqual(children[1].sent[0], {
     ...all,
     login: all,
-    tokens: [all],
+    tokens: [all, { brokers: 'a:12,b:12' }],
     authorizer,
     needsName: true,
     isAudited: true,
@@ -194,6 +197,7 @@ test('a certificate is replaced for a new host, before it expires, and with its 
     [() => (hosts = ['a', 'b']), [true, false]],
     [() => (hosts = ['a', host]), [true, false]],
     [() => rmSync(folder.file('ca.key')), [true, true]],
+    [() => rmSync(folder.file('ca.pem')), [true, true]],
     [() => t.mock.timers.tick(794 * DAY_MS), [false, false]],
     [() => t.mock.timers.tick(2 * DAY_MS), [true, false]],
     [() => t.mock.timers.tick(30 * DAY_MS), [true, true]]
@@ -219,4 +223,33 @@ test('a secure node keeps its password and its keys to itself, and has a certifi
     ? []
     : ['', 'ca.key', 'broker.pem', 'admin.properties', 'server.properties'])
     assert.equal(statSync(`${options.data}-secure/${name}`).mode & 0o077, 0, name)
+})
+
+test('the first visit after a renewal gets the new certificate, and only clients of the new authority have a name', async (t) => {
+  t.mock.timers.enable({ apis: ['Date', 'setTimeout'], now: Date.now() })
+  shareMocks(t)
+  const folder = certificates(t)
+  const clientTrust = { 'ssl.truststore.type': 'PEM', 'ssl.truststore.location': folder.file('ca.pem') }
+  const keyStore = folder.issue('server', [host])
+  const answer = async (request: object) => ({
+    status: Reflect.get(request, 'certificate') ? 200 : 401,
+    headers: {},
+    body: ''
+  })
+  const { port, close } = await listenForConsole(anywhere, async () =>
+    createConsoleServer({ answer }, read(keyStore), { keyStore, clientTrust })
+  )
+  t.after(close)
+  async function status(pem: string) {
+    const socket = connectTls({ host, port, ca: read(folder.file('ca.pem')), key: pem, cert: pem })
+    socket.write('GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n')
+    return (await text(socket)).split(' ')[1]
+  }
+  const old = read(folder.issue('ann'))
+  assert.equal(await status(old), '200')
+  rmSync(folder.file('ca.key'))
+  const next = new CertificateFolder(folder.path)
+  next.issue('server', [host])
+  t.mock.timers.tick(5_000)
+  assert.deepEqual([await status(read(next.issue('ann'))), await status(old)], ['200', '401'])
 })

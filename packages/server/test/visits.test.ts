@@ -1,5 +1,8 @@
 // Who gets into a console with a login, with a cluster that is a plain object.
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
 import { Kafka } from '@odradek/client'
@@ -122,4 +125,42 @@ test('a request reaches only the cluster that its path names in whole', async ()
     '/k/': 303
   }
   for (const [url, status] of Object.entries(rows)) assert.equal((await answer({ url } as never)).status, status, url)
+})
+
+test('a registry gets the password of a visitor only if it is that of the node', async (t) => {
+  const server = createServer(({ headers }, response) =>
+    response
+      .writeHead(404, { connection: 'close' })
+      .end(JSON.stringify({ error_code: 40401, message: atob(String(headers.authorization).slice(6)) }))
+  )
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  t.after(() => void server.close())
+  const access = {
+    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    auth: { username: 'own', password: 'o' }
+  }
+  for (const [inheritsLogin, username, seen] of [
+    [true, 'ann', /ann:p/],
+    [true, 'bob', /bob:p/],
+    [false, 'ann', /own:o/]
+  ] as const) {
+    const { schemaRegistry, isRegistryShared } = schemaClients(
+      { ...access, inheritsLogin },
+      { username, password: 'p' }
+    )
+    await assert.rejects(async () => (await schemaRegistry?.())?.getLatest('s'), seen)
+    assert.equal(isRegistryShared, !inheritsLogin)
+  }
+})
+
+test('a console that takes samples stays open without visitors, until the samples end', async (t) => {
+  const pass = fakeTime(t)
+  let [isRunning, idles] = [false, 0]
+  t.mock.method(Samples.prototype, 'start', () => (isRunning = true))
+  t.mock.getter(Samples.prototype, 'isRunning', () => isRunning)
+  new Visits({ brokers, settings: {}, hasLogin: false, onIdle: () => idles++ }).watch()
+  for (const expected of [0, 1, 1]) {
+    assert.equal(await pass(600_000).then(() => idles), expected)
+    isRunning = false
+  }
 })

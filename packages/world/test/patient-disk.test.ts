@@ -55,3 +55,18 @@ test('a replacement that waits is not overtaken, is logged once for each obstacl
     [[undefined, undefined, 'EBUSY', undefined], [59, 0, 1], 2]
   )
 })
+
+test('a replacement that waits holds up no other file, and is repeated with its options', async () => {
+  const world = new VirtualWorld()
+  const calls: unknown[] = []
+  const writeFileAtomic = async (path: string, _: Buffer, options: object) => {
+    if (calls.push([path, options]) === 1) throw IN_USE
+  }
+  const disk = patientDisk({ writeFileAtomic } as never, world, FILE_IN_USE)
+  for (const path of 'ab') void disk.writeFileAtomic(path, Buffer.of(), { isPrivate: true })
+  await turn().then(() => world.advance(50))
+  assert.deepEqual(
+    calls,
+    [...'aba'].map((path) => [path, { isPrivate: true }])
+  )
+})

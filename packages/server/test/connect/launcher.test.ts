@@ -185,3 +185,11 @@ test('the process for task configs is killed after any outcome, and the messages
     assert.deepEqual([children.pop()?.isKilled, world.pendingTimers], [true, 0])
   }
 })
+
+test('calls that end out of order each get their own result', async (t) => {
+  const { channel } = launch(t, { fence: () => turn().then(refuse('fence')), verify: async () => {} })
+  assert.deepEqual(await Promise.all([channel.call('fence').catch(String), channel.call('verify')]), [
+    'Refusal: fence',
+    undefined
+  ])
+})

@@ -118,3 +118,48 @@ test('HTTPS asks for certificates as it is told, trusts its own without its issu
     await assert.rejects(async () => renewTls(), ConfigError)
   }
 })
+
+test('all listeners share the passwords and one budget, and each has its own certificate', async (t) => {
+  const folder = new CertificateFolder(temporaryFolder(t))
+  const { world, open, send } = fakeNetwork()
+  const worker = {
+    listeners: 'https://a:1',
+    'admin.listeners': 'https://a:2',
+    'ssl.keystore.type': 'PEM',
+    'ssl.keystore.location': folder.issue('worker'),
+    'admin.listeners.https.ssl.keystore.type': 'PEM',
+    'admin.listeners.https.ssl.keystore.location': folder.issue('admin'),
+    'admin.listeners.https.ssl.client.auth': 'required'
+  }
+  const rest = await openRest(world, worker, ({ url }) => url !== '/admin/private')
+  const all = [
+    open.get(1)?.tls,
+    open.get(2)?.tls,
+    await open.get(2)?.renewTls?.(),
+    { clientAuth: '', ...(await rest.forwardingTls()) }
+  ]
+  assert.deepEqual(
+    all.map((tls) => `${new X509Certificate(String(tls?.cert)).subject.split('CN=')[1]} ${tls?.clientAuth}`),
+    ['worker none', 'admin required', 'admin required', 'worker ']
+  )
+  rest.serve(async ({ url }) => (url === '/held' ? new Promise<never>(() => {}) : { status: 204 }))
+  const status = async (url: string) => (await send(2, url)).status
+  assert.deepEqual([await status('/admin/private'), await status('/admin/loggers')], [401, 204])
+  for (let count = 0; count < 256; count++) void send(1, '/held', { body: [] })
+  assert.equal(await status('/admin/loggers'), 503)
+  await rest.close()
+  assert.equal(open.size, 0)
+})
+
+test('a body of several chunks keeps its characters, and gives all its bytes back, also when it breaks off', async () => {
+  const { world, send } = fakeNetwork()
+  ;(await openRest(world, { listeners: 'http://a:1' })).serve(async ({ body }) => ({ status: 200, body: [body] }))
+  const chunk = Buffer.allocUnsafe(BODY_BYTES_MAX / 2)
+  function* broken() {
+    yield* [chunk, chunk]
+    throw new Error('reset')
+  }
+  for (let bytes = 0; bytes <= 2 ** 26; bytes += BODY_BYTES_MAX)
+    await assert.rejects(send(1, '/', { body: broken() }), /reset/)
+  assert.equal((await send(1, '/', { body: [Buffer.of(0xc3), Buffer.of(0xa4)] })).body, '["ä"]')
+})

@@ -5,6 +5,7 @@ import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { createPrng } from '@odradek/base'
 import { createMemoryDisk, nodeDisk } from '@odradek/world/node'
 import { codeIs, describeDisk } from '../disk-contract.ts'
 
@@ -119,4 +120,18 @@ test('a replacement without a sync still reports its failure', async () => {
     nodeDisk.writeFileAtomic(join(root.path, 'missing/f'), Buffer.of(), { sync: false }),
     codeIs('ENOENT')
   )
+})
+
+test('a file in memory has the bytes of a plain buffer after any writes and truncations, and frees all of them', async () => {
+  const [random, disk, model] = [createPrng(1), createMemoryDisk(), Buffer.alloc(300_000)]
+  const file = await disk.open('/f', 'create')
+  for (let step = 1, size = 0; step < 200; step++) {
+    const position = random.below(3) * 65_536 + random.pick([0, 1, 300, 65_535])
+    const data = Buffer.alloc(random.pick([0, 0, 2, 500, 70_000]), step)
+    await (data.length === 0 ? file.truncate(position) : file.write(position, [data]))
+    size = data.length === 0 ? position : Math.max(size, position + data.copy(model, position))
+    assert.ok((await disk.readFile('/f')).equals(model.fill(0, size).subarray(0, size)), `step ${step}`)
+  }
+  await file.truncate(0)
+  assert.equal(disk.usedBytes, 0)
 })

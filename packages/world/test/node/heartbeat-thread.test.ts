@@ -32,6 +32,7 @@ class Port extends EventEmitter {
 }
 
 class Connection extends EventEmitter {
+  options: { checkServerIdentity?(): unknown } = {}
   connecting = true
   destroyed = false
   readonly epochs: number[] = []
@@ -52,13 +53,14 @@ function setUp(t: TestContext) {
   const tick = fakeTime(t)
   t.mock.method(process.hrtime, 'bigint', () => BigInt(Date.now() * 1e6))
   const [ports, workers, sockets, events] = [[] as Port[], [] as Port[], [] as Connection[], [] as unknown[]]
-  const connect = (_: object, onOpen: () => void) => sockets[sockets.push(new Connection().on('connect', onOpen)) - 1]
+  const connect = (options: object, onOpen: () => void) =>
+    sockets[sockets.push(Object.assign(new Connection(), { options }).on('connect', onOpen)) - 1]
   class Worker extends Port {
     terminate = this.close
     constructor(source: string) {
       super()
       workers.push(this)
-      compileFunction(source, ['require'])(() => ({ parentPort: this, connect }))
+      compileFunction(source, ['require'])(() => ({ parentPort: this, connect, checkServerIdentity: String }))
     }
   }
   class MessageChannel {
@@ -175,5 +177,40 @@ test('a thread that fails loses its heartbeat and is replaced, and one without m
   assert.deepEqual(
     workers.map(({ isClosed }) => isClosed),
     [false, true, false]
+  )
+})
+
+test('the next connection takes the latest route, with its certificates and the name that it must check', async (t) => {
+  const { standIn, sockets, pass, block } = setUp(t)
+  await block()
+  sockets[0].emit('data', response(4))
+  for (const [host, more, checked] of [
+    ['c', {}, 'c'],
+    ['d', { servername: 'e' }, 'e'],
+    ['f', { checksHostName: false }, undefined]
+  ] as const) {
+    const tls = { ca: ['authority'], cert: host, key: 'key' }
+    await standIn.setRoute({ host, port: 2, tls: { ...tls, ...more } }).then(() => pass(500))
+    const { options } = sockets[sockets.length - 1]
+    assert.partialDeepStrictEqual(options, { host, port: 2, ...tls, servername: checked ?? host })
+    assert.equal(options.checkServerIdentity?.(), checked)
+  }
+})
+
+test('a newer epoch of the event loop wins, and a login that replaces a connection loses the heartbeat on it', async (t) => {
+  const { standIn, sockets, pass, block, received } = setUp(t)
+  await block()
+  sockets[0].emit('data', response(4))
+  standIn.setHeartbeat({ ...BEAT, frame: Buffer.of(0, 0, 0, 8) })
+  await pass(500)
+  const [login] = await Promise.all([standIn.connect(ROUTE), turn().then(() => sockets[1].open())])
+  login.keep()
+  await pass(500)
+  assert.deepEqual(
+    [sockets.map(({ epochs }) => epochs), await received()],
+    [
+      [[3, 8], [8]],
+      [4, 'lost']
+    ]
   )
 })

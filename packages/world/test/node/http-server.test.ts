@@ -171,3 +171,21 @@ test('a server that cannot be loaded closes its connection, and the next one tri
   await listener.close()
   assert.deepEqual(events, ['failed', 'closed'])
 })
+
+test('each address has its own limit under both of its spellings, and a closed connection frees one of its places', async (t) => {
+  const open = serveStreams(t, { connectionsMax: 9, connectionsPerAddressMax: 2 })
+  const refusals = (...addresses: string[]) => addresses.map((address) => open(address).destroyed)
+  const first = open('127.0.0.2')
+  assert.deepEqual(refusals('::ffff:127.0.0.2', '127.0.0.2', 'b'), [false, true, false])
+  await setImmediate(Object.assign(first, { remoteAddress: undefined }).destroy())
+  assert.deepEqual(refusals('127.0.0.2', '127.0.0.2'), [false, true])
+})
+
+test('the rest of a body that is not read does not block the next request', async (t) => {
+  const open = await serve(t, {}, async (request) => {
+    for await (const _ of request.body) return { status: 413 }
+    return ok(request)
+  })
+  const large = `POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 500000\r\n\r\n${'x'.repeat(500_000)}`
+  assert.match(await text(await open(large + GET.replace('Host', 'Connection: close\r\nHost'))), /413.*200 OK/s)
+})

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import * as http from 'node:http'
 import * as https from 'node:https'
 import type { AddressInfo } from 'node:net'
+import { text } from 'node:stream/consumers'
 import { type TestContext, test } from 'node:test'
 import type { TLSSocket } from 'node:tls'
 import { isTlsError } from '@odradek/world'
@@ -152,4 +153,70 @@ test("a client's certificate does not follow a redirect to another origin, and a
   assert.deepEqual(shown, [true, false])
   for (const keepsConnection of [true, false])
     await assert.rejects(client.request({ ...request, keepsConnection, url: other, tls: { ca } }), isTlsError)
+})
+
+test('only 307 and 308 repeat a body, and each redirect is relative to the one before it', async (t) => {
+  const server = http.createServer(async (request, response) => {
+    const { method, url = '', headers } = request
+    const location = url.endsWith('/next') ? 'end' : '/307/next'
+    const seen = `${method} ${url} ${await text(request)} ${headers['x-key']}`
+    response.writeHead(url.endsWith('/end') ? 200 : Number(url.slice(1, 4)), { location }).end(seen)
+  })
+  const [origin, client] = [`http://127.0.0.1:${await listen(t, server)}`, new HttpClient({})]
+  for (const [method, body, followed] of [
+    ['GET', '', [301, 303, 307, 308]],
+    ['PUT', 'b', [307, 308]]
+  ] as const)
+    for (const status of [201, 301, 303, 305, 307, 308]) {
+      const response = await client.request({
+        ...GET,
+        method,
+        body,
+        headers: { 'x-key': 'k' },
+        url: `${origin}/${status}`,
+        followsRedirects: true
+      })
+      assert.equal(
+        String(response.body),
+        `${method} /${followed.some((each) => each === status) ? '307/end' : status} ${body} k`
+      )
+    }
+})
+
+test('each proxy and each of its users has its own tunnels, and a signal closes one that gets no response', async (t) => {
+  const [client, cancel, abandoned] = [new HttpClient({}), new AbortController(), Promise.withResolvers<void>()]
+  const server = https.createServer(certificates.server, (_, response) => response.end())
+  const url = `https://localhost:${await listen(t, server)}`
+  const seen: string[] = []
+  const openProxy = (name: string) =>
+    http.createServer().on('connect', ({ headers }, socket) => {
+      t.after(() => socket.destroy())
+      seen.push(`${name} ${atob(headers['proxy-authorization']?.slice(6) ?? '')}`)
+      if (seen.length > 3) {
+        socket.on('end', abandoned.resolve).resume()
+        return cancel.abort(new Error('enough'))
+      }
+      socket.write('HTTP/1.1 200 OK\r\n\r\n')
+      server.emit('connection', socket)
+    })
+  const [a, b] = await Promise.all([...'ab'].map(async (name) => `127.0.0.1:${await listen(t, openProxy(name))}`))
+  const get = (proxy: string) =>
+    client.request({
+      ...GET,
+      url,
+      proxy: `http://${proxy}`,
+      tls: { ca: [certificates.authority.cert] },
+      keepsConnection: true,
+      signal: cancel.signal
+    })
+  for (const proxy of [a, b, `u:1@${a}`, a]) await get(proxy)
+  assert.deepEqual(seen, ['a ', 'b ', 'a u:1'])
+  await Promise.all([assert.rejects(get(`u:2@${a}`), /enough/), abandoned.promise])
+})
+
+test('the limit of a response counts all of its chunks', async (t) => {
+  const server = http.createServer((_, response) => response.write('abc', () => response.end('def')))
+  const url = `http://127.0.0.1:${await listen(t, server)}`
+  assert.equal(String((await new HttpClient({}).request({ ...GET, url, bodyBytesMax: 6 })).body), 'abcdef')
+  await assert.rejects(new HttpClient({}).request({ ...GET, url, bodyBytesMax: 5 }), /longer than 5/)
 })

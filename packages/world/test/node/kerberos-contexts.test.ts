@@ -175,6 +175,46 @@ describe('Kerberos', { skip: process.platform === 'win32' }, () => {
     assert.deepEqual([model.count(KEYTAB), model.count(SERVICE)], [1, 2])
   })
 
+  test('keeps the tickets of each principal and keytab apart, and each context until its own release', async (t) => {
+    const { contexts, logIn } = setUp(t)
+    const opened = [await logIn(), await logIn({ principal: 'bob' }), await logIn({ keytab: 'rotated' }), await logIn()]
+    assert.deepEqual([model.count(KEYTAB), model.ticketEndsMs.size], [3, 3])
+    for (const { contextId } of opened) {
+      contexts.wrap(contextId, TOKEN)
+      contexts.release(contextId)
+    }
+    assert.equal(model.live.size, 0)
+  })
+
+  test('lets no login wait for the silent KDC of another target or principal', async (t) => {
+    const { contexts, logIn } = setUp(t)
+    await logIn()
+    model.kdc = new Promise(() => {})
+    void logIn()
+    await turn()
+    model.kdc = Promise.resolve()
+    void Promise.all([logIn(), logIn({ principal: 'bob' }), contexts.initiate(LOGIN, { ...TARGET, host: 'c' })])
+    await turn()
+    assert.equal(model.count(SERVICE), 3)
+  })
+
+  test('takes a KDC that is unreachable, unknown to DNS or unavailable for a passing failure', async (t) => {
+    const { logIn } = setUp(t)
+    for (const failing of [KEYTAB, SERVICE])
+      for (const status of [KDC_UNREACH, -1765328164, -1765328355]) {
+        model.status = (name) => (name === failing ? status : 0)
+        await assert.rejects(logIn({ principal: failing + status }), { retriable: true })
+      }
+  })
+
+  test('ends the renewals of the login that was unused for longest when it has a thousand others', async (t) => {
+    const { contexts, pass, logIn } = setUp(t)
+    for (const principal of ['ann', 'bob', 'ann']) await logIn({ principal })
+    for (let index = 0; index < 999; index++) contexts.onRefused({ ...CACHED, principal: `${index}` })
+    await logIn()
+    assert.deepEqual([model.count(KEYTAB), await pass(80_000).then(() => model.count(KEYTAB))], [2, 3])
+  })
+
   test('tries the full name of an unknown host or address, but follows no alias', async (t) => {
     const { contexts } = setUp(t)
     model.status = (name) => Number(name === SERVICE)

@@ -42,6 +42,9 @@ test('waiting calls have a limit in bytes, and a response ends their share and t
   const [first, second] = [call(), call()]
   await assert.rejects(call(), { message: /Too many/, retriable: true })
   child.emit('message', { id: ids[1], value: 'second' })
+  const third = call()
+  child.emit('message', { id: ids[2], failure: 'no KDC', retriable: true })
+  await assert.rejects(third, { message: 'no KDC', retriable: true })
   child.emit('message', { id: ids[0], failure: 'refused' })
   await assert.rejects(first, { code: 'KERBEROS_FAILED', message: 'refused', retriable: false })
   t.mock.timers.tick(30_000)

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { nodeTimers } from '../../src/node/clock.ts'
 import { TestClock } from '../../src/node/test-clock.ts'
 import { fakeTime, turn } from './mocks.ts'
 
@@ -27,4 +28,14 @@ test('a timer that throws fails its advance alone, and later timers keep their t
   await pass(1000)
   assert.deepEqual([fired, clock.now()], [[200, 300], 1500])
   for (const ms of [-1, Number.NaN, Infinity]) await assert.rejects(clock.advance(ms), RangeError)
+})
+
+test('a timer that is late and lets the sockets go first can still be cancelled', async (t) => {
+  const pass = fakeTime(t)
+  const fired: number[] = []
+  const [first] = [1, 2].map((name) => nodeTimers.schedule(1, () => fired.push(name)))
+  const passing = pass(100)
+  first.cancel()
+  await passing
+  assert.deepEqual(fired, [2])
 })
