@@ -114,10 +114,10 @@ export class Accumulator {
   /** Returns a batch to its position for a retry. */
   putBack(batch: ProducerBatch): void {
     const { queue } = batch
-    // Sorted by age and, when they have one, by sequence: several batches may return in any order.
+    // Several batches may return in any order, and the parts of a split one have the same age.
+    const earlier = new Set(queue.unreported.slice(0, queue.unreported.indexOf(batch)))
     let at = 0
-    while (at < queue.batches.length && queue.batches[at].attempts > 0 && isBefore(queue, queue.batches[at], batch))
-      at++
+    while (earlier.has(queue.batches[at])) at++
     queue.batches.splice(at, 0, batch)
     this.active.add(queue)
   }
@@ -233,11 +233,6 @@ export class Accumulator {
     const old = queue.compressionRatio
     queue.compressionRatio = ratio > old ? Math.max(old + 0.05, ratio) : Math.max(old - RATIO_STEP, ratio)
   }
-}
-
-function isBefore(queue: PartitionQueue, a: ProducerBatch, b: ProducerBatch): boolean {
-  if (a.hasSequence && b.hasSequence) return queue.outstanding.indexOf(a) < queue.outstanding.indexOf(b)
-  return a.createdMs <= b.createdMs
 }
 
 function headersSize(headers: readonly { key: string; value: Buffer | null }[]): number {

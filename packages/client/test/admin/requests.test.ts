@@ -15,6 +15,7 @@ import {
   watch
 } from '../support/scripted-brokers.ts'
 import { about } from '../support/scripted-consumer.ts'
+import { calls } from './calls.ts'
 
 function start(t: TestContext) {
   const brokers = new ScriptedBrokers(t)
@@ -460,4 +461,145 @@ test('a filter with "*" and one without that field are both applied, and equal o
       ['TOPIC * a User:u * READ *', 'TOPIC * a User:u * READ * #1']
     ]
   )
+})
+
+for (const [name, call] of Object.entries(calls))
+  test(`${name} gives up its request at the timeout`, async (t) => {
+    const { brokers, admin } = start(t)
+    const result = watch(call(admin))
+    await brokers.advance(2000)
+    assert.deepEqual([result.state === 'pending', brokers.waiting], [false, ''])
+  })
+
+for (const [api, call, response, codes] of [
+  [
+    'DeleteRecords',
+    (admin) => admin.deleteRecords([{ ...A0, beforeOffset: 1 }]),
+    inPartition,
+    [
+      'LEADER_NOT_AVAILABLE',
+      'REPLICA_NOT_AVAILABLE',
+      'BROKER_NOT_AVAILABLE',
+      'FENCED_LEADER_EPOCH',
+      'UNKNOWN_LEADER_EPOCH',
+      'KAFKA_STORAGE_ERROR',
+      'OFFSET_NOT_AVAILABLE',
+      'UNKNOWN_TOPIC_OR_PARTITION'
+    ]
+  ],
+  [
+    'InitProducerId',
+    (admin) => admin.fenceProducers(['x']),
+    atTop,
+    ['COORDINATOR_NOT_AVAILABLE', 'COORDINATOR_LOAD_IN_PROGRESS']
+  ],
+  ['OffsetFetch', (admin) => admin.listConsumerGroupOffsets(['g']), inList('groups'), ['NOT_COORDINATOR']],
+  [
+    'DeleteTopics',
+    (admin) => admin.deleteTopics(['a'], { retryOnQuotaViolation: false }),
+    inList('responses'),
+    ['NOT_CONTROLLER']
+  ]
+] satisfies [Case[0], Case[1], Case[2], Code[]][])
+  test(`${api} is repeated after each of its temporary errors, and after no other`, async (t) => {
+    const { brokers, admin } = start(t)
+    for (const code of codes) {
+      const result = watch<unknown>(call(admin))
+      await brokers.respond(api, response(refusal(code)))
+      await brokers.expectRetry(api)
+      await brokers.respond(api, response(refusal('THROTTLING_QUOTA_EXCEEDED')))
+      assert.equal(result.state, 'THROTTLING_QUOTA_EXCEEDED', code)
+    }
+  })
+
+const REFUSED = refusal('POLICY_VIOLATION')
+const REFUSED_PARTITION = [{ ...about(REFUSED)[0], topicName: 'a' }]
+
+for (const [api, call, response, body = {}] of [
+  [
+    'OffsetCommit',
+    calls.alterConsumerGroupOffsets,
+    inPartition(REFUSED),
+    { generationIdOrMemberEpoch: -1, topics: [{ partitions: [{ committedOffset: 1 }] }] }
+  ],
+  ['OffsetDelete', calls.deleteConsumerGroupOffsets, inPartition(REFUSED)],
+  [
+    'AlterPartitionReassignments',
+    calls.alterPartitionReassignments,
+    { responses: REFUSED_PARTITION },
+    { topics: [{ partitions: [{ replicas: [1] }] }] }
+  ],
+  [
+    'AlterShareGroupOffsets',
+    calls.alterShareGroupOffsets,
+    { responses: REFUSED_PARTITION },
+    { topics: [{ partitions: [{ startOffset: 1 }] }] }
+  ],
+  ['DeleteShareGroupOffsets', calls.deleteShareGroupOffsets, { responses: [{ topicName: 'a', ...REFUSED }] }],
+  [
+    'AlterReplicaLogDirs',
+    (admin) => admin.alterReplicaLogDirs([{ ...A0, brokerId: 2, logDir: '/d' }]),
+    { results: REFUSED_PARTITION },
+    { dirs: [{ path: '/d' }] }
+  ],
+  [
+    'LeaveGroup',
+    (admin) => admin.removeMembersFromConsumerGroup('g', { members: [{ groupInstanceId: 'i' }] }),
+    { members: [{ groupInstanceId: 'i', ...REFUSED }] },
+    { members: [{ groupInstanceId: 'i' }] }
+  ],
+  ['DescribeTopicPartitions', calls.describeTopics, inList('topics')(REFUSED)],
+  ['DescribeConfigs', calls.describeConfigs, inList('results')(REFUSED)],
+  ['ShareGroupDescribe', calls.describeShareGroups, inList('groups')(REFUSED)],
+  ['StreamsGroupDescribe', calls.describeStreamsGroups, inList('groups')(REFUSED)],
+  ['DescribeShareGroupOffsets', calls.listShareGroupOffsets, inList('groups')(REFUSED)],
+  ['DescribeQuorum', calls.describeMetadataQuorum, { topics: REFUSED_PARTITION }],
+  ['DescribeLogDirs', calls.describeLogDirs, REFUSED],
+  ['DescribeAcls', calls.describeAcls, REFUSED],
+  ['DescribeCluster', calls.describeCluster, REFUSED],
+  ['DescribeClientQuotas', calls.describeClientQuotas, REFUSED],
+  ['DescribeUserScramCredentials', calls.describeUserScramCredentials, REFUSED],
+  ['CreateDelegationToken', calls.createDelegationToken, REFUSED],
+  ['DescribeDelegationToken', calls.describeDelegationToken, REFUSED],
+  ['RenewDelegationToken', (admin) => admin.renewDelegationToken(Buffer.of(1)), REFUSED],
+  ['ExpireDelegationToken', (admin) => admin.expireDelegationToken(Buffer.of(1)), REFUSED, { expiryTimePeriodMs: -1 }],
+  ['ListConfigResources', calls.listConfigResources, REFUSED],
+  ['ListPartitionReassignments', calls.listPartitionReassignments, REFUSED],
+  ['UpdateFeatures', calls.updateFeatures, { results: [{ feature: 'x', ...REFUSED }] }]
+] as [string, (typeof calls)[string], object, object?][])
+  test(`a refusal in the response to ${api} is not taken for a success`, async (t) => {
+    const { brokers, admin } = start(t)
+    const result = watch(call(admin))
+    await brokers.respond(api, response)
+    assert.partialDeepStrictEqual([result.state, brokers.last(api)], ['POLICY_VIOLATION', body])
+  })
+
+test('an empty list means nothing, and not everything', async (t) => {
+  const { brokers, admin } = start(t)
+  void admin.electLeaders('UNCLEAN', [])
+  void admin.removeMembersFromConsumerGroup('g', { members: [] })
+  void admin.deleteAcls([])
+  await brokers.advance(0)
+  assert.deepEqual([brokers.waiting, brokers.last('ElectLeaders').topicPartitions], ['ElectLeaders', []])
+})
+
+test('a list of groups or transactions fails with one of its brokers', async (t) => {
+  const { brokers, admin } = start(t)
+  brokers.handlers.ListGroups = brokers.handlers.ListTransactions = (_, nodeId) => (nodeId === 2 ? REFUSED : {})
+  for (const call of [calls.listGroups, calls.listTransactions])
+    await assert.rejects(async () => call(admin), { code: 'POLICY_VIOLATION' })
+})
+
+test('an offset or an epoch of 0 is not taken for a missing one', async (t) => {
+  const { brokers, admin } = start(t)
+  Object.assign(brokers.handlers, {
+    OffsetFetch: () =>
+      inList('groups')({ topics: about({ committedLeaderEpoch: 0, metadata: 'm' }, { committedOffset: -1 }) }),
+    DescribeProducers: () => inPartition({ activeProducers: [{ coordinatorEpoch: 0, currentTxnStartOffset: 0 }] })
+  })
+  const offsets = (await admin.listConsumerGroupOffsets(['g'])).get('g')?.offsets
+  assert.deepEqual([...(offsets?.values() ?? [])], [{ ...A0, offset: 0, leaderEpoch: 0, metadata: 'm' }, null])
+  assert.partialDeepStrictEqual((await admin.describeProducers([A0])).get('a-0'), [
+    { coordinatorEpoch: 0, currentTransactionStartOffset: 0 }
+  ])
 })

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { type TestContext, test } from 'node:test'
-import { type Consumer, type ConsumerOptions, retryTopics } from '../../src/index.ts'
+import { type Consumer, type ConsumerOptions, retryTopics, string, topic } from '../../src/index.ts'
 import { A0, A1, LOST, OTHER_ID, refusal, watch } from '../support/scripted-brokers.ts'
 import { about, assigned, batch, heartbeat, scriptedConsumer } from '../support/scripted-consumer.ts'
 
@@ -364,3 +364,98 @@ for (const offset of [1, 2, 3, 4])
     await consumer.close()
     assert.deepEqual(commits(), [`0@${offset}`])
   })
+
+test('each resume wakes a waiting poll', async (t) => {
+  const { brokers, consumer, deliver } = await assigned(t)
+  for (const offset of [0, 1]) {
+    await deliver(batch(offset))
+    consumer.pause([A0])
+    const polled = watch(consumer.poll())
+    await brokers.advance(0)
+    consumer.resume([A0])
+    await brokers.advance(0)
+    assert.equal(polled.value?.count, 1)
+  }
+})
+
+test('the offsets of a log are requested with the isolation level of the consumer', async (t) => {
+  const { brokers, consumer } = await assigned(t, { isolationLevel: 'read_committed' })
+  const found = { offset: 4, timestamp: 8, leaderEpoch: 3 }
+  brokers.handlers.ListOffsets = () => ({ topics: about(found, { offset: -1 }) })
+  const times = [A0, A1].map((each) => ({ ...each, timestamp: 7 }))
+  for (const [call, timestamp, expected] of [
+    [() => consumer.beginningOffsets([A0]), -2, [4]],
+    [() => consumer.endOffsets([A0]), -1, [4]],
+    [() => consumer.offsetsForTimes(times), 7, [found, undefined]]
+  ] as const) {
+    assert.deepEqual([...(await call()).values()], expected)
+    assert.partialDeepStrictEqual(brokers.last('ListOffsets'), {
+      isolationLevel: 1,
+      topics: [{ partitions: [{ timestamp }] }]
+    })
+  }
+})
+
+test('a call that waits for the position of a partition ends with its assignment', async (t) => {
+  const { brokers, consumer } = await assigned(t)
+  consumer.seekToBeginning()
+  const position = watch(consumer.position(A0))
+  consumer.assign([])
+  await brokers.advance(50)
+  assert.notEqual(position.state, 'pending')
+})
+
+test('a listener commits during an unsubscribe despite a wakeup, and its error does not reach later polls', async (t) => {
+  const { brokers, consumer, poll, commits } = await member(t, { enableAutoCommit: false })
+  consumer.subscribe('a', { onRevoked: () => consumer.commitSync().then(() => assert.fail()) })
+  brokers.handlers[BEAT] = () => heartbeat(1)
+  consumer.wakeup()
+  await consumer.unsubscribe()
+  consumer.assign([])
+  assert.deepEqual([commits(), await poll(), await poll()], [['0@0'], 'WAKEUP', ''])
+})
+
+test('the commit of a listener ends with the deadline of an unsubscribe', async (t) => {
+  const { brokers, consumer } = await member(t, { enableAutoCommit: false })
+  delete brokers.handlers.OffsetCommit
+  consumer.subscribe('a', { onRevoked: () => consumer.commitSync() })
+  await Promise.all([consumer.unsubscribe({ timeoutMs: 10 }), brokers.advance(10)])
+  assert.equal(brokers.waiting, 'Fetch')
+})
+
+test('a close commits before it leaves the group, with the identity of the member', async (t) => {
+  const { brokers, consumer } = await member(t, { groupInstanceId: 'i' })
+  const { memberId, instanceId } = brokers.last(BEAT)
+  assert.partialDeepStrictEqual([instanceId, brokers.last('OffsetFetch').groups], ['i', [{ memberId, memberEpoch: 1 }]])
+  delete brokers.handlers.OffsetCommit
+  void consumer.close({ leaveGroup: true })
+  await brokers.advance(0)
+  assert.equal(brokers.waiting, 'Fetch OffsetCommit')
+  await brokers.respond('OffsetCommit')
+  assert.partialDeepStrictEqual(
+    [brokers.last('OffsetCommit'), brokers.last(BEAT)],
+    [
+      { memberId, groupInstanceId: 'i', generationIdOrMemberEpoch: 1 },
+      { memberId, memberEpoch: -1 }
+    ]
+  )
+})
+
+test('a classic member repeats a commit that has met a rebalance', async (t) => {
+  const { brokers, consumer } = scriptedConsumer(t, { groupProtocol: 'classic' })
+  consumer.subscribe('a')
+  void consumer.poll()
+  await brokers.respond('JoinGroup', { generationId: 3, memberId: 'm', protocolName: 'range' })
+  delete brokers.handlers.OffsetCommit
+  void consumer.commitSync([{ ...A0, offset: 1 }])
+  await brokers.respond('OffsetCommit', { topics: about(refusal('REBALANCE_IN_PROGRESS')) })
+  await brokers.expectRetry('OffsetCommit')
+})
+
+test('a topic keeps its deserializer after a new subscription, until it is revoked', async (t) => {
+  const { consumer, deliver } = await member(t)
+  consumer.subscribe(topic('a', { value: string() }))
+  consumer.subscribe('b')
+  await deliver(batch(0))
+  assert.equal((await consumer.poll(0)).toArray()[0].value, 'v')
+})

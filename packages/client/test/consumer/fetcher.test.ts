@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { OdradekError } from '@odradek/base'
 import { BatchLayout } from '@odradek/protocol'
-import { A0, A1, BACKOFF_MS, failure, LOST, refusal, watch } from '../support/scripted-brokers.ts'
+import { A0, A1, BACKOFF_MS, failure, LOST, refusal, TOPIC_ID, watch } from '../support/scripted-brokers.ts'
 import { about, assigned, batch } from '../support/scripted-consumer.ts'
 
 function withInt32(position: number, value: number): Buffer {
@@ -268,4 +268,104 @@ test('a partition that has lost its leader is looked up until it has one', async
   brokers.topics.a.leaders = [2]
   await brokers.advance(1000)
   assert.equal(brokers.requests('Fetch')[1].nodeId, 2)
+})
+
+test('a fetch has the settings and the leader epoch, and its session forgets a paused partition', async (t) => {
+  const options = {
+    isolationLevel: 'read_committed',
+    clientRack: 'r',
+    fetchMinBytes: 3,
+    prefetchBytes: 900,
+    maxPartitionFetchBytes: 500
+  } as const
+  const { brokers, consumer } = await assigned(t, options, [A0, A1])
+  consumer.pause([A1])
+  await brokers.respond('Fetch', { sessionId: 7, responses: about({ records: batch(0) }) })
+  const topic = { topic: 'a', topicId: TOPIC_ID }
+  assert.deepEqual(brokers.last('Fetch'), {
+    replicaId: -1,
+    isolationLevel: 1,
+    rackId: 'r',
+    minBytes: 3,
+    maxBytes: 900 - batch(0).length,
+    maxWaitMs: 500,
+    sessionId: 7,
+    sessionEpoch: 1,
+    topics: [
+      { ...topic, partitions: [{ partition: 0, currentLeaderEpoch: 1, fetchOffset: 1, partitionMaxBytes: 500 }] }
+    ],
+    forgottenTopicsData: [{ ...topic, partitions: [1] }]
+  })
+})
+
+test('a preferred replica is kept through its responses, and left when its log is offline', async (t) => {
+  const { brokers, consumer, deliver } = await assigned(t)
+  for (const preferredReadReplica of [2, -1]) await deliver({ preferredReadReplica })
+  const topics = about({ leaderId: 1, leaderEpoch: 1, offlineReplicas: [2] })
+  brokers.handlers.Metadata = (body) => ({ ...brokers.metadata(body), topics })
+  await consumer.listTopics()
+  await deliver()
+  assert.equal(String(brokers.requests('Fetch').map(({ nodeId }) => nodeId)), '1,2,2,1')
+})
+
+test('a new leader is reached at the address in the response', async (t) => {
+  const { brokers } = await assigned(t)
+  delete brokers.handlers.Metadata
+  await brokers.respond('Fetch', {
+    responses: about({ ...refusal('NOT_LEADER_OR_FOLLOWER'), currentLeader: { leaderId: 3, leaderEpoch: 2 } }),
+    nodeEndpoints: [{ nodeId: 3, host: 'b3', port: 9092 }]
+  })
+  await brokers.expectRetry('Fetch')
+})
+
+test('a batch that the broker has truncated is fetched again, and frees its buffer', async (t) => {
+  const records = Buffer.concat([batch(0), batch(1).subarray(0, 65)])
+  const { deliver, poll, fetching } = await assigned(t, { maxPartitionFetchBytes: records.length })
+  await deliver(records)
+  assert.deepEqual([await poll(), fetching()], ['0', '0@1'])
+})
+
+test('the position follows each record with its epoch, and passes those that the cleaner has removed', async (t) => {
+  const { consumer, deliver } = await assigned(t, { maxPollRecords: 1, checkCrcs: false })
+  const cleaned = batch(1, 'kk', { partitionLeaderEpoch: 1 })
+  cleaned.writeInt32BE(5, BatchLayout.lastOffsetDelta)
+  await deliver(Buffer.concat([batch(0, 'k', { partitionLeaderEpoch: 0 }), cleaned]))
+  for (const [offset, leaderEpoch] of [
+    [1, 0],
+    [2, 1],
+    [7, 1]
+  ]) {
+    const [record] = (await consumer.poll(0)).toArray()
+    assert.deepEqual(
+      [record.leaderEpoch, record.topicId, consumer.consumedOffsets()],
+      [leaderEpoch, TOPIC_ID, [{ ...A0, offset, leaderEpoch }]]
+    )
+  }
+})
+
+test('a consumer is caught up as of its request, and not by one from before a seek', async (t) => {
+  const { brokers, consumer, deliver } = await assigned(t)
+  for (const agoMs of [300, 600]) {
+    await brokers.advance(300)
+    await deliver({ highWatermark: 0 })
+    assert.equal(consumer.caughtUpAgoMs(A0), agoMs)
+    consumer.seek(A0, 0)
+  }
+})
+
+test('a broker that waits before its empty responses is asked again at once', async (t) => {
+  const { brokers, deliver } = await assigned(t)
+  for (let count = 0; count < 6; count++) await brokers.advance(500).then(() => deliver({}))
+  assert.equal(brokers.waiting, 'Fetch')
+})
+
+test('the tenth failed read of one offset is logged', async (t) => {
+  const { brokers, deliver } = await assigned(t)
+  const codes = ['CORRUPT_MESSAGE', 'KAFKA_STORAGE_ERROR', 'UNKNOWN_SERVER_ERROR'] as const
+  for (let count = 0; count < 12; count++) {
+    await deliver(refusal(codes[count % 3]))
+    await brokers.advance(BACKOFF_MS)
+    if (count === 0) await deliver(batch(0))
+    assert.equal(brokers.lines.length, Number(count >= 10))
+  }
 })

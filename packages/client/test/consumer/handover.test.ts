@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { type TestContext, test } from 'node:test'
+import { decodeRecords } from '@odradek/protocol'
 import { backoff, type RebalanceListener, type RunOptions } from '../../src/index.ts'
-import { A0, A1, refusal, watch } from '../support/scripted-brokers.ts'
+import { A0, A1, producedBatch, refusal, watch } from '../support/scripted-brokers.ts'
 import { about, assigned, batch, heartbeat, scriptedConsumer } from '../support/scripted-consumer.ts'
 
 const BEAT = 'ConsumerGroupHeartbeat'
@@ -339,4 +340,133 @@ test('a close aborts the signal of a running handler', async (t) => {
   void consumer.close()
   await brokers.advance(0)
   assert.equal(calls[0].signal.reason.code, 'CLIENT_CLOSED')
+})
+
+test('a revocation waits for its handler while another partition has one too, and keeps that one in order', async (t) => {
+  const { consumer, deliver, rebalance, finish, handled, commits } = await running(t, BY_KEY)
+  await rebalance(heartbeat(1, [0, 1]))
+  await deliver()
+  await deliver(batch(0), batch(5))
+  await rebalance(heartbeat(1, [1]))
+  assert.deepEqual(consumer.assignment(), [A0, A1])
+  await finish(0)
+  await deliver({}, batch(6))
+  assert.deepEqual([commits(), handled], [['0@1'], [0, 5]])
+})
+
+test('a revocation waits for a record before a finished one that has no free handler', async (t) => {
+  const { deliver, rebalance, finish, handled, commits } = await running(t, BY_KEY)
+  await rebalance(heartbeat(1, [0, 1]))
+  await deliver()
+  await deliver(batch(0, 'kkl'), batch(5, 'klk'))
+  for (const offset of [2, 0]) await finish(offset)
+  await rebalance(heartbeat(1, [1]))
+  assert.deepEqual([handled, commits()], [[0, 2, 5, 6], []])
+  for (const offset of [5, 1]) await finish(offset)
+  assert.deepEqual(commits(), ['0@3'])
+})
+
+test('a paused partition that is lost and comes back is handled again', async (t) => {
+  const { consumer, deliver, rebalance, finish, handled } = await running(t)
+  await deliver(batch(0, 'kk'))
+  consumer.pause([A0])
+  await finish(0)
+  await rebalance(refusal('FENCED_MEMBER_EPOCH'), heartbeat(1, [0]))
+  await deliver()
+  await deliver(batch(0))
+  assert.deepEqual(handled, [0, 0])
+})
+
+test('a key whose records a seek or a revocation has dropped gets later ones', async (t) => {
+  const { consumer, deliver, rebalance, finish, handled } = await running(t, { concurrency: { by: 'key', max: 1 } })
+  await deliver(batch(0, 'kl'))
+  consumer.seek(A0, 2)
+  await finish(0)
+  await deliver()
+  await deliver(batch(2, 'lm'))
+  await rebalance(heartbeat(1, []), heartbeat(1, [0]))
+  await finish(2)
+  await deliver()
+  await deliver(batch(3, 'm'))
+  assert.deepEqual(handled, [0, 2, 3])
+})
+
+test('retries have growing pauses, and the dead letter has the record with its origin and its last error', async (t) => {
+  const { brokers, deliver, finish, handled } = await running(t, {
+    retry: backoff(3, { maxMs: 300 }),
+    deadLetter: 'dead'
+  })
+  brokers.topics.dead = { leaders: [1] }
+  await deliver(
+    batch(4, '', { records: [{ key: 'k', value: 'v', timestamp: 7, headers: [{ key: 'h', value: 'x' }] }] })
+  )
+  for (const [at, pauseMs] of [100, 200, 300].entries()) {
+    await finish(4, 'earlier')
+    await brokers.advance(pauseMs - 1)
+    assert.equal(handled.length, at + 1)
+    await brokers.advance(1)
+  }
+  await finish(4, 'last')
+  await brokers.respond('InitProducerId')
+  const [{ key, value, timestamp, headers }] = decodeRecords(producedBatch(brokers.last('Produce')))
+  assert.deepEqual(
+    [
+      `${key} ${value} ${timestamp}`,
+      brokers.last('Produce').acks,
+      ...headers.map((each) => `${each.key}=${each.value}`)
+    ],
+    [
+      'k v 7',
+      -1,
+      'h=x',
+      'dlq.original.topic=a',
+      'dlq.original.partition=0',
+      'dlq.original.offset=4',
+      'dlq.group.id=g',
+      'dlq.error.name=Error',
+      'dlq.error.message=last'
+    ]
+  )
+})
+
+test('after a run, a commit covers the records of a poll again', async (t) => {
+  const { brokers, consumer, deliver, poll, stop } = await running(t)
+  stop.abort()
+  await brokers.advance(0)
+  consumer.assign([A0])
+  await deliver()
+  await deliver(batch(0))
+  assert.deepEqual([await poll(), consumer.consumedOffsets()], ['0', [{ ...A0, offset: 1 }]])
+})
+
+test('a stream commits only finished records, and delivers none of a partition that was removed', async (t) => {
+  const { consumer, deliver } = await assigned(t, {}, [A0, A1])
+  await deliver(batch(0, 'kk'), batch(5, 'kk'))
+  const stream = consumer.stream()
+  await stream.next()
+  consumer.assign([A1])
+  assert.deepEqual([(await stream.next()).value?.offset, consumer.consumedOffsets()], [5, [{ ...A1, offset: 5 }]])
+})
+
+test('a stream goes on with one of two paused partitions, and at its end goes back in the other', async (t) => {
+  const { brokers, consumer, deliver } = await assigned(t, {}, [A0, A1])
+  await deliver(batch(0, 'kk'), batch(5, 'kk'))
+  const stream = consumer.stream()
+  await stream.next()
+  consumer.pause([A0, A1])
+  const next = watch(stream.next())
+  await brokers.advance(0)
+  consumer.resume([A1])
+  await brokers.advance(0)
+  assert.equal(next.value?.value?.offset, 5)
+  await stream.return()
+  assert.equal(await consumer.position(A0), 1)
+})
+
+test('a handler that awaits close delays it by 100 ms', async (t) => {
+  const { brokers, consumer, deliver, commits } = await assigned(t)
+  const run = watch(consumer.run(undefined, () => consumer.close()))
+  await deliver(batch(0))
+  await brokers.advance(100)
+  assert.deepEqual([run.state, commits()], ['done', ['0@0']])
 })

@@ -198,3 +198,56 @@ test('a new assignment commits up to a manual commit within the last poll, and a
   await brokers.advance(0)
   assert.deepEqual(commits(), ['0@2', '0@2'])
 })
+
+for (const [code, expected] of [
+  ['NONE', 'done'],
+  ['GROUP_AUTHORIZATION_FAILED', 'GROUP_AUTHORIZATION_FAILED']
+] as const)
+  test(`an automatic commit overlooks only the errors of a deleted topic, and is ${expected} beside ${code}`, async (t) => {
+    const { brokers, store } = await start(t)
+    delete brokers.topics.a
+    const commit = watch(store.commit(OFFSETS, { isAutomatic: true }))
+    await brokers.respond('OffsetCommit', refused('UNKNOWN_TOPIC_OR_PARTITION', 'INCONSISTENT_TOPIC_ID', code))
+    assert.equal(commit.state, expected)
+  })
+
+test('a coordinator that loads is awaited longer than a topic, and a new generation repeats no final error', async (t) => {
+  const { brokers, store, identity } = await start(t)
+  const commit = watch(store.commit(OFFSETS))
+  await brokers.advance(6000)
+  await brokers.respond('OffsetCommit', refused('COORDINATOR_LOAD_IN_PROGRESS'))
+  await brokers.expectRetry('OffsetCommit')
+  identity.generationId++
+  await brokers.respond('OffsetCommit', refused('FENCED_INSTANCE_ID'))
+  assert.equal(commit.state, 'FENCED_INSTANCE_ID')
+})
+
+test('a commit that waits for its turn is not sent once the member is removed', async (t) => {
+  const { brokers, store, identity } = await start(t)
+  const [, second] = [store.commit(OFFSETS), store.commit(OFFSETS)].map(watch)
+  await brokers.advance(0)
+  identity.generationId = -1
+  await brokers.respond('OffsetCommit')
+  assert.deepEqual([second.state, brokers.waiting], ['UNKNOWN_MEMBER_ID', ''])
+})
+
+test('requests for offsets end with their timeout', async (t) => {
+  const { brokers, store } = await start(t)
+  const results = [watch(store.commit(OFFSETS, { timeoutMs: 10 })), watch(store.fetch([A0], { timeoutMs: 10 }))]
+  await brokers.advance(10)
+  assert.deepEqual(
+    [results.map(({ state }) => state), brokers.waiting, store.isInDoubt],
+    [Array(2).fill('REQUEST_TIMED_OUT'), '', true]
+  )
+})
+
+test('a consumer does not commit the position of a deleted topic for the next one of its name', async (t) => {
+  const { brokers, consumer, deliver, poll, commits } = await assigned(t)
+  await deliver(batch(0))
+  await poll()
+  brokers.topics.a.topicId = OTHER_ID
+  brokers.handlers.OffsetCommit = () => refused('UNKNOWN_TOPIC_ID')
+  const commit = watch(consumer.commitSync())
+  await brokers.advance(500)
+  assert.deepEqual([commit.state, commits()], ['done', ['0@1']])
+})

@@ -1,8 +1,9 @@
 // The three requests that find a position, when they fail or are overtaken.
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
+import type { ListOffsetsRequest } from '@odradek/protocol'
 import type { ConsumerOptions } from '../../src/index.ts'
-import { A0, BACKOFF_MS, failure, LOST, OTHER_ID, refusal, watch } from '../support/scripted-brokers.ts'
+import { A0, A1, BACKOFF_MS, failure, LOST, OTHER_ID, refusal, watch } from '../support/scripted-brokers.ts'
 import { about, assigned, batch, committed, scriptedConsumer } from '../support/scripted-consumer.ts'
 
 const EPOCHS = 'OffsetForLeaderEpoch'
@@ -153,4 +154,58 @@ test('a recreated topic is validated at a leader epoch that the deleted one had 
   brokers.topics.a.epoch = 1
   await Promise.all([consumer.listTopics(), brokers.advance(0)])
   assert.equal(brokers.count(EPOCHS), 1)
+})
+
+for (const [endOffset, polled, position] of [
+  [3, '1', 2],
+  [2, '', 1],
+  [0, '', 0]
+] as const)
+  test(`with 1 record delivered and 3 fetched, a new leader that has ${endOffset} of them leads to position ${position}`, async (t) => {
+    const { brokers, consumer, deliver, poll } = await assigned(t, { maxPollRecords: 1 })
+    await deliver(batch(0, 'kkk', { partitionLeaderEpoch: 1 }))
+    await poll()
+    brokers.topics.a.epoch = 2
+    await consumer.listTopics()
+    assert.equal(await poll(), '')
+    await brokers.respond(EPOCHS, { topics: about({ endOffset, leaderEpoch: 1 }) })
+    await Promise.all([consumer.listTopics(), brokers.advance(0)])
+    assert.deepEqual(
+      [await poll(), consumer.consumedOffsets(), brokers.count(EPOCHS)],
+      [polled, [{ ...A0, offset: position, leaderEpoch: 1 }], 1]
+    )
+  })
+
+test('a reset reports the lost offset, asks for its time, and outlasts a new leader epoch', async (t) => {
+  const resets: object[] = []
+  const { brokers, consumer, deliver, respond } = await asking(t, EPOCHS, {
+    autoOffsetReset: 'by_duration:PT1S',
+    onOffsetReset: (at) => resets.push(at)
+  })
+  await brokers.advance(5000)
+  await respond(9)
+  await deliver(refusal('OFFSET_OUT_OF_RANGE'))
+  brokers.topics.a.epoch = 2
+  await consumer.listTopics()
+  await brokers.expectRetry('ListOffsets')
+  const agoMs = brokers.clock.now() - brokers.last<ListOffsetsRequest>('ListOffsets').topics[0].partitions[0].timestamp
+  assert.deepEqual(
+    [resets, agoMs >= 1000 && agoMs < 1000 + BACKOFF_MS, consumer.consumedOffsets()],
+    [[{ ...A0, offset: 9 }], true, []]
+  )
+})
+
+test('a refused reset of one partition does not delay that of another', async (t) => {
+  const { brokers, consumer, poll } = await assigned(t, {}, [A0, A1])
+  consumer.seekToEnd()
+  await brokers.respond('ListOffsets', { topics: about(refusal('TOPIC_AUTHORIZATION_FAILED'), { offset: 4 }) })
+  assert.deepEqual([await poll(), consumer.consumedOffsets()], ['TOPIC_AUTHORIZATION_FAILED', [{ ...A1, offset: 4 }]])
+})
+
+test('without a group and a reset strategy, only a poll misses the position', async (t) => {
+  const { consumer, poll } = await assigned(t, { groupId: undefined, autoOffsetReset: 'none' })
+  consumer.seek(A0, 0)
+  assert.equal(await poll(), '')
+  consumer.assign([A1])
+  assert.deepEqual([await poll(), await poll()], Array(2).fill('NO_OFFSET_FOR_PARTITION'))
 })

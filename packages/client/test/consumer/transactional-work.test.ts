@@ -1,7 +1,7 @@
 // Consume, transform, produce: the position of the consumer after a failed transaction.
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { ErrorCode } from '@odradek/protocol'
+import { ErrorCode, type TxnOffsetCommitRequest } from '@odradek/protocol'
 import { createSimulation } from '@odradek/world/sim'
 import type { Consumer } from '../../src/consumer/consumer.ts'
 import { ConsumerRecords } from '../../src/consumer/consumer-records.ts'
@@ -10,7 +10,7 @@ import type { ConsumerRecord } from '../../src/consumer/record.ts'
 import { TransactionalWork } from '../../src/consumer/transactional-work.ts'
 import { KafkaError } from '../../src/errors.ts'
 import type { Producer } from '../../src/producer/producer.ts'
-import { BACKOFF_MS, type Code, refusal, watch } from '../support/scripted-brokers.ts'
+import { A0, A1, BACKOFF_MS, type Code, LOST, refusal, watch } from '../support/scripted-brokers.ts'
 import { about, assigned, batch, committed } from '../support/scripted-consumer.ts'
 
 const topicPartition = { topic: 'a', partition: 0 }
@@ -177,4 +177,40 @@ test('a failed commit waits for the offsets of the group, and goes back when tho
     await brokers.respond('OffsetFetch', committed(refusal('TOPIC_AUTHORIZATION_FAILED')))
   }
   assert.deepEqual([result.state, await consumer.position(topicPartition)], ['TOPIC_AUTHORIZATION_FAILED', 0])
+})
+
+for (const code of [
+  'ILLEGAL_GENERATION',
+  'UNKNOWN_MEMBER_ID',
+  'STALE_MEMBER_EPOCH',
+  'FENCED_MEMBER_EPOCH',
+  'REBALANCE_IN_PROGRESS',
+  'TRANSACTION_ABORTABLE'
+] as const)
+  test(`a transaction with ${code} is repeated as often as allowed`, async (t) => {
+    const { brokers, run, deliver, respond } = await start(t)
+    const result = run(1)
+    for (const state of ['pending', code]) {
+      await deliver()
+      await brokers.advance(BACKOFF_MS)
+      await respond(code)
+      assert.equal(result.state, state)
+    }
+  })
+
+test('a transaction sends the offsets of its own records after its function, and its signal ends the wait for more', async (t) => {
+  const { brokers, kafka, consumer, deliver } = await assigned(t, { enableAutoCommit: false }, [A0, A1])
+  for (const api of ['InitProducerId', 'AddOffsetsToTxn', 'TxnOffsetCommit', 'EndTxn'])
+    brokers.handlers[api] = () => ({})
+  await deliver({}, batch(0, 'kk'))
+  await kafka.transaction(consumer, async () => assert.equal(brokers.count('AddOffsetsToTxn'), 0))
+  const [{ partitions }] = brokers.last<TxnOffsetCommitRequest>('TxnOffsetCommit').topics
+  assert.deepEqual(
+    partitions.map((each) => [each.partitionIndex, each.committedOffset]),
+    [[1, 2]]
+  )
+  await assert.rejects(
+    kafka.transaction(consumer, async () => {}, { signal: AbortSignal.abort(LOST), timeoutMs: 0 }),
+    LOST
+  )
 })

@@ -325,3 +325,74 @@ test('a status that the application refuses ends its heartbeats, and its leave a
   await Promise.all([member.leave({ signal }), respond({})])
   assert.equal(brokers.last(STREAMS.api).shutdownApplication, true)
 })
+
+test('a fenced member introduces itself again, and the thread names its instance too', async (t) => {
+  const { brokers, thread, respond } = await joined(t, CONSUMER, {
+    groupProtocol: 'consumer',
+    groupInstanceId: 'i',
+    clientRack: 'r',
+    groupRemoteAssignor: 'range'
+  })
+  const { memberId } = brokers.last(CONSUMER.api)
+  assert.partialDeepStrictEqual(thread.body, { memberId, instanceId: 'i', memberEpoch: 1 })
+  await respond(FENCED)
+  assert.partialDeepStrictEqual(brokers.last(CONSUMER.api), {
+    memberId,
+    instanceId: 'i',
+    rackId: 'r',
+    serverAssignor: 'range',
+    subscribedTopicNames: ['a']
+  })
+})
+
+test('an assignment that arrives during a listener is not lost', async (t) => {
+  const { brokers, respond, poll, listeners, events } = await joined(t, CONSUMER)
+  const { promise, resolve } = Promise.withResolvers<void>()
+  listeners.assign = () => promise
+  await respond(heartbeat(2, [0, 1]))
+  await poll()
+  await brokers.advance(1000)
+  await respond(heartbeat(2, [1]))
+  resolve()
+  await brokers.advance(0)
+  await poll()
+  assert.equal(events(), 'assign 1; revoke 0')
+})
+
+test('a group that lacks topics or members is asked every 300 ms, with the last epoch of the endpoints', async (t) => {
+  const { brokers, thread, respond } = await joined(t, STREAMS)
+  for (const statusCode of [1, 2, 3, 5, 0]) {
+    await respond({ ...STREAMS.ok(1), endpointInformationEpoch: 7, status: [{ statusCode: 0 }, { statusCode }] })
+    await brokers.advance(300)
+    assert.equal(brokers.waiting, statusCode === 0 ? '' : STREAMS.api)
+    for (const body of [brokers.last(STREAMS.api), thread.body])
+      assert.partialDeepStrictEqual(body, { memberEpoch: 1, endpointInformationEpoch: 7 })
+  }
+})
+
+test('a member that has joined again after a lost response reports its tasks of all kinds', async (t) => {
+  const { brokers, respond, poll } = await joined(t, STREAMS)
+  const [activeTasks, standbyTasks, warmupTasks] = [0, 1, 2].map((each) => [{ subtopologyId: 's', partitions: [each] }])
+  await respond({ ...STREAMS.ok(2), activeTasks, standbyTasks, warmupTasks })
+  await poll()
+  await respond(STREAMS.ok(2))
+  await brokers.advance(1000)
+  await respond(LOST)
+  await brokers.expectRetry(STREAMS.api)
+  await respond(STREAMS.ok(2))
+  assert.partialDeepStrictEqual(brokers.last(STREAMS.api), { memberEpoch: 2, activeTasks, standbyTasks, warmupTasks })
+})
+
+test('tasks wait for all their topics, and read only partitions that exist', async (t) => {
+  const subtopologies = [{ subtopologyId: 's', sourceTopics: ['a'], repartitionSourceTopics: [{ name: 'b' }] }]
+  const { brokers, poll, events } = scriptedMember(t, {
+    streamsApplication: application({ topology: { subtopologies } as never })
+  })
+  await poll()
+  await brokers.respond(STREAMS.api, STREAMS.ok(1, [0, 1]))
+  for (const expected of ['', 'assign 0,1,0']) {
+    await poll()
+    assert.equal(events(), expected)
+    brokers.topics.b = { leaders: [1] }
+  }
+})

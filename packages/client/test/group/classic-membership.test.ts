@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { encodeConsumerSubscription } from '@odradek/protocol'
+import { encodeConsumerSubscription, type JoinGroupRequest } from '@odradek/protocol'
+import type { ConsumerAssignor } from '../../src/consumer/assignors/index.ts'
 import { encodeAssignment } from '../../src/consumer/membership/classic-membership.ts'
 import { GroupMember } from '../../src/group/group-member.ts'
 import type { ConsumerOptions } from '../../src/index.ts'
@@ -335,4 +336,89 @@ test('a loss is reported once, and the next join waits for that', async (t) => {
     assert.equal(lose.mock.callCount(), 1)
     t.mock.reset()
   }
+})
+
+test('every request names the instance and its generation, and the assignor gets what the member has owned', async (t) => {
+  const seen: unknown[] = []
+  const userData = Buffer.from('u')
+  const assignor: ConsumerAssignor = {
+    ...ASSIGNOR,
+    userData: () => userData,
+    onAssignment: (_, generationId) => seen.push(generationId),
+    assign({ members }) {
+      seen.push(...members.values())
+      return new Map([['m', { partitions: [A0], userData }]])
+    }
+  }
+  const { brokers, member, thread, poll } = await joined(t, {
+    groupInstanceId: 'i',
+    clientRack: 'r',
+    partitionAssignmentStrategy: [assignor]
+  })
+  member.rejoin('a test')
+  await poll()
+  const { protocols, memberId, groupInstanceId } = brokers.last<JoinGroupRequest>('JoinGroup')
+  await join(brokers, 2, [A0], {
+    leader: 'm',
+    members: [{ memberId, groupInstanceId, metadata: protocols[0].metadata }]
+  })
+  await brokers.advance(1000)
+  const identity = { memberId: 'm', groupInstanceId: 'i', generationId: 2 }
+  for (const body of [brokers.last('SyncGroup'), brokers.last('Heartbeat'), thread.body, member.identity()])
+    assert.partialDeepStrictEqual(body, identity)
+  assert.deepEqual(seen, [
+    1,
+    { ...identity, generationId: 1, topics: ['a'], ownedPartitions: [A0], rackId: 'r', userData },
+    2
+  ])
+  assert.deepEqual(brokers.last('SyncGroup').assignments, [
+    { memberId: 'm', assignment: encodeAssignment([A0], userData) }
+  ])
+  assert.equal(brokers.requests('Heartbeat')[0].options.timeoutMs, TIMES.sessionTimeoutMs)
+  await brokers.respond('Heartbeat')
+  await brokers.advance(999)
+  assert.equal(brokers.waiting, '')
+})
+
+test('a topic that replaces another during a join causes the next one', async (t) => {
+  const { brokers, member, poll } = scriptedMember(t, OPTIONS)
+  member.subscribe({ topics: ['a', 'b'] })
+  await poll()
+  member.subscribe({ topics: ['a', 'c'] })
+  await join(brokers, 1)
+  assert.equal(brokers.waiting, 'JoinGroup')
+})
+
+test('only the current leader joins again for new partitions, also of the topics of other members', async (t) => {
+  const { brokers, cluster, member, poll } = scriptedMember(t, OPTIONS)
+  const other = { memberId: 'n', metadata: encodeConsumerSubscription({ topics: ['b'] }) }
+  await poll()
+  for (const [generationId, role, next] of [
+    [1, { ...LEADING, members: [...LEADING.members, other] }, 'JoinGroup'],
+    [2, {}, '']
+  ] as const) {
+    await join(brokers, generationId, [A0], role)
+    brokers.topics.b = { leaders: Array(generationId).fill(1) }
+    await cluster.metadata(['b'], { refresh: true })
+    member.onMetadata()
+    await poll()
+    assert.equal(brokers.waiting, next)
+  }
+})
+
+test('a session begins with the response to a long join', async (t) => {
+  const { brokers, poll, events } = scriptedMember(t, OPTIONS)
+  await poll()
+  await brokers.advance(5000)
+  await brokers.respond('JoinGroup', generation(1))
+  await brokers.advance(1000)
+  await brokers.respond('Heartbeat', LOST)
+  await brokers.respond('SyncGroup', { assignment: encodeAssignment([A0], null) })
+  assert.equal(events(), 'assign 0')
+})
+
+test('a worker gets the generation of its assignment', async (t) => {
+  const { brokers, rejoin } = await worker(t)
+  const [result] = await Promise.all([rejoin(), join(brokers, 2)])
+  assert.deepEqual(result, { generationId: 2, protocol: 'p', memberId: 'm', assignment: encodeAssignment([A0], null) })
 })

@@ -12,6 +12,7 @@ import {
   BACKOFF_MS,
   failure,
   LOST,
+  OTHER_ID,
   refusal,
   ScriptedBrokers,
   TOPIC_ID,
@@ -268,3 +269,118 @@ for (const isInFlight of [true, false])
     await brokers.advance(0)
     assert.equal(brokers.pendingTimers, 0)
   })
+
+test('a coordinator has its own connection, and is looked up again after each error that says it is gone', async (t) => {
+  const { brokers, cluster, send } = await start(t)
+  const target = { coordinator: 'g', type: 'group' } as const
+  for (const [at, code] of (
+    ['NOT_COORDINATOR', 'COORDINATOR_NOT_AVAILABLE', 'REQUEST_TIMED_OUT', 'NETWORK_EXCEPTION'] as const
+  ).entries()) {
+    send(target)
+    await brokers.respond('Heartbeat', failure(code))
+    await cluster.coordinator('group', 'g')
+    assert.deepEqual([brokers.count('FindCoordinator'), brokers.connections.size], [at + 2, 2], code)
+  }
+  await cluster.metadata()
+  assert.equal(brokers.connections.size, 2)
+})
+
+test('the controller is found after each change, and other requests avoid a broker that has failed', async (t) => {
+  const { brokers, cluster, send } = await start(t)
+  brokers.handlers.Metadata = (body) => ({ ...brokers.metadata(body), controllerId: 2 })
+  cluster.noticeError({ controller: true }, failure('NOT_CONTROLLER'))
+  send({ controller: true })
+  await brokers.respond('Heartbeat')
+  cluster.peek(1)?.close()
+  send({ anyNode: true })
+  await brokers.advance(0)
+  assert.equal(String(brokers.requests('Heartbeat').map(({ nodeId }) => nodeId)), '2,2')
+})
+
+test('a client of controllers follows the active one, and reports a refusal', async (t) => {
+  const brokers = new ScriptedBrokers(t)
+  const cluster = brokers.cluster({ usesControllers: true })
+  const call = watch(
+    cluster.call(
+      { anyNode: true },
+      HeartbeatRequest,
+      HeartbeatResponse,
+      {},
+      { findError: () => failure('NOT_LEADER_OR_FOLLOWER') }
+    )
+  )
+  await brokers.respond('DescribeCluster', {
+    controllerId: 2,
+    brokers: [1, 2].map((brokerId) => ({ brokerId, host: `b${brokerId}`, port: 9092 }))
+  })
+  brokers.handlers.DescribeCluster = () => refusal('MISMATCHED_ENDPOINT_TYPE')
+  await brokers.respond('Heartbeat')
+  await brokers.advance(BACKOFF_MS)
+  assert.deepEqual(
+    [brokers.requests('Heartbeat').map(({ nodeId }) => nodeId), call.state],
+    [[2], 'MISMATCHED_ENDPOINT_TYPE']
+  )
+})
+
+test('a broker that has moved is reached at its new address after a lost connection', async (t) => {
+  const { brokers, cluster } = await start(t)
+  brokers.handlers.Metadata = (body) => ({
+    ...brokers.metadata(body),
+    brokers: [{ nodeId: 1, host: 'b1', port: 9093 }]
+  })
+  for (const connection of brokers.connections) connection.hangUp()
+  const [{ port }] = await Promise.all([cluster.connection(1), brokers.advance(BACKOFF_MS)])
+  assert.equal(port, 9093)
+})
+
+test('one bootstrap name without an address, or one refusal, is not final while another broker may come up', async (t) => {
+  const brokers = new ScriptedBrokers(t)
+  const unknown = Object.assign(failure('NETWORK_EXCEPTION'), {
+    cause: Object.assign(new Error(), { code: 'ENOTFOUND' })
+  })
+  Object.assign(brokers.connectErrors, { 1: LOST, 2: unknown, 3: failure('UNSUPPORTED_VERSION') })
+  const loaded = watch(brokers.cluster({ brokers: 'b1:9092,b2:9092,b3:9092' }).metadata([]))
+  await brokers.advance(0)
+  delete brokers.connectErrors[1]
+  await brokers.advance(500)
+  assert.equal(loaded.state, 'done')
+})
+
+test('silent brokers are awaited only until the rebootstrap trigger', async (t) => {
+  const { brokers, refresh } = await start(t, { brokers: 'b3:9092', rebootstrapTriggerMs: 1000 })
+  brokers.handlers.Metadata = (body, nodeId) => (nodeId === 3 ? brokers.metadata(body) : undefined)
+  const loaded = watch(refresh())
+  await brokers.advance(1000 + BACKOFF_MS)
+  assert.deepEqual([loaded.state, brokers.count('Metadata')], ['done', 3])
+})
+
+test('callers that wait for the next request for metadata all get what they want', async (t) => {
+  const { brokers, cluster, refresh } = await start(t)
+  await Promise.all([
+    refresh(),
+    cluster.metadata(['b']),
+    cluster.metadata(['c'], { allowAutoTopicCreation: true }),
+    cluster.metadataOfIds([OTHER_ID])
+  ])
+  assert.deepEqual(brokers.last('Metadata'), {
+    topics: [{ name: 'b' }, { name: 'c' }, { name: null, topicId: OTHER_ID }],
+    allowAutoTopicCreation: true
+  })
+  delete brokers.topics.a
+  await Promise.all([cluster.metadata(['b']), cluster.metadata(['c']), cluster.metadata()])
+  assert.deepEqual([...cluster.current.topics], [])
+})
+
+test('an outdated topic stays so through the metadata of others, and idle ones are forgotten after a pattern', async (t) => {
+  const { brokers, cluster, isLoaded } = await start(t, { metadataMaxAgeMs: 1000 })
+  await isLoaded()
+  cluster.invalidate('a')
+  assert.deepEqual([await isLoaded(['b']), await isLoaded(['a'])], [true, true])
+  cluster.untrackAll()
+  cluster.onMetadata(() => {})
+  await brokers.advance(3000)
+  assert.deepEqual(
+    [brokers.last('Metadata'), cluster.current.topics.size],
+    [{ topics: [], allowAutoTopicCreation: false }, 0]
+  )
+})

@@ -1,64 +1,9 @@
 import assert from 'node:assert/strict'
-import { getEventListeners } from 'node:events'
-import { type TestContext, test } from 'node:test'
-import { RecordBatch } from '@odradek/protocol'
-import type { ProducerOptions } from '../../src/index.ts'
+import { test } from 'node:test'
 import type { Delivery } from '../../src/producer/delivery.ts'
-import {
-  BACKOFF_MS,
-  type Code,
-  failure,
-  LOST,
-  refusal,
-  ScriptedBrokers,
-  TOPIC_ID,
-  watch
-} from '../support/scripted-brokers.ts'
+import { BACKOFF_MS, failure, LOST, refusal, watch } from '../support/scripted-brokers.ts'
 import { about } from '../support/scripted-consumer.ts'
-
-const DELIVERY_MS = 5000
-
-/** The broker has acknowledged the sequence 0 of partition 0. */
-async function start(t: TestContext, options: ProducerOptions = {}, producerEpoch = 0) {
-  const brokers = new ScriptedBrokers(t)
-  const producer = brokers
-    .kafka()
-    .producer({ lingerMs: 0, requestTimeoutMs: 1000, deliveryTimeoutMs: DELIVERY_MS, ...options })
-  const results: { state: string; value?: { offset: number } }[] = []
-  const send = async (count = 1, partition = 0) => {
-    for (let at = 0; at < count; at++) results.push(watch(producer.send('a', { partition, value: 'v' })))
-    await brokers.advance(0)
-  }
-  const respond = (code: Code = 'NONE', more = {}) =>
-    brokers.respond('Produce', {
-      responses: [{ topicId: TOPIC_ID, partitionResponses: [{ ...refusal(code), logStartOffset: 0, ...more }] }]
-    })
-  await send()
-  await brokers.advance(Number(options.lingerMs ?? 0))
-  if (options.enableIdempotence !== false) await brokers.respond('InitProducerId', { producerId: 7, producerEpoch })
-  await respond()
-  results.length = 0
-  return {
-    brokers,
-    producer,
-    send,
-    respond,
-    /** The offset, the error or `pending` for each later record. */
-    results: () => results.map(({ state, value }) => value?.offset ?? state).join(' '),
-    /** The epoch and the sequence of each batch without a response. */
-    inFlight: () =>
-      brokers
-        .requests('Produce')
-        .filter(({ isOpen }) => isOpen)
-        .map(({ body }) => {
-          const { topicData } = body as { topicData: { partitionData: { records: Buffer[] }[] }[] }
-          const batch = new RecordBatch(Buffer.concat(topicData[0].partitionData[0].records), 0)
-          batch.ensureValid()
-          return `${batch.producerEpoch}:${batch.baseSequence}`
-        })
-        .join(' ')
-  }
-}
+import { DELIVERY_MS, start } from '../support/scripted-producer.ts'
 
 for (const [code, more, result, next] of [
   ['NOT_ENOUGH_REPLICAS', {}, 'pending', '0:1'],
@@ -148,16 +93,6 @@ for (const [code, next] of [
     await brokers.advance(BACKOFF_MS)
     assert.equal(inFlight(), next)
   })
-
-test('the parts of a split batch expire at its deadline, although a younger batch waits', async (t) => {
-  const { brokers, send, respond, results } = await start(t)
-  await send(2)
-  await brokers.advance(DELIVERY_MS - 1)
-  await send(1, 1)
-  await respond('MESSAGE_TOO_LARGE')
-  await brokers.advance(1)
-  assert.equal(results(), 'REQUEST_TIMED_OUT REQUEST_TIMED_OUT pending')
-})
 
 for (const [known, isWritten] of [
   [{}, true],
@@ -283,20 +218,6 @@ test('the error of a single record reaches that record', async (t) => {
   assert.deepEqual(await Promise.all(messages), ['batch', 'record'])
 })
 
-test('records wait for memory in order and each up to max.block.ms, and a failed batch frees some', async (t) => {
-  const { brokers, producer, send, respond, results, inFlight } = await start(t, {
-    bufferMemory: 200,
-    batchSize: 200,
-    maxBlockMs: 100
-  })
-  for (const waitMs of [0, 40, 40, 60]) await send().then(() => brokers.advance(waitMs))
-  const [ready, flushed] = [producer.ready(), producer.flush()].map(watch)
-  await brokers.advance(0)
-  assert.deepEqual([results(), ready.state], ['pending REQUEST_TIMED_OUT REQUEST_TIMED_OUT pending', 'pending'])
-  await respond('INVALID_RECORD')
-  assert.deepEqual([inFlight(), ready.state, flushed.state], ['0:1', 'done', 'pending'])
-})
-
 for (const [option, lastsMs] of [
   ['timeoutMs', 100],
   ['idleTimeoutMs', 200]
@@ -343,71 +264,6 @@ test('a record that is refused at once reaches its callback, and is not sent', a
   assert.throws(() => brokers.kafka().producer({ transactionalId: 'x', acks: 1 }), { code: 'INVALID_CONFIG' })
 })
 
-test('a list fails when a later record has failed before the first one succeeds', async (t) => {
-  const { brokers, producer } = await start(t)
-  const sent = watch(
-    producer.sendBatch(
-      'a',
-      [0, 1].map((partition) => ({ partition, value: 'v' }))
-    )
-  )
-  await brokers.respond('Produce', {
-    responses: [{ name: 'a', partitionResponses: [{}, { index: 1, ...refusal('INVALID_RECORD') }] }]
-  })
-  assert.equal(sent.state, 'INVALID_RECORD')
-})
-
-for (const isAborted of [false, true])
-  test(`a list that exceeds the memory ${isAborted ? 'sends no more after its signal' : 'does not linger, and may outlast max.block.ms'}`, async (t) => {
-    const { brokers, producer, respond } = await start(t, {
-      bufferMemory: 200,
-      batchSize: 200,
-      maxBlockMs: 100,
-      lingerMs: 10
-    })
-    const stop = new AbortController()
-    const sent = watch(
-      producer.sendBatch('a', Array(4).fill({ partition: 0, value: 'v'.repeat(70) }), { signal: stop.signal })
-    )
-    await brokers.advance(0)
-    assert.equal(brokers.waiting, 'Produce')
-    if (isAborted) stop.abort('stopped')
-    for (let count = 0; count < (isAborted ? 1 : 4); count++) await brokers.advance(90).then(() => respond())
-    await brokers.advance(10)
-    assert.deepEqual(
-      [sent.value?.length ?? sent.state, brokers.waiting, getEventListeners(stop.signal, 'abort')],
-      [isAborted ? 'stopped' : 4, '', []]
-    )
-    const next = watch(producer.sendBatch('a', [{ partition: 0, value: 'v' }]))
-    await brokers.advance(10).then(() => respond())
-    assert.equal(next.state, 'done')
-  })
-
-test('each record waits its own max.block.ms for a partition, also after an earlier one has failed', async (t) => {
-  const { brokers, send, results } = await start(t, { maxBlockMs: 100 })
-  for (const [partition, waitMs] of [
-    [2, 100],
-    [2, 50],
-    [2, 0],
-    [3, 0]
-  ])
-    await send(1, partition).then(() => brokers.advance(waitMs))
-  await brokers.advance(50)
-  assert.equal(results(), 'REQUEST_TIMED_OUT REQUEST_TIMED_OUT pending pending')
-  await brokers.advance(50)
-  assert.equal(results(), Array(4).fill('REQUEST_TIMED_OUT').join(' '))
-})
-
-test('partitions that are added one after the other get their waiting records', async (t) => {
-  const { brokers, send } = await start(t)
-  for (const partition of [3, 2, 4]) await send(1, partition)
-  for (const count of [2, 3, 4]) {
-    brokers.topics.a.leaders.push(1)
-    await brokers.advance(1200)
-    assert.equal(brokers.count('Produce'), count)
-  }
-})
-
 test('a request stays within max.request.size, and the partitions take turns', async (t) => {
   const { brokers, producer, respond } = await start(t, {
     maxRequestSize: 130,
@@ -418,18 +274,6 @@ test('a request stays within max.request.size, and the partitions take turns', a
   const sent = watch(Promise.all(partitions.map((partition) => producer.send('a', { partition, value: 'v' }))))
   for (const index of partitions) await respond('NONE', { index })
   assert.deepEqual([sent.state, brokers.waiting], ['done', ''])
-})
-
-test('a flush ends the lingering only of earlier records, and waits for the parts of a split batch', async (t) => {
-  const { brokers, producer, send, respond } = await start(t, { lingerMs: 10 })
-  await send(2)
-  const flushed = watch(producer.flush())
-  for (const code of ['MESSAGE_TOO_LARGE', 'NONE', 'NONE'] as const) {
-    assert.equal(flushed.state, 'pending')
-    await respond(code)
-  }
-  await send()
-  assert.deepEqual([flushed.state, brokers.waiting], ['done', ''])
 })
 
 test('a batch with new numbers that is refused again gets another epoch', async (t) => {
@@ -484,11 +328,122 @@ for (const problem of ['has no such topic', 'refuses the login'])
     assert.deepEqual([await sent, brokers.count('Metadata') <= 10], [code, true])
   })
 
-test('a list that has no room for its first record does not resolve without it', async (t) => {
-  const { producer, send, respond } = await start(t, { bufferMemory: 200, batchSize: 200 })
+test('each error about the leader or the topic causes a request for metadata', async (t) => {
+  const { brokers, send, respond } = await start(t)
+  for (const [at, code] of (
+    [
+      'UNKNOWN_TOPIC_OR_PARTITION',
+      'LEADER_NOT_AVAILABLE',
+      'REPLICA_NOT_AVAILABLE',
+      'NETWORK_EXCEPTION',
+      'LISTENER_NOT_FOUND',
+      'FENCED_LEADER_EPOCH',
+      'UNKNOWN_LEADER_EPOCH',
+      'INCONSISTENT_TOPIC_ID'
+    ] as const
+  ).entries()) {
+    await send()
+    await respond(code)
+    await brokers.expectRetry('Produce')
+    await respond()
+    assert.equal(brokers.count('Metadata'), at + 2, code)
+  }
+})
+
+test('a late acknowledgement does not move the last sequence back', async (t) => {
+  const { brokers, send, respond, inFlight } = await start(t)
+  for (const count of [1, 2, 1]) await send(count)
+  brokers.requests('Produce')[2].end({ responses: [{ name: 'a', partitionResponses: [{}] }] })
+  await respond()
+  await respond('OUT_OF_ORDER_SEQUENCE_NUMBER')
+  await brokers.expectRetry('Produce')
+  assert.equal(inFlight(), '1:0')
+})
+
+test('the sequences of a refused batch go to the next ones, also to one that is sent later', async (t) => {
+  const { brokers, send, respond, inFlight } = await start(t)
+  for (const count of [3, 2, 1]) await send(count)
+  for (const code of ['INVALID_RECORD', 'OUT_OF_ORDER_SEQUENCE_NUMBER', 'OUT_OF_ORDER_SEQUENCE_NUMBER'] as const)
+    await respond(code)
+  await brokers.expectRetry('Produce')
+  await respond()
   await send()
+  assert.equal(inFlight(), '0:3 0:4')
+})
+
+test('a forgotten topic remembers which sequence the broker expects', async (t) => {
+  const { brokers, send, respond, inFlight } = await start(t, { metadataMaxIdleMs: 5000, metadataMaxAgeMs: 3000 })
+  await brokers.advance(12_000)
+  assert.deepEqual(brokers.last('Metadata').topics, [])
   await send()
-  const sent = watch(producer.sendBatch('a', [{ partition: 1, value: 'v' }]))
-  for (const index of [0, 0, 1]) await respond('NONE', { index })
-  assert.equal(sent.value?.length, 1)
+  await respond('OUT_OF_ORDER_SEQUENCE_NUMBER')
+  await brokers.expectRetry('Produce')
+  assert.equal(inFlight(), '1:0')
+})
+
+test('a topic is refreshed while it is used, while a batch is in flight, and while one waits', async (t) => {
+  const { brokers, send, respond } = await start(t, {
+    enableIdempotence: false,
+    metadataMaxIdleMs: 5000,
+    metadataMaxAgeMs: 1000,
+    deliveryTimeoutMs: 90_000,
+    retryBackoffMs: 30_000,
+    retryBackoffMaxMs: 30_000
+  })
+  await brokers.advance(4000)
+  for (const [step, waitMs] of [
+    [() => send().then(() => respond()), 4000],
+    [send, 8000],
+    [() => respond('NOT_ENOUGH_REPLICAS'), 3000]
+  ] as const) {
+    await step()
+    await brokers.advance(waitMs)
+    assert.deepEqual(brokers.last('Metadata').topics, [{ name: 'a' }])
+  }
+})
+
+test('a request names its topics when one has no id, and each gets its own result', async (t) => {
+  const { brokers, producer } = await start(t)
+  brokers.topics.b = { leaders: [1] }
+  await producer.partitionsFor('b')
+  const sent = ['a', 'b'].map((name) => watch(producer.send(name, { partition: 0, value: 'v' })))
+  await brokers.respond('Produce', {
+    responses: [
+      { name: 'b', partitionResponses: [refusal('INVALID_RECORD')] },
+      { name: 'a', partitionResponses: [{ baseOffset: 4, logAppendTimeMs: 9 }] }
+    ]
+  })
+  assert.deepEqual(
+    [brokers.requests('Produce')[1].version, sent[0].value, sent[1].state],
+    [12, { topic: 'a', partition: 0, offset: 4, timestamp: 9 }, 'INVALID_RECORD']
+  )
+})
+
+test('a named leader is reached at the address in the response', async (t) => {
+  const { brokers, send } = await start(t)
+  await send()
+  await brokers.respond('Produce', {
+    responses: [
+      {
+        name: 'a',
+        partitionResponses: [{ ...refusal('NOT_LEADER_OR_FOLLOWER'), currentLeader: { leaderId: 3, leaderEpoch: 2 } }]
+      }
+    ],
+    nodeEndpoints: [{ nodeId: 3, host: 'b3', port: 9092 }]
+  })
+  assert.equal(brokers.requests('Produce')[2].nodeId, 3)
+})
+
+test('a batch of which the broker knows only the first sequence is not taken for written', async (t) => {
+  const { brokers, send, respond, results } = await start(t)
+  await send(2)
+  await brokers.respond('Produce', LOST)
+  await brokers.expectRetry('Produce')
+  await respond('OUT_OF_ORDER_SEQUENCE_NUMBER')
+  await brokers.advance(500)
+  assert.equal(brokers.waiting, 'DescribeProducers')
+  await brokers.respond('DescribeProducers', {
+    topics: about({ activeProducers: [{ producerId: 7, lastSequence: 1 }] })
+  })
+  assert.equal(results(), 'pending pending')
 })

@@ -9,6 +9,7 @@ import {
   failure,
   LOST,
   OTHER_ID,
+  producedBatch,
   refusal,
   ScriptedBrokers,
   watch
@@ -387,4 +388,126 @@ test('a commit without a response stays undecided when its repetition is cancell
   await brokers.advance(10)
   await commit({ signal: AbortSignal.abort() })
   assert.equal((await send()).state, 'INVALID_TXN_STATE')
+})
+
+for (const version of [1, 2])
+  test(`with version ${version}, each request of the next transaction has the new identity, and its sequences begin at 0`, async (t) => {
+    const { brokers, producer, once, send, sendOffsets, abort, commit } = await begun(t, version, {
+      transactionTimeoutMs: 777
+    })
+    const identity = { producerId: 8, producerEpoch: 3 }
+    brokers.handlers[version === 1 ? 'InitProducerId' : 'EndTxn'] = () => identity
+    once('TxnOffsetCommit', 'TRANSACTION_ABORTABLE')
+    for (const call of [send, sendOffsets, abort, () => producer.beginTransaction(), send, sendOffsets, commit])
+      await call()
+    const { producerId, producerEpoch, baseSequence, isTransactional } = producedBatch(brokers.last('Produce'))
+    assert.deepEqual(
+      [{ producerId, producerEpoch }, baseSequence, isTransactional, brokers.last('Produce').transactionalId],
+      [identity, 0, true, 'x']
+    )
+    for (const api of ['TxnOffsetCommit', 'EndTxn']) assert.partialDeepStrictEqual(brokers.last(api), identity)
+    if (version === 2)
+      assert.deepEqual(
+        ['Produce', 'EndTxn'].map((api) => brokers.requests(api)[0].version),
+        [13, 5]
+      )
+    else
+      assert.partialDeepStrictEqual(
+        ['InitProducerId', 'AddOffsetsToTxn', 'AddPartitionsToTxn'].map((api) => brokers.last(api)),
+        [
+          { producerId: 7, producerEpoch: 0, transactionTimeoutMs: 777 },
+          { ...identity, groupId: 'g' },
+          { v3AndBelowProducerId: 8, v3AndBelowProducerEpoch: 3 }
+        ]
+      )
+  })
+
+test('a partition is sent only after its own AddPartitionsToTxn', async (t) => {
+  const { brokers, producer, start, send } = await begun(t)
+  delete brokers.handlers.AddPartitionsToTxn
+  await send()
+  await start(() => producer.send('a', { partition: 1, value: 'v' }))
+  assert.equal(brokers.count('Produce'), 0)
+  await brokers.respond('AddPartitionsToTxn')
+  assert.deepEqual(
+    [brokers.count('Produce'), brokers.last('AddPartitionsToTxn').v3AndBelowTopics],
+    [1, [{ name: 'a', partitions: [1] }]]
+  )
+})
+
+for (const code of ['UNSUPPORTED_VERSION', 'UNSUPPORTED_FOR_MESSAGE_FORMAT'] as const)
+  test(`a record that gets ${code} ends the producer`, async (t) => {
+    const { once, send, abort } = await begun(t)
+    once('Produce', code)
+    await send()
+    assert.equal((await abort()).state, code)
+  })
+
+for (const api of ['Produce', 'AddPartitionsToTxn'])
+  test(`a fenced producer stays fenced when ${api} fails afterwards`, async (t) => {
+    const { brokers, once, send, sendOffsets, abort, ends } = await begun(t)
+    once(api)
+    await send()
+    once('TxnOffsetCommit', 'PRODUCER_FENCED')
+    await sendOffsets()
+    await brokers.respond(api, RESPONSES[api]('TRANSACTION_ABORTABLE'))
+    assert.deepEqual([(await abort()).state, ends()], ['PRODUCER_FENCED', []])
+  })
+
+test('a commit that times out after a failed record does not revive its transaction', async (t) => {
+  const { brokers, once, send, sendOffsets, commit } = await begun(t)
+  for (const api of ['Produce', 'TxnOffsetCommit']) once(api)
+  await send()
+  await sendOffsets()
+  await commit({ timeoutMs: 10 })
+  await brokers.respond('Produce', RESPONSES.Produce('INVALID_RECORD'))
+  await brokers.advance(10)
+  assert.equal((await send()).state, 'INVALID_RECORD')
+})
+
+test('offsets that time out are not sent again, and their transaction is aborted at the coordinator', async (t) => {
+  const { brokers, producer, once, start, commit, abort, ends } = await begun(t, 2)
+  once('TxnOffsetCommit')
+  await start(() => producer.sendOffsetsToTransaction(OFFSETS, 'g', { timeoutMs: 10 }))
+  await brokers.advance(10)
+  assert.deepEqual(
+    [brokers.waiting, (await commit()).state, (await abort()).state, ends()],
+    ['', 'REQUEST_TIMED_OUT', 'done', ['abort 0']]
+  )
+})
+
+for (const b of [{}, { topicId: OTHER_ID, ...refusal('TOPIC_AUTHORIZATION_FAILED') }])
+  test(`offsets go by name to the group's own coordinator when one topic is known as ${JSON.stringify(b)}`, async (t) => {
+    const { brokers, producer, once, start } = await begun(t, 2)
+    brokers.topics.b = { leaders: [], ...b }
+    brokers.handlers.FindCoordinator = ({ keyType }) => ({
+      coordinators: [{ key: 'x', nodeId: 2 - keyType, host: `b${2 - keyType}` }]
+    })
+    once('TxnOffsetCommit', 'GROUP_ID_NOT_FOUND')
+    const { state } = await start(() =>
+      producer.sendOffsetsToTransaction([...OFFSETS, { ...OFFSETS[0], topic: 'b' }], { ...MEMBER, groupId: 'x' })
+    )
+    assert.partialDeepStrictEqual(
+      [state, brokers.requests('TxnOffsetCommit')],
+      ['ILLEGAL_GENERATION', [{ version: 5, nodeId: 2 }]]
+    )
+  })
+
+test('transaction() aborts although its signal has ended its function', async (t) => {
+  const { producer, start, commit, ends } = await begun(t)
+  await commit()
+  const stop = new AbortController()
+  const { state } = await start(() =>
+    producer.transaction(({ sendOffsets }) => sendOffsets(OFFSETS, 'g').then(() => stop.abort('stopped')), {
+      signal: stop.signal
+    })
+  )
+  assert.deepEqual([state, ends()], ['stopped', ['abort 0']])
+})
+
+test('a commit includes the rest of a list that waits for memory', async (t) => {
+  const { brokers, producer, commit, ends } = await begun(t, 2, { bufferMemory: 200, batchSize: 200 })
+  const list = watch(producer.sendBatch('a', Array(4).fill({ partition: 0, value: 'v'.repeat(70) })))
+  await commit()
+  assert.deepEqual([list.state, brokers.count('Produce'), ends()], ['done', 4, ['commit 0']])
 })

@@ -501,3 +501,142 @@ for (const [end, expected] of [
     await brokers.respond(ACK, OK)
     assert.deepEqual([sent(), read.value], [expected, ''])
   })
+
+test('only acquired records are delivered, each with its count, and ranges that overlap or are empty are dropped', async (t) => {
+  const { consumer, deliver, poll, sent } = await start(t, { shareAcknowledgementMode: 'implicit' })
+  const acquiredRecords = [
+    [501, 503, 3],
+    [0, 0, 1],
+    [2, 3, 2],
+    [3, 4, 9],
+    [6, 5, 9]
+  ].map(([firstOffset, lastOffset, deliveryCount]) => ({ firstOffset, lastOffset, deliveryCount }))
+  await deliver({ records: batch(0, 'k'.repeat(502)), acquiredRecords })
+  const records = (await consumer.poll(0)).toArray()
+  assert.deepEqual(
+    [records.map(({ offset, deliveryCount }) => `${offset}:${deliveryCount}`).join(' '), sent()],
+    ['0:1 2:2 3:2 501:3', 'gap 502-503']
+  )
+  assert.equal(await poll(), '')
+})
+
+test('a damaged batch does not reject a later range', async (t) => {
+  const { deliver, poll, sent } = await start(t)
+  await deliver({
+    records: Buffer.concat([damaged(0), batch(1, 'kkk')]),
+    acquiredRecords: [0, 3].map((offset) => ({ firstOffset: offset, lastOffset: offset }))
+  })
+  assert.deepEqual([await poll(), await poll(), sent(FETCH)], ['CORRUPT_MESSAGE', '', 'reject 0-0,release 3-3'])
+})
+
+test('one renewal among other acknowledgements keeps them all out of a fetch, and the lock timeout stays known', async (t) => {
+  const { brokers, consumer, deliver, poll } = await start(t)
+  await deliver(acquired(1), acquired(0))
+  for (const record of await consumer.poll(0)) consumer.acknowledge(record, record.offset === 1 ? 'renew' : 'accept')
+  await poll()
+  await brokers.respond(ACK, OK)
+  assert.partialDeepStrictEqual(
+    [brokers.last(ACK), consumer.acquisitionLockTimeoutMs],
+    [{ isRenewAck: true, shareSessionEpoch: 1 }, 600]
+  )
+})
+
+test('each error about a leader fails an acknowledgement at once, and causes a request for metadata', async (t) => {
+  const codes = [
+    'FENCED_LEADER_EPOCH',
+    'UNKNOWN_TOPIC_OR_PARTITION',
+    'UNKNOWN_TOPIC_ID',
+    'INCONSISTENT_TOPIC_ID',
+    'KAFKA_STORAGE_ERROR'
+  ] as const
+  const { brokers, consumer, deliver, poll, results } = await start(t)
+  await deliver(acquired(4, batch(0, 'kkkkk')))
+  await poll()
+  const before = brokers.count('Metadata')
+  for (const [offset, code] of codes.entries()) {
+    consumer.acknowledge(at(offset))
+    consumer.commitAsync()
+    await brokers.respond(ACK, { responses: about(refusal(code)) })
+  }
+  assert.deepEqual(
+    [results, brokers.count('Metadata') - before],
+    [codes.map((code, offset) => `${offset} ${code}`), codes.length]
+  )
+})
+
+for (const end of ['commitSync', 'close'] as const)
+  test(`${end} sends each acknowledgement to the leader that has locked its record, although the other fails`, async (t) => {
+    const { brokers, consumer, deliver, poll, results } = await start(t)
+    await deliver({ currentLeader: { leaderId: 2, leaderEpoch: 2 } })
+    await poll()
+    await brokers.advance(0)
+    for (const offset of [0, 1])
+      await deliver({ records: batch(offset), acquiredRecords: [{ firstOffset: offset, lastOffset: offset }] })
+    assert.equal(await poll(), '0 1')
+    for (const offset of [1, 0]) consumer.acknowledge(at(offset))
+    const ended = watch<Map<string, Error | undefined> | unknown>(consumer[end]())
+    for (const response of [LOST, OK]) await brokers.respond(ACK, response)
+    assert.deepEqual(
+      [results, brokers.requests(ACK).map(({ nodeId }) => nodeId)],
+      [
+        ['0 NETWORK_EXCEPTION', '1 done'],
+        [1, 2]
+      ]
+    )
+    if (end === 'commitSync') assert.deepEqual(ended.value, new Map([['a-0', LOST]]))
+  })
+
+test('a session forgets a revoked partition, and the next one names all others again', async (t) => {
+  const { brokers, deliver, poll } = await start(t, { clientRack: 'r' })
+  assert.equal(brokers.last(BEAT).rackId, 'r')
+  void poll(5000)
+  await brokers.advance(1000)
+  await brokers.respond(BEAT, heartbeat(2, [1]))
+  await deliver()
+  assert.partialDeepStrictEqual(
+    [brokers.last(BEAT).memberEpoch, brokers.last(FETCH).forgottenTopicsData],
+    [1, [{ partitions: [0] }]]
+  )
+  await brokers.respond(FETCH, refusal('SHARE_SESSION_NOT_FOUND'))
+  await brokers.expectRetry(FETCH)
+  assert.partialDeepStrictEqual(brokers.last(FETCH).topics, [{ partitions: [{ partitionIndex: 1 }] }])
+})
+
+test('a stream refuses to fetch past a record that it has not acknowledged, and releases that one', async (t) => {
+  const { brokers, consumer, deliver, sent } = await start(t, { shareAcknowledgementMode: 'implicit' })
+  await deliver(acquired(1))
+  const stream = consumer.stream(undefined, { ack: 'manual' })
+  await stream.next()
+  consumer.acknowledge(at(0))
+  await stream.next()
+  const next = watch(stream.next())
+  await brokers.respond(ACK, OK)
+  assert.deepEqual([next.state, sent()], ['ILLEGAL_STATE', 'accept 0-0,release 1-1'])
+})
+
+test('the verdict on a record is not replaced by the next renewal of the others', async (t) => {
+  const { brokers, consumer, deliver, sent } = await start(t)
+  const slow = Promise.withResolvers<void>()
+  void consumer.run(undefined, ({ offset }) => (offset === 0 ? slow.promise : new Promise(() => {})))
+  await deliver(acquired(1))
+  await brokers.advance(300)
+  slow.resolve()
+  await brokers.advance(300)
+  await brokers.respond(ACK, OK)
+  consumer.commitAsync()
+  assert.equal(sent(), 'accept 0-0,renew 1-1')
+})
+
+test('a signal ends a poll that has records, a commit, and a waiting stream without an error', async (t) => {
+  const { brokers, consumer, deliver, poll } = await start(t, { shareAcknowledgementMode: 'implicit' })
+  const stop = new AbortController()
+  const { signal } = stop
+  const next = watch(consumer.stream(undefined, { signal }).next())
+  stop.abort(LOST)
+  await deliver(acquired(0))
+  await assert.rejects(consumer.poll({ signal }), LOST)
+  assert.equal(await poll(), '0')
+  const committed = watch(consumer.commitSync({ signal }))
+  await brokers.advance(0)
+  assert.deepEqual([next.value?.done, committed.state], [true, LOST.code])
+})

@@ -3,7 +3,13 @@
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
-import { ErrorCode, type FindCoordinatorRequest, type MessageCodec, type MetadataRequest } from '@odradek/protocol'
+import {
+  ErrorCode,
+  type FindCoordinatorRequest,
+  type MessageCodec,
+  type MetadataRequest,
+  RecordBatch
+} from '@odradek/protocol'
 import { VirtualWorld } from '@odradek/testkit/virtual-world'
 import { ClientConnection, type ClientConnectionOptions, type SendOptions } from '@odradek/transport'
 import { unlessAborted, type World } from '@odradek/world'
@@ -21,6 +27,12 @@ export const BACKOFF_MS = 140
 export const failure = (code: Code) => new KafkaError(ErrorCode[code])
 export const refusal = (code: Code) => ({ errorCode: ErrorCode[code] })
 export const LOST = failure('NETWORK_EXCEPTION')
+
+/** The first batch in the body of a Produce request. */
+export function producedBatch(body: unknown): RecordBatch {
+  const { topicData } = body as { topicData: { partitionData: { records: Buffer[] }[] }[] }
+  return new RecordBatch(Buffer.concat(topicData[0].partitionData[0].records), 0)
+}
 
 /** `state` is `pending`, `done`, or the code or the message of the error. */
 export function watch<T>(promise: PromiseLike<T> | undefined) {
