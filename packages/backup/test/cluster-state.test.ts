@@ -160,14 +160,20 @@ test('refused settings stop a restore, and a cluster without an authorizer is na
 })
 
 test('a group gets its last position before the cut, unless that was deleted or is of another topic', async () => {
-  const commit = (group: string, offset: number | null, { topicId = TOPIC_ID, partition = 0 } = {}) => ({
-    key: versioned(1, OffsetCommitKey.encode({ group, topic: 'orders', partition }, 0)),
+  const commit = (
+    group: string,
+    offset: number | null,
+    { topicId = TOPIC_ID, topic = 'orders', partition = 0 } = {}
+  ) => ({
+    key: versioned(1, OffsetCommitKey.encode({ group, topic, partition }, 0)),
     value: offset === null ? null : versioned(4, OffsetCommitValue.encode({ offset, topicId, metadata: 'm' }, 4))
   })
   const records = [
     ...['a', 'deleted', 'unset', 'other'].map((group) => commit(group, 1)),
     commit('a', 2, { topicId: ZERO_UUID }),
-    commit('a', 2, { partition: 1 }),
+    commit('a', 4, { partition: 1 }),
+    commit('a', 5, { topic: 'other' }),
+    commit('a', 2, { partition: 2 }),
     commit('deleted', null),
     commit('unset', -1),
     commit('other', 2, { topicId: 'AAAAAAAAAAAAAAAAAAAAAg' }),
@@ -180,15 +186,19 @@ test('a group gets its last position before the cut, unless that was deleted or 
     { archive: { read: () => [iterateBatches(encodeBatch({ records, timestamp: 1 }))] } }
   )
   const selection = new Selection(
-    { topic: '__consumer_offsets', cutOffset: 10, endOffset: 12 } as never,
+    { topic: '__consumer_offsets', cutOffset: 12, endOffset: 14 } as never,
     new Commits(Infinity)
   )
   const positions = await replayPositions(
     job,
     selection,
-    new Map([['orders', { topicId: TOPIC_ID, partitions: [{}] } as never]])
+    new Map(['orders', 'other'].map((name) => [name, { topicId: TOPIC_ID, partitions: [{}, {}] } as never]))
   )
-  assert.deepEqual(positions, [{ group: 'a', topic: 'orders', partition: 0, offset: 2, metadata: 'm' }])
+  assert.deepEqual(positions, [
+    { group: 'a', topic: 'orders', partition: 0, offset: 2, metadata: 'm' },
+    { group: 'a', topic: 'orders', partition: 1, offset: 4, metadata: 'm' },
+    { group: 'a', topic: 'other', partition: 0, offset: 5, metadata: 'm' }
+  ])
   assert.deepEqual(warnings, ['The backup has no position of group late in orders-0 at that time.'])
 })
 

@@ -2,14 +2,23 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
-import { ErrorCode, encodeBatch, type FetchRequest, iterateBatches, type ProduceRequest } from '@odradek/protocol'
-import { remoteNotFound } from '@odradek/remote'
-import { Archive, type Job, verify } from '../src/index.ts'
+import {
+  decodeRecords,
+  ErrorCode,
+  encodeBatch,
+  encodeEndTransactionMarker,
+  type FetchRequest,
+  iterateBatches,
+  type ProduceRequest,
+  type RecordBatch
+} from '@odradek/protocol'
+import { type Job, verify } from '../src/index.ts'
 import type { Manifest, SavedPartition } from '../src/manifest.ts'
 import { type CopySource, PartitionCopy } from '../src/partition-copy.ts'
 import { restorePartition } from '../src/partition-restore.ts'
 import { Commits, Selection } from '../src/selection.ts'
 import { chooseSources, survey } from '../src/sources.ts'
+import { memoryArchive } from './support.ts'
 
 const LOG = { topic: 'orders', topicId: 'XNkZ0VXkR3WP0739P1Z0EQ', partition: 0 }
 
@@ -18,21 +27,13 @@ class Site {
   readonly warnings: string[] = []
   /** The first and last offset of each restored batch, with `e` for an empty one and `m` for a marker. */
   readonly restored: string[] = []
+  readonly produced: RecordBatch[] = []
   nowMs = 100
   /** The write that fails, of the archive or of the leader. */
   failingWrite = 0
   invalidations = 0
   #batches: (Buffer | undefined)[] = []
-  readonly archive = new Archive(
-    {
-      list: async (folder: string) => [...this.objects.keys()].flatMap((key) => key.split(`${folder}/`).slice(1)),
-      get: async (key: string) => Buffer.from(this.objects.get(key) ?? (await Promise.reject(remoteNotFound(key)))),
-      put: async (key: string, bytes: Buffer) =>
-        (await this.#fails()) ? assert.fail('refused') : this.objects.set(key, bytes)
-    } as never,
-    '',
-    new AbortController().signal
-  )
+  readonly archive = memoryArchive(this.objects, () => this.#fails())
   readonly job = {
     archive: this.archive,
     reporter: { warn: (text: string) => this.warnings.push(text), progress() {} },
@@ -60,9 +61,9 @@ class Site {
 
   async #produce({ topicData }: ProduceRequest) {
     const errorCode = (await this.#fails()) ? ErrorCode.NOT_ENOUGH_REPLICAS : 0
-    for (const { baseOffset, lastOffset, count, isControl } of errorCode
-      ? []
-      : iterateBatches(topicData[0].partitionData[0].records!))
+    const batches = errorCode ? [] : iterateBatches(topicData[0].partitionData[0].records!)
+    this.produced.push(...batches)
+    for (const { baseOffset, lastOffset, count, isControl } of batches)
       this.restored.push(`${baseOffset}-${lastOffset}${count === 0 ? 'e' : ''}${isControl ? 'm' : ''}`)
     return { responses: [{ partitionResponses: [{ errorCode }] }] }
   }
@@ -224,7 +225,13 @@ test('a restore stops at a refused request, and the next one continues without a
 
 test('a topic comes from the backup that has it as it was at the wanted time', async () => {
   const site = new Site()
-  const at = (offset: number) => ({ sharePositions: [{ group: 'g', topic: 'orders', partition: 0, offset }] })
+  const at = (offset: number) => ({
+    sharePositions: [
+      { group: 'g', topic: 'other', partition: 0, offset: 8 },
+      { group: 'h', topic: 'orders', partition: 0, offset: 9 },
+      { group: 'g', topic: 'orders', partition: 0, offset }
+    ]
+  })
   const first = await site.backUp('00', {}, at(1))
   const second = await site.backUp('0000', { previous: first, start: 2 }, at(3))
   await site.backUp('11111', { previous: second, start: 3 }, at(4))
@@ -245,9 +252,48 @@ test('a topic comes from the backup that has it as it was at the wanted time', a
       selections: [{ log }],
       positions
     } = await survey(site.job, sources)
-    assert.deepEqual([sources[0].manifest.number, log.startOffset, log.certainOffset, positions[0].offset], expected)
+    assert.deepEqual([sources[0].manifest.number, log.startOffset, log.certainOffset, positions[1].offset], expected)
     assert.match(site.warnings.join(), warning ?? /^$/)
   }
   assert.deepEqual((await chooseSources(site.job, {})).sources, [])
   await assert.rejects(chooseSources(site.job, { topics: ['other'] }), /has a topic other/)
+})
+
+test('a restored batch loses its producer and its records after the time, and keeps all else', async () => {
+  const site = new Site()
+  const producer = { producerId: 7, producerEpoch: 1, baseSequence: 0, compression: 'gzip' } as const
+  const record = (timestamp: number, offsetDelta: number) => ({
+    key: 'k',
+    value: null,
+    headers: [{ key: 'h', value: 'v' }],
+    timestamp,
+    offsetDelta
+  })
+  const bytes = Buffer.concat([
+    encodeBatch({ ...producer, isTransactional: true, records: [record(1, 0)] }),
+    encodeEndTransactionMarker({ ...producer, baseOffset: 1, coordinatorEpoch: 0, type: 'COMMIT', timestamp: 1 }),
+    encodeBatch({ ...producer, baseOffset: 2 ** 31 + 1, records: [record(2, 1), record(3, 3), record(9, 4)] })
+  ])
+  const endOffset = 2 ** 31 + 6
+  const log = { ...LOG, series: 0, leaderEpoch: 0, startOffset: 0, certainOffset: 0, cutOffset: endOffset, endOffset }
+  await site.archive.writeChunk(log, { ...log, timeMs: 0 }, bytes)
+  const selection = new Selection(log, new Commits(5))
+  for (const batch of iterateBatches(bytes)) selection.add(batch)
+  selection.settle()
+  await restorePartition(site.job, selection, { ...LOG, endOffset: 0 }, () => {})
+  const withRecords = (batches: RecordBatch[]) => batches.filter(({ count, isControl }) => count > 0 && !isControl)
+  const records = (batches: RecordBatch[]) =>
+    withRecords(batches).flatMap((batch) =>
+      decodeRecords(batch).map(({ offset, timestamp, key, value, headers }) => [offset, timestamp, key, value, headers])
+    )
+  assert.deepEqual(records(site.produced), records(iterateBatches(bytes)).slice(0, 3))
+  for (const batch of withRecords(site.produced))
+    assert.deepEqual(
+      [batch.producerId, batch.isTransactional, batch.compression, batch.isValid()],
+      [-1, false, 'gzip', true]
+    )
+  assert.deepEqual(
+    site.produced.map(({ baseOffset, nextOffset }) => nextOffset - baseOffset),
+    [1, 2 ** 31 - 1, 2, 3, 1]
+  )
 })

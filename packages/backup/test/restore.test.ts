@@ -5,8 +5,9 @@ import { setImmediate } from 'node:timers/promises'
 import { isRestoreMark } from '@odradek/base'
 import { KafkaError } from '@odradek/client'
 import { decodeRecords, ErrorCode, encodeBatch, iterateBatches, type ProduceRequest } from '@odradek/protocol'
-import { Archive, type Job, type RestoreOptions, restore } from '../src/index.ts'
+import { type Job, type RestoreOptions, restore } from '../src/index.ts'
 import type { Configs, Manifest } from '../src/manifest.ts'
+import { memoryArchive } from './support.ts'
 
 type Topics = Record<string, Record<string, string>>
 
@@ -34,15 +35,7 @@ class Site {
   failing = ''
   groupState = 'Empty'
   readonly objects = new Map<string, Buffer>()
-  readonly archive = new Archive(
-    {
-      list: async (folder: string) => [...this.objects.keys()].flatMap((key) => key.split(`${folder}/`).slice(1)),
-      get: async (key: string) => Buffer.from(this.objects.get(key)!),
-      put: async (key: string, bytes: Buffer) => this.objects.set(key, bytes)
-    } as never,
-    '',
-    new AbortController().signal
-  )
+  readonly archive = memoryArchive(this.objects)
   readonly admin = {
     describeTopics: (names: string[]) =>
       outcomes((values, errors) => {

@@ -75,3 +75,23 @@ test('any disk call that fails makes the store unavailable, leaves no file open,
     node.losePower()
     assert.equal(String(await sim.complete(open(node.restart().disk).get('t/a', signal))), 'a')
   }))
+
+test('a cancelled write leaves no file that its deletion has missed, and writes no further piece', async () => {
+  await simulate({ seed: 1 }, async (sim) => {
+    const { world, storage } = sim.node('a')
+    const store = open(world.disk)
+    const ending = new AbortController()
+    async function* pieces() {
+      yield Buffer.from('a')
+      ending.abort()
+      yield Buffer.from('b')
+    }
+    await sim.complete(assert.rejects(store.put('t/a', pieces(), ending.signal), { name: 'AbortError' }))
+    const early = new AbortController()
+    const writing = assert.rejects(store.put('t/b', Buffer.from('b'), early.signal), { name: 'AbortError' })
+    early.abort()
+    await writing
+    await sim.advance(5000)
+    assert.deepEqual([await sim.complete(store.list('t', signal)), String(storage.peek('/tier/t/a'))], [['a'], 'a'])
+  })
+})

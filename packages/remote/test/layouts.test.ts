@@ -301,3 +301,32 @@ test('LocalTieredStorage takes no other missing index for empty, and an empty ma
   await storage.writeMark('mark', '', signal)
   assert.equal(await storage.readMark('mark', signal), undefined)
 })
+
+for (const name of ['the built-in store', 'compressed chunks without threads'])
+  test(`${name}: readers that take turns in two copies of the same offsets get their own bytes`, async () => {
+    const storage = await onDisk[name](createWorld())
+    const copies = [1, 2].map((seed) => createSegmentData(seed, 200_000))
+    for (const { segment, data } of copies) await storage.copySegment(segment, data, signal)
+    for (const position of [0, 70_000])
+      for (const { segment, log } of copies)
+        assert.ok(
+          (await storage.fetchSegment(segment, { position, length: 70_000 }, signal)).equals(
+            log.subarray(position, position + 70_000)
+          )
+        )
+  })
+
+test('LocalTieredStorage takes no missing transaction index for empty while its segment cannot be read', async () => {
+  await simulate({ seed: 1 }, async (sim) => {
+    const { segment, data } = createSegmentData(1, 100, { hasTxnIndex: false })
+    const node = sim.node('a')
+    const storage = await onDisk.LocalTieredStorage(node.world)
+    await sim.complete(storage.copySegment(segment, data, signal))
+    node.storage.failNext({ operation: 'read', path: /log$/ })
+    await sim.complete(
+      assert.rejects(storage.fetchIndex({ ...segment, isTxnIndexEmpty: false }, 'transaction', signal), {
+        code: 'REMOTE_UNAVAILABLE'
+      })
+    )
+  })
+})

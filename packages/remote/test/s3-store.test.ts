@@ -320,3 +320,58 @@ test('a failed download of a compressed chunk is not kept', async () => {
   await assert.rejects(storage.fetchSegment(small.segment, all, signal), /Refused/)
   assert.deepEqual(await storage.fetchSegment(small.segment, all, signal), small.log)
 })
+
+test('a file of credentials that is in use is read again after ten seconds, and a half-written one is not used', async (t) => {
+  const bucket = new MemoryBucket()
+  const storage = await bucket.open({ 'storage.aws.credentials.file': '/keys' })
+  let nowMs = 0
+  t.mock.method(bucket.world.clock, 'monotonicMs', () => nowMs)
+  const readWith = async (text: string) => {
+    nowMs += 6000
+    await bucket.world.disk.writeFileAtomic('/keys', Buffer.from(text))
+    await storage.readMark('mark', signal)
+  }
+  for (const text of ['aws.access.key.id=a', 'aws.secret.access.key=s'])
+    await assert.rejects(readWith(text), /\/keys lacks/)
+  for (const id of 'abc') await readWith(`aws.access.key.id=${id}\naws.secret.access.key=s`)
+  assert.deepEqual(
+    bucket.requests.map(({ headers }) => /=(\w)\//.exec(headers.authorization)?.[1]),
+    ['a', 'a', 'c']
+  )
+})
+
+test('attempts wait longer each time, a lost response ends an upload once, and small objects have their class', async (t) => {
+  const bucket = new MemoryBucket()
+  const storage = await bucket.open({ 'storage.s3.storage.class': 'STANDARD_IA' })
+  const { schedule } = bucket.world.timers
+  const steps: unknown[] = []
+  t.mock.method(bucket.world.timers, 'schedule', (ms: number, run: () => void) =>
+    schedule(ms, () => {
+      steps.push(Math.floor(ms / 100))
+      run()
+    })
+  )
+  bucket.intercept = (request, serve) => {
+    const response = serve(request)
+    const isEnd = request.method === 'POST' && request.url.includes('uploadId')
+    return isEnd && steps.push('end') < 5 ? s3Error(503, 'SlowDown') : response
+  }
+  await storage.copySegment(large.segment, large.data, signal)
+  assert.deepEqual(
+    [steps, bucket.requests.at(-2)?.headers['x-amz-storage-class']],
+    [['end', 1, 'end', 2, 'end'], 'STANDARD_IA']
+  )
+})
+
+test('an object that has lost its end is corrupt, and a store that cannot list uploads still deletes it', async () => {
+  const bucket = new MemoryBucket()
+  const storage = await bucket.open()
+  await storage.copySegment(small.segment, small.data, signal)
+  bucket.objects.set([...bucket.objects.keys()][0], Buffer.alloc(0))
+  await assert.rejects(storage.fetchSegment(small.segment, all, signal), { code: 'REMOTE_CORRUPT' })
+  for (const status of [405, 501]) {
+    bucket.intercept = (request, serve) =>
+      request.method === 'GET' ? s3Error(status, 'NotImplemented') : serve(request)
+    await storage.deleteSegment(large.segment, signal)
+  }
+})

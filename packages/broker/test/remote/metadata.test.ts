@@ -234,3 +234,38 @@ test('records are returned after the sync of the own replica, unless its disk is
     'to 5'
   ])
 })
+
+replicaTest(
+  'other partitions and namesakes of a topic have their own segments, after a snapshot too',
+  'a|',
+  async (replica) => {
+    const { metadata, topic, world, signal } = replica
+    await replica.copier.copyAll()
+    const others = [
+      { ...ID, partition: 1 },
+      { ...ID, topicId: 'AAAAAAAAAAAAAAAAAAAAAw' }
+    ]
+    for (const [index, topicIdPartition] of others.entries())
+      await metadata.publish(
+        [{ ...replica.copies[0], state: 'COPY_SEGMENT_STARTED', topicIdPartition, endOffset: index + 1 }],
+        () => false
+      )
+    await topic.append(0, foreign(null, 11_000))
+    await metadata.catchUp(ID)
+    await replica.sleep()
+    topic.start = 4
+    const restarted = new RemoteLogMetadataManager(world, topic as never, { folder: '/data', closing: signal })
+    await restarted.catchUpAll(0)
+    for (const manager of [metadata, restarted])
+      assert.deepEqual(
+        [ID, ...others].map((id) =>
+          manager
+            .segments(id)
+            .segments()
+            .map(({ endOffset }) => endOffset)
+        ),
+        [[0], [1], [2]]
+      )
+    assert.deepEqual(await restarted.catchUpAll(1), [])
+  }
+)

@@ -1,6 +1,7 @@
 // One replica of a tiered partition without a broker: a real log, a simulated store, and the metadata topic in an array.
 // A log is written as a text, with one offset for each letter. `|` rolls, and `^` begins a leader epoch. `x` and `y` are records of two
 // transactional producers, `X` and `Y` abort them, and `!` commits `x`. `_` is an offset that compaction has removed.
+// A digit is one batch with so many records.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { developmentProperties, loadBrokerConfig } from '@odradek/config'
@@ -217,11 +218,11 @@ export class Replica {
       if (letter === '|') log.roll(now, offset)
       else if (letter === '^') this.epoch++
       else if (letter === '_') offset++
-      else
-        assert.equal(
-          log.append(this.#batch(letter, offset++), { origin: 'replication', leaderEpoch: this.epoch, now }).errorCode,
-          0
-        )
+      else {
+        const options = { origin: 'replication', leaderEpoch: this.epoch, now } as const
+        assert.equal(log.append(this.#batch(letter, offset), options).errorCode, 0)
+        offset = log.logEndOffset
+      }
     }
     await log.flush()
     log.updateHighWatermark(log.logEndOffset)
@@ -240,7 +241,10 @@ export class Replica {
     return encodeBatch({
       ...header,
       ...('xy'.includes(value) && { ...producer, baseSequence: 0, isTransactional: true }),
-      records: [{ value }]
+      records: Array.from({ length: Number(value) || 1 }, (_, at) => ({
+        value,
+        timestamp: this.timestampAt(baseOffset + at)
+      }))
     })
   }
 

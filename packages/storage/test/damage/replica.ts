@@ -1,6 +1,7 @@
 // One of two replicas on a simulated disk. A log is written as a text, with one offset for each letter, which is the key of its record.
 // A capital is a tombstone. `|` rolls, `^` begins a leader epoch, and `_` is an unused offset. `x` and `y` belong to a transaction, which
 // `~` aborts and `!` commits. `read` returns such a text, with `?` for an offset that fails and `-` for one that was given up.
+// Letters in parentheses are one batch.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
@@ -49,10 +50,15 @@ export function before<T extends object>(owner: T, name: keyof T, step: () => un
 /** A number stands for the start of a segment. */
 function* parse(text: string, baseOffset = 0, partitionLeaderEpoch = 0): Generator<Buffer | number> {
   const producer = { producerId: 1, producerEpoch: 0 }
-  for (const letter of text) {
+  for (const [token, letters = token] of text.matchAll(/\((\w+)\)|./g)) {
+    const [letter] = letters
     const header = { baseOffset, partitionLeaderEpoch, timestamp: TIME + baseOffset }
-    const key = letter.toLowerCase()
-    const transaction = 'xy'.includes(key) && { ...producer, baseSequence: 0, isTransactional: true }
+    const records = Array.from(letters, (each, index) => ({
+      key: each.toLowerCase(),
+      value: each === each.toLowerCase() ? 'v' : null,
+      timestamp: header.timestamp + index
+    }))
+    const transaction = 'xy'.includes(records[0].key) && { ...producer, baseSequence: 0, isTransactional: true }
     if (letter === '|') yield baseOffset
     else if (letter === '^') partitionLeaderEpoch++
     else if ('~!'.includes(letter))
@@ -62,9 +68,8 @@ function* parse(text: string, baseOffset = 0, partitionLeaderEpoch = 0): Generat
         coordinatorEpoch: 0,
         type: letter === '~' ? 'ABORT' : 'COMMIT'
       })
-    else if (letter !== '_')
-      yield encodeBatch({ ...header, ...transaction, records: [{ key, value: key === letter ? 'v' : null }] })
-    if (!'|^'.includes(letter)) baseOffset++
+    else if (letter !== '_') yield encodeBatch({ ...header, ...transaction, records })
+    if (!'|^'.includes(letter)) baseOffset += letters.length
   }
 }
 
@@ -79,10 +84,10 @@ export function copyOf(text: string): ReadCopy {
   }
 }
 
-function toLetter(batch: RecordBatch): string {
+function toLetter(batch: RecordBatch, at = batch.baseOffset): string {
   if (batch.count === 0) return '-'
   if (batch.isControl) return parseEndTxnMarker(batch)?.isAbort ? '~' : '!'
-  const [{ key, value }] = decodeRecords(batch)
+  const { key, value } = decodeRecords(batch).find(({ offset }) => offset === at) ?? { key: '_', value: null }
   return value === null ? String(key).toUpperCase() : String(key)
 }
 
@@ -184,7 +189,7 @@ export class Replica {
       const { errorCode, buffers } = await log.read(offset, { maxBytes: 1, minOneBatch: true, checksCrcs: true })
       const [batch] = iterateBatches(Buffer.concat(buffers))
       if (errorCode !== 0) text += '?'
-      else text += batch?.baseOffset <= offset ? toLetter(batch) : '_'
+      else text += batch?.baseOffset <= offset ? toLetter(batch, offset) : '_'
     }
     return text
   }

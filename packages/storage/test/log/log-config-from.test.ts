@@ -81,3 +81,36 @@ test('the settings of the broker reach its log manager', () => {
     cleaner: Object.fromEntries(Object.values(cleaner))
   })
 })
+
+test('a tiered log is never compacted, and its local retention is the total one unless it has its own', () => {
+  const broker = brokerWith({
+    'remote.log.storage.system.enable': 'true',
+    'remote.log.storage.manager.class.name': 'odradek',
+    'rsm.config.url': '/tier',
+    'log.cleanup.policy': 'compact'
+  })
+  const config = (own: object) =>
+    logConfigFrom(
+      resolveTopicConfig(
+        broker,
+        new Map(
+          Object.entries({ 'remote.storage.enable': 'true', 'retention.ms': '9', 'retention.bytes': '8', ...own })
+        )
+      ),
+      broker
+    )
+  assert.partialDeepStrictEqual(config({}), {
+    isCompact: false,
+    tier: { isCopying: true, localRetentionMs: 9, localRetentionBytes: 8 }
+  })
+  assert.deepEqual(
+    config({
+      'remote.log.copy.disable': 'true',
+      'local.retention.ms': '4',
+      'local.retention.bytes': '3',
+      'remote.copy.lag.ms': '2',
+      'remote.copy.lag.bytes': '1'
+    }).tier,
+    { isCopying: false, localRetentionMs: 4, localRetentionBytes: 3, copyLagMs: 2, copyLagBytes: 1 }
+  )
+})

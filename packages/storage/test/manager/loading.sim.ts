@@ -290,3 +290,55 @@ replicaTest('a log that begins after its start offset may have remote records', 
   await replica.disk.mkdir('/data/remote-log-index-cache')
   assert.equal(await find('topic'), FOLDER)
 })
+
+replicaTest(
+  'a copy that becomes the log is recovered with its gaps, and without its damaged end',
+  '',
+  async (replica) => {
+    await putLog(replica, FUTURE, 'a')
+    const path = pathAt(2).replace(FOLDER, FUTURE)
+    await put(replica, path, Buffer.concat(encode('__bc')))
+    await put(replica, `${FUTURE}/leader-epoch-checkpoint`, '0\n1\n0 0\n')
+    replica.node.storage.flipBit(path, 70 + 66)
+    await replica.manager.delete(replica.log.topicPartition)
+    await replica.addDirectory()
+    assert.equal(await replica.read(), 'a_b')
+  }
+)
+
+replicaTest(
+  'a resumed move copies a torn batch again, and its log is cleaned from the start',
+  'abc',
+  async (replica) => {
+    await putLog(replica, FUTURE, 'ab')
+    await put(replica, `${FUTURE}/leader-epoch-checkpoint`, '0\n1\n0 0\n')
+    replica.node.storage.flipBit(pathAt(0).replace(FOLDER, FUTURE), 70 + 66)
+    await checkpoint(replica, 'cleaner', 2)
+    await replica.addDirectory()
+    await replica.manager.whenMoved(replica.log.topicPartition)
+    assert.deepEqual([await replica.read(), replica.log.state.cleanedOffset], ['abc', 0])
+  }
+)
+
+for (const name of ['recovery-point', 'replication', 'cleaner'])
+  replicaTest(
+    `a ${name} checkpoint beyond the end of one log is lowered before the start ends`,
+    'a',
+    async (replica) => {
+      await createLog(replica.manager, replica.config, 'other')
+      await replica.restart('kill', () => checkpoint(replica, name, 2))
+      assert.doesNotMatch(String(replica.node.storage.peek(`/data/${name}-offset-checkpoint`)), /topic 0 2/)
+    }
+  )
+
+replicaTest('a start fails without a change when the leader epochs cannot be read', 'a^b|c', async (replica) => {
+  const harm = () => replica.node.storage.failNext({ operation: 'read', path: /leader-epoch/ })
+  await assert.rejects(replica.restart('clean', harm), /No directory of log.dirs can be used/)
+  await replica.restart('kill')
+  assert.equal(replica.epochs, '0@0 1@1')
+})
+
+replicaTest('an interrupted swap replaces only the segments within its offsets', 'a|b|c|d', async (replica) => {
+  await replica.restart('kill', () => put(replica, pathAt(1, '.log.swap'), Buffer.concat(encode('_ef'))))
+  assert.deepEqual([await replica.read(), replica.segments.length], ['aefd', 3])
+})

@@ -185,3 +185,56 @@ replicaTest(
     await assert.rejects(open, { code: 'STORAGE_METADATA_ELSEWHERE' })
   }
 )
+
+replicaTest(
+  'partitions of one topic move, are deleted and keep their checkpoints each by itself',
+  'abc',
+  async (replica) => {
+    for (const partition of [1, 2]) {
+      replica.log = await createLog(replica.manager, replica.config, 'topic', partition)
+      await replica.write('abcd')
+      replica.log.advanceLogStartOffset(partition)
+    }
+    await replica.addDirectory()
+    const { manager } = replica
+    const all = [0, 1, 2].map((partition) => ({ topic: 'topic', partition }))
+    await Promise.all([
+      ...all.map((each) => manager.move(each, '/other')),
+      manager.delete(all[0]),
+      manager.move(all[1], '/data')
+    ])
+    await manager.whenMoved(all[2])
+    await replica.restart('kill')
+    assert.deepEqual(
+      all
+        .map((each) => replica.manager.get(each))
+        .map((log) => [log?.directory.path, log?.logStartOffset, log?.logEndOffset]),
+      [
+        ['/data', 0, 0],
+        ['/data', 1, 4],
+        ['/other', 2, 4]
+      ]
+    )
+  }
+)
+
+replicaTest(
+  'a log that is deleted and created again, time after time, gets no checkpoint of an earlier one',
+  '',
+  async (replica) => {
+    const { manager, node } = replica
+    for (const isFull of [false, true, false]) {
+      await replica.write('ab')
+      replica.log.advanceLogStartOffset(2)
+      await replica.log.directory.keepLogStarts()
+      await manager.delete(replica.log.topicPartition)
+      if (isFull) {
+        node.storage.failNext({ operation: 'write', path: /log-start/, code: 'ENOSPC' })
+        await assert.rejects(createLog(manager), { code: 'ENOSPC' })
+        manager.liveDirectories[0].setWritable()
+      }
+      replica.log = await createLog(manager)
+      assert.equal(String(node.storage.peek('/data/log-start-offset-checkpoint')), '0\n0\n')
+    }
+  }
+)

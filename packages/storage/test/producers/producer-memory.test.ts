@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { ErrorCode } from '@odradek/protocol'
 import type { PartitionLog } from '../../src/log/partition-log.ts'
+import { ProducerMemory } from '../../src/producers/producer-memory.ts'
 import { batchOf, clockedWorld, createLog, logConfig, NOW, openManager, settle } from '../support.ts'
 
 const { NONE, NOT_ENOUGH_REPLICAS: REFUSED } = ErrorCode
@@ -23,6 +24,7 @@ async function startNode(t: TestContext) {
 interface Fields {
   owner?: string
   baseSequence?: number
+  producerEpoch?: number
   isTransactional?: boolean
 }
 
@@ -81,4 +83,32 @@ test('a follower takes and loads any number of producers, and as leader has room
   const loaded = [...again.logs()].find(({ name }) => name === log.name) ?? assert.fail()
   assert.equal(loaded.state.producers.size, 150)
   assert.equal(loaded.append(batch(150), { origin: 'client', leaderEpoch: 0, now: clock.now }).errorCode, NONE)
+})
+
+test('a refusal holds up only its own partition, producer and epoch, and only for 30 s', async (t) => {
+  const { clock, log, manager, send } = await startNode(t)
+  for (let id = 0; id < 82; id++) send(log, id)
+  const later = { owner: 'alice', baseSequence: 1 }
+  const sibling = await createLog(manager, logConfig(), 'topic', 1)
+  const results = [
+    send(log, 80, later),
+    send(sibling, 80, later),
+    send(log, 82, later),
+    send(log, 81, { ...later, producerEpoch: 1 })
+  ]
+  clock.now += 30_000
+  assert.deepEqual(
+    [...results, send(log, 80, later)].map(({ errorCode }) => errorCode),
+    [REFUSED, NONE, NONE, NONE, NONE]
+  )
+})
+
+test('a crowded partition expires idle producers, and refuses new ones, on a node with room', () => {
+  const producers = { size: 50_001, markTime() {}, expireIdle: () => producers.size-- && 1 }
+  const log = { name: 'topic-0', state: { producers } } as never
+  const memory = new ProducerMemory({ world: clockedWorld().world, logs: () => [log], producersMax: () => 1e9 })
+  assert.deepEqual(
+    [0, 1000].map((now) => memory.admit(log, {} as never, { now })?.errorCode),
+    [REFUSED, undefined]
+  )
 })

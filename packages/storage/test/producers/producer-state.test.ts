@@ -188,3 +188,43 @@ test('a transaction is unstable until its marker is committed, and a snapshot re
     [0, undefined, 7, 7, 7]
   )
 })
+
+test('a producer is idle by its last batch, and never by the offsets of a log that was truncated since', () => {
+  for (const reset of [
+    (state: ProducerState) => state.clear(0),
+    (state: ProducerState) => state.replace(new ProducerState())
+  ]) {
+    const state = new ProducerState()
+    const write = (offset: number, atMs: number) => {
+      state.apply(batch(offset, offset))
+      state.mapEndOffset = offset + 1
+      state.markTime(NOW + atMs, 100)
+      return state.expireIdle(NOW + atMs, 100)
+    }
+    write(0, 0)
+    state.markLoaded()
+    assert.equal(write(1, 100), 0)
+    reset(state)
+    assert.equal(write(0, 200), 0)
+  }
+})
+
+test('with transaction version 2 a producer that has only a marker here must begin at sequence 0', () => {
+  const state = new ProducerState()
+  state.apply(
+    readBatchHeader(
+      encodeEndTransactionMarker({
+        baseOffset: 0,
+        producerId: 1,
+        producerEpoch: 0,
+        coordinatorEpoch: 0,
+        type: 'ABORT',
+        timestamp: NOW
+      })
+    )
+  )
+  const codes = [0, 1].map(
+    (sequence) => state.checkData(batch(1, sequence), true, { supportsEpochBump: true, lowestSequence: 1 })?.errorCode
+  )
+  assert.deepEqual(codes, [undefined, ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER])
+})

@@ -65,11 +65,11 @@ const operations: Record<string, Operation> = {
     tolerated: /syncDir data/
   },
   'a truncation': {
-    text: 'ax~|^b',
+    text: 'ax~|^b|c',
     prepare: ({ log }) => log.state.cleaned(3),
     run: ({ log }) => log.truncateTo(2),
-    after: ['ax', /^ax(~b?)?$/],
-    order: '-3.log topic-0 0.log leader-epoch.tmp topic-0 topic-0 recovery-point.tmp cleaner.tmp'
+    after: ['ax', /^ax(~(bc?)?)?$/],
+    order: '-4.log -3.log topic-0 0.log leader-epoch.tmp topic-0 topic-0 recovery-point.tmp cleaner.tmp'
   },
   'a truncation below the start': {
     text: 'ab',
@@ -105,6 +105,31 @@ const operations: Record<string, Operation> = {
     after: ['?b', /^[x?]b$/],
     order: '1.snapshot.tmp >0.log.deleted'
   },
+  'the retention of a log that has just become tiered': {
+    text: 'ab|c',
+    prepare: ({ log }) => log.assignEpoch(1, 3),
+    run({ log, config, disk }) {
+      log.updateConfig(Object.assign(config, TIERED))
+      log.state.copied(2)
+      return deleteOldSegments(log, { unwanted: [span(0, 2)] }).then(() => disk.syncDir(log.path))
+    },
+    after: ['??c', /^(ab|\?\?)c$/],
+    order: '2.snapshot.tmp leader-epoch.tmp >0.log.deleted'
+  },
+  'the first flush after a kill': {
+    text: 'a',
+    prepare: (replica) => replica.restart('kill'),
+    run: ({ log }) => log.flush(),
+    after: ['a'],
+    order: '0.log partition.metadata leader-epoch.tmp topic-0 data'
+  },
+  'a search in a segment without its time index': {
+    text: 'ab|c',
+    prepare: (replica) => replica.restart('clean', () => replica.remove(0, ['.timeindex'])),
+    run: ({ log }) => log.offsetForTimestamp(0),
+    after: ['abc'],
+    order: '0.index 0.timeindex'
+  },
   'a cleaning': {
     text: 'a|a|b',
     config: COMPACT,
@@ -137,7 +162,7 @@ const operations: Record<string, Operation> = {
     tolerated: /read .*index/
   },
   'a recovery that ends the log': {
-    text: 'ab|c',
+    text: 'ab|c|d',
     prepare(replica) {
       replica.replicaCount = 1
       replica.flip(1)
@@ -145,7 +170,7 @@ const operations: Record<string, Operation> = {
     },
     run: start,
     after: ['a'],
-    order: '>2.damaged topic-0 1.damaged 0.log'
+    order: '>3.damaged >2.damaged topic-0 1.damaged 0.log'
   },
   'a recovery that corrects headers': {
     text: 'abcd|e',
