@@ -169,3 +169,65 @@ test('the test of latency fails unless it reads back exactly the record that it 
     assert.deepEqual([isSuccess, cluster.writes.length, cluster.consumers.size], [at === 0, 1, 0], text)
   }
 })
+
+test('a verifiable producer has all results before it closes and sums up, also after an interrupt', async () => {
+  for (const [count, expected] of [
+    [2, /^0.*"sent":2,"acked":2/s],
+    [9, /^130.*"sent":3,"acked":3/s]
+  ] as const) {
+    const [cluster, user] = [createShop(), new AbortController()]
+    const note = (name: string) => () =>
+      cluster.call(name, () => cluster.write(`${name} beside ${cluster.pendingCalls}`))
+    const ready = () => cluster.call('ready', () => cluster.writes.length === 3 && user.abort())
+    Object.assign(cluster.clients.producer, { isFull: true, ready, flush: note('flush'), close: note('close') })
+    const { text } = await commands.run(`kafka-verifiable-producer --topic orders --max-messages ${count}`, cluster, {
+      signal: user.signal
+    })
+    assert.match(text, expected)
+    assert.deepEqual(
+      cluster.writes.filter((line) => !line.startsWith('send')),
+      [...(count === 2 ? ['flush beside 0'] : []), 'close beside 0']
+    )
+  }
+})
+
+test('an interrupt ends the wait of a command for a topic or for records', async () => {
+  for (const line of [
+    `${PRODUCE} < a\n`,
+    'kafka-verifiable-consumer --topic orders --group-id g',
+    'kafka-console-share-consumer --topic orders',
+    'odradek consume orders'
+  ]) {
+    const user = new AbortController()
+    let isEnded = false
+    const wait = async (...args: { signal?: AbortSignal }[]) => {
+      user.abort()
+      isEnded = args.at(-1)?.signal?.aborted === true
+      throw user.signal.reason
+    }
+    const cluster = withConsumer(createShop(), { poll: wait })
+    Object.assign(cluster.clients.producer, { partitionsFor: wait })
+    const { text } = await commands.run(line, cluster, { signal: user.signal })
+    assert.deepEqual([isEnded, cluster.consumers.size], [true, 0], line)
+    assert.match(text, line.startsWith('odradek') ? /^0 $/ : /^130(?!.*ERROR)/s, line)
+  }
+})
+
+test('a producer fails when its input breaks, or its cluster has no address', async () => {
+  const input = { [Symbol.asyncIterator]: () => ({ next: () => Promise.reject(new Error('EIO')) }) }
+  await assert.rejects(commands.run('odradek produce orders', createShop(), { input }), /EIO/)
+  const cluster = createShop()
+  Object.assign(cluster.clients.producer, { partitionsFor: () => Promise.reject({ code: 'NO_RESOLVABLE_BOOTSTRAP' }) })
+  assert.match((await commands.run(`${PRODUCE} < a\n`, cluster)).text, /^1/)
+})
+
+test('a long number in a header keeps its digits beside a text, and a blank line of JSON is no record', async () => {
+  const long = '9007199254740993'
+  for (const headers of [`{"a":"x","b":${long}}`, `[{"key":"a","value":"x"},{"key":"b","value":${long}}]`]) {
+    const { cluster } = await commands.run(
+      `odradek produce orders -i json < \n{"value":"v","headers":${headers}}`,
+      createShop()
+    )
+    assert.deepEqual(cluster.writes, [`send orders-* null=v a:x b:${long}`])
+  }
+})

@@ -294,6 +294,16 @@ const UNCHANGED: [line: string, response: RegExp, setup?: Setup][] = [
   ['GET /api/groups/none/checkup', /^404/],
   ['/transactions/none/abort', /^404/],
   ['/topics/orders/transactions/0/7/abort', /^409/],
+  [
+    '/topics/orders/transactions/0/7/abort',
+    /^409/,
+    ({ transactions: [till] }) =>
+      Object.assign(till, { topicPartitions: ['dead', 'orders'].map((topic) => ({ topic, partition: 0 })) })
+  ],
+  [`${SKIP}&deadLetterTopic=dead`, /^400/, refusing('send')],
+  [`${SKIP}&deadLetterTopic=new`, /^400/, refusing('createTopics')],
+  ['GET /api/topics/orders/records?after=0:x', /^400/],
+  ['GET /api/topics/orders/records?partition=1', /^404/],
   ['/topics/orders/transactions/0/6/abort', /^404/],
   ['/reassignments topic=orders&partition=0&brokers=3', /has 2 replicas, on 1, 2, and would have 1, on 3/],
   ['/reassignments topic=orders&partition=&brokers=3,1', /^400/],

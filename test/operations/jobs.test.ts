@@ -56,6 +56,8 @@ const registry = {
     ['register', 'deleteSubject', 'deleteVersion', 'setCompatibilityLevel'].map((name) => [name, step(name)])
   ),
   versions: () => cluster.call('versions', () => [1]),
+  getLatest: async () => ({ id: 1, schemaType: 'AVRO' }),
+  resolve: async (schema: object) => schema,
   compatibilityLevel: async () => 'FULL',
   checkCompatibility: step('check', { isCompatible: true, messages: [] })
 }
@@ -65,6 +67,17 @@ await load('support/registry', {
     isDefaultCluster: () => false,
     connectRegistry: async () => registry,
     checkSameCluster: step('checkSameCluster')
+  }
+})
+await load('support/schema-codecs', {
+  './json-forms.ts': {
+    FORMS: [],
+    chosenForm() {},
+    createEncoder: async () => (text: string) => Buffer.from(`encoded ${JSON.parse(text)}`)
+  },
+  '@odradek/schema-registry/json': {
+    withSchemaIdHeader: String,
+    jsonDecoder: () => async (text: string) => (text === 'plain' ? assert.fail('no schema') : { text: `<${text}>` })
   }
 })
 await load('table', { '@odradek/connectors/follow-topic': { followTopic: step('follow', { read: 3, skipped: 1 }) } })
@@ -237,4 +250,31 @@ test('a table gets only committed records from the start on, and skips none unle
     }
   })
   assert.match((await run('table orders --to a', refusing('follow'))).text, /^1 refused/)
+})
+
+test('an encoded record loses the header of its old schema, and nothing is sent from a line on that does not fit', async () => {
+  const headers = ['__key_schema_id', '__value_schema_id'].map((key) => ({ key, value: '1' }))
+  for (const misfit of [{ value: '{' }, { valueBase64: Buffer.from('"\xff"', 'latin1').toString('base64') }]) {
+    const lines = [{ key: 'k', value: '7', headers }, { value: null }, misfit, { value: '8' }].map((one) =>
+      JSON.stringify(one)
+    )
+    const { isSuccess } = await run(`produce orders -i json --encode value ${REGISTRY} < ${lines.join('\n')}`)
+    assert.deepEqual(
+      [isSuccess, cluster.writes],
+      [false, ['send orders-* k=encoded 7 __key_schema_id:1', 'send orders-* null=null']]
+    )
+  }
+  await run(`produce orders --encode value --tombstone -k k ${REGISTRY} < \n`)
+  assert.deepEqual(cluster.writes, ['send orders-* k=null'])
+})
+
+test('a record that cannot be decoded is printed as it is, and fails the command at its end', async () => {
+  const { text } = await run(`consume dead -e -f %v --from-beginning --decode value ${REGISTRY}`)
+  assert.match(text, /^1 <a>plain<b>dead-0, offset 1: .*no schema\n$/)
+})
+
+test('a problem of one flow fails the status of a mirror', async () => {
+  const statusOfFlows = async () => [[], ['stuck']].map((problems) => ({ topics: [], problems }))
+  const { mirror } = await load('mirror', { '@odradek/cli/mirror-status': { statusOfFlows } })
+  assert.equal(await mirror(['status', 'file'], { cwd: '.', env: {}, out() {} }), 1)
 })

@@ -24,6 +24,7 @@ import {
   sendRecord,
   skipRecord
 } from '@odradek/operations'
+import { readDeadLetter } from '../../packages/operations/src/records/dead-letter.ts'
 import { partitionInfo } from './fake/admin.ts'
 import { FakeCluster, records } from './fake/cluster.ts'
 import { createShop, refusing, withMember, withOrders } from './fake/shop.ts'
@@ -428,4 +429,9 @@ test('only a browser that reconnects gets an empty stream for a passing error, a
     const shown = new Console(createShop(refusing('partitionsFor', code)))
     assert.equal((await shown.answer({ ...request, signal })).status, expected)
   }
+})
+
+test('a letter that has failed twice returns to where it failed last', () => {
+  const headers = ['first', 'last'].map((text) => ({ key: 'dlq.original.topic', value: { text } }))
+  assert.equal(readDeadLetter({ headers } as never)?.topic, 'last')
 })

@@ -264,6 +264,9 @@ test('a successor gets the replicas that it does not have yet', async () => {
   cluster.add('a', [3])
   const { moves } = await planRemoval(cluster.clients, { id: 3, successor: 2 })
   assert.deepEqual(moves.map(({ partition, to }) => `${partition}: ${to}`).sort(), ['0: 2,1', '1: 2'])
+  const busy = create([1, 3], { brokers: [1, 2, 3, 4] })
+  busy.add('b', [4], { bytes: GB })
+  assert.deepEqual((await planRemoval(busy.clients, { id: 3, successor: 4 })).moves[0].to, [1, 4])
 })
 
 test('a cancelled removal restores the cordon of its node, and only a refused cordon stops it', async () => {
@@ -378,6 +381,7 @@ test('a new node gets no id that a node or a replica has, and of the settings on
   )
   for (const taken of [2, 4]) await assert.rejects(join({ id: taken }), /The cluster has a node/)
   await assert.rejects(join({ id: 3, isReplacing: true }), /still runs/)
+  assert.equal((await join({ isVoter: true })).isVoter, true)
   cluster.isStatic = true
   await assert.rejects(join({ isVoter: true }), /are fixed/)
   assert.equal((await join({})).isVoter, false)
@@ -428,6 +432,13 @@ test('a broker is emptied also of late topics, and never onto a cordoned or full
   }
 })
 
+test('a broker is emptied also of a late partition that has a second replica', async () => {
+  const cluster = create([1, 3], { copyMs: 900 })
+  cluster.after(100, () => cluster.add('late', [2, 3]))
+  await carryOut(cluster, planBalancing(cluster.clients, { measureMs: 0, without: new Set([3]) }))
+  assert.deepEqual(cluster.find('late-0').replicas.toSorted(), [1, 2])
+})
+
 test('a balancing does not disturb running moves, and plans again when they have ended', async () => {
   const cluster = Object.assign(new FakeCluster(), { brokers: [1, 2], copyMs: 900 })
   for (const _ of [0, 1]) cluster.add('a', [2], { target: [1], bytes: GB })
@@ -475,6 +486,9 @@ test('a broker moves one log at a time to a usable disk, and only a cancellation
   assert.equal(await balance(deleted), 'true b 0')
   failed.after(100, () => Object.assign(failed.disks, { 1: [{ path: '/c', error: failure('KAFKA_STORAGE_ERROR') }] }))
   assert.equal(await balance(failed), 'false b 1')
+  const givenUp = withUnevenDisks()
+  givenUp.after(100, () => givenUp.partitions.map((one) => Object.assign(one, { futureDisk: undefined })))
+  assert.equal(await balance(givenUp), 'false b 0')
 })
 
 test('a console runs one task at a time, which begins no step after its cancellation, and the next one is not cancelled', async () => {

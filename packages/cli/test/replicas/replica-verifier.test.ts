@@ -53,3 +53,16 @@ test('records above the high watermark and truncated batches are not compared', 
   const cut = batch(0, 'a')
   assert.equal(verify([cut.subarray(0, cut.length - 1)], [batch(0, 'x')]).printed.length, 1)
 })
+
+test('the last response of a broker that has become silent is not compared with new records', () => {
+  const verifier = new ReplicaVerifier([{ ...replicas[0], offset: 2 }], () => {}, 0)
+  for (const [offset, brokers] of [
+    [2, [1, 2]],
+    [4, [1]]
+  ] as const) {
+    assert.equal(verifier.partitionsToFetch(1)[0].offset, offset)
+    for (const id of brokers)
+      verifier.add(id, [{ topic: 'orders', partition: 0, highWatermark: 6, records: batch(offset, 'a') }])
+    assert.ok(verifier.verify())
+  }
+})
