@@ -37,6 +37,7 @@ export {
   type ControllerRegistration,
   type Endpoint,
   hasOnlineDirectory,
+  hasUncordonedDirectory,
   isActive
 } from './image/cluster.ts'
 export type { Publication } from './image/image-chain.ts'

@@ -43,7 +43,16 @@ async function planNode(t: TestContext, { leaving = [] as number[], isEphemeral 
   const config = nodeConfig({ 'log.dirs': data, 'odradek.cores.port.step': '2', ...settings }, port)
   await formatNewDirectories(world, config)
   const plan = () =>
-    CoreNode.plan({ properties: {}, world, config, count: 2, leaving, isEphemeral, memoryBytes: 2 ** 30 })
+    CoreNode.plan({
+      properties: {},
+      overrides: new Map([['log.dirs', data]]),
+      world,
+      config,
+      count: 2,
+      leaving,
+      isEphemeral,
+      memoryBytes: 2 ** 30
+    })
   const [node, children, pass] = [await plan(), fakeProcesses(t), fakeTime(t)]
   const serve = async () => {
     const starting = node.start()
@@ -132,8 +141,18 @@ test('a node in memory fails with any of its brokers, and audits through one tha
 test('a core that leaves serves until it is drained, and keeps its folder until the cluster has forgotten it', async (t) => {
   const { data, children, pass, serve } = await planNode(t, { leaving: [3] })
   const [first, staying, leaving] = await serve()
-  await leaving.report({ type: 'loaded' })
-  assert.equal(new Map(leaving.take<NodeTask>()[0].overrides).get('cordoned.log.dirs'), '*')
+  for (const [child, core, cordoned] of [
+    [staying, 2, undefined],
+    [leaving, 3, '*']
+  ] as const) {
+    await child.report({ type: 'loaded' })
+    const [{ overrides, brokers }] = child.take<NodeTask>()
+    const settings = new Map(overrides)
+    assert.deepEqual(
+      [settings.get('cordoned.log.dirs'), settings.get('log.dirs'), brokers],
+      [cordoned, `${data}-core-${core}`, 3]
+    )
+  }
   const respond = async (request: object, obstacle?: string) => {
     assert.deepEqual([first.take(), markedCores(data)], [[request], [2, 3]])
     await first.report({ type: 'progress', obstacle })
@@ -245,12 +264,21 @@ const on = (replicas: number[], addingReplicas: number[] = [], removingReplicas:
   removingReplicas
 })
 
+const registration = (id: number, fields = {}) => ({
+  id,
+  rack: null,
+  fenced: false,
+  directories: ['d'],
+  cordonedDirectories: null,
+  ...fields
+})
+
 /** Its image follows `next` only when the caller waits for the metadata. */
 function fakeServer(
   partitions: object[],
   respond: (next: { partitions: object[]; ids: number[] }) => object = () => ({})
 ) {
-  const next = { partitions, ids: [1, 2] }
+  const next = { partitions, ids: [1, 2], fields: {} as Record<number, object> }
   const requests: unknown[] = []
   const server = {
     image: {},
@@ -259,7 +287,7 @@ function fakeServer(
       const { partitions, ids } = next
       server.image = {
         topics: () => [{ name: 't', partitions }],
-        brokers: new Map(ids.map((id) => [id, { id, rack: null }]))
+        brokers: new Map(ids.map((id) => [id, registration(id, next.fields[id])]))
       }
     },
     async callController(_: string, request: { topics?: { partitions: object[] }[]; brokerId?: number }) {
@@ -273,7 +301,7 @@ function fakeServer(
       return { errorCode: 0, errorMessage: null, responses: [], ...respond(next) }
     }
   }
-  return { server: server as never, requests }
+  return { server: server as never, requests, next }
 }
 
 test('a drain moves eight partitions at a time, and is done only when none is left', async () => {
@@ -364,7 +392,7 @@ test('a drain moves no replica to another leaving broker, and keeps the other re
         { name: 'a', partitions: [on([1]), on([1, 3])] },
         { name: 'b', partitions: [on([4, 2])] }
       ],
-      brokers: new Map([4, 3, 2, 1].map((id) => [id, { id, rack: null }]))
+      brokers: new Map([4, 3, 2, 1].map((id) => [id, registration(id)]))
     },
     async callController(_: string, { topics }: AlterPartitionReassignmentsRequest) {
       for (const { name, partitions } of topics)
@@ -415,16 +443,35 @@ test('a core has a folder beside each directory, and the failure of one disk doe
 test('of two cores that leave, both have ended before either is removed, and both return after an obstacle', async (t) => {
   const { data, children, pass, serve } = await planNode(t, { leaving: [3, 4] })
   const [first] = await serve()
-  for (const obstacle of ['a new partition must move', undefined]) {
-    first.take()
+  for (const [obstacle, pauseMs] of [
+    ['a new partition', 10_000],
+    ['another one', 20_000],
+    [undefined, 0]
+  ] as const) {
+    assert.equal(first.take().length, 1)
     await first.report({ type: 'progress' })
     for (const child of children.slice(-2)) {
       assert.deepEqual([first.sent, child.take()], [[], [STOP]])
       await child.exit(0)
     }
     assert.deepEqual(first.take(), [{ ...UNREGISTER, brokerIds: [1001003, 1001004] }])
-    await first.report({ type: 'progress', obstacle }).then(() => pass(10_000))
+    await first.report({ type: 'progress', obstacle }).then(() => pass(pauseMs))
   }
   await until(() => !existsSync(`${data}-core-4`))
-  assert.deepEqual([markedCores(data), children.length], [[2], 6])
+  assert.deepEqual([markedCores(data), children.length], [[2], 8])
+})
+
+test('a drain chooses the emptiest broker, unless that is cordoned, down, or in the rack of another replica', async () => {
+  const rows: [Record<number, object>, target: number][] = [
+    [{}, 4],
+    [{ 4: { cordonedDirectories: ['d'] } }, 1],
+    [{ 4: { fenced: true } }, 1],
+    [{ 1: { rack: 'a' }, 3: { rack: 'b' }, 4: { rack: 'b' } }, 1]
+  ]
+  for (const [fields, target] of rows) {
+    const { server, requests, next } = fakeServer([on([3, 2]), on([1]), on([1])])
+    Object.assign(next, { ids: [1, 2, 3, 4], fields })
+    await drain(server, [2])
+    assert.deepEqual(requests, [`0>3,${target}`], JSON.stringify(fields))
+  }
 })

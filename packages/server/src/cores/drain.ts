@@ -2,6 +2,7 @@
 // the metadata, so a step can be repeated after any crash. A step resolves to what remains, or to undefined when done.
 import { counted } from '@odradek/base'
 import type { BrokerServer } from '@odradek/broker'
+import { hasUncordonedDirectory, isActive } from '@odradek/metadata'
 import { planDrain } from '@odradek/placement'
 import { AlterPartitionReassignmentsRequest, ErrorCode, errorByCode, UnregisterBrokerRequest } from '@odradek/protocol'
 
@@ -37,7 +38,12 @@ export async function drain(server: BrokerServer, brokerIds: readonly number[]):
   if (next.length === 0) return remainder
   const staying = [...server.image.brokers.values()]
     .filter(({ id }) => !brokerIds.includes(id))
-    .map(({ id, rack }) => ({ id, rack: rack ?? undefined }))
+    .map((broker) => ({
+      id: broker.id,
+      rack: broker.rack ?? undefined,
+      // The leaving cores of another node are the emptiest brokers, and the controller refuses replicas for them.
+      isClosed: !isActive(broker) || !hasUncordonedDirectory(broker)
+    }))
   const moves = planDrain([...next, ...others], staying, brokerIds)
   const topics = Array.from(
     Map.groupBy(moves, ({ topic }) => topic),
