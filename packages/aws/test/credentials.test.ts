@@ -60,3 +60,17 @@ test('a search that never ends is given up', async () => {
   provider.state = 'up'
   assert.equal(await id(), '2')
 })
+
+test('given keys come before those of the environment, which are read again with their token', async (t) => {
+  const env = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret', AWS_SESSION_TOKEN: '' }
+  t.mock.property(process, 'env', env)
+  const [world, keys] = [new VirtualWorld(), { accessKeyId: 'given', secretAccessKey: '' }]
+  assert.deepEqual([needsProviders({}), needsProviders({ keys, role: { arn: '', sessionName: '' } })], [false, true])
+  assert.equal(await new AwsCredentialsSource(world, { keys }).get(), keys)
+  const source = new AwsCredentialsSource(world)
+  for (const sessionToken of [undefined, 'rotated']) {
+    env.AWS_SESSION_TOKEN = sessionToken ?? ''
+    assert.deepEqual(await source.get(), { accessKeyId: 'id', secretAccessKey: 'secret', sessionToken })
+    await world.advance(300_000)
+  }
+})

@@ -265,7 +265,10 @@ test('the coordinator may write control batches and larger batches than clients'
     producerEpoch: 1,
     timestamp: NOW
   })
-  const result = validate(marker, { origin: 'coordinator', config: { compressionType: 'gzip' } })
+  const result = validate(marker, {
+    origin: 'coordinator',
+    config: { compressionType: 'gzip', timestampType: 'LogAppendTime' }
+  })
   assert.equal(result.errorCode, ErrorCode.NONE)
   assert.deepEqual(
     [result.batches[0].isControl, result.batches[0].isTransactional, result.batches[0].compression],

@@ -165,3 +165,20 @@ test('the removal of a broker can be repeated after a crash, and other refusals 
   assert.equal(await remainder(ErrorCode.BROKER_ID_NOT_REGISTERED), undefined)
   assert.match(String(await remainder(ErrorCode.NOT_CONTROLLER)), /refuses with NOT_CONTROLLER/)
 })
+
+test('two further cores may not share a port, and each finds a controller that has another port than its quorum', () => {
+  const listeners = 'PLAINTEXT://:9092,CONTROLLER://:9000,SSL://:9112'
+  const config = node({
+    listeners,
+    'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL',
+    'odradek.metrics.listener': 'a:1',
+    'odradek.remote.cache.bytes': `${GIB}`
+  })
+  assert.throws(() => checkCollisions(config, [2, 4]), /9122, which is that of listener SSL of core 2/)
+  const settings = coreSettings(config, { core: 2, count: 2, isLeaving: false })
+  assert.match(String(settings.get('controller.quorum.bootstrap.servers')), /^localhost:9000,.*:9093$/)
+  assert.deepEqual(
+    [settings.get('odradek.metrics.listener'), settings.has('odradek.remote.cache.bytes')],
+    ['127.0.0.1:0', false]
+  )
+})

@@ -1,6 +1,6 @@
 // `odradek start --join`, against a cluster and with a broker that are plain objects.
 import assert from 'node:assert/strict'
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import fs, { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { OdradekError } from '@odradek/base'
@@ -10,7 +10,7 @@ import { adminConfigDefinitions, type BrokerConfig } from '@odradek/config'
 import { freePort } from '@odradek/testkit/ports'
 import { type StartBrokerOptions, startBroker } from '../src/start-broker.ts'
 import type { JoinOptions } from '../src/start-options.ts'
-import { fakeProcessEvents, fakeTime, occupyPort, temporaryFolder, turn } from './fakes.ts'
+import { fakeProcessEvents, fakeTime, occupyPort, shareMocks, temporaryFolder, turn } from './fakes.ts'
 
 const host = '127.0.0.1'
 const CLUSTER_ID = `${'B'.repeat(21)}A`
@@ -282,4 +282,15 @@ test('a join whose format has failed is not remembered', async (t) => {
   rmSync(logs, { recursive: true })
   await start({}, options)
   assert.deepEqual([roles(), readdirSync(logs).includes('meta.properties')], [['3 broker'], true])
+})
+
+test('what a node has learnt at its join is synced before it gets its name', async (t) => {
+  const { start, data } = await setUp(t)
+  const writes = t.mock.method(fs, 'writeFileSync').mock
+  shareMocks(t)
+  await start()
+  const own = writes.calls
+    .map(({ arguments: [path, , options] }) => [path, options])
+    .filter(([path]) => String(path).includes('joined'))
+  assert.deepEqual(own, [[join(data, 'joined.json.tmp'), { flush: true }]])
 })

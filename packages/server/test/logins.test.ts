@@ -160,3 +160,16 @@ test('steady use does not prolong the trust in a password, which counts for no o
     t.mock.timers.tick(30_000)
   }
 })
+
+test('a close ends the visits also when a running check fails', async (t) => {
+  let checks = 0
+  t.mock.method(Kafka.prototype, 'admin', () => ({
+    describeCluster: () => turn().then(() => assert.ok(checks++ > 0, 'away')),
+    async [Symbol.asyncDispose]() {}
+  }))
+  const closes = t.mock.method(Kafka.prototype, 'close').mock
+  const logins = new Logins({ brokers: '127.0.0.1:1', settings: {}, clientsOf: () => ({}) })
+  const [failing, accepted] = [...'ab'].map((username) => logins.clientsFor({ username, password: 'p' }))
+  await Promise.all([assert.rejects(failing, /away/), accepted, logins[Symbol.asyncDispose]()])
+  assert.equal(closes.callCount(), 1)
+})

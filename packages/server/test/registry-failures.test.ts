@@ -277,3 +277,18 @@ test('a large schema that waits gets its whole time, whatever the job before it 
       .then(() => started[0].report(started[0].take().join()))
   assert.deepEqual([await Promise.all(outcomes), started[0].isKilled], [[...'abc'], false])
 })
+
+test('a batch that comes while an earlier one is still checked does not get its verdict', async (t) => {
+  const started = fakeProcesses(t)
+  const checker = createBatchChecker({ world: new VirtualWorld(), config: nodeConfig(), listeners: [] } as never)
+  const check = (request: string) => checker.check(request as never)
+  const respond = (index: number) => {
+    const { id, request } = started[0].sent[index] as { id: number; request: string }
+    return started[0].report({ id, verdict: request })
+  }
+  const verdicts = [check('a'), check('b')]
+  await respond(1)
+  verdicts.push(check('c'))
+  await respond(2).then(() => respond(3))
+  assert.deepEqual(await Promise.all(verdicts), [...'abc'])
+})

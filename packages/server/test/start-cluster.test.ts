@@ -138,3 +138,14 @@ test('a data folder is refused when it is foreign, has other controllers, or has
   for (const [files, brokers, expected] of rows)
     assert.match(await checkClusterData(folderWith(t, files), brokers).then(String, String), expected)
 })
+
+test('a broker is restarted any number of times, unless its latest life was short', async (t) => {
+  const { children, pass, serve, finish, signal } = await begin(t)
+  await serve()
+  for (const [index, lifeMs] of [10_000, 10_000, 9_999].entries()) {
+    await children[2 + index].report(STARTED).then(() => pass(lifeMs))
+    await children[2 + index].exit()
+  }
+  signal()
+  assert.deepEqual([await finish(), children.length], [0, 5])
+})

@@ -22,7 +22,9 @@ test('folders of similar names that move in at once do not replace each other', 
   const exists = async (path: string) => names.some((name) => `/${name.toLowerCase()}` === path.toLowerCase())
   const folders = new NamedFolders({ exists, readdir: async () => names } as never, '')
   await Promise.all(
-    ['a', 'A', 'a'].map((name) => folders.moveIn(name, (path) => turn().then(() => void names.push(path.slice(1)))))
+    ['ab', 'Ab', 'ab', 'AB'].map((name) =>
+      folders.moveIn(name, (path) => turn().then(() => void names.push(path.slice(1))))
+    )
   )
-  assert.deepEqual(names, ['a', '+A+1', 'a'])
+  assert.deepEqual(names, ['ab', '+Ab+1', 'ab', '+AB+2'])
 })

@@ -18,6 +18,7 @@ import { controllerSecurity, interBrokerSecurity } from '../../src/authenticatio
 import { LoginCounts } from '../../src/authentication/sasl-session.ts'
 import { readKeySource, subjectClaim, unsecuredOptions } from '../../src/authentication/token-keys.ts'
 import { issue, jaas, NOW_MS, ONE, SecuredNode, type Settings, signingKey, TWO } from '../support/secured-node.ts'
+import { watch } from '../support/virtual-node.ts'
 
 const { SASL_AUTHENTICATION_FAILED: FAILED, UNSUPPORTED_SASL_MECHANISM, ILLEGAL_SASL_STATE } = ErrorCode
 const DAY_MS = 86_400_000
@@ -104,6 +105,34 @@ describe('with passwords,', () => {
     }
     node.authentication.onAbortedLogin(connection, '')
     assertCounts(node, 'ONE', { succeeded: 1, renewed: 2, failedRenewals: 4 })
+  })
+
+  test('a renewal with a delegation token marks the session, and ends it with the token', async () => {
+    const node = createNode({ 'delegation.token.secret.key': 's' })
+    const keys = scramKeys('sha256', pbkdf2Sync('a', 'salt', 4096, 32, 'sha256'))
+    node.image.scramCredentials.set(scramCredentialKey(ScramMechanism.SCRAM_SHA_256, 'ann'), {
+      salt: Buffer.from('salt'),
+      iterations: 4096,
+      ...keys
+    })
+    node.image.delegationTokens.set('t', {
+      tokenId: 't',
+      owner: 'User:ann',
+      expirationTimestamp: NOW_MS + 500,
+      maxTimestamp: Infinity
+    })
+    const byToken = scramMechanism({
+      mechanism: 'SCRAM-SHA-256',
+      username: 't',
+      password: tokenSecret('s', 't').toString('base64'),
+      nonce: () => 'nonce',
+      isToken: true
+    })
+    const { connection, login } = node.connect()
+    assert.deepEqual([await login(scram(256, 'a')), await login(byToken)], ['ann', 'ann'])
+    assert.deepEqual([connection.identity?.isByToken, connection.identity?.sessionEndMs], [true, 500])
+    await node.world.advance(501)
+    assert.equal(await node.connect().login(byToken), FAILED)
   })
 
   test('an exchange admits only its own requests, also when it is a renewal', async () => {
@@ -428,7 +457,9 @@ describe('with certificates,', () => {
     const reading = tls?.reload()
     await node.world.settle()
     const changing = node.change({ [`${ONE}ssl.keystore.location`]: '/new' })
+    const later = watch(node.change({ [`${ONE}ssl.keystore.location`]: '/new', 'num.io.threads': '9' }))
     await node.world.settle()
+    assert.equal(later.isDone, false)
     slow.resolve(Buffer.from(issuer.certificate))
     await Promise.all([reading, changing])
     assert.equal(shown(tls), renewed.certificate)
@@ -443,6 +474,7 @@ describe('with certificates,', () => {
     const middle = issue('middle', { issuer })
     const leaf = issue('broker', { issuer: middle })
     await check(leaf.certificate + middle.certificate + leaf.key)
+    await assert.rejects(node.check({ [`${ONE}ssl.keystore.location`]: '/none' }), /none/)
     await assert.rejects(check(pem(leaf)), /would not trust/)
     await assert.rejects(check(pem(issue('broker', { issuer, notAfterMs: NOW_MS - 5_000 }))), /expired/)
     await assert.rejects(new SecuredNode('SSL', {}).open(), /has no certificate/)

@@ -159,3 +159,16 @@ test('a client has at most 500 series of 16 labels, and is forgotten after three
   await world.advance(301)
   assert.equal(telemetry.clientCount, 0)
 })
+
+test('a cache evicts from as many owners as its limit needs, and a key that changes hands leaves its former owner', () => {
+  let bytesMax = 100
+  const cache = new FairCache<string, string>(() => bytesMax)
+  const set = (key: string, owner: string, bytes: number) => cache.set(key, owner, { owner, bytes })
+  set('moved', 'a', 5)
+  set('x', 'a', 40)
+  set('y', 'b', 30)
+  set('moved', 'c', 5)
+  bytesMax = 20
+  set('z', 'd', 1)
+  assert.deepEqual(Object.fromEntries(cache), { moved: 'c', z: 'd' })
+})

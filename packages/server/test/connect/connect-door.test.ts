@@ -92,7 +92,7 @@ test('the file connectors can be switched off, or confined to folders that no li
   for (const name of ['open', 'open-not']) mkdirSync(join(folder, name))
   symlinkSync(join(folder, 'open-not'), join(open, 'link'))
   symlinkSync(join(folder, 'missing'), join(open, 'dangling'))
-  const { plugins } = await loadPlugins(world, '1', { 'odradek.file.connectors.allowed.paths': open })
+  const { plugins } = await loadPlugins(world, '1', { 'odradek.file.connectors.allowed.paths': `${open}-too,${open}` })
   const sink = plugins.get('FileStreamSink') as SinkConnector
   await writeTo(sink, { file: join(open, 'new') }, [{ value: 'x' }])
   for (const path of ['../x', '../open-not/x', 'link/x', 'link/../x', 'dangling', 'missing/../../x']) {
@@ -110,7 +110,7 @@ test('a package has transforms, predicates and converters, and all plug-ins get 
     export default [
       { ...common, type: 'source', name: 's', async *read({ settings }) { yield { value: settings.text } } },
       { ...common, type: 'transformation', name: 'add', aliases: ['com.example.Add'],
-        create: ({ text }) => (record) => ({ ...record, value: { ...record.value, text } }) },
+        create: ({ text }) => (record) => ({ ...record, key: { ...record.key }, value: { ...record.value, text } }) },
       { ...common, type: 'predicate', name: 'late', create: () => async () => false },
       { ...common, type: 'converter', name: 'topic', create: () => ({ toConnect: (_, value) => ({ schema: null, value }) }) }
     ]`
@@ -123,11 +123,12 @@ test('a package has transforms, predicates and converters, and all plug-ins get 
   const record = {
     topic: 't',
     headers: [],
-    key: null,
+    key: json.toConnect(Buffer.from('{"k":2.0}')).value,
     value: json.toConnect(Buffer.from('{"a":1.0}')).value
   } as unknown as ConnectRecord
   const changed = plugins.part('transformation', 'com.example.Add', 'type').create({}, context)(record)
   assert.equal(String(json.fromConnect(null, changed?.value ?? null)), '{"a":1.0,"text":"given"}')
+  assert.equal(String(json.fromConnect(null, changed?.key ?? null)), '{"k":2.0}')
   assert.throws(() => plugins.part('predicate', 'late', 'type').create({}, context)(record), /true or false/)
   const converter = plugins.part('converter', 'topic', 'type').create({}, context)
   assert.deepEqual(converter.toConnect(null, 't'), { schema: null, value: 't' })

@@ -35,7 +35,10 @@ test("a stray error fails the running and all later calls of its sink, which is 
       write: () => new Promise(() => calls.push(settings)),
       flush: () => Promise.reject(new Error('flush')),
       tick: () => Promise.reject(new Error('tick')),
-      heldFrom: () => 7,
+      held: 7,
+      heldFrom() {
+        return this.held
+      },
       release: async (partitions: string) => partitions,
       close: async () => 'closed'
     }

@@ -3,7 +3,7 @@ import { EventEmitter } from 'node:events'
 import { type TestContext, test } from 'node:test'
 import type { Settings } from '@odradek/connect'
 import { VirtualWorld } from '@odradek/testkit/virtual-world'
-import { Channel, type TaskCalls, type WorkerCalls } from '../../src/connect/tasks/channel.ts'
+import { type Assignment, Channel, type TaskCalls, type WorkerCalls } from '../../src/connect/tasks/channel.ts'
 import { createLauncher, requestTaskConfigs } from '../../src/connect/tasks/launcher.ts'
 import { assertPending, fakeProcesses, turn } from '../fakes.ts'
 
@@ -188,8 +188,27 @@ test('the process for task configs is killed after any outcome, and the messages
 
 test('calls that end out of order each get their own result', async (t) => {
   const { channel } = launch(t, { fence: () => turn().then(refuse('fence')), verify: async () => {} })
-  assert.deepEqual(await Promise.all([channel.call('fence').catch(String), channel.call('verify')]), [
-    'Refusal: fence',
-    undefined
-  ])
+  const [first, slow] = [channel.call('verify'), channel.call('fence').catch(String)]
+  await first
+  assert.deepEqual(await Promise.all([slow, channel.call('verify')]), ['Refusal: fence', undefined])
+})
+
+test('a built-in connector gets a process with the files of its transforms, predicates and converters', async (t) => {
+  const children = fakeProcesses(t)
+  const worker = { 'key.converter': 'a', 'value.converter': 'unused' }
+  const settings = {
+    'value.converter': 'b',
+    transforms: 'x,y',
+    'transforms.y.type': 'c',
+    predicates: 'z',
+    'predicates.z.type': 'd'
+  }
+  const packageFiles = new Map([...'abcd', 'unused'].map((name) => [name, [name]]))
+  const host = { world: new VirtualWorld(), worker, plugins: { findPart: (_: string, name: string) => ({ name }) } }
+  createLauncher({ worker, providers: {}, packageFiles })(
+    host as never,
+    { id: {}, connector: { name: 'own' }, settings } as never
+  )
+  await children[0].report({ odradek: 'call', id: 0, name: 'assignment', args: [] })
+  assert.deepEqual(children[0].take<{ value: Assignment }>().at(-1)?.value.packageFiles, [...'abcd'])
 })

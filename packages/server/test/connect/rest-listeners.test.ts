@@ -107,6 +107,13 @@ test('HTTPS asks for certificates as it is told, trusts its own without its issu
     'listeners.https.ssl.keystore.location': store
   }
   assert.throws(() => restWarnings(worker), /ssl.client.auth has no effect/)
+  const forAdmin = {
+    'ssl.client.auth': 'required',
+    listeners: 'https://a:1',
+    'admin.listeners': 'https://a:2',
+    'admin.listeners.https.ssl.keystore.type': 'PEM'
+  }
+  assert.throws(() => restWarnings(forAdmin), /no effect on admin.listeners/)
   const complete = { ...worker, 'listeners.https.ssl.client.auth': 'Requested' }
   const { world, open } = fakeNetwork()
   await openRest(world, complete)

@@ -36,3 +36,12 @@ test('jobs wait in their order up to a limit in bytes, and failed ones give thei
     assert.deepEqual(started, [...jobs.keys()])
   }
 })
+
+test('each input has its own limit, which counts all chunks of its output', async () => {
+  const large = Buffer.alloc(2 ** 21, 'abc')
+  const input = zstdCompressSync(large)
+  await new NodeCodecThreads().run(0, async (thread) => {
+    assert.ok((await thread.decompress('zstd', input, 2 ** 23))?.equals(large))
+    assert.equal((await thread.decompress('zstd', input, large.length - 1))?.length, undefined)
+  })
+})

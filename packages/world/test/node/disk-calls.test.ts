@@ -104,6 +104,11 @@ describe('the disk of a machine', { skip: process.platform === 'win32' }, () => 
     }
   })
 
+  test('does not count the blocks that are reserved for root as free', async (t) => {
+    replaceBuiltin(t, fs.promises, { statfs: async () => ({ bsize: 10, blocks: 9, bfree: 3, bavail: 2 }) })
+    assert.deepEqual(await plain.space('/d'), { freeBytes: 20, totalBytes: 90 })
+  })
+
   test('takes no failure for an absent file, a foreign owner or a lost race', async (t) => {
     const run = trace(t)
     const open = () => isolated.open('/d', 'read').then(({ path }) => path)

@@ -135,3 +135,14 @@ test('a file in memory has the bytes of a plain buffer after any writes and trun
   await file.truncate(0)
   assert.equal(disk.usedBytes, 0)
 })
+
+test('the removal of a tree follows no link out of it', async () => {
+  using root = fs.mkdtempDisposableSync(join(tmpdir(), 'odradek-disk-'))
+  const [tree, other] = ['tree', 'other'].map((name) => join(root.path, name))
+  for (const disk of [nodeDisk, nodeDisk.isolate?.([root.path]) ?? assert.fail()]) {
+    for (const path of [tree, join(other, 'kept')]) await disk.mkdir(path)
+    fs.symlinkSync(other, join(tree, 'link'), 'junction')
+    await disk.removeTree(tree)
+    assert.deepEqual([fs.existsSync(tree), fs.readdirSync(other)], [false, ['kept']])
+  }
+})

@@ -220,3 +220,41 @@ test('the limit of a response counts all of its chunks', async (t) => {
   assert.equal(String((await new HttpClient({}).request({ ...GET, url, bodyBytesMax: 6 })).body), 'abcdef')
   await assert.rejects(new HttpClient({}).request({ ...GET, url, bodyBytesMax: 5 }), /longer than 5/)
 })
+
+test('the time of a request does not begin again with a redirect or a second attempt', async (t) => {
+  const late = new AbortController()
+  t.mock.method(AbortSignal, 'timeout', () => late.signal, { times: 1 })
+  let requests = 0
+  const server = http.createServer(({ socket }, response) => {
+    if (++requests === 2) return socket.destroy()
+    if (requests === 3) late.abort()
+    return response.writeHead(requests === 1 ? 302 : 200, { location: '/next' }).end()
+  })
+  const url = `http://127.0.0.1:${await listen(t, server)}`
+  await assert.rejects(new HttpClient({}).request({ ...GET, url, followsRedirects: true, keepsConnection: true }), {
+    code: 'ETIMEDOUT'
+  })
+})
+
+test('an exception from the proxy matches whole names, ports and ranges, and each scheme has its own login', () => {
+  for (const [NO_PROXY, direct, proxied] of [
+    ['a.test', 'b.a.test', 'ba.test'],
+    ['*.A.test:443', 'a.test', 'a.test:80'],
+    ['127.0.0.2-127.0.0.4', '127.0.0.4', '127.0.0.5'],
+    ['::1', '[::1]', 'a.test']
+  ]) {
+    const env = { NODE_OPTIONS: '--use-env-proxy', https_proxy: 'p', HTTPS_PROXY: 'other', NO_PROXY }
+    assert.deepEqual(
+      [direct, proxied].map((host) => findProxy(new URL(`https://${host}`), env)?.host),
+      [undefined, 'p']
+    )
+  }
+  const env = {
+    JAVA_TOOL_OPTIONS: '-Dhttps.proxyHost=old -Dhttp.proxyHost=::1',
+    KAFKA_OPTS: '-Dhttps.proxyHost=p -Dhttps.proxyUser=u -Dhttps.proxyPassword=%'
+  }
+  assert.deepEqual(
+    ['http', 'https'].map((scheme) => findProxy(new URL(`${scheme}://a.test`), env)?.href),
+    ['http://[::1]/', 'http://u:%25@p:443/']
+  )
+})

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import childProcess from 'node:child_process'
 import { EventEmitter } from 'node:events'
 import { test } from 'node:test'
-import { KerberosProcess } from '../../src/node/kerberos/kerberos-process.ts'
+import { KerberosProcess, type KerberosRequest } from '../../src/node/kerberos/kerberos-process.ts'
 
 test('calls may be retried in a new process when that of Kerberos ends, cannot start or hangs', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] })
@@ -55,4 +55,20 @@ test('waiting calls have a limit in bytes, and a response ends their share and t
     await Promise.all(calls)
     assert.equal(kill.mock.callCount(), kills)
   }
+})
+
+test('a login that begins while an earlier one waits does not get its ticket', async (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  const responses: object[] = []
+  const child = Object.assign(new EventEmitter(), {
+    unref() {},
+    send: ({ id, values }: KerberosRequest) => responses.push({ id, value: values[0] })
+  })
+  t.mock.method(childProcess, 'fork', () => child)
+  const kerberos = new KerberosProcess()
+  const tickets = [...'ab'].map((name) => kerberos.call('accept', [name]))
+  child.emit('message', responses.shift())
+  tickets.push(kerberos.call('accept', ['c']))
+  for (const response of responses) child.emit('message', response)
+  assert.deepEqual(await Promise.all(tickets), [...'abc'])
 })

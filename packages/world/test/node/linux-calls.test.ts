@@ -38,3 +38,36 @@ for (const [name, findFfi] of [
     socket.end()
     assert.equal(await received, 'of the file')
   })
+
+test('bytes count as cached only if each of their pages is and no call fails, and a failed send takes none', {
+  skip: process.platform !== 'linux' && 'needs Linux'
+}, () => {
+  const kernel = { coldPage: -1, failing: '', mappedBytes: 0n }
+  const functions = {
+    getpagesize: () => 10,
+    mmap(...[, length, , , , position]: bigint[]) {
+      if (kernel.failing === 'mmap') return -1n
+      kernel.mappedBytes += length
+      return position
+    },
+    mincore(address: bigint, _: bigint, pages: Buffer) {
+      pages.fill(1)[kernel.coldPage - Number(address) / 10] = 0
+      return kernel.failing === 'mincore' ? -1 : 0
+    },
+    munmap: (_: bigint, length: bigint) => (kernel.mappedBytes -= length),
+    send: () => -1n,
+    sendfile: () => -1n
+  }
+  const calls = loadLinuxCalls(() => ({ dlopen: () => ({ functions }) }) as never)
+  if (typeof calls === 'string') assert.fail(calls)
+  const isCached = (change: object) => Object.assign(kernel, change) && calls.isCached(1, 19, 20_002)
+  assert.deepEqual(
+    [0, 1, 1024, 1025, 2002, 2003].filter((coldPage) => isCached({ coldPage })),
+    [0, 2003]
+  )
+  assert.deepEqual(
+    [isCached({ failing: 'mmap' }), isCached({ failing: 'mincore' }), kernel.mappedBytes],
+    [false, false, 0n]
+  )
+  assert.deepEqual([calls.sendMore(1, Buffer.of(1)), calls.sendfile(1, 2, 0, 1)], [0, 0])
+})

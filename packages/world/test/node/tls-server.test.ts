@@ -8,6 +8,7 @@ import { RenewedTls } from '../../src/node/tls/renewed-tls.ts'
 import { withSocketFactory } from '../../src/node/tls/socket-factory.ts'
 import { tlsAcceptor } from '../../src/node/tls/tls-server.ts'
 import type { TlsListenerOptions } from '../../src/ports.ts'
+import { certificates } from './certificates.ts'
 import { fakeTime, replaceBuiltin, systemError, turn } from './mocks.ts'
 
 const OPTIONS: TlsListenerOptions = { clientAuth: 'none', ca: [] }
@@ -137,5 +138,28 @@ test("an application's socket that does not connect is destroyed, and only a fai
       fail(socket)
     ])
     assert.deepEqual([socket.destroyed, virtual.pendingTimers, world.heartbeatThread], [true, 0, undefined])
+  }
+})
+
+test('a resumed session without a certificate is refused where one is required, although Node calls it authorized', (t) => {
+  const { accept, clients, state } = setUp(t)
+  state.options = { ...OPTIONS, clientAuth: 'required' }
+  accept(1, { authorized: true, getPeerX509Certificate() {}, getCipher: () => ({}), write() {} })
+  clients[0].server?.emit('secureConnection', clients[0])
+  assert.deepEqual([state.secured, state.refused, clients[0].isDestroyed], [0, 1, true])
+})
+
+test('a renewal that changes only the authorities applies, also after the clock was set back', async (t) => {
+  fakeTime(t)
+  let next = OPTIONS
+  const renewed = new RenewedTls(OPTIONS, async () => next, new VirtualWorld().logger)
+  for (const [nowMs, ca] of [
+    [60_000, [certificates.authority.cert]],
+    [0, []]
+  ] as const) {
+    t.mock.timers.setTime(nowMs)
+    next = { ...OPTIONS, ca }
+    await renewed.renew()
+    assert.equal(renewed.current, next)
   }
 })

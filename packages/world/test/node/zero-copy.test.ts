@@ -230,3 +230,18 @@ test('the descriptor of a file stays open until the last of several reads has en
       )
   }
 })
+
+test('the rest of a region is sent from the cache only if that rest is cached, and a cold read drops only its pages', async (t) => {
+  const { open, pass } = setUp(t)
+  const { kernel, socket, lend, cache } = open()
+  const sends = t.mock.method(kernel, 'sendfile').mock
+  kernel.room = () => 0
+  socket.write([lend()])
+  await pass(5)
+  Object.assign(kernel, { isCached: (_: number, position: number) => position === 0 })
+  await kernel.finish()
+  assert.deepEqual([sends.callCount(), Buffer.concat(kernel.received).length], [1, 20_000])
+  const advice = t.mock.method(kernel, 'advise').mock
+  cache.spare?.(7, 9)?.()
+  assert.deepEqual(advice.calls.at(-1)?.arguments, [FD, 7, 9, 'dontNeed'])
+})
