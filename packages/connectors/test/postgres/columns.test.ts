@@ -57,3 +57,9 @@ test("a value that has no text for its column is the fault of the sink's record"
   ]
   for (const misfit of misfits) assert.throws(() => text(...misfit), DataError)
 })
+
+test('the precision of a numeric with a negative scale includes the zeros at its end', () => {
+  const parameters = (modifier: number) => mapping('numeric', 'adaptive', modifier).schema.parameters
+  assert.deepEqual(parameters((3 << 16) + (-2 & 0x7ff) + 4), { scale: '0', 'connect.decimal.precision': '5' })
+  assert.deepEqual(parameters(NUMERIC_5_2), { scale: '2', 'connect.decimal.precision': '5' })
+})

@@ -126,8 +126,10 @@ function decimalMapping(modifier: number): Mapping {
   }
   if (modifier >= 0) {
     // The scale has 11 bits and a sign. Values with a negative scale are printed as whole numbers.
-    const scale = Math.max(0, ((modifier - 4) << 21) >> 21)
-    const parameters = { scale: String(scale), 'connect.decimal.precision': String((modifier - 4) >> 16) }
+    const declaredScale = ((modifier - 4) << 21) >> 21
+    const scale = Math.max(0, declaredScale)
+    const precision = ((modifier - 4) >> 16) + scale - declaredScale
+    const parameters = { scale: String(scale), 'connect.decimal.precision': String(precision) }
     return { schema: { ...decimalSchema(scale), parameters }, parse }
   }
   const fields = [
