@@ -478,3 +478,39 @@ test('a lost response is recognized among older snapshots, also for a change wit
   await lake.complete(commitSnapshot(await load(), EMPTY))
   assert.equal(lake.metadata.snapshots.length, 2)
 })
+
+test('a commit that fails while it writes its manifests or their list leaves no file', async () => {
+  for (const step of [0, 1, 2]) {
+    const { lake, commit } = await open(UPSERTS)
+    let left = step
+    lake.before(
+      ({ url }) => url.endsWith('.avro') && left-- === 0,
+      (request) => ({ ...lake.handle(request), status: 400 })
+    )
+    await assert.rejects(commit(), /refuses/)
+    assert.deepEqual([...lake.objects.keys()], [])
+  }
+})
+
+test('files stay for an attempt that may still be applied, although an earlier attempt has lost its race', async () => {
+  const { lake, commit, load } = await open()
+  lake.before(isCommit, async () => {
+    await commitSnapshot(await load(), EMPTY)
+    lake.before(isCommit, () => reply(400))
+  })
+  await assert.rejects(commit(), /refuses/)
+  lake.handle(lake.requests.findLast(isCommit) ?? assert.fail())
+  assert.deepEqual(await lake.ids(), [0])
+})
+
+test('a missing bucket is no missing file, and offsets of a later version are not overwritten', async () => {
+  const { lake, commit, load } = await open()
+  const { files } = await load()
+  lake.before(
+    () => true,
+    () => ({ status: 404, body: Buffer.from('<Error><Code>NoSuchBucket</Code></Error>') })
+  )
+  await assert.rejects(files.read('s3://lake/a'), /the bucket lake refuses/)
+  Object.assign(lake.metadata.properties, { 'odradek.offsets.main.c': '{"version":2,"topics":[]}' })
+  await assert.rejects(commit(), /use a later Odradek/)
+})

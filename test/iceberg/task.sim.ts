@@ -256,3 +256,37 @@ test('a refusal of any one change to the lake fails the write, whose repetition 
     assert.deepEqual([await task.lake.rows(), task.rejected], [rows, []])
   }
 })
+
+test('only records within both the offsets and the times of their earlier partition count as restored', async () => {
+  for (const [choice, more, ids] of [
+    ['skip', {}, [0, 1]],
+    ['write', {}, [0, 1, 2]],
+    ['fail', { offset: 2 }, [0, 1, 2]],
+    ['fail', { timestamp: 8 }, [0, 1, 2]],
+    ['fail', OTHER, [0, 1, 2]]
+  ] as const) {
+    const { lake, write, commit } = await open({ 'iceberg.restored.records': choice })
+    for (const record of [
+      row(0, { timestamp: 7 }),
+      row(1, { timestamp: 5 }),
+      row(2, { topicId: 'B', offset: 1, timestamp: 7, ...more })
+    ]) {
+      await write(record)
+      await commit()
+    }
+    assert.deepEqual(await lake.ids(), ids)
+  }
+})
+
+test('an update of the key removes the old row, a deleted key may return, and two partitions take no truncate', async () => {
+  const { lake, commit, rejected } = await open(UPSERTS, { countPartitions: async () => 2 })
+  await commit({ id: 0 }, { id: 1 })
+  await commit(change('u', { id: 2 }, { id: 0 }), change('d', null, { id: 1 }), { id: 1 }, change('t', null))
+  assert.deepEqual([await lake.ids(), rejected], [[1, 2], [5]])
+})
+
+test('rows beyond iceberg.control.commit.bytes are committed before their interval ends', async () => {
+  const { lake, write } = await open({ 'iceberg.control.commit.bytes': '1' })
+  await write(row(0))
+  assert.deepEqual(await lake.ids(), [0])
+})

@@ -40,6 +40,7 @@ test('snapshots expire by their count or by the age of their successors, unless 
   for (const [countMax, change, kept, branch = 'main'] of [
     [2, {}, [3, 4]],
     [9, {}, [2, 3, 4]],
+    [1, { properties: { 'gc.enabled': 'FALSE' } }, [1, 2, 3, 4]],
     [1, {}, [1, 2, 3, 4], 'unborn'],
     [1, { properties: age(4) }, [2, 3, 4]],
     [9, { properties: { ...age(0), 'history.expire.min-snapshots-to-keep': '0' } }, [4]],

@@ -56,7 +56,10 @@ export async function commitSnapshot(table: Table, change: Change): Promise<void
       if (table.metadata.snapshots.some((snapshot) => snapshot['snapshot-id'] === id)) return []
       const properties = await change.check()
       const attempt = { id, sequence: table.metadata['last-sequence-number'] + 1, paths: [table.newPath('metadata')] }
-      const updates = await prepareSnapshot(table, change, attempt)
+      const updates = await prepareSnapshot(table, change, attempt).catch(async (error) => {
+        await table.discard(attempt.paths)
+        throw error
+      })
       attempts.push(attempt)
       if (Object.keys(properties).length > 0) updates.push({ action: 'set-properties', updates: properties })
       return updates
