@@ -600,3 +600,21 @@ test('a mapping is left alone when any index behind the name has a field beside 
   await run.write([TYPED])
   assert.deepEqual(steps(run), ['GET _mapping', 'POST _bulk'])
 })
+
+test('each partition of a request is judged by the end of its own log', async () => {
+  const run = await open({}, results(conflictWith(5), conflictWith(5)))
+  const ends = [9, 2]
+  Object.defineProperty(run, 'endOffset', { get: () => ends.shift() })
+  const partitions = [PARTITION, { ...PARTITION, partition: 1 }]
+  await run.write(partitions.map((partition) => ({ ...partition, key: 'a', value: {} })))
+  assert.deepEqual(
+    partitions.map((partition) => run.sink.heldFrom?.(partition)),
+    [0, undefined]
+  )
+})
+
+test('a duplicate is looked up in the backing index of its data stream', async () => {
+  const run = await open(STREAM, results({ status: 409, _index: '.ds-000002' }))
+  await run.write([{ value: {} }])
+  assert.equal(run.bodies().at(-1), '{"docs":[{"_index":".ds-000002","_id":"t+0+0"}]}')
+})

@@ -232,6 +232,7 @@ test('a stream gives its messages before its failure, and confirms only stored p
     const run = replicate()
     run.keepAlive(18)
     await fail(run)
+    run.ended.resolve()
     assert.equal((await run.stream.take()).length, 1)
     run.keepAlive(18)
     await assert.rejects(run.stream.take(), message)
@@ -241,6 +242,9 @@ test('a stream gives its messages before its failure, and confirms only stored p
 
 test('a stream with a full queue rests, which is no silence of the server', async () => {
   const { seen, stream, keepAlive, wait } = replicate()
+  keepAlive(18)
+  assert.equal(seen.isPaused, false)
+  await stream.take()
   keepAlive(1 << 20)
   wait()
   assert.ok(seen.isPaused && seen.tick)

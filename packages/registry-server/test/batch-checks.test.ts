@@ -95,3 +95,12 @@ test('errors come in the order of their records, one for each, and their number 
   const many = Array.from({ length: 1002 }, (_, id) => ({ value: framed(id + 1) }))
   assert.match((await errors(many)).join(), /1001 The value has one of too many schema ids$/)
 })
+
+test('a key has its own subject and its own header', async () => {
+  const run = open()
+  const records = [{ key: Buffer.of(2), value: framed(1, 2), headers: [{ key: '__key_schema_id', value: framed(1) }] }]
+  const errors = () => run.errors(records, [DECODES, { ...DECODES, part: 'key' }])
+  assert.deepEqual(await errors(), ['0 The key has the schema id 1, which is not registered under the subject t-key'])
+  run.subjects.push('t-key')
+  assert.deepEqual(await errors(), [])
+})

@@ -19,6 +19,7 @@ export class FakeCluster {
   readonly clients = new Set<object>()
   topicId: string | undefined
   brokers = 4
+  cleanupPolicy = 'compact'
   nowMs = 0
   /** Gets the name of each call before its effect, and `NAME response` after it. */
   intercept: (call: string) => unknown = () => undefined
@@ -108,7 +109,9 @@ export class FakeCluster {
           if (!validateOnly) this.topicId ??= `id ${this.created.push(topic)}`
         }),
       describeConfigs: () =>
-        this.#adminCall('describeConfigs', () => ({ entries: new Map([['cleanup.policy', { value: 'compact' }]]) })),
+        this.#adminCall('describeConfigs', () => ({
+          entries: new Map([['cleanup.policy', { value: this.cleanupPolicy }]])
+        })),
       describeClassicGroups: () => this.#adminCall('describeClassicGroups', () => undefined),
       describeTransactions: () =>
         this.#adminCall('describeTransactions', () => assert.ok(this.#epoch, failure('TRANSACTIONAL_ID_NOT_FOUND'))),

@@ -220,6 +220,15 @@ test('each keyword of a JSON Schema may be kept and widened, and not narrowed', 
     [{ dependencies: { a: ['b'] } }, {}],
     [{ allOf: [number, { minimum: 0 }] }, number],
     [integer, { anyOf: [integer, { type: 'null' }] }],
+    ...['contains', 'if', 'then', 'else'].map((keyword) => [{ [keyword]: integer, minContains: 0 }, {}]),
+    ...['pattern', '$dynamicRef', '$recursiveRef'].map((keyword) => [{ [keyword]: '#' }, {}]),
+    ...[integer, number].map((type) => [{ ...type, maximum: 1 }, type]),
+    [{ properties: { a: {} }, required: ['a'] }, { properties: { a: { default: 1 } } }],
+    [
+      { ...closed, patternProperties: { a: number, b: integer } },
+      { additionalProperties: integer, patternProperties: { a: number } }
+    ],
+    [{ ...closed, properties: { a: number }, patternProperties: { a: integer } }, { properties: { a: integer } }],
     [false, true]
   ]) {
     const [narrow, wide] = pair.map((schema) => JSON.stringify(schema))
@@ -327,4 +336,38 @@ test('a pair that was compatible only by a wrong assumption is compared again, a
   assert.deepEqual([chain(0, 300), chain(1000, 1300)], [[], []])
   assert.throws(() => chain(2000, 2500), /too complex/)
   assert.throws(() => new Pairs().step(1_000_001), /too complex/)
+})
+
+test('a Protobuf scalar may change only within its encoding', () => {
+  const groups = [
+    'int32 int64 uint32 uint64 bool E',
+    'sint32 sint64',
+    'string bytes',
+    'fixed32 sfixed32',
+    'fixed64 sfixed64',
+    'float',
+    'double'
+  ]
+  const types = groups.flatMap((group) =>
+    group
+      .split(' ')
+      .map((type) => ({ group, type, schema: protobuf.parse(proto(`enum E { Z = 0; } ${type} a = 1;`), []) }))
+  )
+  for (const reader of types)
+    assert.equal(
+      types
+        .filter(({ schema }) => reader.schema.reasonsNotToRead(schema).length === 0)
+        .map(({ type }) => type)
+        .join(' '),
+      reader.group
+    )
+})
+
+test('an imported message is compared in the direction of the message that uses it', () => {
+  const [one, two] = ['', 'int32 b = 2;'].map((more) =>
+    protobuf.parse(`${proto('N n = 1;')} import "n.proto";`, [
+      { name: 'n.proto', schema: `syntax = "proto3"; message N { oneof o { int32 a = 1; ${more} } }` }
+    ])
+  )
+  assert.deepEqual([two.reasonsNotToRead(one), one.reasonsNotToRead(two)[0].errorType], [[], 'ONEOF_FIELD_REMOVED'])
 })

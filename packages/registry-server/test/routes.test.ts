@@ -427,3 +427,41 @@ test('of several matching versions the latest counts, and one live version among
     post('s', { ...INT, metadata: { tags: { a: [], b: ['x', 1] } } }, 42201)
   ])
 })
+
+test("a change of a subject's config keeps its other fields, and copies none from a wider scope", async () => {
+  await open([
+    config('s', { normalize: true }),
+    config('s', { compatibilityGroup: 'major' }),
+    config('', { compatibility: 'NONE' }),
+    post('s', INT),
+    post('s', STRING),
+    ['DELETE /subjects/s', [1, 2]],
+    ['DELETE /subjects/s/versions/1?permanent=true', 1],
+    ['GET /config/s', { normalize: true, compatibilityGroup: 'major' }]
+  ])
+})
+
+test('two contexts have their own ids, and the references of a reference are in its context', async () => {
+  await open([
+    post(':.a:r', INNER, { id: 1 }),
+    post(':.b:r', LONG, { id: 1 }),
+    ['GET /contexts/.b/schemas/ids/1', LONG],
+    post(':.a:middle', outer('r')),
+    post(':.b:top', {
+      schema: record([{ name: 'o', type: 'Outer' }], 'Top'),
+      references: [{ name: 'Outer', subject: ':.a:middle', version: 1 }]
+    })
+  ])
+})
+
+test('a soft-deleted version passes on no metadata, and gets no new reference', async () => {
+  await open([
+    post(':.c:r', INNER),
+    post(':.c:r', { schema: record([]), metadata: { properties: { a: 'b' } } }),
+    ['DELETE /subjects/:.c:r/versions/2', 2],
+    post(':.c:u', outer('r', 2), /42201.*is deleted/),
+    post(':.c:u', outer('r', -1), outer('r', 1)),
+    post(':.c:r', { schema: '' }, { version: 1 }),
+    post(':.c:r', INNER, { version: 1 })
+  ])
+})

@@ -50,12 +50,13 @@ test("Redpanda's records count as they do there, also in a copy of its topic", (
   }
 })
 
-test('CLEAR_SUBJECT removes only soft-deleted versions', () => {
+test('CLEAR_SUBJECT removes only the soft-deleted versions of its subject', () => {
   const state = new State()
   const live = { ...version, version: 2, deleted: false }
-  for (const value of [version, live]) state.replay({ key: schemaKey(value), value }, 0)
+  const other = { ...version, subject: 't' }
+  for (const value of [version, live, other]) state.replay({ key: schemaKey(value), value }, 0)
   state.replay({ key: { keytype: 'CLEAR_SUBJECT', subject: 's', magic: 0 }, value: { subject: 's' } }, 1)
-  assert.deepEqual(state.versions('s', { deleted: true }), [live])
+  assert.deepEqual(state.inScope(''), [live, other])
 })
 
 test('the level and the mode of the default context do not reach other contexts', () => {

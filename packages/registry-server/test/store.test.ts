@@ -285,3 +285,19 @@ test('a write is confirmed without a second attempt when its replay is slow, and
   cluster.intercept = (name) => name === 'poll' && setImmediate()
   assert.deepEqual([(await register(registry, 's')).id, cluster.nowMs], [1, 0])
 })
+
+test('nothing is written to a topic that also deletes by retention, until its policy is corrected', async () => {
+  const cluster = Object.assign(new FakeCluster(), { cleanupPolicy: 'compact,delete' })
+  const registry = cluster.open()
+  for (const _ of [1, 2]) assert.match((await register(registry, 's')).message, /loses schemas/)
+  cluster.cleanupPolicy = 'compact'
+  assert.equal((await register(registry, 't', 'long')).id, 1)
+})
+
+test('a deletion has a tombstone for each spelling of its key, and for no other key', async () => {
+  const cluster = new FakeCluster()
+  for (const [seq, subject] of [...'sst'].entries())
+    cluster.append({ ...scopeKey('CONFIG', subject), seq }, { subject, compatibilityLevel: 'FULL' })
+  await call(cluster.open(), 'DELETE /config/s')
+  assert.deepEqual(cluster.uncommittedView, [{ subject: 't', compatibilityLevel: 'FULL' }])
+})

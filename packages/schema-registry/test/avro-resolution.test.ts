@@ -121,3 +121,14 @@ test('a number is never narrowed, and takes the first branch that can hold it', 
   assert.match(String(await brought(written, record('int'), { a: 1 })), /long cannot be read as int/)
   assert.deepEqual(await brought(written, record(['int', 'double']), { a: 1 }), { a: { double: 1 } })
 })
+
+test("a renamed enum or fixed is found by the reader's alias, and not by the writer's", async () => {
+  for (const [old, a] of [
+    [state(two), 'NEW'],
+    [{ type: 'fixed', name: 'Id', size: 1 }, Buffer.of(1)]
+  ] as const) {
+    const [before, after] = [record(old, 'old.Order'), record({ ...old, name: 'Renamed', aliases: [old.name] })]
+    assert.deepEqual(await brought(before, after, { a }), { a })
+    assert.match(String(await brought(after, before, { a })), /Renamed cannot be read/)
+  }
+})

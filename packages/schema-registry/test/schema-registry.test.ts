@@ -320,3 +320,14 @@ test('a version with a wrong field is refused, and references have their own ver
     /more than 1000/
   )
 })
+
+test('each GUID has its own cached schema', async () => {
+  const { registry, requests } = scripted((request) => ({ schema: request.at(-1) }))
+  for (const guid of 'abab') assert.equal((await registry.getById(guid)).schema, guid)
+  assert.equal(requests.length, 2)
+})
+
+test('a list with one wrong entry is refused, and so is a response that is no list', async () => {
+  for (const response of [[1, 'two'], {}])
+    await assert.rejects(scripted(() => response).registry.versions('s'), { code: 'SCHEMA_INVALID' })
+})

@@ -361,3 +361,32 @@ test('a signal ends the creation of a serde at each request for its subject', as
       })
     }
 })
+
+test('two topics that load one id at once get their own schemas, which may differ only in their imports', async () => {
+  const registry = {
+    getById: (_: number, scope: object) => scope,
+    resolve: ({ subject = '' }) => ({ schema: '"R"', imports: [{ name: 'R', schema: subject }] })
+  }
+  const readers = new Readers({
+    registry: registry as never,
+    subject: undefined,
+    subjectOfTopic: String,
+    compile:
+      ({ imports }) =>
+      () =>
+        imports[0].schema
+  })
+  const topics = ['a', 'b']
+  await Promise.all(topics.map((topic) => readers.load(1, topic)))
+  assert.deepEqual(
+    topics.map((topic) => readers.require(1, topic)(Buffer.of())),
+    topics
+  )
+})
+
+test('a further topic whose latest schema has another type is not written', async () => {
+  const { registry } = scripted(() => stored(1, { schema: '{"type":"string"}' }))
+  const serde = await jsonSchema({ registry, schema: { type: 'string' }, useLatestVersion: true })
+  await assert.rejects(async () => serde.prepareWriting({ topic: 'u', isKey: false }), /of type AVRO/)
+  assert.throws(() => serde.serialize('a', 'u'), /only reads/)
+})

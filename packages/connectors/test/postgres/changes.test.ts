@@ -285,3 +285,22 @@ test('a change of one of two columns moves a key, and a BEGIN has the offset bef
   const records = await send(begin(), relation({ key: ['id', 'note'] }), update(['1', 'x'], ['1', 'y']))
   assert.deepEqual([records.map(describe), records[0].offset.changes], [['db.transaction', 'd a1', 'c a1 y'], 0])
 })
+
+test('the copied part of one table says nothing about the rows of another', async () => {
+  const { events } = await open(
+    { 'skipped.operations': 'none' },
+    { ...UP_TO_5, partial: { ...UP_TO_5.partial, tableId: 2 } }
+  )
+  assert.deepEqual(await events(PLAIN, TRUNCATE), [])
+})
+
+test('each of two omitted values gets its own column, unless a part of the key has left the table', async () => {
+  const { server, logged, send, relation } = await open(RESELECTS)
+  for (const { columns } of [logged, server.tables.a])
+    columns.push(...['part', 'more'].map((name) => ({ ...columns[1], name })))
+  server.intercept = (text, key) => text.startsWith('SELECT "note"') && [[`note ${key}`, `more ${key}`]]
+  const messages = [begin(), relation({ key: ['id', 'part'] }), update(undefined, ['1', undefined, 'p', undefined])]
+  assert.deepEqual(fields((await send(...messages))[0]).after, { id: 1, note: 'note 1,p', part: 'p', more: 'more 1,p' })
+  server.tables.a.columns[2].name = 'renamed'
+  assert.equal(fields((await send(...messages.slice(1)))[0]).after.note, PLACEHOLDER)
+})

@@ -275,3 +275,19 @@ test('settings that the sink could not follow are refused before it starts', () 
   ] as const)
     assert.throws(() => check?.({ 'connection.url': URL, ...settings }), message)
 })
+
+test('two upserts share a statement only with the same table and columns, and with keys that differ in any part', () => {
+  const first = { action: 'upsert', table: 't', key: ['a', 'b'], others: ['c'], values: ['1', '1', 'x'] }
+  const count = (change: object) =>
+    groupIntoRuns([first, { ...first, values: ['1', '2', 'x'], ...change }] as never, 9).length
+  assert.equal(count({}), 1)
+  for (const change of [
+    { values: ['1', '1', 'y'] },
+    { others: ['d'] },
+    { key: ['b', 'a'] },
+    { key: ['a'], others: ['b', 'c'] },
+    { table: 'u' },
+    { action: 'insert' }
+  ])
+    assert.equal(count(change), 2, JSON.stringify(change))
+})
