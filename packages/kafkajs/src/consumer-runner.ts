@@ -120,9 +120,11 @@ export class ConsumerRunner {
     const own = handled.getStore()
     const works = [...this.#works.values()]
     const others = works.filter((work) => work !== own)
+    // The first handler of a batch may call this before `busy` is set.
+    const ownEnd = Promise.resolve().then(() => own?.busy)
     await Promise.all([
       endsWithin(Promise.all(others.map(({ busy }) => busy)), WORK_MS),
-      own !== undefined && works.includes(own) && endsWithin(Promise.resolve(own.busy), OWN_HANDLER_MS)
+      own !== undefined && works.includes(own) && endsWithin(ownEnd, OWN_HANDLER_MS)
     ])
     clearInterval(this.#heartbeats)
     // Closing revokes the partitions, which commits resolved messages.

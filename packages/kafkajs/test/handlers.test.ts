@@ -198,7 +198,7 @@ for (const [end, count] of [
 ] as const)
   test(`the ${end} of a transaction leaves ${count} of its offsets uncommitted`, async (t) => {
     let uncommitted = () => ({ topics: [] as never[] })
-    const { kafka, deliver } = await running(t, {
+    const { kafka, native, deliver } = await running(t, {
       autoCommit: false,
       eachMessage: undefined,
       async eachBatch(payload) {
@@ -210,6 +210,9 @@ for (const [end, count] of [
     await producer.connect()
     const transaction = await producer.transaction()
     await transaction.sendOffsets({ consumerGroupId: 'g', ...uncommitted() })
+    native.commitTransaction = refuse('REQUEST_TIMED_OUT')
+    await assert.rejects(transaction.commit())
+    delete native.commitTransaction
     await transaction[end]()
     assert.equal(uncommitted().topics.length, count)
   })
@@ -261,4 +264,35 @@ test('a handler that fails during a stop causes neither a crash nor a back-off',
   const stopped = watch(consumer.stop())
   for (const error of [new TypeError(), new Error()]) await finish(error)
   assert.deepEqual([stopped.state, crashes], ['done', []])
+})
+
+test('a batch from before a seek resolves nothing, and commits only the offsets that it names', async (t) => {
+  const { consumer, deliver, commits } = await running(t, {
+    eachMessage: undefined,
+    async eachBatch({ resolveOffset, commitOffsetsIfNecessary }): Promise<void> {
+      await commitOffsetsIfNecessary({ topics: [{ topic: 'a', partitions: [at(1, 7)] }] })
+      consumer.seek(at(0, -2))
+      resolveOffset('4')
+    }
+  })
+  await deliver({ 0: [4, 5] })
+  assert.deepEqual(commits, ['1@7'])
+})
+
+test('the last message commits the markers after it, and a commit that the group has overtaken is no crash', async (t) => {
+  const { native, deliver, finish, commits, crashes } = await running(t)
+  native.consumedOffsets = () => [{ ...ASSIGNED[0], offset: 9 }]
+  await deliver({ 0: [4] }).then(() => finish())
+  for (const code of ['REBALANCE_IN_PROGRESS', 'UNKNOWN_MEMBER_ID', 'FENCED_INSTANCE_ID'] as const) {
+    native.commitSync = refuse(code)
+    await deliver({ 1: [0] }).then(() => finish())
+  }
+  assert.deepEqual([commits, crashes], [['0@9'], []])
+})
+
+test('a handler that awaits the stop of its consumer uses half a second of the time for the end', async (t) => {
+  const { consumer, deliver, advance, calls } = await running(t, { eachMessage: (): Promise<void> => consumer.stop() })
+  await deliver({ 0: [0] })
+  await advance(500)
+  assert.deepEqual(calls('close'), [[{ timeoutMs: 8500 }]])
 })

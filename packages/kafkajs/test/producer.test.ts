@@ -205,3 +205,28 @@ test('a send is refused while its transaction commits', async (t) => {
   void transaction.commit()
   await assert.rejects(transaction.sendBatch({ topicMessages: [record()] }), FINAL)
 })
+
+test('each compression has its own native producer, and so have transactions', async (t) => {
+  const { producer, calls } = await start(t, { ...TRANSACTIONAL, transactionTimeout: 7 })
+  await (await producer.transaction()).send(record())
+  for (const compression of [1, 0] as const) await producer.send({ ...record(), compression })
+  assert.partialDeepStrictEqual(calls('producer').flat(), [
+    { ...TRANSACTIONAL, transactionTimeoutMs: 7 },
+    { compressionType: 'gzip' },
+    { compressionType: 'none' }
+  ])
+})
+
+test('a send fails with the error of a later message', async (t) => {
+  const { producer } = await start(t)
+  await assert.rejects(producer.sendBatch({ topicMessages: [record(), record({ partition: 9 })] }), /no partition 9/)
+})
+
+test('disconnect waits for a send although another one has failed', async (t) => {
+  const { producer, native, calls, advance } = await start(t)
+  native.partitionsFor = (topic) => (topic === 'a' ? new Promise(() => {}) : refuse('INVALID_TOPIC_EXCEPTION')())
+  for (const topic of 'ab') watch(producer.send({ ...record(), topic }))
+  void producer.disconnect()
+  await advance()
+  assert.deepEqual(calls('closeAll'), [])
+})

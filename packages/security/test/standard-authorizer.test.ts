@@ -74,7 +74,7 @@ test('permission to write to any topic exists unless every allowed topic is deni
   assert.equal(may(acl({ resourceName: '*', operation: ALL }), deny({ operation: WRITE })), true)
   assert.equal(may(allow, deny({ resourceName: '*', operation: ALL })), false)
   assert.equal(may(acl({ operation: READ })), false)
-  assert.equal(may(allow, deny({ operation: WRITE })), false)
+  assert.equal(may(allow, deny({ operation: WRITE }), deny({ ...prefix, resourceName: 'x' })), false)
   assert.equal(may(acl(prefix), deny({ operation: WRITE })), true)
   assert.equal(may(acl({ operation: WRITE, resourceType: GROUP })), false)
 })
@@ -115,7 +115,8 @@ test('a filter of type MATCH finds all entries that apply to a name', () => {
     acl({}),
     acl({ resourceName: 'ord', patternType: PatternType.PREFIXED }),
     acl({ resourceName: '*' }),
-    acl({ resourceName: 'ord' })
+    acl({ resourceName: 'ord' }),
+    acl({ resourceName: 'ders', patternType: PatternType.PREFIXED })
   ]
   const found = (patternTypeFilter: number) => {
     const any = {
@@ -127,9 +128,9 @@ test('a filter of type MATCH finds all entries that apply to a name', () => {
     }
     return entries.map((entry) => aclMatches({ ...any, patternTypeFilter, resourceNameFilter: 'orders' }, entry))
   }
-  assert.deepEqual(found(PatternType.MATCH), [true, true, true, false])
-  assert.deepEqual(found(PatternType.ANY), [true, false, false, false])
-  assert.deepEqual(found(PatternType.PREFIXED), [false, false, false, false])
+  assert.deepEqual(found(PatternType.MATCH), [true, true, true, false, false])
+  assert.deepEqual(found(PatternType.ANY), [true, false, false, false, false])
+  assert.deepEqual(found(PatternType.PREFIXED), [false, false, false, false, false])
 })
 
 test('refusals and long names are not cached, and the cache of all clients is limited', () => {
@@ -241,4 +242,19 @@ test('super users, principals and subnets are read strictly', () => {
   assert.deepEqual(parsePrincipal('User:a:b'), { type: 'User', name: 'a:b' })
   for (const text of ['10.0.0.256/8', '10.0.0/8', '1::2::3/8', '1:2/8', 'g::/8', '1:2:3:4::5:6:7:8/8', '1.2.3.4::/8'])
     assert.equal(parseSubnet(text), undefined, text)
+})
+
+test('a cached permission for a topic is none for the group of the same name', () => {
+  const [rules, alice] = [authorizer([acl({})]), user('alice')]
+  assert.deepEqual(
+    [TOPIC, GROUP].map((type) => rules.decide(alice, READ, type, 'orders').isAllowed),
+    [true, false]
+  )
+})
+
+test('an entry that denies a short IPv6 address applies to that address', () => {
+  assert.equal(
+    authorizer([acl({}), deny({ host: '::1' })]).decide(user('alice', '::1'), READ, TOPIC, 'orders').isAllowed,
+    false
+  )
 })

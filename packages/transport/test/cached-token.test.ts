@@ -4,14 +4,14 @@ import { OdradekError } from '@odradek/base'
 import { VirtualWorld } from '@odradek/testkit/virtual-world'
 import { CachedToken, oauthBearerMechanism, tokenInTime, unsecuredJwt } from '../src/index.ts'
 
-function setUp(lifeSeconds: number) {
+function setUp(lifeSeconds: number, periodSeconds = 60) {
   const world = new VirtualWorld()
   const source = { calls: 0, fetch: async () => unsecuredJwt({ exp: world.clock.now() / 1000 + lifeSeconds }) }
   const settings = {
     'sasl.login.refresh.window.jitter': 0,
     'sasl.login.refresh.window.factor': 0.5,
     'sasl.login.refresh.buffer.seconds': 300,
-    'sasl.login.refresh.min.period.seconds': 60
+    'sasl.login.refresh.min.period.seconds': periodSeconds
   }
   return {
     world,
@@ -61,4 +61,21 @@ test('a function for tokens has 30 seconds, and leaves no timer', async () => {
     ),
     world.advance(30_000)
   ])
+})
+
+test('the life of a token counts from its issue, and one that expires during a failed refresh is not used', async () => {
+  const { world, source, cache } = setUp(0)
+  const seconds = world.clock.now() / 1000
+  source.fetch = async () => unsecuredJwt({ iat: seconds - 1000, exp: seconds + 1000 })
+  await cache.token()
+  source.fetch = () => world.advance(1_000_000).then(() => assert.fail('away'))
+  await assert.rejects(cache.token(), { code: 'SASL_LOGIN_FAILED' })
+})
+
+test('a token is not refreshed within the minimum period', async () => {
+  const { world, source, cache } = setUp(1000, 600)
+  for (const ms of [0, 599_999, 1]) {
+    await world.advance(ms).then(() => cache.token())
+    assert.equal(source.calls, ms === 1 ? 2 : 1)
+  }
 })

@@ -252,3 +252,39 @@ test('the close of a peer ends its back-off and its handshake', async () => {
     )
   }
 })
+
+test('the handshake names the expected broker, lowers its version after each refusal, and keeps the levels of features', async () => {
+  const { state, target, settle, requests, respond } = setUp()
+  const connecting = ClientConnection.connect({ ...target, expectedBroker: { clusterId: 'expected', nodeId: 1 } })
+  await settle()
+  const refusal = { errorCode: ErrorCode.UNSUPPORTED_VERSION, apiKeys: [{ apiKey: 18, maxVersion: 99 }] }
+  state.socket.receive(
+    ...(encodeResponseFrame(ApiVersionsResponse, { correlationId: 0, apiVersion: 0 }, refusal) as Buffer[])
+  )
+  await respond(ApiVersionsResponse, {
+    ...VERSIONS,
+    finalizedFeatures: [{ name: 'f', minVersionLevel: 1, maxVersionLevel: 2 }]
+  })
+  assert.match(state.socket.answers[0], /expected/)
+  assert.deepEqual([requests()[0].apiVersion - requests()[1].apiVersion, (await connecting).features.get('f')], [1, 2])
+})
+
+test('a peer is reached with its TLS and its timeouts, and stays connected while it is idle', async (t) => {
+  for (const timeoutMs of [undefined, 20]) {
+    const { virtual, target, respond } = setUp()
+    const connects = t.mock.method(target.world.network, 'connect').mock
+    const tls = { checksHostName: true }
+    const peer = new PeerConnection({
+      ...target,
+      security: { tls: async () => tls },
+      connectTimeoutMs: 7,
+      requestTimeoutMs: 50
+    })
+    await Promise.all([peer.localAddress(), respond(ApiVersionsResponse, VERSIONS)])
+    assert.partialDeepStrictEqual(connects.calls[0].arguments, [{ tls, timeoutMs: 7 }])
+    await virtual.advance(3_600_000)
+    void outcome(peer.request(MetadataRequest, MetadataResponse, {}, { timeoutMs }))
+    for (const ms of [(timeoutMs ?? 50) - 1, 1])
+      assert.equal(await virtual.advance(ms).then(() => peer.isConnected), ms > 1)
+  }
+})

@@ -33,6 +33,7 @@ export class FakeSocket implements Socket {
   }
 
   write(buffers: readonly Buffer[]): boolean {
+    if (this.isEnded) return false
     this.writes++
     this.written.push(...buffers)
     if (this.peerReads) return true

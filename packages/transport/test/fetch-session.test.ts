@@ -71,3 +71,20 @@ test('each change of a partition is sent once, and a recreated or unwanted one i
       )
     }
 })
+
+test('each response raises the epoch, and one topic without an id makes all use names', () => {
+  const session = openSession()
+  for (const epoch of [2, 3, 4]) {
+    session.onResponse(ErrorCode.NONE, 7)
+    assert.equal(session.next(wanting()).sessionEpoch, epoch)
+  }
+  assert.equal(session.next(wanting().set('u-0', { ...KNOWN, topic: 'u', topicId: undefined })).usesTopicIds, false)
+})
+
+test('a partition that a full request has left out is sent when it is wanted again', () => {
+  const session = openSession()
+  session.onFailure()
+  session.next(new Map())
+  session.onResponse(ErrorCode.NONE, 8)
+  assert.deepEqual(session.next(wanting()).send, [KNOWN])
+})

@@ -264,3 +264,64 @@ test('a connection that is closed by one that its response has woken gets no res
   await fake.turn()
   assert.deepEqual([socket.answers, fake.halted, requestMemory.usedBytes], [[], undefined, 95])
 })
+
+test('a quiet time allows one burst of connections, and a listener with a rate of 0 allows none', () => {
+  const quotas = quotasWith({
+    creationRate: 1,
+    listener: (name) => ({ ...UNLIMITED, creationRate: name === 'L' ? Infinity : 0 })
+  })
+  assert.deepEqual(
+    [0, 9000, 9000].map((nowMs) => quotas.admit('L', 'a', nowMs)),
+    [0, 0, 1000].map((delayMs) => ({ delayMs }))
+  )
+  assert.ok('refused' in quotas.admit('SHUT', 'a', 9000))
+})
+
+test('an address keeps its used rate when a connection of a faster address closes', () => {
+  const quotas = quotasWith({ rateForAddress: (address) => (address === 'slow' ? 1 : 100), burstSeconds: 0.5 })
+  for (const address of ['slow', 'fast']) quotas.admit('L', address, 0)
+  quotas.release('L', 'fast', 750)
+  assert.deepEqual(quotas.admit('L', 'slow', 750), { delayMs: 750 })
+})
+
+test('a client is identified and counted by its own address', async () => {
+  const { fake, server } = await setUp({ quotas: quotasWith({ connectionsPerIpMax: 1 }) })
+  fake.accept(new FakeSocket('10.0.0.1')).handlers?.onClose()
+  for (const address of ['10.0.0.1', '127.0.0.1']) fake.accept(new FakeSocket(address))
+  assert.deepEqual(
+    [...server.connections].map(({ identity }) => identity?.host),
+    ['127.0.0.1', '10.0.0.1']
+  )
+})
+
+test('a short idle time also applies before a login', async () => {
+  const { fake, socket } = await setUp({ identify: () => undefined, idleMs: () => 2000 })
+  assert.ok(await fake.advance(3000).then(() => socket.isDestroyed))
+})
+
+test('the close of a listener waits until its port is free', async () => {
+  const { world } = new FakeWorld()
+  const free = Promise.withResolvers<void>()
+  world.network.listen = async ({ host, port }) => ({ host, port, close: () => free.promise })
+  const { fake, server, events } = await setUp({ world })
+  const closed = server.close(0).then(() => events.push('closed'))
+  await fake.turn()
+  assert.equal(events.length, 0)
+  free.resolve()
+  await closed
+})
+
+test('the newest of overlapping requests holds up the next one, and the end of a peer that has finished', async () => {
+  const releases: ReleaseFrame[] = []
+  const handler: FrameHandler = {
+    mayOverlap: () => true,
+    onClosed() {},
+    onFrame: (_, __, release) => new Promise(() => releases.push(release))
+  }
+  const { fake, socket, send } = await setUp({ handler })
+  send('a', 'b', 'c')
+  releases[0]()
+  socket.handlers?.onEnd()
+  await fake.advance(6000)
+  assert.deepEqual([releases.length, socket.isDestroyed], [2, false])
+})

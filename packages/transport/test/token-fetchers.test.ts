@@ -69,3 +69,37 @@ test('a repeated request waits first, and a response without a token is final', 
     assert.ok(times.length === 2 && times[1] - times[0] >= 79)
   }
 })
+
+test('a request has the credentials, the timeouts and the TLS settings, and its token has the extensions', async (t) => {
+  const sim = createSimulation({ seed: 1 })
+  const { world } = sim.node('client')
+  const request = t.mock.method(world.network, 'request', async () => ({
+    status: 200,
+    body: Buffer.from('{"access_token":"t"}')
+  }))
+  const settings = {
+    ...settingsFor('https://127.0.0.1:1'),
+    'sasl.oauthbearer.header.urlencode': true,
+    'sasl.login.connect.timeout.ms': 5,
+    'sasl.login.read.timeout.ms': 2
+  }
+  const options = {
+    clientId: 'a:',
+    clientSecret: 'b+',
+    scope: 's',
+    extension_pool: 'p',
+    'ssl.enabled.protocols': 'TLSv1.3'
+  }
+  assert.deepEqual(await sim.complete(tokenFetcher(world, settings, options)()), {
+    value: 't',
+    extensions: { pool: 'p' }
+  })
+  assert.partialDeepStrictEqual(request.mock.calls[0].arguments, [
+    {
+      headers: { authorization: `Basic ${btoa('a%3A:b%2B')}` },
+      body: 'grant_type=client_credentials&scope=s',
+      timeoutMs: 7,
+      tls: { minVersion: 'TLSv1.3' }
+    }
+  ])
+})

@@ -315,7 +315,9 @@ export class Positions {
   }
 
   #validated(state: PartitionState, response: { endOffset: number; leaderEpoch: number }, leaderEpoch: number): void {
-    const { resetStrategyFor, onError } = this.#options
+    const { cluster, resetStrategyFor, onError } = this.#options
+    // A leader that was elected during the request may have a shorter log, so it is asked next.
+    if ((cluster.findLeader(state.topic, state.partition)?.leaderEpoch ?? -1) > leaderEpoch) return
     const strategy = resetStrategyFor(state.topic)
     const isKnown = response.endOffset >= 0 && response.leaderEpoch >= 0
     if (isKnown && response.endOffset >= state.position.offset) {
@@ -325,7 +327,7 @@ export class Positions {
       if (response.endOffset < state.fetchOffset) state.dropFetched()
       return
     }
-    if (state.waitsForWork(this.#options.cluster.world.clock.monotonicMs())) {
+    if (state.waitsForWork(cluster.world.clock.monotonicMs())) {
       this.#retryLater([state])
       return
     }

@@ -459,3 +459,29 @@ test('a topic keeps its deserializer after a new subscription, until it is revok
   await deliver(batch(0))
   assert.equal((await consumer.poll(0)).toArray()[0].value, 'v')
 })
+
+for (const allowAutoCreateTopics of [true, false])
+  test(`subscribe and partitionsFor follow allow.auto.create.topics=${allowAutoCreateTopics}`, async (t) => {
+    const { brokers, consumer } = scriptedConsumer(t, { allowAutoCreateTopics })
+    for (const call of [() => consumer.subscribe('a'), () => watch(consumer.partitionsFor('b'))]) {
+      call()
+      await brokers.advance(0)
+      assert.equal(brokers.last('Metadata').allowAutoTopicCreation, allowAutoCreateTopics)
+    }
+  })
+
+test('the leader of a classic group joins again when a topic of another member grows', async (t) => {
+  const { brokers, consumer } = scriptedConsumer(t, { groupProtocol: 'classic', metadataMaxAgeMs: 500 })
+  brokers.topics.b = { leaders: [1] }
+  consumer.subscribe('a')
+  void consumer.poll(5000)
+  // Version 0, the topic `b`, and no user data.
+  const members = [{ memberId: 'n', metadata: Buffer.from('000000000001000162ffffffff', 'hex') }]
+  await brokers.respond('JoinGroup', { generationId: 1, memberId: 'm', leader: 'm', protocolName: 'range', members })
+  await brokers.respond('SyncGroup')
+  for (const joins of [1, 2]) {
+    await brokers.advance(1000)
+    assert.equal(brokers.count('JoinGroup'), joins)
+    brokers.topics.b.leaders.push(1)
+  }
+})

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { OdradekError } from '@odradek/base'
 import { BatchLayout } from '@odradek/protocol'
-import { A0, A1, BACKOFF_MS, failure, LOST, refusal, TOPIC_ID, watch } from '../support/scripted-brokers.ts'
+import { A0, A1, BACKOFF_MS, failure, LOST, OTHER_ID, refusal, TOPIC_ID, watch } from '../support/scripted-brokers.ts'
 import { about, assigned, batch } from '../support/scripted-consumer.ts'
 
 function withInt32(position: number, value: number): Buffer {
@@ -368,4 +368,49 @@ test('the tenth failed read of one offset is logged', async (t) => {
     if (count === 0) await deliver(batch(0))
     assert.equal(brokers.lines.length, Number(count >= 10))
   }
+})
+
+test('two topics share a fetch, and max.poll.records', async (t) => {
+  const { brokers, consumer, deliver, poll } = await assigned(t, { maxPollRecords: 3 })
+  const B0 = { topic: 'b', partition: 0 }
+  brokers.topics.b = { topicId: OTHER_ID, leaders: [1] }
+  consumer.assign([A0, B0])
+  consumer.seek(B0, 5)
+  await brokers.advance(BACKOFF_MS).then(() => deliver())
+  assert.partialDeepStrictEqual(brokers.last('Fetch').topics, [
+    { topicId: TOPIC_ID },
+    { topicId: OTHER_ID, partitions: [{ fetchOffset: 5 }] }
+  ])
+  await brokers.respond('Fetch', {
+    responses: [...about({ records: batch(0, 'kk') }), { topicId: OTHER_ID, partitions: [{ records: batch(5, 'kk') }] }]
+  })
+  assert.deepEqual([await poll(), await poll()], ['0 1 5', '6'])
+})
+
+test('the back-off grows with each failed fetch', async (t) => {
+  const { brokers } = await assigned(t)
+  for (const waiting of ['Fetch', '']) {
+    await brokers.respond('Fetch', LOST).then(() => brokers.advance(BACKOFF_MS))
+    assert.equal(brokers.waiting, waiting)
+  }
+})
+
+test('of two aborted transactions that began before the response, a marker ends only its own', async (t) => {
+  const { deliver, poll } = await assigned(t, { isolationLevel: 'read_committed' })
+  const by = (producerId: number) => ({ producerId, producerEpoch: 0, baseSequence: 0, isTransactional: true })
+  const abort = { isControl: true, records: [{ key: Buffer.alloc(4), value: Buffer.alloc(6), timestamp: 1 }] }
+  await deliver({
+    records: Buffer.concat([by(8), { ...by(7), ...abort }, by(8), by(7)].map((each, at) => batch(2 + at, 'k', each))),
+    abortedTransactions: [7, 8].map((producerId, firstOffset) => ({ producerId, firstOffset }))
+  })
+  assert.equal(await poll(), '5')
+})
+
+test('the time of the append replaces that of each record', async (t) => {
+  const { consumer, deliver } = await assigned(t, { checkCrcs: false })
+  const stamped = batch(0)
+  stamped.writeInt16BE(0b1000, BatchLayout.attributes)
+  stamped.writeBigInt64BE(9n, BatchLayout.maxTimestamp)
+  await deliver(stamped)
+  assert.equal((await consumer.poll(0)).toArray()[0].timestamp, 9)
 })

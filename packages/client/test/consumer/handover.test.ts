@@ -470,3 +470,12 @@ test('a handler that awaits close delays it by 100 ms', async (t) => {
   await brokers.advance(100)
   assert.deepEqual([run.state, commits()], ['done', ['0@0']])
 })
+
+test('a handler that the end aborts leaves the records of other keys that close a gap', async (t) => {
+  const { brokers, deliver, finish, handled, stop, commits } = await running(t, BY_KEY)
+  await deliver(batch(0, 'kkl'))
+  stop.abort()
+  await brokers.advance(0).then(() => finish(2, 'aborted'))
+  for (const offset of [0, 1]) await finish(offset)
+  assert.deepEqual([handled, commits()], [[0, 2, 1], ['0@2']])
+})

@@ -251,3 +251,25 @@ test('a consumer does not commit the position of a deleted topic for the next on
   await brokers.advance(500)
   assert.deepEqual([commit.state, commits()], ['done', ['0@1']])
 })
+
+test('beside a recreated topic, the offset of another one is repeated alone', async (t) => {
+  const { brokers, store } = await start(t)
+  brokers.topics.a.topicId = OTHER_ID
+  brokers.topics.b = { leaders: [1] }
+  void store.commit([...OFFSETS, { ...OFFSETS[0], topic: 'b' }], { isAutomatic: true })
+  await brokers.respond('OffsetCommit', {
+    topics: ['a', 'b'].map((name) => ({ name, partitions: [refusal('UNKNOWN_TOPIC_OR_PARTITION')] }))
+  })
+  await brokers.expectRetry('OffsetCommit')
+  assert.deepEqual(
+    brokers.last<{ topics: { name: string }[] }>('OffsetCommit').topics.map(({ name }) => name),
+    ['b']
+  )
+})
+
+test('a commit without a response is in doubt for two request timeouts', async (t) => {
+  const { brokers, store } = await start(t)
+  watch(store.commit(OFFSETS, { timeoutMs: 1 }))
+  await brokers.respond('OffsetCommit', LOST)
+  for (const ms of [59_999, 1]) assert.equal(await brokers.advance(ms).then(() => store.isInDoubt), ms > 1)
+})

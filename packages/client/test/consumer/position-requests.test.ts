@@ -209,3 +209,11 @@ test('without a group and a reset strategy, only a poll misses the position', as
   consumer.assign([A1])
   assert.deepEqual([await poll(), await poll()], Array(2).fill('NO_OFFSET_FOR_PARTITION'))
 })
+
+test('the validation by a leader that was replaced meanwhile is repeated with the new one', async (t) => {
+  const { brokers, consumer, respond } = await asking(t, EPOCHS)
+  Object.assign(brokers.topics.a, { leaders: [2], epoch: 2 })
+  await consumer.listTopics()
+  await respond(9)
+  assert.deepEqual([brokers.waiting, brokers.requests(EPOCHS)[1]?.nodeId], [EPOCHS, 2])
+})

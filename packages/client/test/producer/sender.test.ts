@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Delivery } from '../../src/producer/delivery.ts'
+import { isAfter } from '../../src/producer/identity.ts'
 import { BACKOFF_MS, failure, LOST, refusal, watch } from '../support/scripted-brokers.ts'
 import { about } from '../support/scripted-consumer.ts'
 import { DELIVERY_MS, start } from '../support/scripted-producer.ts'
@@ -446,4 +447,44 @@ test('a batch of which the broker knows only the first sequence is not taken for
     topics: about({ activeProducers: [{ producerId: 7, lastSequence: 1 }] })
   })
   assert.equal(results(), 'pending pending')
+})
+
+test('all batches of a lost request are repeated, with a growing back-off and with metadata that may create their topic', async (t) => {
+  const { brokers, producer, send, results } = await start(t)
+  const first = watch(producer.send('a', { partition: 0, value: 'v' }))
+  await send(1, 1)
+  await brokers.respond('Produce', LOST)
+  await brokers.advance(BACKOFF_MS)
+  while (brokers.waiting !== '') await brokers.respond('Produce', LOST)
+  brokers.handlers.Produce = () => ({ responses: [{ name: 'a', partitionResponses: [{}, { index: 1 }] }] })
+  for (const expected of ['pending pending', 'done 0'])
+    assert.equal(await brokers.advance(BACKOFF_MS).then(() => `${first.state} ${results()}`), expected)
+  assert.equal(brokers.last('Metadata').allowAutoTopicCreation, true)
+})
+
+test('a refused login fails every batch for its broker at once', async (t) => {
+  const { brokers, send, results } = await start(t, { batchSize: 1, metadataMaxAgeMs: 100 })
+  brokers.connectErrors[2] = failure('SASL_AUTHENTICATION_FAILED')
+  brokers.topics.a.leaders = [2]
+  await brokers.advance(100).then(() => send(2))
+  assert.equal(results(), 'SASL_AUTHENTICATION_FAILED SASL_AUTHENTICATION_FAILED')
+})
+
+test('the refusal of a batch leaves the sequence of an earlier one alone', async (t) => {
+  const { brokers, send, respond, inFlight } = await start(t)
+  for (const count of [1, 1]) await send(count)
+  for (const code of ['NOT_ENOUGH_REPLICAS', 'INVALID_RECORD'] as const) await respond(code)
+  assert.equal(await brokers.advance(BACKOFF_MS).then(inFlight), '0:1')
+})
+
+test('each partition of a forgotten topic continues its own sequence', async (t) => {
+  const { brokers, send, respond, inFlight } = await start(t, { metadataMaxIdleMs: 5000, metadataMaxAgeMs: 3000 })
+  await send(3, 1).then(() => respond('NONE', { index: 1 }))
+  await brokers.advance(12_000)
+  for (const partition of [0, 1]) await send(1, partition)
+  assert.equal(inFlight(), '0:1 0:3')
+})
+
+test('the sequence 0 follows the highest one', () => {
+  assert.deepEqual([isAfter(0, 2 ** 31 - 1), isAfter(2 ** 31 - 1, 0), isAfter(5, 5)], [true, false, false])
 })

@@ -511,3 +511,10 @@ test('a commit includes the rest of a list that waits for memory', async (t) => 
   await commit()
   assert.deepEqual([list.state, brokers.count('Produce'), ends()], ['done', 4, ['commit 0']])
 })
+
+test('a new producer id is taken also with the same epoch', async (t) => {
+  const { brokers, producer, send, commit } = await begun(t, 2)
+  brokers.handlers.EndTxn = () => ({ producerId: 8, producerEpoch: 0 })
+  for (const call of [send, commit, () => producer.beginTransaction(), send]) await call()
+  assert.equal(producedBatch(brokers.last('Produce')).producerId, 8)
+})

@@ -640,3 +640,32 @@ test('a signal ends a poll that has records, a commit, and a waiting stream with
   await brokers.advance(0)
   assert.deepEqual([next.value?.done, committed.state], [true, LOST.code])
 })
+
+for (const api of [FETCH, ACK])
+  test(`two topics share the limit of a poll, and each gets its own result from ${api}`, async (t) => {
+    const { brokers, consumer, poll, results } = await start(t, {
+      shareAcknowledgementMode: 'implicit',
+      shareAcquireMode: 'record_limit',
+      maxPollRecords: 3
+    })
+    const both = (a: object, b: object) => ({ responses: [...about(a), { topicId: OTHER_ID, partitions: [b] }] })
+    brokers.topics.b = { topicId: OTHER_ID, leaders: [1] }
+    consumer.subscribe(['a', 'b'])
+    // A record that stays in the buffer prevents the next fetch.
+    await brokers.respond(FETCH, both(acquired(0), acquired(api === ACK ? 2 : 1)))
+    assert.equal(await poll(), '0 0 1')
+    await poll()
+    const { errorCode } = refusal('INVALID_RECORD_STATE')
+    await brokers.respond(api, both({}, api === ACK ? { errorCode } : { acknowledgeErrorCode: errorCode }))
+    assert.deepEqual(results, ['0 done', '0,1 INVALID_RECORD_STATE'])
+  })
+
+test('a new leader is reached at the address in the response, and the leaders share fetch.max.bytes', async (t) => {
+  const { brokers, poll } = await start(t, { fetchMaxBytes: 100 })
+  void poll(500)
+  await brokers.respond(FETCH, {
+    responses: about({ currentLeader: { leaderId: 3, leaderEpoch: 2 } }),
+    nodeEndpoints: [{ nodeId: 3, host: 'b3', port: 9092 }]
+  })
+  assert.partialDeepStrictEqual(brokers.requests(FETCH).at(-1), { nodeId: 3, body: { maxBytes: 50 } })
+})

@@ -37,7 +37,8 @@ test('a token needs the expected issuer and audience, a subject, and a valid tim
   const refused: [object, RegExp][] = [
     [{ iss: 'other' }, /issuer/],
     [{ iss: undefined }, /issuer/],
-    [{ aud: 'other' }, /audience/],
+    [{ aud: 'other-kafka' }, /audience/],
+    [{ aud: undefined }, /audience/],
     [{ exp: 970 }, /expired/],
     [{ nbf: 1_031 }, /not valid yet/],
     [{ sub: ' ' }, /no sub/]
@@ -64,9 +65,9 @@ test('a token needs the signature of its key, or of any key if it names none', (
 
 test('weak keys and keys for other purposes verify nothing', () => {
   const [{ publicKey }] = pairs
-  const weak = generateKeyPairSync('rsa', { modulusLength: 512 }).publicKey
+  const weak = { kty: 'RSA', e: 'AQAB', n: Buffer.alloc(256, 0x7f).toString('base64url') }
   for (const key of [
-    jwk(weak),
+    weak,
     jwk(publicKey, { key_ops: ['encrypt'] }),
     jwk(publicKey, { use: 'enc' }),
     { kty: 'oct', k: 'AA' }
@@ -138,4 +139,8 @@ test('OAUTHBEARER proves the subject of a token until it expires, and refuses ma
   const pairs = ['\x011=x', '\x01a=b'.repeat(100)].map((pair) => `n,,${auth}${pair}\x01\x01`)
   for (const message of [`y,,${auth}\x01\x01`, `n,,${auth}xx`, 'n,,\x01\x01', ...pairs])
     assert.throws(() => login(message), /malformed/)
+})
+
+test('one of the expected audiences is enough, and the configured claim names the user', () => {
+  assert.equal(check(token({ name: 'bob' }), { audiences: ['other', 'kafka'], subjectClaim: 'name' }).subject, 'bob')
 })

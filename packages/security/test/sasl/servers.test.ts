@@ -112,7 +112,7 @@ describe('SCRAM of a broker', () => {
     const response = exchange.step(server.step(exchange.step(undefined) as Buffer)) as Buffer
     assert.equal(exchange.step(server.step(response)), undefined)
     assert.deepEqual([exchange.isComplete, server.proof], [true, { user: 'a,b=c' }])
-    const weak = pencil(1024)
+    const weak = pencil(4095)
     assert.match(weak.step(text(first)).toString(), /i=4096$/)
     assert.throws(() => weak.step(text(final)), isRefused)
   })
@@ -238,4 +238,12 @@ test('SCRAM looks for a delegation token only when the client names one', () => 
       text(first + extension)
     )
   }
+})
+
+test('a SCRAM login ends when its credential expires', () => {
+  const mechanism = 'SCRAM-SHA-256'
+  const user = { keys: keysOf(mechanism, 'pencil', salt, 4096), proof: { user: 'owner', expiresAtMs: 7 } }
+  const server = new ScramServer({ mechanism, find: () => user, nonce: () => serverNonce, decoySecret: salt })
+  for (const message of [first, final]) server.step(text(message))
+  assert.deepEqual(server.proof, user.proof)
 })
