@@ -91,7 +91,9 @@ export function memberTombstones(groupId: string, memberId: string): ConsumerGro
  */
 function epochProblem(member: ConsumerMember, { memberEpoch, owned }: Identity): Refusal | undefined {
   if (memberEpoch === 0 || memberEpoch === member.epoch) return undefined
-  if (memberEpoch === member.previousEpoch && owned !== undefined && holdsAll(member.assigned, owned)) return undefined
+  // A late heartbeat must not bring back a static member that has left, which would keep its successor out.
+  const isPrevious = memberEpoch === member.previousEpoch && member.epoch !== STATIC_LEAVE_EPOCH
+  if (isPrevious && owned !== undefined && holdsAll(member.assigned, owned)) return undefined
   const errorMessage = `The member ${member.memberId} sent epoch ${memberEpoch}, but has epoch ${member.epoch}: it must give up its partitions and rejoin.`
   return { errorCode: ErrorCode.FENCED_MEMBER_EPOCH, errorMessage }
 }

@@ -207,7 +207,13 @@ export class GroupCoordinator {
         'SyncGroup',
         this.partitionFor(request.groupId),
         ({ state }) => syncGroup(state, request, reply.send),
-        (errorCode) => refuse(clientError(errorCode))
+        // Clients do not expect COORDINATOR_LOAD_IN_PROGRESS here, and an unfinished rebalance is lost with its coordinator.
+        (errorCode) =>
+          refuse(
+            errorCode === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
+              ? ErrorCode.REBALANCE_IN_PROGRESS
+              : clientError(errorCode)
+          )
       )
     }
     return reply.get()

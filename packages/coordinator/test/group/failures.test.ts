@@ -150,3 +150,20 @@ test('client ids cannot forge log lines', async () => {
   assert.ok(bench.world.lines.length > 0)
   for (const { message } of bench.world.lines) assert.ok(!message.includes('\n'), message)
 })
+
+test('each refusal of the log reaches a client as an error that it can handle', async () => {
+  const bench = await GroupBench.start()
+  const group = bench.group()
+  const causes = {
+    COORDINATOR_NOT_AVAILABLE: ['UNKNOWN_TOPIC_OR_PARTITION', 'NOT_ENOUGH_REPLICAS', 'REQUEST_TIMED_OUT'],
+    NOT_COORDINATOR: ['NOT_LEADER_OR_FOLLOWER', 'KAFKA_STORAGE_ERROR'],
+    UNKNOWN_SERVER_ERROR: ['MESSAGE_TOO_LARGE', 'RECORD_LIST_TOO_LARGE', 'INVALID_FETCH_SIZE'],
+    COORDINATOR_LOAD_IN_PROGRESS: ['NETWORK_EXCEPTION']
+  } as const
+  for (const [expected, names] of Object.entries(causes))
+    for (const name of names) {
+      bench.log.failures.push(ErrorCode[name])
+      const { topics } = await group.commit({ 0: 1 }).value()
+      assert.equal(topics[0].partitions[0].errorCode, ErrorCode[expected as keyof typeof causes], name)
+    }
+})

@@ -63,3 +63,14 @@ test('random scheduling, moving, cancelling and expiration agree with a plain li
     assert.ok(model.size === 0 || (next !== undefined && next <= Math.min(...model.values())))
   }
 })
+
+test('a deadline outlives hundreds of cancelled ones, with its last time and payload', () => {
+  const timers = new DeadlineTimers<string>()
+  timers.schedule('kept', 10, 'old')
+  timers.schedule('kept', 20, 'new')
+  for (let at = 500; at > 0; at--) timers.schedule('moved', at, 'moved')
+  assert.deepEqual(
+    [19, 19, 20, 999].map((now) => timers.takeDue(now)),
+    ['moved', undefined, 'new', undefined]
+  )
+})

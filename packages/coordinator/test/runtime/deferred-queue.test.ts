@@ -20,3 +20,12 @@ test('a request is not kept in memory after its response', () => {
   queue.completeUpTo(97)
   assert.deepEqual([queryObjects(Request, { format: 'count' }), queue.size], [3, 3])
 })
+
+test('thousands of responses complete once each, in order', () => {
+  const queue = new DeferredQueue()
+  const offsets = Array.from({ length: 3000 }, (_, offset) => offset)
+  const completed: number[] = []
+  for (const offset of offsets) queue.add(offset, 0, () => completed.push(offset))
+  queue.completeUpTo(2998)
+  assert.deepEqual([completed, queue.size], [offsets.slice(0, -1), 1])
+})

@@ -76,3 +76,83 @@ test('a partition whose load ends early is not served', async (t) => {
     assert.deepEqual([bench.state()?.errorCode, bench.world.errors.length], [ErrorCode.NOT_COORDINATOR, 1], `${index}`)
   }
 })
+
+test('the next coordinator aborts each transaction at its own timeout from its first partition, in all its topics', async () => {
+  const bench = await TransactionBench.start()
+  const timeouts = { a: 25_000, b: 25_000, c: 45_000 }
+  for (const [id, transactionTimeoutMs] of Object.entries(timeouts))
+    await bench.expect(bench.init(id, { transactionTimeoutMs }))
+  for (const added of [{ x: [0] }, { x: [0], y: [0] }, { x: [0, 1] }] as Record<string, number[]>[]) {
+    await bench.world.advance(10_000)
+    for (const [index, transactionalId] of [...'abc'].entries()) {
+      const partitions = new Map(Object.entries(added))
+      const write = { transactionalId, producerId: 1000 + index, producerEpoch: 0, partitions, clientVersion: 2 }
+      await bench.expect(bench.coordinator.addPartitions({}, write))
+      const verdict = await bench.answer(bench.coordinator.verifyPartitions({}, write))
+      assert.deepEqual([verdict('x', 0), verdict('y', 1)], [0, ErrorCode.TRANSACTION_ABORTABLE])
+    }
+  }
+  await bench.failOver()
+  bench.coordinator.onElection(0, 5)
+  for (const aborted of [[1000, 1001], [], [1002]]) {
+    await bench.world.advance(10_000)
+    const marker = {
+      producerEpoch: 1,
+      isCommit: false,
+      coordinatorEpoch: 5,
+      transactionVersion: 2,
+      partitions: ['x-0', 'x-1', 'y-0']
+    }
+    assert.deepEqual(
+      bench.markers.splice(0),
+      aborted.map((producerId) => ({ ...marker, producerId }))
+    )
+  }
+})
+
+test('the next coordinator completes all decided transactions, each with its own outcome and version', async () => {
+  const { bench, producer } = await begin()
+  const other = await bench.expect(bench.init('u'))
+  await bench.expect(bench.add(other, [1], { transactionalId: 'u', clientVersion: 0 }))
+  bench.isCutOff = true
+  await bench.expect(bench.end(producer, true))
+  await bench.expect(bench.end(other, false, { transactionalId: 'u', apiVersion: 4 }))
+  await bench.failOver()
+  const waiting = [bench.end(producer, true), bench.end(producer, true), bench.init('u')]
+  await bench.world.advance(3000)
+  for (const response of waiting) await bench.expect(response, ErrorCode.CONCURRENT_TRANSACTIONS)
+  bench.isCutOff = false
+  await bench.world.advance(500)
+  assert.deepEqual(bench.markers, [
+    {
+      producerId: 1000,
+      producerEpoch: 1,
+      isCommit: true,
+      coordinatorEpoch: 1,
+      transactionVersion: 2,
+      partitions: ['topic-0']
+    },
+    {
+      producerId: 1001,
+      producerEpoch: 0,
+      isCommit: false,
+      coordinatorEpoch: 1,
+      transactionVersion: 0,
+      partitions: ['topic-1']
+    }
+  ])
+})
+
+test('an id expires by its last use, and never while its markers are missing', async () => {
+  const bench = await TransactionBench.start({ idExpirationMs: 2000, expirationIntervalMs: 1000 })
+  const producer = await bench.expect(bench.init())
+  await bench.expect(bench.add(producer, [0]))
+  await bench.world.advance(3000)
+  bench.holdsMarkers = true
+  await bench.expect(bench.end(producer, true))
+  await bench.world.advance(3000)
+  await bench.answer(bench.release())
+  await bench.failOver()
+  for (const state of ['CompleteCommit', undefined])
+    assert.equal(await bench.world.advance(1000).then(() => bench.state()?.transactionState), state)
+})

@@ -1,0 +1,151 @@
+// Share groups and their states with more than one group, topic and partition.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { AlterShareGroupOffsetsRequest, ErrorCode, ShareGroupHeartbeatRequest } from '@odradek/protocol'
+import { GroupBench, TOPIC_ID } from '../support/group-bench.ts'
+
+const IDS = { x: TOPIC_ID, y: 'G5GTd7pDRPy_ISKOvyk1DA' }
+const KEYS = [...'gh'].flatMap((groupId) =>
+  [IDS.x, IDS.y].flatMap((topicId) => [0, 1].map((partition) => ({ groupId, topicId, partition })))
+)
+const AWAY = ErrorCode.COORDINATOR_NOT_AVAILABLE
+
+async function prepare() {
+  const bench = await GroupBench.start()
+  const { shareState, world } = bench
+  bench.setTopics({ x: 2, y: 2 }, IDS)
+  const reload = () => {
+    shareState.close()
+    shareState.onElection(0, 0)
+    return world.advance(0)
+  }
+  const finish = async <T>(response: T | Promise<T>): Promise<T> => {
+    for (let turn = 0; turn < 6; turn++) await world.settle()
+    return response
+  }
+  const beat = (memberId: string, topics: string, memberEpoch = 0) => {
+    const request = ShareGroupHeartbeatRequest.create({
+      groupId: 'g',
+      memberId,
+      memberEpoch,
+      subscribedTopicNames: [...topics]
+    })
+    return finish(bench.coordinator.share.heartbeat({ apiVersion: 1, clientId: '', clientHost: '' }, request))
+  }
+  const assigned = async (memberId: string, topics: string) =>
+    (await beat(memberId, topics)).assignment?.topicPartitions
+      .flatMap(({ topicId, partitions }) =>
+        partitions.map((index) => `${bench.image.topicById(topicId)?.name}${index}`)
+      )
+      .sort()
+      .join()
+  await reload()
+  return { bench, shareState, reload, finish, beat, assigned }
+}
+
+test('each state is whole after any number of updates, the deletion of old records and a load', async () => {
+  const { bench, shareState, reload, finish } = await prepare()
+  const expected = []
+  for (const [index, key] of KEYS.entries()) {
+    const fields = {
+      stateEpoch: 10 + index,
+      leaderEpoch: 20 + index,
+      startOffset: 30 + index,
+      deliveryCompleteCount: index
+    }
+    const batches = Array.from({ length: index }, (_, at) => ({
+      firstOffset: 50 + 3 * at,
+      lastOffset: 51 + 3 * at,
+      deliveryState: 2,
+      deliveryCount: at + 1
+    }))
+    const writes = [
+      shareState.initialize(key, fields),
+      ...batches.map((batch) => shareState.write(key, { ...fields, batches: [batch] }))
+    ]
+    await finish(Promise.all([...writes, shareState.read(key, 40 + index)]))
+    expected.push({ ...fields, key, batches, leaderEpoch: 40 + index })
+    if (index === 3) await bench.advance(100_000)
+  }
+  const log = bench.shareLog.partition(0)
+  const end = log.nextOffset
+  for (let round = 0; round < 4; round++) {
+    await bench.advance(round === 0 ? 200_000 : 300_000)
+    log.batches = log.batches.filter(({ nextOffset }) => nextOffset > bench.prunedTo)
+    await reload()
+    assert.partialDeepStrictEqual(
+      shareState.states(8)?.toSorted((a, b) => a.stateEpoch - b.stateEpoch),
+      expected
+    )
+  }
+  assert.ok(bench.prunedTo >= end)
+  bench.setTopics({ x: null })
+  await reload()
+  assert.deepEqual(
+    shareState.states(8)?.map(({ key }) => key.topicId),
+    Array(4).fill(IDS.y)
+  )
+})
+
+test('members get only their own topics, also when one changes to a topic that the group reads already', async () => {
+  const { assigned } = await prepare()
+  for (const [id, topics] of [
+    ['a', 'x'],
+    ['b', 'xy']
+  ])
+    await assigned(id, topics)
+  assert.match((await assigned('b', 'xy')) ?? '', /^x.,y0,y1$/)
+  assert.match((await assigned('a', 'y')) ?? '', /^y.$/)
+  assert.match((await assigned('b', 'xy')) ?? '', /^x0,x1,y.$/)
+})
+
+test('the previous epoch of a member and the assignment interval outlive a coordinator and another member', async () => {
+  const { bench, beat, assigned } = await prepare()
+  bench.upgradeToKafka44()
+  const { memberEpoch } = await beat('a', 'x')
+  for (const id of 'ba') await beat(id, 'x')
+  bench.configure('g', { 'share.assignment.interval.ms': '1000' })
+  await bench.failOver()
+  assert.equal((await beat('a', 'x', memberEpoch)).errorCode, 0)
+  await beat('b', 'x', -1)
+  assert.match((await assigned('a', 'x')) ?? '', /^x.$/)
+  assert.equal(await bench.advance(1000).then(() => assigned('a', 'x')), 'x0,x1')
+})
+
+test('a failed partition is reported with its own topic, whose deletion stays due while another topic is used', async (t) => {
+  const { bench, shareState, finish, beat } = await prepare()
+  const { share } = bench.coordinator
+  const topics = [...'xy'].map((topicName, at) => ({
+    topicName,
+    partitions: [0, 1].map((partitionIndex) => ({ partitionIndex, startOffset: 2 * at + partitionIndex }))
+  }))
+  const alter = (count: number) =>
+    finish(share.alterOffsets(AlterShareGroupOffsetsRequest.create({ groupId: 'g', topics: topics.slice(0, count) })))
+  const remove = async (count: number) =>
+    (await finish(share.deleteOffsets({ groupId: 'g', topics: topics.slice(0, count) }))).responses.map(
+      ({ errorCode }) => errorCode
+    )
+  const starts = () => shareState.states(8)?.map(({ startOffset }) => startOffset)
+  for (const name of ['initialize', 'delete'] as const)
+    t.mock
+      .method(shareState, name)
+      .mock.mockImplementationOnce(async () => ({ errorCode: AWAY, errorMessage: null }), 3)
+  const codes = (await alter(2)).responses.flatMap(({ partitions }) => partitions.map(({ errorCode }) => errorCode))
+  assert.deepEqual(
+    [codes, starts()],
+    [
+      [0, 0, 0, AWAY],
+      [0, 1, 2]
+    ]
+  )
+  await alter(2)
+  assert.deepEqual([await remove(2), starts()], [[0, AWAY], [3]])
+  for (const epoch of [0, -1]) await beat('a', 'x', epoch)
+  const epoch = share.describe(['g'])[0].groupEpoch
+  await alter(1)
+  assert.equal((await finish(shareState.readSummary(KEYS[0]))).state?.stateEpoch, epoch)
+  await remove(1)
+  await bench.failOver()
+  await finish(bench.coordinator.deleteGroups({ apiVersion: 2, clientId: '', clientHost: '' }, ['g']))
+  assert.deepEqual(starts(), [])
+})
