@@ -120,7 +120,7 @@ class Copier {
     this.#log = log
     this.#refresher = new TopicRefresher(world, pair, log)
     this.#consumer = pair.consumer(pair.sourceKafka, {
-      onOffsetReset: (position) => this.#resets.set(topicPartitionKey(position), position)
+      onOffsetReset: (position) => this.#onOffsetReset(position)
     })
     this.#held = new HeldPartitions(world, this.#consumer)
     this.#poller = new Poller(world, this.#consumer, log)
@@ -248,6 +248,16 @@ class Copier {
       this.#refresher.deliveries.onSent(copies)
     }
     return [refusals, await this.#findGaps(), ...batches].filter((batch) => batch.length > 0)
+  }
+
+  /** A probed record has been copied, so a gap can only begin after it. */
+  #onOffsetReset({ topic, partition, offset }: TopicPartition & { readonly offset: number }): void {
+    const name = topicPartitionKey({ topic, partition })
+    this.#resets.set(name, {
+      topic,
+      partition,
+      offset: this.#probes.get(name)?.offset === offset ? offset + 1 : offset
+    })
   }
 
   /** Each gap is stored with the position after it, or a quiet partition would report it at every start. */

@@ -282,16 +282,20 @@ test('a replaced topic is copied from its start also when new topics begin at th
   assert.equal(take(clusters), 'a0 a1 a2')
 })
 
-test('a record is not skipped in place of the last copied one, when that is deleted before the first fetch', async (t) => {
-  const clusters = new FakeClusters(t)
-  clusters.offsets.set('a', { offset: 1, timestampAt: 1, timestamp: 7 })
-  const release = clusters.hold('west.consumer.poll')
-  await clusters.run(mirrorSource)
-  clusters.west.set('a', { ...fakeTopic(3), start: 2 })
-  release()
-  await clusters.pass(100)
-  assert.match(take(clusters), /a2$/)
-})
+for (const [start, expected] of [
+  [2, 'a2'],
+  [3, 'gap2 position2']
+] as const)
+  test(`the last copied record is no gap when the log is deleted up to ${start} before the first fetch`, async (t) => {
+    const clusters = new FakeClusters(t)
+    clusters.offsets.set('a', { offset: 1, timestampAt: 1, timestamp: 7 })
+    const release = clusters.hold('west.consumer.poll')
+    await clusters.run(mirrorSource)
+    clusters.west.set('a', { ...fakeTopic(3), start })
+    release()
+    await clusters.pass(1100)
+    assert.deepEqual([clusters.yielded[0].offset.from, take(clusters)], [start === 3 ? 2 : undefined, expected])
+  })
 
 test('searches do not overlap, and a stop waits for the last one without reporting its failure', async (t) => {
   const clusters = new FakeClusters(t)
