@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Kafka } from '@odradek/client'
+import { FakeCalls } from '@odradek/testkit/fake-calls'
 import { TopicLog } from '../../src/distributed/topic-log.ts'
 import { sleep } from '../../src/worker/waiting.ts'
 import { FakeHost } from '../worker/fakes.ts'
@@ -66,4 +67,42 @@ test('the start waits for the end of each partition, which may be a marker', asy
     new TopicLog({ world: fake.world, kafka, topic: 't', clientId: 'c', isReadCommitted: true, onRecord() {} }).start()
   )
   assert.equal(fake.nowMs, 3000)
+})
+
+function emptyLog(partitions = [{ partition: 0 }]) {
+  const calls = new FakeCalls()
+  const poll = ({ timeoutMs, signal }: { timeoutMs: number; signal: AbortSignal }) =>
+    sleep(calls.world, timeoutMs, signal).then(() => [])
+  const kafka = {
+    consumer: () => ({
+      ...calls.client('consumer', { poll, partitionsFor: () => partitions, close() {} }),
+      assign() {},
+      seekToBeginning() {}
+    }),
+    admin: () => calls.client('admin', { listOffsets: () => [], close() {} })
+  } as never
+  return {
+    calls,
+    log: new TopicLog({ world: calls.world, kafka, topic: 't', clientId: 'c', isReadCommitted: false, onRecord() {} })
+  }
+}
+
+test('a poll that fails is reported and repeated after a second, and a stop waits for the last one', async () => {
+  const { calls, log } = emptyLog()
+  calls.fail('consumer.poll', undefined, 2)
+  await calls.complete(log.start())
+  assert.deepEqual([calls.world.errors.length, Math.floor(calls.nowMs / 1000)], [2, 2])
+  assert.partialDeepStrictEqual(calls.args('admin.listOffsets', 1), [{ isolationLevel: 'read_uncommitted' }])
+  calls.slow('consumer.poll', 5000)
+  await calls.pass(1500)
+  await calls.complete(log.stop())
+  assert.equal(calls.trace(/consumer/).at(-1), 'consumer.close')
+})
+
+test('a wait for the end offsets ends with its signal, and a wait for the topic with the worker', async () => {
+  const { calls, log } = emptyLog([])
+  calls.hold('admin.listOffsets')
+  await assert.rejects(calls.complete(log.readToEnd(AbortSignal.abort(new Error('late')))), /late/)
+  calls.world.timers.schedule(250, () => void log.stop())
+  await assert.rejects(calls.complete(log.start()), /the worker stops/)
 })

@@ -46,7 +46,12 @@ function fakeConsumer(calls: FakeCalls, logs: Log[]): object {
     return { toArray: () => records }
   }
   return {
-    ...calls.client('consumer', { poll, commitSync() {}, close() {} }),
+    ...calls.client('consumer', {
+      poll,
+      endOffsets: () => new Map(logs.map(({ topic, partition, end }) => [`${topic}-${partition}`, end])),
+      commitSync() {},
+      close() {}
+    }),
     subscribe: (_: unknown, listener: object) => calls.note('subscribe', listener),
     assignment: () => logs,
     consumedOffsets: () => logs,
@@ -267,4 +272,67 @@ test('without a dead letter queue a rejected record is only logged, when that is
     await context().reject(log('a', 0, 0) as never, new Error('bad'))
     assert.deepEqual([calls.world.errors.length, calls.trace(/admin|letter/)], [Number(isLogged), []])
   }
+})
+
+test('the records before a failed write are committed', async () => {
+  const logs = [log('a', 0, 1)]
+  const { calls, task, commits } = start(logs)
+  await calls.pass(100)
+  logs[0].end++
+  calls.fail('sink.write')
+  await calls.complete(task.ended)
+  assert.deepEqual(commits(), ['a0@1'])
+})
+
+test('a partition that was lost after a rewind goes on at the offset of its other owner, also in a new topic', async () => {
+  const logs = [log('a', 0, 1)]
+  const { calls, writes, notify, context } = start(logs)
+  await calls.pass(100)
+  context().rewind?.()
+  await notify('onLost', logs)
+  Object.assign(logs[0], { offset: 2, end: 3, topicId: 'B' })
+  await calls.pass(600)
+  assert.deepEqual(writes(), ['a0@0', 'a0@2'])
+})
+
+test('a topic that is replaced during a rewind is read from its start, and the other partitions are not', async () => {
+  const logs = [log('b', 0, 2), log('a', 0, 2), log('a', 1, 2)].map((each) => ({ ...each, offset: 1 }))
+  const { calls, writes, context } = start(logs)
+  await calls.pass(100)
+  context().rewind?.()
+  for (const each of logs.slice(1)) each.topicId = 'B'
+  await calls.pass(600)
+  assert.deepEqual(writes().slice(1), ['b0@1', 'a0@0,a0@1,a1@0,a1@1'])
+})
+
+test('a routed record keeps its origin, is not repeated after its partition is lost, and is committed under its own topic', async () => {
+  const logs = [log('a', 1, 1), log('b', 1, 1)]
+  const route = {
+    transforms: 'r',
+    'transforms.r.type': 'org.apache.kafka.connect.transforms.RegexRouter',
+    'transforms.r.regex': '.+',
+    'transforms.r.replacement': 'x'
+  }
+  const { calls, notify, commits, writes } = start(logs, route)
+  calls.fail('sink.write', new RetriableError('busy', { retryAfterMs: 100 }))
+  await calls.pass(50)
+  await notify('onLost', [logs[0]])
+  await calls.pass(100)
+  assert.deepEqual(writes(), ['x1@0,x1@0', 'x1@0'])
+  assert.partialDeepStrictEqual(calls.args('sink.write')[1], [
+    { originalTopic: 'b', topicId: 'A', headers: [{ name: 'h' }] }
+  ])
+  await calls.until(() => commits().length)
+  assert.deepEqual(commits(), ['b1@1'])
+})
+
+test('a sink learns the end of each partition, and does not wait for it beyond its stop', async () => {
+  const logs = [log('a', 0, 1), log('a', 1, 2)]
+  const { calls, task, context } = start(logs)
+  await calls.pass(10)
+  const endOffset = () => calls.complete(Promise.resolve(context().endOffset?.(logs[1])))
+  assert.equal(await endOffset(), 2)
+  calls.hold('consumer.endOffsets')
+  void task.stop()
+  await assert.rejects(endOffset(), { name: 'AbortError' })
 })
