@@ -13,6 +13,10 @@ interface Instance {
   readonly owns?: readonly number[]
   /** Partitions whose stores are complete there. */
   readonly copies?: readonly number[]
+  /** Threads of one process have the same number. */
+  readonly process?: number
+  /** The sum of the offsets of each copy. Default: the end. */
+  readonly offsetSum?: number
   readonly zone?: string
   readonly endsApplication?: boolean
 }
@@ -26,33 +30,37 @@ async function rebalance(
 ): Promise<string[]> {
   const builder = new StreamsBuilder()
   builder.table('in', { store: 's' })
-  const members = instances.map(({ owns = [], copies = [], zone = '', endsApplication = false }, at) => {
-    const assignor = new StreamsAssignor({
-      processId: randomUuid((size) => Buffer.alloc(size, at + 1)),
-      world: { clock: { now: () => 0, monotonicMs: () => 0 }, logger: { isEnabled: () => false, log() {} } },
-      options: readOptions({ applicationId: 'app', clientTags: { zone }, ...options }),
-      taskOffsetSums: () =>
-        new Map([...owns, ...copies].map((each) => [formatTaskId(0, each), owns.includes(each) ? RUNS_HERE : end])),
-      listEndOffsets: async (topicPartitions) =>
-        end < 0
-          ? assert.fail('away')
-          : new Map(topicPartitions.map(({ topic, partition }) => [`${topic}-${partition}`, end])),
-      prepare: async (counts) =>
-        planTopics(builder.build().builder, { applicationId: 'app', counts, additionalRetentionMs: 0 }),
-      onAssignment() {}
-    })
-    assignor.endsApplication = endsApplication
-    const ownedPartitions = owns.map((partition) => ({ topic: 'in', partition }))
-    return {
-      assignor,
-      memberId: `m${at}`,
-      topics: ['in'],
-      rackId: zone,
-      ownedPartitions,
-      generationId: 1,
-      userData: assignor.userData()
+  const members = instances.map(
+    ({ owns = [], copies = [], zone = '', endsApplication = false, process, offsetSum = end }, at) => {
+      const assignor = new StreamsAssignor({
+        processId: randomUuid((size) => Buffer.alloc(size, (process ?? at) + 1)),
+        world: { clock: { now: () => 0, monotonicMs: () => 0 }, logger: { isEnabled: () => false, log() {} } },
+        options: readOptions({ applicationId: 'app', clientTags: { zone }, ...options }),
+        taskOffsetSums: () =>
+          new Map(
+            [...owns, ...copies].map((each) => [formatTaskId(0, each), owns.includes(each) ? RUNS_HERE : offsetSum])
+          ),
+        listEndOffsets: async (topicPartitions) =>
+          end < 0
+            ? assert.fail('away')
+            : new Map(topicPartitions.map(({ topic, partition }) => [`${topic}-${partition}`, end])),
+        prepare: async (counts) =>
+          planTopics(builder.build().builder, { applicationId: 'app', counts, additionalRetentionMs: 0 }),
+        onAssignment() {}
+      })
+      assignor.endsApplication = endsApplication
+      const ownedPartitions = owns.map((partition) => ({ topic: 'in', partition }))
+      return {
+        assignor,
+        memberId: `m${at}`,
+        topics: ['in'],
+        rackId: zone,
+        ownedPartitions,
+        generationId: 1,
+        userData: assignor.userData()
+      }
     }
-  })
+  )
   const partitions = new Map([['in', [...racks].map((rack, partition) => ({ topic: 'in', partition, racks: [rack] }))]])
   const assigned = await members[0].assignor.assign({
     partitions,
@@ -108,4 +116,29 @@ test('all members learn of a missing topic or a shutdown, and no task moves whil
   assert.deepEqual(await rebalance('', 0, [{}, {}]), ['error 1', 'error 1'])
   assert.deepEqual(await rebalance('aa', 0, [{}, { endsApplication: true }]), ['error 4', 'error 4'])
   assert.deepEqual(await rebalance('aa', -1, [{ owns: [0, 1] }, {}]), ['0,1/@600000', '/1'])
+})
+
+test('racks count only when every instance has one', async () => {
+  assert.deepEqual(await rebalance('ba', 0, [{ zone: 'a' }, {}], { rackAwareAssignmentStrategy: 'min_traffic' }), [
+    '0/',
+    '1/'
+  ])
+})
+
+test('a copy is warm within acceptable.recovery.lag of the end of its changelog, and not beyond that end', async () => {
+  for (const [offsetSum, expected] of [
+    [39_999, '0,1/@600000'],
+    [40_000, '0/'],
+    [50_001, '0,1/@600000']
+  ] as const)
+    assert.deepEqual(await rebalance('aa', 50_000, [{ owns: [0, 1] }, { copies: [1], offsetSum }]), [expected, '/1'])
+})
+
+test('a task moves between threads of one process without a warm-up or a standby', async () => {
+  for (const copies of [[], [1]])
+    assert.deepEqual(await rebalance('aaa', 50_000, [{ owns: [0, 1] }, { process: 0, copies }, { owns: [2] }]), [
+      '0/',
+      '/',
+      '2/'
+    ])
 })

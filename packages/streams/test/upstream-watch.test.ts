@@ -67,3 +67,59 @@ test('the ends of earlier inputs are kept until they are committed, and read aga
   await calls.pass(10)
   assert.deepEqual([calls.world.lines.length, calls.args<AbortSignal>('committed', 1)[0].aborted], [1, true])
 })
+
+/** The topics in1 and in2 lead through `middle` to `last`. Each has two partitions with one record. */
+function watchChain(uncommitted: string[], deleted: string[] = []) {
+  const calls = new FakeCalls()
+  const builder = new StreamsBuilder()
+  builder.stream(/in\d/).to('middle')
+  builder.stream('middle').to('last')
+  builder.stream('last')
+  const offsets =
+    (find: (name: string, spec: string) => boolean) => (wanted: { topic: string; partition: number; spec: string }[]) =>
+      new Map(
+        wanted.map(({ topic, partition, spec }) => [
+          `${topic}-${partition}`,
+          { offset: Number(find(`${topic}-${partition}`, spec)) }
+        ])
+      )
+  const admin = calls.client('admin', {
+    listTopics: () => new Set(['in1', 'in2']),
+    describeTopics: ([topic]: string[]) => new Map([[topic, { partitions: [{ partition: 0 }, { partition: 1 }] }]]),
+    listOffsets: offsets((name, spec) => spec === 'latest' || deleted.includes(name))
+  })
+  const host = { admin, topology: builder.build().builder, world: calls.world, options: { settings: {} } }
+  return {
+    calls,
+    watch: new UpstreamWatch(
+      host as never,
+      calls.method(
+        'committed',
+        offsets((name) => !uncommitted.includes(name))
+      )
+    )
+  }
+}
+
+for (const [uncommitted, deleted, expected] of [
+  [[], [], ['middle', 'last']],
+  [['in2-1'], [], []],
+  [['in1-0', 'in1-1'], ['in1-0'], []],
+  [['middle-1'], [], ['middle']]
+])
+  test(`the idle clock runs for [${expected}] while [${uncommitted}] are uncommitted and [${deleted}] deleted`, async () => {
+    const { calls, watch } = watchChain(uncommitted, deleted)
+    const running = () => ['middle', 'last'].filter((topic) => watch.caughtUpAgoMs(topic, 0) < Infinity)
+    for (const _ of [1, 2]) {
+      running()
+      await calls.pass(1500)
+    }
+    assert.deepEqual(running(), expected)
+    watch.close()
+    const options = [
+      calls.args('admin.listTopics'),
+      calls.args('admin.describeTopics', 1),
+      calls.args('admin.listOffsets', 1)
+    ]
+    assert.ok(options.flat().every((each) => Object(each).signal.aborted))
+  })

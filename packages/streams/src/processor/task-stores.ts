@@ -137,10 +137,17 @@ export class TaskStores {
     return hasMore
   }
 
+  /** Closes all stores, then throws the first failure. */
   close(): void {
-    for (const store of this.#stores.values()) store.close?.()
-    for (const opened of this.#opened) opened.close()
+    const failures: unknown[] = []
+    for (const part of [...this.#stores.values(), ...this.#opened.splice(0)]) {
+      try {
+        part.close?.()
+      } catch (error) {
+        failures.push(error)
+      }
+    }
     this.#stores.clear()
-    this.#opened.length = 0
+    if (failures.length > 0) throw failures[0]
   }
 }

@@ -52,6 +52,8 @@ export class FakeCluster extends FakeCalls {
   readonly stores = new Map<string, MapStore>()
   /** The partitions that the group gives to this instance at its next poll, and those of its standbys. */
   assignment = { active: ['in-0'], standby: [] as number[], isLost: false }
+  /** The partitions of the second thread. Default: it gets `assignment`, as the successor of the first. */
+  secondActive: string[] | undefined
   /** The rest of an assignment of a classic group. */
   info: Partial<AssignmentInfo> = {}
   /** The numbers of records that the consumers have returned. */
@@ -61,6 +63,7 @@ export class FakeCluster extends FakeCalls {
   isProducerFull = false
   topicId = 'A'
   pollRecordsMax = Number.POSITIVE_INFINITY
+  #memberCount = 0
   readonly #logs = new Map<string, Written[]>()
 
   constructor(t: TestContext) {
@@ -221,6 +224,7 @@ export class FakeCluster extends FakeCalls {
     const [assignor] = (options.partitionAssignmentStrategy ?? []) as StreamsAssignor[]
     const role = application || assignor ? 'main' : groupId ? 'offsets' : reader
     const state = new Positions(this, role === 'main')
+    const isSecond = role === 'main' && ++this.#memberCount === 2
     let listener: Listener | undefined
     let known: object | undefined
     const rebalance = async ({ active, standby, isLost }: FakeCluster['assignment']): Promise<void> => {
@@ -240,7 +244,7 @@ export class FakeCluster extends FakeCalls {
     const poll = async ({ timeoutMs, signal }: { timeoutMs: number; signal?: AbortSignal }) => {
       if (listener !== undefined && known !== this.assignment) {
         known = this.assignment
-        await rebalance(this.assignment)
+        await rebalance({ ...this.assignment, active: (isSecond && this.secondActive) || this.assignment.active })
       }
       const records = state.fetch()
       this.fetched[role] += records.count

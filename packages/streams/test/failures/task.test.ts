@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import {
   type KeyValueStore,
+  type KStream,
   keyValueStore,
   type ProcessorContext,
   type StreamRecord,
@@ -275,3 +276,104 @@ test('a cache that fills again is flushed again, without a commit', async () => 
     assert.deepEqual(sent(), [`${key}=v`])
   }
 })
+
+test('a store that fails to close does not keep the others open, nor their part of the cache', async () => {
+  const closed: string[] = []
+  const cache = { maxBytes: 1000, usedBytes: 0 }
+  const topology = new Topology()
+    .addSource('source', 'in')
+    .addProcessor('p', () => ({ init: (context: Context) => storeOf(context).put('k', 'v'), process() {} }), 'source')
+  for (const name of 'ab')
+    topology.addStateStore(
+      new StoreBuilder({
+        name,
+        build: () => ({ name, init() {}, restore() {}, close: () => assert.fail(`close ${closed.push(name)}`) })
+      }),
+      'p'
+    )
+  const { task } = new TaskRun(topology.addStateStore(keyValueStore('s', { caching: true }), 'p'), { cache })
+  task.start()
+  assert.throws(() => task.close(), /close 1/)
+  assert.deepEqual([closed, cache.usedBytes], [['a', 'b'], 0])
+})
+
+test('an async processor writes, forwards and fails as its own record, while later ones have begun and nothing expires', async () => {
+  const seen: unknown[] = []
+  const { run, task, events } = start(
+    async (record, context) => {
+      await setImmediate()
+      storeOf(context).put('k', record.value)
+      seen.push(context.recordMetadata())
+      context.forward(record.withTimestamp(50))
+    },
+    { onFailure: (_, record, node) => void seen.push([node, record?.offset, String(record?.value)]) }
+  )
+  run.add('in', 'k', 'bad', 1)
+  run.add('in', 'k', 'good', 2)
+  while (task.process()) {}
+  task.removeExpired()
+  await run.work()
+  assert.deepEqual(seen, [
+    { topic: 'in', partition: 0, offset: 0 },
+    ['child', 0, 'bad'],
+    { topic: 'in', partition: 0, offset: 1 }
+  ])
+  assert.deepEqual(
+    [run.sent.map(({ timestamp }) => timestamp), events, task.agenda.processorDepth],
+    [[1, 50, 2, 50], ['bad', 'good'], 0]
+  )
+})
+
+test('a cached change that fails at the commit is reported with the last record of its key', async () => {
+  const failed: unknown[] = []
+  const builder = new StreamsBuilder()
+  builder
+    .table('in', { ...text, store: 's' })
+    .toStream()
+    .foreach(() => assert.fail())
+  const run = new TaskRun(builder.build(), {
+    cache: { maxBytes: 10_000, usedBytes: 0 },
+    keepsRawRecords: true,
+    onFailure: (_, record) => void failed.push(record)
+  })
+  const records = [...'aba'].map((key, offset) => ({
+    topic: 'in',
+    partition: 3,
+    offset,
+    timestamp: 10 + offset,
+    key: Buffer.from(key),
+    value: Buffer.of(65 + offset),
+    headers: [{ key: String(offset), value: null }]
+  }))
+  run.task.start()
+  for (const record of records) run.task.queues.add(record)
+  await run.commit()
+  assert.deepEqual(failed, records.slice(1))
+})
+
+for (const [name, finish] of [
+  ['a change of their key', (slow) => slow.selectKey(() => 'same')],
+  [
+    'a merge into a table',
+    (slow, builder) =>
+      slow
+        .merge(builder.stream('other', text))
+        .toTable({ ...text, store: 't' })
+        .toStream()
+  ]
+] as [string, (slow: KStream<string, string>, builder: StreamsBuilder) => KStream<string, string>][])
+  test(`records with different keys keep their order before ${name}`, async () => {
+    const builder = new StreamsBuilder()
+    finish(
+      builder.stream('in', text).peek((key) => (key === 'slow' ? setImmediate() : undefined)),
+      builder
+    ).to('out', text)
+    const run = new TaskRun(builder.build())
+    run.task.start()
+    for (const key of ['slow', 'quick']) run.add('in', key, key, 1)
+    await run.work()
+    assert.deepEqual(
+      run.sent.filter(({ topic }) => topic === 'out').map(({ value }) => String(value)),
+      ['slow', 'quick']
+    )
+  })

@@ -7,7 +7,7 @@ import { after, test } from 'node:test'
 import { createNodeWorld } from '@odradek/world/node'
 import { readOptions } from '../../src/runtime/options.ts'
 import { keyValueStore } from '../../src/state/create-store.ts'
-import { DiskStorage } from '../../src/state/disk/disk-storage.ts'
+import { DiskStorage, tryLock } from '../../src/state/disk/disk-storage.ts'
 import { StateFolder } from '../../src/state/disk/state-folder.ts'
 
 const stateDir = mkdtempSync(join(tmpdir(), 'odradek-damaged-'))
@@ -50,3 +50,34 @@ test('an empty or torn id of the process is replaced, and empty files of a task 
     await folder.close()
   }
 })
+
+interface Plain {
+  openDB(name: string, settings: object): Plain
+  putSync(key: Buffer, value: Buffer): void
+  close(): Promise<void>
+}
+const BINARY = { keyEncoding: 'binary', encoding: 'binary' }
+
+for (const [name, damage, message] of [
+  [
+    'an entry in place of a database',
+    (root) => ['formats', 'formats\0'].map((key) => root.putSync(Buffer.from(key), Buffer.of(1))),
+    /cannot be opened/
+  ],
+  [
+    'another layout',
+    (root) => root.openDB('formats', BINARY).putSync(Buffer.of(0), Buffer.from('2')),
+    /its layout is 2/
+  ]
+] as [string, (root: Plain) => unknown, RegExp][])
+  test(`a file with ${name} is refused, and its folder is free afterwards`, async () => {
+    const folder = mkdtempSync(join(stateDir, 'task'))
+    const optionalPackage = 'lmdb'
+    const root: Plain = (await import(optionalPackage)).open({ path: join(folder, 'stores.mdb'), ...BINARY })
+    damage(root)
+    await root.close()
+    const opening = DiskStorage.open(world, folder)
+    await assert.rejects(opening)
+    await ((await tryLock(world, folder)) ?? assert.fail('the folder is locked')).release()
+    await assert.rejects(opening, { code: 'STATE_STORE_FAILED', retriable: false, message })
+  })

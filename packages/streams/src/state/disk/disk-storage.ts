@@ -64,21 +64,22 @@ export class DiskStorage implements TaskStorage {
     this.#formats = this.#database('formats')
     this.#emptyKeys = this.#database('empty-keys')
     this.#release = release
+    this.#requireLayout()
   }
 
   /** Throws INVALID_CONFIG when `lmdb` is not installed. Waits for the lock of the folder. A truncated file starts empty. */
   static async open(world: World, folder: string, { held, unlogged = [] }: OpenOptions = {}): Promise<DiskStorage> {
-    await world.disk.mkdir(folder)
     const lock = held ?? (await acquireLock(world, folder))
-    const root = await dropIfTruncated(world, folder, unlogged)
-      .then(() => openEnvironment(folder))
-      .catch(async (error) => {
-        await lock.release()
-        throw error
-      })
-    const storage = new DiskStorage(folder, root, () => lock.release())
-    await storage.#requireLayout()
-    return storage
+    let root: RootDatabase | undefined
+    try {
+      await dropIfTruncated(world, folder, unlogged)
+      root = await openEnvironment(folder)
+      return new DiskStorage(folder, root, () => lock.release())
+    } catch (error) {
+      await root?.close().catch(() => undefined)
+      await lock.release()
+      throw root === undefined || error instanceof KafkaError ? error : openFailure(folder, error)
+    }
   }
 
   get unwrittenBytes(): number {
@@ -92,13 +93,12 @@ export class DiskStorage implements TaskStorage {
     return [...this.#positions.getRange({})].reduce((sum, { value }) => sum + (Number(value) || 0), 0)
   }
 
-  async #requireLayout(): Promise<void> {
+  #requireLayout(): void {
     const layout = String(this.#formats.getBinary(LAYOUT_KEY) ?? LAYOUT)
     if (layout === LAYOUT) {
       this.#newFormats.set('', LAYOUT)
       return
     }
-    await this.close()
     const message = `${this.#folder} was written by another version (its layout is ${layout}, not ${LAYOUT}): use that version, or delete the folder and let stores be restored`
     throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, { code: STATE_STORE_FAILED, message, retriable: false })
   }
@@ -261,9 +261,13 @@ async function openEnvironment(folder: string): Promise<RootDatabase> {
       encoding: 'binary'
     })
   } catch (cause) {
-    const message = `${folder}/${STORES_FILE} cannot be opened (${(cause as Error).message}): if it is damaged or of another version, delete the folder and let stores be restored`
-    throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, { code: STATE_STORE_FAILED, message, cause, retriable: false })
+    throw openFailure(folder, cause)
   }
+}
+
+function openFailure(folder: string, cause: unknown): KafkaError {
+  const message = `${folder}/${STORES_FILE} cannot be opened (${errorText(cause)}): if it is damaged or of another version, delete the folder and let stores be restored`
+  return new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, { code: STATE_STORE_FAILED, message, cause, retriable: false })
 }
 
 /** Returns undefined while another thread or process has the folder. */
@@ -275,6 +279,7 @@ export function tryLock(world: World, folder: string): Promise<Lock | undefined>
 }
 
 async function acquireLock(world: World, folder: string): Promise<Lock> {
+  await world.disk.mkdir(folder)
   for (let tries = 0; tries < LOCK_TRIES; tries++) {
     const lock = await tryLock(world, folder)
     if (lock !== undefined) return lock
