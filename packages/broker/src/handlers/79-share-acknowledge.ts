@@ -1,5 +1,6 @@
 import { ErrorCode, type Input, ShareAcknowledgeRequest, ShareAcknowledgeResponse } from '@odradek/protocol'
-import { forEachItem, GROUP, inOrder, needs, READ, TOPIC } from '../access/access.ts'
+import { GROUP, needs, READ } from '../access/access.ts'
+import { createGate } from '../access/gate.ts'
 import { currentLeader, isLeaderError, leaderEndpoints } from '../cluster/current-leader.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
@@ -13,21 +14,7 @@ export const shareAcknowledgeHandler = defineHandler<BrokerContext, ShareAcknowl
   ShareAcknowledgeRequest,
   ShareAcknowledgeResponse,
   handleShareAcknowledge,
-  {
-    access: inOrder(
-      needs(READ, GROUP, ({ groupId }) => groupId),
-      forEachItem(
-        'topics',
-        ({ topicId }, { gate, node }) => gate.codeFor(READ, TOPIC, node.image.topicById(topicId)?.name),
-        ({ topics }, errorCode) => ({
-          responses: topics.map(({ topicId, partitions }) => ({
-            topicId,
-            partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode }))
-          }))
-        })
-      )
-    )
-  }
+  { access: needs(READ, GROUP, ({ groupId }) => groupId) }
 )
 
 async function handleShareAcknowledge(
@@ -43,7 +30,9 @@ async function handleShareAcknowledge(
   const { partitions } = broker.sharing
   const session = partitions.sessions.continue(request.groupId ?? '', request.memberId ?? '', shareSessionEpoch)
   if (typeof session === 'number') return { errorCode: session }
-  const outcomes = await acknowledge(broker, session, topics, { apiVersion: context.apiVersion, isRenewAck })
+  // Topics are checked after the session, whose epoch advances even when all of them are refused.
+  const gate = createGate(broker, context)
+  const outcomes = await acknowledge(broker, session, topics, { apiVersion: context.apiVersion, isRenewAck, gate })
   if (shareSessionEpoch === FINAL_EPOCH) await partitions.end(session)
   const leaderIds: number[] = []
   const responses = Array.from(

@@ -96,7 +96,8 @@ export class IsrChanges {
     if (isDone) this.#failure = undefined
     this.#isSending = false
     if (!isDone) for (const [partition, change] of sent) this.#again(partition, change)
-    if (this.#waiting.size > 0) this.#schedule(isDone ? 0 : RETRY_MS)
+    const isRepeating = sent.entries().some(([partition, change]) => this.#waiting.get(partition) === change)
+    if (this.#waiting.size > 0) this.#schedule(isRepeating ? RETRY_MS : 0)
   }
 
   #settle(sent: ReadonlyMap<Partition, IsrChange>, response: AlterPartitionResponse): void {

@@ -39,12 +39,11 @@ export function hasAcknowledgements(topics: readonly Topic[]): boolean {
   )
 }
 
-/** `gate` checks the topics of a request that has not been through that check yet. */
 export async function acknowledge(
   broker: Acknowledging,
   member: { readonly groupId: string; readonly memberId: string },
   topics: readonly Topic[],
-  request: { readonly apiVersion: number; readonly isRenewAck: boolean; readonly gate?: Gate | undefined }
+  request: { readonly apiVersion: number; readonly isRenewAck: boolean; readonly gate: Gate | undefined }
 ): Promise<AcknowledgeOutcome[]> {
   const isRenewable = request.apiVersion >= RENEW_VERSION && request.isRenewAck
   const outcomes = topics.flatMap(({ topicId, partitions }) =>

@@ -83,7 +83,7 @@ export class ShareFetch {
       // Partitions that cannot be read do not end the wait for the others: the client would ask again at once.
       if (reads.length > 0 || isOver || !this.#isWanted) return [...errors, ...reads]
       const hasMoved =
-        Array.from(readable).some(([partition, offset]) => (partition.nextOffset ?? offset) !== offset) ||
+        Array.from(readable).some(([partition, offset]) => partition.nextOffset !== offset) ||
         waiting.some(({ nextOffset }) => nextOffset !== undefined)
       if (!hasMoved) await this.#wait([...readable.keys(), ...waiting], missingBytes)
     }

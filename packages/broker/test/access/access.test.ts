@@ -147,6 +147,12 @@ function testCase(handler: Handler<never>, { ways, version = handler.maxVersion,
   const request = () => ({ version, body: body ?? requestBodies({ topicId })[name](version).good })
   const [first] = ways
   const isRefused = async (code: string): Promise<void> => {
+    // The topics of an acknowledgement are checked only in a valid session.
+    if (name === 'ShareAcknowledge')
+      Object.assign(
+        broker.server.sharing.partitions.sessions.create('sharing', 's', { connectionId: 'test', owner: '' }),
+        { epoch: version }
+      )
     const response = await respond(handler, 'alice', request())
     if (shows !== undefined) assert.equal(shows(response as Record<string, unknown[]>), false)
     else assert.ok(codesIn(response).includes(code), `${code} is not among ${codesIn(response)}`)

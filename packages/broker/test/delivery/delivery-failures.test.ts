@@ -301,3 +301,32 @@ test('the list of waiting records keeps the origin and the producer of each', ()
     { type: 'open', groups }
   ])
 })
+
+test('a record of a committed transaction is delivered although its producer has aborted the ones around it', async () => {
+  const { world, partition, send, deliveredAfter } = await openDelivering()
+  const now = world.clock.now()
+  for (const [baseSequence, value] of [...'xay'].entries()) {
+    send(value, 1000, { ...TRANSACTION, producerId: 1, baseSequence })
+    partition.append(
+      encodeEndMarker({ producerId: 1, producerEpoch: 0, isCommit: value === 'a', coordinatorEpoch: 0 }, 0, now),
+      { origin: 'coordinator', now }
+    )
+  }
+  assert.equal(await deliveredAfter(1000), 'a')
+})
+
+test('records of one batch with different times keep them through a move and an election', async () => {
+  const { world, partition, log, deliveredAfter, elect } = await openDelivering()
+  log.updateConfig({ ...log.config, retentionMs: 8000 })
+  const now = world.clock.now()
+  const records = Object.entries({ b: 9000, a: 7000 }).map(([value, ms]) => ({
+    value,
+    headers: [{ key: 'deliverAt', value: String(now + ms) }]
+  }))
+  const { lastOffset } = partition.clientLog.append(encodeBatch({ timestamp: now, records }), { origin: 'client', now })
+  assert.equal(lastOffset, log.logEndOffset - 1)
+  await world.advance(6000)
+  log.advanceLogStartOffset(lastOffset + 1)
+  for (const leader of [-1, 1]) elect(leader)
+  assert.deepEqual([await deliveredAfter(1000), await deliveredAfter(2000)], ['a', 'ab'])
+})

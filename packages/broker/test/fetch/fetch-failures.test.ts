@@ -393,3 +393,85 @@ test("the leader learns a follower's new log start within a session", async () =
     assert.equal(partition.lowWatermark, step)
   }
 })
+
+test('a session takes a new leader epoch from its client, and reports that the error has ended', async () => {
+  const { fetch } = await openFetching()
+  const expected = [ErrorCode.FENCED_LEADER_EPOCH, NONE, ErrorCode.UNKNOWN_LEADER_EPOCH]
+  for (const [sessionEpoch, errorCode] of expected.entries())
+    assert.partialDeepStrictEqual(
+      await fetch({ sessionId: 7, sessionEpoch }, { fetchOffset: 2, currentLeaderEpoch: 2 + sessionEpoch }),
+      { partitionIndex: 0, errorCode }
+    )
+})
+
+test("the session of a follower's former process is refused for its resting partitions too", async () => {
+  const { broker, fetch } = await openFetching()
+  for (const sessionEpoch of [0, 1]) await fetch({ ...FOLLOWER, sessionId: 7, sessionEpoch }, { fetchOffset: 3 })
+  broker.host.isStale = () => true
+  broker.publish(brokerRecord(2, { brokerEpoch: 300 }))
+  assert.equal(
+    (await fetch({ ...FOLLOWER, sessionId: 7, sessionEpoch: 2, topics: [] })).errorCode,
+    NOT_LEADER_OR_FOLLOWER
+  )
+})
+
+test('a partition that changes while another is read from its file does not come to rest', async () => {
+  const rows: [(bench: Bench) => unknown, object][] = [
+    [({ partition }) => partition.fail(KAFKA_STORAGE_ERROR), { errorCode: KAFKA_STORAGE_ERROR }],
+    [({ log }) => log.advanceLogStartOffset(1), { logStartOffset: 1 }],
+    [
+      ({ partition }) =>
+        partition.onFollowerFetch({ replicaId: 3, brokerEpoch: 200, fetchOffset: 3, logStartOffset: 0 }),
+      { highWatermark: 3 }
+    ]
+  ]
+  for (const [change, expected] of rows) {
+    const bench = await openFetching()
+    const isFollower = 'highWatermark' in expected
+    bench.broker.place()
+    const { log } = await bench.broker.addReplica({ partitionId: 1, records: 1 })
+    const partitions = [{ partition: 0, fetchOffset: isFollower ? 3 : 2 }, { partition: 1 }]
+    const next = (sessionEpoch: number, topics: object[] = []) =>
+      bench.fetch({ ...(isFollower && FOLLOWER), sessionId: 7, sessionEpoch, topics })
+    Object.assign(log, { read: async () => bench.found })
+    await next(0, [{ topicId: TOPIC_ID, partitions }])
+    const reading = next(1)
+    change(bench)
+    await reading
+    assert.partialDeepStrictEqual(await next(2), { partitionIndex: 0, ...expected })
+  }
+})
+
+test('the new leader is named although another partition of the fetch has no error', async () => {
+  const { broker, fetch } = await openFetching()
+  await broker.addReplica({ partitionId: 1 })
+  broker.place({ leader: 2, leaderEpoch: 4 })
+  const partitions = [0, 1].map((partition) => ({ partition, currentLeaderEpoch: 3 }))
+  assert.deepEqual((await fetch({ topics: [{ topicId: TOPIC_ID, partitions }] })).currentLeader, {
+    leaderId: 2,
+    leaderEpoch: 4
+  })
+})
+
+test('a consumer is not sent to a replica that lacks its offset', async () => {
+  const { broker, fetch } = await openFetching({
+    'replica.selector.class': 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
+  })
+  broker.publish(brokerRecord(2, { rack: 'near' }))
+  await fetch(FOLLOWER, { fetchOffset: 2, logStartOffset: 1 })
+  assert.deepEqual((await fetch({ rackId: 'near' })).offsets, [0, 1])
+})
+
+test('a read that fails repeatedly is logged once, and one of damaged records is counted', async () => {
+  const { broker, world, log, fetch } = await openFetching()
+  broker.place({ replicas: [1] })
+  for (const read of [fail, fail, () => ({ errorCode: CORRUPT_MESSAGE })]) {
+    Object.assign(log, { read })
+    await fetch()
+  }
+  const { replicas } = broker
+  assert.deepEqual(
+    [world.errors.length, replicas.traffic.failedFetchRequests, replicas.topic('events')?.traffic.failedFetchRequests],
+    [1, 1, 1]
+  )
+})

@@ -24,7 +24,7 @@ import { describeProducersHandler } from '../../src/handlers/61-describe-produce
 import { SchemaValidation } from '../../src/produce/schema-validation.ts'
 import type { Partition } from '../../src/replica/partition.ts'
 import { CLOSE_CONNECTION, NO_RESPONSE } from '../../src/request/handler.ts'
-import { appendTo, written } from '../support/partitions.ts'
+import { appendTo, stallWrites, written } from '../support/partitions.ts'
 import { callHandler, contextFor, errorCodesIn } from '../support/virtual-handlers.ts'
 import {
   batchAt,
@@ -323,5 +323,95 @@ test('a batch whose schema check has failed is refused, also when the topic has 
   assert.deepEqual(
     add.mock.calls.map((call) => call.arguments[1]),
     [1, -1]
+  )
+})
+
+test('DeleteRecords without an offset stops at the high watermark, and is on disk in the directory of each partition', async () => {
+  const { broker, world, partition } = await openBroker()
+  const createLog = broker.createLog.bind(broker)
+  broker.createLog = (log) => createLog({ ...log, directory: '/second' })
+  await broker.addReplica({ partitionId: 1, replicas: [1], records: 1 })
+  await written(partition, appendTo(partition, 'uncommitted'))
+  broker.host.ineligible.add(2)
+  const partitions = [0, 1].map((partitionIndex) => ({ partitionIndex, offset: -1 }))
+  await callHandler(deleteRecordsHandler, broker, { topics: [{ name: 'events', partitions }] })
+  assert.match(String(await world.disk.readFile('/data/log-start-offset-checkpoint')), /events 0 2/)
+  assert.match(String(await world.disk.readFile('/second/log-start-offset-checkpoint')), /events 1 1/)
+})
+
+test('DeleteRecords gives a follower its whole timeout', async () => {
+  const { broker, world, follow } = await openBroker()
+  const response = callHandler(deleteRecordsHandler, broker, deletion)
+  await world.advance(999)
+  follow(2, 1)
+  assert.deepEqual(errorCodesIn(await response), [NONE])
+})
+
+test('a produce frees its memory after the write of its last partition, and responds after the commit of its last record', async () => {
+  const { broker, world, log, follow } = await openBroker()
+  const resume = stallWrites(await broker.addReplica({ partitionId: 1, replicas: [1] }))
+  log.advanceLogStartOffset(1)
+  const releases: unknown[] = []
+  const context = contextFor(ApiKey.PRODUCE, 13, { releaseRequest: (how?: string) => releases.push(how) })
+  const partitionData = [0, 1].map((index) => ({ index, records: batchAt(0, 3, 2) }))
+  const response = watch(
+    callHandler<ProduceResponse>(
+      produceHandler,
+      broker,
+      { ...production(-1), topicData: [{ topicId: TOPIC_ID, partitionData }] },
+      context
+    )
+  )
+  for (const [step, isStored, isDone] of [
+    [() => undefined, false, false],
+    [resume, true, false],
+    [() => follow(3), true, false],
+    [() => follow(4), true, true]
+  ] as const) {
+    step()
+    await world.settle()
+    assert.deepEqual([releases.includes('stored'), response.isDone], [isStored, isDone])
+  }
+  assert.equal(response.value?.responses[0].partitionResponses[0].logStartOffset, 1)
+})
+
+test('a batch that is out of sequence is refused with the log start, by which its producer tells a deletion from a loss', async () => {
+  const { broker, log } = await openBroker()
+  log.advanceLogStartOffset(1)
+  for (const [baseSequence, errorCode] of [
+    [0, NONE],
+    [5, ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER]
+  ]) {
+    const records = encodeBatch({
+      producerId: 1,
+      producerEpoch: 0,
+      baseSequence,
+      timestamp: 1,
+      records: [{ value: 'v' }]
+    })
+    const topicData = [{ topicId: TOPIC_ID, partitionData: [{ index: 0, records }] }]
+    assert.partialDeepStrictEqual(await callHandler(produceHandler, broker, { ...production(1), topicData }), {
+      responses: [{ partitionResponses: [{ errorCode, logStartOffset: 1 }] }]
+    })
+  }
+})
+
+test('a coordinator has its records checked for damage, and learns which of them are committed', async (t) => {
+  const { broker, partition, log } = await openBroker()
+  await written(partition, appendTo(partition, 'a'))
+  log.advanceLogStartOffset(1)
+  const [replicated, read] = [new ReplicatedLog({ ...broker, topic: 'events' }), t.mock.method(log, 'read')]
+  await replicated.read(0, 1, 1)
+  assert.deepEqual(read.mock.calls[0].arguments, [1, { maxBytes: 1, minOneBatch: true, checksCrcs: true }])
+  assert.deepEqual(replicated.offsets(0), { logStartOffset: 1, highWatermark: 2, logEndOffset: 3 })
+})
+
+test('ListOffsets refuses a partition that is named twice, and serves the others of its topic', async () => {
+  const { broker } = await openBroker()
+  await broker.addReplica({ partitionId: 1 })
+  const partitions = [0, 1, 0].map((partitionIndex) => ({ partitionIndex, timestamp: -1 }))
+  assert.deepEqual(
+    errorCodesIn(await callHandler(listOffsetsHandler, broker, { topics: [{ name: 'events', partitions }] })),
+    [ErrorCode.INVALID_REQUEST, NONE]
   )
 })

@@ -6,6 +6,7 @@ import {
   type BrokerRegistrationRequest,
   ErrorCode
 } from '@odradek/protocol'
+import { sleep } from '@odradek/world'
 import { BrokerLifecycle } from '../../src/lifecycle/broker-lifecycle.ts'
 import { DIRECTORY_DAMAGED, reportLostReplicas } from '../../src/lifecycle/lost-replicas.ts'
 import {
@@ -28,7 +29,7 @@ const SETTINGS = {
   'initial.broker.registration.timeout.ms': '3000'
 }
 type Sent = BrokerHeartbeatRequest & BrokerRegistrationRequest
-type Reply = number | object | (() => Promise<object>)
+type Reply = number | object | ((timeoutMs: number) => Promise<object>)
 
 /** The controller grants every wish, unless `script` has a next reply or `usual` is changed. */
 function createLifecycle() {
@@ -37,14 +38,14 @@ function createLifecycle() {
   const requests: Sent[] = []
   const script: Reply[] = []
   const state = { usual: NONE as Reply, brokerEpoch: 200, wantFence: false }
-  const call = async (api: string, request: Sent) => {
+  const call = async (api: string, request: Sent, timeoutMs: number) => {
     calls.push(
       api === 'registerBroker' ? 'register' : request.wantShutDown ? 'stop' : request.wantFence ? 'fence' : 'beat'
     )
     requests.push(request)
     const reply = script.shift() ?? state.usual
     const fields =
-      typeof reply === 'number' ? { errorCode: reply } : typeof reply === 'function' ? await reply() : reply
+      typeof reply === 'number' ? { errorCode: reply } : typeof reply === 'function' ? await reply(timeoutMs) : reply
     return {
       errorCode: NONE,
       brokerEpoch: state.brokerEpoch,
@@ -284,4 +285,24 @@ test('lost replicas are reported as damaged and then in their directory, step by
     await node.world.advance(5000)
     assert.deepEqual([calls, outcome.isDone], [expected, isDone])
   }
+})
+
+test('a controller that hangs holds up a registration and a shutdown only for the rest of their time', async () => {
+  for (const limitMs of [3000, 700]) {
+    const { world, lifecycle, start, script, state } = createLifecycle()
+    if (limitMs === 700) await start()
+    script.push(NOT_CONTROLLER)
+    state.usual = (timeoutMs: number) => sleep(world, timeoutMs).then(() => ({ errorCode: REQUEST_TIMED_OUT }))
+    const outcome = watch(limitMs === 700 ? lifecycle.controlledShutdown(limitMs) : lifecycle.register())
+    await world.advance(limitMs + 1)
+    assert.equal(outcome.isDone, true)
+  }
+})
+
+test('a broker that is forgotten during its recovery waits for its new registration, and fails with it', async () => {
+  const { lifecycle, script, during } = createLifecycle()
+  await lifecycle.register()
+  script.push(STALE_BROKER_EPOCH, ErrorCode.INVALID_REGISTRATION)
+  const outcome = watch(lifecycle.unfence())
+  assert.deepEqual([await during(1000), outcome.error?.code], [['register', 'beat', 'register'], 'REGISTRATION_FAILED'])
 })

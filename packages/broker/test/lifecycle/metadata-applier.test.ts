@@ -53,8 +53,8 @@ async function openApplier(overrides = {}) {
   })
   const coordinator = (name: string) =>
     ({
-      onElection: (_: number, epoch: number) => seen.calls.push(`${name} elected ${epoch}`),
-      onResignation: (_: number, epoch?: number) => seen.calls.push(`${name} resigned ${epoch}`),
+      onElection: (index: number, epoch: number) => seen.calls.push(`${name}-${index} elected ${epoch}`),
+      onResignation: (index: number, epoch?: number) => seen.calls.push(`${name}-${index} resigned ${epoch}`),
       onTopicsDeleted: async ([topic]: { name: string }[]) => seen.calls.push(`forgets ${topic.name}`),
       onMetadata() {}
     }) as never
@@ -145,7 +145,7 @@ test('logs that a full disk has refused are created when it has room, and their 
   await applier.whenApplied()
   assert.deepEqual(
     [node.replicas.size, node.replicas.offlineCount, seen.calls],
-    [2, 0, ['groups elected 3', 'groups elected 3']]
+    [2, 0, ['groups-0 elected 3', 'groups-1 elected 3']]
   )
 })
 
@@ -214,17 +214,24 @@ test('each coordinator follows the role of its replica, also one that is taken l
   ]) {
     const { node, apply, seen } = await openApplier()
     const topicId = idFor(topic)
-    await apply(topicRecord(topic), partitionRecord({ topicId }), partitionRecord())
+    await apply(
+      topicRecord(topic),
+      partitionRecord({ topicId }),
+      partitionRecord({ topicId, partitionId: 1 }),
+      partitionRecord()
+    )
     node.host.mayLead = () => false
-    await apply(partitionRecord({ topicId, leaderEpoch: 4 }))
+    await apply(partitionRecord({ topicId, partitionId: 1, leaderEpoch: 4 }))
     node.host.mayLead = () => true
-    node.replicas.get(topic, 0)?.takeLateRole()
+    node.replicas.get(topic, 1)?.takeLateRole()
     await apply(removeTopicRecord(topicId))
     assert.deepEqual(seen.calls, [
-      `${name} elected 3`,
-      `${name} resigned 4`,
-      `${name} elected 4`,
-      `${name} resigned undefined`,
+      `${name}-0 elected 3`,
+      `${name}-1 elected 3`,
+      `${name}-1 resigned 4`,
+      `${name}-1 elected 4`,
+      `${name}-0 resigned undefined`,
+      `${name}-1 resigned undefined`,
       `forgets ${topic}`
     ])
   }
@@ -425,4 +432,23 @@ test('the second log of a partition is kept aside before the start goes on', asy
   t.mock.method(node.logs, 'duplicates', () => [log])
   await logs.setStraysAside(node.image)
   assert.deepEqual(await folders(), ['events-0 stray'])
+})
+
+test('a topic that replaces one of its name gets a log while a directory is offline', async () => {
+  const { node, apply, errorCode } = await openApplier()
+  await apply(partitionRecord())
+  node.logs.liveDirectories[1].fail(new Error('planned'), 'a write')
+  await apply(removeTopicRecord(), topicRecord('events', GONE), partitionRecord({ topicId: GONE }))
+  assert.equal(errorCode(), NONE)
+})
+
+test('an image that arrives while logs are opened again is still awaited after them', async () => {
+  const { world, logs, applier, apply } = await openApplier()
+  logs.open = ({ index }) => (index === 0 ? fail() : never())
+  await apply(partitionRecord())
+  applier.openAgain()
+  await apply(partitionRecord({ partitionId: 1 }))
+  const applied = watch(applier.whenApplied())
+  await world.settle()
+  assert.equal(applied.isDone, false)
 })

@@ -14,10 +14,12 @@ import { MissedRemovals } from '../../src/replica/missed-removals.ts'
 import type { Partition } from '../../src/replica/partition.ts'
 import type { TieredLeader } from '../../src/replica/replica-fetcher.ts'
 import { Replication } from '../../src/replica/replication.ts'
+import { appendTo, written } from '../support/partitions.ts'
 import {
   batchAt,
   brokerRecord,
   configRecord,
+  fail,
   never,
   type Placement,
   TOPIC_ID,
@@ -40,6 +42,7 @@ async function openFollower(placement: Placement & { records?: number } = {}, ov
     earliest: 0,
     latest: 0,
     lookups: 0,
+    lastLookup: {},
     returnedBuffers: 0,
     onLookup: (): unknown => undefined
   }
@@ -58,6 +61,7 @@ async function openFollower(placement: Placement & { records?: number } = {}, ov
     if (codec === FetchRequest) return waiting[waiting.push({ body, ...Promise.withResolvers<object>() }) - 1].promise
     assert.equal(body.topics[0].partitions[0].currentLeaderEpoch, node.image.partition('events', 0)?.leaderEpoch)
     leader.lookups++
+    leader.lastLookup = body
     await leader.onLookup()
     const offset = body.topics[0].partitions[0].timestamp === -2 ? leader.earliest : leader.latest
     return { topics: [{ partitions: [{ errorCode: leader.errorCode, offset, leaderEpoch: 2, endOffset: 8 }] }] }
@@ -73,7 +77,7 @@ async function openFollower(placement: Placement & { records?: number } = {}, ov
   const replication = new Replication({
     ...node,
     metadata: Object.assign(node, { call }) as never,
-    brokerEpoch: () => 200,
+    brokerEpoch: () => node.image.brokers.get(1)?.epoch ?? -1,
     connect,
     remote: () => remote
   })
@@ -253,7 +257,8 @@ test('a partition waits for its restore from tiered storage, while the others fe
   await respond({ errorCode: OFFSET_MOVED_TO_TIERED_STORAGE, logStartOffset: 2 })
   assert.deepEqual(next(), [10, [1]])
   const asked = await began.promise
-  assert.deepEqual([asked.logStartOffset, await asked.endOffsetForEpoch(3)], [2, { epoch: 2, endOffset: 8 }])
+  assert.deepEqual([asked.logStartOffset, await asked.endOffsetForEpoch(2)], [2, { epoch: 2, endOffset: 8 }])
+  assert.partialDeepStrictEqual(leader.lastLookup, { replicaId: 1, topics: [{ partitions: [{ leaderEpoch: 2 }] }] })
   leader.errorCode = ErrorCode.FENCED_LEADER_EPOCH
   await assert.rejects(asked.endOffsetForEpoch(3), /FENCED_LEADER_EPOCH/)
   restored.reject(new Error('planned'))
@@ -554,4 +559,91 @@ test('the buffer of a response is not reused while one of its partitions still n
   waiting[0].resolve(FetchResponse.create({ sessionId: 7, responses: [{ topicId: TOPIC_ID, partitions }] }))
   await world.settle()
   assert.equal(leader.returnedBuffers, 1)
+})
+
+test('a change of the ISR that the response omits or fails is repeated after a pause, with the current broker epoch', async () => {
+  for (const partitions of [[], [{ partitionIndex: 0, errorCode: ErrorCode.UNKNOWN_SERVER_ERROR }]]) {
+    const { node, world, isrRequests } = await openFollower({ leader: 1 }, { 'replica.lag.time.max.ms': '1000' })
+    await world.advance(1500)
+    isrRequests[0].resolve({ errorCode: NONE, topics: [{ topicId: TOPIC_ID, partitions }] })
+    await world.advance(49)
+    node.publish(brokerRecord(1, { brokerEpoch: 300 }))
+    await world.advance(1)
+    assert.deepEqual(
+      isrRequests.map(({ body }) => body.brokerEpoch),
+      [200, 300]
+    )
+  }
+})
+
+test('a fetch names the current broker epoch and log start, and goes to the current port of the leader', async () => {
+  const { node, world, log, respond, waiting, lines } = await openFollower()
+  node.publish(brokerRecord(1, { brokerEpoch: 300 }))
+  log.advanceLogStartOffset(1)
+  await world.advance(3000)
+  await respond({ partitionIndex: 9 })
+  assert.partialDeepStrictEqual(waiting[0].body, {
+    replicaState: { replicaEpoch: 300 },
+    topics: [{ partitions: [{ logStartOffset: 1 }] }]
+  })
+  node.publish(brokerRecord(2, { endPoints: [{ name: 'PLAINTEXT', host: 'broker-2', port: 9192 }] }))
+  node.place({ leader: 2, leaderEpoch: 4 })
+  assert.deepEqual(
+    lines.map(({ isClosed }) => isClosed),
+    [true, false]
+  )
+})
+
+test('a response that a suspended follower sees a day later does not prove that its log is recent', async () => {
+  const { world, respond, range } = await openFollower({}, { 'replica.lag.time.max.ms': '999999999' })
+  await world.advance(86_400_000)
+  await respond({ records: batchAt(3), highWatermark: 4 })
+  await respond({ records: batchAt(7) })
+  assert.deepEqual(range(), [0, 0])
+})
+
+test('a follower that has just reached the high watermark accepts a gap', async () => {
+  const { respond, range } = await openFollower()
+  await respond({ records: batchAt(3), highWatermark: 4 })
+  await respond({ records: batchAt(7) })
+  assert.deepEqual(range(), [0, 8])
+})
+
+test('a full follower deletes its committed records when the start of the leader is beyond them, and wakes its readers', async () => {
+  const { node, partition, log, respond, leader, range } = await openFollower()
+  await respond({ records: batchAt(3), highWatermark: 3 })
+  const reading = node.replicas.parkFetch({
+    partitions: [partition],
+    end: 'highWatermark',
+    missingBytes: 1,
+    atMs: 9000,
+    onDone() {}
+  })
+  log.directory.setReadOnly('planned')
+  leader.earliest = 9
+  await respond({ records: batchAt(4) })
+  assert.deepEqual([range(), reading.isDone], [[3, 4], true])
+})
+
+test('the delay doubles also when it is the truncation that fails', async (t) => {
+  const { world, log, respond, waiting } = await openFollower()
+  t.mock.method(log, 'truncateTo', fail)
+  for (const delayMs of [50, 100, 200]) {
+    await respond({ divergingEpoch: { epoch: 3, endOffset: 2 } })
+    await world.advance(delayMs - 1)
+    assert.equal(waiting.length, 0)
+    await world.advance(1)
+  }
+})
+
+test("a truncation makes a follower forget the former leader's log start", async () => {
+  const { partition, respond, range, node } = await openFollower()
+  await respond({ logStartOffset: 2 })
+  await partition.startAnewAt(0)
+  node.place({ replicas: [1], leaderEpoch: 4 })
+  await written(partition, appendTo(partition, 'a', 'b'))
+  const endOffset = appendTo(partition, 'c')
+  node.place({ leader: 3, leaderEpoch: 5 })
+  await written(partition, endOffset)
+  assert.deepEqual(range(), [0, 3])
 })

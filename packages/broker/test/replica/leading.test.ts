@@ -12,8 +12,9 @@ import { OffsetWaiters } from '../../src/replica/offset-waiters.ts'
 import { ReplicaEvents } from '../../src/replica/replica-events.ts'
 import { closestReplica } from '../../src/replica/replica-selector.ts'
 import { findQuota, isThrottled } from '../../src/replica/replication-quota.ts'
-import { appendTo, committed, TestHost, written } from '../support/partitions.ts'
+import { appendTo, committed, stallWrites, TestHost, written } from '../support/partitions.ts'
 import {
+  batchAt,
   brokerRecord,
   createWorld,
   directoryOf,
@@ -427,4 +428,100 @@ test('a replica that is throttled in one role is not throttled in the other', ()
     )
   }
   assert.equal(isThrottled(['0:2', ' 0:1'], 0, 1), true)
+})
+
+test('records that the disk has not taken are neither replicated nor committed, and make no follower lag', async () => {
+  for (const replicas of [[1], [1, 2]]) {
+    const { host, partition, fetch, proposals } = await openLeader({ replicas })
+    stallWrites(partition)
+    appendTo(partition, 'a')
+    fetch(2)
+    host.clockMs = 100_000
+    partition.reviewIsr()
+    assert.deepEqual([partition.endFor('logEnd'), partition.highWatermark, proposals()], [2, 2, []])
+  }
+})
+
+test("a follower takes its leader's high watermark only as far as it has written", async () => {
+  const { partition } = await openLeader({ leader: 2 })
+  const resume = stallWrites(partition)
+  partition.appendFetched({ records: batchAt(2), highWatermark: 3, logStartOffset: 0 }, { requestedMs: 0, nowMs: 0 })
+  assert.equal(partition.highWatermark, 2)
+  resume()
+  await written(partition, 3)
+  assert.equal(partition.highWatermark, 3)
+})
+
+test('a follower that restarts with a shorter log counts with its new end, and joins with its new broker epoch', async () => {
+  const { host, partition, fetch, proposals } = await openLeader({ isr: [1] })
+  host.ineligible.add(2)
+  fetch(2)
+  host.ineligible.clear()
+  const restarted = { replicaId: 2, brokerEpoch: 300, logStartOffset: 0 }
+  partition.onFollowerFetch({ ...restarted, fetchOffset: 1 })
+  assert.deepEqual(proposals(), [])
+  partition.onFollowerFetch({ ...restarted, fetchOffset: 2 })
+  assert.deepEqual(host.changes[0].isr, [
+    { brokerId: 1, brokerEpoch: 100 },
+    { brokerId: 2, brokerEpoch: 300 }
+  ])
+})
+
+test("metadata that repeats the controller's response leaves a later change of the ISR pending", async () => {
+  const { node, host, partition, fetch } = await openLeader({ replicas: [1, 2, 3], isr: [1] })
+  fetch(2)
+  partition.onIsrDecided(host.changes[0], { leaderEpoch: 3, partitionEpoch: 1, isr: [1, 2] })
+  fetch(2, 3)
+  node.place({ isr: [1, 2] })
+  assert.equal(partition.wantsIsr(host.changes[1]), true)
+})
+
+test('a leader keeps its role and the start of its epoch while its log drops records of that epoch', async () => {
+  const { node, partition, log, append } = await openLeader()
+  await append()
+  await append()
+  const truncated = log.truncateTo(3)
+  node.place({ replicas: [1, 2] })
+  assert.equal(partition.isLeader, true)
+  await truncated
+  assert.deepEqual([partition.isHighWatermarkBehind, partition.checkLeader(4)], [false, ErrorCode.UNKNOWN_LEADER_EPOCH])
+})
+
+test('a leader that loses its role within its epoch ends its waiting fetches', async () => {
+  const { node, park } = await openLeader()
+  const waiting = park('logEnd')
+  node.place({ leader: -1 })
+  assert.equal(waiting.isDone, true)
+})
+
+test('a follower whose leader knows none of its epochs keeps only its committed records, and reports no loss', async () => {
+  const { node, host, partition, log, append } = await openLeader()
+  await append()
+  node.place({ leader: 2, leaderEpoch: 4 })
+  await partition.truncateToMatch({ epoch: -1, endOffset: -1 })
+  assert.deepEqual([log.logEndOffset, host.logged.map((line) => line.split(':')[0])], [2, ['truncated']])
+})
+
+test('an elected follower counts only the records after its truncation for a waiting fetch', async () => {
+  const { node, partition, append, park } = await openLeader()
+  await written(partition, appendTo(partition, ...'abcde'))
+  node.place({ leader: 2, leaderEpoch: 4 })
+  await partition.truncateTo(2)
+  node.place({ replicas: [1], leaderEpoch: 5 })
+  const waiting = park()
+  await append()
+  assert.equal(waiting.isDone, true)
+})
+
+test('the first record after a full disk wakes a waiting fetch, although more were lost', async () => {
+  const { world, partition, log, append, park } = await openLeader({ replicas: [1] })
+  world.disk.isFullFor = (path) => path.endsWith('.log')
+  await written(partition, appendTo(partition, ...'abcde'))
+  await world.settle()
+  world.disk.isFullFor = undefined
+  log.directory.setWritable()
+  await world.settle()
+  const waiting = park()
+  await append()
+  assert.equal(waiting.isDone, true)
 })

@@ -362,3 +362,10 @@ test('an inherited gap stays in doubt while a replica is out of sync or returns 
     assert.equal(log.damage.hasDoubts, hasDoubts)
   }
 })
+
+test('a repair asks for its own partition, and gives nothing up for one whose name begins alike', async (t) => {
+  const { node, repairs, seen } = await openDamaged(t, { 2: CORRUPT_MESSAGE, 3: CORRUPT_MESSAGE }, { partitionId: 10 })
+  node.reconfigure({ 'odradek.lost.records': 'events-1:1-1,events-100:1-1' })
+  await repairs.runNow()
+  assert.deepEqual([repairs.damaged.length, seen.requests[0].topics[0].partitions[0].partition], [1, 10])
+})

@@ -139,3 +139,21 @@ test('inherited gaps are compared until their doubts end, their log closes or th
     assert.equal(world.pendingTimers, 0, ending)
   }
 })
+
+test('a pass takes the logs in the order of their names, which its note relies on', async (t) => {
+  const { node, scrubber, checked } = await openScrubber(t)
+  for (const partitionId of [2, 10]) await node.addReplica({ partitionId })
+  await scrubber.scrub()
+  assert.deepEqual(checked, [...ALL, '10:0', '2:0'])
+})
+
+test('the gaps of one log are still compared when those of another are settled', async (t) => {
+  const { world, logs, scrubber } = await openScrubber(t)
+  const compare = t.mock.method(scrubber.repairs, 'compareGaps', async () => {
+    logs[0].damage.hasDoubts = false
+  })
+  for (const { damage } of logs) damage.hasDoubts = true
+  scrubber.start()
+  await world.advance(2000)
+  assert.equal(compare.mock.callCount(), 3)
+})

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import * as protocol from '@odradek/protocol'
 import { ApiKey, encodeResponseFrame, planMessage } from '@odradek/protocol'
 import { brokerHandlers, controllerHandlers } from '../../src/node/handler-tables.ts'
@@ -72,4 +73,29 @@ test('only the fetchers of brokers pass the queue of large requests', () => {
   assert.deepEqual([passes('node-1-fetcher'), passes('broker-2-fetcher-0', true)], [true, true])
   const others = [passes('node-1-fetcher', false), passes('consumer'), passes('node-1-fetcher', true, ApiKey.METADATA)]
   assert.deepEqual(others, [false, false, false])
+})
+
+test('a large description of settings cannot repeat a topic in each slice, and is not sliced when it names a broker', async () => {
+  const resources = Array.from({ length: 1000 }, (_, index) => ({
+    resourceType: protocol.ConfigResourceType.TOPIC as number,
+    resourceName: `t${index % 200}`
+  }))
+  const describe = () =>
+    handleInSlices(ApiKey.DESCRIBE_CONFIGS, { resources }, { handle: () => ({ results: ['one'] }), pause })
+  await assert.rejects(describe(), /more than 4/)
+  resources[999].resourceType = protocol.ConfigResourceType.BROKER
+  assert.deepEqual(await describe(), { results: ['one'] })
+})
+
+test('no slice is handled or encoded before the pause in front of it has ended', async () => {
+  const groups = Array.from({ length: 400 }, (_, index) => ({ groupId: `g${index}` }))
+  const steps: string[] = []
+  const pause = async () => {
+    steps.push('pause')
+    await nextTurn()
+    steps.push('go')
+  }
+  await handleInSlices(ApiKey.OFFSET_FETCH, { groups }, { handle: () => steps.push('handle') && {}, pause })
+  await encodeInSlices(protocol.OffsetFetchResponse as never, { apiVersion: 9, correlationId: 1 }, { groups }, pause)
+  assert.match(steps.join(' '), /^pause go( pause go handle){2}( pause go){3}$/)
 })

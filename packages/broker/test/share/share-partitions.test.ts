@@ -95,7 +95,7 @@ async function openSharing(state: object = {}, settings: Record<string, string> 
       return world.settle()
     }
   }
-  return { node, world, partition, partitions, calls, outcomes, fetch, acknowledge, hold, body }
+  return { node, world, partition, partitions, calls, outcomes, fetch, acknowledge, hold, body, store }
 }
 type Bench = Awaited<ReturnType<typeof openSharing>>
 
@@ -475,4 +475,125 @@ test("a member of another group does not make a leaving member release its fello
   await fetch('c', { groupId: 'other' })
   await acknowledge('b', [], { shareSessionEpoch: -1 })
   assert.equal(await acknowledge('a', [ack(0, 1, ACCEPT)]), NONE)
+})
+
+test('an acknowledgement of only forbidden topics still advances the epoch of its session, or ends it', async () => {
+  const { node, fetch, acknowledge, partitions, calls } = await openSharing()
+  await fetch('a')
+  Object.assign(node, { authorizer: { allows: (_: object, { name }: Need) => name !== 'events' } })
+  const refused = ErrorCode.TOPIC_AUTHORIZATION_FAILED
+  assert.deepEqual([await acknowledge('a', [ack(0, 1, ACCEPT)]), (await fetch('a')).value], [refused, [refused]])
+  assert.deepEqual(
+    [await acknowledge('a', [ack(0, 1, ACCEPT)], { shareSessionEpoch: -1 }), partitions.sessions.size, calls.slice(1)],
+    [refused, 0, ['write 7/3 from 0 0-1=0']]
+  )
+})
+
+test('a state is saved under its own partition, and with the leader epoch in which it was read', async (t) => {
+  const { node, world, fetch, store } = await openSharing()
+  await node.addReplica({ partitionId: 1, records: 1, replicas: [1] })
+  const write = t.mock.method(store, 'write')
+  await fetch('a', { topics: [{ topicId: TOPIC_ID, partitions: [{ partitionIndex: 1 }] }] })
+  node.place({ partitionId: 1, leader: 2, leaderEpoch: 4 })
+  await world.advance(LOCK_MS)
+  assert.partialDeepStrictEqual(write.mock.calls[0].arguments, [
+    { groupId: 'g', topicId: TOPIC_ID, partition: 1 },
+    { leaderEpoch: 3 }
+  ])
+})
+
+test('a new group does not begin after records that are not committed', async () => {
+  for (const reset of ['latest', 'by_duration:PT1H']) {
+    const { node, partition, fetch, calls } = await openSharing(
+      { startOffset: -1 },
+      { 'share.auto.offset.reset': reset }
+    )
+    node.place()
+    await written(partition, appendTo(partition, 'c'))
+    await fetch('a')
+    assert.deepEqual(calls.slice(1), ['write 7/3 from 2'])
+  }
+})
+
+test('aborted transactions are withheld whatever the order of their markers', async () => {
+  const { partition, fetch } = await openSharing({}, { 'share.isolation.level': 'read_committed' })
+  const fields = { producerEpoch: 0, baseSequence: 0, isTransactional: true, timestamp: 1, records: [{ value: 'v' }] }
+  for (const producerId of [1, 2])
+    partition.append(encodeBatch({ ...fields, producerId }), { origin: 'client', now: 1 })
+  for (const producerId of [2, 1])
+    partition.append(encodeEndMarker({ producerId, producerEpoch: 0, isCommit: false, coordinatorEpoch: 0 }, 0, 1), {
+      origin: 'coordinator',
+      now: 1
+    })
+  await written(partition, 6)
+  assert.deepEqual((await fetch('a')).value, ['0-1 #1', '4-5 #1'])
+})
+
+test('a former leader names the new one to fetches and acknowledgements', async () => {
+  const { node, fetch, body } = await openSharing()
+  await fetch('a')
+  node.place({ leader: 2, leaderEpoch: 4 })
+  for (const handler of [shareFetchHandler, shareAcknowledgeHandler])
+    assert.partialDeepStrictEqual(await callHandler(handler, node, body('a', [ack(0, 1, ACCEPT)])), {
+      responses: [{ partitions: [{ currentLeader: { leaderId: 2, leaderEpoch: 4 } }] }],
+      nodeEndpoints: [{ nodeId: 2 }]
+    })
+})
+
+test('a fetch that finds no room for its session is refused after its wait, at most two seconds', async (t) => {
+  const { world, fetch, partitions } = await openSharing()
+  t.mock.method(partitions.sessions, 'resize', (session: ShareSession) => session.partitions.size === 0)
+  for (const [maxWaitMs, delayMs] of [
+    [500, 500],
+    [9000, 2000]
+  ]) {
+    const outcome = await fetch('a', { shareSessionEpoch: 0, maxWaitMs })
+    await world.advance(delayMs - 1)
+    assert.equal(outcome.isDone, false)
+    await world.advance(1)
+    assert.deepEqual([outcome.value, partitions.sessions.size], [[ErrorCode.SHARE_SESSION_LIMIT_REACHED], 0])
+  }
+})
+
+test('the last fetch of a session responds when its records are released, and the first may acknowledge none', async () => {
+  const { fetch, hold } = await openSharing()
+  await fetch('a')
+  const endWrite = hold('write')
+  const left = await fetch('a', { shareSessionEpoch: -1 })
+  assert.equal(left.isDone, false)
+  await endWrite()
+  const topics = [[{}], [{}, { acknowledgementBatches: [ack(0, 1, ACCEPT)] }]].map((partitions) => ({
+    topicId: TOPIC_ID,
+    partitions
+  }))
+  assert.deepEqual([left.isDone, (await fetch('b', { topics })).value], [true, [INVALID_REQUEST]])
+})
+
+test('a member that waits for room gets records when the oldest one is archived', async () => {
+  for (const deliveryState of [RecordState.AVAILABLE, RecordState.ARCHIVING]) {
+    const batches = [
+      { firstOffset: 0, lastOffset: 0, deliveryState, deliveryCount: 4 },
+      { firstOffset: 1, lastOffset: 1999, deliveryState: RecordState.ACKNOWLEDGED, deliveryCount: 1 }
+    ]
+    const { world, partition, fetch, hold } = await openSharing({ batches })
+    await written(partition, appendTo(partition, ...'v'.repeat(1999)))
+    const endBurial = hold('bury')
+    await fetch('a', { maxWaitMs: 500 })
+    const waiting = await fetch('b')
+    await world.advance(LOCK_MS)
+    assert.equal(waiting.isDone, false)
+    await endBurial()
+    assert.deepEqual(waiting.value, ['2000-2000 #1'])
+  }
+})
+
+test('records that were read for a state that has closed meanwhile are not delivered, and their buffers return', async (t) => {
+  const { world, partition, partitions, fetch } = await openSharing()
+  const [slow, release] = [Promise.withResolvers<object>(), t.mock.fn()]
+  t.mock.method(partition.log, 'read', () => slow.promise, { times: 1 })
+  const outcome = await fetch('a')
+  partitions.close()
+  slow.resolve({ errorCode: NONE, buffers: [batchAt(0)], sizeInBytes: batchAt(0).length, nextOffset: 1, release })
+  await world.settle()
+  assert.deepEqual([outcome.value, release.mock.callCount()], [['0-1 #1'], 1])
 })

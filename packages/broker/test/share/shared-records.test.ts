@@ -302,3 +302,29 @@ test('a stored state counts from its start, and its free records come again with
   records.skipTo(20)
   assert.deepEqual([records.startOffset, records.nextOffset], [20, 20])
 })
+
+test('records in different states or with different delivery counts are not merged', () => {
+  const { AVAILABLE, ACKNOWLEDGED } = RecordState
+  const stored = [
+    [AVAILABLE, 1],
+    [AVAILABLE, 2],
+    [ACKNOWLEDGED, 1],
+    [ACKNOWLEDGED, 1],
+    [ACKNOWLEDGED, 2],
+    [AVAILABLE, 1]
+  ]
+  const records = new SharedRecords(
+    0,
+    stored.map(([deliveryState, deliveryCount], offset) => ({
+      firstOffset: offset,
+      lastOffset: offset,
+      deliveryState,
+      deliveryCount
+    }))
+  )
+  assert.equal(records.spanCount, 5)
+  assert.deepEqual(records.acquire(acquisition('a', 0, 9, { maxRecords: 2 }), limits), [
+    { firstOffset: 0, lastOffset: 0, deliveryCount: 2 },
+    { firstOffset: 1, lastOffset: 1, deliveryCount: 3 }
+  ])
+})

@@ -16,6 +16,7 @@ import {
   fail,
   idFor,
   mockPeers,
+  never,
   partitionRecord,
   TOPIC_ID,
   topicRecord,
@@ -144,4 +145,56 @@ test('old states are deleted only after the newer ones are synced', async (t) =>
   }
   sharing.close()
   assert.equal(world.pendingTimers, 0)
+})
+
+test('dead letters and reads of the state go to the current leader of their own partition', async (t) => {
+  const { node, world, sharing } = await openSharing()
+  const from = await node.addReplica({ partitionId: 3, records: 1 })
+  sharing.coordinator.partitionFor = () => 1
+  node.publish(
+    configRecord('errors.deadletterqueue.topic.name', 'dlq.g', 'g', CONFIG_RESOURCE_GROUP),
+    configRecord('errors.deadletterqueue.group.enable', 'true', 'dlq.g')
+  )
+  const letter = { firstOffset: 0, lastOffset: 0, deliveryCount: 1, isRejected: true }
+  const rows: [topic: string, () => unknown, request: object][] = [
+    [
+      'dlq.g',
+      () => sharing.deadLetters.write('g', from, [letter], () => true),
+      { topicData: [{ partitionData: [{ index: 1 }] }] }
+    ],
+    [
+      '__share_group_state',
+      () => sharing.state.read({ ...KEY, partition: 3 }, 5),
+      { topics: [{ partitions: [{ partition: 3, leaderEpoch: 5 }] }] }
+    ]
+  ]
+  for (const [topic, call, request] of rows) {
+    const topicId = idFor(topic.replace('.', ''))
+    const ledBy = (leader: number) => partitionRecord({ topicId, partitionId: 1, leader })
+    node.publish(topicRecord(topic, topicId), partitionRecord({ topicId, leader: -1 }), ledBy(2))
+    const sent: unknown[] = []
+    mockPeers(t, (id, body) => {
+      sent.push([id, body])
+      node.publish(ledBy(3))
+      const partitions = [{ errorCode: ErrorCode.NONE }]
+      return id === 2 ? fail() : { results: [{ partitions }], responses: [{ partitionResponses: partitions }] }
+    })
+    call()
+    await world.advance(1000)
+    assert.partialDeepStrictEqual(sent, [
+      [2, request],
+      [3, request]
+    ])
+  }
+})
+
+test('the end of a local partition is that of its committed records, and a stop closes its share partitions', async (t) => {
+  const { node, sharing } = await openSharing()
+  const partition = await node.addReplica({ records: 2 })
+  partition.append(batchAt(0), { origin: 'client', now: 1 })
+  assert.deepEqual(await sharing.endOffset('events', 0), { errorCode: ErrorCode.NONE, offset: 2 })
+  t.mock.method(sharing.state, 'read', never)
+  sharing.partitions.open('g', KEY)
+  sharing.close()
+  assert.deepEqual(sharing.partitions.all(), [])
 })

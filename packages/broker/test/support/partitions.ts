@@ -123,3 +123,11 @@ export const written = (partition: Partition, offset: number): Promise<number> =
   new Promise((resolve) => partition.whenWritten(offset, resolve))
 export const committed = (partition: Partition, offset: number): Promise<number> =>
   new Promise((resolve) => partition.whenCommitted(offset, resolve))
+
+/** Holds up the writes of the log until the returned function is called. */
+export function stallWrites({ log }: Partition): () => void {
+  const { file } = log.state.activeSegment
+  const [stall, write] = [Promise.withResolvers<void>(), file.write.bind(file)]
+  file.write = (...given) => stall.promise.then(() => write(...given))
+  return stall.resolve
+}

@@ -160,6 +160,7 @@ export class VirtualNode {
   /** Changes a partition of `events` in the metadata, and in its replica if there is one. */
   place(placement: Placement = {}): PartitionRegistration {
     const index = placement.partitionId ?? 0
+    if (index > 0 && this.image.partition('events', index - 1) === undefined) this.place({ partitionId: index - 1 })
     const partitionEpoch = (this.image.partition('events', index)?.partitionEpoch ?? -1) + 1
     this.publish(partitionRecord({ partitionEpoch, ...placement }))
     const state = this.image.partition('events', index) ?? assert.fail()

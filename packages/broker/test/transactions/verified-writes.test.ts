@@ -233,3 +233,52 @@ test('a marker is repeated only for the partitions that lack it, whatever the re
   await node.world.advance(1000)
   assert.deepEqual([writes, done.isDone], [[0, 1, 2, 3, 1, 3], true])
 })
+
+test("each partition gets its own verdict, from the leader of the transactional id's partition", async () => {
+  const { broker, send } = await openVerifying()
+  const topicId = idFor('__transaction_state')
+  broker.publish(partitionRecord({ topicId, leader: -1 }), partitionRecord({ topicId, partitionId: 1 }))
+  Object.assign(broker.transactions.coordinator, {
+    partitionFor: (id: string) => Number(id === 't'),
+    verifyPartitions: async () => (_: string, partition: number) => (partition === 0 ? NONE : INVALID_TXN_STATE)
+  })
+  assert.deepEqual(await send(11, {}, {}), [NONE, INVALID_TXN_STATE])
+})
+
+test('a marker reaches a verification that still waits after another of its producer has ended', async () => {
+  const { send, asked, mark } = await openVerifying()
+  const [first, second] = [send(11, {}), send(11, {})]
+  asked[0].respond(ErrorCode.NOT_COORDINATOR)
+  assert.deepEqual(await first, [NOT_ENOUGH_REPLICAS])
+  await mark()
+  asked[1].respond(NONE)
+  assert.deepEqual(await second, [INVALID_TXN_STATE])
+})
+
+test('a late marker of transaction version 2 does not end the next transaction', async () => {
+  const { partition, send, asked, mark } = await openVerifying()
+  const sent = send(12, {})
+  asked[0].respond(NONE)
+  await sent
+  assert.deepEqual([await mark({ transactionVersion: 2 }), partition.log.lastStableOffset], [INVALID_PRODUCER_EPOCH, 0])
+})
+
+test("offsets are verified for their producer and their group's partition", async (t) => {
+  const { broker } = await openVerifying()
+  const get = broker.replicas.get.bind(broker.replicas)
+  broker.replicas.get = (_, index) => get('events', index)
+  Object.assign(broker.groups, { partitionFor: (id: string) => Number(id === 'g') })
+  const add = t.mock.method(broker.transactions.coordinator, 'addPartitions', async () => NONE)
+  const producer = { ...PRODUCER, transactionalId: 't' }
+  await callHandler(
+    txnOffsetCommitHandler,
+    broker,
+    { ...producer, groupId: 'g', topics: [{ name: 'events', partitions: [{}] }] },
+    5
+  )
+  assert.deepEqual(add.mock.calls[0].arguments.at(1), {
+    ...producer,
+    clientVersion: 2,
+    partitions: new Map([['events', [1]]])
+  })
+})
