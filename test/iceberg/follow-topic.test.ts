@@ -236,3 +236,33 @@ test('a running command counts each partition, and starts again in a topic that 
   topic.abort.abort()
   assert.deepEqual([(await topic.lake.complete(running)).read, await topic.lake.ids()], [4, [0, 1, 2, 3]])
 })
+
+test('each partition goes on from its own offset, and one that begins late costs the others no record', async () => {
+  const topic = new Topic(rows(0, 1, 2), rows(3), [])
+  await topic.follow()
+  topic.logs[1].push(...rows(4, 5, 6))
+  const late = [[], rows(7)]
+  topic.onPoll = () => topic.logs[2].push(...(late.shift() ?? []))
+  await topic.follow()
+  assert.deepEqual(await topic.lake.ids(), [0, 1, 2, 3, 4, 5, 6, 7])
+})
+
+test('a long run ends at the end that its topic had at the start', async () => {
+  const topic = new Topic(rows(0, 1))
+  topic.onPoll = () => {
+    topic.onPoll = () => undefined
+    topic.logs[0].push(...rows(2, 3))
+    throw new RetriableError('away', { retryAfterMs: 30_000 })
+  }
+  assert.deepEqual(await topic.follow(), { read: 2, skipped: 0 })
+})
+
+test("a key's schema is looked for under its own subject, and a missing one is the fault of its record", async (t) => {
+  const getById = t.mock.fn(() => Promise.reject({ errorCode: 40403 }))
+  const record = { topic: 't', rawKey: Buffer.of(0, 0, 0, 0, 7), headers: [] }
+  await assert.rejects(
+    async () => new Decoder(async () => ({ getById }) as never).decode(record as never, 'key'),
+    DataError
+  )
+  assert.deepEqual(getById.mock.calls[0].arguments, [7, { subject: 't-key' }])
+})

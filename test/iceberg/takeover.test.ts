@@ -160,3 +160,8 @@ test('each partition of the control topic is read to its own end, and has its ow
   })
   assert.deepEqual([adopted, summary()], ['bc', '{"0":1,"1":2}'])
 })
+
+test('a complete commit to another table says nothing about the files of this one', async () => {
+  const commit = event({ snapshot_id: 1, valid_through_ts: 1, table_reference: { ...TABLE, name: 'u' } })
+  assert.equal(await (await open()).adopt([written('a'), commit]), 'a')
+})

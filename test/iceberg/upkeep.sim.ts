@@ -6,7 +6,7 @@ import { commitSnapshot } from '../../packages/connectors/src/iceberg/table/snap
 import { expireSnapshots } from '../../packages/connectors/src/iceberg/upkeep/expiry.ts'
 import { Upkeep } from '../../packages/connectors/src/iceberg/upkeep/upkeep.ts'
 import { pass } from '../../packages/connectors/test/virtual-time.ts'
-import { reply } from './support/fake-lake.ts'
+import { readTable, reply } from './support/fake-lake.ts'
 import { isCommit, isUpload, UPSERTS, VirtualLake } from './support/virtual-task.ts'
 
 const DAY_MS = 86_400_000
@@ -295,5 +295,45 @@ test('deletes by two different keys are both applied', async () => {
       [1, 2],
       [0, 0]
     ]
+  )
+})
+
+test('omitted values, merges and expiry are those of the branch that is written', async () => {
+  const { lake } = await withUpdate()
+  const { commit, upkeep } = await lake.open({
+    ...UPSERTS,
+    'iceberg.tables.default-commit-branch': 'dev',
+    'iceberg.tables.evolve-schema-enabled': 'true',
+    'iceberg.upkeep.snapshots': '1'
+  })
+  for (const text of ['long', '__debezium_unavailable_value']) await commit({ id: 0, n: text.length, text })
+  await upkeep()
+  assert.deepEqual(
+    [await lake.rows(), await readTable(await lake.table(), 'dev')],
+    [UPDATED, [{ id: 0, n: 28, text: 'long' }, UPDATED[1]]]
+  )
+  assert.deepEqual(
+    lake.metadata.snapshots.map((each) => each['sequence-number']),
+    [1, 2, 4, 5]
+  )
+  assert.equal(lake.metadata.snapshots.at(-1)?.summary?.['total-delete-files'], '0')
+})
+
+test('a manifest has files of one content and one partition spec, also after a merge', async () => {
+  const { lake } = await withUpdate({ 'iceberg.tables.default-partition-by': 'id' })
+  const [table, [file]] = [await lake.table(), await lake.files()]
+  const kinds = [
+    { content: 0, specId: 0, partition: [1] },
+    { content: 0, specId: 1, partition: [] },
+    { content: 2, specId: 1, partition: [] }
+  ] as const
+  for (let count = 0; count < 9; count++) {
+    const added = kinds.map((kind) => ({ ...file, ...kind, file_path: table.newPath('data') }))
+    await commitSnapshot(table, { ...EMPTY, added, truncates: count === 0 })
+  }
+  const manifests = await readManifestList(table, table.metadata.snapshots.at(-1))
+  assert.deepEqual(
+    manifests.map((each) => [each.content, each.partition_spec_id, each.existing_files_count].join()).sort(),
+    ['0,0,0', '0,0,8', '0,1,0', '0,1,8', '1,1,0', '1,1,8']
   )
 })

@@ -187,3 +187,15 @@ test('the report of a large record fits into a record, and names the topic that 
   await run.write([{ value: '400'.padEnd(1 << 20), topic: 'routed', originalTopic: 't' }])
   assert.ok(run.headers.join().length < 300_000 && run.headers.includes('input_record_topic=t'))
 })
+
+test('a header of a record does not replace the token', async () => {
+  const settings = {
+    'auth.type': 'OAUTH2',
+    'oauth2.token.url': URL,
+    'oauth2.client.id': 'i',
+    'oauth2.client.secret': 's'
+  }
+  const run = await open(settings, () => ({ status: 200, body: { access_token: 't' } }))
+  await run.write([{ value: 'a', headers: [{ name: 'Authorization', schema: null, value: 'other' }] }])
+  assert.equal(run.requests[1].headers.authorization, 'Bearer t')
+})

@@ -271,3 +271,24 @@ test('a busy server of tokens gets its time, and a 500 of it blames no record', 
   await assert.rejects(run.write(values('a')), /no token/)
   assert.deepEqual([run.waitsMs, run.rejected], [[9000], []])
 })
+
+test('no record of a delivered batch is sent again when the next batch has to wait', async () => {
+  const statuses = [200, 503]
+  const run = await open({ 'batching.enabled': 'true', 'batch.max.size': '2' }, () => ({
+    status: statuses.shift() ?? 200
+  }))
+  await run.write(values('1', '2', '3'))
+  assert.deepEqual(run.bodies(), ['[1,2]', '[3]', '[3]'])
+})
+
+test('the request for a token has the proxy and the trust of the sink', async () => {
+  const settings = {
+    ...oauth,
+    'http.proxy.host': '127.0.0.1',
+    'http.proxy.port': '2',
+    'http.ssl.trust.all.certs': 'true'
+  }
+  const run = await open(settings, () => ({ status: 200, body: { access_token: 't' } }))
+  await run.write(values('a'))
+  assert.partialDeepStrictEqual(run.requests[0], { proxy: 'http://127.0.0.1:2/', tls: { rejectUnauthorized: false } })
+})

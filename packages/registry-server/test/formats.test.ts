@@ -371,3 +371,17 @@ test('an imported message is compared in the direction of the message that uses 
   )
   assert.deepEqual([two.reasonsNotToRead(one), one.reasonsNotToRead(two)[0].errorType], [[], 'ONEOF_FIELD_REMOVED'])
 })
+
+test("a new pattern must accept the values of each of the writer's patterns", () => {
+  const schemas = [
+    { patternProperties: { a: { type: 'number' } }, additionalProperties: false },
+    { patternProperties: { b: { type: 'integer' } } }
+  ]
+  assert.equal(
+    verdict(
+      json.parse,
+      schemas.map((each) => JSON.stringify(each))
+    ),
+    'TYPE_CHANGED'
+  )
+})

@@ -336,6 +336,7 @@ test('each route needs its own right and no other, and lists leave out what the 
     ['ALTER_CONFIGS t', 'DELETE /mode/t-key'],
     ['ALTER_CONFIGS t', 'DELETE /config/t-key'],
     ['ALTER_CONFIGS cluster', 'DELETE /mode'],
+    ['ALTER_CONFIGS cluster', 'DELETE /contexts/.none'],
     ['ALTER_CONFIGS cluster', 'DELETE /config/__GLOBAL']
   ]
   for (const [needed, line, body] of rows) {
@@ -346,7 +347,7 @@ test('each route needs its own right and no other, and lists leave out what the 
       [403, length],
       line
     )
-    assert.match(String((await send(line, isNeeded, body)).status), /200|404/, line)
+    assert.match(String((await send(line, isNeeded, body)).status), /20[04]|404/, line)
   }
 })
 
@@ -366,7 +367,11 @@ test('many small checks leave turns to other requests, and large ones end at a d
       return jobs.run(job)
     }
   })
-  await expect(slow, [post('t', INT), post('u', sized(33_000), /503.*not checked within/)])
+  await expect(slow, [
+    post('t', INT),
+    post('u', sized(33_000), /503.*not checked within/),
+    ['POST /compatibility/subjects/t/versions?verbose=true', /error_code":503/, sized(33_000)]
+  ])
 })
 
 test('a record whose key and value do not fit is skipped, and leaves the earlier version', async () => {
@@ -463,5 +468,53 @@ test('a soft-deleted version passes on no metadata, and gets no new reference', 
     post(':.c:u', outer('r', -1), outer('r', 1)),
     post(':.c:r', { schema: '' }, { version: 1 }),
     post(':.c:r', INNER, { version: 1 })
+  ])
+})
+
+test("each reference needs a right in its own context, and an import needs the cluster's", async () => {
+  const { registry } = await open([
+    post('r', INNER),
+    post('t-key', outer('r')),
+    post(':.c:r', INNER),
+    post('secret', INT)
+  ])
+  const status = async (method: string, url: string, body: object) =>
+    (await registry.handle({ method, url, headers: {}, body: JSON.stringify(body) }, (_, topic) => topic === 't'))
+      .status
+  const references = [...outer('r').references, { name: 'S', subject: 'secret', version: 1 }]
+  assert.equal(await status('PUT', '/mode/t-value', { mode: 'IMPORT' }), 403)
+  assert.equal(await status('POST', '/subjects/t-value/versions', { ...outer('r'), references }), 403)
+  assert.equal(await status('POST', '/subjects/:.c:t-value/versions', outer('r')), 403)
+  assert.equal(await status('POST', '/subjects/t-value/versions', outer('r')), 200)
+})
+
+test('an alias, the highest id and the id of a GUID belong to their context', async () => {
+  const { registry } = await open([
+    post('s', LONG),
+    post(':.c:s', INT),
+    post(':.c:s', LONG),
+    config(':.c:other', { alias: 's' }),
+    ['GET /subjects/:.c:other/versions', [1, 2]],
+    ['GET /contexts/.c/schemas/ids/1?fetchMaxId=true', { maxId: 2 }]
+  ])
+  const { guid } = await call(registry, 'GET /schemas/ids/1')
+  await expect(registry, [
+    [
+      `GET /schemas/guids/${guid}/ids`,
+      [
+        { context: '.', id: 1 },
+        { context: '.c', id: 2 }
+      ]
+    ]
+  ])
+})
+
+test('the same text with another version of its reference is another schema, which may be incompatible', async () => {
+  await open([
+    post('r', INNER),
+    post('r', { schema: record([]) }),
+    post('s', outer('r', 2), { id: 3 }),
+    post('s', outer('r', 1), 40901),
+    post('t', outer('r', 1), { id: 4 })
   ])
 })

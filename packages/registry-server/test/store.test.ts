@@ -298,6 +298,7 @@ test('a deletion has a tombstone for each spelling of its key, and for no other 
   const cluster = new FakeCluster()
   for (const [seq, subject] of [...'sst'].entries())
     cluster.append({ ...scopeKey('CONFIG', subject), seq }, { subject, compatibilityLevel: 'FULL' })
-  await call(cluster.open(), 'DELETE /config/s')
+  cluster.append({ ...scopeKey('MODE', 's'), seq: 3 }, { mode: 'READWRITE' })
+  for (const kind of ['config', 'mode']) await call(cluster.open(), `DELETE /${kind}/s`)
   assert.deepEqual(cluster.uncommittedView, [{ subject: 't', compatibilityLevel: 'FULL' }])
 })

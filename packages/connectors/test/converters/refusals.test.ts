@@ -199,6 +199,7 @@ test('a failure of the registry has its kind and is not kept, and only a passing
   const reader = converter('avro.Avro')
   for (const topic of 'ab') await reader.toConnect(byId, topic)
   assert.deepEqual(getById.calls.at(-1)?.arguments, [1, { subject: 'b-value' }])
+  assert.deepEqual(lookup.calls.at(-1)?.arguments, ['b-value', stored, { deleted: true }])
   getLatest.mockImplementationOnce(async () => ({ ...stored, schemaType: 'JSON' }))
   const latest = converter('avro.Avro', { 'auto.register.schemas': 'false', 'use.latest.version': 'true' })
   await assert.rejects(async () => latest.fromConnect(INT, 1, 't'), /has a schema of the type JSON/)
@@ -242,4 +243,13 @@ test('settings that contradict each other or the version of the registry are ref
     () => protobufWith({ 'optional.for.nullables': 'true', 'wrapper.for.nullables': 'true' }),
     /exclude each other/
   )
+})
+
+test('two schemas with one Protobuf text keep their own defaults', async (t) => {
+  t.mock.method(SchemaRegistry.prototype, 'register', async () => 1)
+  const writer = converter('Protobuf')
+  for (const value of [1, 2]) {
+    const bytes = await writer.fromConnect(struct({ a: { ...INT, optional: true, default: value } }), { a: null }, 't')
+    assert.deepEqual(bytes, Buffer.of(0, 0, 0, 0, 1, 0, 8, value))
+  }
 })

@@ -74,3 +74,11 @@ test('the consumer of signals gets no config providers, commits nothing, and nee
     ]
   )
 })
+
+test('a second signal leaves the waiting snapshot of the first', async (t) => {
+  const { server } = withTopic(t, [
+    ['db', SNAPSHOT],
+    ['db', SNAPSHOT.replace('public.a', 'public.b')]
+  ])
+  assert.deepEqual(await server.create('b', [2]).run(SETTINGS), ['r a1 old', 'r b2 old'])
+})

@@ -291,3 +291,13 @@ test('two upserts share a statement only with the same table and columns, and wi
   ])
     assert.equal(count(change), 2, JSON.stringify(change))
 })
+
+test('each topic of a delivery has its own table and columns', async (t) => {
+  const server = Object.assign(new FakeTarget(t), { tables: { '"s_a"': ['a'], '"s"."b"': ['b'] } })
+  const { write } = await server.openSink({ 'connector.class': 'io.confluent.connect.jdbc.JdbcSinkConnector' })
+  await write([...'aba'].map((name) => ({ topic: `s.${name}`, value: { [name]: 1 } })))
+  assert.deepEqual(
+    server.matching(/^INSERT/).map((text) => text.split(' ')[2]),
+    ['"s_a"', '"s"."b"', '"s_a"']
+  )
+})
