@@ -64,3 +64,18 @@ test('an impossible placement gives its reason', () => {
       'The target replication factor of 2 cannot be reached because only 1 broker(s) are registered or some brokers have all their log directories cordoned.'
   })
 })
+
+test('a rack with only fenced brokers gets a replica before another gets two', () => {
+  const brokers = [...'aabbcc'].map((rack, id) => broker(id, rack, rack === 'a'))
+  for (const replicas of place(brokers, 24, 3))
+    assert.deepEqual(replicas.map((id) => brokers[id].rack).sort(), [...'abc'])
+})
+
+test('the partitions of a failed leader go to all other brokers', () => {
+  const placed = place(
+    [0, 1, 2, 3].map((id) => broker(id)),
+    200,
+    2
+  )
+  assert.equal(new Set(placed.map(String)).size, 12)
+})

@@ -174,3 +174,15 @@ test('a znode that cannot be read is not taken for a missing one, and the view o
     await assert.rejects(readOldCluster({ getData } as unknown as ZooKeeperClient), message)
   }
 })
+
+test('one replica on another broker keeps a controller that names another from founding its own quorum', async () => {
+  const { given } = await prepare()
+  const properties = new Map([...config.staticTexts, ['controller.quorum.bootstrap.servers', 'localhost:9094']])
+  const alone = { ...given, config: loadBrokerConfig({ properties }).config }
+  await planMigration(alone)
+  const topics = cluster.topics.with(1, {
+    ...cluster.topics[1],
+    partitions: [partition(0), { ...partition(1), replicas: [0, 1] }]
+  })
+  await assert.rejects(planMigration({ ...alone, cluster: { ...cluster, topics } }), /a cluster of its own/)
+})

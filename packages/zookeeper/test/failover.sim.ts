@@ -8,8 +8,9 @@ import { simulate } from '@odradek/testkit'
 import '@odradek/transport'
 import { sleep } from '@odradek/world'
 import type { Simulation } from '@odradek/world/sim'
-import { type ClientOptions, CreateFlag, ZkError, ZooKeeperClient } from '../src/client.ts'
+import { type ClientOptions, CreateFlag, JuteWriter, ZkError, ZooKeeperClient } from '../src/client.ts'
 import { serviceSettingsFrom, ZooKeeperServer } from '../src/index.ts'
+import { SESSIONS_PER_ADDRESS_MAX } from '../src/limits.ts'
 
 const FOLDER = '/data/odradek/__cluster_metadata-0'
 const NAMES = ['zk1', 'zk2', 'zk3']
@@ -249,4 +250,48 @@ scenario('a refused or failed start leaves the folder free for the next', async 
   await assert.rejects(start('zk1', {}), /is in \/other\/odradek/)
   await disk.mkdir('/data/odradek')
   await start('zk1', {})
+})
+
+scenario(
+  'a session has the timeout of its last connection, within the bounds of the service',
+  async ({ start, connect, pass }) => {
+    const { log } = await start('zk1', {})
+    const first = await connect('zk1', { timeoutMs: 1 })
+    const { session } = first
+    const second = await connect('zk1', { session, timeoutMs: 99_000 })
+    await pass(100)
+    const third = await connect('zk1', { session, timeoutMs: 4000 })
+    await pass(100)
+    assert.deepEqual(
+      [first, second, third].map(({ timeoutMs, isClosed }) => `${timeoutMs} ${isClosed}`),
+      ['1000 true', '10000 true', '4000 false']
+    )
+    third.abandon()
+    for (const count of [1, 0]) assert.equal(await pass(3000).then(() => log.tree.sessions.size), count)
+  }
+)
+
+scenario('an address gets its sessions back when they expire', async ({ start, pass }) => {
+  const server = await start('zk1', { snapCount: '100000' })
+  const open = (address: string, timeoutMs: number): boolean => {
+    const connection = { address, sessionId: 0, send() {}, destroy() {} }
+    server.onFrame(
+      connection as never,
+      new JuteWriter().int32(0).int64(0).int32(timeoutMs).int64(0).buffer(null).take()
+    )
+    return connection.sessionId !== 0
+  }
+  for (let index = 0; index < SESSIONS_PER_ADDRESS_MAX; index++) open('a', index === 0 ? 1000 : 10_000)
+  assert.deepEqual([open('a', 1000), open('b', 1000)], [false, true])
+  await pass(2000)
+  assert.deepEqual([open('a', 1000), open('a', 1000)], [true, false])
+})
+
+scenario('only the slowest readers are closed when all clients together have too much to read', async ({ start }) => {
+  const server = await start('zk1', {})
+  const closed: number[] = []
+  for (const mebibytes of [40, 60, 50, 55, 45, 35, 52])
+    server.connections.add({ unreadBytes: mebibytes << 20, destroy: () => closed.push(mebibytes) } as never)
+  for (const bytes of [4 << 20, 4 << 20, 1]) server.onSend(bytes)
+  assert.deepEqual(closed, [60, 55])
 })

@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng, type Prng } from '@odradek/base'
 import { testSeeds } from '@odradek/testkit'
-import { OPEN_ACL } from '../src/acl.ts'
-import { OpCode } from '../src/codes.ts'
+import { OPEN_ACL, writeAcl } from '../src/acl.ts'
+import { CreateFlag, OpCode } from '../src/codes.ts'
 import { DataTree } from '../src/data-tree.ts'
 import { JuteReader, JuteWriter } from '../src/jute.ts'
 import { type Client, RequestProcessor } from '../src/request-processor.ts'
@@ -38,7 +38,7 @@ function begin(random: Prng): Run {
   })
   const clients = new Map<number, Client>()
   const connect = (): Client => {
-    const sessionId = processor.createSession(6000, Buffer.from('password'))
+    const sessionId = processor.createSession(1 + random.below(6000), Buffer.from(`password ${nowMs}`))
     const client: Client = {
       sessionId,
       address: '',
@@ -56,16 +56,18 @@ function begin(random: Prng): Run {
     return path
   }
   const write = (writer: JuteWriter, opCode: number): void => {
-    const data = Buffer.alloc(random.below(20), 120)
+    const data = random.below(5) === 0 ? null : Buffer.alloc(random.below(20), 120)
     writer.text(path())
     if (opCode === OpCode.delete) writer.int32(random.pick([-1, -1, 0, 1]))
     else if (opCode === OpCode.setData) writer.buffer(data).int32(random.pick([-1, -1, 0, 1]))
     else if (opCode === OpCode.check) writer.int32(random.pick([-1, 0, 1]))
     else {
-      writer
-        .buffer(data)
-        .list(OPEN_ACL, ({ permissions, scheme, id }) => writer.int32(permissions).text(scheme).text(id))
-      writer.int32(opCode === OpCode.createContainer ? 4 : random.below(4))
+      const other = { permissions: 1 + random.below(31), scheme: 'ip', id: `10.0.0.${random.below(9)}` }
+      if (opCode !== OpCode.setAcl) writer.buffer(data)
+      writeAcl(writer, random.pick([OPEN_ACL, [...OPEN_ACL, other]]))
+      if (opCode === OpCode.setAcl) writer.int32(-1)
+      else if (opCode === OpCode.createTtl) writer.int32(CreateFlag.ttl).int64(1 + random.below(99))
+      else writer.int32(opCode === OpCode.createContainer ? 4 : random.below(4))
     }
   }
   const step = (): void => {
@@ -76,6 +78,8 @@ function begin(random: Prng): Run {
       OpCode.create,
       OpCode.create2,
       OpCode.createContainer,
+      OpCode.createTtl,
+      OpCode.setAcl,
       OpCode.delete,
       OpCode.setData,
       OpCode.multi

@@ -8,6 +8,7 @@ import { DataTree } from '../src/data-tree.ts'
 import { JuteReader, JuteWriter } from '../src/jute.ts'
 import { type Client, type ProcessorOptions, RequestProcessor } from '../src/request-processor.ts'
 import { SessionClock } from '../src/session-clock.ts'
+import { WATCH_KINDS } from '../src/watch-table.ts'
 
 type Request = readonly [opCode: number, write: (writer: JuteWriter) => unknown]
 
@@ -24,11 +25,11 @@ const setData = (path: string, bytes = 1, version = -1): Request => [
   OpCode.setData,
   (writer) => writer.text(path).buffer(Buffer.alloc(bytes)).int32(version)
 ]
-const setAcl = (path: string, acl: readonly AclEntry[]): Request => [
+const setAcl = (path: string, acl: readonly AclEntry[], version = -1): Request => [
   OpCode.setAcl,
   (writer) => {
     writeAcl(writer.text(path), acl)
-    writer.int32(-1)
+    writer.int32(version)
   }
 ]
 const getData = (path: string, watch = false): Request => [OpCode.getData, (writer) => writer.text(path).bool(watch)]
@@ -407,4 +408,109 @@ test('a connection sends in order what is committed, ends after that, and closes
   socket.bufferedBytes = 64 * 1024 * 1024
   open().send(Buffer.from('event'), 0)
   assert.deepEqual(events, ['broken'])
+})
+
+test('the end of a session takes its remaining ephemeral znodes, and not one that another session has created again', () => {
+  const { errors, connect, processor, client, tree } = setUp()
+  const ephemeral = (name: string) => create(`/${name}`, OPEN_ACL, CreateFlag.ephemeral)
+  errors(...[...'abc'].map(ephemeral))
+  connect().errors(remove('/a'), ephemeral('a'), [999, () => {}])
+  processor.closeSession(client.sessionId)
+  assert.deepEqual(
+    [...'abc'].filter((name) => tree.nodes.has(`/${name}`)),
+    ['a']
+  )
+})
+
+test('data and ACL have their own versions', () => {
+  const { errors } = setUp()
+  errors(create('/a'), setData('/a'), setData('/a'))
+  const { badVersion } = ZkError
+  assert.deepEqual(
+    errors(...[2, 0, 0].map((version) => setAcl('/a', OPEN_ACL, version)), remove('/a', 1), remove('/a', 2)),
+    [badVersion, 0, badVersion, badVersion, 0]
+  )
+})
+
+test('a part of a multi sees the ACL, kind and children that earlier parts have left, and a failure names its part', () => {
+  const rows: [Request[], number][] = [
+    [[create('/b', everyone(Permission.read)), create('/b/c')], ZkError.noAuth],
+    [[create('/b', OPEN_ACL, CreateFlag.ephemeral), setData('/b'), create('/b/c')], ZkError.noChildrenForEphemerals],
+    [[setData('/a'), remove('/a')], ZkError.notEmpty],
+    [[create('/a/y'), remove('/a/x'), remove('/a')], ZkError.notEmpty],
+    [[remove('/a/x'), remove('/a'), setData('/a')], ZkError.noNode]
+  ]
+  const { ask, errors, logged } = setUp()
+  errors(create('/a'), create('/a/x'))
+  for (const [parts, error] of rows) {
+    const expected = new JuteWriter()
+    for (const code of [...parts.slice(1).map(() => 0), error, ZkError.runtimeInconsistency])
+      expected.int32(-1).bool(false).int32(code).int32(code)
+    assert.deepEqual(ask(multi([...parts, create('/z')])).frame.subarray(20, -9), expected.take())
+  }
+  assert.deepEqual(logged, [1, 2, 3])
+})
+
+test('each read waits for the creation or deletion of a child', () => {
+  const { ask, tree } = setUp()
+  ask(create('/a'))
+  const { exists, getChildren, getChildren2, getAcl, getAllChildrenNumber, getEphemerals, sync } = OpCode
+  for (const request of [create('/a/b', OPEN_ACL, CreateFlag.ephemeral), remove('/a/b')]) {
+    ask(request)
+    for (const opCode of [exists, getChildren, getChildren2, getAcl, getAllChildrenNumber, getEphemerals, sync])
+      assert.equal(ask([opCode, (writer) => writer.text('/a').bool(false)]).afterZxid, tree.lastZxid, `${opCode}`)
+    assert.equal(ask(multi([getData('/a'), getData('/zookeeper')], OpCode.multiRead)).afterZxid, tree.lastZxid)
+  }
+})
+
+test('a time to live counts from the last change, and ends with its znode', () => {
+  let nowMs = 0
+  const { errors, processor, tree } = setUp({ hasExtendedTypes: true, now: () => nowMs })
+  for (const name of 'abc')
+    errors([
+      OpCode.createTtl,
+      (writer) => {
+        create(`/${name}`, OPEN_ACL, CreateFlag.ttl)[1](writer)
+        writer.int64(100)
+      }
+    ])
+  nowMs = 50
+  errors(setData('/a'), remove('/b'), create('/b'))
+  nowMs = 101
+  processor.deleteAbandoned()
+  assert.deepEqual(
+    [...'abc'].filter((name) => tree.nodes.has(`/${name}`)),
+    ['a', 'b']
+  )
+})
+
+test('each kind of watch gets its own events, for all its watchers', () => {
+  const { created, deleted, dataChanged, childrenChanged } = EventType
+  const { errors, connect, processor } = setUp()
+  for (const [request, type, expected] of [
+    [create('/a'), created, 'data persistent recursive'],
+    [setData('/a'), dataChanged, 'data persistent recursive'],
+    [create('/a/b'), childrenChanged, 'children persistent'],
+    [remove('/a/b'), childrenChanged, 'children persistent'],
+    [remove('/a'), deleted, 'data children persistent recursive']
+  ] as const) {
+    const watchers = [...WATCH_KINDS, ...WATCH_KINDS].map((kind) => ({ kind, ...connect() }))
+    for (const { kind, client } of watchers) processor.watches.add(kind, '/a', client)
+    errors(request)
+    assert.equal(
+      watchers
+        .filter(({ sent }) => readEvents(sent).includes(`${type} /a`))
+        .map(({ kind }) => kind)
+        .join(' '),
+      `${expected} ${expected}`
+    )
+    for (const { client } of watchers) processor.watches.removeAll(client)
+    assert.deepEqual([processor.watches.pathCount, processor.watches.sizeInBytes], [0, 0])
+  }
+})
+
+test('repeated credentials count once', () => {
+  const { errors, client } = setUp()
+  errors(addAuth('alice:1'), addAuth('bob:1'), addAuth('alice:1'))
+  assert.equal(client.identities.length, 3)
 })

@@ -97,3 +97,11 @@ test('ending or aborting a transaction that did not begin, and beginning one ins
   for (const records of [[end], [abort], [begin, begin]])
     assert.throws(() => chainOf(records), { code: 'METADATA_RECORD_INVALID' })
 })
+
+test('a publication ends before the next transaction, so that a snapshot of it leaves that transaction whole', () => {
+  const chain = chainOf([feature('a'), begin, feature('b'), end], [begin, abort])
+  assert.deepEqual(
+    chain.commit(6).map(({ image }) => image.provenance),
+    [0, 3, 5].map((offset) => ({ offset, epoch: 1, timestampMs: 1000 }))
+  )
+})

@@ -102,3 +102,44 @@ test('the difference to an image with only its version removes everything else b
     ['FeatureLevelRecord', 'ProducerIdsRecord']
   )
 })
+
+test('the difference between two images removes single values, changes others, and replaces a topic of the same name', () => {
+  const scram = (mechanism: number, iterations: number) =>
+    metadataRecord('UserScramCredentialRecord', 0, { name: 'u', mechanism, iterations })
+  const setting = (resourceType: number, name: string, value: string) =>
+    metadataRecord('ConfigRecord', 0, { resourceType, resourceName: 'x', name, value })
+  const quota = (entityName: string | null, key: string, value: number) =>
+    metadataRecord('ClientQuotaRecord', 0, { entity: [{ entityType: 'user', entityName }], key, value })
+  const images = [3, 4].map((n) => {
+    const own = [
+      metadataRecord('TopicRecord', 0, { name: 'x', topicId: incarnation(n) }),
+      ...[2, 32].flatMap((type) => [
+        setting(type, 'same', '1'),
+        setting(type, 'changed', `${n}`),
+        setting(type, `own${n}`, '1')
+      ]),
+      ...[null, 'null', '<default>'].flatMap((user) => [quota(user, 'changed', n), quota(user, `own${n}`, 1)]),
+      scram(n - 2, n)
+    ]
+    return imageFromSnapshot([...records, ...own.map(encodeMetadataRecord)], { offset: n, epoch: 1 }, 0)
+  })
+  assert.deepEqual(
+    [images[0].configResources.size, images[0].clientQuotas.size, images[0].scramCredentials.size],
+    [3, 4, 2]
+  )
+  for (const [from, to] of [images, images.toReversed()]) {
+    const delta = deltaBetween(from, to)
+    assert.deepEqual([...imageToRecords(delta.apply(to.provenance))], [...imageToRecords(to)])
+    assert.deepEqual(
+      [[...delta.deletedTopics.keys()], [...delta.changedTopics.keys()]],
+      [[from.topicIds.get('x')], [to.topicIds.get('x')]]
+    )
+  }
+})
+
+test('a topic that is changed and then deleted is published only as deleted', () => {
+  const delta = deltaBetween(restore(), restore())
+  delta.replay(metadataRecord('PartitionChangeRecord', 0, { topicId: id, partitionId: 0, leader: 2 }))
+  delta.replay(metadataRecord('RemoveTopicRecord', 0, { topicId: id }))
+  assert.deepEqual([delta.changedTopics.size, [...delta.deletedTopics]], [0, [[id, delta.base.topic('t')]]])
+})

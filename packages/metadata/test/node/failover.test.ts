@@ -321,3 +321,26 @@ scenario(
     )
   }
 )
+
+scenario('a snapshot is named by the last committed record, whatever the epoch of the quorum', async (sim) => {
+  const { node, depose, send } = await start(sim)
+  for (let epoch = 0; epoch < 4; epoch++) await depose()
+  const batches = ['a', 'bb', 'ccc'].map((name, baseOffset) =>
+    encodeBatch({
+      baseOffset,
+      partitionLeaderEpoch: baseOffset + 2,
+      timestamp: 1,
+      records: [{ value: encodeMetadataRecord(topic(name)) }]
+    })
+  )
+  await send({ records: Buffer.concat(batches), highWatermark: 2 })
+  await sim.complete(node.writeSnapshot())
+  const machine = sim.node('one')
+  machine.kill()
+  machine.restart()
+  const { image, highWatermark } = (await start(sim)).node
+  assert.deepEqual(
+    [image.provenance, highWatermark, [...image.topicIds.keys()].sort()],
+    [{ offset: 1, epoch: 3, timestampMs: 1 }, 2, ['a', 'bb']]
+  )
+})
