@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeLoadReport, REPORT_INTERVAL_MS } from '@odradek/metadata'
 import { BrokerLoads } from '../../src/lifecycle/broker-loads.ts'
-import { configWith, createWorld, directoryOf, fail, TOPIC_ID } from '../support/virtual-node.ts'
+import { configWith, createWorld, directoryOf, fail, never, TOPIC_ID } from '../support/virtual-node.ts'
 
 const GB = 1e9
 
@@ -132,4 +132,18 @@ test('a report has rates only after a whole interval as in-sync leader, and leav
     [loads.takeFields(), loads.takeFields()],
     [[encodeLoadReport({ disks: [{ ...disks[0], id: directoryOf(0) }], replicas })], []]
   )
+})
+
+test('no review begins while a move is being started or given up', async (t) => {
+  for (const isGivenUp of [false, true]) {
+    const { logs, disks, beat } = createLoads()
+    if (isGivenUp) {
+      await beat()
+      disks[1].freeBytes = GB
+    }
+    const move = t.mock.method(logs, 'move', never)
+    await beat()
+    await beat()
+    assert.equal(move.mock.callCount(), 1)
+  }
 })

@@ -259,3 +259,54 @@ test('one other active broker is enough to step aside, and one hanging directory
   events.metadataStalled()
   assert.deepEqual([failover.report().wantFence, isMetadataStale(node)], [true, true])
 })
+
+test('each log and each directory has its own time without progress, which work that ends begins again', async () => {
+  const { world } = new VirtualNode()
+  const [hanging, busy, other] = [0, 1, 2].map(() => ({ ackOffset: 0, logEndOffset: 99 }))
+  const stalled: boolean[] = []
+  const directories = [[hanging, busy], [other]].map((logs, index) => ({
+    state: 'online',
+    logs: new Set<object>(logs),
+    logsInMaking: 1,
+    setStalled: (isStalled: boolean) => stalled.splice(index, 1, isStalled)
+  }))
+  const watchdog = new DiskWatchdog({ world, directories: () => directories as never, stallMs: () => 1000 })
+  for (const [logEndOffset, isStalled] of [
+    [1, false],
+    [2, true],
+    [0, false],
+    [1, false],
+    [1, true]
+  ] as const) {
+    hanging.logEndOffset = logEndOffset
+    for (const log of [busy, other]) log.ackOffset++
+    for (const { logs } of directories) logs.add({})
+    watchdog.check()
+    assert.deepEqual(stalled, [isStalled, false])
+    await world.advance(1000)
+  }
+})
+
+test('a replica is not withdrawn because another directory is full', async () => {
+  const { world, failover, events, reports } = await openFailover()
+  events.metadataFull()
+  failover.reviewSoon()
+  await world.advance(2500)
+  assert.deepEqual([reports, world.pendingTimers], [[], 1])
+})
+
+test('directory assignments that are refused after a stop are not sent again', async () => {
+  const node = new VirtualNode()
+  const call = async () => {
+    assignments.close()
+    return { errorCode: ErrorCode.NOT_CONTROLLER }
+  }
+  const assignments = new DirectoryAssignments({
+    ...node,
+    metadata: { image: node.image, call } as never,
+    brokerEpoch: () => 7
+  })
+  assignments.add({ topicId: TOPIC_ID, partition: 0, log: undefined })
+  await node.world.advance(0)
+  assert.equal(node.world.pendingTimers, 0)
+})

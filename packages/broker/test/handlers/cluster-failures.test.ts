@@ -34,7 +34,9 @@ import { createDelegationTokenHandler } from '../../src/handlers/38-create-deleg
 import { renewDelegationTokenHandler } from '../../src/handlers/39-renew-delegation-token.ts'
 import { expireDelegationTokenHandler } from '../../src/handlers/40-expire-delegation-token.ts'
 import { describeDelegationTokenHandler } from '../../src/handlers/41-describe-delegation-token.ts'
+import { electLeadersHandler } from '../../src/handlers/43-elect-leaders.ts'
 import { incrementalAlterConfigsHandler } from '../../src/handlers/44-incremental-alter-configs.ts'
+import { offsetDeleteHandler } from '../../src/handlers/47-offset-delete.ts'
 import { updateFeaturesHandler } from '../../src/handlers/57-update-features.ts'
 import { envelopeHandler } from '../../src/handlers/58-envelope.ts'
 import { describeClusterHandler } from '../../src/handlers/60-describe-cluster.ts'
@@ -432,4 +434,89 @@ test('a forwarded request that finds no active controller fails its envelope, so
     ),
     [ErrorCode.NOT_CONTROLLER]
   )
+})
+
+test('topics that are created together get their own outcomes, and all an error when the controller is away', async () => {
+  const { POLICY_VIOLATION } = ErrorCode
+  const topics = [
+    { name: 'b', errorCode: POLICY_VIOLATION },
+    { name: 'a', errorCode: NONE }
+  ]
+  const node = new VirtualNode()
+  const createTopics = async () => ({ topics }) as never
+  const create = (call: typeof createTopics) =>
+    new TopicCreation({ ...node, createTopics: call }).create(['a', 'b']).then(Object.fromEntries)
+  assert.deepEqual(
+    [await create(createTopics), await create(fail)],
+    [{ b: POLICY_VIOLATION }, { a: UNKNOWN_TOPIC_OR_PARTITION, b: UNKNOWN_TOPIC_OR_PARTITION }]
+  )
+  const streams = new StreamsTopics({ ...node, createTopics })
+  const begin = () => streams.begin([{ name: 'a' }, { name: 'b' }], 1000, alice() as never)
+  begin()
+  await node.world.settle()
+  assert.equal(begin(), 'b (POLICY_VIOLATION)')
+})
+
+test('errors of the controller and of coordinators reach the client in the form of its version', async () => {
+  const { REQUEST_TIMED_OUT, COORDINATOR_LOAD_IN_PROGRESS: LOADING } = ErrorCode
+  const loading = async () => ({ errorCode: LOADING, topics: [] })
+  const broker = Object.assign(createBroker(), {
+    groups: { fetchOffsets: loading, deleteOffsets: loading },
+    transactions: { coordinator: { initProducerId: loading } },
+    producerIds: { next: fail }
+  })
+  broker.state.errorCode = REQUEST_TIMED_OUT
+  const topics = [{ name: 'gone', topicId: idFor('gone'), partitionIndexes: [0], partitions: [{}] }]
+  const rows = [
+    [offsetFetchHandler, { topics }, 1, [LOADING, NONE]],
+    [offsetFetchHandler, { topics }, 2, [LOADING]],
+    [offsetFetchHandler, { groups: [{ topics }] }, 10, [NONE, LOADING]],
+    [offsetDeleteHandler, { topics }, 0, [LOADING]],
+    [initProducerIdHandler, { transactionalId: 't' }, 3, [LOADING]],
+    [initProducerIdHandler, { transactionalId: null }, 3, [LOADING]],
+    [findCoordinatorHandler, { key: 'g' }, 3, [COORDINATOR_NOT_AVAILABLE]],
+    [deleteTopicsHandler, { topics }, 2, [REQUEST_TIMED_OUT]],
+    [electLeadersHandler, {}, 1, [REQUEST_TIMED_OUT]],
+    [electLeadersHandler, {}, 0, [NONE]],
+    [metadataHandler, { topics: [{ name: 'events' }, ...topics] }, 11, [INVALID_REQUEST, INVALID_REQUEST, NONE]],
+    [metadataHandler, { topics }, 12, [ErrorCode.UNKNOWN_TOPIC_ID, NONE]]
+  ] as const
+  for (const [handler, request, version, codes] of rows)
+    assert.deepEqual(
+      errorCodesIn(await callHandler(handler, broker, request, version)),
+      codes,
+      `${handler.api.name} ${version}`
+    )
+})
+
+test('the coordinator is asked for the offsets of a missing topic too, and learns that they must be stable', async (t) => {
+  const topics = [{ name: 'gone', partitionIndexes: [0] }]
+  for (const version of [7, 8]) {
+    const fetchOffsets = t.mock.fn(async () => ({ errorCode: NONE, topics: [] }))
+    await callHandler(
+      offsetFetchHandler,
+      { ...createBroker(), groups: { fetchOffsets } },
+      { topics, groups: [{ topics }], requireStable: true },
+      version
+    )
+    assert.partialDeepStrictEqual(fetchOffsets.mock.calls[0].arguments.slice(1), [{ topics }, true])
+  }
+})
+
+test('each kind of coordinator is found by its own topic and its own number of partitions', async () => {
+  const broker = createBroker()
+  const [groups, ...others] = [0, 1, 2].map((index) => ({ partitionFor: () => index }))
+  Object.assign(broker, { groups, transactions: { coordinator: others[0] }, sharing: { coordinator: others[1] } })
+  for (const [keyType, topic] of ['__consumer_offsets', '__transaction_state', '__share_group_state'].entries()) {
+    broker.publish(
+      topicRecord(topic),
+      ...[0, 1, 2].map((partitionId) =>
+        partitionRecord({ topicId: idFor(topic), partitionId, leader: partitionId === keyType ? 2 : 3 })
+      )
+    )
+    assert.partialDeepStrictEqual(
+      await callHandler(findCoordinatorHandler, broker, { keyType, coordinatorKeys: [`g:${idFor('events')}:0`] }),
+      { coordinators: [{ nodeId: 2 }] }
+    )
+  }
 })

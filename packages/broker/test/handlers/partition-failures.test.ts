@@ -337,6 +337,10 @@ test('DeleteRecords without an offset stops at the high watermark, and is on dis
   await callHandler(deleteRecordsHandler, broker, { topics: [{ name: 'events', partitions }] })
   assert.match(String(await world.disk.readFile('/data/log-start-offset-checkpoint')), /events 0 2/)
   assert.match(String(await world.disk.readFile('/second/log-start-offset-checkpoint')), /events 1 1/)
+  broker.logs.liveDirectories[1].keepLogStarts = never
+  const repeated = watch(callHandler(deleteRecordsHandler, broker, { topics: [{ name: 'events', partitions }] }))
+  await world.settle()
+  assert.equal(repeated.isDone, false)
 })
 
 test('DeleteRecords gives a follower its whole timeout', async () => {
@@ -414,4 +418,62 @@ test('ListOffsets refuses a partition that is named twice, and serves the others
     errorCodesIn(await callHandler(listOffsetsHandler, broker, { topics: [{ name: 'events', partitions }] })),
     [ErrorCode.INVALID_REQUEST, NONE]
   )
+})
+
+test('lookups are fenced by the epoch of their client, and an epoch without records ends with the one before it', async () => {
+  const { broker } = await openBroker()
+  broker.place({ leaderEpoch: 5 })
+  const request = (currentLeaderEpoch: number, replicaId = -1) => ({
+    replicaId,
+    topics: [{ name: 'events', topic: 'events', partitions: [{ currentLeaderEpoch, leaderEpoch: 4 }] }]
+  })
+  for (const handler of [listOffsetsHandler, offsetForLeaderEpochHandler])
+    assert.deepEqual(
+      errorCodesIn([
+        await callHandler(handler, broker, request(4)),
+        await callHandler(handler, broker, request(6, -2))
+      ]),
+      [ErrorCode.FENCED_LEADER_EPOCH, ErrorCode.UNKNOWN_LEADER_EPOCH]
+    )
+  assert.partialDeepStrictEqual(await callHandler(offsetForLeaderEpochHandler, broker, request(5)), {
+    topics: [{ partitions: [{ leaderEpoch: 3, endOffset: 2 }] }]
+  })
+})
+
+test('schemas are checked although another batch of the request needs no check, and a damaged batch gets none', async (t) => {
+  const { broker, partition, log } = await openBroker()
+  await broker.addReplica({ partitionId: 1 })
+  const check = t.mock.fn(async () => ({ recordErrors: [], acceptedIds: [[]], workMs: 0 }))
+  Object.assign(broker, { schemaValidation: new SchemaValidation(broker.world, { check, async close() {} }) })
+  partition.reconfigure({ ...log.config, schemaRules: [{ part: 'value' }] as never }, 1)
+  const batch = () =>
+    encodeBatch({
+      compression: 'gzip',
+      producerId: 1,
+      producerEpoch: 0,
+      baseSequence: 0,
+      timestamp: 1,
+      records: [{ value: 'v' }]
+    })
+  for (const [records, errorCode] of [
+    [batch(), NONE],
+    [batch().fill(0, 61), ErrorCode.CORRUPT_MESSAGE]
+  ]) {
+    const topicData = [
+      {
+        topicId: TOPIC_ID,
+        partitionData: [
+          { index: 0, records },
+          { index: 1, records: batchAt(0) }
+        ]
+      }
+    ]
+    assert.deepEqual(
+      [
+        errorCodesIn(await callHandler(produceHandler, broker, { ...production(1), topicData })),
+        check.mock.callCount()
+      ],
+      [[errorCode, NONE], 1]
+    )
+  }
 })

@@ -3,7 +3,7 @@ import { type TestContext, test } from 'node:test'
 import { SocketServer } from '@odradek/transport'
 import { Listeners } from '../../src/node/listeners.ts'
 import { ClientQuotas } from '../../src/quotas/client-quotas.ts'
-import { fail, VirtualNode, watch } from '../support/virtual-node.ts'
+import { fail, never, VirtualNode, watch } from '../support/virtual-node.ts'
 
 /** Listeners whose servers take 100 ms to bind and to close. That of the name TAKEN cannot be bound. */
 async function bindListeners(t: TestContext, ...further: string[]) {
@@ -17,8 +17,11 @@ async function bindListeners(t: TestContext, ...further: string[]) {
   const { world, config } = node
   Object.assign(world, { network: { addresses: async (host: string) => [host] } })
   const [bound, secured, disconnected] = [new Set<string>(), new Set<string>(), [] as string[]]
+  const limits = new Map<string, unknown[]>()
   const delay = () => new Promise<void>((resolve) => world.timers.schedule(100, resolve))
-  t.mock.method(SocketServer, 'listen', async ({ listenerName, host }: { listenerName: string; host: string }) => {
+  t.mock.method(SocketServer, 'listen', async (options: Parameters<typeof SocketServer.listen>[0]) => {
+    const { listenerName, host, quotas, requestMemory, responseMemory } = options
+    limits.set(listenerName, [quotas, requestMemory, responseMemory])
     await delay()
     if (listenerName === 'TAKEN') return fail()
     bound.add(listenerName)
@@ -48,7 +51,18 @@ async function bindListeners(t: TestContext, ...further: string[]) {
   }
   const change = (...names: string[]) =>
     config.reconfigure({ perBroker: new Map([['listeners', named(names)]]), clusterWide: new Map() })
-  return { world, binding, first: await boundAfter(binding), boundAfter, change, bound, secured, disconnected }
+  return {
+    world,
+    binding,
+    first: await boundAfter(binding),
+    boundAfter,
+    change,
+    bound,
+    secured,
+    disconnected,
+    limits,
+    config
+  }
 }
 
 test('a start fails for a taken port only after it has released the others', async (t) => {
@@ -85,4 +99,41 @@ test('no listener is added once the stop has begun', async (t) => {
   change('NEW')
   await world.advance(1000)
   assert.deepEqual([...bound], ['CONTROLLER'])
+})
+
+test('a change leaves the other listeners open, and a stop waits for one that is being removed', async (t) => {
+  const { world, binding, change, bound } = await bindListeners(t, 'NEW')
+  const listeners = await binding
+  const [plain] = listeners.servers
+  change('TAKEN')
+  await world.advance(1000)
+  assert.equal(listeners.servers[0], plain)
+  change('NEW')
+  await world.advance(1000)
+  listeners.servers[2].close = never
+  change()
+  await world.settle()
+  const closed = watch(listeners.close())
+  await world.advance(1000)
+  assert.deepEqual([closed.isDone, bound.has('NEW')], [false, true])
+})
+
+test('clients share their connections and memory, and cannot use up those of the controller', async (t) => {
+  const { limits } = await bindListeners(t, 'NEW')
+  for (const [name, isShared] of [
+    ['NEW', true],
+    ['CONTROLLER', false]
+  ] as const)
+    assert.deepEqual(
+      limits.get(name)?.map((limit) => limits.get('PLAINTEXT')?.includes(limit)),
+      Array(3).fill(isShared)
+    )
+})
+
+test('changed limits for hosts are looked up, also those after a name without an address', async (t) => {
+  const { world, config } = await bindListeners(t)
+  const addresses = t.mock.method(world.network, 'addresses', fail)
+  config.reconfigure({ perBroker: new Map([['max.connections.per.ip.overrides', 'a:1,b:2']]), clusterWide: new Map() })
+  await world.settle()
+  assert.deepEqual([addresses.mock.calls.map((call) => call.arguments), world.errors.length], [[['a'], ['b']], 2])
 })

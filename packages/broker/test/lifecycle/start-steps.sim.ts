@@ -28,7 +28,7 @@ import { Scrubber } from '../../src/replica/scrubber.ts'
 import { SharePartitions } from '../../src/share/share-partitions.ts'
 import { Sharing } from '../../src/share/sharing.ts'
 import { ClientTelemetry } from '../../src/telemetry/client-telemetry.ts'
-import { fail, idFor, watch } from '../support/virtual-node.ts'
+import { fail, idFor, never, watch } from '../support/virtual-node.ts'
 
 type Methods = Record<string, (...given: unknown[]) => unknown>
 
@@ -132,5 +132,39 @@ test('a supervised broker stays fenced until it may serve, and a stop closes all
     await sim.complete(server.shutdown())
     assert.deepEqual([parts.filter((_, at) => closes[at].mock.callCount() === 0), peers.mock.callCount()], [[], 4])
     await sim.run({ maxEvents: 0 })
+  })
+})
+
+test('a broker names its last epoch after a clean stop, and its new one when it asks for producer ids', async (t) => {
+  await simulate({ seed: 1 }, async (sim) => {
+    const { world } = sim.node('node')
+    await sim.complete(formatStorage(world, { config: configure(), clusterId: idFor('cluster'), standalone: true }))
+    const call = t.mock.method(MetadataNode.prototype, 'call')
+    const last = (api: string) => call.mock.calls.findLast((one) => one.arguments[0] === api)?.arguments[1]
+    let previousBrokerEpoch = -1
+    for (let start = 0; start < 2; start++) {
+      const server = await sim.complete(BrokerServer.start({ world, config: configure() }))
+      const brokerEpoch = server.image.brokers.get(server.nodeId)?.epoch ?? assert.fail()
+      await sim.complete(Promise.resolve(server.producerIds.next()))
+      assert.partialDeepStrictEqual(
+        [last('registerBroker'), last('allocateProducerIds')],
+        [{ previousBrokerEpoch }, { brokerEpoch }]
+      )
+      await sim.complete(server.shutdown())
+      previousBrokerEpoch = brokerEpoch
+    }
+  })
+})
+
+test('a supervised broker that waits for its turn can be stopped', async () => {
+  await simulate({ seed: 1 }, async (sim) => {
+    const [{ world }, config, interrupted] = [sim.node('node'), configure(), Promise.withResolvers<void>()]
+    await sim.complete(formatStorage(world, { config, clusterId: idFor('cluster'), standalone: true }))
+    const supervision = { onMetricsPort() {}, onRegistered: never }
+    const started = watch(BrokerServer.start({ world, config, supervision, interrupted: interrupted.promise }))
+    await sim.advance(5000)
+    interrupted.resolve()
+    await sim.advance(10_000)
+    assert.equal(started.error?.code, 'START_INTERRUPTED')
   })
 })

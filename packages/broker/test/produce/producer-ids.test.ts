@@ -15,3 +15,9 @@ test('without a controller the ids of the block are used up, and the next block 
   blocks.push({ firstProducerId: 100, size: 20 })
   assert.deepEqual(await Promise.all([ids.next(), ids.next()]), [100, 101])
 })
+
+test('more waiting producers than a block has ids get different ones, all from assigned blocks', async () => {
+  let blocks = 0
+  const ids = new ProducerIds(async () => ({ firstProducerId: 100 * blocks++, size: 2 }))
+  assert.deepEqual(await Promise.all(Array.from({ length: 5 }, () => ids.next())), [0, 1, 100, 101, 200])
+})

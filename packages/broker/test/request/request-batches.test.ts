@@ -27,3 +27,13 @@ test('entries that wait behind a failed request fail with it, and the next one i
   assert.deepEqual(await Promise.all([batches.send(1, 1), batches.send(1, 2)]), [undefined, undefined])
   assert.deepEqual([await batches.send(1, 3), sent], ['response', [[1], [3]]])
 })
+
+test('a request has at most 1,000 entries, and the others follow', async () => {
+  const sizes: number[] = []
+  const batches = new RequestBatches({
+    key: (entry: number) => entry,
+    send: async (_, { length }) => sizes.push(length)
+  })
+  await Promise.all(Array.from({ length: 1003 }, (_, entry) => batches.send(1, entry)))
+  assert.deepEqual(sizes, [1, 1000, 2])
+})

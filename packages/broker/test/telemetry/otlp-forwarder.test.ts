@@ -65,3 +65,22 @@ test('pushes that arrive during a request follow it, and a stop ends the retries
     assert.equal(world.pendingTimers, 0)
   }
 })
+
+test("each of OTLP's retriable statuses is retried, and no other", async () => {
+  assert.deepEqual(await forward(['a'], [429, 502, 504, 500]), { bodies: [...'aaaa'], warnings: dropped('status 500') })
+})
+
+test('each outage is logged once, and nothing is sent after a stop', async () => {
+  const world = createWorld()
+  const statuses = [400, 400, 200, 400]
+  Object.assign(world, { network: { request: async () => ({ status: statuses.shift() }) } })
+  const forwarder = new OtlpForwarder(world, 'http://127.0.0.1:4318')
+  for (const warnings of [1, 1, 1, 2]) {
+    forwarder.add(Buffer.of(1))
+    await world.advance(1000)
+    assert.equal(world.lines.length, warnings)
+  }
+  forwarder.close()
+  forwarder.add(Buffer.of(1))
+  assert.equal(world.pendingTimers, 0)
+})

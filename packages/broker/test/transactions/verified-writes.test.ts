@@ -5,13 +5,22 @@ import { restoreMark } from '@odradek/base'
 import { ApiKey, ErrorCode, encodeBatch, type WriteTxnMarkersRequest } from '@odradek/protocol'
 import { produceHandler } from '../../src/handlers/00-produce.ts'
 import { addPartitionsToTxnHandler } from '../../src/handlers/24-add-partitions-to-txn.ts'
+import { writeTxnMarkersHandler } from '../../src/handlers/27-write-txn-markers.ts'
 import { txnOffsetCommitHandler } from '../../src/handlers/28-txn-offset-commit.ts'
 import type { RequestContext } from '../../src/request/request-context.ts'
 import { MarkerSender } from '../../src/transactions/marker-sender.ts'
 import { TransactionVerification } from '../../src/transactions/verification.ts'
 import { writeMarker } from '../../src/transactions/write-marker.ts'
 import { callHandler, contextFor, errorCodesIn } from '../support/virtual-handlers.ts'
-import { idFor, partitionRecord, topicRecord, VirtualNode, watch } from '../support/virtual-node.ts'
+import {
+  fail,
+  idFor,
+  partitionRecord,
+  removeTopicRecord,
+  topicRecord,
+  VirtualNode,
+  watch
+} from '../support/virtual-node.ts'
 
 const {
   NONE,
@@ -281,4 +290,36 @@ test("offsets are verified for their producer and their group's partition", asyn
     clientVersion: 2,
     partitions: new Map([['events', [1]]])
   })
+})
+
+test("another broker's marker is checked with its producer epoch, coordinator epoch and transaction version", async () => {
+  const { broker, send, asked, mark } = await openVerifying()
+  await mark()
+  const sent = send(12, {})
+  asked[0].respond(NONE)
+  await sent
+  const markers = [{ producerEpoch: 0 }, { coordinatorEpoch: 3 }, { transactionVersion: 2 }, {}].map((fields) => ({
+    ...MARKER,
+    ...fields,
+    topics: [{ name: 'events', partitionIndexes: [0] }]
+  }))
+  assert.deepEqual(errorCodesIn(await callHandler(writeTxnMarkersHandler, broker, { markers })), [
+    INVALID_PRODUCER_EPOCH,
+    ErrorCode.TRANSACTION_COORDINATOR_FENCED,
+    INVALID_PRODUCER_EPOCH,
+    NONE
+  ])
+})
+
+test('a marker follows the leader of its partition, and ends with the topic', async () => {
+  const node = new VirtualNode()
+  node.place({ leader: 2 })
+  const asked: number[] = []
+  const get = (id: number) =>
+    void node.publish(asked.push(id) === 1 ? partitionRecord({ leader: 3 }) : removeTopicRecord())
+  const done = watch(
+    new MarkerSender(node, { get } as never, fail).write(MARKER, new Map([['events', [0]]]), () => true)
+  )
+  await node.world.advance(1000)
+  assert.deepEqual([asked, done], [[2, 3], { isDone: true, value: undefined }])
 })
