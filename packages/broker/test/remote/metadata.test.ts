@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { ErrorCode, encodeBatch } from '@odradek/protocol'
 import { MetadataTopic } from '../../src/remote/metadata-topic.ts'
 import { RemoteLogMetadataManager } from '../../src/remote/remote-log-metadata.ts'
+import { RemoteSegments } from '../../src/remote/remote-segments.ts'
 import { away, before, ID, replicaTest } from './replica.ts'
 
 const foreign = (value: Buffer | null, offsetDelta = 0) =>
@@ -267,5 +268,33 @@ replicaTest(
         [[0], [1], [2]]
       )
     assert.deepEqual(await restarted.catchUpAll(1), [])
+  }
+)
+
+replicaTest(
+  'only the deletion of a finished copy counts, and a copy of another epoch does not replace it',
+  'a|',
+  async (replica) => {
+    await replica.copier.copyAll()
+    const copy = { ...replica.copies[0], state: 'COPY_SEGMENT_STARTED' } as const
+    const rival = {
+      ...copy,
+      segmentId: 'rival',
+      eventTimestampMs: copy.eventTimestampMs + 1,
+      leaderEpochs: [{ leaderEpoch: 9, startOffset: 0 }]
+    }
+    const unfinished = { ...copy, segmentId: 'unfinished', endOffset: 5 }
+    const segments = new RemoteSegments()
+    for (const each of [copy, rival, unfinished]) segments.replay(each)
+    for (const [segment, state, deletedEndOffset, newest] of [
+      [copy, 'COPY_SEGMENT_FINISHED', 0, copy],
+      [copy, 'COPY_SEGMENT_FINISHED', 0, copy],
+      [unfinished, 'DELETE_SEGMENT_STARTED', 0, copy],
+      [rival, 'COPY_SEGMENT_FINISHED', 0, rival],
+      [copy, 'DELETE_SEGMENT_STARTED', 1, rival]
+    ] as const) {
+      segments.replay({ ...segment, type: 'update', state })
+      assert.deepEqual([segments.deletedEndOffset, segments.newest?.segmentId], [deletedEndOffset, newest.segmentId])
+    }
   }
 )

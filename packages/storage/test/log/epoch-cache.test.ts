@@ -59,3 +59,21 @@ test('truncation keeps the remaining entries, and the first epoch starts with th
   cache.truncateFromStart(500)
   assert.deepEqual(entriesOf(cache), [[3, 500]])
 })
+
+test('a lower epoch or an earlier start replaces the last entry, and a batch without an epoch does not', () => {
+  for (const [entry, expected] of [
+    [
+      [3, 25],
+      [3, 25]
+    ],
+    [
+      [4, 15],
+      [4, 15]
+    ],
+    [
+      [-1, 25],
+      [4, 20]
+    ]
+  ] as [number, number][][])
+    assert.deepEqual(entriesOf(cacheOf([2, 5], [4, 20], entry)), [[2, 5], expected])
+})

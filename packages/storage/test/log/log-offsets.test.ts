@@ -206,3 +206,52 @@ replicaTest(
   },
   { deliversAtTime: true, retentionBytes: 0 }
 )
+
+replicaTest(
+  'a follower of a topic that delivers at a time removes its copied segments',
+  'a|b',
+  async ({ log }) => {
+    log.state.copied(1)
+    assert.equal(await deleteOldSegments(log, { unwanted: [span(0, 1)] }), 1)
+  },
+  { ...TIERED, deliversAtTime: true }
+)
+
+replicaTest('a transaction above the high watermark makes no uncommitted record stable', 'a', async (replica) => {
+  replica.append('bx')
+  await replica.log.flush()
+  assert.equal(replica.log.lastStableOffset, 1)
+})
+
+replicaTest('records that replace as many truncated bytes are synced', 'ab', async (replica) => {
+  await replica.log.truncateTo(1)
+  before(replica.segments[0].file, 'sync', () => Promise.reject(diskError('EIO')))
+  await assert.rejects(replica.write('c'))
+})
+
+replicaTest('an abort that replaces a truncated one survives a power loss', 'xa~|b', async (replica) => {
+  await replica.log.truncateTo(1)
+  await replica.write('~a|c')
+  assert.deepEqual([replica.segments[0].areIndexesSynced, await replica.aborted()], [true, '0-1'])
+  await writeRecoveryPoints(replica.log.directory)
+  await replica.restart('power-loss')
+  assert.deepEqual([await replica.read(), await replica.aborted()], ['x~ac', '0-1'])
+})
+
+for (const [code, state] of [
+  ['EBUSY', 'online'],
+  ['EIO', 'offline']
+])
+  replicaTest(
+    `${code} at the removal of an expired segment leaves the directory ${state}`,
+    'a|b',
+    async (replica) => {
+      await deleteOldSegments(replica.log)
+      before(replica.log.node.world.disk, 'unlink', () =>
+        Promise.reject(Object.assign(diskError(code), { syscall: 'unlink' }))
+      )
+      await replica.sleep(2000)
+      assert.equal(replica.log.directory.state, state)
+    },
+    { retentionBytes: 70, fileDeleteDelayMs: 1000 }
+  )

@@ -72,3 +72,21 @@ for (const operation of ['truncate', 'write', 'sync', 'rename'] as const)
       assert.deepEqual([await file.size(), replica.files(/prefix/)], [140, []])
     }
   )
+
+replicaTest(
+  'a file that is used again stays open, and one that is closed while it opens does not',
+  '',
+  async ({ disk }) => {
+    const pool = new FilePool(disk, 2)
+    const [busy, ...others] = [0, 1, 2, 3].map((name) => new LogFile(pool, `/data/${name}`, false))
+    before(disk, 'open', () => assert.fail('a file was opened twice'), 4)
+    for (const other of others) {
+      await busy.create()
+      await other.create()
+    }
+    await assert.rejects(others[0].size(), /twice/)
+    pool.closeIdle()
+    await Promise.all([busy.size(), busy.close()])
+    assert.equal(pool.openCount, 0)
+  }
+)
