@@ -194,3 +194,36 @@ test('run waits for the join and disconnect for the connections, and a removed l
     assert.deepEqual([result.state, onStop.mock.callCount()], ['pending', 0])
   }
 })
+
+test('the limits of a consumer, and the start of a pattern, reach the native one', async (t) => {
+  const { consumer, native, calls } = await subscribed(t, {
+    sessionTimeout: 9000,
+    rebalanceTimeout: 8000,
+    maxBytes: 70,
+    maxBytesPerPartition: 60,
+    minBytes: 5,
+    maxWaitTimeInMs: 4000,
+    rackId: 'r'
+  })
+  native.listTopics = () => keyed({ b: {} })
+  await consumer.subscribe({ topic: /b/, fromBeginning: true })
+  await consumer.run()
+  assert.partialDeepStrictEqual(calls('consumer')[0][0], {
+    sessionTimeoutMs: 9000,
+    maxPollIntervalMs: 8000,
+    fetchMaxBytes: 70,
+    maxPartitionFetchBytes: 60,
+    fetchMinBytes: 5,
+    fetchMaxWaitMs: 4000,
+    clientRack: 'r',
+    autoOffsetReset: 'earliest'
+  })
+})
+
+test('a handler pauses and resumes only its own partition', async (t) => {
+  const resumes: (() => void)[] = []
+  const { deliver, paused } = await running(t, { eachMessage: async ({ pause }) => void resumes.push(pause()) })
+  assert.deepEqual(await deliver({ 0: [0] }).then(() => [...paused]), [0])
+  await deliver({ 1: [0] }).then(resumes[0])
+  assert.deepEqual([...paused], [1])
+})

@@ -290,9 +290,12 @@ test('the last message commits the markers after it, and a commit that the group
   assert.deepEqual([commits, crashes], [['0@9'], []])
 })
 
-test('a handler that awaits the stop of its consumer uses half a second of the time for the end', async (t) => {
-  const { consumer, deliver, advance, calls } = await running(t, { eachMessage: (): Promise<void> => consumer.stop() })
-  await deliver({ 0: [0] })
-  await advance(500)
-  assert.deepEqual(calls('close'), [[{ timeoutMs: 8500 }]])
-})
+for (const when of ['at once', 'later'])
+  test(`a handler that awaits the stop of its consumer ${when} uses half a second of the time for the end`, async (t) => {
+    const { consumer, deliver, advance, calls } = await running(t, {
+      eachMessage: (): Promise<void> => (when === 'later' ? Promise.resolve().then(consumer.stop) : consumer.stop())
+    })
+    await deliver({ 0: [0] })
+    await advance(500)
+    assert.deepEqual(calls('close'), [[{ timeoutMs: 8500 }]])
+  })

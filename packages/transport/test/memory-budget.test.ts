@@ -93,3 +93,11 @@ test('a holder that has left gets no exemption, and a share lasts until its last
     [['c'], false, false]
   )
 })
+
+test('a principal without bytes waits for a full budget, until the last pin has ended', () => {
+  const budget = new MemoryBudget(100)
+  const [share, waiting] = [budget.join('alice'), holder('a', [])]
+  for (const bytes of [1, 100]) budget.pin(bytes)
+  budget.unpin(1)
+  assert.deepEqual([share.hasRoomFor(waiting), share.mayGrow(waiting)], [false, false])
+})

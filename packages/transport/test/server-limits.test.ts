@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { AssertionError, CONNECTION } from '@odradek/base'
+import { anonymous } from '@odradek/security'
 import {
   type ConnectionLimits,
   ConnectionQuotas,
@@ -324,4 +325,13 @@ test('the newest of overlapping requests holds up the next one, and the end of a
   socket.handlers?.onEnd()
   await fake.advance(6000)
   assert.deepEqual([releases.length, socket.isDestroyed], [2, false])
+})
+
+test('a login moves the bytes of requests and of responses to the new principal', async () => {
+  const { socket, connection, send, used } = await setUp({ identify: () => undefined })
+  socket.peerReads = false
+  send('login!')
+  connection.identity = anonymous('127.0.0.1')
+  send('a')
+  assert.deepEqual(used(), [1, frame('a').length, frame('login!').length])
 })

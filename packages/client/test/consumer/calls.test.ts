@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { type TestContext, test } from 'node:test'
+import { decodeRecords } from '@odradek/protocol'
 import { type Consumer, type ConsumerOptions, retryTopics, string, topic } from '../../src/index.ts'
-import { A0, A1, LOST, OTHER_ID, refusal, watch } from '../support/scripted-brokers.ts'
+import { A0, A1, LOST, OTHER_ID, producedBatch, refusal, watch } from '../support/scripted-brokers.ts'
 import { about, assigned, batch, heartbeat, scriptedConsumer } from '../support/scripted-consumer.ts'
 
 const BEAT = 'ConsumerGroupHeartbeat'
@@ -484,4 +485,26 @@ test('the leader of a classic group joins again when a topic of another member g
     assert.equal(brokers.count('JoinGroup'), joins)
     brokers.topics.b.leaders.push(1)
   }
+})
+
+test('retry topics have as many partitions and replicas as their topic', async (t) => {
+  const { brokers, consumer } = scriptedConsumer(t)
+  const topics = about(...Array(3).fill({ replicaNodes: [1, 2] }))
+  brokers.handlers.Metadata = (body) => ({ ...brokers.metadata(body), topics })
+  void consumer.run('a', () => {}, { retry: retryTopics({ delaysMs: [1], create: true }) })
+  await brokers.advance(0)
+  assert.partialDeepStrictEqual(brokers.last('CreateTopics').topics, [{ numPartitions: 3, replicationFactor: 2 }])
+})
+
+test('a second retry keeps the partition of the original record', async (t) => {
+  const { brokers, consumer, deliver } = scriptedConsumer(t)
+  brokers.topics.b = { leaders: [1] }
+  void consumer.run('origin', () => assert.fail(), {
+    retry: retryTopics({ delaysMs: [0, 0], topic: (_, attempt) => 'ab'[attempt - 1] })
+  })
+  await brokers.respond(BEAT, heartbeat(1, [0]))
+  const headers = ['partition', 'offset'].map((name) => ({ key: `retry.original.${name}`, value: Buffer.from('7') }))
+  await deliver(batch(0, '', { records: [{ key: null, value: 'v', timestamp: 1, headers }] }))
+  await brokers.respond('InitProducerId')
+  assert.partialDeepStrictEqual(decodeRecords(producedBatch(brokers.last('Produce')))[0].headers, headers)
 })

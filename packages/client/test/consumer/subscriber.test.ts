@@ -136,3 +136,20 @@ test('an outdated topic of a pattern is requested at once, and matches that cann
   await brokers.advance(0)
   assert.deepEqual([events, subscriber.topics], [['[a]', 'INVALID_CONFIG'], ['a']])
 })
+
+test('a pattern finds a topic that replaces another, and one for the coordinator is passed on', async (t) => {
+  const { brokers, subscriber, events } = start(t)
+  subscriber.subscribe(/./)
+  await brokers.advance(0)
+  delete brokers.topics.a
+  brokers.topics.b = { leaders: [1] }
+  await brokers.advance(5000)
+  subscriber.subscribe({ regex: 'c.*' })
+  assert.deepEqual(events, ['[a]', '[b]', 'c.*'])
+})
+
+test('an assigned topic that is missing is requested again', async (t) => {
+  const { subscriber, requestsWithin } = start(t, ['b'])
+  subscriber.assign([{ topic: 'b', partition: 0 }])
+  assert.equal(await requestsWithin(300), 2)
+})

@@ -214,3 +214,18 @@ test('a transaction sends the offsets of its own records after its function, and
     LOST
   )
 })
+
+test('a failed commit returns each partition to its own first record, and not to an older offset of the group', async (t) => {
+  const { brokers, kafka, consumer, deliver } = await assigned(t, { enableAutoCommit: false }, [A0, A1])
+  for (const api of ['InitProducerId', 'AddOffsetsToTxn', 'TxnOffsetCommit']) brokers.handlers[api] = () => ({})
+  brokers.handlers.EndTxn = () => refusal('PRODUCER_FENCED')
+  await deliver(batch(3, 'kk'), batch(7, 'kk'))
+  await assert.rejects(
+    kafka.transaction(consumer, async () => {}, { transactionalId: 'x' }),
+    { code: 'PRODUCER_FENCED' }
+  )
+  assert.deepEqual(
+    [await consumer.position(A0), await consumer.position(A1), brokers.last('InitProducerId').transactionalId],
+    [3, 7, 'x']
+  )
+})

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { DOUBTFUL_BEATS } from '../../src/consumer/membership/consumer-member.ts'
 import type { ConsumerOptions, StreamsApplication } from '../../src/index.ts'
-import { BACKOFF_MS, failure, LOST, refusal, TOPIC_ID, watch } from '../support/scripted-brokers.ts'
+import { BACKOFF_MS, failure, LOST, OTHER_ID, refusal, TOPIC_ID, watch } from '../support/scripted-brokers.ts'
 import { heartbeat } from '../support/scripted-consumer.ts'
 import { scriptedMember, TLS } from '../support/scripted-member.ts'
 
@@ -395,4 +395,33 @@ test('tasks wait for all their topics, and read only partitions that exist', asy
     assert.equal(events(), expected)
     brokers.topics.b = { leaders: [1] }
   }
+})
+
+const OF_OTHER_TOPIC = { ...heartbeat(2), assignment: { topicPartitions: [{ topicId: OTHER_ID, partitions: [0] }] } }
+
+test('the same partition of another topic is a new assignment, which no heartbeat confirms during the revocation', async (t) => {
+  const { brokers, respond, poll, listeners, events } = await joined(t, CONSUMER, { maxPollIntervalMs: 7000 })
+  const revoked = Promise.withResolvers<void>()
+  listeners.revoke = () => revoked.promise
+  brokers.topics.b = { topicId: OTHER_ID, leaders: [1] }
+  await respond(LOST).then(() => brokers.expectRetry(CONSUMER.api))
+  await respond(OF_OTHER_TOPIC)
+  await poll()
+  await brokers.advance(1000)
+  assert.partialDeepStrictEqual(brokers.last(CONSUMER.api), {
+    rebalanceTimeoutMs: 7000,
+    topicPartitions: [{ topicId: TOPIC_ID }]
+  })
+  revoked.resolve()
+  assert.equal(await brokers.advance(0).then(events), 'revoke 0; assign 0')
+})
+
+test('an assignment whose topic is not found does not replace a newer one', async (t) => {
+  const { brokers, respond, poll, events } = await joined(t, CONSUMER)
+  delete brokers.handlers.Metadata
+  await respond(OF_OTHER_TOPIC)
+  await poll()
+  await brokers.advance(1000).then(() => respond(heartbeat(3, [0, 1])))
+  await brokers.respond('Metadata', brokers.metadata({ topics: [] }))
+  assert.equal(await poll().then(events), 'assign 1')
 })

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { type TestContext, test } from 'node:test'
+import { OdradekError } from '@odradek/base'
 import { HeartbeatRequest, HeartbeatResponse } from '@odradek/protocol'
 import type { ClusterOptions, Target } from '../../src/network/cluster.ts'
 import { Ending } from '../../src/network/ending.ts'
@@ -383,4 +384,75 @@ test('an outdated topic stays so through the metadata of others, and idle ones a
     [brokers.last('Metadata'), cluster.current.topics.size],
     [{ topics: [], allowAutoTopicCreation: false }, 0]
   )
+})
+
+for (const code of [
+  'SASL_LOGIN_FAILED',
+  'SSL_AUTHENTICATION_FAILED',
+  'SSL_STORE_INVALID',
+  'UNSUPPORTED_SASL_MECHANISM'
+])
+  test(`after ${code} no other broker is asked for metadata`, async (t) => {
+    const { brokers, refresh } = await start(t)
+    brokers.handlers.Metadata = () => new OdradekError(code, 'refused')
+    await assert.rejects(refresh(), { code })
+    assert.equal(brokers.count('Metadata'), 2)
+  })
+
+test('attempts to connect follow the settings for their pauses and their timeouts', async (t) => {
+  const brokers = new ScriptedBrokers(t)
+  brokers.connectErrors[1] = LOST
+  const admin = brokers
+    .kafka()
+    .admin({
+      reconnectBackoffMs: 4000,
+      reconnectBackoffMaxMs: 4000,
+      socketConnectionSetupTimeoutMs: 100,
+      socketConnectionSetupTimeoutMaxMs: 100,
+      connectionsMaxIdleMs: 7,
+      requestTimeoutMs: 8,
+      defaultApiTimeoutMs: 6000
+    })
+  const result = watch(admin.describeCluster())
+  await brokers.advance(6000)
+  const { idleMs, connectTimeoutMs = Infinity } = brokers.connects[1]
+  assert.deepEqual(
+    [result.state, brokers.connects.length, idleMs, connectTimeoutMs <= 120],
+    ['REQUEST_TIMED_OUT', 2, 7, true]
+  )
+})
+
+test('an admin makes no more retries than it is allowed', async (t) => {
+  const brokers = new ScriptedBrokers(t)
+  brokers.handlers.DescribeCluster = () => LOST
+  watch(brokers.kafka().admin({ retries: 1 }).describeCluster())
+  await brokers.advance(5000)
+  assert.equal(brokers.count('DescribeCluster'), 2)
+})
+
+test('an old broker is asked for the coordinator of a transaction, again after each failure', async (t) => {
+  const { brokers, send } = await start(t)
+  brokers.versions.FindCoordinator = 3
+  delete brokers.handlers.FindCoordinator
+  for (const port of [9092, 9093]) {
+    send({ coordinator: 'x', type: 'transaction' })
+    await brokers.respond('FindCoordinator', { nodeId: 1, host: 'b1', port })
+    await brokers.respond('Heartbeat', LOST)
+    assert.deepEqual([brokers.last('FindCoordinator'), brokers.connects.at(-1)?.port], [{ keyType: 1, key: 'x' }, port])
+  }
+})
+
+test('a request for all topics stays one when it is shared, and undoes no newer leader', async (t) => {
+  const { brokers, cluster, refresh } = await start(t)
+  cluster.updateLeaders([{ ...A0, leaderId: 2, leaderEpoch: 2 }])
+  await Promise.all([refresh(), cluster.metadata(), cluster.metadata(['b'])])
+  assert.deepEqual([brokers.last('Metadata').topics, cluster.findLeader('a', 0)?.nodeId], [null, 2])
+})
+
+test('a partition that metadata leaves out is not taken for the next one', async (t) => {
+  const { brokers, cluster, refresh } = await start(t)
+  const topics = [{ name: 'a', partitions: [{ partitionIndex: 1, replicaNodes: [1, 2], isrNodes: [2] }] }]
+  brokers.handlers.Metadata = (body) => ({ ...brokers.metadata(body), topics })
+  await refresh()
+  assert.deepEqual([cluster.findPartition('a', 0), cluster.findPartition('a', 1)?.isr], [undefined, [2]])
 })

@@ -310,3 +310,20 @@ describe('tokens', () => {
     assert.match((await html.outcome).message ?? '', /not JSON/)
   })
 })
+
+test('options of TLS override the settings, unless they are undefined', async () => {
+  const { tls } = securityOf({}, { tls: { minVersion: 'TLSv1.3', checksHostName: undefined } })
+  assert.partialDeepStrictEqual(await tls?.(), { minVersion: 'TLSv1.3', checksHostName: true })
+})
+
+test('each login with a delegation token says so, and has a new nonce', async () => {
+  const { sasl } = securityOf({
+    'security.protocol': 'SASL_SSL',
+    'sasl.mechanism': 'SCRAM-SHA-256',
+    'sasl.jaas.config': `${login}.scram.ScramLoginModule required username="id" password="p" tokenauth="TRUE";`
+  })
+  assert.ok(sasl !== undefined && 'begin' in sasl)
+  const first = async () => String((await sasl.begin()).step(undefined))
+  assert.match(await first(), /,tokenauth=true$/)
+  assert.notEqual(await first(), await first())
+})

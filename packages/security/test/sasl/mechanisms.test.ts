@@ -102,7 +102,7 @@ describe('SCRAM', () => {
   test("refuses nonces that do not extend the client's, iterations out of range and malformed messages", async () => {
     const nonce = rfc7677.nonce
     const cases: [string, RegExp][] = [
-      [`r=other,s=c2FsdA==,i=4096`, /nonce/],
+      [`r=other${nonce},s=c2FsdA==,i=4096`, /nonce/],
       [`r=${nonce},s=c2FsdA==,i=4096`, /nonce/],
       [`r=${nonce}x,s=c2FsdA==,i=4095`, /4095 iterations/],
       [`r=${nonce}x,s=c2FsdA==,i=1000001`, /1000001 iterations/],
