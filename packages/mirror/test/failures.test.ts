@@ -214,9 +214,10 @@ test('the status names each open problem, also a cluster that is away', async (t
     ],
     describeTopics: () => outcomes({ a: { topicId: FIRST_ID, partitions: [{}, {}] } })
   }
+  const starts = new Map<string, number>()
   t.mock.method(Pair.prototype, 'admin', () => admin)
   t.mock.method(Pair.prototype, 'consumer', () => ({
-    beginningOffsets: () => new Map(),
+    beginningOffsets: () => starts,
     endOffsets: () => ({ get: () => 7 })
   }))
   t.mock.method(
@@ -235,10 +236,14 @@ test('the status names each open problem, also a cluster that is away', async (t
     /^no process.*\nc-0 has failed.*\na-0 waits at offset 5.*\nthe offsets 1 to 2 of a-0.*\nwest.a does not exist yet\na-1 ends before.*$/
   )
   assert.equal(status.topics[0].lag, 2)
+  starts.set('a-0', 6)
+  admin.listGroups = () => ['other', 'west-mm2-odradek'].map((groupId) => ({ groupId, groupState: 'Stable' }))
+  const running = await statusOfFlow(world, createPair({}).settings)
+  assert.deepEqual([running.topics[0].lag, running.problems], [1, status.problems.slice(1)])
   admin.listGroups = () => assert.fail('away')
   assert.deepEqual(
     [(await statusOfFlow(world, createPair({}).settings)).problems, close.mock.callCount()],
-    [['away'], 2]
+    [['away'], 3]
   )
 })
 

@@ -74,3 +74,19 @@ test('a partition keeps 64 pairs, with its first and last', () => {
   const exact = offsets.filter((offset) => syncs.translate(partition, offset) === offset)
   assert.deepEqual([exact.length, exact[0], exact.at(-1)], [64, 0, 990])
 })
+
+test('records that are copied again get a pair at once, and their former pairs leave room for later ones', () => {
+  const plan = new SyncPlan(100, undefined)
+  assert.deepEqual(
+    [5, 6, 6, 2, 3].map((upstream, at) => plan.delivered(upstream, at)),
+    [true, false, true, true, false]
+  )
+  const syncs = new OffsetSyncs()
+  const partition = { topic: 'a', partition: 0 }
+  for (const [downstreamOffset, upstreamOffset] of [0, 10, 11, 12, ...Array(70).fill(1000)].entries())
+    syncs.add({ ...partition, upstreamOffset, downstreamOffset })
+  assert.deepEqual(
+    [10, 11, 12, 1000].map((offset) => syncs.translate(partition, offset)),
+    [1, 2, 3, 73]
+  )
+})

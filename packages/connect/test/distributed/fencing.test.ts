@@ -39,10 +39,11 @@ function leader(before: number, after: number, duringFencing: ConfigRecord[] = [
     configs: { view: state.view, write, refresh: async () => true },
     group: { isLeader: true },
     requests: { run: async (work: () => unknown) => work() },
+    offsets: { of() {}, offsetsTopic() {} },
     groupId: 'g',
     isEnabled: true
   } as unknown as FencingOptions)
-  return { fencing, fenced, state }
+  return { fencing, fenced, state, write }
 }
 
 test('the producers of all earlier tasks are fenced once, before new tasks may start', async () => {
@@ -151,4 +152,25 @@ test('offsets change only for a stopped connector, after its producers are fence
   await fake.outcome(herder.setTarget('c', 'PAUSED'))
   await fake.pass(1000)
   await assert.rejects(fake.outcome(herder.alterOffsets('c')), { status: 400 })
+})
+
+test('each fencing has the transactional ids of the tasks just before it', async () => {
+  const { fencing, fenced, write } = leader(1, 3)
+  await fencing.fence('c')
+  const ids = [0, 1, 2].map((task) => fencing.exactlyOnceDuties({ connector: 'c', task }, {})?.transactionalId)
+  await write(tasks(2))
+  await fencing.fence('c')
+  assert.deepEqual(fenced, ['g-c-0', ...ids])
+})
+
+test('the fencing of one connector does not count for another, during it or after it', async () => {
+  for (const isDuring of [true, false]) {
+    const { fencing, fenced, write } = leader(2, 1)
+    await write([configRecords.connector('d', {}), configRecords.fencing('d', 1), configRecords.commit('d', 0)])
+    const first = fencing.fence('c')
+    for (let turn = 0; turn < 20 && fenced.length === 0; turn++) await Promise.resolve()
+    if (!isDuring) await first
+    await Promise.all([first, fencing.fence('d')])
+    assert.deepEqual(fenced, ['g-c-0', 'g-c-1', 'g-d-0'])
+  }
 })

@@ -104,3 +104,19 @@ test('a session key of other settings is replaced at once, and unusable settings
   ])
     assert.throws(() => keys(name, value), { name: 'ConfigException' })
 })
+
+test('the commit, fencing and deletion of another connector leave the tasks of this one', () => {
+  const others = [
+    connector('c-1', {}),
+    task('c-1', 0, {}),
+    commit('c-1', 1),
+    fencing('c-1', 1),
+    target('c-1', null),
+    connector('c-1', null)
+  ]
+  const { view } = replay([CREATED, target('c', 'PAUSED'), TASK, ...others, COMMIT, ...others])
+  assert.deepEqual(
+    [view.taskConfigs('c'), view.needsFencing('c'), view.targetState('c')],
+    [[{ a: 'b' }], true, 'PAUSED']
+  )
+})

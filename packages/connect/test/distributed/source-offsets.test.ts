@@ -25,7 +25,7 @@ function createAdmin(policy: string, existing: readonly string[] = ['shared', 'o
 }
 
 async function start(t: TestContext) {
-  const logs: Record<string, object[]> = { shared: [], own: [] }
+  const logs: Record<string, object[]> = { shared: [], own: [], second: [] }
   const isolationLevels: string[] = []
   /** The last stable offset, while a transaction is open. */
   const stable = { offset: Infinity }
@@ -69,7 +69,14 @@ async function start(t: TestContext) {
   })
   t.after(() => topics.stop())
   await topics.start()
-  return { shared: topics.shared, own: topics.of({ 'offsets.storage.topic': 'own' }), isolationLevels, stable, logs }
+  return {
+    topics,
+    shared: topics.shared,
+    own: topics.of({ 'offsets.storage.topic': 'own' }),
+    isolationLevels,
+    stable,
+    logs
+  }
 }
 
 test("a connector's own topic overrides that of the workers, and both are read without aborted offsets", async (t) => {
@@ -149,4 +156,14 @@ test('a topic that cannot be created is an error, unless another worker was firs
   await assert.rejects(create('POLICY_VIOLATION'), /cannot be created: POLICY_VIOLATION/)
   for (const count of ['0', '-2', 'x'])
     await assert.rejects(create('', { 'offset.storage.partitions': count }), /Invalid value/)
+})
+
+test('each own topic has its own offsets, which a listing prefers to those of the workers', async (t) => {
+  const { topics, shared, own, logs } = await start(t)
+  const stores = [own, topics.of({ 'offsets.storage.topic': 'second' }), shared]
+  const entries = (at: number) => [{ partition: PARTITION, offset: { at } }]
+  for (const [at, store] of stores.entries()) await store.put('c', entries(at))
+  await own.put('other', entries(9))
+  for (const store of stores) await store.refresh()
+  assert.deepEqual([stores.map((store) => store.offsetEntries('c')), logs.second.length], [[0, 1, 2].map(entries), 1])
 })
