@@ -264,6 +264,8 @@ export class RunningProcessor implements RunningNode, TaskContext {
     origin.raw = bytes
     try {
       action()
+    } catch (error) {
+      this.#task.failed(error, this.name)
     } finally {
       origin.record = before
       origin.raw = raw

@@ -128,12 +128,18 @@ class SessionProcessor<K, V, VOut> implements TimedProcessor {
       end = Math.max(end, window.end)
     }
     if (end < this.#closeTime) return this.#context.dropped(`its session from ${start} to ${end} is closed`)
-    if (start !== timestamp || end !== timestamp)
-      for (const [session, known] of found) {
-        this.#store.remove(session)
-        this.#forward(session, { newValue: null, oldValue: known })
-      }
+    // A record whose aggregator fails may be skipped, and must not have removed any session by then.
     aggregate = add(key, value, aggregate)
+    if (start !== timestamp || end !== timestamp)
+      for (const [session] of found) {
+        // The aggregator may have changed the value that was read before.
+        const old =
+          this.#sendsOld && !this.#isHeldBack
+            ? this.#store.fetchSession(key, session.window.start, session.window.end)
+            : undefined
+        this.#store.remove(session)
+        this.#forward(session, { newValue: null, oldValue: old ?? null })
+      }
     const session = new Windowed(key, { start, end })
     this.#store.put(session, aggregate)
     this.#forward(session, { newValue: aggregate, oldValue: null })

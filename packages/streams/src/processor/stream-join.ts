@@ -208,7 +208,7 @@ class JoinProcessor implements TimedProcessor {
     let openCount = 0
     let previous: { key: unknown; timestamp: number; side: JoinSide } | undefined
     for (const unmatched of store.all()) {
-      const { key, timestamp, side, value } = unmatched
+      const { key, timestamp, side, value, raw } = unmatched
       time.oldestUnmatched = timestamp
       if (open.left && open.right) break
       if (timestamp + shortestMs >= closeTime && ++openCount > OPEN_RECORDS_MAX) break
@@ -217,8 +217,14 @@ class JoinProcessor implements TimedProcessor {
         yield
         continue
       }
-      const joined = this.#join(value, null, key, side)
-      yield this.#context.forward(new StreamRecord(key, joined, timestamp, record?.headers ?? noHeaders))
+      // The store keeps neither topic nor offset, so a failure of the joiner is reported under the name of the store.
+      const from = { topic: store.name, partition: -1, offset: -1, timestamp, headers: noHeaders }
+      let joined: StreamRecord | undefined
+      this.#context.asRecord(from, raw, () => {
+        joined = new StreamRecord(key, this.#join(value, null, key, side), timestamp, record?.headers ?? noHeaders)
+      })
+      if (joined !== undefined) this.#context.forward(joined)
+      yield
       const isSame =
         previous !== undefined && previous.key === key && previous.timestamp === timestamp && previous.side === side
       if (previous !== undefined && !isSame) store.delete(previous.key, previous.timestamp, previous.side)

@@ -162,7 +162,7 @@ export interface TaskContext<KOut = unknown, VOut = unknown> extends ProcessorCo
   afterForwarded(action: () => void): void
   /** Like `runLoop`, with one piece for each item. */
   forEach<T>(items: Iterable<T>, action: (item: T) => void, key?: unknown): void
-  /** Runs `action` in the context of a delayed record. `bytes` are for its dead letter. */
+  /** Runs `action` in the context of a delayed record. It returns when a failure is skipped, so that the record leaves its buffer. `bytes` are for its dead letter. */
   asRecord(record: RecordContext, bytes: RecordBytes, action: () => void): void
   /** Passes a record to a sink of the task that is no child, because Java's topology lacks that edge. */
   sendTo(sink: string, record: StreamRecord): void

@@ -2,6 +2,7 @@
 
 import { DecodeError } from '@odradek/base'
 import type { Serde } from '@odradek/client'
+import type { RecordBytes } from '../processor/record.ts'
 import { resolveSerde, type SerdeSource, toBytes } from '../serdes/serde-source.ts'
 import { fromLatin1, longBytes, readLong, toLatin1 } from './bytes.ts'
 import type { SortedBytes } from './sorted-bytes.ts'
@@ -68,12 +69,13 @@ export class OuterJoinStore<K, VLeft, VRight> implements StateStore {
   }
 
   /** The oldest first. */
-  *all(): IterableIterator<Unmatched<K, VLeft, VRight>> {
+  *all(): IterableIterator<Unmatched<K, VLeft, VRight> & { readonly raw: RecordBytes }> {
     for (const [entry, list] of this.#map.entries()) {
       const { key, timestamp, side } = decodeJoinKey(fromLatin1(entry))
       for (const bytes of decodeList(list)) {
-        const value = this.#values[side].deserialize(bytes.subarray(1), this.#context.changelogTopic)
-        yield { key: this.#key.deserialize(key, this.#context.changelogTopic), timestamp, side, value }
+        const raw = { key, value: bytes.subarray(1) }
+        const value = this.#values[side].deserialize(raw.value, this.#context.changelogTopic)
+        yield { key: this.#key.deserialize(key, this.#context.changelogTopic), timestamp, side, value, raw }
       }
     }
   }

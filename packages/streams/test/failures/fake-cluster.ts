@@ -60,6 +60,10 @@ export class FakeCluster extends FakeCalls {
   readonly fetched: Record<string, number> = { main: 0, restore: 0 }
   /** The positions pass these offsets at the end of each log, as they do the markers of transactions. */
   markerCount = 0
+  /** As with auto.offset.reset=latest. */
+  startsAtEnd = false
+  /** The partitions of the warm-up tasks of a streams group. */
+  warmup: number[] = []
   isProducerFull = false
   topicId = 'A'
   pollRecordsMax = Number.POSITIVE_INFINITY
@@ -235,7 +239,7 @@ export class FakeCluster extends FakeCalls {
       state.assign(active)
       application?.onTasks({
         standby: [{ subtopologyId: '0', partitions: standby }],
-        warmup: [],
+        warmup: [{ subtopologyId: '0', partitions: this.warmup }],
         isReady: true
       } as never)
       assignor?.onAssignment({ partitions: [], userData: encodeAssignmentInfo({ ...NO_TASKS, ...this.info }) })
@@ -294,7 +298,8 @@ class Positions {
   }
 
   position(name: string): number {
-    return this.#positions.get(name) ?? (this.#isMember ? this.#cluster.committed.get(name)?.offset : 0) ?? 0
+    const reset = this.#cluster.startsAtEnd ? this.#cluster.log(name).length : 0
+    return this.#positions.get(name) ?? (this.#isMember ? this.#cluster.committed.get(name)?.offset : 0) ?? reset
   }
 
   fetch() {

@@ -3,8 +3,10 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import type { ConsumerOptions } from '@odradek/client'
 import type { StreamsAssignor } from '../../src/assignment/streams-assignor.ts'
+import { decodeSubscriptionInfo } from '../../src/assignment/subscription-info.ts'
 import { keyValueStore, type ProcessorContext, StreamsBuilder } from '../../src/index.ts'
 import { StreamTask } from '../../src/processor/task.ts'
+import { StateFolder } from '../../src/state/disk/state-folder.ts'
 import { decodeOffsetMetadata, encodeOffsetMetadata } from '../../src/thread/offset-metadata.ts'
 import { StreamThread } from '../../src/thread/stream-thread.ts'
 import { UpstreamWatch } from '../../src/thread/upstream-watch.ts'
@@ -239,3 +241,97 @@ for (const call of ['offsets.committed', 'restore.beginningOffsets', 'admin.list
     await cluster.complete(streams.close())
     assert.deepEqual([streams.state, cluster.world.errors], ['NOT_RUNNING', []])
   })
+
+test('the dead letter of a cached change has the bytes of its record', async (t) => {
+  const cluster = new FakeCluster(t)
+  const builder = new StreamsBuilder()
+  builder
+    .table('in', { ...text, store: 's' })
+    .toStream()
+    .foreach(() => assert.fail())
+  cluster.append('in-0', 'a', 'b')
+  await cluster.start({ errorsDeadLetterQueueTopicName: 'dead', commitIntervalMs: 300 }, builder.build())
+  await cluster.until(() => cluster.committed.size)
+  assert.deepEqual(cluster.values('dead-0'), ['b'])
+})
+
+test('the folder learns of the stores that only its file has', async (t) => {
+  const cluster = new FakeCluster(t)
+  const { mock } = t.mock.method(StateFolder.prototype, 'openTask')
+  const topology = cluster.topology()
+  const kinds = {
+    alone: {},
+    logged: { logging: true },
+    memory: { storeType: 'memory' },
+    own: { storeSupplier: () => cluster.storeSupplier({ taskId: 'own' }) }
+  }
+  for (const [name, options] of Object.entries<object>(kinds))
+    topology.addStateStore(keyValueStore(name, { ...text, logging: false, ...options }), 'p')
+  await cluster.start({}, topology)
+  assert.deepEqual(mock.calls[0].arguments, ['0_0', ['alone']])
+})
+
+test('a task that is being restored reports the sum of its positions, and does not count as warm', async (t) => {
+  const cluster = Object.assign(new FakeCluster(t), { pollRecordsMax: 0 })
+  for (const [at, name] of [CHANGELOG, 'app-u-changelog-0'].entries()) {
+    cluster.append(name, ...'abc')
+    cluster.starts.set(name, at + 1)
+  }
+  cluster.info = { nextRebalanceMs: cluster.world.clock.now() + 200 }
+  void cluster.create(CLASSIC, cluster.topology().addStateStore(keyValueStore('u', text), 'p')).start()
+  await cluster.until(() => cluster.count('enforceRebalance'))
+  assert.deepEqual(
+    [...decodeSubscriptionInfo(cluster.args<Buffer>('enforceRebalance')[0]).taskOffsetSums],
+    [['0_0', 3]]
+  )
+})
+
+test('each partition of a table that is its own changelog is restored up to its own offset', async (t) => {
+  const cluster = new FakeCluster(t)
+  const builder = new StreamsBuilder()
+  builder.table('in', { ...text, store: 's' })
+  Object.assign(cluster.assignment, { active: ['in-0', 'in-1'], standby: [2, 3] })
+  const partitions = [0, 1, 2, 3]
+  for (const at of partitions) {
+    cluster.append(`in-${at}`, ...'abcde')
+    cluster.committed.set(`in-${at}`, { offset: at + 1 })
+  }
+  const streams = cluster.create({}, builder.build({ topologyOptimization: 'reuse.ktable.source.topics' }))
+  streams.pause()
+  await cluster.complete(streams.start())
+  await cluster.pass(50)
+  assert.deepEqual(
+    partitions.map((partition) => streams.keyValueStore('s', { partition, staleStores: true }).get('k')),
+    [...'abcd']
+  )
+})
+
+test('a repartition topic is read from its start when other topics begin at their end', async (t) => {
+  const cluster = Object.assign(new FakeCluster(t), { startsAtEnd: true })
+  const builder = new StreamsBuilder()
+  builder
+    .stream('in', text)
+    .repartition({ ...text, name: 'r' })
+    .to('out', text)
+  cluster.assignment.active.push('app-r-repartition-0')
+  for (const name of cluster.assignment.active) cluster.append(name, name)
+  await cluster.start({ commitIntervalMs: 50 }, builder.build())
+  await cluster.pass(300)
+  assert.deepEqual(cluster.values('out-0'), ['app-r-repartition-0'])
+})
+
+test('a warm-up task of a streams group is a standby, and queries learn the hosts of both kinds', async (t) => {
+  const cluster = Object.assign(new FakeCluster(t), { warmup: [1] })
+  const streams = await cluster.start()
+  assert.deepEqual(streams.threads()[0].standbyTasks, ['0_1'])
+  const partitions = [{ topic: 'in', partition: 0 }]
+  cluster.args<ConsumerOptions>('main.new')[0].streamsApplication?.onServed?.([
+    { endpoint: { host: 'a', port: 1 }, active: partitions, standby: [] },
+    { endpoint: { host: 'b', port: 1 }, active: [], standby: partitions }
+  ])
+  assert.deepEqual(streams.metadataForKey('s', 'k', text.key), {
+    activeHost: 'a:1',
+    standbyHosts: ['b:1'],
+    partition: 0
+  })
+})

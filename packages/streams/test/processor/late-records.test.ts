@@ -32,6 +32,12 @@ function start(topology: Topology, options: Partial<TaskOptions> = {}) {
   return { task: run.task, pipe }
 }
 
+/** Each failed record is skipped, and its dead letter shows among the results. */
+const SKIPPING: Partial<TaskOptions> = {
+  onFailure: (_, record) =>
+    record && { ...record, topic: 'out', value: Buffer.from(`dead:${record.key}=${record.value}`) }
+}
+
 const pair = (left: unknown, right: unknown): string => `${left ?? ''}+${right ?? ''}`
 
 function outerJoin(windows = new JoinWindows(10), joiner = pair): Topology {
@@ -164,4 +170,60 @@ test('a cached change reaches its window before the clock closes that', async ()
   nowMs = 200
   task.followWallClock(() => 0)
   assert.equal(await pipe(), '1@1 1@2')
+})
+
+const failOnX = (left: unknown, right: unknown): string =>
+  pair(left, right).includes('x') ? assert.fail() : pair(left, right)
+
+test('an unmatched record whose joiner fails is skipped alone, and once', async () => {
+  const { pipe } = start(outerJoin(undefined, failOnX), SKIPPING)
+  assert.equal(
+    await pipe('La1', 'Lx2', 'Lb3', 'Lc20', 'Rc21', 'Ld40', 'Le60'),
+    'La1+@1 dead:x=Lx2@2 Lb3+@3 Lc20+Rc21@21 Ld40+@40'
+  )
+})
+
+test('a record whose joiner fails after it has waited for its table is skipped alone, and once', async () => {
+  const builder = new StreamsBuilder()
+  const stream = builder.stream('L', text)
+  stream.leftJoin(builder.table('R', { ...text, store: 's', historyMs: 100 }), failOnX, { graceMs: 10 }).to('out')
+  stream.foreach((key) => assert.notEqual(key, 'c'))
+  const { pipe } = start(builder.build(), SKIPPING)
+  assert.equal(
+    await pipe('La1', 'Lx2', 'Lb3', 'Rb2', 'Lc20', 'Ld40'),
+    'La1+@1 dead:x=Lx2@2 Lb3+Rb2@3 dead:c=Lc20@20 Lc20+@20'
+  )
+})
+
+test('a skipped record whose reducer fails leaves the sessions that it would have merged', async () => {
+  const builder = new StreamsBuilder()
+  builder
+    .stream('L', text)
+    .groupByKey()
+    .windowedBy(new SessionWindows(10))
+    .emitStrategy('onWindowClose')
+    .reduce((sum, value) => (value === 'La2' ? assert.fail() : pair(sum, value)))
+    .toStream()
+    .selectKey(({ key }) => key)
+    .to('out', text)
+  assert.equal(await start(builder.build(), SKIPPING).pipe('La1', 'La2', 'La3', 'Lb99'), 'dead:a=La2@2 La1+La3@3')
+})
+
+test('a merged session is subtracted as it was, also when its aggregator changes it in place', async () => {
+  const builder = new StreamsBuilder()
+  const value = {
+    serialize: (list: string[]) => Buffer.from(list.join()),
+    deserialize: (bytes: Buffer) => String(bytes).split(',')
+  }
+  const seen: unknown[] = []
+  builder
+    .stream('L', text)
+    .mapValues((_, each) => [String(each)])
+    .groupByKey()
+    .windowedBy(new SessionWindows(10))
+    .reduce((list, [next]) => Object.assign(list, { [list.length]: next }), { value })
+    .groupBy(({ key }, list) => [key, String(seen.push(list.join()))], text)
+    .count()
+  await start(builder.build()).pipe('La1', 'La2')
+  assert.deepEqual(seen, ['La1', 'La1', 'La1,La2'])
 })

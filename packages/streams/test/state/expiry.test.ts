@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { string } from '@odradek/client'
+import { StreamRecord } from '../../src/processor/record.ts'
 import { toLatin1 } from '../../src/state/bytes.ts'
 import { versionedKeyValueStore, windowStore } from '../../src/state/create-store.ts'
 import { DiskBytes } from '../../src/state/disk/disk-bytes.ts'
@@ -10,6 +11,7 @@ import { MemoryBytes, type SortedBytes } from '../../src/state/sorted-bytes.ts'
 import type { ChangelogRecord, StateStore } from '../../src/state/state-store.ts'
 import { StoreTime } from '../../src/state/store-time.ts'
 import { SuppressBuffer } from '../../src/state/suppress-buffer.ts'
+import { TimeOrderedBuffer } from '../../src/state/time-ordered-buffer.ts'
 
 const text = { key: string(), value: string() }
 const VALUE = Buffer.from('v')
@@ -190,4 +192,13 @@ test('every key of a large release gets one tombstone, also a late one, and leav
   assert.deepEqual(take(10), ['late'])
   const tombstones = commit().filter(({ value }) => value === null)
   assert.deepEqual([tombstones.length, store.hasUnloggedChanges, map.size], [4101, false, 1])
+})
+
+test('records with one key and time wait side by side for their table, over restarts with the buffer on disk', () => {
+  const map = new MemoryBytes()
+  const restart = () => open(new TimeOrderedBuffer<string, string>('s', text), map).store
+  for (const value of 'abc') restart().put(5, new StreamRecord('k', value, 5), RECORD)
+  const taken: string[] = []
+  Array.from(restart().takeUntil(5, (_, value) => taken.push(value)))
+  assert.deepEqual([taken, map.size], [[...'abc'], 0])
 })
