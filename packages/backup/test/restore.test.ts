@@ -279,3 +279,17 @@ test('a restore warns of old records only where a retention that the user has no
     assert.equal(site.warnings.map(([topic]) => topic).join(), expected)
   }
 })
+
+test('a topic that a client creates during the checks gets no record', async () => {
+  const site = await new Site().backUp()
+  site.admin.createAcls = async () => {
+    site.topics.b = {}
+  }
+  await assert.rejects(site.restore(), /these topics exist: b\./)
+  assert.deepEqual(site.records, {})
+})
+
+test('an older backup does not stand in for one that is missing', async () => {
+  const site = await new Site().backUp()
+  await assert.rejects(site.restore({ backup: 2 }), /no finished backup 2/)
+})

@@ -1,0 +1,64 @@
+// Batches that a restore cannot write as they are: those of the old formats, and those that name the CRC of another.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { crc32 } from 'node:zlib'
+import { decodeRecords, encodeBatch, iterateBatches, type ProduceRequest, RecordBatch } from '@odradek/protocol'
+import { restorePartition } from '../src/partition-restore.ts'
+
+async function restored(saved: Buffer[], { keptBelow = Infinity, endOffset = 0 } = {}): Promise<RecordBatch[]> {
+  const batches = iterateBatches(Buffer.concat(saved))
+  const written: RecordBatch[] = []
+  const cluster = {
+    retry: (_: string, __: object, attempt: () => unknown) => attempt(),
+    metadata: async () => ({}),
+    findLeader: () => ({ nodeId: 1 }),
+    async attempt(_: unknown, __: unknown, ___: unknown, { topicData }: ProduceRequest) {
+      written.push(...iterateBatches(topicData[0].partitionData[0].records!))
+      return { responses: [{ partitionResponses: [{ errorCode: 0 }] }] }
+    }
+  }
+  const selection = { log: { startOffset: 0, endOffset: batches.at(-1)!.nextOffset }, keptBelow: () => keptBelow }
+  await restorePartition(
+    { archive: { read: () => [batches] }, cluster } as never,
+    selection as never,
+    { endOffset } as never,
+    () => {}
+  )
+  assert.ok(written.every((batch) => batch.isValid()))
+  return written
+}
+
+const int64 = (value: number) => value.toString(16).padStart(16, '0')
+const values = (batch: RecordBatch) => decodeRecords(batch).map(({ value }) => value?.toString('hex'))
+
+test('a message of magic 1 is restored as a batch, with its time', async () => {
+  const message = Buffer.from(`${int64(0)}00000017000000000100${int64(7)}ffffffff00000001ab`, 'hex')
+  message.writeUInt32BE(crc32(message.subarray(16)), 12)
+  const [batch] = await restored([message])
+  assert.deepEqual([batch.magic, batch.maxTimestamp, values(batch)], [2, 7, ['ab']])
+})
+
+const link = (crc: number) => `0000${int64(crc)}`
+const next = encodeBatch({
+  baseOffset: 3,
+  producerId: 1,
+  producerEpoch: 0,
+  baseSequence: 0,
+  timestamp: 1,
+  records: [{ value: 'v' }]
+})
+const waiting = encodeBatch({
+  isControl: true,
+  timestamp: 1,
+  records: ['00', link(5), link(new RecordBatch(next, 0).crc)].map((hex) => ({ value: Buffer.from(hex, 'hex') }))
+})
+
+test('only waiting records that named the next batch get its new CRC', async () => {
+  const [control, data] = await restored([waiting, next])
+  assert.deepEqual(values(control), ['00', link(5), link(data.crc)])
+})
+
+test('waiting records are left out with their batch, and a second run does not repeat them', async () => {
+  const counts = async (options: object) => (await restored([waiting, next], options)).map(({ count }) => count)
+  assert.deepEqual([await counts({ keptBelow: 3 }), await counts({ endOffset: 3 })], [[0, 1], [1]])
+})
