@@ -514,3 +514,22 @@ test('a missing bucket is no missing file, and offsets of a later version are no
   Object.assign(lake.metadata.properties, { 'odradek.offsets.main.c': '{"version":2,"topics":[]}' })
   await assert.rejects(commit(), /use a later Odradek/)
 })
+
+test('rows for a table that was dropped and created again are read again, and their files are not committed', async () => {
+  const task = await open()
+  task.lake.tables.clear()
+  await (await task.lake.open({ name: 'other' })).commit({ id: 1 })
+  await task.commit()
+  assert.deepEqual([await task.lake.ids(), task.rewinds], [[1], 1])
+})
+
+test('the removal of snapshots requires every branch to be where it was', async () => {
+  const { lake, load } = await open()
+  const table = await load()
+  for (const branch of ['main', 'dev']) await commitSnapshot(table, { ...EMPTY, branch })
+  await table.update(() => [{ action: 'remove-snapshots', 'snapshot-ids': [1] }])
+  assert.partialDeepStrictEqual(JSON.parse(String(lake.requests.at(-1)?.body)).requirements, [
+    { ref: 'main' },
+    { ref: 'dev' }
+  ])
+})

@@ -290,3 +290,9 @@ test('rows beyond iceberg.control.commit.bytes are committed before their interv
   await write(row(0))
   assert.deepEqual(await lake.ids(), [0])
 })
+
+test('a truncate removes the rows before it in its own delivery, and keeps those after it', async () => {
+  const task = await open(UPSERTS)
+  await task.commit({ id: 0 }, change('t', null), { id: 1 })
+  assert.deepEqual([await task.lake.ids(), task.rewinds], [[1], 0])
+})

@@ -240,3 +240,19 @@ test('a failed poll is followed by a pause also without intervals', async (t) =>
   await task.stop()
   assert.equal(task.warnings.length, 2)
 })
+
+test('of two time columns the first with a value counts, and the id orders the rows of one time', async (t) => {
+  const server = new FakeTables(t)
+  server.fields.push({ ...server.fields[1], name: 'changed', isNotNull: false })
+  server.once(/^FETCH/, () => [
+    ['1', second(1), null],
+    ['2', second(1), second(2)]
+  ])
+  server.tables.a = []
+  const task = await server.start({ ...BOTH, 'timestamp.column.name': 'changed,at' })
+  assert.deepEqual(
+    task.records().map(({ offset }) => offset.timestamp),
+    [1000, 2000]
+  )
+  assert.match(server.matching(/^DECLARE/)[0], /ORDER BY COALESCE\("changed","at"\),"id"/)
+})

@@ -301,3 +301,21 @@ test('each topic of a delivery has its own table and columns', async (t) => {
     ['"s_a"', '"s"."b"', '"s_a"']
   )
 })
+
+test('a key of several columns has its own parameters in inserts, updates and deletes', async (t) => {
+  const byValue = { 'pk.mode': 'record_value', 'pk.fields': 'A,B', 'quote.sql.identifiers': 'never' }
+  const deletes = { ...UPSERTS, ...byValue, 'connector.class': 'PostgresSink', 'pk.mode': 'record_key' }
+  const debezium = { ...UPSERTS, ...byValue, 'connector.class': 'io.debezium.connector.jdbc.JdbcSinkConnector' }
+  const row = { C: 3, B: 2, A: 1 }
+  const cases: [Settings, ConnectValue, statement: string, values: string][] = [
+    [{ 'pk.mode': 'kafka', 'pk.fields': 'a,b,c' }, {}, 'VALUES ($1, $2, $3),($4, $5, $6)', 't,7,0,t,7,1'],
+    [{ ...byValue, 'insert.mode': 'update' }, row, 'SET "c" = $3 WHERE ("a", "b") = ($1, $2)', '1,2,3,1,2,3'],
+    [deletes, null, '("a", "b") IN (($1, $2),($3, $4))', '8,9,8,9'],
+    [debezium, { op: 'd', source: {}, before: row, after: null }, '("a", "b") IN', '1,2,1,2']
+  ]
+  for (const [settings, value, statement, values] of cases) {
+    const server = Object.assign(new FakeTarget(t), { tables: { '"t"': ['a', 'b', 'c'] } })
+    await (await server.openSink(settings)).write(Array(2).fill({ partition: 7, key: { A: 8, B: 9 }, value }))
+    assert.deepEqual([server.matching(/"t"/)[0].includes(statement), server.written.join()], [true, values], statement)
+  }
+})

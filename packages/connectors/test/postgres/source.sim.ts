@@ -646,3 +646,45 @@ test('the batches of a snapshot grow for small rows and shrink for large ones, a
     [['16', '64', '4', '16'], 2]
   )
 })
+
+test('a snapshot continues in the order of a key of two columns, and begins again when that order changes', async (t) => {
+  const server = new FakePrimary(t).create('a')
+  server.tables.a.key = ['note', 'id']
+  server.once(/^FETCH/, () => ['1', '2'].map((id) => [id, 'old', 'old', id]))
+  const first = await server.start()
+  await first.stop()
+  server.commit(['a', 3, 'new'])
+  const given: string[] = []
+  server.intercept = (text, values) =>
+    /^(DECLARE|SELECT \("note","id"\) <= \(\$3, \$4\))/.test(text) &&
+    given.push(values.join()) > 0 &&
+    text.startsWith('SELECT')
+      ? [['f']]
+      : undefined
+  for (const expected of [['new,3,old,1', 'old,1'], ['']]) {
+    first.store(first.records()[0])
+    await (await server.start()).stop()
+    assert.deepEqual(given.splice(0), expected)
+    server.tables.a.key.reverse()
+  }
+  assert.match(server.matching(/^DECLARE/)[1], /\("note","id"\) > \(\$1, \$2\) ORDER BY 3,4$/)
+})
+
+test('two requests for one table are both followed, each with its filter', async (t) => {
+  const { signal, run } = await withSignals(t)
+  for (const limit of [2, 3]) signal('execute', ['a'], { 'additional-condition': `id < ${limit}` })
+  assert.deepEqual(await run(), read('a1 a1 a2'))
+})
+
+test('an offset keeps all bits of its place in the log', async (t) => {
+  const server = Object.assign(new FakePrimary(t).create('a'), { lsn: 0xf000_0001_f000_0001n })
+  await server.run()
+  assert.equal(server.offsets.get(PARTITION)?.lsn, 'F0000001/F0000001')
+})
+
+test('a connection for replication is still one when it falls back from TLS', async (t) => {
+  const server = new FakePrimary(t).create('a', [1])
+  let attempts = 0
+  server.intercept = (text) => text.startsWith('connect') && attempts++ % 2 === 0 && refusal('28000')
+  assert.deepEqual(await server.run({ 'database.sslmode': 'prefer' }), read('a1'))
+})
