@@ -336,3 +336,24 @@ test('each partition of a topic has its own position, hold, gap, pairs and wait 
   await clusters.stop()
   assert.deepEqual(syncs(clusters), ['a,1,1,0 A', 'a,1,2,1 A', 'a,0,2,9 A', 'a,1,3,10 A'])
 })
+
+test('a tombstone in the same poll as a replaced topic is copied whole', async (t) => {
+  const clusters = new FakeClusters(t)
+  const [key, x, y] = ['k', 'x', 'y'].map((text) => Buffer.from(text))
+  clusters.west.set('b', fakeTopic())
+  await clusters.run(mirrorSource)
+  take(clusters)
+  clusters.west.set('a', fakeTopic(4, SECOND_ID)).get('b')?.records.push({ key, timestamp: 0, headers: { x, y } })
+  await clusters.pass(1000)
+  assert.partialDeepStrictEqual(clusters.yielded[0], {
+    topic: 'west.b',
+    key,
+    value: null,
+    timestamp: 0,
+    headers: [
+      { name: 'x', value: x },
+      { name: 'y', value: y }
+    ]
+  })
+  assert.equal(take(clusters), 'b0 a0 a1 a2 a3')
+})

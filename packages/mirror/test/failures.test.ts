@@ -325,3 +325,31 @@ test("a pair's consumers neither commit nor create topics, its own topics are re
   ])
   assert.deepEqual(calls.trace(/close|done/), ['consumer.close', 'done', 'close', '&close', 'done'])
 })
+
+test('a task that never runs for a minute is given up, however long its tries take together', () => {
+  const restarts = new TaskRestarts()
+  const decisions = [0, 50_000, 100_000, 150_000].map((nowMs) => {
+    restarts.onFailed('t', nowMs)
+    return restarts.onFailed('t', nowMs + 10_000)
+  })
+  assert.deepEqual(decisions, ['restart', 'restart', 'restart', 'give up'])
+})
+
+test('each try after a refusal has one record', () => {
+  let nowMs = 0
+  const held = new HeldPartitions(
+    { clock: { monotonicMs: () => nowMs } } as never,
+    { pause() {}, resume() {}, seek() {} } as never
+  )
+  const records = [0, 1, 2].map((offset) => ({
+    value: null,
+    partition: { topic: 'a', partition: 0 },
+    offset: { offset }
+  }))
+  for (const refused of [records, records.slice(0, 1)]) {
+    for (const record of refused) held.onRefused({ record, error: new Error('large'), resume() {} })
+    nowMs += 2000
+    held.update(new Set(['a-0']))
+    assert.deepEqual(held.admit(records), [[records[0]]])
+  }
+})

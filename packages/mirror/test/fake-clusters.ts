@@ -170,7 +170,7 @@ export class FakeClusters extends FakeCalls {
         timestamp,
         rawKey: key,
         rawValue: value,
-        headers: [],
+        headers: Object.entries(headers ?? {}).map(([name, bytes]) => ({ key: name, value: bytes })),
         header: (name: string) => headers?.[name]
       }))
     }

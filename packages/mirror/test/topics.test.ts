@@ -195,3 +195,45 @@ test('a copy that keeps its settings is reported, and tried again soon after an 
     assert.deepEqual([warnings.length, copies.isIncomplete], [1, codes.includes('AWAY')])
   }
 })
+
+test('each copy has its own settings and errors, while one of them refuses a setting', async () => {
+  const names = ['denied', 'a', 'b']
+  const entries = (name: string) => ['own', 'refused'].map((setting) => ({ name: setting, value: name }))
+  const source = {
+    listTopics: topics(...names),
+    describeConfigs: () => outcomes(Object.fromEntries(names.map((name) => [name, { name, entries: entries(name) }])))
+  }
+  const stored = new Set<string>()
+  const respond = (all: { name: string; configs: Record<string, string> }[]) => {
+    const refused = all.filter(({ configs }) => 'refused' in configs)
+    if (refused.length === 0) stored.add(`${all[0].name}=${all[0].configs.own}`)
+    return outcomes(
+      {},
+      Object.fromEntries(
+        refused.map(({ name }) => [name, failure(name === 'west.denied' ? 'DENIED' : 'INVALID_CONFIG', false)])
+      )
+    )
+  }
+  const target = {
+    listTopics: topics(),
+    describeConfigs: () => outcomes(),
+    describeTopics: () => outcomes({ 'west.a': partitions(1), 'west.b': partitions(1) }),
+    createPartitions: () => outcomes({}, { 'west.a': failure('DENIED', false) }),
+    createTopics: respond,
+    incrementalAlterConfigs: (all: { name: string; ops: { name: string; value: string }[] }[]) =>
+      respond(all.map(({ name, ops }) => ({ name, configs: Object.fromEntries(ops.map((op) => [op.name, op.value])) })))
+  }
+  const copies = new Topics(createPair({}, source, target), () => undefined)
+  const ready = await copies.createRemoteTopics(new Map(names.map((name) => [name, 2])))
+  await copies.syncConfigs(names)
+  assert.deepEqual(
+    [Object.fromEntries(ready), [...stored], copies.isIncomplete],
+    [{ a: 1, b: 2 }, ['west.a=a', 'west.b=b'], false]
+  )
+})
+
+test('only ACLs for single topics are copied, because a prefix would open other copies too', async (t) => {
+  const describeAcls = t.mock.fn(async (_: object) => [])
+  await new Topics(createPair({}, { describeAcls }), () => undefined).syncAcls()
+  assert.deepEqual(describeAcls.mock.calls[0].arguments, [{ resourceType: 'TOPIC', patternType: 'LITERAL' }])
+})

@@ -162,3 +162,15 @@ test('the eager protocol divides everything anew', () => {
     ]
   )
 })
+
+test('the work of two lost workers waits for both, from the time of their loss', () => {
+  const group = new Group(1000).join('a', 'b', 'c')
+  group.wanted = toWork(connector('x', 3))
+  group.settle()
+  for (const name of 'bc') group.members.delete(name)
+  const delaysMs = [[], ['d'], ['e']].map((names) => {
+    group.nowMs += 100
+    return group.join(...names).round().delayMs
+  })
+  assert.deepEqual(delaysMs, [1000, 900, 0])
+})

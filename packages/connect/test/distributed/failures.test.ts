@@ -321,3 +321,21 @@ test("a sink may neither read its dead letters nor join the workers' group, and 
   await assert.rejects(fake.outcome(herder.alterOffsets('s', [])), /has members/)
   assert.ok(admin.mock.callCount() > 1)
 })
+
+test('the timeout of a request leaves later ones, which run in order, also after a failed one', async () => {
+  const fake = new FakeHost()
+  const requests = new RequestQueue(fake.world, () => {})
+  const first = assert.rejects(requests.run(assert.fail), { status: 500 })
+  await fake.pass(60_000)
+  const begun: string[] = []
+  const later = Promise.allSettled(Array.from('ab', (name) => requests.run(() => assert.equal(begun.push(name), 2))))
+  await fake.outcome(first)
+  while (!requests.isEmpty) await requests.runNext()
+  assert.deepEqual(
+    [begun, (await later).map(({ status }) => status)],
+    [
+      ['a', 'b'],
+      ['rejected', 'fulfilled']
+    ]
+  )
+})

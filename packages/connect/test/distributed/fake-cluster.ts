@@ -157,7 +157,10 @@ export class FakeCluster extends FakeCalls {
   #options(worker: Settings) {
     const plugins = new Plugins()
     const tasks = this.method('divide', (settings: Settings, count: number) =>
-      Array.from({ length: Number(settings.count ?? count) }, () => ({ url: `db/${settings.login}` }))
+      Array.from({ length: Number(settings.count ?? count) }, (_, id) => ({
+        url: `db/${settings.login}`,
+        ...(settings.tables && { tables: settings.tables[id] })
+      }))
     )
     const check = (_: Settings, origin?: { isStored?: boolean }) => this.note(origin?.isStored ? 'check' : 'validate')
     plugins.add({
@@ -173,9 +176,9 @@ export class FakeCluster extends FakeCalls {
     return {
       world: this.world,
       kafka: {
-        admin: () => this.#admin(),
+        admin: (options?: object) => this.#admin(options),
         consumer: (options: object) => this.#consumer(options),
-        producer: () => this.#producer()
+        producer: (options: object) => this.#producer(options)
       } as unknown as Kafka,
       worker: { 'key.converter': 'StringConverter', 'value.converter': 'StringConverter', ...worker },
       plugins,
@@ -205,8 +208,8 @@ export class FakeCluster extends FakeCalls {
     }
   }
 
-  #admin(): object {
-    this.note('admin.new')
+  #admin(options?: object): object {
+    this.note('admin.new', options)
     return this.client('admin', {
       listTopics: () => new Set(Object.keys(this.topics)),
       describeConfigs: () => [],
@@ -246,9 +249,9 @@ export class FakeCluster extends FakeCalls {
     }
   }
 
-  #producer(): object {
+  #producer(options: object): object {
     const send = (topic: string, record: ConfigRecord) => this.append(topic, record)
-    this.note('producer.new')
+    this.note('producer.new', options)
     return {
       ...this.client('producer', {
         initTransactions() {},

@@ -480,3 +480,40 @@ test('tasks start again when one of their configs differs, or one value of their
   await cluster.put({ a: '2' })
   assert.equal(cluster.tasks[0].settings.a, '2')
 })
+
+test('a stopped connector counts as running after no record of its creation or deletion', async (t) => {
+  const cluster = new FakeCluster(t)
+  const herder = await cluster.distributed()
+  await cluster.complete(herder.create(SOURCE, 'STOPPED'))
+  await cluster.complete(herder.delete('c'))
+  while (cluster.topics.configs.pop()) {
+    const { view } = cluster.configs
+    if (view.connectors.has('c')) assert.equal(view.targetState('c'), 'STOPPED')
+  }
+})
+
+test("all leaders share one transactional id, and alter offsets in a connector's own topic", async (t) => {
+  const cluster = new FakeCluster(t)
+  const herder = await cluster.distributed(EXACTLY_ONCE)
+  assert.partialDeepStrictEqual(cluster.args('producer.new'), [{ 'transactional.id': 'connect-cluster-g' }])
+  await cluster.complete(herder.create({ ...SOURCE, 'offsets.storage.topic': 'own' }, 'STOPPED'))
+  const offsets = [{ partition: {}, offset: { at: 1 } }]
+  await cluster.complete(herder.alterOffsets('c', offsets))
+  cluster.append('offsets', { ...cluster.topics.offsets[0], value: null })
+  assert.deepEqual(await cluster.complete(herder.connectorOffsets('c')), offsets)
+})
+
+test('a task that stops late leaves the status that its next worker has reported', async (t) => {
+  const cluster = new FakeCluster(t)
+  await cluster.distributed()
+  await cluster.put()
+  cluster.append(
+    'statuses',
+    statusRecords.unit(
+      { connector: 'c', task: 0 },
+      { state: 'FAILED', trace: null, version: null, workerId: 'next', generation: 99 }
+    )
+  )
+  await cluster.rebalance(NOTHING)
+  assert.equal(cluster.states(), 'UNASSIGNED FAILED UNASSIGNED')
+})

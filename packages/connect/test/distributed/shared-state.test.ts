@@ -120,3 +120,10 @@ test('the commit, fencing and deletion of another connector leave the tasks of t
     [[{ a: 'b' }], true, 'PAUSED']
   )
 })
+
+test('each connector keeps its own request for a restart', () => {
+  const changes = new Changes()
+  const requests = ['c', 'd'].map((name) => ({ connector: name, includeTasks: true, onlyFailed: false }))
+  for (const request of requests) changes.add({ kind: 'restart', request }, new ConfigState().view)
+  assert.deepEqual(changes.take().restarts, requests)
+})

@@ -341,3 +341,38 @@ onBoth('requests for one connector leave the tasks, states and topics of another
     )
   }
 })
+
+onBoth('each task has its own settings over those of its connector, also after a restart', async (cluster) => {
+  await cluster.put({ tables: 'ab' })
+  await cluster.ask('POST /connectors/c/tasks/1/restart')
+  assert.deepEqual(
+    cluster.tasks.map(({ settings }) => settings.tables),
+    ['a', 'b']
+  )
+})
+
+onBoth(
+  "a sink's offsets are set, deleted and read in the group of its consumer, with its resolved secrets",
+  async (cluster) => {
+    await cluster.put({ 'connector.class': 'sink', topics: 'in', 'admin.override.client.id': REFERENCE })
+    await cluster.ask('PUT /connectors/c/stop')
+    const offsets = [{ kafka_offset: 0 }, null].map((offset, at) => ({
+      partition: { kafka_topic: 'in', kafka_partition: at },
+      offset
+    }))
+    assert.equal(await cluster.ask('PATCH /connectors/c/offsets', { offsets }), 200)
+    assert.deepEqual(
+      ['alter', 'delete'].map((verb) => [0, 1].flatMap((at) => cluster.args(`admin.${verb}ConsumerGroupOffsets`, at))),
+      [
+        ['all', [{ topic: 'in', partition: 0, offset: 0 }]],
+        ['all', [{ topic: 'in', partition: 1, offset: undefined }]]
+      ]
+    )
+    await cluster.complete(cluster.herder.connectorOffsets('c'))
+    assert.deepEqual(
+      cluster.args<Settings>('admin.new').map((each) => each['client.id']),
+      ['hunter2', 'hunter2']
+    )
+  },
+  { 'consumer.group.id': 'all' }
+)

@@ -5,7 +5,8 @@ import { checkExactlyOnce } from '../../src/herder/exactly-once-checks.ts'
 import { OverridePolicy } from '../../src/herder/override-policy.ts'
 import { hidePasswords } from '../../src/herder/secrets.ts'
 import { ConfigError, DataError, RetriableError } from '../../src/index.ts'
-import { createTopic } from '../../src/worker/topic-maker.ts'
+import { Refusals } from '../../src/worker/refusals.ts'
+import { createDeadLetterQueue, createTopic } from '../../src/worker/topic-maker.ts'
 
 test('a source that requires exactly-once is refused unless both worker and connector can give it', () => {
   const check = (support: string, isExactlyOnce?: () => boolean) => () => {
@@ -62,4 +63,39 @@ test('each kind of secret setting is hidden in a message', () => {
     'db.password secret.key sasl.jaas.config session.token auth.user.info ssl.keystore.key api.key private.key authorization'
   for (const name of names.split(' '))
     assert.equal(hidePasswords({ [name]: 'twelve chars' }, 'twelve chars, twelve chars'), '[hidden], [hidden]', name)
+})
+
+test('a partition that resumes leaves another one waiting behind its refused record', () => {
+  const refusals = new Refusals()
+  const resumes: (() => void)[] = []
+  refusals.listener = ({ resume }) => resumes.push(resume)
+  const records = [0, 1].map((id) => ({ partition: { id }, offset: {}, value: null }))
+  for (const record of records) refusals.add(record, undefined)
+  resumes[0]()
+  assert.deepEqual(
+    records.map((record) => refusals.drops(record)),
+    [false, true]
+  )
+})
+
+test('a dead letter queue has a replica on each of up to three machines, unless its settings differ', async () => {
+  for (const [hosts, given, expected] of [
+    ['ab', undefined, 2],
+    ['abcd', undefined, 3],
+    ['a', '4', 4],
+    ['a', '-1']
+  ] as const) {
+    const created: object[] = []
+    const admin = () => ({
+      listTopics: () => new Set(),
+      describeCluster: () => ({ nodes: Array.from(hosts, (host, id) => ({ host, id })) }),
+      createTopics: (topics: object[]) => created.push(...topics) && { outcomes: () => ({ errors: new Map() }) },
+      close() {}
+    })
+    await createDeadLetterQueue({ kafka: { admin }, worker: {} } as never, {
+      'errors.deadletterqueue.topic.name': 'dead',
+      ...(given && { 'errors.deadletterqueue.topic.replication.factor': given })
+    })
+    assert.deepEqual(created, [{ name: 'dead', numPartitions: 1, replicationFactor: expected }])
+  }
 })

@@ -382,3 +382,19 @@ test('each partition of a repartition topic is deleted up to its own offset', as
     [2, 1].map((beforeOffset, partition) => ({ topic: 'app-r-repartition', partition, beforeOffset }))
   ])
 })
+
+test('each topic that cannot be described gets its own count from the producer, and a list of partitions a copy for each', async (t) => {
+  const cluster = new FakeCluster(t)
+  const partitioner = (_topic: string, _key: unknown, _value: unknown, count: number) => [0, count - 1]
+  const topology = cluster.topology()
+  for (const topic of 'xy') topology.addSink(topic, topic, 'source', { ...text, partitioner })
+  cluster.topics.set('x', 2).set('y', 3)
+  cluster.fail('admin.describeTopics')
+  const streams = await cluster.start({}, topology)
+  await cluster.process('a')
+  await cluster.complete(streams.close())
+  assert.deepEqual(
+    ['x-0', 'x-1', 'y-0', 'y-1', 'y-2'].map((name) => cluster.log(name).length),
+    [1, 1, 1, 0, 1]
+  )
+})

@@ -4,6 +4,8 @@ import { test } from 'node:test'
 import { type ConsumerOptions, KafkaError } from '@odradek/client'
 import { AssignmentError } from '../../src/assignment/assignment-info.ts'
 import { decodeSubscriptionInfo, RUNS_HERE } from '../../src/assignment/subscription-info.ts'
+import { InternalTopics } from '../../src/runtime/internal-topics.ts'
+import { readOptions } from '../../src/runtime/options.ts'
 import { StateFolder } from '../../src/state/disk/state-folder.ts'
 import { CLASSIC, EXACTLY_ONCE, FakeCluster, kafkaError } from './fake-cluster.ts'
 
@@ -336,4 +338,24 @@ test('a changelog with another number of partitions than its task stops the star
   cluster.topics.set('app-s-changelog', -1)
   await cluster.start(CLASSIC)
   assert.deepEqual(cluster.args('admin.createTopics', 1), Array(2).fill({ ifNotExists: true }))
+})
+
+test('a changelog is created after a failure, once, with its settings, and refused each time after its input has grown', async (t) => {
+  const cluster = new FakeCluster(t)
+  const name = 'app-s-changelog'
+  const admin = cluster.client('admin', { createTopics: () => new Map([[name, { numPartitions: 1 }]]) })
+  const topics = new InternalTopics(
+    admin as never,
+    cluster.topology().builder,
+    readOptions({ applicationId: 'app', replicationFactor: 3, ...CLASSIC })
+  )
+  const prepare = (count: number) => cluster.complete(topics.prepare(new Map([['in', count]])))
+  cluster.fail('admin.createTopics')
+  await assert.rejects(prepare(1), /fails/)
+  for (const _ of [1, 2]) await prepare(1)
+  assert.equal(cluster.count('admin.createTopics'), 2)
+  assert.partialDeepStrictEqual(cluster.args('admin.createTopics')[1], [
+    { name, numPartitions: 1, replicationFactor: 3, configs: { 'cleanup.policy': 'compact' } }
+  ])
+  for (const _ of [1, 2]) await assert.rejects(prepare(2), /has 1 partitions and needs 2/)
 })

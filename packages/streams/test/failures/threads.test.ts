@@ -335,3 +335,53 @@ test('a warm-up task of a streams group is a standby, and queries learn the host
     partition: 0
   })
 })
+
+test('no consumer commits by itself or reads aborted records, and only the member has its instance id', async (t) => {
+  const cluster = new FakeCluster(t)
+  const builder = new StreamsBuilder()
+  builder.table('in', { ...text, store: 's' })
+  builder.globalTable('out', { ...text, store: 'g' })
+  await cluster.start(
+    { ...EXACTLY_ONCE, consumer: { groupInstanceId: 'i', enableAutoCommit: true, isolationLevel: 'read_uncommitted' } },
+    builder.build()
+  )
+  for (const role of ['main', 'offsets', 'restore', 'global']) {
+    const [options] = cluster.args<ConsumerOptions>(`${role}.new`)
+    assert.deepEqual(
+      [options.enableAutoCommit, options.allowAutoCreateTopics, options.isolationLevel, options.groupInstanceId],
+      [false, false, 'read_committed', role === 'main' ? 'i-1' : undefined]
+    )
+  }
+})
+
+test('a key is found at the host that has its partition of its own store, after each rebalance', async (t) => {
+  const cluster = new FakeCluster(t)
+  cluster.topics.set('in', 2).set('other', 2)
+  const streams = await cluster.start(CLASSIC, cluster.topology().addSource('second', 'other', text))
+  const owned = [
+    ['other', 1],
+    ['in', 0],
+    ['in', 1]
+  ] as const
+  for (const hosts of [
+    ['a:1', 'b:1', 'c:1'],
+    ['c:1', 'b:1', 'a:1']
+  ]) {
+    cluster.info = {
+      partitionsByHost: new Map(
+        owned.map(([topic, partition], at) => [
+          hosts[at],
+          [
+            { topic, partition },
+            { topic: 'x', partition: at }
+          ]
+        ])
+      )
+    }
+    await cluster.rebalance([])
+    assert.deepEqual(
+      [[0, 1].map((partition) => streams.metadataForKey('s', 'k', () => partition)?.activeHost), streams.hosts('s')],
+      [hosts.slice(1), hosts.slice(1)]
+    )
+  }
+})

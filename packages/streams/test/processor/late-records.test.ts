@@ -227,3 +227,14 @@ test('a merged session is subtracted as it was, also when its aggregator changes
   await start(builder.build()).pipe('La1', 'La2')
   assert.deepEqual(seen, ['La1', 'La1', 'La1,La2'])
 })
+
+test('a late version of a row changes neither a join of its table nor its group, and an expired one is not forwarded', async () => {
+  const builder = new StreamsBuilder()
+  const table = builder.table('L', { ...text, store: 's', historyMs: 50 }).filter(() => true)
+  const grouped = new Set<unknown>()
+  table.toStream().to('out')
+  table.leftJoin(builder.table('R', text), pair).toStream().to('out')
+  table.groupBy((key, value) => [key, String(grouped.add(value).size)], text).count()
+  assert.equal(await start(builder.build()).pipe('La100', 'La90', 'La10'), 'La100@100 La100+@100 La90@90 dropped@90')
+  assert.deepEqual([...grouped], ['La100'])
+})

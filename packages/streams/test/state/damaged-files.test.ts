@@ -81,3 +81,12 @@ for (const [name, damage, message] of [
     await ((await tryLock(world, folder)) ?? assert.fail('the folder is locked')).release()
     await assert.rejects(opening, { code: 'STATE_STORE_FAILED', retriable: false, message })
   })
+
+test('a damaged store leaves the entries and the checkpoint of another one in its file', async (t) => {
+  const storage = await DiskStorage.open(world, join(stateDir, 'two'))
+  t.after(() => storage.close())
+  const open = () => ['s', 't'].map((name) => storage.open(keyValueStore(name), undefined))
+  for (const map of open()) for (const key of ['', 'k']) map.set(key, Buffer.from('v'))
+  storage.commit(new Map(Object.entries({ s: 'torn', t: '7' })))
+  assert.deepEqual([open().map(({ size }) => size), storage.storeOffset('t')], [[0, 2], 7])
+})

@@ -138,3 +138,20 @@ test('a task waits ten seconds for its lock, and keeps a truncated file that no 
     'done'
   ])
 })
+
+test('each task is in use or reported by itself, and its file learns of its stores without a changelog', async (t) => {
+  const { calls, folder } = createFolder(t)
+  await calls.complete(folder.start(FRESH))
+  const storage = await calls.complete(folder.openTask('0_1', []))
+  await calls.complete(folder.openTask('0_2', ['u']))
+  await calls.complete(folder.closeTask('0_1', storage))
+  assert.deepEqual(
+    [
+      folder.isInUse('0_1'),
+      folder.isInUse('0_2'),
+      Object.fromEntries(folder.offsetSums()),
+      calls.args('storage.open', 2).at(-1)
+    ],
+    [false, true, { '0_0': 7, '0_1': 7 }, { unlogged: ['u'] }]
+  )
+})
