@@ -281,6 +281,7 @@ const UNCHANGED: [line: string, output: RegExp, setup?: Setup][] = [
   ],
   [`${STREAMS_RESET} --input-topic orders --to-current --execute`, /^1.*no leader/s, OFFLINE],
   [`${STREAMS_RESET} --to-latest --execute`, /^1.*reset scopes/],
+  [`${STREAMS_RESET} --from-file groups.csv --execute --delete-all-internal-topics`, /No reset plan/],
   ['kafka-streams-groups --delete --group app --delete-all-internal-topics', /not EMPTY/, withMember('app')],
   ['kafka-streams-groups --delete --group app --dry-run', /^1 Only/],
   ['kafka-streams-groups --delete --group app --all-input-topics', /^1/],

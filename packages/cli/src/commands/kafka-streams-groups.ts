@@ -141,10 +141,11 @@ async function reset(context: GroupsContext): Promise<void> {
       continue
     }
     const offsets = await plannedOffsets(resetting, groupId, partitions)
-    if (options.has('execute'))
-      await requireAltered(admin.alterStreamsGroupOffsets(groupId, offsets, { timeoutMs }), offsets)
     plan.set(groupId, offsets)
-    if (state !== undefined && options.has('execute')) await deleteInternalTopics(context, groupId)
+    // A group that the file leaves out keeps its offsets, so it must keep its state.
+    if (!options.has('execute') || (options.has('from-file') && offsets.length === 0)) continue
+    await requireAltered(admin.alterStreamsGroupOffsets(groupId, offsets, { timeoutMs }), offsets)
+    if (state !== undefined) await deleteInternalTopics(context, groupId)
   }
   if (options.has('export')) exportPlan(io, plan, options)
   else printPlan(io, plan, [30, 30, 10, 15])
