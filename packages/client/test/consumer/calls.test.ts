@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { type TestContext, test } from 'node:test'
 import { decodeRecords } from '@odradek/protocol'
+import { RetryTopicsRun } from '../../src/consumer/retry-topics.ts'
 import { type Consumer, type ConsumerOptions, retryTopics, string, topic } from '../../src/index.ts'
 import { A0, A1, LOST, OTHER_ID, producedBatch, refusal, watch } from '../support/scripted-brokers.ts'
 import { about, assigned, batch, heartbeat, scriptedConsumer } from '../support/scripted-consumer.ts'
@@ -507,4 +508,16 @@ test('a second retry keeps the partition of the original record', async (t) => {
   await deliver(batch(0, '', { records: [{ key: null, value: 'v', timestamp: 1, headers }] }))
   await brokers.respond('InitProducerId')
   assert.partialDeepStrictEqual(decodeRecords(producedBatch(brokers.last('Produce')))[0].headers, headers)
+})
+
+test('the next retry creates the retry topics again after a failure, and not after a success', async (t) => {
+  const { brokers, consumer, deliver } = await assigned(t)
+  const [record] = await deliver(batch(0)).then(() => consumer.poll(0))
+  const retries = new RetryTopicsRun(brokers.cluster(), 'g', retryTopics({ delaysMs: [1], create: true }))
+  const retry = () => retries.retry(record, LOST, async () => {}).catch(({ code }) => code)
+  const codes = ['POLICY_VIOLATION', 'TOPIC_ALREADY_EXISTS', 'INVALID_REQUEST'] as const
+  brokers.handlers.CreateTopics = () => ({
+    topics: [{ name: 'a.retry.1', ...refusal(codes[brokers.count('CreateTopics') - 1]) }]
+  })
+  assert.deepEqual([await retry(), await retry(), await retry()], [codes[0], true, true])
 })

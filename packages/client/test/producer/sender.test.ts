@@ -488,3 +488,11 @@ test('each partition of a forgotten topic continues its own sequence', async (t)
 test('the sequence 0 follows the highest one', () => {
   assert.deepEqual([isAfter(0, 2 ** 31 - 1), isAfter(2 ** 31 - 1, 0), isAfter(5, 5)], [true, false, false])
 })
+
+test('a key keeps its partition while another partition has no leader', async (t) => {
+  const { brokers, producer } = await start(t, { metadataMaxAgeMs: 100 })
+  const chosen = () => [...'abcdef'].map((key) => (producer.send('a', { key, value: 'v' }) as Delivery).partition)
+  const before = chosen()
+  brokers.topics.a.leaders[0] = -1
+  assert.deepEqual([await brokers.advance(100).then(chosen), new Set(before).size], [before, 2])
+})
