@@ -155,10 +155,10 @@ class JoinProcessor implements TimedProcessor {
     for (const [otherTime, other] of this.#others.fetch(key, Math.max(0, timestamp - this.#beforeMs), to)) {
       if (hasPartner) yield
       hasPartner = true
+      // The partner stays unmatched when the joiner fails and this record is skipped.
+      const joined = this.#join(value, other, key)
       this.#unmatched?.delete(key, otherTime, this.#otherSide)
-      this.#context.forward(
-        record.withValue(this.#join(value, other, key)).withTimestamp(Math.max(timestamp, otherTime))
-      )
+      this.#context.forward(record.withValue(joined).withTimestamp(Math.max(timestamp, otherTime)))
     }
     if (hasPartner || !isOuter) return
     // A partner may still arrive while the window is open.

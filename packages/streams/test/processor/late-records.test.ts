@@ -238,3 +238,8 @@ test('a late version of a row changes neither a join of its table nor its group,
   assert.equal(await start(builder.build()).pipe('La100', 'La90', 'La10'), 'La100@100 La100+@100 La90@90 dropped@90')
   assert.deepEqual([...grouped], ['La100'])
 })
+
+test('a record of an outer join stays unmatched when its only partner is skipped', async () => {
+  const joiner = (left: unknown, right: unknown): string => (right === null ? pair(left, right) : assert.fail())
+  assert.equal(await start(outerJoin(undefined, joiner), SKIPPING).pipe('La1', 'Ra2', 'Lb20'), 'dead:a=Ra2@2 La1+@1')
+})
