@@ -1,8 +1,15 @@
 // The epoch of the quorum, that of the last record, the end of the log and the high watermark all differ in these tests.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { DescribeQuorumRequest, encodeBatch, FetchSnapshotRequest, VoteRequest } from '@odradek/protocol'
+import {
+  DescribeQuorumRequest,
+  encodeBatch,
+  FetchSnapshotRequest,
+  RemoveRaftVoterRequest,
+  VoteRequest
+} from '@odradek/protocol'
 import { SnapshotBatches } from '../src/index.ts'
+import { updateVoter } from '../src/voter-set.ts'
 import { directory, onlyPartition, ScriptedMember, voter } from './support/scripted-member.ts'
 
 const batch = (baseOffset: number, partitionLeaderEpoch: number) =>
@@ -149,5 +156,29 @@ test('a second snapshot is fetched by its own id, and its voters count as commit
       having({ fetchOffset: offset, lastFetchedEpoch: epoch, highWatermark: offset })
     )
     assert.deepEqual([member.raft.membershipBefore(offset), member.raft.hasUncommittedVoterChange], [membership, false])
+  }
+})
+
+test('a vote does not wait behind a fetch on one connection', async () => {
+  const member = await prepare()
+  const before = member.openLines
+  await member.pass(2000)
+  assert.deepEqual([member.waiting(/Vote/), member.openLines], [['Vote n2', 'Vote n3'], before + 2])
+})
+
+test('a snapshot before a change of the voters has the earlier ones', async () => {
+  const member = await (await prepare()).lead()
+  await member.ask(RemoveRaftVoterRequest, { clusterId: 'ours', voterId: 3, voterDirectoryId: directory(3) })
+  const { raft } = member
+  assert.deepEqual(
+    [raft.highWatermark, raft.logEndOffset].map((offset) => raft.membershipBefore(offset).voters.length),
+    [3, 2]
+  )
+})
+
+test('each changed part of an address updates its voter', () => {
+  for (const changed of [{ name: 'D' }, { host: 'other' }, { port: 2 }]) {
+    const moved = { ...voter(2), endpoints: [{ ...voter(2).endpoints[0], ...changed }] }
+    assert.deepEqual(updateVoter([1, 2].map(voter), moved), [voter(1), moved])
   }
 })

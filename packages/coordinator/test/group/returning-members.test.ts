@@ -55,6 +55,7 @@ for (const type of ['consumer', 'streams']) {
     await bench.failOver()
     await settle(next)
     assert.deepEqual(next.owned, owned)
+    for (const { assignment, targetAssignment } of described().members) assert.deepEqual(targetAssignment, assignment)
     assert.partialDeepStrictEqual(described(), {
       groupEpoch: epoch,
       assignmentEpoch: epoch,
@@ -74,6 +75,8 @@ for (const type of ['consumer', 'streams']) {
     bench.setTopics({ topic: 3, other: 3 })
     await settle(a)
     await bench.failOver()
+    // The member is now revoking two of its three partitions.
+    for (const member of [create('b'), create('c'), a]) await member.beat()
     const commit = async (offsets: Record<number, number>) =>
       (await group.commit(offsets, old).value()).topics[0].partitions[0].errorCode
     assert.deepEqual(
@@ -253,4 +256,51 @@ test('a SyncGroup during a load makes its member join again', async () => {
   const loaded = bench.failOver()
   const synced = group.sync(members[0], 1)
   await loaded.then(() => synced.expect({ errorCode: REBALANCE_IN_PROGRESS }))
+})
+
+test('a classic member has the timeouts of its last JoinGroup', async () => {
+  for (const changed of [{ sessionTimeoutMs: 7000 }, { rebalanceTimeoutMs: 7000 }]) {
+    const { bench, group } = await prepare()
+    await group.join((await group.stable(1)).members[0], changed).expect({ generationId: 2 })
+    const state = () => group.state
+    assert.deepEqual(
+      [await bench.advance(6999).then(state), await bench.advance(1).then(state)],
+      ['CompletingRebalance', 'Empty']
+    )
+  }
+})
+
+test('a static leader that has returned is still the leader on the next coordinator', async () => {
+  const { bench, group } = await prepare()
+  const join = (groupInstanceId: string) => group.join('', { groupInstanceId })
+  const [first] = [join('a'), join('b')]
+  await bench.advance(6000)
+  await group.sync((await first.value()).memberId, 1).value()
+  const { memberId } = await join('a').value()
+  await bench.failOver()
+  await join('b').expect({ leader: memberId, generationId: 1 })
+})
+
+test('consumers with different expressions get their own topics, whose offsets cannot be deleted', async () => {
+  const { group, create } = await prepare()
+  const members = ['to.*', 'o.*'].map((id) => create(id, { subscribedTopicNames: [], subscribedTopicRegex: id }))
+  await settle(...members)
+  assert.deepEqual(
+    members.map(({ owned }) => [...owned].sort().join()),
+    ['topic 0,topic 1', 'other 0,other 1']
+  )
+  const { topics } = await group.deleteOffsets('other', [0]).value()
+  assert.equal(topics[0].partitions[0].errorCode, ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC)
+})
+
+test('a streams member stays in its epoch until it has given up its standby tasks', async () => {
+  const { bench, create } = await prepare('streams')
+  bench.configure('g', { 'streams.num.standby.replicas': '1' })
+  const a = create('a')
+  await settle(a, create('b'), a)
+  const { epoch } = a
+  bench.configure('g', { 'streams.num.standby.replicas': '0' })
+  for (const expected of [epoch, epoch]) assert.equal((await a.beat()).memberEpoch, expected)
+  await settle(a)
+  assert.equal(a.epoch, epoch + 1)
 })

@@ -102,3 +102,11 @@ test('the retention time of an old request counts from its commit, also on the n
   await bench.failOver()
   for (const offset of [5, -1]) assert.equal(await bench.advance(600_000).then(() => group.offset(0)), offset)
 })
+
+test('the offsets of a deleted topic may need several batches', async () => {
+  const bench = await GroupBench.start()
+  for (let index = 0; index < 30; index++) await bench.group(`${index}`).commit({ 0: 1 }).value()
+  bench.log.maxBytes = 300
+  await Promise.all([bench.coordinator.onTopicsDeleted([{ name: 'topic', topicId: TOPIC_ID }]), bench.world.settle()])
+  assert.equal(bench.coordinator.gauges().offsets, 0)
+})

@@ -168,3 +168,24 @@ test('the log gets the epochs by which it fences an old producer and an old coor
   assert.deepEqual([data.producerEpoch, end.producerEpoch], [3, 3])
   assert.partialDeepStrictEqual(decodeControlRecords(end)[0].record, { type: 'COMMIT', value: { coordinatorEpoch: 4 } })
 })
+
+test('a refused marker keeps the writes that wait for their commit', async () => {
+  const { world, log, runtime, write, committed } = prepare({ appendLingerMs: 0 })
+  log.isAutoCommitting = false
+  write('a')
+  log.failures.push(REFUSED)
+  assert.equal(runtime.completeTransaction(0, marker), REFUSED)
+  write('b')
+  log.commit()
+  assert.equal(await world.settle().then(committed), 'ab')
+})
+
+test('a late election does not lower the epoch of a partition whose load has failed', async () => {
+  const { world, log, runtime, write } = prepare({ appendLingerMs: 0 })
+  write('a')
+  runtime.unload(0)
+  log.readFailures.push(REFUSED)
+  for (const epoch of [5, 3]) runtime.load(0, epoch)
+  await world.advance(0).then(() => write('b'))
+  assert.deepEqual(log.epochs, [0, 5])
+})

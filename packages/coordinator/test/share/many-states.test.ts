@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { AlterShareGroupOffsetsRequest, ErrorCode, ShareGroupHeartbeatRequest } from '@odradek/protocol'
+import { ShareCoordinator } from '../../src/index.ts'
 import { GroupBench, TOPIC_ID } from '../support/group-bench.ts'
 
 const IDS = { x: TOPIC_ID, y: 'G5GTd7pDRPy_ISKOvyk1DA' }
@@ -148,4 +149,59 @@ test('a failed partition is reported with its own topic, whose deletion stays du
   await bench.failOver()
   await finish(bench.coordinator.deleteGroups({ apiVersion: 2, clientId: '', clientHost: '' }, ['g']))
   assert.deepEqual(starts(), [])
+})
+
+test('a new state has the epoch of its group, so that a late creation cannot reset it', async () => {
+  const { shareState, finish, beat } = await prepare()
+  const { memberEpoch } = await beat('a', 'x')
+  const { errorCode } = await finish(shareState.initialize(KEYS[0], { stateEpoch: memberEpoch - 1, startOffset: 0 }))
+  assert.equal(errorCode, ErrorCode.FENCED_STATE_EPOCH)
+})
+
+test('a reset forgets the acknowledged records', async () => {
+  const { shareState, finish } = await prepare()
+  const start = { stateEpoch: 1, leaderEpoch: 0, startOffset: 0, deliveryCompleteCount: 1 }
+  await finish(shareState.initialize(KEYS[0], start))
+  await finish(
+    shareState.write(KEYS[0], {
+      ...start,
+      batches: [{ firstOffset: 5, lastOffset: 5, deliveryState: 2, deliveryCount: 1 }]
+    })
+  )
+  await finish(shareState.initialize(KEYS[0], start))
+  const { state } = await finish(shareState.readSummary(KEYS[0]))
+  assert.deepEqual([state?.batches, state?.deliveryCompleteCount], [[], 0])
+})
+
+test('each partition of the state topic is pruned to its own snapshots, which may need several batches', async () => {
+  const { bench, shareState, finish } = await prepare()
+  const { world, shareLog: log } = bench
+  shareState.close()
+  log.maxBytes = 200
+  const pruned: number[] = []
+  const coordinator = new ShareCoordinator({
+    world,
+    log,
+    config: { updatesPerSnapshot: 3, coldSnapshotIntervalMs: 10, pruneIntervalMs: 15, runtime: bench.config.runtime },
+    partitions: () => 2,
+    image: () => bench.image,
+    deleteBefore: (partition, offset) => (pruned[partition] = offset)
+  })
+  coordinator.onElection(0, 0)
+  coordinator.onElection(1, 0)
+  await finish(Promise.all(KEYS.slice(1).map((key) => coordinator.initialize(key, { stateEpoch: 1, startOffset: 0 }))))
+  const ends = [0, 1].map((partition) => log.partition(partition).nextOffset)
+  await bench.advance(15)
+  assert.deepEqual(pruned, ends)
+  coordinator.onResignation(1)
+  coordinator.onElection(1, 1)
+  coordinator.onResignation(1, 0)
+  assert.equal(coordinator.states(8), undefined)
+  bench.setTopics({ x: null })
+  assert.equal(
+    await bench
+      .advance(0)
+      .then(() => coordinator.states(8)?.filter(({ key }) => coordinator.partitionFor(key) === 1).length),
+    2
+  )
 })

@@ -156,3 +156,53 @@ test('an id expires by its last use, and never while its markers are missing', a
   for (const state of ['CompleteCommit', undefined])
     assert.equal(await bench.world.advance(1000).then(() => bench.state()?.transactionState), state)
 })
+
+test('only the producer that raised its own epoch may repeat that request, which sets its timeout', async () => {
+  const bench = await TransactionBench.start()
+  const first = await bench.expect(bench.init())
+  const second = await bench.expect(bench.init('t', first))
+  assert.deepEqual(await bench.expect(bench.init('t', { ...first, transactionTimeoutMs: 7 })), second)
+  assert.equal(bench.state()?.transactionTimeoutMs, 7)
+  await bench.expect(bench.init())
+  for (const fenced of [first, second]) await bench.expect(bench.init('t', fenced), ErrorCode.PRODUCER_FENCED)
+})
+
+test('a decision is listed when it is committed, and a complete transaction verifies no partition', async () => {
+  const { bench, producer } = await begin()
+  bench.log.isAutoCommitting = false
+  void bench.end(producer, true, { apiVersion: 4 })
+  for (const state of ['Ongoing', 'PrepareCommit', 'CompleteCommit']) {
+    await bench.world.settle()
+    const { transactionStates } = await bench.coordinator.list(ListTransactionsRequest.create())
+    assert.equal(transactionStates?.[0].transactionState, state)
+    bench.log.commit()
+  }
+  const write = { ...producer, transactionalId: 't', partitions: new Map([['topic', [0]]]), clientVersion: 0 }
+  assert.equal((await bench.coordinator.verifyPartitions({}, write))('topic', 0), ErrorCode.TRANSACTION_ABORTABLE)
+})
+
+test('a producer that has missed the response to its EndTxn initializes with its old epoch, despite a late resignation', async () => {
+  const { bench, producer } = await begin()
+  const next = await bench.expect(bench.end(producer, true))
+  bench.coordinator.onElection(0, 2)
+  bench.coordinator.onResignation(0, 1)
+  assert.deepEqual(await bench.expect(bench.init('t', producer)), next)
+})
+
+test('aborts and expirations may need several batches, and an abort has the version of the cluster', async () => {
+  const bench = await TransactionBench.start({ idExpirationMs: 1, expirationIntervalMs: 100_000 })
+  const ids = [...'abcd'].map((id) => id.repeat(100))
+  bench.log.maxBytes = 400
+  for (const transactionalId of ids)
+    await bench.expect(
+      bench.add(await bench.expect(bench.init(transactionalId)), [0], { transactionalId, clientVersion: 0 })
+    )
+  await bench.world.advance(100_000)
+  assert.deepEqual(
+    [
+      bench.markers.map(({ transactionVersion }) => transactionVersion),
+      ids.filter((id) => bench.state(id)?.errorCode === 0)
+    ],
+    [[2, 2, 2, 2], []]
+  )
+})

@@ -446,3 +446,54 @@ test('a leader that returns with a new disk does not lead again, although no log
   for (const id of [1, 2]) controller.beat(id)
   assert.equal(recover(), 'elected 2')
 })
+
+test('all eligible replicas that returned before the loss of the leader are awaited', () => {
+  const { crash, report, recover } = prepare(
+    { isr: [1], eligibleLeaderReplicas: [2, 3] },
+    { configs: { 'min.insync.replicas': '3' } }
+  )
+  for (const id of [2, 3, 1]) crash(id)
+  report(1, 5)
+  assert.equal(recover(), 'required 2,3')
+})
+
+test('a clean stop of another epoch does not end a session, and a broker is fenced until it has read its own registration', () => {
+  const { controller, crash } = prepare({})
+  assert.equal(
+    errorName(controller.register({ incarnationId: incarnation(9), previousBrokerEpoch: 0 }).errorCode),
+    'DUPLICATE_BROKER_REGISTRATION'
+  )
+  crash(1)
+  const last = controller.nextOffset - 1
+  assert.deepEqual(
+    [last - 1, last].map((offset) => controller.beat(1, { offset }).isFenced),
+    [true, false]
+  )
+})
+
+test('a repeated reassignment still waits for its new replica', () => {
+  const { controller } = prepare({ isr: [1, 2], addingReplicas: [3] })
+  const topics = [{ name: 't', partitions: [{ partitionIndex: 0, replicas: [1, 2, 3] }] }]
+  controller.call('alterPartitionReassignments', { timeoutMs: 1, allowReplicationFactorChange: true, topics })
+  assert.deepEqual(controller.partition('t').addingReplicas, [3])
+})
+
+test('a fenced broker joins no ISR at any position, and leads no new partition', () => {
+  const { controller, alter } = prepare({ isr: [1] })
+  controller.beat(2, { fence: true })
+  for (const ids of ['213', '123', '132']) assert.equal(alter([...ids].map(Number)), 'INELIGIBLE_REPLICA')
+  controller.createTopic('u', { assignments: [[2, 3]] })
+  assert.deepEqual([controller.partition('u').leader, controller.partition('u').isr], [3, [3]])
+})
+
+test('a second outage has its own timeout, even if no round has seen the leader in between', () => {
+  const { controller, report, recover } = prepare(OFFLINE, { configs: { 'min.insync.replicas': '1' } })
+  report(1, 5)
+  assert.equal(recover(), 'awaited 2,3')
+  controller.append(
+    [1, -1].map((leader) => metadataRecord('PartitionChangeRecord', 2, { topicId, partitionId: 0, leader }))
+  )
+  controller.now += 30_000
+  report(1, 5)
+  assert.deepEqual([recover(), recover(30_000)], ['awaited 2,3', 'elected 1'])
+})

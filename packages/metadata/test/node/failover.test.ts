@@ -11,14 +11,15 @@ import {
   FetchRequest,
   type FetchResponse,
   type Input,
-  type VoteRequest
+  VoteRequest
 } from '@odradek/protocol'
+import { SnapshotBatches, snapshotFileName } from '@odradek/raft'
 import { simulate, watchOpenFiles } from '@odradek/testkit'
 import { sleep } from '@odradek/world'
 import type { Simulation } from '@odradek/world/sim'
 import { bootstrapFeatureLevels, bootstrapFeatureRecords, encodeBootstrapFile } from '../../src/bootstrap.ts'
 import { encodeMetadataRecord, metadataRecord, type Peer } from '../../src/index.ts'
-import { CLUSTER_ID, incarnation, newTopic, openNode, testConfig } from '../support.ts'
+import { beat, CLUSTER_ID, incarnation, newTopic, openNode, registration, testConfig } from '../support.ts'
 
 type Fetched = Input<FetchResponse['responses'][number]['partitions'][number]>
 const { NONE, NOT_CONTROLLER, REQUEST_TIMED_OUT } = ErrorCode
@@ -343,4 +344,75 @@ scenario('a snapshot is named by the last committed record, whatever the epoch o
     [image.provenance, highWatermark, [...image.topicIds.keys()].sort()],
     [{ offset: 1, epoch: 3, timestampMs: 1 }, 2, ['a', 'bb']]
   )
+})
+
+scenario('uncommitted records count for broker epochs, but for no snapshot, stored offset or listing', async (sim) => {
+  const { node, elect, acknowledge, allow } = await start(sim, { 'metadata.log.max.snapshot.interval.ms': '1000' })
+  await elect()
+  await sim.advance(1000)
+  allow('a')
+  const offset = node.logEndOffset
+  const registered = Promise.all([1, 2].map((brokerId) => node.callHere('registerBroker', registration({ brokerId }))))
+  await acknowledge(offset)
+  const { storage } = sim.node('one')
+  const snapshots = storage.list().flatMap((path) => /(\d+)-\d+\.checkpoint$/.exec(path)?.[1] ?? [])
+  assert.deepEqual(
+    [
+      Math.max(...snapshots.map(Number)),
+      Number.parseInt(String(storage.peek('/data/__cluster_metadata-0/committed-offset')), 10)
+    ],
+    [offset, offset]
+  )
+  await acknowledge()
+  assert.deepEqual(
+    (await registered).map(({ brokerEpoch }) => brokerEpoch),
+    [offset, offset + 1]
+  )
+  void beat(node, 1, offset)
+  await acknowledge()
+  const timeoutMs = 5000
+  void node.callHere('createTopics', { topics: [newTopic('t')], timeoutMs, validateOnly: false })
+  const topics = [{ name: 't', partitions: [{ partitionIndex: 0, replicas: [2] }] }]
+  void node.callHere('alterPartitionReassignments', { topics, timeoutMs, allowReplicationFactorChange: true })
+  for (const count of [0, 1]) {
+    const listed = node.callHere('listPartitionReassignments', { topics: null, timeoutMs })
+    await acknowledge()
+    assert.equal((await listed).topics.length, count)
+  }
+})
+
+scenario('a voter whose log is empty after a snapshot votes by the epoch of that snapshot', async (sim) => {
+  const { disk } = sim.node('one').world
+  const [folder, id] = ['/data/__cluster_metadata-0', { offset: 50, epoch: 4 }]
+  const batches = new SnapshotBatches(id, 0)
+  const bytes = Buffer.concat([
+    batches.header({ lastContainedLogTimestamp: 0, membership: undefined }),
+    batches.footer()
+  ])
+  await start(sim)
+  await sim.complete(disk.writeFileAtomic(`${folder}/${snapshotFileName(id)}`, bytes))
+  sim.node('one').kill()
+  sim.node('one').restart()
+  const { node } = await start(sim)
+  for (const lastOffsetEpoch of [3, 4]) {
+    const topics = [
+      { topicName: METADATA_TOPIC, partitions: [{ replicaId: 2, replicaEpoch: 5, lastOffset: 99, lastOffsetEpoch }] }
+    ]
+    const response = await sim.complete(
+      node.handleQuorumRequest(ApiKey.VOTE, VoteRequest.create({ topics }), { apiVersion: 0 })
+    )
+    assert.partialDeepStrictEqual(response, { topics: [{ partitions: [{ voteGranted: lastOffsetEpoch === 4 }] }] })
+  }
+})
+
+scenario('the bytes from before a restart count towards the next snapshot', async (sim) => {
+  const machine = sim.node('one')
+  const first = await start(sim)
+  await first.elect()
+  first.allow('a'.repeat(5000))
+  await first.acknowledge()
+  machine.kill()
+  machine.restart()
+  await (await start(sim, { 'metadata.log.max.record.bytes.between.snapshots': '4000' })).elect()
+  assert.ok(machine.storage.list().some((path) => path.endsWith('.checkpoint')))
 })
