@@ -284,7 +284,7 @@ replicaTest(
       leaderEpochs: [{ leaderEpoch: 9, startOffset: 0 }]
     }
     const unfinished = { ...copy, segmentId: 'unfinished', endOffset: 5 }
-    const segments = new RemoteSegments()
+    const segments = new RemoteSegments(ID)
     for (const each of [copy, rival, unfinished]) segments.replay(each)
     for (const [segment, state, deletedEndOffset, newest] of [
       [copy, 'COPY_SEGMENT_FINISHED', 0, copy],
