@@ -1,6 +1,7 @@
 // Members that come back, change their details or differ from each other.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { ZERO_UUID } from '@odradek/base'
 import { decodeRecords, ErrorCode, encodeConsumerSubscription, iterateBatches } from '@odradek/protocol'
 import { ConsumerClient } from '../support/consumer-member.ts'
 import { GroupBench, TOPIC_ID } from '../support/group-bench.ts'
@@ -17,6 +18,14 @@ const offering = (names: string) => ({
 
 async function settle(...members: (ConsumerClient | StreamsClient)[]): Promise<void> {
   for (const member of [...members, ...members, ...members]) await member.beat().then(() => member.reconcile())
+}
+
+/** The keys that a compaction would keep. */
+function liveKeys({ log }: GroupBench): unknown[] {
+  const records = iterateBatches(log.bytes()).flatMap((batch) => decodeRecords(batch))
+  return [...new Map(records.map(({ key, value }) => [key?.toString('hex'), value]))].flatMap(([key, value]) =>
+    value === null ? [] : [key]
+  )
 }
 
 async function prepare(type = 'consumer') {
@@ -71,7 +80,7 @@ for (const type of ['consumer', 'streams']) {
     const { bench, group, create } = await prepare(type)
     const a = create('a')
     await settle(a)
-    const old = { memberId: 'a', generationIdOrMemberEpoch: a.epoch }
+    const old = { topicId: ZERO_UUID, memberId: 'a', generationIdOrMemberEpoch: a.epoch }
     bench.setTopics({ topic: 3, other: 3 })
     await settle(a)
     await bench.failOver()
@@ -129,13 +138,32 @@ for (const type of ['consumer', 'streams']) {
     await settle(create('c', { instanceId: 'i', subscribedTopicRegex: 't.*' }))
     await bench.advance(45_000)
     assert.equal(await group.delete(), NONE)
-    const records = iterateBatches(bench.log.bytes()).flatMap((batch) => decodeRecords(batch))
-    assert.deepEqual(
-      [...new Map(records.map(({ key, value }) => [key?.toString('hex'), value]))].filter(
-        ([, value]) => value !== null
-      ),
-      []
-    )
+    assert.deepEqual(liveKeys(bench), [])
+  })
+
+  test(`an empty ${type} group that a classic one replaces leaves no record`, async () => {
+    const { bench, group, create } = await prepare(type)
+    await create('a').beat()
+    await bench.advance(45_000)
+    await group.stable(1)
+    assert.equal(liveKeys(bench).length, 1)
+  })
+
+  test(`a static ${type} member that leaves frees the partition that it was revoking, and no earlier epoch commits for it`, async () => {
+    const { bench, group, create } = await prepare(type)
+    const [a, b] = [create('a', { instanceId: 'i' }), create('b')]
+    await settle(a)
+    for (const member of [b, a]) await member.beat()
+    const { epoch } = b
+    await a.beat({ instanceId: 'i', memberEpoch: -2 })
+    await bench.failOver()
+    await create('c').beat()
+    await settle(b)
+    assert.equal(b.owned.size, 1)
+    const { topics } = await group
+      .commit({ [[...b.owned][0].slice(-1)]: 1 }, { memberId: 'b', generationIdOrMemberEpoch: epoch })
+      .value()
+    assert.equal(topics[0].partitions[0].errorCode, STALE_MEMBER_EPOCH)
   })
 }
 
@@ -198,6 +226,7 @@ test('a downgraded group has the common protocol, the instances and the epoch of
   })
   await group.heartbeat(memberId, groupEpoch, 'xy').expect({ errorCode: NONE })
   await group.heartbeat(memberId, groupEpoch, 'zy').expect({ errorCode: FENCED_INSTANCE_ID })
+  assert.equal(await bench.advance(10_000).then(() => group.state), 'Empty')
 })
 
 test('an upgrade answers a waiting JoinGroup, and the members keep their generation', async () => {
@@ -303,4 +332,49 @@ test('a streams member stays in its epoch until it has given up its standby task
   for (const expected of [epoch, epoch]) assert.equal((await a.beat()).memberEpoch, expected)
   await settle(a)
   assert.equal(a.epoch, epoch + 1)
+})
+
+test('one LeaveGroup removes several members of an upgraded group, whose deletion leaves no record', async () => {
+  const { bench, group, create } = await prepare()
+  const { memberId } = await group.enter(offering('x'))
+  await create('modern').beat()
+  for (const errorCode of [ErrorCode.NOT_COORDINATOR, NONE]) {
+    if (errorCode !== NONE) bench.log.failures.push(ErrorCode.KAFKA_STORAGE_ERROR)
+    await group.leave({ memberId }, { memberId: 'modern' }).expect({ errorCode })
+  }
+  bench.log.failures.push(ErrorCode.KAFKA_STORAGE_ERROR)
+  assert.deepEqual([await group.delete(), await group.delete(), liveKeys(bench)], [ErrorCode.NOT_COORDINATOR, NONE, []])
+})
+
+test('a consumer that leaves a topic during a revocation keeps all its partitions until it has given them up', async () => {
+  const { create } = await prepare()
+  const [a, b] = [create('a') as ConsumerClient, create('b')]
+  await settle(a)
+  for (const member of [b, a]) await member.beat()
+  await a.beat({ subscribedTopicNames: [] })
+  assert.deepEqual([await settle(b).then(() => b.owned.size), await settle(a, b).then(() => b.owned.size)], [0, 2])
+})
+
+test('a classic group keeps no bytes of requests, and waits for SyncGroup as long as its slowest member may take', async () => {
+  const { bench, group } = await prepare()
+  const [metadata, assignment] = [Buffer.of(1), Buffer.of(2)]
+  const enter = (rebalanceTimeoutMs: number) =>
+    group.enter({ protocols: [{ name: 'range', metadata }], rebalanceTimeoutMs })
+  const [{ memberId }] = [await enter(1000), await enter(9000)]
+  await bench.advance(8000)
+  await group.sync(memberId, 1, {}, { assignments: [{ memberId, assignment }] }).expect({ errorCode: NONE })
+  for (const bytes of [metadata, assignment]) bytes.fill(0)
+  assert.partialDeepStrictEqual(group.describe().members[0], {
+    memberMetadata: Buffer.of(1),
+    memberAssignment: Buffer.of(2)
+  })
+})
+
+test('the initial delay of one streams group does not hold up another', async () => {
+  const { bench, create } = await prepare('streams')
+  bench.configure('h', { 'streams.initial.rebalance.delay.ms': '3000' })
+  await create('b').beat({ groupId: 'h' })
+  const a = create('a')
+  await settle(a)
+  assert.equal(a.owned.size, 2)
 })
