@@ -15,6 +15,7 @@ async function serve(t: TestContext) {
   async function* events({ url, signal }: ConsoleRequest) {
     try {
       yield 'event'
+      if (url.includes('busy')) yield 'second event'
       assert.ok(!url.includes('broken'))
       await once(signal, 'abort')
     } finally {
@@ -63,4 +64,27 @@ test('a socket that is refused, invalid or cannot be read is closed, and so is i
   ] as const)
     await assert.rejects(once(open(topic), 'open'), reason)
   assert.equal((await once(open('broken'), 'close'))[0], 1011)
+})
+
+test('no further event or response is made while a client has not taken the last one', async (t) => {
+  const { send } = WebSocket.prototype
+  const held = t.mock.method(WebSocket.prototype, 'send', () => {}).mock
+  const socket = (await serve(t)).open('busy')
+  await once(socket, 'open')
+  for (const message of ['200', '201']) Reflect.apply(send, socket, [message])
+  socket.ping()
+  await once(socket, 'pong')
+  assert.deepEqual(
+    held.calls.map((call) => call.arguments.at(0)),
+    ['event', '{"sent":7}']
+  )
+})
+
+test('a message that is too large closes only its socket', async (t) => {
+  const { open, readingEnded } = await serve(t)
+  const socket = open('t')
+  await once(socket, 'message')
+  socket.send(Buffer.alloc(2 ** 21 + 1))
+  assert.equal((await once(socket, 'close'))[0], 1009)
+  await readingEnded
 })

@@ -89,7 +89,7 @@ test('an interrupted first format is completed, and logs without meta.properties
   await disk.removeTree('/b')
   assert.equal(await start(), clusterId)
   for (const path of ['/a', '/b']) await disk.unlink(`${path}/meta.properties`)
-  await disk.mkdir('/b/orders-0')
+  for (const name of ['lost+found', 'orders-0']) await disk.mkdir(`/b/${name}`)
   await assert.rejects(start(), { code: 'STORAGE_NOT_FORMATTED' })
 })
 

@@ -54,6 +54,9 @@ test('a console without a login is not opened to other machines when there are A
     serveNodeConsole(planFor(['PLAINTEXT'], { ...ACLS, 'odradek.console.listener': ':0' })),
     /would bypass the ACLs/
   )
+  const local = await serveNodeConsole(planFor(['PLAINTEXT'], ACLS), { host, port: 0 })
+  await local?.close?.()
+  assert.match(String(local?.text), /^http:/)
 })
 
 test('a taken default port gives way to a free one, a taken configured port is an error, and off is off', async () => {

@@ -1,14 +1,17 @@
 // The programs of child processes, loaded into this one.
 import assert from 'node:assert/strict'
+import { EventEmitter } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { compileFunction, Script } from 'node:vm'
 import threads from 'node:worker_threads'
+import { Kafka } from '@odradek/client'
 import { BatchChecks } from '@odradek/registry-server/batch-checks'
+import { Channel, type TaskCalls, type WorkerCalls } from '../src/connect/tasks/channel.ts'
 import { startWatchdog } from '../src/connect/tasks/watchdog.ts'
-import { fakeParent, fakeTime, occupyPort, temporaryFolder, until } from './fakes.ts'
+import { fakeParent, fakeTime, occupyPort, temporaryFolder, turn, until } from './fakes.ts'
 
 const LIMITS = { workerPid: 7, memoryBytesMax: 100 }
 let loads = 0
@@ -92,6 +95,80 @@ test('a task that is stopped while it loads never starts, and its process exits 
     )
   }
 })
+
+const COUNTING_SOURCE = `export default {
+  type: 'source', name: 'count', version: '1',
+  async *read({ offsetOf, signal }) {
+    const partition = { file: 'a' }
+    yield { topic: 't', value: 'v', partition, offset: { next: (await offsetOf(partition)).next + 1 } }
+    if (!signal.aborted) await new Promise((resolve) => signal.addEventListener('abort', resolve))
+  }
+}`
+
+/** Runs the program of a source, whose producer accepts everything. Its worker refuses the call `failing`. */
+async function runSource(t: TestContext, { isExactlyOnce = false, isPaused = false, failing = '' }) {
+  const [{ events }, file] = [fakeParent(t), join(temporaryFolder(t), 'count.mjs')]
+  fakeThreads(t)
+  writeFileSync(file, COUNTING_SOURCE)
+  const accept = async (_topic: string, _record: object, onResult?: (error: null) => void) => onResult?.(null)
+  const producer = new Proxy({}, { get: () => accept })
+  const producers = t.mock.method(Kafka.prototype, 'producer', () => producer).mock
+  const converter = 'org.apache.kafka.connect.storage.StringConverter'
+  const worker = {
+    'bootstrap.servers': `127.0.0.1:${await occupyPort(t)}`,
+    'key.converter': converter,
+    'value.converter': converter
+  }
+  const calls: string[] = []
+  const noting = ['readOffset', 'writeOffsets', 'copyOffsets', 'fence', 'verify', 'onTopics', 'onEnd'].map((name) => [
+    name,
+    (given = '') => {
+      calls.push(`${name} ${given}`.split('\n')[0].trim())
+      return name === failing ? Promise.reject(new Error('refused')) : '{"next":7}'
+    }
+  ])
+  const port = Object.assign(new EventEmitter(), { send: (message: unknown) => events.emit('message', message) })
+  process.send = (message: unknown) => port.emit('message', message)
+  const channel: Channel<WorkerCalls, TaskCalls> = new Channel(port, {
+    ...Object.fromEntries(noting),
+    assignment() {
+      channel.notify('pause', isPaused)
+      const exactlyOnce = isExactlyOnce ? { transactionalId: 'id', offsetsTopic: 'offsets' } : undefined
+      const task = { id: { connector: 'c', task: 0 }, connector: 'count', settings: {}, connectorSettings: {} }
+      return { ...LIMITS, ...task, worker, exactlyOnce, packageFiles: [file], providers: {} }
+    }
+  })
+  const running = load('connect/tasks/program')
+  await until(() => producers.callCount() + calls.length > 0)
+  const stop = async () => {
+    await until(() => calls.some((call) => /^on/.test(call)))
+    await Promise.all([channel.call('stop'), running])
+    return calls.filter((call) => call !== 'onTopics t')
+  }
+  return { calls, channel, stop }
+}
+
+const [READ, OFFSET] = ['readOffset {"file":"a"}', '{"file":"a"},{"next":8}']
+
+test('a task that was paused while it loaded sends nothing, and stores its offsets before its process ends', async (t) => {
+  const { calls, channel, stop } = await runSource(t, { isPaused: true })
+  const early = await turn()
+    .then(turn)
+    .then(() => [...calls])
+  channel.notify('pause', false)
+  assert.deepEqual(await stop(), [READ, `writeOffsets ${OFFSET}`, 'onEnd'])
+  assert.deepEqual(
+    [early, calls].map((each) => each.includes('onTopics t')),
+    [false, true]
+  )
+})
+
+for (const [count, failing] of ['fence', 'verify', 'readOffset', 'nothing'].entries())
+  test(`an exactly-once task in a process goes no further than its worker lets it when that refuses ${failing}`, async (t) => {
+    const { stop } = await runSource(t, { isExactlyOnce: true, failing })
+    const steps = ['fence', 'verify', READ, `copyOffsets ${OFFSET}`].slice(0, count + 1)
+    assert.deepEqual(await stop(), [...steps, failing === 'nothing' ? 'onEnd' : 'onEnd Error: refused'])
+  })
 
 /** Each run of the work uses the next time of `cpuMs` and is stopped, or succeeds when there is none. */
 async function loadChecker(t: TestContext, isQuick: boolean) {

@@ -8,7 +8,7 @@ import { Guard } from '../src/registry/guard.ts'
 import { LargeSchemas } from '../src/registry/large-schemas.ts'
 import { Visitors } from '../src/registry/visitors.ts'
 import { Logins } from '../src/services/logins.ts'
-import { assertPending, fakeProcesses, fakeTime, nodeConfig } from './fakes.ts'
+import { assertPending, fakeProcesses, fakeTime, nodeConfig, replaceDispose } from './fakes.ts'
 
 test('a large schema whose process ends or hangs fails alone, and gives its place back', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] })
@@ -251,7 +251,7 @@ test('a token is named by the claim of the listener that accepts it, and all lis
     username === 'root' ? undefined : {}
   ).mock
   const closed = new Set<object>()
-  t.mock.method(Logins.prototype, Symbol.asyncDispose, function (this: object) {
+  replaceDispose(t, Logins.prototype, function (this: object) {
     return setImmediate().then(() => closed.add(this))
   })
   const login = { brokers: '', settings: {} }

@@ -14,7 +14,7 @@ import { createConsoleHandler } from '../src/console/server.ts'
 import { severalClusters } from '../src/console/several-clusters.ts'
 import { Visits } from '../src/console/visits.ts'
 import { Logins } from '../src/services/logins.ts'
-import { fakeTime } from './fakes.ts'
+import { fakeTime, replaceDispose } from './fakes.ts'
 
 const brokers = '127.0.0.1:1'
 
@@ -148,7 +148,7 @@ test('a registry gets the password of a visitor only if it is that of the node',
       { ...access, inheritsLogin },
       { username, password: 'p' }
     )
-    await assert.rejects(async () => (await schemaRegistry?.())?.getLatest('s'), seen)
+    await assert.rejects(async () => ((await schemaRegistry?.()) as SchemaRegistry | undefined)?.getLatest('s'), seen)
     assert.equal(isRegistryShared, !inheritsLogin)
   }
 })
@@ -163,4 +163,23 @@ test('a console that takes samples stays open without visitors, until the sample
     assert.equal(await pass(600_000).then(() => idles), expected)
     isRunning = false
   }
+})
+
+test("a login is checked with its visitor's address and signal, and a closed console is not idle later", async (t) => {
+  const pass = fakeTime(t)
+  const checks = t.mock.method(Logins.prototype, 'clientsFor', async () => undefined).mock
+  const events: string[] = []
+  replaceDispose(t, Logins.prototype, () => pass(0).then(() => events.push('closed')))
+  const visits = new Visits({ brokers, settings: {}, hasLogin: true, onIdle: () => events.push('idle') })
+  const gone = new AbortController()
+  const headers = { host: 'localhost', authorization: `Basic ${btoa('ann:p')}` }
+  await visits.answer({ method: 'GET', url: '/api/topics', headers, body: '', address: 'a', signal: gone.signal })
+  gone.abort()
+  assert.deepEqual(checks.calls[0].arguments, [
+    { username: 'ann', password: 'p' },
+    { address: 'a', signal: gone.signal }
+  ])
+  await visits.close().then(() => events.push('done'))
+  await pass(600_000)
+  assert.deepEqual(events, ['closed', 'done'])
 })

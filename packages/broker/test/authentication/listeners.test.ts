@@ -481,6 +481,15 @@ describe('with certificates,', () => {
     await assert.rejects(openNode({ [`${TWO}ssl.principal.mapping.rules`]: 'nonsense' }), /nonsense/)
   })
 
+  test('a setting without a prefix applies to all listeners at once', async () => {
+    const { node, stores } = await openNode()
+    await node.change({ 'ssl.client.auth': 'required' })
+    assert.deepEqual(
+      stores.map((tls) => tls?.current.clientAuth),
+      ['required', 'required']
+    )
+  })
+
   test('a listener with SASL asks for one only by its own setting', async () => {
     const settings = { 'ssl.client.auth': 'required', [`${TWO}ssl.client.auth`]: 'requested' }
     for (const [protocol, inherited] of [

@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { type ClientRequest, request } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Readable } from 'node:stream'
+import { PassThrough, Readable } from 'node:stream'
 import { after, test } from 'node:test'
 import { type ConnectRecord, JsonConverter, type SinkConnector, type SourceConnector, writeTo } from '@odradek/connect'
 import type { HttpHandler } from '@odradek/world'
@@ -132,4 +132,25 @@ test('a package has transforms, predicates and converters, and all plug-ins get 
   assert.throws(() => plugins.part('predicate', 'late', 'type').create({}, context)(record), /true or false/)
   const converter = plugins.part('converter', 'topic', 'type').create({}, context)
   assert.deepEqual(converter.toConnect(null, 't'), { schema: null, value: 't' })
+})
+
+test('a failure of the standard streams fails a file connector, and its stop ends the reading', async (t) => {
+  const { plugins } = await loadPlugins(world, '1', {})
+  for (const isStopped of [true, false]) {
+    const [stdin, stop] = [new PassThrough(), new AbortController()]
+    const { mock } = t.mock.getter(process, 'stdin', () => stdin)
+    const context = { settings: { topic: 't' }, signal: stop.signal, offsetOf: async () => undefined }
+    const next = (plugins.get('FileStreamSource') as SourceConnector)
+      .read(context as never)
+      [Symbol.asyncIterator]()
+      .next()
+    await once(stdin, 'resume')
+    if (isStopped) stop.abort()
+    else stdin.emit('error', new Error('EIO'))
+    assert.deepEqual([await next.then(({ done }) => done, String), stdin.isPaused()], [isStopped || 'Error: EIO', true])
+    mock.restore()
+  }
+  const broken = { write: (_: string, done: (error: Error) => void) => done(new Error('EPIPE')) }
+  t.mock.getter(process, 'stdout', () => broken)
+  await assert.rejects(writeTo(plugins.get('FileStreamSink') as SinkConnector, {}, [{ value: 'x' }]), /EPIPE/)
 })

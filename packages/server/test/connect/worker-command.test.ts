@@ -3,7 +3,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { createConfigResolver } from '../../src/connect/worker-command.ts'
+import { aborted, createConfigResolver } from '../../src/connect/worker-command.ts'
+import { assertPending } from '../fakes.ts'
 
 test('CVE-2024-31141: a connector reads files of the worker only through the providers of the worker', () => {
   const folder = mkdtempSync(join(tmpdir(), 'odradek-worker-'))
@@ -26,4 +27,12 @@ test('CVE-2024-31141: a connector reads files of the worker only through the pro
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }
+})
+
+test('a worker waits for its stop, also for one that has come during its start', async () => {
+  const stop = new AbortController()
+  const waiting = aborted(stop.signal)
+  await assertPending(waiting)
+  stop.abort()
+  await Promise.all([waiting, aborted(stop.signal)])
 })

@@ -177,7 +177,7 @@ test('each address has its own limit under both of its spellings, and a closed c
   const refusals = (...addresses: string[]) => addresses.map((address) => open(address).destroyed)
   const first = open('127.0.0.2')
   assert.deepEqual(refusals('::ffff:127.0.0.2', '127.0.0.2', 'b'), [false, true, false])
-  await setImmediate(Object.assign(first, { remoteAddress: undefined }).destroy())
+  await setImmediate(Object.assign(first, { remoteAddress: '' }).destroy())
   assert.deepEqual(refusals('127.0.0.2', '127.0.0.2'), [false, true])
 })
 
