@@ -39,8 +39,9 @@ async function examine(pair: Pair, source: string, { topics, problems }: FlowSta
     const entries = new Map<string, T>()
     if (existing.has(topic))
       await pair.readInternalTopic(pair.targetKafka, topic, ({ rawKey, rawValue }) => {
-        if (rawValue === null) entries.delete(String(rawKey))
-        else entries.set(String(rawKey), JSON.parse(String(rawValue)))
+        const value = rawValue === null ? null : parseOrNull(String(rawValue))
+        if (value === null) entries.delete(String(rawKey))
+        else entries.set(String(rawKey), value as T)
       })
     return entries
   }
@@ -82,6 +83,15 @@ async function examine(pair: Pair, source: string, { topics, problems }: FlowSta
   }
 }
 
+/** Other programs can write to the workers' topics, and compaction keeps their records. */
+function parseOrNull(text: string): unknown {
+  try {
+    return JSON.parse(text)
+  } catch {
+    return null
+  }
+}
+
 type StoredOffset = (Incident | { readonly kind?: undefined; readonly offset: number }) & { readonly topicId?: unknown }
 
 /** The next offset of each partition of the topics in `ids`, and the incidents that are still open. */
@@ -89,7 +99,10 @@ function readProgress(pair: Pair, offsets: ReadonlyMap<string, StoredOffset>, id
   const positions = new Map<string, number>()
   const found: [name: string, Incident][] = []
   for (const [key, stored] of offsets) {
-    const [connector, { cluster, topic, partition }] = JSON.parse(key) as [string, Record<string, unknown>]
+    const parsed = parseOrNull(key)
+    if (!Array.isArray(parsed)) continue
+    const [connector, sourcePartition] = parsed as [unknown, Record<string, unknown> | null]
+    const { cluster, topic, partition } = sourcePartition ?? {}
     if (connector !== 'MirrorSourceConnector' || cluster !== pair.source || !ids.has(String(topic))) continue
     if (isOtherTopic(knownId(stored.topicId), ids.get(String(topic)))) continue
     const name = topicPartitionKey({ topic: String(topic), partition: Number(partition) })

@@ -203,6 +203,7 @@ test('the status names each open problem, also a cluster that is away', async (t
     [key(1, 'gap'), { kind: 'gap', atMs: 0 }],
     [key(0, 'gap'), { kind: 'gap', from: 1, offset: 2, atMs: 1 }],
     [key(2, 'refusal'), { kind: 'refusal', offset: 5, topicId: SECOND_ID }],
+    ...['{', 'null', '{}', '[]', '["MirrorSourceConnector",null]'].map((bad) => [bad, { offset: 0 }]),
     [key(1), { offset: 9 }],
     [key(1, 'refusal'), { kind: 'refusal', offset: 9 }]
   ]
@@ -225,6 +226,7 @@ test('the status names each open problem, also a cluster that is away', async (t
     'readInternalTopic',
     async (_: unknown, topic: string, onRecord: (record: object) => void) => {
       await setImmediate()
+      for (const rawValue of ['{', 'null']) onRecord({ rawKey: key(5), rawValue })
       for (const [rawKey, value] of topic.includes('status') ? statuses : offsets)
         onRecord({ rawKey, rawValue: value && JSON.stringify(value) })
     }
