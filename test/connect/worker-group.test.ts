@@ -117,3 +117,21 @@ test('the eager protocol replaces all work in each round', async (t) => {
   assert.deepEqual([await round({ b: '' }), group.running, owners()], ['+0+2,+1+3 0', parseWork('02'), 'abab'])
   assert.throws(() => lead(t, { 'connect.protocol': 'lazy' }), /Invalid value lazy/)
 })
+
+test('a second worker that leaves does not extend the delay, and the work of both is assigned after it', async (t) => {
+  const { world, round, owners } = lead(t)
+  await round({ b: '', c: '' })
+  assert.deepEqual([await round({ c: '2' }), owners()], [', 5000', 'a?ca'])
+  await world.advance(2000)
+  assert.deepEqual([await round({}), owners()], [' 3000', 'a??a'])
+  await world.advance(3001)
+  assert.deepEqual([await round({}), owners()], ['+1+2 0', 'aaaa'])
+})
+
+test('a leader keeps its work through a round that fails or is lost', async (t) => {
+  const { group, round } = lead(t)
+  await round({})
+  await round({ b: '', c: '' }, { configOffset: 8 })
+  await round({ b: '', c: '' }, { isLost: true })
+  assert.deepEqual([group.running, group.generationId], [parseWork('0123'), 2])
+})

@@ -1,0 +1,91 @@
+// Foreign-key joins whose subscriptions and responses are delayed, overtake each other, or fail.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { StreamsBuilder } from '../../src/index.ts'
+import type { OutgoingRecord } from '../../src/processor/running-nodes.ts'
+import { text } from '../failures/fake-cluster.ts'
+import { TaskRun } from '../task-run.ts'
+
+/** A value of L begins with its foreign key, or with `-` for none. The joiner fails when both values have a `!`. */
+function start(kind: 'join' | 'leftJoin', { isVersioned = false } = {}) {
+  const builder = new StreamsBuilder()
+  const table = (store: string) => builder.table(store, isVersioned ? { ...text, store, historyMs: 100 } : text)
+  const foreignKeyOf = (_: unknown, value: unknown) => (String(value)[0] === '-' ? null : String(value)[0])
+  const joiner = (left: unknown, right: unknown): string =>
+    /!.*!/.test(`${left}${right}`) ? assert.fail() : `${left}+${right}`
+  const [left, right] = [table('L'), table('R')]
+  const joined = kind === 'join' ? left.join(right, foreignKeyOf, joiner) : left.leftJoin(right, foreignKeyOf, joiner)
+  joined.toStream().to('out', text)
+  const results: string[] = []
+  const underway: OutgoingRecord[] = []
+  const run = new TaskRun(builder.build(), {
+    send(record) {
+      if (record.topic === 'out') results.push(`${record.key}=${record.value}`)
+      else if (!record.topic.endsWith('-changelog')) underway.push(record)
+    },
+    onFailure: () => void results.push('failed')
+  })
+  run.task.start()
+  /** `La=x1@5` is a record of the topic L with the key a, the value x1 and the time 5. `La=` deletes. */
+  const write = async (records: string): Promise<void> => {
+    for (const record of records.split(' ')) {
+      const [value, time = '10'] = record.slice(3).split('@')
+      run.add(record[0], record[1], value || null, Number(time))
+      await run.work()
+    }
+  }
+  const deliver = async (): Promise<void> => {
+    for (const { topic, key, value } of underway.splice(0)) {
+      run.add(topic, key, value, 10)
+      await run.work()
+    }
+  }
+  const settle = async (): Promise<string> => {
+    for (let round = 0; round < 4; round++) await deliver()
+    assert.deepEqual(underway, [])
+    return results.splice(0).join(' ')
+  }
+  return { write, deliver, settle, underway, pipe: (records: string) => write(records).then(settle) }
+}
+
+for (const kind of ['join', 'leftJoin'] as const) {
+  test(`${kind}: a row that moves or is deleted ends its own subscription, and no other`, async () => {
+    const { pipe } = start(kind)
+    await pipe('Rx=X Ry=Y La=x Lb=x Lc=y Ld=y')
+    assert.equal(await pipe('La=y Lc='), 'a=y+Y c=null')
+    assert.equal(await pipe('Rx=X2 Ry=Y2'), 'b=x+X2 a=y+Y2 d=y+Y2')
+    assert.equal(await pipe('Ry= Lb=-'), kind === 'join' ? 'a=null d=null b=null' : 'a=y+null d=y+null b=-+null')
+    assert.equal(await pipe('Rx=X3'), '')
+  })
+
+  test(`${kind}: a response that was overtaken neither replaces nor deletes the newer result`, async () => {
+    const { pipe, write, deliver, settle, underway } = start(kind)
+    await pipe('Rx=X Ry=Y La=x Lb=x')
+    await write('La=x2 Lb=z La=y Lb=y')
+    await deliver()
+    underway.reverse()
+    assert.deepEqual(new Set((await settle()).split(' ')), new Set(['a=y+Y', 'b=y+Y']))
+  })
+
+  test(`${kind}: a row whose joiner fails is skipped alone, and stays subscribed`, async () => {
+    const { pipe } = start(kind)
+    await pipe('Rx=X La=x! Lb=x Lc=x!')
+    assert.equal(await pipe('Rx=X!'), 'failed b=x+X! failed')
+    assert.equal(await pipe('Rx=X2'), 'a=x!+X2 b=x+X2 c=x!+X2')
+  })
+
+  test(`${kind}: late versions of either table change neither results nor subscriptions`, async () => {
+    const { pipe } = start(kind, { isVersioned: true })
+    await pipe('Rx=X Ry=Y La=x Lb=y')
+    assert.equal(await pipe('La=y@5 Ry=old@5'), '')
+    assert.equal(await pipe('Rx=X2 Ry=Y2'), 'a=x+X2 b=y+Y2')
+  })
+}
+
+test('a row that loses its partner is deleted, also when it changes again before the response', async () => {
+  const { pipe } = start('join')
+  await pipe('Rx=X La=x Lb=x')
+  assert.equal(await pipe('La=z1 La=z2'), 'a=null')
+  assert.equal(await pipe('Lb=-1 Lb=-2'), 'b=null')
+  assert.equal(await pipe('Rx=X2 Rz=Z'), 'a=z2+Z')
+})
