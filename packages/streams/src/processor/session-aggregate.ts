@@ -128,21 +128,22 @@ class SessionProcessor<K, V, VOut> implements TimedProcessor {
       end = Math.max(end, window.end)
     }
     if (end < this.#closeTime) return this.#context.dropped(`its session from ${start} to ${end} is closed`)
-    // A record whose aggregator fails may be skipped, and must not have removed any session by then.
+    // A record whose aggregator or serializer fails may be skipped, and must not have removed any session by then.
     aggregate = add(key, value, aggregate)
-    if (start !== timestamp || end !== timestamp)
-      for (const [session] of found) {
-        // The aggregator may have changed the value that was read before.
-        const old =
-          this.#sendsOld && !this.#isHeldBack
-            ? this.#store.fetchSession(key, session.window.start, session.window.end)
-            : undefined
-        this.#store.remove(session)
-        this.#forward(session, { newValue: null, oldValue: old ?? null })
-      }
     const session = new Windowed(key, { start, end })
-    this.#store.put(session, aggregate)
+    this.#store.put(session, aggregate, () => {
+      if (start !== timestamp || end !== timestamp) for (const [merged] of found) this.#remove(merged)
+    })
     this.#forward(session, { newValue: aggregate, oldValue: null })
+  }
+
+  #remove(session: Windowed<K>): void {
+    const { key, window } = session
+    // The aggregator may have changed the value that was read before.
+    const old =
+      this.#sendsOld && !this.#isHeldBack ? this.#store.fetchSession(key, window.start, window.end) : undefined
+    this.#store.remove(session)
+    this.#forward(session, { newValue: null, oldValue: old ?? null })
   }
 
   #forward(session: Windowed<K>, values: Omit<Change<VOut>, 'isLatest'>): void {

@@ -62,6 +62,8 @@ export class TableMap<K, V, VOut> implements TableOperator<K, VOut> {
   readonly #materialized: Materialization<K, VOut> | undefined
   readonly #isFilter: boolean
   #sendsOld = false
+  /** Joins and aggregations need old values. Filters use them only to forward less. */
+  #needsOld = false
   /** For a versioned parent each change counts, also one between two missing values. */
   isVersioned = false
 
@@ -108,12 +110,22 @@ export class TableMap<K, V, VOut> implements TableOperator<K, VOut> {
   }
 
   sendOldValues(force: boolean): boolean {
+    this.#needsOld ||= force
     if (this.#materialized !== undefined || this.#parent.sendOldValues(force)) this.#sendsOld = true
     return this.#sendsOld
   }
 
   get(): Processor {
     const map = (key: K, value: V | null): VOut | null => (value === null ? null : (this.#mapper(key, value) ?? null))
+    const mapOld = (key: K, { oldValue, isOldUnknown }: Change<V>): VOut | null | undefined => {
+      try {
+        return isOldUnknown ? undefined : map(key, oldValue)
+      } catch (error) {
+        if (this.#needsOld) throw error
+        // The parent keeps a value that was skipped here, which is no fault of the record that replaces it.
+        return undefined
+      }
+    }
     const sendsOld = this.#sendsOld
     let writer: TableWriter<K, VOut>
     return {
@@ -126,7 +138,7 @@ export class TableMap<K, V, VOut> implements TableOperator<K, VOut> {
         const oldValue = !sendsOld
           ? null
           : writer.access === undefined
-            ? map(key, value.oldValue)
+            ? mapOld(key, value)
             : (writer.access.get(key)?.value ?? null)
         if (this.#isFilter && sendsOld && !this.isVersioned && newValue === null && oldValue === null) return
         writer.write(record as StreamRecord<K>, newValue, oldValue)
@@ -202,6 +214,8 @@ export class TableTransform<K, V, VOut> implements TableOperator<K, VOut> {
 
   get(): Processor {
     const transformer = this.#make()
+    const transformOld = (key: K, { oldValue, isOldUnknown }: Change<V>): VOut | null | undefined =>
+      isOldUnknown ? undefined : (transformer.transform(key, oldValue) ?? null)
     const sendsOld = this.#sendsOld
     let writer: TableWriter<K, VOut>
     return {
@@ -216,7 +230,7 @@ export class TableTransform<K, V, VOut> implements TableOperator<K, VOut> {
         const oldValue = !sendsOld
           ? null
           : access === undefined
-            ? (transformer.transform(key, value.oldValue) ?? null)
+            ? transformOld(key, value)
             : (access.get(key)?.value ?? null)
         writer.write(record as StreamRecord<K>, newValue, oldValue)
       },

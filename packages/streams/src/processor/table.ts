@@ -89,20 +89,21 @@ export class TableWriter<K, V> {
     this.#isHeldBack = this.access?.listen(forwardLater(context, sendsOld)) ?? false
   }
 
+  /** `oldValue` is undefined when it could not be computed. */
   write(
     record: StreamRecord<K, unknown>,
     newValue: V | null,
-    oldValue: V | null,
+    oldValue: V | null | undefined,
     { timestamp, isLatest } = latestTimestamp(record)
   ): void {
     const outcome = this.access?.put(record.key, newValue, timestamp)
     if (outcome === 'expired' || this.#isHeldBack) return
     const change = {
       newValue,
-      oldValue: this.#sendsOld ? oldValue : null,
+      oldValue: this.#sendsOld ? (oldValue ?? null) : null,
       isLatest: outcome === undefined ? isLatest : outcome === 'latest'
     }
-    const changed = record.withValue(change)
+    const changed = record.withValue(oldValue === undefined ? { ...change, isOldUnknown: true } : change)
     this.#context.forward(timestamp === record.timestamp ? changed : changed.withTimestamp(timestamp))
   }
 }

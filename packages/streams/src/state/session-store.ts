@@ -56,10 +56,11 @@ export abstract class SessionBase<K, Raw, V>
     })
   }
 
-  /** null removes the session. */
-  put(session: Windowed<K>, value: V | null): void {
+  /** null removes the session. `onSerialized` runs before the store changes, unless a serializer fails. */
+  put(session: Windowed<K>, value: V | null, onSerialized?: () => void): void {
     const text = toLatin1(this.#sessionKey(session))
     const after = value === null ? null : this.encode(value)
+    onSerialized?.()
     const before = this.context.cache?.has(text) === false ? this.#segments.get(session.window.end, text) : undefined
     this.#write(text, after)
     this.changed({ key: text, before, after, headers: undefined })

@@ -243,3 +243,62 @@ test('a record of an outer join stays unmatched when its only partner is skipped
   const joiner = (left: unknown, right: unknown): string => (right === null ? pair(left, right) : assert.fail())
   assert.equal(await start(outerJoin(undefined, joiner), SKIPPING).pipe('La1', 'Ra2', 'Lb20'), 'dead:a=Ra2@2 La1+@1')
 })
+
+for (const hasHeaders of [false, true])
+  test(`an aggregate that cannot be serialized leaves the sessions that it would have merged, ${hasHeaders ? 'with' : 'without'} headers`, async () => {
+    const builder = new StreamsBuilder()
+    const value = {
+      serialize: (sum: string) => (sum.includes('La10') ? assert.fail() : Buffer.from(sum)),
+      deserialize: (bytes: Buffer) => String(bytes)
+    }
+    builder
+      .stream('L', text)
+      .groupByKey()
+      .windowedBy(new SessionWindows(10, { graceMs: 50 }))
+      .reduce(pair, { value })
+      .toStream()
+      .selectKey(({ key }) => key)
+      .to('out', text)
+    const { pipe } = start(builder.build(), { ...SKIPPING, dslStores: { hasHeaders, isInMemory: true } })
+    assert.equal(await pipe('La1', 'La19', 'La10'), 'La1@1 La19@19 dead:a=La10@10')
+    assert.equal(await pipe('La11'), 'null@1 null@19 La1+La19+La11@19')
+  })
+
+const failAt2 = (_: unknown, value: unknown): string => (String(value).endsWith('2') ? assert.fail() : String(value))
+
+test('the update or removal after a skipped value passes the filters and mappers of a table', async () => {
+  const builder = new StreamsBuilder()
+  const table = (topic: string) => builder.table(topic, { ...text, store: topic })
+  const isKept = (_: unknown, value: unknown): boolean => !String(value).endsWith('b3')
+  const tables = {
+    F: table('F').filter((key, value) => isKept(key, failAt2(key, value))),
+    M: table('M').mapValues(failAt2).filter(isKept).filter(isKept),
+    T: table('T')
+      .mapValues(failAt2)
+      .transformValues(() => ({ transform: (_, value) => value }))
+      .filter(isKept)
+  }
+  for (const each of Object.values(tables)) each.toStream().to('out', text)
+  const { pipe } = start(builder.build(), SKIPPING)
+  for (const topic of Object.keys(tables))
+    assert.equal(
+      await pipe(...['a1', 'b1', 'a2', 'b2', 'a3', 'b3', 'b3'].map((record) => topic + record)),
+      '_a1@1 _b1@1 dead:a=_a2@2 dead:b=_b2@2 _a3@3 null@3'.replaceAll('_', topic)
+    )
+})
+
+test('a row is not added to a group again when its old value cannot be subtracted, which a store prevents', async () => {
+  for (const [options, expected] of [
+    [{}, 'La1@1 dead:a=La2@2 dead:a=La3@3'],
+    [{ ...text, store: 'mapped' }, 'La1@1 dead:a=La2@2 La3@3']
+  ] as const) {
+    const builder = new StreamsBuilder()
+    const table = builder.table('L', text).mapValues(failAt2, options)
+    table.groupBy((key, value) => [key, value], text).count()
+    table
+      .filter(() => true)
+      .toStream()
+      .to('out', text)
+    assert.equal(await start(builder.build(), SKIPPING).pipe('La1', 'La2', 'La3'), expected)
+  }
+})
