@@ -61,6 +61,14 @@ export class CopyChecks {
     return this.#faults.has(segmentId) || this.#suspectedOffsets.has(segmentId)
   }
 
+  /** The offset to look up in the index of a copy: a later one for an intact batch that directly follows damage. */
+  lookupOffset({ segmentId }: RemoteSegment, offset: number): number {
+    const spoiled = this.#faults
+      .get(segmentId)
+      ?.spoiled.find((each) => each.startOffset <= offset && offset < each.endOffset)
+    return spoiled === undefined || this.#isLost(segmentId, offset) ? offset : spoiled.endOffset
+  }
+
   suspect({ segmentId }: RemoteSegment, offset: number): void {
     if (this.#isLost(segmentId, offset)) return
     this.#suspectedOffsets.set(segmentId, offset)
@@ -180,7 +188,7 @@ export class CopyChecks {
       known !== undefined &&
       some.reason !== undefined &&
       some.lost.length > 0 === known.lost.length > 0 &&
-      some.lost.every((lost) => this.#isLost(segmentId, lost.endOffset - 1))
+      some.spoiled.every((each) => subtract(single(each.endOffset - 1), known.spoiled).length === 0)
     const { runs, ...fault } = isAsKnown ? { ...known, runs: [] } : await read(whole(segment))
     // A leader may have deleted the segment meanwhile.
     if (known === undefined) await metadata.catchUp(segment.topicIdPartition)

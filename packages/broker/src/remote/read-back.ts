@@ -16,6 +16,8 @@ export interface ReadBack {
   readonly runs: OffsetSpan[]
   /** The offsets that cannot be served. Some indexes are not needed for that. */
   readonly lost: OffsetSpan[]
+  /** The offsets for which the offset index leads to damage. Those that are not lost begin the next unit. */
+  readonly spoiled: OffsetSpan[]
   /** Undefined when all was intact. */
   reason?: string
   /** An object is absent, which it would also be in a wrong store. */
@@ -39,7 +41,7 @@ export async function readBack(
   signal: AbortSignal
 ): Promise<ReadBack> {
   const { segment } = span
-  const result: ReadBack = { runs: [], lost: [] }
+  const result: ReadBack = { runs: [], lost: [], spoiled: [] }
   const note = (error: unknown): void => {
     if (!isRemoteLoss(error)) throw error
     result.reason ??= errorText(error)
@@ -58,7 +60,7 @@ export async function readBack(
         for (let unit = first; unit < end; unit++) await readExtent(layout, chunkExtent(layout, unit, 0))
       else {
         note(error)
-        result.lost.push({
+        result.spoiled.push({
           startOffset: layout.offsets[first],
           endOffset: layout.offsets[end] ?? segment.endOffset + 1
         })
@@ -75,16 +77,19 @@ export async function readBack(
       (['timestamp', 'producerSnapshot', 'leaderEpoch'] as const).map((type) => check(type).catch(note))
     )
     await atMost(REQUESTS_AT_ONCE, extentsOver(layout, span, chunks.chunkBytesMax), (each) => readExtent(layout, each))
-    // An entry of the offset index has the last offset of its batch, so the loss may begin before it.
+    // An entry of the offset index has the last offset of its batch, so the loss may begin and end before one.
     const unread = subtract(span, result.runs)
-    const lost = result.lost.map(({ startOffset, endOffset }) => {
+    const lost = result.spoiled.map(({ startOffset, endOffset }) => {
       const around = unread.find((gap) => gap.startOffset <= startOffset && startOffset < gap.endOffset)
-      return { startOffset: around?.startOffset ?? startOffset, endOffset }
+      // No CRC covers the offset of the next batch, so it cannot claim the one that the index gives to the damage.
+      const next = result.runs.find((run) => startOffset < run.startOffset && run.startOffset < endOffset)
+      return { startOffset: around?.startOffset ?? startOffset, endOffset: next?.startOffset ?? endOffset }
     })
     return { ...result, lost }
   } catch (error) {
     note(error)
-    return { ...result, runs: [], lost: [{ startOffset: segment.startOffset, endOffset: segment.endOffset + 1 }] }
+    const lost = [{ startOffset: segment.startOffset, endOffset: segment.endOffset + 1 }]
+    return { ...result, runs: [], lost, spoiled: lost }
   }
 }
 

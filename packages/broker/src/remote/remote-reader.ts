@@ -237,7 +237,7 @@ export class RemoteReader implements RemoteRecords {
     const access = { mayLoad, isNarrow: this.#source.checks.isDoubted(segment) }
     const layout = chunks.layout(segment, access)
     if (layout === undefined || layout instanceof Promise) return layout && this.#watch(span, layout)
-    for (let unit = unitAt(layout, startOffset); ; ) {
+    for (let unit = unitAt(layout, this.#source.checks.lookupOffset(segment, startOffset)); ; ) {
       const extent = chunks.extent(segment, layout, unit, access)
       const chunk = chunks.chunk(segment, layout, extent, access)
       if (chunk === undefined || chunk instanceof Promise)

@@ -1,5 +1,6 @@
 // Copies whose batches have several records, and offsets that lie within a batch or a copy.
 import assert from 'node:assert/strict'
+import { iterateBatches } from '@odradek/protocol'
 import { parseAbortedTxns } from '@odradek/storage'
 import { isUnwanted } from '../../src/remote/expiry.ts'
 import { copiedEndOffset, isStored } from '../../src/remote/lineage.ts'
@@ -57,11 +58,32 @@ for (const [what, harm] of Object.entries<(replica: Replica) => unknown>({
       for (const start of [0, 4]) {
         log.advanceLogStartOffset(start)
         await checks.review(signal)
-        // The index names the next batch by its last offset, so readers find it only from there on.
-        assert.deepEqual(checks.lostSpans(), [span(Math.max(3, start), 8)])
+        assert.deepEqual(checks.lostSpans(), [span(Math.max(3, start), 6)])
       }
     }
   )
+
+for (const damaged of [[0], [3], [3, 6], [3, 9], [12]])
+  replicaTest(`giving up the damaged batches at ${damaged} keeps all other records`, '', async (replica) => {
+    replica.timestampAt = () => replica.world.clock.now()
+    await replica.write('33333|a')
+    await replica.tier()
+    for (const offset of damaged) replica.flip(0, offset)
+    const tiered = replica.start('leader')
+    await tiered.checks.findEvidence(span(0, 15), replica.signal)
+    await tiered.giveUp([span(0, 15)], async () => false)
+    for (const isRestarted of [false, true]) {
+      if (isRestarted) tiered.close()
+      const { checks } = isRestarted ? replica.start('leader') : tiered
+      const read = (offset: number) => replica.log.remote?.read(offset, ONE) ?? assert.fail()
+      for (let offset = 14; offset >= 0; offset--) {
+        const { buffers } = await read(offset).catch(() => checks.review(replica.signal).then(() => read(offset)))
+        const [{ count, baseOffset }] = iterateBatches(buffers[0])
+        const base = offset - (offset % 3)
+        assert.equal(count === 0 ? 'given up' : baseOffset, damaged.includes(base) ? 'given up' : base)
+      }
+    }
+  })
 
 replicaTest(
   'a copy is evidence for all its offsets, and is wanted while one of them is in the log',
