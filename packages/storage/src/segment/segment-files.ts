@@ -2,7 +2,7 @@
 // appends, and renaming and removing its files.
 
 import { INDEX_SUFFIX, SEGMENT_SUFFIXES, TIME_INDEX_SUFFIX } from '../directory/layout.ts'
-import type { StorageNode } from '../directory/log-directory.ts'
+import { isDiskFull, type StorageNode } from '../directory/log-directory.ts'
 import { WALK_BYTES } from './batch-walk.ts'
 import { Segment } from './segment.ts'
 import { findBatch, scanSegment } from './segment-scan.ts'
@@ -111,7 +111,10 @@ export async function rebuildIndexes(home: SegmentHome, segment: Segment): Promi
   segment.adoptIndexes(rebuilt)
   if (!segment.isSealed) return
   // The files are synced, because retention takes the age of the segment from the end of its time index.
-  await segment.saveIndexes(node.world.disk, path, { sync: true })
+  await segment.saveIndexes(node.world.disk, path, { sync: true }).catch((error: unknown) => {
+    // Unsaved entries stay in memory, where reads find them.
+    if (!isDiskFull(error)) throw error
+  })
   await reload(home, segment.offsets, segment.path(path, INDEX_SUFFIX))
   await reload(home, segment.times, segment.path(path, TIME_INDEX_SUFFIX))
 }

@@ -6,6 +6,7 @@
 import type { OffsetSpan } from '@odradek/base'
 import type { Disk } from '@odradek/world'
 import { INDEX_SUFFIX, offsetName, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX } from '../directory/layout.ts'
+import { isDiskFull } from '../directory/log-directory.ts'
 import type { LogFile } from './file-pool.ts'
 import { OFFSET_ENTRY_BYTES, OffsetIndex } from './offset-index.ts'
 import { TIME_ENTRY_BYTES, TimeIndex } from './time-index.ts'
@@ -215,7 +216,15 @@ export class Segment {
       const { saved, synced, entryBytes } = index
       const count = index.countBelow(below - this.baseOffset)
       if (isNew || saved < count || (sync && synced < count)) {
-        await writeAt(disk, this.path(directory, name + suffix), saved * entryBytes, index.unsaved(count), sync)
+        const path = this.path(directory, name + suffix)
+        try {
+          await writeAt(disk, path, saved * entryBytes, index.unsaved(count), sync)
+        } catch (error) {
+          // The next start would take a short file for the whole index, whereas a missing one is rebuilt.
+          const isStub = isNew && this.isSealed && index.saved === 0
+          if (isStub && isDiskFull(error) && (await disk.exists(path))) await disk.unlink(path)
+          throw error
+        }
         if (sync) index.synced = count
       }
       index.markSaved(count, !keepInMemory)

@@ -161,3 +161,19 @@ replicaTest('a truncation does not follow an index entry that points past its of
   await replica.write('f')
   assert.equal(await replica.read(), 'af')
 })
+
+for (const path of [/0\.index$/, /0\.timeindex$/])
+  for (const operation of ['write', 'sync'] as const)
+    replicaTest(
+      `reads go on when a full disk fails the ${operation} of a rebuilt ${path}`,
+      'abc|d',
+      async (replica) => {
+        await replica.restart('clean', () => replica.remove(0, ['.index']))
+        replica.node.storage.failNext({ operation, path, code: 'ENOSPC', times: 2 })
+        assert.deepEqual([await read(replica, 2), replica.log.directory.isOffline], [[NONE, 3], false])
+        await assert.rejects(replica.write('e'), { code: 'ENOSPC' })
+        assert.deepEqual(replica.files(path), [])
+        await replica.restart('kill')
+        assert.deepEqual([(await replica.log.offsetForTimestamp(1))?.offset, await replica.read()], [0, 'abcde'])
+      }
+    )
