@@ -182,3 +182,37 @@ test('each changed part of an address updates its voter', () => {
     assert.deepEqual(updateVoter([1, 2].map(voter), moved), [voter(1), moved])
   }
 })
+
+test('a vote counts unsynced records, and is stored with the directory of its candidate', async () => {
+  const member = await prepare()
+  let stored = ''
+  Object.assign(member.world, {
+    disk: { writeFileAtomic: async (_: string, bytes: Buffer) => (stored = String(bytes)) }
+  })
+  member.hold('sync')
+  await member.deliver({ records: batch(30, 5) })
+  for (const lastOffset of [39, 40]) {
+    const { response } = await member.ask(
+      VoteRequest,
+      onlyPartition({ replicaId: 3, replicaDirectoryId: directory(3), replicaEpoch: 9, lastOffsetEpoch: 5, lastOffset })
+    )
+    assert.partialDeepStrictEqual(response, having({ voteGranted: lastOffset === 40 }))
+  }
+  assert.partialDeepStrictEqual(JSON.parse(stored), { leaderEpoch: 9, votedId: 3, votedDirectoryId: directory(3) })
+})
+
+test('fetched records whose epochs fall within the response are dropped', async () => {
+  const member = await prepare()
+  await member.deliver({ records: Buffer.concat([batch(30, 7), batch(40, 6)]) })
+  assert.equal(member.raft.logEndOffset, 30)
+})
+
+test('a voter that returns with a shorter log counts with that log', async () => {
+  const member = await (await prepare()).lead()
+  await member.fetchBy(2, { fetchOffset: 10, lastFetchedEpoch: 2 })
+  const { response } = await member.ask(DescribeQuorumRequest, onlyPartition({}))
+  assert.partialDeepStrictEqual(
+    response,
+    having({ highWatermark: 33, currentVoters: [{ replicaId: 2, logEndOffset: 10 }] })
+  )
+})

@@ -514,3 +514,31 @@ test('repeated credentials count once', () => {
   errors(addAuth('alice:1'), addAuth('bob:1'), addAuth('alice:1'))
   assert.equal(client.identities.length, 3)
 })
+
+test('the deletion and the version of a private znode stay hidden under a public parent', () => {
+  const { errors, sent, processor, client } = setUp()
+  processor.watches.add('persistent', '/a', client)
+  const check: Request = [OpCode.check, (writer) => writer.text('/a').int32(0)]
+  assert.deepEqual(errors(create('/a', everyone(Permission.all & ~Permission.read)), check, remove('/a')), [
+    0,
+    ZkError.noAuth,
+    0
+  ])
+  assert.deepEqual(readEvents(sent), [])
+})
+
+test('the end of a session takes its sequential znodes, and neither its response nor a missed event comes before its commit', () => {
+  const { ask, connect, tree } = setUp()
+  const other = connect()
+  ask(create('/a'))
+  ask(create('/a/', OPEN_ACL, CreateFlag.ephemeralSequential))
+  assert.equal(ask([OpCode.closeSession, () => {}]).afterZxid, 5)
+  other.ask([OpCode.setWatches, (writer) => writer.int64(4).int32(1).text('/a/0000000000').int32(0).int32(0)])
+  assert.deepEqual([readEvents(other.sent), other.sent[0].afterZxid], [[`${EventType.deleted} /a/0000000000`], 5])
+  other.ask(setData('/a'))
+  assert.partialDeepStrictEqual(tree.nodes.get('/a'), { createdZxid: 3, childrenZxid: 5, modifiedZxid: 6 })
+})
+
+test('a later service with an empty tree gives out other session ids', () => {
+  assert.ok(setUp({ now: () => 2 }).client.sessionId > setUp().connect().client.sessionId)
+})

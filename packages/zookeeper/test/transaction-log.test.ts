@@ -267,3 +267,25 @@ scenario(
     )
   }
 )
+
+scenario(
+  'the second snapshot is whole and has the epoch of its last record, and only a committed offset is stored',
+  async (site) => {
+    const { sim, world, storage, log, loaded, append, acknowledge, depose, send } = site
+    append(3)
+    await acknowledge()
+    await depose()
+    await send({
+      records: Buffer.concat([4, 5, 6].map((offset) => batch(offset, 1, session(offset)))),
+      highWatermark: 7
+    })
+    await send({ records: batch(7, 2, session(7)), highWatermark: 7 })
+    const { tree } = await sim.complete(loadTree(world, loaded.store, loaded.log))
+    assert.deepEqual(
+      [loaded.store.latest, tree.nodes.size, tree.sessions.size],
+      [{ offset: 7, epoch: 1 }, log.tree.nodes.size, 7]
+    )
+    await sim.complete(log.close())
+    assert.equal(Number.parseInt(String(storage.peek('/data/__cluster_metadata-0/committed-offset')), 10), 7)
+  }
+)
