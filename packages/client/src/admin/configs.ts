@@ -190,10 +190,11 @@ export function incrementalAlterConfigs(
   )
 }
 
-/** A request may name a resource only once. */
+/** A request may name a resource and a setting only once, so the last change of a setting applies. */
 function alterResource(changes: readonly AlterConfigs[]) {
   const [{ type, name }] = changes
-  const ops = changes.flatMap((change) => change.ops)
+  const byName = new Map(changes.flatMap((change) => [...Map.groupBy(change.ops, (op) => op.name)]))
+  const ops = [...byName.values()].flat()
   const configs = ops.map((each) => {
     const value = each.value ?? null
     const op = each.op ?? (value === null ? 'DELETE' : 'SET')

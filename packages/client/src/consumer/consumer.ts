@@ -199,7 +199,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     return this.#assignment.list()
   }
 
-  /** Commits finished records (with automatic commits), leaves the group and drops the assignment. Await it before `subscribe`. */
+  /** Drops the assignment. A member first commits finished records (with automatic commits) and leaves its group. Await it before `subscribe`. */
   async unsubscribe({ timeoutMs = END_TIMEOUT_MS, signal }: CallOptions = {}): Promise<void> {
     const ending = new Ending(this.#cluster, 'Leaving the group', timeoutMs)
     await this.#unsubscribe(ending, signal).finally(() => ending.done(LEFT_ALONE))

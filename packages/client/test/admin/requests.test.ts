@@ -116,6 +116,7 @@ const CASES: [temporary: Code, lookup: string | undefined, cases: Case[]][] = [
         (admin) =>
           admin.incrementalAlterConfigs(
             [
+              { ...TOPIC, ops: [{ name: 'y', value: 1 }] },
               { ...TOPIC, ops: [{ name: 'x', value: 0 }] },
               { ...TOPIC, ops: [{ name: 'y' }] }
             ],
@@ -127,8 +128,8 @@ const CASES: [temporary: Code, lookup: string | undefined, cases: Case[]][] = [
           resources: [
             {
               configs: [
-                { name: 'x', configOperation: 0, value: '0' },
-                { name: 'y', configOperation: 1 }
+                { name: 'y', configOperation: 1 },
+                { name: 'x', configOperation: 0, value: '0' }
               ]
             }
           ]

@@ -402,17 +402,15 @@ for (const code of [
 test('attempts to connect follow the settings for their pauses and their timeouts', async (t) => {
   const brokers = new ScriptedBrokers(t)
   brokers.connectErrors[1] = LOST
-  const admin = brokers
-    .kafka()
-    .admin({
-      reconnectBackoffMs: 4000,
-      reconnectBackoffMaxMs: 4000,
-      socketConnectionSetupTimeoutMs: 100,
-      socketConnectionSetupTimeoutMaxMs: 100,
-      connectionsMaxIdleMs: 7,
-      requestTimeoutMs: 8,
-      defaultApiTimeoutMs: 6000
-    })
+  const admin = brokers.kafka().admin({
+    reconnectBackoffMs: 4000,
+    reconnectBackoffMaxMs: 4000,
+    socketConnectionSetupTimeoutMs: 100,
+    socketConnectionSetupTimeoutMaxMs: 100,
+    connectionsMaxIdleMs: 7,
+    requestTimeoutMs: 8,
+    defaultApiTimeoutMs: 6000
+  })
   const result = watch(admin.describeCluster())
   await brokers.advance(6000)
   const { idleMs, connectTimeoutMs = Infinity } = brokers.connects[1]
