@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { RetriableError, type Settings } from '@odradek/connect'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import type { HttpRequest } from '@odradek/world'
 import { lockTable } from '../../packages/connectors/src/iceberg/command/writer-lock.ts'
 import { addUnpartitionedSpec, evolveTable, loadTable } from '../../packages/connectors/src/iceberg/lake.ts'
@@ -160,7 +161,7 @@ test('a writer that is late for a version that was removed since commits again o
   const late = await open(FORGETFUL)
   late.lake.before(isAnyCommit, () => late.set(...'abc'))
   await late.lake.complete(late.set('late'))
-  assert.partialDeepStrictEqual((await late.load()).metadata.properties, { c: '', late: '' })
+  assertFields((await late.load()).metadata.properties, { c: '', late: '' })
   const { lake, load, set, versions } = await open(FORGETFUL)
   const stale = await load()
   await set(...'abc')
@@ -198,7 +199,7 @@ test('a bucket is tried again after growing waits, encrypts as asked, and must c
   lake.intercept = () => timesMs.push(lake.time.clock.monotonicMs()) < 5 && reply(503)
   await lake.complete(files.write('s3://lake/a', Buffer.of()))
   assert.deepEqual(timesMs, [0, 200, 600, 1400, 3000])
-  assert.partialDeepStrictEqual(lake.requests.at(-1)?.headers, {
+  assertFields(lake.requests.at(-1)?.headers, {
     'x-amz-server-side-encryption': 'aws:kms',
     'x-amz-server-side-encryption-aws-kms-key-id': 'k',
     'content-md5': '1B2M2Y8AsgTpgAmY7PhCfg=='

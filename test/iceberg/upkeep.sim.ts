@@ -1,6 +1,7 @@
 // Expiry and merges beside other writers.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { readManifestList } from '../../packages/connectors/src/iceberg/table/manifests.ts'
 import { commitSnapshot } from '../../packages/connectors/src/iceberg/table/snapshots.ts'
 import { expireSnapshots } from '../../packages/connectors/src/iceberg/upkeep/expiry.ts'
@@ -88,7 +89,7 @@ test('deletes are applied in rounds that fit the memory, and only the files of t
     { id: 1, n: 2 }
   ])
   assert.deepEqual([lake.parquetPaths.length, lake.objects.has(String(untouched))], [2, true])
-  assert.partialDeepStrictEqual(lake.metadata.snapshots, [
+  assertFields(lake.metadata.snapshots, [
     { 'sequence-number': 6, summary: { operation: 'replace', 'total-records': '2', 'total-delete-files': '0' } }
   ])
 })
@@ -227,7 +228,7 @@ test("expiry keeps a file that has moved to another manifest, and another writer
   await commitSnapshot(table, { ...EMPTY, replaces: { paths: new Set([foreign, removed.file_path]), sequence: 2 } })
   await expireSnapshots(table, 'main', 1)
   assert.deepEqual([lake.parquetPaths, await lake.files()], [[kept.file_path, foreign], [kept]])
-  assert.partialDeepStrictEqual(await readManifestList(table, table.metadata.snapshots[0]), [
+  assertFields(await readManifestList(table, table.metadata.snapshots[0]), [
     { min_sequence_number: 3, existing_files_count: 0, deleted_files_count: 1 },
     { min_sequence_number: 1, existing_files_count: 1, deleted_files_count: 1, added_files_count: 0 }
   ])

@@ -2,6 +2,7 @@
 // Runs alone, because it replaces the clients.
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { assertWholeOrStopped, type FakeCluster } from './fake/cluster.ts'
 import { openCommands } from './fake/commands.ts'
 import { createShop, refusing } from './fake/shop.ts'
@@ -106,7 +107,7 @@ test('a line of JSON keeps its time, key and headers', async (t) => {
   const record = { key: 'k', value: 'v', timestamp: 1_790_000_000_000, headers: { a: '1' } }
   await commands.run(`odradek produce orders -i json -k other -H b=2 < ${JSON.stringify(record)}`, cluster)
   assert.deepEqual(cluster.writes, ['send orders-* k=v a:1 b:2'])
-  assert.partialDeepStrictEqual(mock.calls[0].arguments[1], { timestamp: record.timestamp })
+  assertFields(mock.calls[0].arguments[1], { timestamp: record.timestamp })
 })
 
 test('a consumer that stops at the end prints no record that came after its start', async () => {

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { join, sep } from 'node:path'
 import { after, test } from 'node:test'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { assertWholeOrStopped, type FakeCluster, type Tolerance } from './fake/cluster.ts'
 import { openCommands } from './fake/commands.ts'
 import { importWith } from './fake/imports.ts'
@@ -171,7 +172,7 @@ for (const [line, reason] of Object.entries({
 test('a restore is of all topics and for real, unless an option says otherwise', async () => {
   assert.match((await run('restore a --dry-run')).text, /Nothing was written/)
   assert.match((await run('restore a --skip-existing')).text, /^0 Restored/)
-  assert.partialDeepStrictEqual(given.restore[1], { topics: undefined, skipsExisting: true, isDryRun: false })
+  assertFields(given.restore[1], { topics: undefined, skipsExisting: true, isDryRun: false })
 })
 
 test('a damaged backup and an incompatible schema are failures', async () => {
@@ -219,7 +220,7 @@ test('a table gets only committed records from the start on, and skips none unle
     undefined,
     { signal }
   )
-  assert.partialDeepStrictEqual(settings[0], {
+  assertFields(settings[0], {
     'client.id': 'mine',
     'allow.auto.create.topics': false,
     'auto.offset.reset': 'earliest',
@@ -231,7 +232,7 @@ test('a table gets only committed records from the start on, and skips none unle
     [options.signal === (signal as unknown), options.stopsAtEnd, options.skipsMisfits, options.settings['max.retries']],
     [true, false, false, undefined]
   )
-  assert.partialDeepStrictEqual(options.settings, {
+  assertFields(options.settings, {
     'iceberg.catalog.warehouse': 's3://a',
     'iceberg.tables.upsert-mode-enabled': 'false',
     'iceberg.tables.replace-null-with-default': 'false',
@@ -239,7 +240,7 @@ test('a table gets only committed records from the start on, and skips none unle
   })
   const { text } = await run('table orders --catalog http://fake.invalid --upsert --key id --skip-bad -e --sink name=b')
   assert.equal(text, '0 3 records read into default.orders, 1 skipped.\n')
-  assert.partialDeepStrictEqual(given.follow[1], {
+  assertFields(given.follow[1], {
     stopsAtEnd: true,
     skipsMisfits: true,
     settings: {

@@ -7,6 +7,7 @@ import { dirname, join, resolve } from 'node:path'
 import { after, type TestContext, test } from 'node:test'
 import { OdradekError } from '@odradek/base'
 import type { StartOptions } from '@odradek/server/start-options'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { importWith } from './fake/imports.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'odradek-start-'))
@@ -116,7 +117,7 @@ test('only data that was secured and is now served without passwords causes a wa
 
 test('a tier is an absolute folder, and a mistyped address does not become one', async (t) => {
   for (const tier of ['archive', 's3://bucket', 's3:/bucket', '~/archive'])
-    assert.partialDeepStrictEqual((await run(t, `--tier ${tier}`)).options, {
+    assertFields((await run(t, `--tier ${tier}`)).options, {
       overrides: { 'rsm.config.url': tier === 'archive' ? resolve(tier) : tier }
     })
 })

@@ -5,6 +5,7 @@ import { setImmediate } from 'node:timers/promises'
 import { isRestoreMark } from '@odradek/base'
 import { KafkaError } from '@odradek/client'
 import { decodeRecords, ErrorCode, encodeBatch, iterateBatches, type ProduceRequest } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { type Job, type RestoreOptions, restore } from '../src/index.ts'
 import type { Configs, Manifest } from '../src/manifest.ts'
 import { memoryArchive } from './support.ts'
@@ -167,7 +168,7 @@ test('a dry run has the result of a restore, whose topics get their settings las
   ])
   assert.deepEqual([await site.restore(), site.steps, site.known], [planned, STEPS, { a: SAVED, b: {} }])
   assert.deepEqual(site.given.start, [{ topic: 'a', partition: 0, beforeOffset: 1 }])
-  assert.partialDeepStrictEqual(site.given.create, [
+  assertFields(site.given.create, [
     { numPartitions: 1, replicationFactor: 3 },
     { numPartitions: 2, replicationFactor: 2 }
   ])
@@ -254,7 +255,7 @@ test('a topic under a new name has its positions, the settings of its time and t
   await assert.rejects(site.restore({ topics: ['a', 'b'], newName: 'c' }), { code: 'USAGE' })
   await site.restore({ topics: ['a'], newName: 'c', asOfMs: 40, configs, replicationFactor: 1 })
   assert.deepEqual([site.topics, site.steps[0]], [{ c: { ...SAVED, ...configs } }, 'create'])
-  assert.partialDeepStrictEqual(site.given, {
+  assertFields(site.given, {
     create: [{ replicationFactor: 1 }],
     positions: [{ topic: 'c', offset: 2 }]
   })

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import {
   developmentProperties,
   hasRemoteStorage,
@@ -34,7 +35,7 @@ const aiven = {
 test("the settings of Aiven's plug-in and of LocalTieredStorage load without a warning", () => {
   const { config, warnings } = load(aiven)
   assert.deepEqual([warnings, hasRemoteStorage(config)], [[], true])
-  assert.partialDeepStrictEqual(remoteStoreSettings(config), {
+  assertFields(remoteStoreSettings(config), {
     keyPrefix: 'cluster-1/',
     chunkBytes: 5242880,
     store: { bucket: 'records', region: 'eu-west-1', checksCertificate: true }
@@ -50,7 +51,7 @@ test("the settings of Aiven's plug-in and of LocalTieredStorage load without a w
   )
   const other = load({ ...local, 'remote.log.storage.manager.impl.prefix': 'my.', 'my.dir': '/remote' })
   assert.deepEqual(other.warnings, [])
-  assert.partialDeepStrictEqual(remoteStoreSettings(other.config), { store: { root: '/remote/kafka-tiered-storage' } })
+  assertFields(remoteStoreSettings(other.config), { store: { root: '/remote/kafka-tiered-storage' } })
 })
 
 test('a copy lag beyond the local retention is reported at the start', () => {
@@ -62,14 +63,14 @@ test('a copy lag beyond the local retention is reported at the start', () => {
 
 test('a URL names a bucket with a prefix, or a folder', () => {
   const parse = (url: string) => remoteStoreSettings(load(tierProperties(url)).config)
-  assert.partialDeepStrictEqual(parse('s3://records'), { keyPrefix: '', store: { bucket: 'records' } })
-  assert.partialDeepStrictEqual(parse('s3://records/a/b/'), { keyPrefix: 'a/b/', store: { bucket: 'records' } })
-  assert.partialDeepStrictEqual(parse('./tier'), { keyPrefix: '', store: { type: 'folder', root: './tier' } })
+  assertFields(parse('s3://records'), { keyPrefix: '', store: { bucket: 'records' } })
+  assertFields(parse('s3://records/a/b/'), { keyPrefix: 'a/b/', store: { bucket: 'records' } })
+  assertFields(parse('./tier'), { keyPrefix: '', store: { type: 'folder', root: './tier' } })
   for (const url of ['gs://records', 's3://', 's3://records/../other', 's3://id:secret@records', 's3://records/a?b=c'])
     assert.throws(() => parse(url), { message: /^(?!.*secret).*rsm\.config\.url/ }, url)
   assert.throws(() => parse('s3:/records'), /must be s3:\/\/bucket/)
   assert.throws(() => parse('~/tier'), /in place of ~/)
-  assert.partialDeepStrictEqual(parse('./~'), { store: { root: './~' } })
+  assertFields(parse('./~'), { store: { root: './~' } })
 })
 
 test('with the built-in store the metadata topic has as many replicas as the offsets, and the store is outside of the logs', () => {
@@ -82,7 +83,7 @@ test('with the built-in store the metadata topic has as many replicas as the off
       ...tierProperties('/d-tier'),
       'offsets.topic.replication.factor': `${replicationFactor}`
     })
-    assert.partialDeepStrictEqual(remoteLogMetadataSettings(config), { replicationFactor, minInSyncReplicas })
+    assertFields(remoteLogMetadataSettings(config), { replicationFactor, minInSyncReplicas })
   }
   assert.throws(() => load(tierProperties('/d/tier')), /inside the log directory \/d\./)
 })

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { JsonConverter } from '../src/converters/json-converter.ts'
 import type { ConnectRecord, ConnectValue, Schema } from '../src/index.ts'
 import { eventRouter } from '../src/transforms/debezium/event-router.ts'
@@ -151,7 +152,7 @@ test('a heartbeat passes each transform, and a truncate or a removal from an out
 })
 
 test('a delete becomes a tombstone without a schema, and a header drops a required field only on request', () => {
-  assert.partialDeepStrictEqual(extractNewRecordState({})(changed('d', { id: 'a' }, null)), {
+  assertFields(extractNewRecordState({})(changed('d', { id: 'a' }, null)), {
     valueSchema: null,
     value: null
   })
@@ -210,7 +211,7 @@ test('a row of an outbox with a missing, empty or wrong column is handled as the
     )
     const route = () => create('outbox.EventRouter', settings)(given)
     if (expected instanceof RegExp) assert.throws(route, expected)
-    else assert.partialDeepStrictEqual(route(), expected)
+    else assertFields(route(), expected)
   }
 })
 
@@ -247,7 +248,7 @@ test('only the selected times change their zone, and infinite or missing ones ne
     [{ 'exclude.list': 'source:items,topic:t:after.a' }, 0, row.a]
   ] as const) {
     const converted = create('TimezoneConverter', { 'converted.timezone': '+01:00', ...settings })(given)
-    assert.partialDeepStrictEqual(converted?.value, { before: { ...row, a: before }, after: { ...row, a: after } })
+    assertFields(converted?.value, { before: { ...row, a: before }, after: { ...row, a: after } })
   }
 })
 
@@ -281,7 +282,7 @@ test('a schema that two topics share gets the name of each, and a record without
   const route = logicalTableRouter({ 'topic.regex': '(.)_\\d', 'topic.replacement': '$1' })
   const given = { ...changed('c', null, {}), key: null }
   for (const topic of 'ab')
-    assert.partialDeepStrictEqual(route({ ...given, topic: `${topic}_1` }), {
+    assertFields(route({ ...given, topic: `${topic}_1` }), {
       key: null,
       valueSchema: { name: `${topic}.Envelope` }
     })

@@ -4,6 +4,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { test } from 'node:test'
 import { RetriableError, type Settings, type SinkConnector, writeTo } from '@odradek/connect'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import type { HttpRequest } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
 import { ownConnectors } from '../src/index.ts'
@@ -290,5 +291,5 @@ test('the request for a token has the proxy and the trust of the sink', async ()
   }
   const run = await open(settings, () => ({ status: 200, body: { access_token: 't' } }))
   await run.write(values('a'))
-  assert.partialDeepStrictEqual(run.requests[0], { proxy: 'http://127.0.0.1:2/', tls: { rejectUnauthorized: false } })
+  assertFields(run.requests[0], { proxy: 'http://127.0.0.1:2/', tls: { rejectUnauthorized: false } })
 })

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { type Admin, AssignerProtocol } from '../src/index.ts'
 import { failure, keyed, overNative, partitionsLedBy, refuse, watch } from './native-clients.ts'
 
@@ -135,7 +136,7 @@ test('existing topics are no error, unless another topic has one', async (t) => 
   native.createTopics = () => keyed({}, { a: 'TOPIC_ALREADY_EXISTS' })
   assert.equal(await create(), false)
   native.createTopics = () => keyed({}, { a: 'TOPIC_ALREADY_EXISTS', b: 'POLICY_VIOLATION' })
-  assert.partialDeepStrictEqual(await create().catch(({ errors }) => errors.map((error: object) => ({ ...error }))), [
+  assertFields(await create().catch(({ errors }) => errors.map((error: object) => ({ ...error }))), [
     { topic, code: 36 },
     { topic: 'b', code: 44 }
   ])
@@ -237,9 +238,7 @@ test('the error of a call for several items names those that failed', async (t) 
   const { errors } = await reassign().catch((error) => error)
   assert.deepEqual([errors.length, errors[0].topic, errors[0].partition], [1, topic, 1])
   native.deleteConsumerGroups = () => keyed({}, { h: 'NON_EMPTY_GROUP' })
-  assert.partialDeepStrictEqual(await admin.deleteGroups(['g', 'h']).catch(({ groups }) => groups), [
-    { groupId: 'h', errorCode: 68 }
-  ])
+  assertFields(await admin.deleteGroups(['g', 'h']).catch(({ groups }) => groups), [{ groupId: 'h', errorCode: 68 }])
 })
 
 test('the offsets of a group with members, or one that cannot be described, are not changed', async (t) => {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { syncBuiltinESMExports } from 'node:module'
 import { test } from 'node:test'
 import tls from 'node:tls'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { backoffMs, LONGEST, mergeRetries, nativeOptions } from '../src/config.ts'
 import { type AuthenticationProviderArgs, Kafka, logLevel } from '../src/index.ts'
 import { createLogger } from '../src/logger.ts'
@@ -23,7 +24,7 @@ test('the deadlines leave room for all retries', async () => {
     [0, 1, 2].map((count) => backoffMs(retries, count)),
     [100, 200, 300]
   )
-  assert.partialDeepStrictEqual(await convert({ requestTimeout: 50, connectionTimeout: 7, authenticationTimeout: 3 }), {
+  assertFields(await convert({ requestTimeout: 50, connectionTimeout: 7, authenticationTimeout: 3 }), {
     timeoutMs: 600 + 4 * 10,
     options: { requestTimeoutMs: 50, defaultApiTimeoutMs: 650, retryBackoffMs: 100, retryBackoffMaxMs: 300 }
   })

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { keyed, refuse, watch } from './native-clients.ts'
 import { ASSIGNED, running, subscribed } from './native-consumer.ts'
 
@@ -27,7 +28,7 @@ test('invalid arguments and calls at the wrong time change nothing', async (t) =
     calls('commitSync')[0][0],
     ['', '', 'm'].map((metadata) => ({ ...valid, offset: 0, metadata }))
   )
-  assert.partialDeepStrictEqual(calls('consumer'), [
+  assertFields(calls('consumer'), [
     [{ enableAutoCommit: false, isolationLevel: 'read_committed', autoOffsetReset: 'earliest' }]
   ])
 })
@@ -41,7 +42,7 @@ test('a forbidden topic is an error, and a missing one is not created if that is
   await consumer.subscribe({ topics: ['a', /c/, /e/] })
   await consumer.run()
   assert.deepEqual([calls('partitionsFor'), calls('subscribe')[0][0]], [[], ['a', 'b', 'c']])
-  assert.partialDeepStrictEqual(calls('consumer'), [[{ allowAutoCreateTopics: false, autoOffsetReset: 'latest' }]])
+  assertFields(calls('consumer'), [[{ allowAutoCreateTopics: false, autoOffsetReset: 'latest' }]])
 })
 
 test('subscribe asks for a missing topic for two seconds, with clients that it closes', async (t) => {
@@ -66,7 +67,7 @@ test('among topics with different starts, a partition with an offset is not read
   native.committed = () => keyed({ 'a-0': { offset: 3 }, 'a-1': { offset: 3 } })
   await consumer.run()
   assert.deepEqual(seeks, ['1@beginning'])
-  assert.partialDeepStrictEqual(calls('consumer')[0], [{ autoOffsetReset: 'latest' }])
+  assertFields(calls('consumer')[0], [{ autoOffsetReset: 'latest' }])
 })
 
 test('pauses of topics and of partitions add up, and outlast a rebalance', async (t) => {
@@ -208,7 +209,7 @@ test('the limits of a consumer, and the start of a pattern, reach the native one
   native.listTopics = () => keyed({ b: {} })
   await consumer.subscribe({ topic: /b/, fromBeginning: true })
   await consumer.run()
-  assert.partialDeepStrictEqual(calls('consumer')[0][0], {
+  assertFields(calls('consumer')[0][0], {
     sessionTimeoutMs: 9000,
     maxPollIntervalMs: 8000,
     fetchMaxBytes: 70,

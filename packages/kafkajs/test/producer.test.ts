@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { WORK_MS } from '../src/connection.ts'
 import { type Message, Partitioners, type ProducerConfig } from '../src/index.ts'
 import { keyed, overNative, partitionsLedBy, refuse, watch } from './native-clients.ts'
@@ -52,9 +53,7 @@ for (const [config, acks, enableIdempotence, maxInFlightRequestsPerConnection, r
   test(`retries keep the order and the limits of ${JSON.stringify(config)} with acks=${acks}`, async (t) => {
     const { producer, calls } = await start(t, config)
     assert.equal((await producer.send({ ...record(), acks })).length, Math.abs(acks))
-    assert.partialDeepStrictEqual(calls('producer'), [
-      [{ acks, enableIdempotence, maxInFlightRequestsPerConnection, retries }]
-    ])
+    assertFields(calls('producer'), [[{ acks, enableIdempotence, maxInFlightRequestsPerConnection, retries }]])
   })
 
 test('a send has the acks that it names, and reports the first offset of its messages', async (t) => {
@@ -210,7 +209,7 @@ test('each compression has its own native producer, and so have transactions', a
   const { producer, calls } = await start(t, { ...TRANSACTIONAL, transactionTimeout: 7 })
   await (await producer.transaction()).send(record())
   for (const compression of [1, 0] as const) await producer.send({ ...record(), compression })
-  assert.partialDeepStrictEqual(calls('producer').flat(), [
+  assertFields(calls('producer').flat(), [
     { ...TRANSACTIONAL, transactionTimeoutMs: 7 },
     { compressionType: 'gzip' },
     { compressionType: 'none' }

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ConnectObject } from '@odradek/connect'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { type KeyAndValue, parseOffsetSync } from '../src/formats.ts'
 import { mirrorSource } from '../src/source.ts'
 import { FakeClusters, FIRST_ID, fakeTopic, SECOND_ID } from './fake-clusters.ts'
@@ -345,7 +346,7 @@ test('a tombstone in the same poll as a replaced topic is copied whole', async (
   take(clusters)
   clusters.west.set('a', fakeTopic(4, SECOND_ID)).get('b')?.records.push({ key, timestamp: 0, headers: { x, y } })
   await clusters.pass(1000)
-  assert.partialDeepStrictEqual(clusters.yielded[0], {
+  assertFields(clusters.yielded[0], {
     topic: 'west.b',
     key,
     value: null,

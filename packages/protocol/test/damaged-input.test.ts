@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { crc32, gzipSync, inflateRawSync, zstdDecompressSync } from 'node:zlib'
 import { writeVarint } from '@odradek/base'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { compress, decompress } from '../src/compression/index.ts'
 import { ErrorCode } from '../src/errors.ts'
 import { encodeBatch } from '../src/records/batch-builder.ts'
@@ -189,7 +190,7 @@ test('a follower refuses a repeated offset, and indexes the first batch with the
   )
   const replicate = (...parts: Buffer[]) =>
     validateAndAssign({ ...options(), origin: 'replication', records: join(...parts) })
-  assert.partialDeepStrictEqual(replicate(...batches), { maxTimestampMs: 9, offsetOfMaxTimestamp: 1 })
+  assertFields(replicate(...batches), { maxTimestampMs: 9, offsetOfMaxTimestamp: 1 })
   assert.equal(replicate(batches[0], batches[0]).errorCode, ErrorCode.UNKNOWN_SERVER_ERROR)
 })
 

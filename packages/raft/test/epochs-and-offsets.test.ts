@@ -8,6 +8,7 @@ import {
   RemoveRaftVoterRequest,
   VoteRequest
 } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { SnapshotBatches } from '../src/index.ts'
 import { updateVoter } from '../src/voter-set.ts'
 import { directory, onlyPartition, ScriptedMember, voter } from './support/scripted-member.ts'
@@ -29,7 +30,7 @@ test('fetches, votes and notices name the epoch and the end of the log', async (
   const member = await prepare()
   void member.raft.leaderHighWatermark(100)
   for (const _ of ['probe', 'fetch'])
-    assert.partialDeepStrictEqual(
+    assertFields(
       await member.deliver(),
       having({
         currentLeaderEpoch: 7,
@@ -41,7 +42,7 @@ test('fetches, votes and notices name the epoch and the end of the log', async (
     )
   await member.pass(2000)
   for (const epoch of [7, 8])
-    assert.partialDeepStrictEqual(
+    assertFields(
       await member.reply('Vote n2', onlyPartition({ leaderId: -1, leaderEpoch: epoch, voteGranted: true })),
       {
         clusterId: 'ours',
@@ -57,14 +58,14 @@ test('fetches, votes and notices name the epoch and the end of the log', async (
       }
     )
   const leader = { leaderId: 1, leaderEpoch: 8 }
-  assert.partialDeepStrictEqual(await member.reply('BeginQuorumEpoch n3', onlyPartition(leader)), {
+  assertFields(await member.reply('BeginQuorumEpoch n3', onlyPartition(leader)), {
     voterId: 3,
     ...having({ ...leader, voterDirectoryId: directory(3) })
   })
   await member.fetchBy(2, { fetchOffset: 10, lastFetchedEpoch: 2 })
   await member.fetchBy(3)
   member.raft.resign()
-  assert.partialDeepStrictEqual(
+  assertFields(
     await member.reply('EndQuorumEpoch n2', onlyPartition(leader)),
     having({ ...leader, preferredSuccessors: [3, 2] })
   )
@@ -82,7 +83,7 @@ test('a vote compares the last epoch first, and then the end of the log with its
       VoteRequest,
       onlyPartition({ replicaId: 3, replicaEpoch: 9, lastOffsetEpoch, lastOffset })
     )
-    assert.partialDeepStrictEqual(response, having({ voteGranted, leaderEpoch: 9, leaderId: -1 }))
+    assertFields(response, having({ voteGranted, leaderEpoch: 9, leaderId: -1 }))
   }
 })
 
@@ -93,7 +94,7 @@ test('a follower truncates to the earlier end of the common epoch', async () => 
   ]) {
     const member = await prepare()
     await member.deliver({ divergingEpoch: { epoch: 4, endOffset }, highWatermark: 30 })
-    assert.partialDeepStrictEqual(await member.deliver(), having({ fetchOffset, lastFetchedEpoch, highWatermark: 10 }))
+    assertFields(await member.deliver(), having({ fetchOffset, lastFetchedEpoch, highWatermark: 10 }))
   }
 })
 
@@ -109,17 +110,14 @@ test('a leader names the end of a diverging epoch and its newest snapshot, and c
     [{ lastFetchedEpoch: 4 }, { divergingEpoch: { epoch: 4, endOffset: 20 } }],
     [{ fetchOffset: 0, lastFetchedEpoch: 0 }, { snapshotId: { endOffset: 20, epoch: 4 } }]
   ])
-    assert.partialDeepStrictEqual((await member.fetchBy(2, position)).response, {
+    assertFields((await member.fetchBy(2, position)).response, {
       responses: [{ partitions: [{ ...expected, currentLeader, highWatermark: -1 }] }]
     })
   const part = { snapshotId: { endOffset: 10, epoch: 2 }, position: 3 }
   const { response } = await member.ask(FetchSnapshotRequest, onlyPartition({ ...part, currentLeaderEpoch: 8 }))
-  assert.partialDeepStrictEqual(
-    response,
-    having({ ...part, currentLeader, size: 10, unalignedRecords: Buffer.alloc(7, 2) })
-  )
+  assertFields(response, having({ ...part, currentLeader, size: 10, unalignedRecords: Buffer.alloc(7, 2) }))
   await member.fetchBy(3, { fetchOffset: 30, lastFetchedEpoch: 5 })
-  assert.partialDeepStrictEqual(
+  assertFields(
     (await member.ask(DescribeQuorumRequest, onlyPartition({}))).response,
     having({
       ...currentLeader,
@@ -146,12 +144,12 @@ test('a second snapshot is fetched by its own id, and its voters count as commit
       [30, bytes.length]
     ]) {
       const part = onlyPartition({ size: bytes.length, position, unalignedRecords: bytes.subarray(position, end) })
-      assert.partialDeepStrictEqual(
+      assertFields(
         await member.reply('FetchSnapshot n2', part),
         having({ snapshotId, position, currentLeaderEpoch: 7 })
       )
     }
-    assert.partialDeepStrictEqual(
+    assertFields(
       await member.deliver(),
       having({ fetchOffset: offset, lastFetchedEpoch: epoch, highWatermark: offset })
     )
@@ -196,9 +194,9 @@ test('a vote counts unsynced records, and is stored with the directory of its ca
       VoteRequest,
       onlyPartition({ replicaId: 3, replicaDirectoryId: directory(3), replicaEpoch: 9, lastOffsetEpoch: 5, lastOffset })
     )
-    assert.partialDeepStrictEqual(response, having({ voteGranted: lastOffset === 40 }))
+    assertFields(response, having({ voteGranted: lastOffset === 40 }))
   }
-  assert.partialDeepStrictEqual(JSON.parse(stored), { leaderEpoch: 9, votedId: 3, votedDirectoryId: directory(3) })
+  assertFields(JSON.parse(stored), { leaderEpoch: 9, votedId: 3, votedDirectoryId: directory(3) })
 })
 
 test('fetched records whose epochs fall within the response are dropped', async () => {

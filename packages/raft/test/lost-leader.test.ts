@@ -9,6 +9,7 @@ import {
   RemoveRaftVoterRequest,
   VoteRequest
 } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { CommitTimes } from '../src/commit-times.ts'
 import { Delays } from '../src/delays.ts'
 import { DEFAULT_QUORUM_TIMEOUTS } from '../src/raft-events.ts'
@@ -189,7 +190,7 @@ test('a leader whose own removal is not committed stands again, and names both d
     lastOffset: 5,
     preVote: true
   }
-  assert.partialDeepStrictEqual(await member.reply('Vote n3', ballot(2, true)), {
+  assertFields(await member.reply('Vote n3', ballot(2, true)), {
     clusterId: 'ours',
     voterId: 3,
     topics: [{ partitions: [partition] }]
@@ -203,7 +204,7 @@ test('each request of a member names its cluster, and each fetch its directory',
   const fetch = await (await member.follow()).deliver({ snapshotId: { endOffset: 50, epoch: 1 } })
   const part = await member.reply('FetchSnapshot n2', PLANNED)
   for (const body of [fetch, part])
-    assert.partialDeepStrictEqual(body, {
+    assertFields(body, {
       clusterId: 'ours',
       topics: [{ partitions: [{ currentLeaderEpoch: 2, replicaDirectoryId: directory(1) }] }]
     })
@@ -212,7 +213,7 @@ test('each request of a member names its cluster, and each fetch its directory',
     EndQuorumEpoch: { preferredSuccessors: [2, 3] }
   }
   for (const [name, partition] of Object.entries(notices))
-    assert.partialDeepStrictEqual(await member.reply(`${name} n3`, PLANNED), {
+    assertFields(await member.reply(`${name} n3`, PLANNED), {
       clusterId: 'ours',
       leaderEndpoints: [{ host: 'n1' }],
       topics: [{ partitions: [partition] }]

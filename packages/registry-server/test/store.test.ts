@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import type { Registry } from '../src/index.ts'
 import { type RegistryRecord, schemaKey, scopeKey } from '../src/records.ts'
 import { Store, type StoreOptions } from '../src/store.ts'
@@ -185,7 +186,7 @@ test('a new topic has the wanted replicas if there are brokers for them, also on
     const cluster = Object.assign(new FakeCluster(), { brokers })
     cluster.intercept = (name) => name === 'describeTransactions' && failure('UNSUPPORTED_VERSION')
     await register(cluster.open({ replicationFactor: wanted }), 's')
-    assert.partialDeepStrictEqual(cluster.created, [{ replicationFactor, configs: { 'cleanup.policy': 'compact' } }])
+    assertFields(cluster.created, [{ replicationFactor, configs: { 'cleanup.policy': 'compact' } }])
     assert.deepEqual(
       cluster.calls.slice(0, 2),
       ['describeTopics', 'describeCluster'],
@@ -238,7 +239,7 @@ test('the log of transactions is created only where the brokers cannot, and nobo
     await ensureTransactionLog(admin as never, { timeoutMs: 0 })
     return created
   }
-  assert.partialDeepStrictEqual(await ensure({}), [{ replicationFactor: 1, configs: { 'min.insync.replicas': '1' } }])
+  assertFields(await ensure({}), [{ replicationFactor: 1, configs: { 'min.insync.replicas': '1' } }])
   for (const cluster of [{ brokers: 0 }, { brokers: 3, factor: 5 }, { code: '' }, { factor: 1 }, { source: 'denied' }])
     assert.deepEqual(await ensure(cluster), [])
   await assert.rejects(ensure({ offsets: 2 }), /offsets.topic.replication.factor=2 needs more brokers/)

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { protobuf, SchemaRegistry } from '../src/index.ts'
 import { startFakeRegistry } from './fake-registry.ts'
 
@@ -220,5 +221,5 @@ test('values that protobufjs would drop or change are refused', async () => {
   for (const [value, message] of cases) assert.throws(() => serde.serialize(value, 'orders'), message)
   const valid = { ints: { '-1': true }, longs: { [String(2n ** 64n - 1n)]: true }, flags: { false: true }, cash: 0 }
   const bytes = Buffer.from(serde.serialize(valid, 'orders') as Uint8Array)
-  assert.partialDeepStrictEqual(serde.deserialize(bytes, 'orders'), valid)
+  assertFields(serde.deserialize(bytes, 'orders'), valid)
 })

@@ -3,6 +3,7 @@ import fs, { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { type AlterPartitionReassignmentsRequest, ErrorCode } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { freePort } from '@odradek/testkit/ports'
 import { createMemoryDisk, createNodeWorld } from '@odradek/world/node'
 import type { NodeTask } from '../src/broker-process.ts'
@@ -73,7 +74,7 @@ test('the first broker serves last and stops last, and then the port of the metr
   const { root, node, children, pass, serve } = await planNode(t, { isEphemeral: true, settings: METRICS })
   const [first, second] = await serve()
   await second.report({ type: 'loaded' })
-  assert.partialDeepStrictEqual(second.take(), [{ clusterId: 'c', isCore: true, isEphemeral: true, brokers: 2 }])
+  assertFields(second.take(), [{ clusterId: 'c', isCore: true, isEphemeral: true, brokers: 2 }])
   const stopping = node.stop()
   await turn()
   assert.deepEqual([first.take(), second.take()], [[], [STOP]])
@@ -224,7 +225,7 @@ test('the end of a broker is an obstacle to its requests, and its restart format
   )
   await pass(250)
   for (const message of [{ type: 'loaded' }, REGISTERED]) await children[1].report(message)
-  assert.partialDeepStrictEqual(children[1].take(), [{ clusterId: undefined }, SERVE])
+  assertFields(children[1].take(), [{ clusterId: undefined }, SERVE])
   await children[1].exit()
   await broker.stop()
   await pass(60_000)

@@ -7,6 +7,7 @@ import { setImmediate } from 'node:timers/promises'
 import { developmentProperties, loadBrokerConfig } from '@odradek/config'
 import { listenForConsole, Visits } from '@odradek/server/console'
 import { planConsole, serveNodeConsole } from '@odradek/server/node-console'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { freePort } from '@odradek/testkit/ports'
 import { startKafka } from 'odradek'
 
@@ -152,8 +153,8 @@ test('the console and the registry take their trust, tokens and certificates fro
     'listener.name.sasl_ssl.ssl.truststore.location': 'logins'
   })
   const trusting = (name: string) => ({ 'ssl.truststore.location': name })
-  assert.partialDeepStrictEqual(access, { brokers: 'localhost:4', settings: trusting('logins'), hasLogin: true })
-  assert.partialDeepStrictEqual(registry, {
+  assertFields(access, { brokers: 'localhost:4', settings: trusting('logins'), hasLogin: true })
+  assertFields(registry, {
     client: { brokers: 'localhost:1', settings: trusting('brokers') },
     authorizer: { superUsers: ['User:a', 'User:b'], allowsWithoutAcl: true },
     listenerTls: trusting('logins'),

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { developmentProperties, loadBrokerConfig } from '@odradek/config'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { VirtualWorld } from '@odradek/testkit/virtual-world'
 import { createBatchChecker } from '../src/registry/batch-checker.ts'
 import { Guard } from '../src/registry/guard.ts'
@@ -124,7 +125,7 @@ test('a slow batch moves to the patient checker, and any other failure is final'
     { id: 1, failure: '', isSlow: true }
   ])
     await started[0].report(response)
-  assert.partialDeepStrictEqual(started[1].sent, [{ options: { isQuick: false } }, { id: 0, request: 'b' }])
+  assertFields(started[1].sent, [{ options: { isQuick: false } }, { id: 0, request: 'b' }])
   await started[1].report({ id: 0, verdict: 'invalid' })
   assert.deepEqual(await Promise.all(outcomes), ['Error: no schema', 'invalid', 'valid'])
   started[1].endsAtKill = false
@@ -263,7 +264,7 @@ test('a token is named by the claim of the listener that accepts it, and all lis
   const identify = async (text: string) =>
     (await visitors.identify({ headers: { authorization: `Bearer ${text}` }, address: 'a' }))?.name
   assert.deepEqual([await identify(token), await identify(token.padEnd(40_000, 'c'))], ['User:ann', undefined])
-  assert.partialDeepStrictEqual(asked.calls[1].arguments, [{ password: token }, { address: 'a' }])
+  assertFields(asked.calls[1].arguments, [{ password: token }, { address: 'a' }])
   await visitors.close()
   assert.deepEqual([new Set(asked.calls.map((call) => call.this)).size, closed.size], [2, 4])
 })

@@ -4,6 +4,7 @@ import { Kafka } from '@odradek/client'
 import { Registry } from '@odradek/registry-server'
 import { serveNodeRegistry } from '@odradek/server/node-registry'
 import { readRegistryProperties, readRegistryVariables, startRegistry } from '@odradek/server/registry'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { Guard } from '../src/registry/guard.ts'
 import { nodeClient } from '../src/registry/node-client.ts'
 import { createRegistryServer } from '../src/registry/server.ts'
@@ -110,11 +111,8 @@ test("the node's own client dials the name of its certificate, and gets no passw
     'listener.name.plaintext.ssl.truststore.location': 'trust',
     'listener.name.plaintext.plain.sasl.jaas.config': `${own} user_ann="secret";`
   })
-  assert.partialDeepStrictEqual(
-    nodeClient({ config, listeners: [{ name: 'PLAINTEXT', host: '', port: 2 } as never] }),
-    {
-      brokers: 'kafka.test:2',
-      settings: { 'security.protocol': 'SASL_SSL', 'ssl.truststore.location': 'trust', 'sasl.jaas.config': `${own};` }
-    }
-  )
+  assertFields(nodeClient({ config, listeners: [{ name: 'PLAINTEXT', host: '', port: 2 } as never] }), {
+    brokers: 'kafka.test:2',
+    settings: { 'security.protocol': 'SASL_SSL', 'ssl.truststore.location': 'trust', 'sasl.jaas.config': `${own};` }
+  })
 })

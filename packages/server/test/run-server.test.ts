@@ -7,6 +7,7 @@ import { type TestContext, test } from 'node:test'
 import { OdradekError } from '@odradek/base'
 import { BrokerServer, type BrokerServerOptions } from '@odradek/broker'
 import { developmentProperties } from '@odradek/config'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { freePort } from '@odradek/testkit/ports'
 import { createMemoryDisk } from '@odradek/world/node'
 import { runNode } from '../src/broker-child.ts'
@@ -141,7 +142,7 @@ test('the broker of a core formats nothing, waits for its turn, reports failed s
     sent.length = 0
     events.emit('message', message)
     await until(() => sent.length > 0)
-    assert.partialDeepStrictEqual(sent.shift(), response)
+    assertFields(sent.shift(), response)
   }
   events.emit('disconnect')
   events.emit('message', { type: 'stop' })

@@ -8,6 +8,7 @@ import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { type TestContext, test } from 'node:test'
 import { connect as connectTls } from 'node:tls'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { CertificateFolder } from '../src/certificates.ts'
 import { createConsoleHandler, createConsoleServer } from '../src/console/server.ts'
 import { serveNodeServices } from '../src/node-services.ts'
@@ -105,13 +106,13 @@ test('the processes of the services get all brokers and their protection, and en
   await children[1].report({ event: 'e' })
   await services.close()
   const all = { brokers: 'a:1,b:1' }
-  assert.partialDeepStrictEqual(children[0].sent[0], {
+  assertFields(children[0].sent[0], {
     ...all,
     hasLogin: true,
     isReadOnly: true,
     registry: { inheritsLogin: true }
   })
-  assert.partialDeepStrictEqual(children[1].sent[0], {
+  assertFields(children[1].sent[0], {
     ...all,
     login: all,
     tokens: [all, { brokers: 'a:12,b:12' }],

@@ -14,6 +14,7 @@ import {
   SaslAuthenticateResponse,
   SaslHandshakeResponse
 } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { VirtualWorld } from '@odradek/testkit/virtual-world'
 import { createTlsError, type World } from '@odradek/world'
 import {
@@ -281,7 +282,7 @@ test('a peer is reached with its TLS and its timeouts, and stays connected while
       requestTimeoutMs: 50
     })
     await Promise.all([peer.localAddress(), respond(ApiVersionsResponse, VERSIONS)])
-    assert.partialDeepStrictEqual(connects.calls[0].arguments, [{ tls, timeoutMs: 7 }])
+    assertFields(connects.calls[0].arguments, [{ tls, timeoutMs: 7 }])
     await virtual.advance(3_600_000)
     void outcome(peer.request(MetadataRequest, MetadataResponse, {}, { timeoutMs }))
     for (const ms of [(timeoutMs ?? 50) - 1, 1])

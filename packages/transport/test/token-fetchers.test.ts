@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { createSimulation } from '@odradek/world/sim'
 import { type LoginSettings, tokenFetcher } from '../src/sasl/token-fetchers.ts'
 
@@ -94,7 +95,7 @@ test('a request has the credentials, the timeouts and the TLS settings, and its 
     value: 't',
     extensions: { pool: 'p' }
   })
-  assert.partialDeepStrictEqual(request.mock.calls[0].arguments, [
+  assertFields(request.mock.calls[0].arguments, [
     {
       headers: { authorization: `Basic ${btoa('a%3A:b%2B')}` },
       body: 'grant_type=client_credentials&scope=s',

@@ -1,6 +1,7 @@
 // The processor without sockets and log: nothing is committed, so each response shows the transaction that it waits for.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { type AclEntry, completeAcl, digestIdentity, isAllowed, OPEN_ACL, writeAcl } from '../src/acl.ts'
 import { ClientConnection } from '../src/client-connection.ts'
 import { CreateFlag, EventType, OpCode, Permission, ZkError } from '../src/codes.ts'
@@ -536,7 +537,7 @@ test('the end of a session takes its sequential znodes, and neither its response
   other.ask([OpCode.setWatches, (writer) => writer.int64(4).int32(1).text('/a/0000000000').int32(0).int32(0)])
   assert.deepEqual([readEvents(other.sent), other.sent[0].afterZxid], [[`${EventType.deleted} /a/0000000000`], 5])
   other.ask(setData('/a'))
-  assert.partialDeepStrictEqual(tree.nodes.get('/a'), { createdZxid: 3, childrenZxid: 5, modifiedZxid: 6 })
+  assertFields(tree.nodes.get('/a'), { createdZxid: 3, childrenZxid: 5, modifiedZxid: 6 })
 })
 
 test('a later service with an empty tree gives out other session ids', () => {

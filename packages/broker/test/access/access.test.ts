@@ -19,6 +19,7 @@ import {
   ResourceType
 } from '@odradek/protocol'
 import { Identity } from '@odradek/security'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { handleAdmitted } from '../../src/access/access.ts'
 import { brokerHandlers, controllerHandlers } from '../../src/node/handler-tables.ts'
 import type { Handler, RequestContext } from '../../src/request/handler.ts'
@@ -396,7 +397,7 @@ test('are also needed for the rarer forms of requests', async () => {
   const silent = { acks: 0, topicData: [{ name: 'topic', partitionData: [{ records: batchOf('x') }] }] }
   await assert.rejects(call('alice', 'Produce', silent, 9), /closes the connection/)
   await allow('CLUSTER_ACTION', 'CLUSTER', 'kafka-cluster')
-  assert.partialDeepStrictEqual(await call('alice', 'DescribeCluster', { includeClusterAuthorizedOperations: true }), {
+  assertFields(await call('alice', 'DescribeCluster', { includeClusterAuthorizedOperations: true }), {
     clusterAuthorizedOperations: 0
   })
   const deleted = await call('alice', 'DeleteRecords', {

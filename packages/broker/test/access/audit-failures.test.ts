@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { hash } from 'node:crypto'
 import { test } from 'node:test'
 import { simulate, watchOpenFiles } from '@odradek/testkit'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { type AuditEvent, AuditLog } from '../../src/access/audit-log.ts'
 import { createWorld } from '../support/virtual-node.ts'
 
@@ -45,7 +46,7 @@ test('each minute counts its refusals anew, and a stop on a full disk leaves no 
     const lines = String(await world.disk.readFile('/audit'))
       .trim()
       .split('\n')
-    assert.partialDeepStrictEqual(
+    assertFields(
       lines.slice(minute * 103 + 100).map((line) => JSON.parse(line)),
       [{ repeats: 1 }, { principal: 'a', others: 1 }, { others: 1 }]
     )

@@ -12,6 +12,7 @@ import {
   type SaslMechanism,
   scramMechanism
 } from '@odradek/security'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { TokenLogins, tokensCode } from '../../src/authentication/delegation-tokens.ts'
 import { tlsSettings } from '../../src/authentication/listener-tls.ts'
 import { controllerSecurity, interBrokerSecurity } from '../../src/authentication/peer-security.ts'
@@ -98,7 +99,7 @@ describe('with passwords,', () => {
     ] as const) {
       await node.world.advance(waitMs)
       assert.equal(await login(mechanism), outcome)
-      assert.partialDeepStrictEqual(
+      assertFields(
         { ...connection.identity },
         { name: 'User:ann', host: '127.0.0.2', proof: 'PLAIN', sessionEndMs: endMs }
       )
@@ -411,7 +412,7 @@ describe('with certificates,', () => {
       ['User:broker TLS 127.0.0.2', 'User:ANONYMOUS none 127.0.0.2', 'unknown', 'unknown']
     )
     assertCounts(node, 'ONE', { succeeded: 2, failed: 1 })
-    assert.partialDeepStrictEqual(
+    assertFields(
       node.audited,
       ['TWO', 'ONE'].map((listener) => ({ listener, client: '127.0.0.2', request: 'TLS', outcome: 'DENIED' }))
     )

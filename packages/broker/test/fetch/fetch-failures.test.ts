@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import { metadataRecord } from '@odradek/metadata'
 import { AclOperation, ApiKey, ErrorCode, type FetchResponse, iterateBatches, ReplicaId } from '@odradek/protocol'
 import { anonymous } from '@odradek/security'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { MemoryBudget } from '@odradek/transport'
 import type { Need } from '../../src/access/authorizer.ts'
 import { FetchSessionCache } from '../../src/fetch/fetch-session.ts'
@@ -98,10 +99,7 @@ test('a fetch commits nothing when its follower has diverged, restarted, is no r
   const { broker, log, fetch } = await openFetching()
   broker.place({ replicas: [1, 2], leaderEpoch: 5 })
   for (const [fields, wanted, expected, facts] of rows) {
-    assert.partialDeepStrictEqual(
-      await fetch({ ...fields, ...WAITING }, { fetchOffset: 3, ...wanted }, facts),
-      expected
-    )
+    assertFields(await fetch({ ...fields, ...WAITING }, { fetchOffset: 3, ...wanted }, facts), expected)
     assert.equal(log.highWatermark, 2)
   }
   assert.equal((await fetch(FOLLOWER, { fetchOffset: 3, lastFetchedEpoch: 3 })).highWatermark, 3)
@@ -189,11 +187,11 @@ test('a consumer waits for tiered records whatever its request says, and a follo
   const poll = (_: number, { needsAborted }: { needsAborted: boolean }) =>
     polls.shift() ?? { ...found, aborted: needsAborted ? aborted : [] }
   Object.assign(log, { read: () => ({ errorCode: OFFSET_MOVED_TO_TIERED_STORAGE }), remote: { poll } })
-  assert.partialDeepStrictEqual(await fetch(FOLLOWER), { errorCode: OFFSET_MOVED_TO_TIERED_STORAGE, logStartOffset: 0 })
+  assertFields(await fetch(FOLLOWER), { errorCode: OFFSET_MOVED_TO_TIERED_STORAGE, logStartOffset: 0 })
   const pending = fetch({ minBytes: 0, isolationLevel: 1 })
   await world.advance(100)
   partition.wakeFetches()
-  assert.partialDeepStrictEqual(await pending, { offsets: [0], abortedTransactions: aborted })
+  assertFields(await pending, { offsets: [0], abortedTransactions: aborted })
   assert.equal(seen.releases, 1)
 })
 
@@ -226,7 +224,7 @@ test('a partition that rests in a session returns to it with each change of its 
     await next(1)
     assert.equal(bench.partition.restingReaders.size, 1)
     await change(bench)
-    assert.partialDeepStrictEqual(await next(2), expected)
+    assertFields(await next(2), expected)
   }
 })
 
@@ -398,7 +396,7 @@ test('a session takes a new leader epoch from its client, and reports that the e
   const { fetch } = await openFetching()
   const expected = [ErrorCode.FENCED_LEADER_EPOCH, NONE, ErrorCode.UNKNOWN_LEADER_EPOCH]
   for (const [sessionEpoch, errorCode] of expected.entries())
-    assert.partialDeepStrictEqual(
+    assertFields(
       await fetch({ sessionId: 7, sessionEpoch }, { fetchOffset: 2, currentLeaderEpoch: 2 + sessionEpoch }),
       { partitionIndex: 0, errorCode }
     )
@@ -438,7 +436,7 @@ test('a partition that changes while another is read from its file does not come
     const reading = next(1)
     change(bench)
     await reading
-    assert.partialDeepStrictEqual(await next(2), { partitionIndex: 0, ...expected })
+    assertFields(await next(2), { partitionIndex: 0, ...expected })
   }
 })
 

@@ -14,6 +14,7 @@ import {
   UpdateFeaturesRequest
 } from '@odradek/protocol'
 import { Identity } from '@odradek/security'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { onlyShownTopics } from '../../src/access/access.ts'
 import type { AuditEvent } from '../../src/access/audit-log.ts'
 import { type Need, nameIn } from '../../src/access/authorizer.ts'
@@ -125,7 +126,7 @@ test('clients are not sent to a leader or coordinator that is fenced, unknown or
         [handler === metadataHandler ? errorCode : NONE, leaderId, offline]
       )
     }
-    assert.partialDeepStrictEqual(await callHandler(findCoordinatorHandler, broker, { key: 'g' }, 3), {
+    assertFields(await callHandler(findCoordinatorHandler, broker, { key: 'g' }, 3), {
       nodeId: leaderId,
       errorCode: errorCode && COORDINATOR_NOT_AVAILABLE
     })
@@ -397,7 +398,7 @@ test('the reports for a console show damage and trouble only of topics that the 
     [{ isr: [1] }, 0, 1]
   ] as const) {
     broker.place(placement)
-    assert.partialDeepStrictEqual(
+    assertFields(
       [read('overview'), read('topics:1:false:')],
       [{ isHealthy: offline + underReplicated === 0 }, { items: [{ offline, underReplicated }] }]
     )
@@ -499,7 +500,7 @@ test('the coordinator is asked for the offsets of a missing topic too, and learn
       { topics, groups: [{ topics }], requireStable: true },
       version
     )
-    assert.partialDeepStrictEqual(fetchOffsets.mock.calls[0].arguments.slice(1), [{ topics }, true])
+    assertFields(fetchOffsets.mock.calls[0].arguments.slice(1), [{ topics }, true])
   }
 })
 
@@ -514,7 +515,7 @@ test('each kind of coordinator is found by its own topic and its own number of p
         partitionRecord({ topicId: idFor(topic), partitionId, leader: partitionId === keyType ? 2 : 3 })
       )
     )
-    assert.partialDeepStrictEqual(
+    assertFields(
       await callHandler(findCoordinatorHandler, broker, { keyType, coordinatorKeys: [`g:${idFor('events')}:0`] }),
       { coordinators: [{ nodeId: 2 }] }
     )

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { restoreMark } from '@odradek/base'
 import { ErrorCode, encodeBatch } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import type { Need } from '../../src/access/authorizer.ts'
 import { produceHandler } from '../../src/handlers/00-produce.ts'
 import { listOffsetsHandler } from '../../src/handlers/02-list-offsets.ts'
@@ -95,7 +96,7 @@ test('a transaction gets none of its partitions when one topic is forbidden, int
     )
   }
   await callHandler(addOffsetsToTxnHandler, broker, { ...PRODUCER, groupId: 'g' })
-  assert.partialDeepStrictEqual(passed, [PRODUCER, PRODUCER])
+  assertFields(passed, [PRODUCER, PRODUCER])
 })
 
 test('a marker of an earlier producer or coordinator is fenced', async () => {
@@ -128,11 +129,11 @@ test('offsets come with the epoch in which they were written, by which clients d
     [-5, 1, 3],
     [-6, 2, 5]
   ])
-    assert.partialDeepStrictEqual(
+    assertFields(
       await callHandler(listOffsetsHandler, broker, { topics: [{ name: 'events', partitions: [{ timestamp }] }] }),
       { topics: [{ partitions: [{ offset, leaderEpoch }] }] }
     )
-  assert.partialDeepStrictEqual(
+  assertFields(
     await callHandler(offsetForLeaderEpochHandler, broker, {
       topics: [{ topic: 'events', partitions: [{ leaderEpoch: 4 }] }]
     }),
@@ -152,7 +153,7 @@ test("another broker's requests for the state of a share group keep its epochs a
   ] as const
   for (const [handler, passed, returned] of rows) {
     const respond = async (...given: unknown[]) => {
-      assert.partialDeepStrictEqual([given[0], given[1]], [{ groupId: 'g', topicId: TOPIC_ID, partition: 1 }, passed])
+      assertFields([given[0], given[1]], [{ groupId: 'g', topicId: TOPIC_ID, partition: 1 }, passed])
       return { errorCode: NONE, errorMessage: null, state: { ...summary, batches } }
     }
     const sharing = { coordinator: { initialize: respond, write: respond, read: respond, readSummary: respond } }
@@ -160,7 +161,7 @@ test("another broker's requests for the state of a share group keep its epochs a
       groupId: 'g',
       topics: [{ topicId: TOPIC_ID, partitions: [{ partition: 1, ...summary, stateBatches: batches }] }]
     }
-    assert.partialDeepStrictEqual(await callHandler(handler, { sharing }, request), {
+    assertFields(await callHandler(handler, { sharing }, request), {
       results: [{ partitions: [{ partition: 1, ...returned }] }]
     })
   }

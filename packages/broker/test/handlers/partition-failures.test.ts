@@ -12,6 +12,7 @@ import {
   iterateBatches,
   type ProduceResponse
 } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { ReplicatedLog } from '../../src/groups/replicated-log.ts'
 import { produceHandler } from '../../src/handlers/00-produce.ts'
 import { listOffsetsHandler } from '../../src/handlers/02-list-offsets.ts'
@@ -105,7 +106,7 @@ test('DeleteRecords waits for its checkpoint and its followers, also when it is 
   assert.equal(second.isDone, false)
   kept.resolve(true)
   await world.settle()
-  assert.partialDeepStrictEqual(second.value?.topics[0].partitions, [{ errorCode: NONE, lowWatermark: 1 }])
+  assertFields(second.value?.topics[0].partitions, [{ errorCode: NONE, lowWatermark: 1 }])
 })
 
 test('DeleteRecords fails when its checkpoint breaks the disk, and succeeds on a full one, which it is to free', async (t) => {
@@ -117,7 +118,7 @@ test('DeleteRecords fails when its checkpoint breaks the disk, and succeeds on a
     t.mock.method(broker.logs.node.world.disk, 'writeFileAtomic', () =>
       Promise.reject(Object.assign(new Error('planned'), { code }))
     )
-    assert.partialDeepStrictEqual(await callHandler(deleteRecordsHandler, broker, deletion), {
+    assertFields(await callHandler(deleteRecordsHandler, broker, deletion), {
       topics: [{ partitions: [{ errorCode, lowWatermark }] }]
     })
   }
@@ -139,7 +140,7 @@ test('a new leader gives consumers no offset that its predecessor may have excee
     [lookup(-1, 2), NONE, 3]
   ]
   for (const [request, errorCode, offset, version] of rows)
-    assert.partialDeepStrictEqual(await callHandler(listOffsetsHandler, broker, request, version), {
+    assertFields(await callHandler(listOffsetsHandler, broker, request, version), {
       topics: [{ partitions: [{ errorCode, offset }] }]
     })
 })
@@ -190,7 +191,7 @@ test('a produce for all replicas frees its memory after the write, and reports h
     await bench.world.advance(999)
     await end(bench)
     const { responses, nodeEndpoints } = await pending
-    assert.partialDeepStrictEqual(responses[0].partitionResponses, [expected])
+    assertFields(responses[0].partitionResponses, [expected])
     assert.deepEqual([stored, nodeEndpoints.map(({ nodeId }) => nodeId)], [[3], leaders])
   }
 })
@@ -237,7 +238,7 @@ test('a directory that is full, hangs or has failed takes no log, and is describ
     const { results } = await callHandler<DescribeLogDirsResponse>(describeLogDirsHandler, bench.broker, {
       topics: null
     })
-    assert.partialDeepStrictEqual(results[1], described)
+    assertFields(results[1], described)
   }
 })
 
@@ -394,7 +395,7 @@ test('a batch that is out of sequence is refused with the log start, by which it
       records: [{ value: 'v' }]
     })
     const topicData = [{ topicId: TOPIC_ID, partitionData: [{ index: 0, records }] }]
-    assert.partialDeepStrictEqual(await callHandler(produceHandler, broker, { ...production(1), topicData }), {
+    assertFields(await callHandler(produceHandler, broker, { ...production(1), topicData }), {
       responses: [{ partitionResponses: [{ errorCode, logStartOffset: 1 }] }]
     })
   }
@@ -435,7 +436,7 @@ test('lookups are fenced by the epoch of their client, and an epoch without reco
       ]),
       [ErrorCode.FENCED_LEADER_EPOCH, ErrorCode.UNKNOWN_LEADER_EPOCH]
     )
-  assert.partialDeepStrictEqual(await callHandler(offsetForLeaderEpochHandler, broker, request(5)), {
+  assertFields(await callHandler(offsetForLeaderEpochHandler, broker, request(5)), {
     topics: [{ partitions: [{ leaderEpoch: 3, endOffset: 2 }] }]
   })
 })

@@ -6,6 +6,7 @@ import {
   type BrokerRegistrationRequest,
   ErrorCode
 } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { sleep } from '@odradek/world'
 import { BrokerLifecycle } from '../../src/lifecycle/broker-lifecycle.ts'
 import { DIRECTORY_DAMAGED, reportLostReplicas } from '../../src/lifecycle/lost-replicas.ts'
@@ -108,10 +109,7 @@ test('a registration is repeated while its error may pass, and reports the last 
 test('a broker registers its working directories and its last clean epoch, and its heartbeats name the others', async () => {
   const { start, requests, state, during } = createLifecycle()
   await start()
-  assert.partialDeepStrictEqual(requests, [
-    { previousBrokerEpoch: 77 },
-    { brokerEpoch: 200, currentMetadataOffset: 12 }
-  ])
+  assertFields(requests, [{ previousBrokerEpoch: 77 }, { brokerEpoch: 200, currentMetadataOffset: 12 }])
   assert.deepEqual(
     [requests[0].logDirs, requests[1].offlineLogDirs, requests[1].cordonedLogDirs],
     [['good'], ['failed'], ['full']]

@@ -7,6 +7,7 @@ import { formatStorage, MetadataNode } from '@odradek/metadata'
 import { ErrorCode } from '@odradek/protocol'
 import { LogManager } from '@odradek/storage'
 import { simulate } from '@odradek/testkit'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { AuditLog } from '../../src/access/audit-log.ts'
 import { ListenerSecurity } from '../../src/authentication/listener-security.ts'
 import { BrokerPeers } from '../../src/cluster/broker-peers.ts'
@@ -146,10 +147,7 @@ test('a broker names its last epoch after a clean stop, and its new one when it 
       const server = await sim.complete(BrokerServer.start({ world, config: configure() }))
       const brokerEpoch = server.image.brokers.get(server.nodeId)?.epoch ?? assert.fail()
       await sim.complete(Promise.resolve(server.producerIds.next()))
-      assert.partialDeepStrictEqual(
-        [last('registerBroker'), last('allocateProducerIds')],
-        [{ previousBrokerEpoch }, { brokerEpoch }]
-      )
+      assertFields([last('registerBroker'), last('allocateProducerIds')], [{ previousBrokerEpoch }, { brokerEpoch }])
       await sim.complete(server.shutdown())
       previousBrokerEpoch = brokerEpoch
     }

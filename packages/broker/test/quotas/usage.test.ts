@@ -5,6 +5,7 @@ import { BrokerConfig } from '@odradek/config'
 import { MetadataDelta, MetadataImage, metadataRecord } from '@odradek/metadata'
 import { ApiKey, apiKeys, ErrorCode } from '@odradek/protocol'
 import { Identity } from '@odradek/security'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { ClientQuotas } from '../../src/quotas/client-quotas.ts'
 import { withinQuota } from '../../src/quotas/mutations.ts'
 import { MutationTokens, Rate } from '../../src/quotas/rates.ts'
@@ -220,8 +221,8 @@ describe('with six mutations left,', () => {
 
   test('an old client is served, and pauses only after a request that has changed something', async () => {
     const send = createClient(4)
-    assert.partialDeepStrictEqual(await send(['a8', 'b1', 'c0'], {}, 700), { codes: [0, 0, 0], pauseMs: 3_000 })
-    assert.partialDeepStrictEqual(await send(['d1', 'c0'], { d1: POLICY_VIOLATION }), { pauseMs: 0, left: -3 })
+    assertFields(await send(['a8', 'b1', 'c0'], {}, 700), { codes: [0, 0, 0], pauseMs: 3_000 })
+    assertFields(await send(['d1', 'c0'], { d1: POLICY_VIOLATION }), { pauseMs: 0, left: -3 })
   })
 
   test('a refused topic costs nothing, also when it is named twice, but one that has timed out may exist', async () => {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { iterateBatches } from '@odradek/protocol'
 import { parseProducerSnapshot, RECREATED_LOG_FILE } from '@odradek/storage'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { away, before, ID, INTERVAL_MS, type Replica, replicaTest, span } from './replica.ts'
 
 const epochs = ({ log }: Replica): string =>
@@ -120,7 +121,7 @@ replicaTest(
     const tiered = replica.start('leader')
     await replica.sleep()
     assert.deepEqual([offsets(replica), replica.listed], [[2, 4, 5], '0-1 2-3'])
-    assert.partialDeepStrictEqual(tiered.status, {
+    assertFields(tiered.status, {
       deleteLagSegments: 1,
       deleteLagBytes: 138,
       remoteBytes: 276,

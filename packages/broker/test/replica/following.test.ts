@@ -10,6 +10,7 @@ import {
   FetchResponse,
   type ListOffsetsRequest
 } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { MissedRemovals } from '../../src/replica/missed-removals.ts'
 import type { Partition } from '../../src/replica/partition.ts'
 import type { TieredLeader } from '../../src/replica/replica-fetcher.ts'
@@ -117,7 +118,7 @@ test('a follower aligns its log with each kind of response, and fetches from its
   ]
   for (const [index, [fetched, expected, placement, offsets]] of rows.entries()) {
     const { world, respond, range, leader, waiting, log } = await openFollower(placement)
-    assert.partialDeepStrictEqual(waiting[0].body, {
+    assertFields(waiting[0].body, {
       replicaState: { replicaId: 1, replicaEpoch: 200 },
       topics: [
         { partitions: [{ fetchOffset: 3, lastFetchedEpoch: 3, currentLeaderEpoch: placement?.leaderEpoch ?? 3 }] }
@@ -258,7 +259,7 @@ test('a partition waits for its restore from tiered storage, while the others fe
   assert.deepEqual(next(), [10, [1]])
   const asked = await began.promise
   assert.deepEqual([asked.logStartOffset, await asked.endOffsetForEpoch(2)], [2, { epoch: 2, endOffset: 8 }])
-  assert.partialDeepStrictEqual(leader.lastLookup, { replicaId: 1, topics: [{ partitions: [{ leaderEpoch: 2 }] }] })
+  assertFields(leader.lastLookup, { replicaId: 1, topics: [{ partitions: [{ leaderEpoch: 2 }] }] })
   leader.errorCode = ErrorCode.FENCED_LEADER_EPOCH
   await assert.rejects(asked.endOffsetForEpoch(3), /FENCED_LEADER_EPOCH/)
   restored.reject(new Error('planned'))
@@ -384,7 +385,7 @@ test('changes of the ISR go one request at a time, and are repeated while the pa
   await node.addReplica({ partitionId: 1 }, replication)
   await world.advance(1500)
   assert.deepEqual(sent(), ['0@0'])
-  assert.partialDeepStrictEqual(isrRequests[0].body, {
+  assertFields(isrRequests[0].body, {
     brokerId: 1,
     brokerEpoch: 200,
     topics: [{ partitions: [{ leaderEpoch: 3, newIsrWithEpochs: [{ brokerId: 1, brokerEpoch: 200 }] }] }]
@@ -582,7 +583,7 @@ test('a fetch names the current broker epoch and log start, and goes to the curr
   log.advanceLogStartOffset(1)
   await world.advance(3000)
   await respond({ partitionIndex: 9 })
-  assert.partialDeepStrictEqual(waiting[0].body, {
+  assertFields(waiting[0].body, {
     replicaState: { replicaEpoch: 300 },
     topics: [{ partitions: [{ logStartOffset: 1 }] }]
   })

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ShareCoordinator, ShareStateStore } from '@odradek/coordinator'
 import { ErrorCode, encodeBatch } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import type { TopicCreation } from '../../src/cluster/topic-creation.ts'
 import type { Partition } from '../../src/replica/partition.ts'
 import { DeadLetters } from '../../src/share/dead-letters.ts'
@@ -141,9 +142,6 @@ test('a dead letter is repeated while that can help, and one that is given up is
     const from = { topic: 't', partition: 0, log } as unknown as Partition
     await finish(letters.write('g', from, [{ ...RANGE, deliveryCount: 1, isRejected: true }], () => isWanted))
     assert.match(world.errors.join(), reason ?? /^$/)
-    assert.partialDeepStrictEqual(
-      letters.counts.get('g'),
-      reason ? { records: 0, failures: 1 } : { records: 1, failures: 0 }
-    )
+    assertFields(letters.counts.get('g'), reason ? { records: 0, failures: 1 } : { records: 1, failures: 0 })
   }
 })

@@ -6,6 +6,7 @@ import type { ShareStateWrite } from '@odradek/coordinator'
 import { encodeEndMarker } from '@odradek/coordinator'
 import { CONFIG_RESOURCE_GROUP, metadataRecord } from '@odradek/metadata'
 import { ApiKey, ErrorCode, encodeBatch, type ShareFetchResponse } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import type { Need } from '../../src/access/authorizer.ts'
 import { shareFetchHandler } from '../../src/handlers/78-share-fetch.ts'
 import { shareAcknowledgeHandler } from '../../src/handlers/79-share-acknowledge.ts'
@@ -496,10 +497,7 @@ test('a state is saved under its own partition, and with the leader epoch in whi
   await fetch('a', { topics: [{ topicId: TOPIC_ID, partitions: [{ partitionIndex: 1 }] }] })
   node.place({ partitionId: 1, leader: 2, leaderEpoch: 4 })
   await world.advance(LOCK_MS)
-  assert.partialDeepStrictEqual(write.mock.calls[0].arguments, [
-    { groupId: 'g', topicId: TOPIC_ID, partition: 1 },
-    { leaderEpoch: 3 }
-  ])
+  assertFields(write.mock.calls[0].arguments, [{ groupId: 'g', topicId: TOPIC_ID, partition: 1 }, { leaderEpoch: 3 }])
 })
 
 test('a new group does not begin after records that are not committed', async () => {
@@ -534,7 +532,7 @@ test('a former leader names the new one to fetches and acknowledgements', async 
   await fetch('a')
   node.place({ leader: 2, leaderEpoch: 4 })
   for (const handler of [shareFetchHandler, shareAcknowledgeHandler])
-    assert.partialDeepStrictEqual(await callHandler(handler, node, body('a', [ack(0, 1, ACCEPT)])), {
+    assertFields(await callHandler(handler, node, body('a', [ack(0, 1, ACCEPT)])), {
       responses: [{ partitions: [{ currentLeader: { leaderId: 2, leaderEpoch: 4 } }] }],
       nodeEndpoints: [{ nodeId: 2 }]
     })

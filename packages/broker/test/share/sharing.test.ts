@@ -9,6 +9,7 @@ import {
   type ProduceRequest,
   type WriteShareGroupStateRequest
 } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { Sharing } from '../../src/share/sharing.ts'
 import {
   batchAt,
@@ -101,10 +102,7 @@ test('a write of the state creates its topic, pauses between attempts, and carri
   await world.settle()
   assert.deepEqual([sent, creations], [[{ partition: 0, ...fields, stateBatches }], [0]])
   await world.advance(1000)
-  assert.partialDeepStrictEqual(
-    [outcome.value, await sharing.state.read(KEY, 3)],
-    [{ errorCode: ErrorCode.NONE }, { state }]
-  )
+  assertFields([outcome.value, await sharing.state.read(KEY, 3)], [{ errorCode: ErrorCode.NONE }, { state }])
 })
 
 test('the end of a partition comes from its leader, or is an error', async (t) => {
@@ -181,7 +179,7 @@ test('dead letters and reads of the state go to the current leader of their own 
     })
     call()
     await world.advance(1000)
-    assert.partialDeepStrictEqual(sent, [
+    assertFields(sent, [
       [2, request],
       [3, request]
     ])

@@ -355,7 +355,9 @@ const ANSWERS: Record<string, (version: number, fixture: ResponseFixture) => Rep
   DescribeProducers: () => [
     [NONE],
     [UNKNOWN],
-    { topics: [{ name: 'topic', partitions: [{ partitionIndex: 0, activeProducers: [] }] }] }
+    {
+      topics: [{ name: 'topic', partitions: [{ partitionIndex: 0, activeProducers: [{ currentTxnStartOffset: -1 }] }] }]
+    }
   ],
   UnregisterBroker: () => [
     ['BROKER_ID_NOT_REGISTERED'],

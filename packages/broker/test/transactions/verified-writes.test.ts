@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { restoreMark } from '@odradek/base'
 import { ApiKey, ErrorCode, encodeBatch, type WriteTxnMarkersRequest } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { produceHandler } from '../../src/handlers/00-produce.ts'
 import { addPartitionsToTxnHandler } from '../../src/handlers/24-add-partitions-to-txn.ts'
 import { writeTxnMarkersHandler } from '../../src/handlers/27-write-txn-markers.ts'
@@ -227,7 +228,7 @@ test('a marker is repeated only for the partitions that lack it, whatever the re
     ]
   })
   const request = async (_request: unknown, _response: unknown, { markers: [sent] }: WriteTxnMarkersRequest) => {
-    assert.partialDeepStrictEqual(sent, {
+    assertFields(sent, {
       ...PRODUCER,
       transactionResult: false,
       coordinatorEpoch: 4,

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { ClientConnection } from '@odradek/transport'
 import { ReplicaReader } from '../../src/replicas/replica-reader.ts'
 
@@ -42,7 +43,7 @@ test('a replica is read with the id of a tool, in the field of each version', as
     await t.test(`version ${version}`, async (inner) => {
       const { fetch, bodies } = setUp(inner, { version })
       assert.deepEqual(await fetch(), FETCHED)
-      assert.partialDeepStrictEqual(bodies, [
+      assertFields(bodies, [
         { ...id, topics: [{ partitions: [{ partition: 2, fetchOffset: 5, partitionMaxBytes: 100 }] }] }
       ])
     })

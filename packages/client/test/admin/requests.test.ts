@@ -1,6 +1,7 @@
 // What the calls of the admin send, when they send it again, and what they make of older brokers.
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import type { Admin } from '../../src/index.ts'
 import {
   A0,
@@ -250,7 +251,7 @@ for (const [temporary, lookup, cases] of CASES)
       await brokers.expectRetry(api)
       if (lookup) assert.equal(brokers.count(lookup), 2)
       await brokers.respond(api, response(refusal('POLICY_VIOLATION')))
-      assert.partialDeepStrictEqual([result.state, brokers.last(api)], ['POLICY_VIOLATION', body])
+      assertFields([result.state, brokers.last(api)], ['POLICY_VIOLATION', body])
     })
 
 test('a part of a quota that is undefined is left out', async (t) => {
@@ -357,7 +358,7 @@ test('older brokers are asked for each group, and for the defaults of a topic', 
   await brokers.advance(0)
   assert.equal(brokers.waiting, 'DescribeConfigs')
   await brokers.respond('DescribeConfigs', { results: [{ resourceType: 4, resourceName: '1', configs }] })
-  assert.partialDeepStrictEqual(brokers.last('CreateTopics').topics, [{ numPartitions: 2, replicationFactor: 3 }])
+  assertFields(brokers.last('CreateTopics').topics, [{ numPartitions: 2, replicationFactor: 3 }])
 })
 
 test('each item is either among the values or among the errors', async (t) => {
@@ -444,7 +445,7 @@ test('the pages of a description are joined, as long as the cursor advances', as
     for (const nextCursor of [{ ...cursor, partitionIndex: 0 }, cursor, last])
       await brokers.respond('DescribeTopicPartitions', { topics: about({}), nextCursor })
     assert.equal(result.value?.get('a')?.partitions.length ?? result.state, expected)
-    assert.partialDeepStrictEqual(brokers.last('DescribeTopicPartitions'), { cursor, topics: [{ name: 'a' }] })
+    assertFields(brokers.last('DescribeTopicPartitions'), { cursor, topics: [{ name: 'a' }] })
   }
 })
 
@@ -572,7 +573,7 @@ for (const [api, call, response, body = {}] of [
     const { brokers, admin } = start(t)
     const result = watch(call(admin))
     await brokers.respond(api, response)
-    assert.partialDeepStrictEqual([result.state, brokers.last(api)], ['POLICY_VIOLATION', body])
+    assertFields([result.state, brokers.last(api)], ['POLICY_VIOLATION', body])
   })
 
 test('an empty list means nothing, and not everything', async (t) => {
@@ -600,7 +601,7 @@ test('an offset or an epoch of 0 is not taken for a missing one', async (t) => {
   })
   const offsets = (await admin.listConsumerGroupOffsets(['g'])).get('g')?.offsets
   assert.deepEqual([...(offsets?.values() ?? [])], [{ ...A0, offset: 0, leaderEpoch: 0, metadata: 'm' }, null])
-  assert.partialDeepStrictEqual((await admin.describeProducers([A0])).get('a-0'), [
+  assertFields((await admin.describeProducers([A0])).get('a-0'), [
     { coordinatorEpoch: 0, currentTransactionStartOffset: 0 }
   ])
 })

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { type TestContext, test } from 'node:test'
 import { decodeRecords } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { RetryTopicsRun } from '../../src/consumer/retry-topics.ts'
 import { type Consumer, type ConsumerOptions, retryTopics, string, topic } from '../../src/index.ts'
 import { A0, A1, LOST, OTHER_ID, producedBatch, refusal, watch } from '../support/scripted-brokers.ts'
@@ -428,13 +429,13 @@ test('the commit of a listener ends with the deadline of an unsubscribe', async 
 test('a close commits before it leaves the group, with the identity of the member', async (t) => {
   const { brokers, consumer } = await member(t, { groupInstanceId: 'i' })
   const { memberId, instanceId } = brokers.last(BEAT)
-  assert.partialDeepStrictEqual([instanceId, brokers.last('OffsetFetch').groups], ['i', [{ memberId, memberEpoch: 1 }]])
+  assertFields([instanceId, brokers.last('OffsetFetch').groups], ['i', [{ memberId, memberEpoch: 1 }]])
   delete brokers.handlers.OffsetCommit
   void consumer.close({ leaveGroup: true })
   await brokers.advance(0)
   assert.equal(brokers.waiting, 'Fetch OffsetCommit')
   await brokers.respond('OffsetCommit')
-  assert.partialDeepStrictEqual(
+  assertFields(
     [brokers.last('OffsetCommit'), brokers.last(BEAT)],
     [
       { memberId, groupInstanceId: 'i', generationIdOrMemberEpoch: 1 },
@@ -494,7 +495,7 @@ test('retry topics have as many partitions and replicas as their topic', async (
   brokers.handlers.Metadata = (body) => ({ ...brokers.metadata(body), topics })
   void consumer.run('a', () => {}, { retry: retryTopics({ delaysMs: [1], create: true }) })
   await brokers.advance(0)
-  assert.partialDeepStrictEqual(brokers.last('CreateTopics').topics, [{ numPartitions: 3, replicationFactor: 2 }])
+  assertFields(brokers.last('CreateTopics').topics, [{ numPartitions: 3, replicationFactor: 2 }])
 })
 
 test('a second retry keeps the partition of the original record', async (t) => {

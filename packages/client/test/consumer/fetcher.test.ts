@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { OdradekError } from '@odradek/base'
 import { BatchLayout } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { A0, A1, BACKOFF_MS, failure, LOST, OTHER_ID, refusal, TOPIC_ID, watch } from '../support/scripted-brokers.ts'
 import { about, assigned, batch } from '../support/scripted-consumer.ts'
 
@@ -200,7 +201,7 @@ for (const isBehind of [false, true])
     await brokers.respond('Fetch', { sessionId: 7, responses: about(refusal(isBehind ? 'NONE' : 'CORRUPT_MESSAGE')) })
     const closed = watch(consumer.close())
     await brokers.advance(0)
-    assert.partialDeepStrictEqual(brokers.last('Fetch'), { sessionId: 7, sessionEpoch: -1 })
+    assertFields(brokers.last('Fetch'), { sessionId: 7, sessionEpoch: -1 })
     if (!isBehind) await brokers.respond('Fetch', LOST)
     assert.deepEqual([closed.state, brokers.pendingTimers, brokers.connections.size], ['done', 0, 0])
   })
@@ -377,7 +378,7 @@ test('two topics share a fetch, and max.poll.records', async (t) => {
   consumer.assign([A0, B0])
   consumer.seek(B0, 5)
   await brokers.advance(BACKOFF_MS).then(() => deliver())
-  assert.partialDeepStrictEqual(brokers.last('Fetch').topics, [
+  assertFields(brokers.last('Fetch').topics, [
     { topicId: TOPIC_ID },
     { topicId: OTHER_ID, partitions: [{ fetchOffset: 5 }] }
   ])

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { OffsetStore } from '../../src/consumer/offsets.ts'
 import {
   A0,
@@ -76,7 +77,7 @@ for (const [change, result] of [
     assert.deepEqual([commit.state, events], [result, []])
     if (result !== 'pending') return
     const partitions = [{ committedOffset: 5, committedLeaderEpoch: 0, committedMetadata: 'm' }]
-    assert.partialDeepStrictEqual(brokers.last('OffsetCommit'), {
+    assertFields(brokers.last('OffsetCommit'), {
       generationIdOrMemberEpoch: 2,
       memberId: 'm',
       groupInstanceId: 'i',
@@ -129,7 +130,7 @@ test('committed offsets are requested until they are stable, and no error counts
     identity.generationId++
     await brokers.advance(1200)
   }
-  assert.partialDeepStrictEqual(brokers.last('OffsetFetch'), {
+  assertFields(brokers.last('OffsetFetch'), {
     requireStable: true,
     groups: [{ memberId: 'm', memberEpoch: 6 }]
   })

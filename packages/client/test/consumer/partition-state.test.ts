@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { HandlerBacklog } from '../../src/consumer/handler-backlog.ts'
 import { PartitionState, UnfinishedOffsets } from '../../src/consumer/partition-state.ts'
 
@@ -18,7 +19,7 @@ for (const jump of ['seek', 'reset'])
     )
     if (jump === 'seek') state.seek(5)
     else state.requestReset({ kind: 'latest' })
-    assert.partialDeepStrictEqual(
+    assertFields(
       { ...state },
       { topicId: undefined, retryAtMs: 0, bufferedBytes: 0, skippedFrom: undefined, version: 1, fetchVersion: 1 }
     )

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import type { ListOffsetsRequest } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import type { ConsumerOptions } from '../../src/index.ts'
 import { A0, A1, BACKOFF_MS, failure, LOST, OTHER_ID, refusal, watch } from '../support/scripted-brokers.ts'
 import { about, assigned, batch, committed, scriptedConsumer } from '../support/scripted-consumer.ts'
@@ -113,7 +114,7 @@ test('a time without a record means the end, and an unknown end is asked for aft
   await respond(-1)
   await respond(-1)
   await brokers.expectRetry('ListOffsets')
-  assert.partialDeepStrictEqual(brokers.last('ListOffsets'), {
+  assertFields(brokers.last('ListOffsets'), {
     isolationLevel: 1,
     topics: [{ partitions: [{ timestamp: -1 }] }]
   })

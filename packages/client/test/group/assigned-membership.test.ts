@@ -1,6 +1,7 @@
 // Members whose coordinator computes the assignment: consumer groups and streams groups.
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { DOUBTFUL_BEATS } from '../../src/consumer/membership/consumer-member.ts'
 import type { ConsumerOptions, StreamsApplication } from '../../src/index.ts'
 import { BACKOFF_MS, failure, LOST, OTHER_ID, refusal, TOPIC_ID, watch } from '../support/scripted-brokers.ts'
@@ -238,7 +239,7 @@ for (const [groupInstanceId, leaves, epoch] of [
     const { brokers, member, signal } = await joined(t, CONSUMER, { groupInstanceId })
     void member.leave({ leaves, signal })
     await brokers.advance(0)
-    assert.partialDeepStrictEqual(brokers.last(CONSUMER.api), {
+    assertFields(brokers.last(CONSUMER.api), {
       memberEpoch: epoch,
       instanceId: groupInstanceId ?? null
     })
@@ -248,7 +249,7 @@ test('a subscription or an assignment that changes during a heartbeat is sent ri
   const { brokers, member, respond, poll, owned } = await joined(t, CONSUMER)
   member.subscribe({ topics: ['b'] })
   await respond(heartbeat(1))
-  assert.partialDeepStrictEqual(brokers.last(CONSUMER.api), { subscribedTopicNames: ['b'], subscribedTopicRegex: '' })
+  assertFields(brokers.last(CONSUMER.api), { subscribedTopicNames: ['b'], subscribedTopicRegex: '' })
   await respond(heartbeat(2, [1]))
   member.subscribe({ topics: [], regex: 'r' })
   await brokers.advance(0)
@@ -334,9 +335,9 @@ test('a fenced member introduces itself again, and the thread names its instance
     groupRemoteAssignor: 'range'
   })
   const { memberId } = brokers.last(CONSUMER.api)
-  assert.partialDeepStrictEqual(thread.body, { memberId, instanceId: 'i', memberEpoch: 1 })
+  assertFields(thread.body, { memberId, instanceId: 'i', memberEpoch: 1 })
   await respond(FENCED)
-  assert.partialDeepStrictEqual(brokers.last(CONSUMER.api), {
+  assertFields(brokers.last(CONSUMER.api), {
     memberId,
     instanceId: 'i',
     rackId: 'r',
@@ -366,7 +367,7 @@ test('a group that lacks topics or members is asked every 300 ms, with the last 
     await brokers.advance(300)
     assert.equal(brokers.waiting, statusCode === 0 ? '' : STREAMS.api)
     for (const body of [brokers.last(STREAMS.api), thread.body])
-      assert.partialDeepStrictEqual(body, { memberEpoch: 1, endpointInformationEpoch: 7 })
+      assertFields(body, { memberEpoch: 1, endpointInformationEpoch: 7 })
   }
 })
 
@@ -380,7 +381,7 @@ test('a member that has joined again after a lost response reports its tasks of 
   await respond(LOST)
   await brokers.expectRetry(STREAMS.api)
   await respond(STREAMS.ok(2))
-  assert.partialDeepStrictEqual(brokers.last(STREAMS.api), { memberEpoch: 2, activeTasks, standbyTasks, warmupTasks })
+  assertFields(brokers.last(STREAMS.api), { memberEpoch: 2, activeTasks, standbyTasks, warmupTasks })
 })
 
 test('tasks wait for all their topics, and read only partitions that exist', async (t) => {
@@ -408,7 +409,7 @@ test('the same partition of another topic is a new assignment, which no heartbea
   await respond(OF_OTHER_TOPIC)
   await poll()
   await brokers.advance(1000)
-  assert.partialDeepStrictEqual(brokers.last(CONSUMER.api), {
+  assertFields(brokers.last(CONSUMER.api), {
     rebalanceTimeoutMs: 7000,
     topicPartitions: [{ topicId: TOPIC_ID }]
   })

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { encodeConsumerSubscription, type JoinGroupRequest } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import type { ConsumerAssignor } from '../../src/consumer/assignors/index.ts'
 import { encodeAssignment } from '../../src/consumer/membership/classic-membership.ts'
 import { GroupMember } from '../../src/group/group-member.ts'
@@ -206,7 +207,7 @@ for (const groupInstanceId of [undefined, 'i']) {
       const left = watch(member.leave({ leaves, signal }))
       await brokers.advance(0)
       if (leaves ?? !groupInstanceId) {
-        assert.partialDeepStrictEqual(
+        assertFields(
           [left.state, brokers.last('LeaveGroup').members],
           ['pending', [{ memberId: 'm', groupInstanceId: groupInstanceId ?? null }]]
         )
@@ -365,7 +366,7 @@ test('every request names the instance and its generation, and the assignor gets
   await brokers.advance(1000)
   const identity = { memberId: 'm', groupInstanceId: 'i', generationId: 2 }
   for (const body of [brokers.last('SyncGroup'), brokers.last('Heartbeat'), thread.body, member.identity()])
-    assert.partialDeepStrictEqual(body, identity)
+    assertFields(body, identity)
   assert.deepEqual(seen, [
     1,
     { ...identity, generationId: 1, topics: ['a'], ownedPartitions: [A0], rackId: 'r', userData },

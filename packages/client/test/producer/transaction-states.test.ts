@@ -1,6 +1,7 @@
 // What each failure of each request makes of a transaction, with transaction.version 1 and 2.
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import type { ProducerOptions } from '../../src/index.ts'
 import {
   A0,
@@ -293,7 +294,7 @@ test('offsets name their member, and an unknown topic id is looked up again with
   once('TxnOffsetCommit', 'STALE_MEMBER_EPOCH')
   await brokers.advance(BACKOFF_MS)
   const partitions = [{ committedOffset: 5, committedLeaderEpoch: 2, committedMetadata: 'm' }]
-  assert.partialDeepStrictEqual(brokers.last('TxnOffsetCommit'), {
+  assertFields(brokers.last('TxnOffsetCommit'), {
     ...MEMBER,
     topics: [{ topicId: OTHER_ID, partitions }]
   })
@@ -405,14 +406,14 @@ for (const version of [1, 2])
       [{ producerId, producerEpoch }, baseSequence, isTransactional, brokers.last('Produce').transactionalId],
       [identity, 0, true, 'x']
     )
-    for (const api of ['TxnOffsetCommit', 'EndTxn']) assert.partialDeepStrictEqual(brokers.last(api), identity)
+    for (const api of ['TxnOffsetCommit', 'EndTxn']) assertFields(brokers.last(api), identity)
     if (version === 2)
       assert.deepEqual(
         ['Produce', 'EndTxn'].map((api) => brokers.requests(api)[0].version),
         [13, 5]
       )
     else
-      assert.partialDeepStrictEqual(
+      assertFields(
         ['InitProducerId', 'AddOffsetsToTxn', 'AddPartitionsToTxn'].map((api) => brokers.last(api)),
         [
           { producerId: 7, producerEpoch: 0, transactionTimeoutMs: 777 },
@@ -487,10 +488,7 @@ for (const b of [{}, { topicId: OTHER_ID, ...refusal('TOPIC_AUTHORIZATION_FAILED
     const { state } = await start(() =>
       producer.sendOffsetsToTransaction([...OFFSETS, { ...OFFSETS[0], topic: 'b' }], { ...MEMBER, groupId: 'x' })
     )
-    assert.partialDeepStrictEqual(
-      [state, brokers.requests('TxnOffsetCommit')],
-      ['ILLEGAL_GENERATION', [{ version: 5, nodeId: 2 }]]
-    )
+    assertFields([state, brokers.requests('TxnOffsetCommit')], ['ILLEGAL_GENERATION', [{ version: 5, nodeId: 2 }]])
   })
 
 test('transaction() aborts although its signal has ended its function', async (t) => {

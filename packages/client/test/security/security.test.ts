@@ -4,6 +4,7 @@ import { describe, test } from 'node:test'
 import { inspect } from 'node:util'
 import { adminConfigDefinitions } from '@odradek/config'
 import { ApiKey, SaslAuthenticateResponse, SaslHandshakeResponse } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { CachedToken, unsecuredJwt } from '@odradek/transport'
 import type { HttpRequest, HttpResponse } from '@odradek/world'
 import { createSimulation } from '@odradek/world/sim'
@@ -313,7 +314,7 @@ describe('tokens', () => {
 
 test('options of TLS override the settings, unless they are undefined', async () => {
   const { tls } = securityOf({}, { tls: { minVersion: 'TLSv1.3', checksHostName: undefined } })
-  assert.partialDeepStrictEqual(await tls?.(), { minVersion: 'TLSv1.3', checksHostName: true })
+  assertFields(await tls?.(), { minVersion: 'TLSv1.3', checksHostName: true })
 })
 
 test('each login with a delegation token says so, and has a new nonce', async () => {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { BatchLayout, type ShareFetchRequest } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import type { ShareConsumerOptions } from '../../src/index.ts'
 import {
   A0,
@@ -535,7 +536,7 @@ test('one renewal among other acknowledgements keeps them all out of a fetch, an
   for (const record of await consumer.poll(0)) consumer.acknowledge(record, record.offset === 1 ? 'renew' : 'accept')
   await poll()
   await brokers.respond(ACK, OK)
-  assert.partialDeepStrictEqual(
+  assertFields(
     [brokers.last(ACK), consumer.acquisitionLockTimeoutMs],
     [{ isRenewAck: true, shareSessionEpoch: 1 }, 600]
   )
@@ -593,13 +594,10 @@ test('a session forgets a revoked partition, and the next one names all others a
   await brokers.advance(1000)
   await brokers.respond(BEAT, heartbeat(2, [1]))
   await deliver()
-  assert.partialDeepStrictEqual(
-    [brokers.last(BEAT).memberEpoch, brokers.last(FETCH).forgottenTopicsData],
-    [1, [{ partitions: [0] }]]
-  )
+  assertFields([brokers.last(BEAT).memberEpoch, brokers.last(FETCH).forgottenTopicsData], [1, [{ partitions: [0] }]])
   await brokers.respond(FETCH, refusal('SHARE_SESSION_NOT_FOUND'))
   await brokers.expectRetry(FETCH)
-  assert.partialDeepStrictEqual(brokers.last(FETCH).topics, [{ partitions: [{ partitionIndex: 1 }] }])
+  assertFields(brokers.last(FETCH).topics, [{ partitions: [{ partitionIndex: 1 }] }])
 })
 
 test('a stream refuses to fetch past a record that it has not acknowledged, and releases that one', async (t) => {
@@ -667,5 +665,5 @@ test('a new leader is reached at the address in the response, and the leaders sh
     responses: about({ currentLeader: { leaderId: 3, leaderEpoch: 2 } }),
     nodeEndpoints: [{ nodeId: 3, host: 'b3', port: 9092 }]
   })
-  assert.partialDeepStrictEqual(brokers.requests(FETCH).at(-1), { nodeId: 3, body: { maxBytes: 50 } })
+  assertFields(brokers.requests(FETCH).at(-1), { nodeId: 3, body: { maxBytes: 50 } })
 })

@@ -1,6 +1,7 @@
 // The order of a distributed worker's steps, and its way on when one of them fails.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { configRecords } from '../../src/distributed/config-state.ts'
 import { CONFIG_MISMATCH } from '../../src/distributed/group-protocol.ts'
 import { statusRecords } from '../../src/distributed/status-state.ts'
@@ -151,7 +152,7 @@ test('requests between workers need the current key, which only the leader renew
   await cluster.rebalance({ leader: 'other' })
   await cluster.pass(4000)
   assert.deepEqual([await post(current), cluster.signature('[]')], [204, current])
-  assert.partialDeepStrictEqual(cluster.args('http'), [{ method: 'POST', body: '[]', headers: current }])
+  assertFields(cluster.args('http'), [{ method: 'POST', body: '[]', headers: current }])
 })
 
 test('a follower signs its requests, and repeats them while its leader is unknown or away', async (t) => {
@@ -172,7 +173,7 @@ test('a follower signs its requests, and repeats them while its leader is unknow
     `${LEADER_URL}connectors/c/fence`,
     `${LEADER_URL}connectors/c/tasks`
   ])
-  for (const { body = '', headers } of requests) assert.partialDeepStrictEqual(headers, cluster.signature(body))
+  for (const { body = '', headers } of requests) assertFields(headers, cluster.signature(body))
 })
 
 test('a worker restarts no task of another one', async (t) => {
@@ -495,7 +496,7 @@ test('a stopped connector counts as running after no record of its creation or d
 test("all leaders share one transactional id, and alter offsets in a connector's own topic", async (t) => {
   const cluster = new FakeCluster(t)
   const herder = await cluster.distributed(EXACTLY_ONCE)
-  assert.partialDeepStrictEqual(cluster.args('producer.new'), [{ 'transactional.id': 'connect-cluster-g' }])
+  assertFields(cluster.args('producer.new'), [{ 'transactional.id': 'connect-cluster-g' }])
   await cluster.complete(herder.create({ ...SOURCE, 'offsets.storage.topic': 'own' }, 'STOPPED'))
   const offsets = [{ partition: {}, offset: { at: 1 } }]
   await cluster.complete(herder.alterOffsets('c', offsets))

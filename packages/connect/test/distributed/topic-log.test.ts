@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Kafka } from '@odradek/client'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { FakeCalls } from '@odradek/testkit/fake-calls'
 import { TopicLog } from '../../src/distributed/topic-log.ts'
 import { sleep } from '../../src/worker/waiting.ts'
@@ -92,7 +93,7 @@ test('a poll that fails is reported and repeated after a second, and a stop wait
   calls.fail('consumer.poll', undefined, 2)
   await calls.complete(log.start())
   assert.deepEqual([calls.world.errors.length, Math.floor(calls.nowMs / 1000)], [2, 2])
-  assert.partialDeepStrictEqual(calls.args('admin.listOffsets', 1), [{ isolationLevel: 'read_uncommitted' }])
+  assertFields(calls.args('admin.listOffsets', 1), [{ isolationLevel: 'read_uncommitted' }])
   calls.slow('consumer.poll', 5000)
   await calls.pass(1500)
   await calls.complete(log.stop())

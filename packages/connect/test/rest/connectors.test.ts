@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { DataError } from '../../src/data/schema.ts'
 import { handleRequest } from '../../src/rest/api.ts'
 import { ConfigError, type Settings } from '../../src/settings.ts'
@@ -62,7 +63,7 @@ onBoth('a task has stopped before its successor starts', async (cluster) => {
       line
     )
   }
-  assert.partialDeepStrictEqual(cluster.tasks[0].settings, { a: 'b', url: 'db/hunter2' })
+  assertFields(cluster.tasks[0].settings, { a: 'b', url: 'db/hunter2' })
 })
 
 onBoth('a task that hangs is cancelled, and its late failure is not that of its successor', async (cluster) => {

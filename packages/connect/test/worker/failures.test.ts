@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { FakeCalls } from '@odradek/testkit/fake-calls'
 import { RetriableError } from '../../src/connector.ts'
 import { DeadLetters } from '../../src/worker/dead-letters.ts'
@@ -41,7 +42,7 @@ test('a conversion is repeated without a limit at errors.retry.timeout=-1, and i
     'letter'
   )
   assert.deepEqual([String(headers.find(({ key }) => key.endsWith('.message'))?.value), timestamp], ['unreadable', 0])
-  assert.partialDeepStrictEqual(producer.mock.calls[0].arguments[0], { acks: 'all', 'max.request.size': '9' })
+  assertFields(producer.mock.calls[0].arguments[0], { acks: 'all', 'max.request.size': '9' })
 })
 
 test('the trace of an error that is its own cause ends', () => {

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { TopicPartition } from '@odradek/client'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { FakeCalls } from '@odradek/testkit/fake-calls'
 import { RetriableError, type Sink, type SinkContext, type SinkRecord } from '../../src/connector.ts'
 import { Plugins } from '../../src/plugins.ts'
@@ -161,7 +162,7 @@ test('each partition is committed once, and a flush is final before a revocation
     calls.args('sink.flush'),
     [false, true, true].map((isFinal) => ({ isFinal }))
   )
-  assert.partialDeepStrictEqual(calls.args('new'), [{ 'enable.auto.commit': false, 'auto.offset.reset': 'earliest' }])
+  assertFields(calls.args('new'), [{ 'enable.auto.commit': false, 'auto.offset.reset': 'earliest' }])
 })
 
 test('held records are committed when the sink lets go of them, but not during a write that may have passed them', async () => {
@@ -319,9 +320,7 @@ test('a routed record keeps its origin, is not repeated after its partition is l
   await notify('onLost', [logs[0]])
   await calls.pass(100)
   assert.deepEqual(writes(), ['x1@0,x1@0', 'x1@0'])
-  assert.partialDeepStrictEqual(calls.args('sink.write')[1], [
-    { originalTopic: 'b', topicId: 'A', headers: [{ name: 'h' }] }
-  ])
+  assertFields(calls.args('sink.write')[1], [{ originalTopic: 'b', topicId: 'A', headers: [{ name: 'h' }] }])
   await calls.until(() => commits().length)
   assert.deepEqual(commits(), ['b1@1'])
 })

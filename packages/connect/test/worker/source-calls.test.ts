@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { KafkaError } from '@odradek/client'
 import { ErrorCode } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { FakeCalls } from '@odradek/testkit/fake-calls'
 import { type Refusal, RetriableError, type SourceContext, type SourceRecord } from '../../src/connector.ts'
 import { Plugins } from '../../src/plugins.ts'
@@ -279,7 +280,7 @@ for (const isExactlyOnce of [false, true]) {
     const fixed = isExactlyOnce
       ? { 'transactional.id': 't', 'enable.idempotence': true }
       : { 'delivery.timeout.ms': 2 ** 31 - 1 }
-    assert.partialDeepStrictEqual(calls.args('new'), [{ 'max.block.ms': Number.MAX_SAFE_INTEGER, ...fixed }])
+    assertFields(calls.args('new'), [{ 'max.block.ms': Number.MAX_SAFE_INTEGER, ...fixed }])
   })
 }
 

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type ConnectObject, DataError, RetriableError, type SourceRecord } from '@odradek/connect'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { Changes } from '../../src/postgres/changes.ts'
 import { Database } from '../../src/postgres/database.ts'
 import type { Message, Relation, Tuple } from '../../src/postgres/pgoutput.ts'
@@ -150,7 +151,7 @@ test('the origin and the counts of a transaction end with it, and a message with
   assert.deepEqual([inside.map(describe), others], [['db.transaction', 'u a1 x', 'u a1 x'], []])
   assert.deepEqual(fields(end).data_collections, [{ data_collection: 'public.a', event_count: 2 }])
   assert.equal(fields(inside[1]).source.origin, 'far')
-  assert.partialDeepStrictEqual(lone.value, {
+  assertFields(lone.value, {
     transaction: null,
     source: { origin: null, txId: null, sequence: '["210","220"]' }
   })

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import type { ConnectObject, SourceRecord } from '@odradek/connect'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { formatLsn } from '../../src/postgres/position.ts'
 import { postgresSource } from '../../src/postgres/source.ts'
 import { refusal } from './fake-driver.ts'
@@ -640,7 +641,7 @@ test('the batches of a snapshot grow for small rows and shrink for large ones, a
   ]
   server.intercept = (text) => text.startsWith('FETCH') && responses.shift()
   const { batches } = await server.start({ 'max.batch.size': '1000' })
-  assert.partialDeepStrictEqual(batches[0][0].offset, { tables: '', partial: null })
+  assertFields(batches[0][0].offset, { tables: '', partial: null })
   assert.deepEqual(
     [server.matching(/^FETCH/).map((text) => text.split(' ')[1]), batches.length],
     [['16', '64', '4', '16'], 2]

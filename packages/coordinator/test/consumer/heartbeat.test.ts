@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MetadataDelta, metadataRecord } from '@odradek/metadata'
 import { ErrorCode } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { ConsumerClient } from '../support/consumer-member.ts'
 import { defaultConfig, GroupBench, TOPIC_ID } from '../support/group-bench.ts'
 
@@ -30,7 +31,7 @@ test('a first member gets all partitions with its first heartbeat, in epoch 2 as
   const bench = await start()
   const a = joining(bench, 'a')
   const response = await a.beat()
-  assert.partialDeepStrictEqual(response, { errorCode: 0, memberId: 'a', memberEpoch: 2, heartbeatIntervalMs: 5000 })
+  assertFields(response, { errorCode: 0, memberId: 'a', memberEpoch: 2, heartbeatIntervalMs: 5000 })
   assert.deepEqual([...a.target], ['orders 0', 'orders 1', 'orders 2', 'orders 3'])
   assert.equal((await a.beat()).assignment, null)
   bench.assertQuiet()
@@ -65,7 +66,7 @@ test('a member that joins again under its id gets its partitions back at once, a
   }
   await settle(a)
   await a.beat({ memberEpoch: 9 })
-  assert.partialDeepStrictEqual(await joinAgain(), { errorCode: ErrorCode.NONE, memberEpoch: 2 })
+  assertFields(await joinAgain(), { errorCode: ErrorCode.NONE, memberEpoch: 2 })
   assert.equal(a.target.size, 4)
   a.reconcile()
   await b.beat()

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { ClassicConsumer } from '../support/classic-consumer.ts'
 import { ConsumerClient } from '../support/consumer-member.ts'
 import { GroupBench } from '../support/group-bench.ts'
@@ -34,11 +35,11 @@ test('a classic group accepts members of the consumer protocol, and is classic a
   const [a, b] = [new ClassicConsumer(bench, ['orders']), new ClassicConsumer(bench, ['orders'])]
   await settle(bench, a, b)
   assert.deepEqual(sizes(a, b), [3, 3])
-  assert.partialDeepStrictEqual(typeOf(bench), { groupType: 'classic', groupState: 'Stable' })
+  assertFields(typeOf(bench), { groupType: 'classic', groupState: 'Stable' })
   const c = new ConsumerClient(bench, 'c', { subscribedTopicNames: ['orders'] })
   await settle(bench, a, b, c)
   assert.deepEqual(sizes(a, b, c), [2, 2, 2])
-  assert.partialDeepStrictEqual(typeOf(bench), { groupType: 'consumer', groupState: 'Stable' })
+  assertFields(typeOf(bench), { groupType: 'consumer', groupState: 'Stable' })
   await bench.failOver()
   await settle(bench, a, b, c)
   assert.deepEqual(sizes(a, b, c), [2, 2, 2])
@@ -46,7 +47,7 @@ test('a classic group accepts members of the consumer protocol, and is classic a
   await c.beat({ memberEpoch: -1 })
   await settle(bench, a, b)
   assert.deepEqual(sizes(a, b), [3, 3])
-  assert.partialDeepStrictEqual(typeOf(bench), { groupType: 'classic', groupState: 'Stable' })
+  assertFields(typeOf(bench), { groupType: 'classic', groupState: 'Stable' })
   bench.assertQuiet()
 })
 
@@ -110,10 +111,10 @@ test('an empty consumer group is listed until the classic group that replaces it
   await first.beat({ memberEpoch: -1 })
   bench.log.isAutoCommitting = false
   await new ClassicConsumer(bench, ['orders']).step()
-  assert.partialDeepStrictEqual(typeOf(bench), { groupType: 'consumer', groupState: 'Empty' })
+  assertFields(typeOf(bench), { groupType: 'consumer', groupState: 'Empty' })
   bench.log.commit()
   await bench.advance(0)
-  assert.partialDeepStrictEqual(typeOf(bench), { groupType: 'classic' })
+  assertFields(typeOf(bench), { groupType: 'classic' })
 })
 
 test('a consumer group fences its classic members as a classic group does', async () => {
@@ -178,6 +179,6 @@ test('the last static member of the consumer protocol returns as a classic one, 
     bench.log.failures.push(...failures)
     await settle(bench, again, b)
     assert.deepEqual(sizes(again, b), [2, 2])
-    assert.partialDeepStrictEqual(typeOf(bench), { groupType: 'classic', groupState: 'Stable' })
+    assertFields(typeOf(bench), { groupType: 'classic', groupState: 'Stable' })
   }
 })

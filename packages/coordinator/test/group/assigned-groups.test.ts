@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode, TxnOffsetCommitRequest } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { ConsumerClient } from '../support/consumer-member.ts'
 import { GroupBench, TOPIC_ID } from '../support/group-bench.ts'
 import { StreamsClient } from '../support/streams-member.ts'
@@ -163,7 +164,7 @@ test('each changed detail of a streams member is stored', async () => {
   for (const detail of [{ processId: 'p' }, tags('1'), tags('2'), { userEndpoint: { host: 'h', port: 1 } }]) {
     await (a as StreamsClient).beat(detail)
     await bench.failOver()
-    assert.partialDeepStrictEqual(bench.coordinator.describeStreamsGroups(['g'])[0].members[0], detail)
+    assertFields(bench.coordinator.describeStreamsGroups(['g'])[0].members[0], detail)
   }
 })
 

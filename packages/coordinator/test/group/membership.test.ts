@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { GroupBench } from '../support/group-bench.ts'
 
 const protocol = (name: string, metadata = name) => ({ name, metadata: Buffer.from(metadata) })
@@ -252,21 +253,19 @@ test('groups are listed by state and type, ignoring case, and described with the
   assert.deepEqual(list([], ['CLASSIC']).length, 2)
   assert.deepEqual(list(['Empty', 'Stable'], ['consumer', 'nonsense']), [])
   const described = bench.group('stable').describe()
-  assert.partialDeepStrictEqual(described, {
+  assertFields(described, {
     errorCode: 0,
     groupState: 'Stable',
     protocolType: 'consumer',
     protocolData: 'range'
   })
-  assert.partialDeepStrictEqual(described.members, [
-    { memberId: members[0], clientId: 'app', clientHost: '/127.0.0.1' }
-  ])
-  assert.partialDeepStrictEqual(bench.group('unknown').describe(), {
+  assertFields(described.members, [{ memberId: members[0], clientId: 'app', clientHost: '/127.0.0.1' }])
+  assertFields(bench.group('unknown').describe(), {
     errorCode: ErrorCode.GROUP_ID_NOT_FOUND,
     errorMessage: 'Group unknown not found.',
     groupState: 'Dead'
   })
-  assert.partialDeepStrictEqual(bench.group('unknown').describe(5), {
+  assertFields(bench.group('unknown').describe(5), {
     errorCode: 0,
     errorMessage: null,
     groupState: 'Dead'

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ZERO_UUID } from '@odradek/base'
 import { decodeRecords, ErrorCode, encodeConsumerSubscription, iterateBatches } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { ConsumerClient } from '../support/consumer-member.ts'
 import { GroupBench, TOPIC_ID } from '../support/group-bench.ts'
 import { StreamsClient } from '../support/streams-member.ts'
@@ -191,7 +192,7 @@ test('a streams member with an older topology is told so, and one with another i
   await bench.failOver()
   const join = (epoch: number) =>
     create(`${epoch}`, { topology: { epoch, subtopologies: [{ subtopologyId: '0', sourceTopics: ['third'] }] } }).beat()
-  assert.partialDeepStrictEqual(await join(1), { errorCode: NONE, status: [{ statusCode: 0 }] })
+  assertFields(await join(1), { errorCode: NONE, status: [{ statusCode: 0 }] })
   for (const epoch of [2, 3]) assert.equal((await join(epoch)).errorCode, ErrorCode.INVALID_REQUEST)
 })
 
@@ -220,7 +221,7 @@ test('a downgraded group has the common protocol, the instances and the epoch of
   const { groupEpoch } = described()
   await modern.beat({ memberEpoch: -1 })
   await bench.failOver()
-  assert.partialDeepStrictEqual(group.describe(), {
+  assertFields(group.describe(), {
     protocolData: 'y',
     members: [{ groupInstanceId: 'xy' }, { groupInstanceId: 'zy' }]
   })
@@ -364,7 +365,7 @@ test('a classic group keeps no bytes of requests, and waits for SyncGroup as lon
   await bench.advance(8000)
   await group.sync(memberId, 1, {}, { assignments: [{ memberId, assignment }] }).expect({ errorCode: NONE })
   for (const bytes of [metadata, assignment]) bytes.fill(0)
-  assert.partialDeepStrictEqual(group.describe().members[0], {
+  assertFields(group.describe().members[0], {
     memberMetadata: Buffer.of(1),
     memberAssignment: Buffer.of(2)
   })

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decodeRecords, ErrorCode, iterateBatches, type OffsetCommitResponse } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { groupRecordSerde } from '../../src/group/records.ts'
 import { GroupBench, type Reply, TOPIC_ID } from '../support/group-bench.ts'
 
@@ -27,7 +28,7 @@ test('a client without a group membership can commit, and its offsets form a sim
       [2, -1, '']
     ]
   )
-  assert.partialDeepStrictEqual(group.describe(), { groupState: 'Empty', protocolType: '', members: [] })
+  assertFields(group.describe(), { groupState: 'Empty', protocolType: '', members: [] })
   assert.equal(bench.world.errors.length, 0)
 })
 
@@ -335,7 +336,7 @@ test('old offset records of type 0 are read', () => {
   const key = Buffer.from('0000' + '0001' + '67' + '0001' + '74' + '00000002', 'hex')
   const value = Buffer.from('0000' + '0000000000000007' + '0001' + '6d' + '0000000000000009', 'hex')
   const record = groupRecordSerde.decode(key, value)
-  assert.partialDeepStrictEqual(record, {
+  assertFields(record, {
     kind: 'offsetCommit',
     key: { group: 'g', topic: 't', partition: 2 },
     value: { offset: 7, metadata: 'm', commitTimestamp: 9, leaderEpoch: -1 }

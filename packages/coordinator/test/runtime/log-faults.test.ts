@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decodeControlRecords, ErrorCode, encodeBatch, iterateBatches } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { VirtualWorld } from '@odradek/testkit/virtual-world'
 import type { CoordinatorReadResult, RuntimeConfig } from '../../src/index.ts'
 import { DeadlineTimers } from '../../src/runtime/deadline-timers.ts'
@@ -166,7 +167,7 @@ test('the log gets the epochs by which it fences an old producer and an old coor
   void runtime.completeTransaction(0, marker)
   const [data, end] = iterateBatches(log.bytes())
   assert.deepEqual([data.producerEpoch, end.producerEpoch], [3, 3])
-  assert.partialDeepStrictEqual(decodeControlRecords(end)[0].record, { type: 'COMMIT', value: { coordinatorEpoch: 4 } })
+  assertFields(decodeControlRecords(end)[0].record, { type: 'COMMIT', value: { coordinatorEpoch: 4 } })
 })
 
 test('a refused marker keeps the writes that wait for their commit', async () => {

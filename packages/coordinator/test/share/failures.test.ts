@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import type { MetadataDelta } from '@odradek/metadata'
 import { AlterShareGroupOffsetsRequest, ErrorCode, ShareGroupHeartbeatRequest } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { GroupBench, TOPIC_ID } from '../support/group-bench.ts'
 
 const { NONE, COORDINATOR_NOT_AVAILABLE: AWAY, UNKNOWN_TOPIC_OR_PARTITION: UNKNOWN, NOT_ENOUGH_REPLICAS } = ErrorCode
@@ -216,7 +217,7 @@ test('a state keeps its epochs, start, count and batches through updates, snapsh
     shareState.onResignation(0)
     shareState.onElection(0, step)
     await bench.advance(0)
-    assert.partialDeepStrictEqual(shareState.states(1), [{ ...change, batches }])
+    assertFields(shareState.states(1), [{ ...change, batches }])
   }
   await finish(shareState.initialize(key(0), { stateEpoch: 2, startOffset: 0 }))
   assert.equal(

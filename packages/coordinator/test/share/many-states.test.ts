@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { AlterShareGroupOffsetsRequest, ErrorCode, ShareGroupHeartbeatRequest } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { ShareCoordinator } from '../../src/index.ts'
 import { GroupBench, TOPIC_ID } from '../support/group-bench.ts'
 
@@ -74,7 +75,7 @@ test('each state is whole after any number of updates, the deletion of old recor
     await bench.advance(round === 0 ? 200_000 : 300_000)
     log.batches = log.batches.filter(({ nextOffset }) => nextOffset > bench.prunedTo)
     await reload()
-    assert.partialDeepStrictEqual(
+    assertFields(
       shareState.states(8)?.toSorted((a, b) => a.stateEpoch - b.stateEpoch),
       expected
     )

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode, type Input, ShareGroupHeartbeatRequest, type ShareGroupHeartbeatResponse } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { GroupBench } from '../support/group-bench.ts'
 
 const CONTEXT = { apiVersion: 1, clientId: 'client', clientHost: '/127.0.0.1' }
@@ -80,7 +81,7 @@ test('partitions are assigned once the share coordinator has their state', async
   assert.deepEqual(a.partitions, [])
   await a.beat()
   assert.deepEqual(a.partitions, [0, 1, 2, 3])
-  assert.partialDeepStrictEqual(groupOf(bench), { errorCode: 0, groupState: 'Stable', assignorName: 'simple' })
+  assertFields(groupOf(bench), { errorCode: 0, groupState: 'Stable', assignorName: 'simple' })
   assert.equal((await a.beat()).assignment, null)
   bench.setTopics({ orders: 6 })
   await settle(a)
@@ -161,11 +162,11 @@ test('offsets of an empty group are altered, described with their lag and delete
   const offsetsOf = async () => (await share.describeOffsets({ groupId: 'g', topics: null })).topics[0]?.partitions
   const offsets = await offsetsOf()
   assert.equal(offsets.length, 4)
-  assert.partialDeepStrictEqual(
+  assertFields(
     offsets.find(({ partitionIndex }) => partitionIndex === 1),
     { startOffset: 40, lag: 60 }
   )
-  assert.partialDeepStrictEqual(
+  assertFields(
     offsets.find(({ partitionIndex }) => partitionIndex === 2),
     { startOffset: -1, lag: -1 }
   )

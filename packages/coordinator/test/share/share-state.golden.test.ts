@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decodeRecords, iterateBatches } from '@odradek/protocol'
 import { openGoldens } from '@odradek/testkit'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { shareStateSerde } from '../../src/share-state/records.ts'
 import { GroupBench } from '../support/group-bench.ts'
 
@@ -38,7 +39,7 @@ test('the progress of a share group of Apache Kafka is loaded, and its records a
   bench.shareState.onElection(0, 1)
   await bench.advance(0)
   const { state } = await bench.answer(bench.shareState.readSummary({ groupId: 'g-share', topicId, partition })).value()
-  assert.partialDeepStrictEqual(state, { startOffset, leaderEpoch })
+  assertFields(state, { startOffset, leaderEpoch })
   assert.ok(state !== undefined && state.batches.length > 0, 'the group has acknowledged records')
   bench.assertQuiet()
 })

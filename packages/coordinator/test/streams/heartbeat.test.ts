@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MetadataImage } from '@odradek/metadata'
 import { decodeRecords, ErrorCode, encodeBatch, iterateBatches, StreamsGroupMetadataValue } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { groupRecordSerde } from '../../src/group/records.ts'
 import type { GroupCoordinatorConfig } from '../../src/index.ts'
 import { streamsRecord } from '../../src/streams/records.ts'
@@ -374,7 +375,7 @@ test("the epochs of Apache Kafka's topology descriptions stay in each new record
   const a = new StreamsClient(bench, 'a')
   await a.beat()
   await a.beat({ memberEpoch: -1 })
-  assert.partialDeepStrictEqual(
+  assertFields(
     groupRecords(bench),
     [7, 8, 9].map((epoch) => ({ epoch, ...epochs }))
   )
@@ -389,7 +390,7 @@ test('a member that lacks rack-aware tags is told so, if its version knows the s
   assert.deepEqual([statusOf({ status }), a.target.size], [[6], 8])
   assert.match(status?.[0].statusDetail ?? '', /set client\.tag\.hall\.$/)
   bench.configure('g', { 'streams.rack.aware.assignment.tags': 'zone' })
-  assert.partialDeepStrictEqual(await a.beat(), { memberEpoch: memberEpoch + 1 })
+  assertFields(await a.beat(), { memberEpoch: memberEpoch + 1 })
   assert.deepEqual(statusOf(await a.beat()), [])
   assert.deepEqual(
     groupRecords(bench).map((value) => value?.lastAssignmentConfigs?.map(({ key, value }) => `${key}=${value}`)),
@@ -414,5 +415,5 @@ test('assignment configs that Apache Kafka stored in another order start no epoc
   })
   const a = new StreamsClient(bench, 'a')
   a.epoch = memberEpoch
-  assert.partialDeepStrictEqual(await a.beat(), { errorCode: ErrorCode.NONE, memberEpoch })
+  assertFields(await a.beat(), { errorCode: ErrorCode.NONE, memberEpoch })
 })

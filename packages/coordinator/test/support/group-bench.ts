@@ -18,6 +18,7 @@ import {
   SyncGroupRequest,
   type SyncGroupResponse
 } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { VirtualWorld } from '@odradek/testkit/virtual-world'
 import {
   GroupCoordinator,
@@ -96,7 +97,7 @@ export class Reply<T extends object> {
   /** It has come, and has these fields. */
   async expect(fields: Partial<T>): Promise<T> {
     const value = await this.value()
-    assert.partialDeepStrictEqual(value, fields)
+    assertFields(value, fields)
     return value
   }
 

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode, encodeBatch, InitProducerIdRequest } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { transactionRecord, transactionRecordSerde } from '../../src/transaction/records.ts'
 import {
   addPartitions,
@@ -124,7 +125,7 @@ test('only the previous producer id with its last epoch repeats a request, and o
     [addPartitions(ongoing, { ...ongoing, now: 5 }), NONE]
   ]
   for (const [index, [actual, expected]] of rows.entries()) assert.equal(actual, expected, `row ${index}`)
-  assert.partialDeepStrictEqual(fence(ongoing, { transactionVersion: 1, now: 0 }), {
+  assertFields(fence(ongoing, { transactionVersion: 1, now: 0 }), {
     producerEpoch: 32_767,
     nextProducerId: -1,
     lastProducerEpoch: -1

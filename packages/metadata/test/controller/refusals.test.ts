@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as protocol from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { TIMED_OUT } from '../../src/controller/api-error.ts'
 import {
   type ControllerApi,
@@ -256,7 +257,7 @@ test('of two reassignments of a partition in one request the last one counts', (
   for (const replicas of [[1], [1, 2]]) {
     const controller = fill()
     controller.call('alterPartitionReassignments', createRequest('alterPartitionReassignments', moves([2], replicas)))
-    assert.partialDeepStrictEqual(controller.partition('old'), { replicas, isr: replicas, leader: 1 })
+    assertFields(controller.partition('old'), { replicas, isr: replicas, leader: 1 })
   }
 })
 

@@ -15,6 +15,7 @@ import {
 } from '@odradek/protocol'
 import { SnapshotBatches, snapshotFileName } from '@odradek/raft'
 import { simulate, watchOpenFiles } from '@odradek/testkit'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { sleep } from '@odradek/world'
 import type { Simulation } from '@odradek/world/sim'
 import { bootstrapFeatureLevels, bootstrapFeatureRecords, encodeBootstrapFile } from '../../src/bootstrap.ts'
@@ -401,7 +402,7 @@ scenario('a voter whose log is empty after a snapshot votes by the epoch of that
     const response = await sim.complete(
       node.handleQuorumRequest(ApiKey.VOTE, VoteRequest.create({ topics }), { apiVersion: 0 })
     )
-    assert.partialDeepStrictEqual(response, { topics: [{ partitions: [{ voteGranted: lastOffsetEpoch === 4 }] }] })
+    assertFields(response, { topics: [{ partitions: [{ voteGranted: lastOffsetEpoch === 4 }] }] })
   }
 })
 

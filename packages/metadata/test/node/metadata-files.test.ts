@@ -5,6 +5,7 @@ import { ErrorCode, encodeBatch, encodeControlBatch, iterateBatches } from '@odr
 import { type RaftLog, SnapshotStore, snapshotFileName } from '@odradek/raft'
 import type { PartitionLog } from '@odradek/storage'
 import { serialDisk } from '@odradek/testkit'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { VirtualWorld } from '@odradek/testkit/virtual-world'
 import type { World } from '@odradek/world'
 import { createMemoryDisk } from '@odradek/world/node'
@@ -104,10 +105,7 @@ test('the committed offset is written again after a failure, and neither a lower
     await writer.close()
   }, 1)
   await hasLostLog(log, voter, { isEmpty: false, isMigrated: false })
-  assert.partialDeepStrictEqual(
-    [failures.length, await readRequiredRecords(disk, voter)],
-    [1, { endOffset: 9, isOnlyCopy: false }]
-  )
+  assertFields([failures.length, await readRequiredRecords(disk, voter)], [1, { endOffset: 9, isOnlyCopy: false }])
 })
 
 async function prepareSnapshots(config = voter) {
@@ -356,5 +354,5 @@ test('a snapshot restores the position of its image, and the voters at that posi
     [chain.published.provenance, ...deletedTopics],
     [{ offset: 4, epoch: 1, timestampMs: 1 }, incarnation(1)]
   )
-  assert.partialDeepStrictEqual(memberships.latest, { offset: 4, membership: { kraftVersion: 1, voters: [{ id: 5 }] } })
+  assertFields(memberships.latest, { offset: 4, membership: { kraftVersion: 1, voters: [{ id: 5 }] } })
 })

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { EventEmitter } from 'node:events'
 import { type TestContext, test } from 'node:test'
 import type { Settings } from '@odradek/connect'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { VirtualWorld } from '@odradek/testkit/virtual-world'
 import { type Assignment, Channel, type TaskCalls, type WorkerCalls } from '../../src/connect/tasks/channel.ts'
 import { createLauncher, requestTaskConfigs } from '../../src/connect/tasks/launcher.ts'
@@ -178,7 +179,7 @@ test('the process for task configs is killed after any outcome, and the messages
   for (const [act, expected, worker = {}] of rows) {
     const call = { entry: 'p.js', name: 'p', settings: {}, maxTasks: 2 }
     const outcome = requestTaskConfigs(world as never, worker, call).then(JSON.stringify, String)
-    assert.partialDeepStrictEqual(children[0].take(), [{ ...call, workerPid: process.pid }])
+    assertFields(children[0].take(), [{ ...call, workerPid: process.pid }])
     for (const foreign of ['ready', null, { type: 'metrics' }]) await children[0].report(foreign)
     await act()
     assert.match(await outcome, expected)

@@ -4,6 +4,7 @@ import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
 import { BODY_BYTES_MAX, ConfigError, type Settings } from '@odradek/connect'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { VirtualWorld } from '@odradek/testkit/virtual-world'
 import type { HttpHandler, HttpServerOptions, World } from '@odradek/world'
 import { CertificateFolder } from '../../src/certificates.ts'
@@ -60,7 +61,7 @@ test('a worker is unavailable until it serves, and then has /admin only on the l
     { headers: { 'content-length': BODY_BYTES_MAX + 1 } },
     { body: [Buffer.alloc(BODY_BYTES_MAX), Buffer.of(1)] }
   ])
-    assert.partialDeepStrictEqual(await send(1, '/', large), { status: 413, headers: { connection: 'close' } })
+    assertFields(await send(1, '/', large), { status: 413, headers: { connection: 'close' } })
   rest.serve(() => Promise.reject(new Error('failed')))
   for (let count = 0; count < 257; count++) await assert.rejects(send(1, '/', { body: [] }), /failed/)
 })

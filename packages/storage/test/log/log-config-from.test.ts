@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { developmentProperties, loadBrokerConfig, resolveTopicConfig } from '@odradek/config'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { logConfigFrom, logManagerSettingsFrom } from '../../src/log/log-config-from.ts'
 
 const brokerWith = (overrides: Record<string, string>) =>
@@ -99,7 +100,7 @@ test('a tiered log is never compacted, and its local retention is the total one 
       ),
       broker
     )
-  assert.partialDeepStrictEqual(config({}), {
+  assertFields(config({}), {
     isCompact: false,
     tier: { isCopying: true, localRetentionMs: 9, localRetentionBytes: 8 }
   })

@@ -1,6 +1,7 @@
 // Damage that no crash causes: recovery repairs it, or reports it and keeps the bytes.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import type { World } from '@odradek/world'
 import { dropTornEnd } from '../../src/damage/repair.ts'
 import { offsetName } from '../../src/directory/layout.ts'
@@ -147,7 +148,7 @@ test('the only replica reports a missing segment, keeps the later ones, and take
       await using opened = await open()
       await assert.rejects(values(opened.log), /read of 2 failed: 2/)
       assert.deepEqual(await values(opened.log, { from: 4 }), ['e', 'f'])
-      assert.partialDeepStrictEqual(opened.log.damage.ranges, [{ startOffset: 2, endOffset: 4 }])
+      assertFields(opened.log.damage.ranges, [{ startOffset: 2, endOffset: 4 }])
     }
     await disk.writeFileAtomic(segmentPath(2), segment)
     await using opened = await open()

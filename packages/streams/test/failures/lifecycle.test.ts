@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type ConsumerOptions, KafkaError } from '@odradek/client'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { AssignmentError } from '../../src/assignment/assignment-info.ts'
 import { decodeSubscriptionInfo, RUNS_HERE } from '../../src/assignment/subscription-info.ts'
 import { InternalTopics } from '../../src/runtime/internal-topics.ts'
@@ -36,7 +37,7 @@ for (const [groupInstanceId, given, expected] of [
     const cluster = new FakeCluster(t)
     const streams = await cluster.start({ consumer: { groupInstanceId } })
     await cluster.complete(streams.close({ leaveGroup: given }))
-    assert.partialDeepStrictEqual(cluster.args('main.close'), [{ leaveGroup: expected }])
+    assertFields(cluster.args('main.close'), [{ leaveGroup: expected }])
     assert.equal(cluster.args<ConsumerOptions>('main.new')[0].groupInstanceId, groupInstanceId && 'static-1')
   })
 
@@ -354,7 +355,7 @@ test('a changelog is created after a failure, once, with its settings, and refus
   await assert.rejects(prepare(1), /fails/)
   for (const _ of [1, 2]) await prepare(1)
   assert.equal(cluster.count('admin.createTopics'), 2)
-  assert.partialDeepStrictEqual(cluster.args('admin.createTopics')[1], [
+  assertFields(cluster.args('admin.createTopics')[1], [
     { name, numPartitions: 1, replicationFactor: 3, configs: { 'cleanup.policy': 'compact' } }
   ])
   for (const _ of [1, 2]) await assert.rejects(prepare(2), /has 1 partitions and needs 2/)

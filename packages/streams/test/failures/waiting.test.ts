@@ -1,6 +1,7 @@
 // What a thread waits for, and what it must not do meanwhile.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import {
   keyValueStore,
   keyValueStoreWithHeaders,
@@ -456,7 +457,7 @@ test('a store is unavailable while one of its partitions is restored, and is res
   await cluster.complete(started)
   assert.deepEqual(read(), { value: 'a', timestamp: 5, headers })
   for (const role of ['main', 'restore'])
-    assert.partialDeepStrictEqual(cluster.args(`${role}.new`)[0], { isolationLevel: 'read_committed' })
+    assertFields(cluster.args(`${role}.new`)[0], { isolationLevel: 'read_committed' })
 })
 
 test('a task with one store without a changelog is written at each commit, and a dead letter keeps its headers', async (t) => {

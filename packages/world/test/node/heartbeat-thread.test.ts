@@ -4,6 +4,7 @@ import { EventEmitter } from 'node:events'
 import { type TestContext, test } from 'node:test'
 import { compileFunction } from 'node:vm'
 import threads from 'node:worker_threads'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { NodeHeartbeatThread } from '../../src/node/heartbeat-thread.ts'
 import { fakeTime, replaceBuiltin, turn } from './mocks.ts'
 
@@ -192,7 +193,7 @@ test('the next connection takes the latest route, with its certificates and the 
     const tls = { ca: ['authority'], cert: host, key: 'key' }
     await standIn.setRoute({ host, port: 2, tls: { ...tls, ...more } }).then(() => pass(500))
     const { options } = sockets[sockets.length - 1]
-    assert.partialDeepStrictEqual(options, { host, port: 2, ...tls, servername: checked ?? host })
+    assertFields(options, { host, port: 2, ...tls, servername: checked ?? host })
     assert.equal(options.checkServerIdentity?.(), checked)
   }
 })
