@@ -17,6 +17,7 @@ export {
   parsePartitionMetadata
 } from './directory/checkpoints.ts'
 export { readMetaProperties, writeMetaProperties } from './directory/directory-files.ts'
+export { isDiskFull } from './directory/disk-full.ts'
 export type { TopicPartition } from './directory/layout.ts'
 export {
   META_PROPERTIES,
@@ -26,7 +27,7 @@ export {
   partitionName
 } from './directory/layout.ts'
 export type { LogDirectory, StorageLimits } from './directory/log-directory.ts'
-export { defaultStorageLimits, isDiskFull } from './directory/log-directory.ts'
+export { defaultStorageLimits } from './directory/log-directory.ts'
 export { findRemoteData } from './directory/remote-data.ts'
 export { SharedRun } from './directory/shared-run.ts'
 export { EpochCache } from './log/epoch-cache.ts'

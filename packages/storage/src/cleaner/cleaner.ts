@@ -2,7 +2,7 @@
 
 import { isFileInUse } from '@odradek/world'
 import { writeCleanerOffsets } from '../directory/directory-files.ts'
-import { isDiskFull } from '../directory/log-directory.ts'
+import { isDiskFull } from '../directory/disk-full.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { deleteOldSegments } from '../log/retention.ts'
 import type { LogManager } from '../manager/log-manager.ts'

@@ -5,8 +5,8 @@
 // written. A swap that fails is undone while the old segments exist; afterwards the directory goes offline, and the next start completes it.
 
 import { sleep } from '@odradek/world'
+import { isDiskFull } from '../directory/disk-full.ts'
 import { CLEANED_SUFFIX, LOG_SUFFIX, SEGMENT_SUFFIXES, SWAP_SUFFIX } from '../directory/layout.ts'
-import { isDiskFull } from '../directory/log-directory.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { deleteSegment } from '../log/retention.ts'
 import type { Segment } from '../segment/segment.ts'

@@ -4,7 +4,7 @@
 
 import type { Uuid } from '@odradek/base'
 import { BufferPool, SerialQueue } from '@odradek/base'
-import { type DiskError, NamedFolders, patientDisk, systemMessage, type World } from '@odradek/world'
+import { NamedFolders, patientDisk, systemMessage, type World } from '@odradek/world'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { ReadAhead } from '../log/read-ahead.ts'
 import { TailCache } from '../log/tail-cache.ts'
@@ -21,6 +21,7 @@ import {
   writeLogStartOffsets,
   writeRecoveryPoints
 } from './directory-files.ts'
+import { isDiskFull } from './disk-full.ts'
 import { CHECKPOINTS, partitionName, type TopicPartition } from './layout.ts'
 import { SharedRun } from './shared-run.ts'
 import { SyncGroup } from './sync-group.ts'
@@ -298,9 +299,4 @@ export class LogDirectory {
     this.#stallWaiters.add(resolve)
     await Promise.race([work, promise]).finally(() => this.#stallWaiters.delete(resolve))
   }
-}
-
-export function isDiskFull(error: unknown): boolean {
-  const code = (error as Partial<DiskError> | undefined)?.code
-  return code === 'ENOSPC' || code === 'EDQUOT'
 }

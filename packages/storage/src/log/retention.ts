@@ -6,8 +6,8 @@
 
 import { type DeletionGrounds, deletableEnd } from '@odradek/base'
 import { isFileInUse } from '@odradek/world'
+import { isDiskFull } from '../directory/disk-full.ts'
 import { DELETED_SUFFIX, offsetName, SEGMENT_SUFFIXES, SNAPSHOT_SUFFIX } from '../directory/layout.ts'
-import { isDiskFull } from '../directory/log-directory.ts'
 import type { Segment } from '../segment/segment.ts'
 import { unlinkIfThere } from '../segment/segment-files.ts'
 import { scanSegment } from '../segment/segment-scan.ts'

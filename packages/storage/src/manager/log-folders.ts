@@ -2,8 +2,9 @@
 
 import { randomUuid } from '@odradek/base'
 import { isFileInUse } from '@odradek/world'
+import { isDiskFull } from '../directory/disk-full.ts'
 import { LOG_SUFFIX, renamedDirectory, type TopicPartition } from '../directory/layout.ts'
-import { isDiskFull, type LogDirectory } from '../directory/log-directory.ts'
+import type { LogDirectory } from '../directory/log-directory.ts'
 
 export interface LogFolder {
   readonly directory: LogDirectory

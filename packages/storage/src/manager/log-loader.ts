@@ -7,6 +7,7 @@ import type { FileStat } from '@odradek/world'
 import { findHoles, type LogOrigin } from '../damage/holes.ts'
 import { inspect } from '../damage/inspection.ts'
 import { parseEpochCheckpoint, parsePartitionMetadata } from '../directory/checkpoints.ts'
+import { isDiskFull } from '../directory/disk-full.ts'
 import type { TopicPartition } from '../directory/layout.ts'
 import {
   CHECKED_DIRECTORIES,
@@ -26,7 +27,7 @@ import {
   TIME_INDEX_SUFFIX,
   TXN_INDEX_SUFFIX
 } from '../directory/layout.ts'
-import { isDiskFull, type LogDirectory, type StorageNode } from '../directory/log-directory.ts'
+import type { LogDirectory, StorageNode } from '../directory/log-directory.ts'
 import { EpochCache } from '../log/epoch-cache.ts'
 import { type LogConfig, localRetention } from '../log/log-config.ts'
 import { NOT_SAVED, saveEpochs, saveSkips } from '../log/log-flush.ts'

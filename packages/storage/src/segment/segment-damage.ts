@@ -3,8 +3,8 @@
 
 import { BatchLayout } from '@odradek/protocol'
 import type { BatchPosition } from '../damage/batch-epochs.ts'
+import { isDiskFull } from '../directory/disk-full.ts'
 import { DAMAGED_SUFFIX, offsetName } from '../directory/layout.ts'
-import { isDiskFull } from '../directory/log-directory.ts'
 import { writeInt64 } from './batch-walk.ts'
 import type { Segment } from './segment.ts'
 import { type SegmentHome, unlinkIfThere } from './segment-files.ts'

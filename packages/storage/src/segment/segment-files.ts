@@ -1,8 +1,9 @@
 // The file operations of a segment other than appends: loading evicted indexes (and rebuilding damaged ones), reopening the segment for
 // appends, and renaming and removing its files.
 
+import { isDiskFull } from '../directory/disk-full.ts'
 import { INDEX_SUFFIX, SEGMENT_SUFFIXES, TIME_INDEX_SUFFIX } from '../directory/layout.ts'
-import { isDiskFull, type StorageNode } from '../directory/log-directory.ts'
+import type { StorageNode } from '../directory/log-directory.ts'
 import { WALK_BYTES } from './batch-walk.ts'
 import { Segment } from './segment.ts'
 import { findBatch, scanSegment } from './segment-scan.ts'

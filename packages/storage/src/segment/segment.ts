@@ -5,8 +5,8 @@
 
 import type { OffsetSpan } from '@odradek/base'
 import type { Disk } from '@odradek/world'
+import { isDiskFull } from '../directory/disk-full.ts'
 import { INDEX_SUFFIX, offsetName, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX } from '../directory/layout.ts'
-import { isDiskFull } from '../directory/log-directory.ts'
 import type { LogFile } from './file-pool.ts'
 import { OFFSET_ENTRY_BYTES, OffsetIndex } from './offset-index.ts'
 import { TIME_ENTRY_BYTES, TimeIndex } from './time-index.ts'
