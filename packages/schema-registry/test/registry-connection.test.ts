@@ -86,3 +86,12 @@ test('each attempt asks for its token again, also after a failure to get one', a
   await registry.subjects()
   assert.deepEqual(logins, ['Bearer old', 'Bearer new'])
 })
+
+test('after a failover each address still gets its own login', async () => {
+  let calls = 0
+  const { registry, ports, logins } = scripted(() => (calls++ % 2 === 0 ? 503 : []), { url })
+  await registry.subjects()
+  await registry.subjects()
+  const login = `Basic ${btoa('a:b')}`
+  assert.deepEqual([ports.join(''), logins], ['1221', [login, undefined, undefined, login]])
+})
