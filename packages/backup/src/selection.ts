@@ -5,7 +5,7 @@
 //  - Since KIP-890 each transaction has its own producer epoch. It is kept when any of its markers is before the cut.
 //  - Older clients use one epoch for many. The coordinator's log has the first commit after the cut. While that
 //    transaction was open its producer had no marker on the way, so the middle of that time divides the markers.
-import { GROUP_METADATA_TOPIC, OdradekError } from '@odradek/base'
+import { countUpTo, GROUP_METADATA_TOPIC, OdradekError } from '@odradek/base'
 import { decodeControlRecords, decodeRecords, type RecordBatch } from '@odradek/protocol'
 import { transactionChanges } from './coordinator-logs.ts'
 import type { SavedLog } from './manifest.ts'
@@ -140,14 +140,4 @@ export class Selection {
     }
     return parts
   }
-}
-
-function countUpTo(sorted: readonly number[], limit: number): number {
-  let low = 0
-  for (let high = sorted.length; low < high; ) {
-    const middle = (low + high) >>> 1
-    if (sorted[middle] <= limit) low = middle + 1
-    else high = middle
-  }
-  return low
 }

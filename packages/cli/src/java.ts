@@ -113,3 +113,8 @@ export function parseUuid(text: string): string {
     `Input string \`${text}\` decoded as ${bytes.length} bytes, which is not equal to the expected 16 bytes of a base64-encoded UUID`
   )
 }
+
+export function parseBrokerId(text: string): number {
+  if (/^[+-]?\d{1,9}$/.test(text)) return Number(text)
+  throw new ToolError(`For input string: "${text}"`, 'java.lang.NumberFormatException')
+}

@@ -1,6 +1,6 @@
 // The progress of a flow, read from the topics of its workers, so that it is known on any machine and while MirrorMaker is down.
 
-import { topicPartitionKey } from '@odradek/base'
+import { topicPartitionKey, tryParseJson } from '@odradek/base'
 import type { Settings } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import { describeIncident, type Incident } from './incidents.ts'
@@ -39,7 +39,8 @@ async function examine(pair: Pair, source: string, { topics, problems }: FlowSta
     const entries = new Map<string, T>()
     if (existing.has(topic))
       await pair.readInternalTopic(pair.targetKafka, topic, ({ rawKey, rawValue }) => {
-        const value = rawValue === null ? null : parseOrNull(String(rawValue))
+        // Other programs can write to the workers' topics, and compaction keeps their records.
+        const value = rawValue === null ? null : (tryParseJson(String(rawValue)) ?? null)
         if (value === null) entries.delete(String(rawKey))
         else entries.set(String(rawKey), value as T)
       })
@@ -83,15 +84,6 @@ async function examine(pair: Pair, source: string, { topics, problems }: FlowSta
   }
 }
 
-/** Other programs can write to the workers' topics, and compaction keeps their records. */
-function parseOrNull(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return null
-  }
-}
-
 type StoredOffset = (Incident | { readonly kind?: undefined; readonly offset: number }) & { readonly topicId?: unknown }
 
 /** The next offset of each partition of the topics in `ids`, and the incidents that are still open. */
@@ -99,7 +91,7 @@ function readProgress(pair: Pair, offsets: ReadonlyMap<string, StoredOffset>, id
   const positions = new Map<string, number>()
   const found: [name: string, Incident][] = []
   for (const [key, stored] of offsets) {
-    const parsed = parseOrNull(key)
+    const parsed = tryParseJson(key)
     if (!Array.isArray(parsed)) continue
     const [connector, sourcePartition] = parsed as [unknown, Record<string, unknown> | null]
     const { cluster, topic, partition } = sourcePartition ?? {}

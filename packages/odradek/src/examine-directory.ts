@@ -8,9 +8,9 @@ import {
   isHole,
   META_PROPERTIES,
   METADATA_TOPIC,
-  parseOffsetCheckpoint,
   parsePartitionDirectory,
   partitionName,
+  readCheckpointOffsets,
   readMetaProperties,
   readSegmentNotes,
   surveySegment
@@ -114,7 +114,7 @@ async function examineDirectory(
   const isUnclean = lock === 'free' && !hasMark && partitions.some(({ topic }) => topic !== METADATA_TOPIC)
   const why = 'without the permission to write .lock, a running node looks like a killed one'
   const unknown = lock === 'unknown' && !hasMark ? [{ part: `the last stop of ${path}`, why }] : []
-  const cleanerOffsets = await readCleanerOffsets(disk, path)
+  const cleanerOffsets = await readCheckpointOffsets(disk, `${path}/cleaner-offset-checkpoint`)
   const damages: Damage[] = []
   for (const { name, topic, partition } of partitions.filter(({ kind }) => kind === 'live'))
     damages.push(
@@ -138,15 +138,6 @@ async function lockState(disk: Disk, path: string): Promise<'free' | 'held' | 'u
   } catch (error) {
     return (error as { code?: string }).code === 'EBUSY' ? 'held' : 'unknown'
   }
-}
-
-async function readCleanerOffsets(disk: Disk, directory: string): Promise<Map<string, number>> {
-  const path = `${directory}/cleaner-offset-checkpoint`
-  const entries = await disk
-    .readFile(path)
-    .then((bytes) => parseOffsetCheckpoint(bytes, path))
-    .catch(() => [])
-  return new Map(entries.map(({ topic, partition, offset }) => [partitionName(topic, partition), offset]))
 }
 
 async function checkLog(

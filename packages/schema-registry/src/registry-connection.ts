@@ -1,5 +1,6 @@
 // Requests to a registry with one or several addresses. A request is sent to the address that answered last, then to the others, and after
 // a pause to all of them again; a refusal ends it. An attempt, the whole request and the size of a response are limited.
+import { tryParseJson } from '@odradek/base'
 import {
   type HttpRequest,
   type HttpResponse,
@@ -146,7 +147,7 @@ export class RegistryConnection {
       // A request on a kept connection may arrive twice.
       keepsConnection: method !== 'DELETE'
     })
-    const reply = parsed(response.body.toString())
+    const reply = tryParseJson(response.body.toString())
     const isOk = response.status >= 200 && response.status < 300
     const statusText = process.getBuiltinModule('node:http').STATUS_CODES[response.status] ?? ''
     if (isOk && reply !== undefined) return reply
@@ -220,14 +221,6 @@ async function sendWithFetch(send: typeof fetch, request: HttpRequest): Promise<
     chunks.push(chunk)
   }
   return { status: response.status, body: Buffer.concat(chunks) }
-}
-
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
 }
 
 /** fetch throws "fetch failed", with the reason in its cause. */

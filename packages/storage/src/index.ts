@@ -16,7 +16,7 @@ export {
   parseOffsetCheckpoint,
   parsePartitionMetadata
 } from './directory/checkpoints.ts'
-export { readMetaProperties, writeMetaProperties } from './directory/directory-files.ts'
+export { readCheckpointOffsets, readMetaProperties, writeMetaProperties } from './directory/directory-files.ts'
 export { isDiskFull } from './directory/disk-full.ts'
 export type { TopicPartition } from './directory/layout.ts'
 export {

@@ -1,4 +1,5 @@
 // Reads and writes znodes where a missing or an existing one is no error.
+import { parseJsonFields } from '@odradek/base'
 import { ZkError, type ZooKeeperClient, ZooKeeperError } from './client.ts'
 
 /** The largest number of parallel requests, which limits the memory for responses of a large cluster. */
@@ -26,11 +27,7 @@ export async function readText(client: ZooKeeperClient, path: string): Promise<s
 
 /** The fields of a JSON object. Any client can write a znode, so other text has no fields. */
 export function parseJsonObject(text: string | undefined): Readonly<Record<string, unknown>> {
-  try {
-    return { ...JSON.parse(text ?? '') }
-  } catch {
-    return {}
-  }
+  return parseJsonFields(text ?? '')
 }
 
 /** Creates the znode and its parents where they are missing. */

@@ -1,5 +1,5 @@
 // Divides a remote segment at entries of its offset index into units of whole batches. A chunk is one or more units. Pure functions.
-import type { OffsetSpan } from '@odradek/base'
+import { countUpTo, type OffsetSpan } from '@odradek/base'
 import { batchSizeAt, RecordDecodeError, readBatchHeader } from '@odradek/protocol'
 import { epochRange, type RemoteSegment, remoteCorrupt } from '@odradek/remote'
 import type { Sized } from './remote-cache.ts'
@@ -127,16 +127,4 @@ function checkedBatch(bytes: Buffer, position: number) {
     if (error instanceof RecordDecodeError) return undefined
     throw error
   }
-}
-
-/** The number of ascending values that are at most `limit`. */
-export function countUpTo(values: readonly number[], limit: number): number {
-  let low = 0
-  let high = values.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (values[middle] <= limit) low = middle + 1
-    else high = middle
-  }
-  return low
 }

@@ -1,7 +1,7 @@
 // Serves the remote records of one partition. A read is a synchronous attempt on the caches, which returns either records or the promise
 // of the one thing that it lacks. A fetch never waits for that promise: it goes on with its other partitions, and is woken later.
 
-import { errorText } from '@odradek/base'
+import { countUpTo, errorText } from '@odradek/base'
 import { ErrorCode, forEachRecord, iterateBatches, type RecordBatch } from '@odradek/protocol'
 import { isRemoteLoss } from '@odradek/remote'
 import {
@@ -17,7 +17,7 @@ import {
 } from '@odradek/storage'
 import { sleep } from '@odradek/world'
 import type { Partition } from '../replica/partition.ts'
-import { type Chunk, countUpTo, ENTRY_BYTES, type Extent, unitAt } from './chunk-layout.ts'
+import { type Chunk, ENTRY_BYTES, type Extent, unitAt } from './chunk-layout.ts'
 import type { CopyChecks } from './copy-checks.ts'
 import { copiedEndOffset, type RemoteSpan, spansFrom, spansOver } from './lineage.ts'
 import type { RemoteSegments } from './remote-segments.ts'

@@ -1,7 +1,7 @@
 // kafka-client-metrics: which metrics clients push, and how often. Flags, output and exit codes are those of Kafka's tool.
 import type { Admin, AlterConfigs } from '@odradek/client'
 import { nameOrder } from '../java.ts'
-import { helpAndVersion, type OptionSpec, type Options } from '../tool/options.ts'
+import { adminConfigOption, helpAndVersion, type OptionSpec, type Options } from '../tool/options.ts'
 import { oneAction, reportFailure, runOptionsTool } from '../tool/options-tool.ts'
 import { call, processIo, ToolError, type ToolIo, withAdmin } from '../tool/tool.ts'
 
@@ -21,11 +21,7 @@ const specs: readonly OptionSpec[] = [
     argument: { type: 'String', name: 'server to connect to' },
     description: 'REQUIRED: The Kafka server to connect to.'
   },
-  {
-    name: 'command-config',
-    argument: { type: 'String', name: 'command config property file' },
-    description: 'Property file containing configs to be passed to Admin Client.'
-  },
+  adminConfigOption,
   { name: 'alter', description: 'Alter the configuration for the client metrics resource.' },
   { name: 'delete', description: 'Delete the configuration for the client metrics resource.' },
   { name: 'describe', description: 'List configurations for the client metrics resource.' },

@@ -1,4 +1,4 @@
-import { helpAndVersion, type OptionSpec } from '../tool/options.ts'
+import { bootstrapServersOption, helpAndVersion, type OptionSpec } from '../tool/options.ts'
 
 export const consoleConsumerOptions: readonly OptionSpec[] = [
   ...helpAndVersion,
@@ -88,11 +88,7 @@ export const consoleConsumerOptions: readonly OptionSpec[] = [
     name: 'skip-message-on-error',
     description: 'If there is an error when processing a message, skip it instead of halt.'
   },
-  {
-    name: 'bootstrap-server',
-    argument: { type: 'String', name: 'server to connect to' },
-    description: 'REQUIRED: The server(s) to connect to.'
-  },
+  bootstrapServersOption,
   {
     name: 'key-deserializer',
     argument: { type: 'String', name: 'deserializer for keys' },

@@ -1,14 +1,11 @@
-import { helpAndVersion, type OptionSpec } from '../tool/options.ts'
+import { commonPerfOptions } from '../perf/consumer-options.ts'
+import { bootstrapServersOption, type OptionSpec } from '../tool/options.ts'
 
 const randomGroup = `perf-consumer-${Math.floor(Math.random() * 100_000)}`
 
 export const consumerPerfOptions: readonly OptionSpec[] = [
-  ...helpAndVersion,
-  {
-    name: 'bootstrap-server',
-    argument: { type: 'String', name: 'server to connect to' },
-    description: 'REQUIRED: The server(s) to connect to.'
-  },
+  ...commonPerfOptions,
+  bootstrapServersOption,
   {
     name: 'topic',
     argument: { type: 'String', name: 'topic' },
@@ -41,57 +38,9 @@ export const consumerPerfOptions: readonly OptionSpec[] = [
       'If the consumer does not already have an established offset to consume from, start with the latest record present in the log rather than the earliest record.'
   },
   {
-    name: 'socket-buffer-size',
-    argument: { type: 'Integer', name: 'size', default: '2097152' },
-    description: 'The size of the tcp RECV size.'
-  },
-  {
     name: 'consumer.config',
     argument: { type: 'String', name: 'config file' },
     description:
       '(DEPRECATED) Consumer config properties file. This option will be removed in a future version. Use --command-config instead.'
-  },
-  {
-    name: 'command-config',
-    argument: { type: 'String', name: 'config file' },
-    description: 'Config properties file.'
-  },
-  {
-    name: 'print-metrics',
-    description: 'Print out the metrics.'
-  },
-  {
-    name: 'show-detailed-stats',
-    description: 'If set, stats are reported for each reporting interval as configured by reporting-interval.'
-  },
-  {
-    name: 'timeout',
-    argument: { type: 'Long', name: 'milliseconds', default: '10000', isOptional: true },
-    description: 'The maximum allowed time in milliseconds between returned records.'
-  },
-  {
-    name: 'messages',
-    argument: { type: 'Long', name: 'count' },
-    description:
-      '(DEPRECATED) The number of records to consume. This option will be removed in a future version. Use --num-records instead.'
-  },
-  {
-    name: 'num-records',
-    argument: { type: 'Long', name: 'count' },
-    description: 'REQUIRED: The number of records to consume.'
-  },
-  {
-    name: 'reporting-interval',
-    argument: { type: 'Long', name: 'interval_ms', default: '5000' },
-    description: 'Interval in milliseconds at which to print progress info.'
-  },
-  {
-    name: 'date-format',
-    argument: { type: 'String', name: 'date format', default: 'yyyy-MM-dd HH:mm:ss:SSS' },
-    description: 'The date format to use for formatting the time field. See java.text.SimpleDateFormat for options.'
-  },
-  {
-    name: 'hide-header',
-    description: 'If set, skips printing the header for the stats.'
   }
 ]

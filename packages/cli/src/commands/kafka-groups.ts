@@ -1,7 +1,7 @@
 // kafka-groups: lists groups of all types. Flags, output and exit codes are those of Kafka's tool.
 import type { GroupListing } from '@odradek/client'
 import { listGroups, typeName } from '../groups/listing.ts'
-import { helpAndVersion, type OptionSpec, type Options } from '../tool/options.ts'
+import { adminConfigOption, helpAndVersion, type OptionSpec, type Options } from '../tool/options.ts'
 import { oneAction, reportFailure, runOptionsTool } from '../tool/options-tool.ts'
 import { processIo, ToolError, type ToolIo, withAdmin } from '../tool/tool.ts'
 
@@ -13,11 +13,7 @@ const specs: readonly OptionSpec[] = [
     isRequired: true,
     description: 'REQUIRED: The Kafka server to connect to.'
   },
-  {
-    name: 'command-config',
-    argument: { type: 'String', name: 'command config property file' },
-    description: 'Property file containing configs to be passed to Admin Client.'
-  },
+  adminConfigOption,
   { name: 'list', description: 'List the groups.' },
   {
     name: 'group-type',

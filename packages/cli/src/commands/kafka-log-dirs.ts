@@ -1,7 +1,7 @@
 // kafka-log-dirs: prints the partitions in the log directories of brokers, with their sizes. Flags, output and exit codes are those of
 // Kafka's tool.
 import type { Admin, LogDirDescription } from '@odradek/client'
-import { executionException, mapOrder, nameOrder, partitionOrder, wrapped } from '../java.ts'
+import { executionException, mapOrder, nameOrder, parseBrokerId, partitionOrder, wrapped } from '../java.ts'
 import { helpAndVersion, type OptionSpec, type Options } from '../tool/options.ts'
 import { runOptionsTool } from '../tool/options-tool.ts'
 import { call, exceptionName, processIo, ToolError, type ToolIo, withAdmin } from '../tool/tool.ts'
@@ -64,7 +64,7 @@ async function describe(
 ): Promise<void> {
   const { nodes } = await wrapped(call('listNodes', admin.describeCluster()), executionException)
   const existing = ids(nodes.map(({ id }) => id))
-  const wanted = ids(asked.brokers.map(brokerId))
+  const wanted = ids(asked.brokers.map(parseBrokerId))
   const unknown = wanted.filter((id) => !existing.includes(id))
   if (unknown.length > 0)
     throw new ToolError(
@@ -79,11 +79,6 @@ async function describe(
     version: 1
   }
   io.out(`${JSON.stringify(report)}\n`)
-}
-
-function brokerId(text: string): number {
-  if (/^[+-]?\d{1,9}$/.test(text)) return Number(text)
-  throw new ToolError(`For input string: "${text}"`, 'java.lang.NumberFormatException')
 }
 
 function logDirs(dirs: readonly LogDirDescription[], topics: ReadonlySet<string>): object[] {

@@ -2,7 +2,7 @@
 
 import { OdradekError } from '@odradek/base'
 import type { Admin, KafkaError, PartitionReassignment, TopicDescription } from '@odradek/client'
-import { executionException, mapOrder, stringOrder, wrapped } from '../java.ts'
+import { executionException, mapOrder, parseBrokerId, stringOrder, wrapped } from '../java.ts'
 import { describeReplicaLogDirs, executeMoves, isOngoing, logDirMoves, moveText, TERSE } from '../reassign/log-dirs.ts'
 import {
   byPartition,
@@ -225,7 +225,7 @@ function partitionFailures(
 
 async function generate({ admin, options, io }: Context): Promise<void> {
   const text = readFile(options.value('topics-to-move-json-file') as string, io)
-  const brokers = (options.value('broker-list') as string).split(',').map(brokerId)
+  const brokers = (options.value('broker-list') as string).split(',').map(parseBrokerId)
   const repeated = repeatedIn(brokers)
   if (repeated.length > 0) throw failed(`Broker list contains duplicate entries: [${repeated.join(', ')}]`)
   const topics = await describeTopics(admin, parseTopics(text))
@@ -234,11 +234,6 @@ async function generate({ admin, options, io }: Context): Promise<void> {
   const proposed = await proposeAssignment(admin, { topics, brokers, isRackAware: !options.has('disable-rack-aware') })
   io.out(`Current partition replica assignment\n${planJson(partitions, logDirs)}\n\n`)
   io.out(`Proposed partition reassignment configuration\n${planJson(proposed, new Map())}\n`)
-}
-
-function brokerId(text: string): number {
-  if (/^[+-]?\d{1,9}$/.test(text)) return Number(text)
-  throw new ToolError(`For input string: "${text}"`, 'java.lang.NumberFormatException')
 }
 
 interface Placement {

@@ -1,6 +1,13 @@
 // The options of kafka-share-groups: their help texts and which of them go together.
 import { bracketed, checkDescribe, checkDryRun, excludeScenarios, resetOptions } from '../groups/options.ts'
-import { helpAndVersion, type OptionSpec, type Options, UsageError } from '../tool/options.ts'
+import {
+  adminConfigOption,
+  bootstrapServersOption,
+  helpAndVersion,
+  type OptionSpec,
+  type Options,
+  UsageError
+} from '../tool/options.ts'
 import { oneAction } from '../tool/options-tool.ts'
 
 const scenarios = ['to-datetime', 'to-earliest', 'to-latest']
@@ -11,11 +18,7 @@ export const shareGroupsOptions: readonly OptionSpec[] = [
   ...resetOptions.filter(({ name }) => scenarios.includes(name)),
   ...resetOptions.filter(({ name }) => unlistedScenarios.includes(name)).map((spec) => ({ ...spec, isUnlisted: true })),
   { name: 'export', isUnlisted: true, description: 'Print the new offsets as CSV.' },
-  {
-    name: 'bootstrap-server',
-    argument: { type: 'String', name: 'server to connect to' },
-    description: 'REQUIRED: The server(s) to connect to.'
-  },
+  bootstrapServersOption,
   {
     name: 'group',
     argument: { type: 'String', name: 'share group' },
@@ -38,11 +41,7 @@ export const shareGroupsOptions: readonly OptionSpec[] = [
     description:
       'The timeout that can be set for some use cases. For example, it can be used when describing the group to specify the maximum amount of time in milliseconds to wait before the group stabilizes.'
   },
-  {
-    name: 'command-config',
-    argument: { type: 'String', name: 'command config property file' },
-    description: 'Property file containing configs to be passed to Admin Client.'
-  },
+  adminConfigOption,
   {
     name: 'reset-offsets',
     description:

@@ -7,17 +7,20 @@ import {
   requireGroups,
   resetOptions
 } from '../groups/options.ts'
-import { helpAndVersion, type OptionSpec, type Options, UsageError } from '../tool/options.ts'
+import {
+  adminConfigOption,
+  bootstrapServersOption,
+  helpAndVersion,
+  type OptionSpec,
+  type Options,
+  UsageError
+} from '../tool/options.ts'
 import { oneAction } from '../tool/options-tool.ts'
 
 export const streamsGroupsOptions: readonly OptionSpec[] = [
   ...helpAndVersion,
   ...resetOptions,
-  {
-    name: 'bootstrap-server',
-    argument: { type: 'String', name: 'server to connect to' },
-    description: 'REQUIRED: The server(s) to connect to.'
-  },
+  bootstrapServersOption,
   {
     name: 'group',
     argument: { type: 'String', name: 'streams group' },
@@ -52,11 +55,7 @@ export const streamsGroupsOptions: readonly OptionSpec[] = [
     description:
       'The timeout that can be set for some use cases. For example, it can be used when describing the group to specify the maximum amount of time in milliseconds to wait before the group stabilizes.'
   },
-  {
-    name: 'command-config',
-    argument: { type: 'String', name: 'command config property file' },
-    description: 'Property file containing configs to be passed to Admin Client.'
-  },
+  adminConfigOption,
   {
     name: 'state',
     argument: { type: 'String', isOptional: true },

@@ -1,5 +1,5 @@
 // The options of kafka-topics: their help texts and which of them go together.
-import { helpAndVersion, type OptionSpec, type Options, UsageError } from '../tool/options.ts'
+import { adminConfigOption, helpAndVersion, type OptionSpec, type Options, UsageError } from '../tool/options.ts'
 import { ToolError } from '../tool/tool.ts'
 
 const topicConfigs = [
@@ -55,11 +55,7 @@ export const topicsOptions: readonly OptionSpec[] = [
     argument: { type: 'String', name: 'server to connect to' },
     description: 'REQUIRED: The Kafka server to connect to.'
   },
-  {
-    name: 'command-config',
-    argument: { type: 'String', name: 'command config property file' },
-    description: 'Property file containing configs to be passed to Admin Client.'
-  },
+  adminConfigOption,
   {
     name: 'config',
     argument: { type: 'String', name: 'name=value' },

@@ -1,9 +1,9 @@
 // kafka-verifiable-consumer: reads a topic and prints each event as JSON. Works like Kafka's tool.
 import type { Consumer, ConsumerRecord, ConsumerRecords, TopicPartition } from '@odradek/client'
-import { isHopeless, makeConsumer, readSettings, type Settings } from '../tool/clients.ts'
+import { isHopeless, makeConsumer, type Settings } from '../tool/clients.ts'
 import { type Arguments, programUsageError } from '../tool/command-line.ts'
 import { printEvent } from '../tool/json-lines.ts'
-import { runProgram } from '../tool/program-tool.ts'
+import { fileSettings, runProgram } from '../tool/program-tool.ts'
 import { exitCodeOf, javaError, logError, messageOf, processIo, ToolError, type ToolIo } from '../tool/tool.ts'
 import { verifiableConsumerLine } from './kafka-verifiable-consumer-options.ts'
 
@@ -56,7 +56,10 @@ async function consumerSettings(args: Arguments, io: ToolIo): Promise<Settings> 
   const protocol = (args.value('--group-protocol') ?? 'classic').toLowerCase()
   if (protocol !== 'classic' && protocol !== 'consumer')
     throw new ToolError(`No enum constant org.apache.kafka.clients.consumer.GroupProtocol.${protocol.toUpperCase()}`)
-  const settings: Settings = { ...(await fileSettings(old ?? file, io)), 'group.protocol': protocol }
+  const settings: Settings = {
+    ...(await fileSettings(verifiableConsumerLine, old ?? file, io)),
+    'group.protocol': protocol
+  }
   const put = (setting: string, value: string | undefined): void => {
     if (value !== undefined) settings[setting] = value
   }
@@ -73,14 +76,6 @@ async function consumerSettings(args: Arguments, io: ToolIo): Promise<Settings> 
   put('enable.auto.commit', String(args.has('--enable-autocommit')))
   put('auto.offset.reset', args.value('--reset-policy') ?? 'earliest')
   return settings
-}
-
-async function fileSettings(path: string | undefined, io: ToolIo): Promise<Settings> {
-  try {
-    return await readSettings(path, io)
-  } catch (error) {
-    throw programUsageError(verifiableConsumerLine, messageOf(error))
-  }
 }
 
 type Offsets = (TopicPartition & { readonly offset: number })[]

@@ -2,11 +2,11 @@
 import type { Producer } from '@odradek/client'
 import { doubleToString } from '@odradek/java'
 import { Throttle } from '../perf/throttle.ts'
-import { makeProducer, readSettings, type Settings } from '../tool/clients.ts'
+import { makeProducer, type Settings } from '../tool/clients.ts'
 import { type Arguments, programUsageError } from '../tool/command-line.ts'
 import { digits, printEvent } from '../tool/json-lines.ts'
 import { PacedSender } from '../tool/paced-sender.ts'
-import { runProgram } from '../tool/program-tool.ts'
+import { fileSettings, runProgram } from '../tool/program-tool.ts'
 import { exitCodeOf, javaError, messageOf, processIo, type ToolIo } from '../tool/tool.ts'
 import { verifiableProducerLine } from './kafka-verifiable-producer-options.ts'
 
@@ -46,15 +46,7 @@ async function producerSettings(args: Arguments, io: ToolIo): Promise<Settings> 
     acks: args.value('--acks') ?? '-1',
     // Failures are printed, not retried.
     retries: '0',
-    ...(await fileSettings(old ?? file, io))
-  }
-}
-
-async function fileSettings(path: string | undefined, io: ToolIo): Promise<Settings> {
-  try {
-    return await readSettings(path, io)
-  } catch (error) {
-    throw programUsageError(verifiableProducerLine, messageOf(error))
+    ...(await fileSettings(verifiableProducerLine, old ?? file, io))
   }
 }
 

@@ -190,6 +190,18 @@ export const helpAndVersion: readonly OptionSpec[] = [
   { name: 'version', description: 'Display Kafka version.' }
 ]
 
+export const adminConfigOption: OptionSpec = {
+  name: 'command-config',
+  argument: { type: 'String', name: 'command config property file' },
+  description: 'Property file containing configs to be passed to Admin Client.'
+}
+
+export const bootstrapServersOption: OptionSpec = {
+  name: 'bootstrap-server',
+  argument: { type: 'String', name: 'server to connect to' },
+  description: 'REQUIRED: The server(s) to connect to.'
+}
+
 /** The table of options as Kafka's tools print it, sorted by name. */
 export function helpTable(specs: readonly OptionSpec[]): string {
   const header = specs.some(({ isRequired }) => isRequired) ? 'Option (* = required)' : 'Option'

@@ -1,7 +1,8 @@
 // The common part of Kafka's newer programs without sub-commands (command-line.ts), from their arguments to their exit code.
-import { type Arguments, parseCommandLine, programHelp, UsageError } from './command-line.ts'
+import { readSettings, type Settings } from './clients.ts'
+import { type Arguments, parseCommandLine, programHelp, programUsageError, UsageError } from './command-line.ts'
 import type { CommandLine } from './command-line-definition.ts'
-import { javaError, type ToolIo } from './tool.ts'
+import { javaError, messageOf, type ToolIo } from './tool.ts'
 
 export async function runProgram(
   line: CommandLine,
@@ -22,5 +23,13 @@ export async function runProgram(
   } catch (error) {
     io.err(error instanceof UsageError ? `${error.message}\n` : `Exception in thread "main" ${javaError(error)}\n`)
     return 1
+  }
+}
+
+export async function fileSettings(line: CommandLine, path: string | undefined, io: ToolIo): Promise<Settings> {
+  try {
+    return await readSettings(path, io)
+  } catch (error) {
+    throw programUsageError(line, messageOf(error))
   }
 }

@@ -2,7 +2,7 @@
 // Each authentication has a new signature, so only the credentials are cached.
 
 import { type AwsCredentials, type AwsCredentialsOptions, AwsCredentialsSource } from '@odradek/aws'
-import { OdradekError } from '@odradek/base'
+import { OdradekError, parseJsonFields } from '@odradek/base'
 import {
   authenticationFailed,
   type JaasEntry,
@@ -81,11 +81,7 @@ class IamExchange implements SaslExchange {
 }
 
 function isAcceptance(challenge: Buffer): boolean {
-  try {
-    return JSON.parse(challenge.toString()).version === PAYLOAD_VERSION
-  } catch {
-    return false
-  }
+  return parseJsonFields(challenge.toString()).version === PAYLOAD_VERSION
 }
 
 /** As in AWS's library, the first source that has credentials applies: the profile, the role, then AWS's usual search. */

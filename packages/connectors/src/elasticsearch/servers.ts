@@ -1,5 +1,6 @@
 // The requests of the sink to the servers of one cluster.
 
+import { tryParseJson } from '@odradek/base'
 import { RetriableError, type Schema } from '@odradek/connect'
 import type { HttpResponse, TlsOptions, World } from '@odradek/world'
 import { exchange, type Request } from '../http-client.ts'
@@ -158,11 +159,7 @@ function hasOwnFields(index: unknown): boolean {
 }
 
 function parseBody({ body }: HttpResponse): Body {
-  try {
-    return JSON.parse(body.toString()) ?? {}
-  } catch {
-    return {}
-  }
+  return tryParseJson(body.toString()) ?? {}
 }
 
 function expectSuccess(response: HttpResponse, what: string): Body {

@@ -1,5 +1,6 @@
 // Asks an OAuth 2 server for the token of the HTTP sink.
 
+import { parseJsonFields } from '@odradek/base'
 import type { Settings } from '@odradek/connect'
 import { RetriableError } from '@odradek/connect'
 import type { World } from '@odradek/world'
@@ -39,9 +40,5 @@ export async function requestToken(
 
 /** The error of the parser would show a part of the token. */
 export function parseObject(body: Buffer): Record<string, unknown> {
-  try {
-    return { ...JSON.parse(body.toString()) }
-  } catch {
-    return {}
-  }
+  return parseJsonFields(body.toString())
 }

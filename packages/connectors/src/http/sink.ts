@@ -2,6 +2,7 @@
 // content, or when it alone keeps getting 500. Every other lasting error ends the task, with the record still in its topic.
 
 import { isDeepStrictEqual } from 'node:util'
+import { tryParseJson } from '@odradek/base'
 import type { Settings, Sink, SinkConnector, SinkContext, SinkRecord } from '@odradek/connect'
 import { RetriableError, withPrefix } from '@odradek/connect'
 import type { HttpResponse, TlsOptions, World } from '@odradek/world'
@@ -214,10 +215,5 @@ class HttpSink implements Sink {
 
 /** Text that is no JSON is quoted, because it could break the list or become several items. */
 function toListItem(text: string): string {
-  try {
-    JSON.parse(text)
-    return text
-  } catch {
-    return JSON.stringify(text)
-  }
+  return tryParseJson(text) === undefined ? JSON.stringify(text) : text
 }

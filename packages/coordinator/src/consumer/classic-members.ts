@@ -25,8 +25,15 @@ import type { ConsumerGroup } from './consumer-group.ts'
 import { downgrade } from './downgrade.ts'
 import { mayAssign, removeMembers, scheduleRejoin, scheduleSession } from './epochs.ts'
 import { type Found, hasRoomFor, replaceMember } from './identity.ts'
-import { type ClassicMetadata, type ConsumerMember, heldSince, isReconciled, MemberState, newMember } from './member.ts'
-import { holdsSame } from './reconcile.ts'
+import {
+  type ClassicMetadata,
+  type ConsumerMember,
+  heldSince,
+  holdsSame,
+  isReconciled,
+  MemberState,
+  newMember
+} from './member.ts'
 
 type Respond<T> = (response: T) => void
 type ClassicMember = ConsumerMember & { readonly classic: ClassicMetadata }

@@ -1,8 +1,10 @@
 // The interface of a consumer group for requests that apply to all groups, with the newest state or the state at a committed offset.
+
 import { ErrorCode } from '@odradek/protocol'
 import { type Committer, type Group, isBareTransaction } from '../group/group.ts'
 import type { GroupState } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
+import { staleCode } from '../group/result.ts'
 import type { CommittedOffset } from '../offsets/offset-store.ts'
 import { cancelTimers } from './cancel-timers.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
@@ -85,11 +87,6 @@ export class ConsumerView implements Group {
     for (const memberId of this.#group.members.keys()) cancelTimers(this.#state, this.#group.groupId, memberId)
     return this.#group.tombstones()
   }
-}
-
-/** Classic members and transactional producers only know the errors of the classic protocol. */
-function staleCode(isClassic: boolean): number {
-  return isClassic ? ErrorCode.ILLEGAL_GENERATION : ErrorCode.STALE_MEMBER_EPOCH
 }
 
 function assignmentEpoch(

@@ -13,7 +13,7 @@ import {
 import type { GroupRequestContext } from '../group/context.ts'
 import type { GroupState } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
-import { type GroupResult, respondWith } from '../group/result.ts'
+import { type GroupResult, invalid, type Refusal, respondWith } from '../group/result.ts'
 import { regexProblem } from '../re2.ts'
 import { advance, isSameList } from './advance.ts'
 import { cancelTimers } from './cancel-timers.ts'
@@ -21,15 +21,13 @@ import { ConsumerGroup } from './consumer-group.ts'
 import { removeMembers, scheduleSession } from './epochs.ts'
 import { type Found, findMember, findStaticMember, hasRoomFor } from './identity.ts'
 import type { ConsumerMember, HeldPartitions, Partitions } from './member.ts'
-import { heldSince, LEAVE_EPOCH, progressValue, STATIC_LEAVE_EPOCH } from './member.ts'
-import { holdsSame } from './reconcile.ts'
+import { heldSince, holdsSame, LEAVE_EPOCH, progressValue, STATIC_LEAVE_EPOCH } from './member.ts'
 import { consumerRecord } from './records.ts'
 import { namesOfAssignors } from './target.ts'
 import { upgrade } from './upgrade.ts'
 
 type Request = ConsumerGroupHeartbeatRequest
 type Response = ConsumerGroupHeartbeatResponse
-type Refusal = Readonly<{ errorCode: number; errorMessage: string | null }>
 
 /** From this version on a member brings its id (KIP-1082). */
 const OWN_MEMBER_ID_VERSION = 1
@@ -46,10 +44,6 @@ export function consumerGroupHeartbeat(
 
 export function refused({ errorCode, errorMessage }: Refusal): Response {
   return ConsumerGroupHeartbeatResponse.create({ errorCode, errorMessage })
-}
-
-function invalid(errorMessage: string): Refusal {
-  return { errorCode: ErrorCode.INVALID_REQUEST, errorMessage }
 }
 
 function requestProblem(

@@ -155,3 +155,14 @@ export function isHeldBy(partitions: HeldPartitions, topicId: Uuid, partition: n
 export function isReconciled(member: MemberProgress, targetEpoch: number): boolean {
   return member.state === MemberState.STABLE && member.epoch === targetEpoch
 }
+
+/** Assignment epochs are not compared. */
+export function holdsSame<P extends Partitions | HeldPartitions>(a: P, b: P): boolean {
+  if (a.size !== b.size) return false
+  for (const [topicId, partitions] of a) {
+    const others = b.get(topicId)
+    if (others === undefined || others.size !== partitions.size) return false
+    for (const partition of partitions.keys()) if (!others.has(partition)) return false
+  }
+  return true
+}

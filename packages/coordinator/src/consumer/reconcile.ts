@@ -2,7 +2,7 @@
 // that; then it gets free partitions. A partition therefore never has two owners (KIP-848).
 import type { Uuid } from '@odradek/base'
 import type { HeldPartitions, MemberProgress, Partitions } from './member.ts'
-import { isHeldBy, isReconciled, MemberState } from './member.ts'
+import { holdsSame, isHeldBy, isReconciled, MemberState } from './member.ts'
 
 export interface ReconcileOptions {
   readonly targetEpoch: number
@@ -80,16 +80,6 @@ function ownsAny(owned: Partitions | undefined, partitions: HeldPartitions): boo
   for (const [topicId, held] of partitions)
     for (const partition of held.keys()) if (owned.get(topicId)?.has(partition)) return true
   return false
-}
-
-export function holdsSame(a: HeldPartitions, b: HeldPartitions): boolean {
-  if (a.size !== b.size) return false
-  for (const [topicId, partitions] of a) {
-    const others = b.get(topicId)
-    if (others === undefined || others.size !== partitions.size) return false
-    for (const partition of partitions.keys()) if (!others.has(partition)) return false
-  }
-  return true
 }
 
 function split(held: HeldPartitions, isChosen: (topicId: Uuid, partition: number) => boolean) {

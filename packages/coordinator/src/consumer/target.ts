@@ -5,7 +5,7 @@ import type { AssignedMember, Assignor } from './assignors/assignor.ts'
 import { rangeAssignor } from './assignors/range.ts'
 import { uniformAssignor } from './assignors/uniform.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
-import type { ConsumerMember, Partitions } from './member.ts'
+import { type ConsumerMember, holdsSame, type Partitions } from './member.ts'
 import { type ConsumerGroupRecord, consumerRecord } from './records.ts'
 import type { SubscribedTopics } from './topics.ts'
 
@@ -79,7 +79,7 @@ export function assignTarget(options: {
   const records: ConsumerGroupRecord[] = []
   for (const { memberId } of members) {
     const target = assignment.get(memberId) ?? NO_PARTITIONS
-    if (!group.targets.has(memberId) || !areSame(target, targetAssignment(memberId)))
+    if (!group.targets.has(memberId) || !holdsSame(target, targetAssignment(memberId)))
       records.push(targetRecord(group.groupId, memberId, target))
   }
   records.push(targetEpochRecord(group.groupId, epoch, now))
@@ -101,14 +101,4 @@ export function targetRecord(groupId: string, memberId: string, target: Partitio
 export function targetEpochRecord(groupId: string, assignmentEpoch: number, now: number): ConsumerGroupRecord {
   const value = ConsumerGroupTargetAssignmentMetadataValue.create({ assignmentEpoch, assignmentTimestamp: now })
   return consumerRecord('targetEpoch', groupId, '', value)
-}
-
-export function areSame(a: Partitions, b: Partitions): boolean {
-  if (a.size !== b.size) return false
-  for (const [topicId, partitions] of a) {
-    const others = b.get(topicId)
-    if (others === undefined || others.size !== partitions.size) return false
-    for (const partition of partitions) if (!others.has(partition)) return false
-  }
-  return true
 }

@@ -5,6 +5,7 @@ import type { GroupRecord } from './records.ts'
 export type GroupResult<Response> = CoordinatorResult<Response, GroupRecord>
 /** A change of the membership, with the responses to waiting requests. */
 export type GroupStep = GroupResult<void>
+export type Refusal = Readonly<{ errorCode: number; errorMessage: string | null }>
 
 const NO_RECORDS: readonly GroupRecord[] = []
 
@@ -35,4 +36,13 @@ export function clientError(errorCode: number): number {
     default:
       return errorCode
   }
+}
+
+export function invalid(errorMessage: string): Refusal {
+  return { errorCode: ErrorCode.INVALID_REQUEST, errorMessage }
+}
+
+/** Classic members and transactional producers only know the errors of the classic protocol. */
+export function staleCode(isClassic = false): number {
+  return isClassic ? ErrorCode.ILLEGAL_GENERATION : ErrorCode.STALE_MEMBER_EPOCH
 }

@@ -107,23 +107,19 @@ export function commitTransactionalOffsets(
 }
 
 export function commitError(request: OffsetCommitRequest, errorCode: number): OffsetCommitResponse {
-  return OffsetCommitResponseCodec.create({
-    topics: request.topics.map(({ name, topicId, partitions }) => ({
-      name,
-      topicId,
-      partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode }))
-    }))
-  })
+  return OffsetCommitResponseCodec.create({ topics: failedTopics(request, errorCode) })
 }
 
 export function transactionalCommitError(request: TxnOffsetCommitRequest, errorCode: number): TxnOffsetCommitResponse {
-  return TxnOffsetCommitResponseCodec.create({
-    topics: request.topics.map(({ name, topicId, partitions }) => ({
-      name,
-      topicId,
-      partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode }))
-    }))
-  })
+  return TxnOffsetCommitResponseCodec.create({ topics: failedTopics(request, errorCode) })
+}
+
+function failedTopics(request: OffsetCommitRequest | TxnOffsetCommitRequest, errorCode: number) {
+  return request.topics.map(({ name, topicId, partitions }) => ({
+    name,
+    topicId,
+    partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode }))
+  }))
 }
 
 /** 0, or the error for the whole commit. Commits of a client without a membership create a group. */

@@ -11,13 +11,12 @@ import {
   ShareGroupTargetAssignmentMetadataValue
 } from '@odradek/protocol'
 import { isSameList } from '../consumer/advance.ts'
-import type { Partitions } from '../consumer/member.ts'
-import { areSame } from '../consumer/target.ts'
+import { holdsSame, type Partitions } from '../consumer/member.ts'
 import { SubscribedTopics } from '../consumer/topics.ts'
 import type { GroupRequestContext } from '../group/context.ts'
 import { type GroupState, sessionTimer } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
-import { DONE, type GroupResult, type GroupStep, respondWith } from '../group/result.ts'
+import { DONE, type GroupResult, type GroupStep, invalid, type Refusal, respondWith } from '../group/result.ts'
 import { initializePartitions } from './initialize.ts'
 import { shareRecord } from './records.ts'
 import {
@@ -33,7 +32,6 @@ import { simpleAssignor } from './simple-assignor.ts'
 
 type Request = ShareGroupHeartbeatRequest
 type Response = ShareGroupHeartbeatResponse
-type Refusal = Readonly<{ errorCode: number; errorMessage: string | null }>
 
 const LEAVE_EPOCH = -1
 
@@ -73,7 +71,6 @@ function requestProblem({
   rackId,
   subscribedTopicNames
 }: Request): Refusal | undefined {
-  const invalid = (errorMessage: string): Refusal => ({ errorCode: ErrorCode.INVALID_REQUEST, errorMessage })
   if (memberId.trim() === '') return invalid("MemberId can't be empty.")
   if (groupId.trim() === '') return invalid("GroupId can't be empty.")
   if (rackId?.trim() === '') return invalid("RackId can't be empty.")
@@ -136,7 +133,9 @@ function beat(
     memberEpoch: member.epoch,
     heartbeatIntervalMs: state.shareSettings(groupId).heartbeatIntervalMs,
     assignment:
-      isFull || !areSame(before.assigned, member.assigned) ? { topicPartitions: listPartitions(member.assigned) } : null
+      isFull || !holdsSame(before.assigned, member.assigned)
+        ? { topicPartitions: listPartitions(member.assigned) }
+        : null
   })
   const initialize = initializePartitions(state, group, image, { members, epoch, records })
   return { records, response, onAppended: (errorCode) => (errorCode === ErrorCode.NONE ? initialize?.() : undefined) }
@@ -224,7 +223,7 @@ function assign(
   })
   for (const { memberId } of members) {
     const target = assignment.get(memberId) ?? new Map()
-    if (group.targets.has(memberId) && areSame(target, group.targetAssignment(memberId))) continue
+    if (group.targets.has(memberId) && holdsSame(target, group.targetAssignment(memberId))) continue
     const value = ShareGroupTargetAssignmentMemberValue.create({ topicPartitions: listPartitions(target) })
     records.push(shareRecord('target', groupId, memberId, value))
   }

@@ -96,7 +96,9 @@ function describeMember(
   }
 }
 
-function describeTasks(tasks: Partitions | HeldPartitions): DescribedStreamsGroup['members'][number]['assignment'] {
+export function describeTasks(
+  tasks: Partitions | HeldPartitions
+): DescribedStreamsGroup['members'][number]['assignment'] {
   return {
     activeTasks: listTasks(tasks, 'active'),
     standbyTasks: listTasks(tasks, 'standby'),

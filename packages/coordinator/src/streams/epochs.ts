@@ -6,8 +6,7 @@ import {
   StreamsGroupTargetAssignmentMetadataValue,
   type StreamsGroupTopologyValue
 } from '@odradek/protocol'
-import type { Partitions } from '../consumer/member.ts'
-import { areSame } from '../consumer/target.ts'
+import { holdsSame, type Partitions } from '../consumer/member.ts'
 import { SubscribedTopics } from '../consumer/topics.ts'
 import { type GroupState, revocationTimer, sessionTimer } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
@@ -163,7 +162,7 @@ function assignmentRecords(
   const { groupId } = group
   const records: StreamsGroupRecord[] = []
   for (const [memberId, tasks] of assignment) {
-    if (group.targets.has(memberId) && areSame(tasks, group.targetAssignment(memberId))) continue
+    if (group.targets.has(memberId) && holdsSame(tasks, group.targetAssignment(memberId))) continue
     records.push(streamsRecord('target', groupId, memberId, targetValue(tasks)))
   }
   const value = StreamsGroupTargetAssignmentMetadataValue.create({ assignmentEpoch, assignmentTimestamp: state.now })

@@ -1,20 +1,21 @@
 // StreamsGroupHeartbeat (KIP-1071): the only request of a member. The first one contains the application's topology. Each has up to four
 // steps: store the member and the topology, start an epoch if these, their topics or the settings have changed, assign the tasks for that
 // epoch, and move the member one step towards its assignment.
+
 import { SnapshotRegistry } from '@odradek/base'
 import {
   ErrorCode,
-  type Input,
   type StreamsGroupHeartbeatRequest,
   StreamsGroupHeartbeatResponse,
   StreamsGroupTopologyValue
 } from '@odradek/protocol'
-import { LEAVE_EPOCH, STATIC_LEAVE_EPOCH } from '../consumer/member.ts'
-import { holdsSame, reconcile } from '../consumer/reconcile.ts'
+import { holdsSame, LEAVE_EPOCH, STATIC_LEAVE_EPOCH } from '../consumer/member.ts'
+import { reconcile } from '../consumer/reconcile.ts'
 import type { GroupRequestContext } from '../group/context.ts'
 import type { GroupState } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
-import { type GroupResult, respondWith } from '../group/result.ts'
+import { type GroupResult, invalid, type Refusal, respondWith } from '../group/result.ts'
+import { describeTasks } from './describe.ts'
 import { servedPartitions } from './endpoints.ts'
 import { assign, beginEpoch, forgetMember, removeMember, scheduleRevocation, scheduleSession } from './epochs.ts'
 import {
@@ -29,12 +30,11 @@ import { streamsRecord } from './records.ts'
 import { findReplaced, instanceProblem, replaceMember, temporaryLeaveRecord } from './static-members.ts'
 import { StreamsGroup } from './streams-group.ts'
 import { findRepeatedTask } from './task-offsets.ts'
-import { listTasks, type TaskIds, type TaskLists, tasksFrom } from './tasks.ts'
+import { type TaskIds, type TaskLists, tasksFrom } from './tasks.ts'
 import { type ConfiguredTopology, type NewTopic, type Status, StreamsStatus, topologyProblem } from './topology.ts'
 
 type Request = StreamsGroupHeartbeatRequest
 type Response = StreamsGroupHeartbeatResponse
-type Refusal = Readonly<{ errorCode: number; errorMessage: string | null }>
 
 export interface StreamsHeartbeat {
   readonly response: Response
@@ -78,10 +78,6 @@ export function refusedStreams({ errorCode, errorMessage }: Refusal): StreamsHea
 }
 
 // ---- checks
-
-function invalid(errorMessage: string): Refusal {
-  return { errorCode: ErrorCode.INVALID_REQUEST, errorMessage }
-}
 
 function requestProblem(request: Request): Refusal | undefined {
   const { groupId, memberId, memberEpoch, instanceId, rackId, topology, activeTasks, standbyTasks, warmupTasks } =
@@ -241,7 +237,7 @@ function beat(
     memberId,
     memberEpoch: member.epoch,
     heartbeatIntervalMs: state.streamsSettings(groupId).heartbeatIntervalMs,
-    ...(hasNews ? responseTasks(member) : {}),
+    ...(hasNews ? describeTasks(member.assigned) : {}),
     // A new group starts at 0, because `work` may still belong to an earlier group of the same name.
     endpointInformationEpoch: isNew && group.members.size === 0 ? 0 : work.endpointEpoch,
     partitionsByUserEndpoint:
@@ -275,14 +271,6 @@ function isSameTopology(a: StreamsGroupTopologyValue, b: StreamsGroupTopologyVal
       [...subtopologies].sort((left, right) => (left.subtopologyId < right.subtopologyId ? -1 : 1))
     ])
   return text(a) === text(b)
-}
-
-function responseTasks({ assigned }: StreamsMember): Input<Response> {
-  return {
-    activeTasks: listTasks(assigned, 'active'),
-    standbyTasks: listTasks(assigned, 'standby'),
-    warmupTasks: listTasks(assigned, 'warmup')
-  }
 }
 
 function staleStatus(epoch: number, newest: number): Status {

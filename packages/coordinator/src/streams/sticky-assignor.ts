@@ -2,7 +2,7 @@
 // process with the lowest load for its number of members. Standbys are on other processes than the active task. No member gets more than
 // its share while another has less.
 import type { Partitions } from '../consumer/member.ts'
-import type { TaskOffset } from './task-offsets.ts'
+import { byTask, type TaskOffset } from './task-offsets.ts'
 import { keyOfTasks, kindOfTasks, subtopologyOfTasks, type TaskKind } from './tasks.ts'
 
 export interface AssignedStreamsMember {
@@ -187,11 +187,6 @@ class Assignment {
     if (kind === 'active') this.#shareOfActive.onGiven(worker)
     this.#shareOfAll.onGiven(worker)
   }
-}
-
-function byTask(a: Task, b: Task): number {
-  if (a.subtopologyId === b.subtopologyId) return a.partition - b.partition
-  return a.subtopologyId < b.subtopologyId ? -1 : 1
 }
 
 function leastLoaded(workers: readonly Worker[] = []): Worker | undefined {

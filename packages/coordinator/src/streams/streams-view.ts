@@ -1,8 +1,10 @@
 // The interface of a streams group for requests that apply to all groups, with the newest state or the state at a committed offset.
+
 import { ErrorCode } from '@odradek/protocol'
 import { type Committer, type Group, isBareTransaction } from '../group/group.ts'
 import type { GroupState } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
+import { staleCode } from '../group/result.ts'
 import type { CommittedOffset } from '../offsets/offset-store.ts'
 import { delayTimer, forgetMember } from './epochs.ts'
 import type { StreamsGroup } from './streams-group.ts'
@@ -87,9 +89,4 @@ export class StreamsView implements Group {
     this.#state.environment.timers.cancel(delayTimer(this.#group.groupId))
     return this.#group.tombstones()
   }
-}
-
-/** A transactional producer only knows the errors of the classic protocol. */
-function staleCode(expectsGeneration = false): number {
-  return expectsGeneration ? ErrorCode.ILLEGAL_GENERATION : ErrorCode.STALE_MEMBER_EPOCH
 }

@@ -99,7 +99,7 @@ function countOffsets({ taskOffsets, taskEndOffsets }: TaskOffsetReport): number
   )
 }
 
-function byTask(a: TaskOffset, b: TaskOffset): number {
+export function byTask(a: Omit<TaskOffset, 'offset'>, b: Omit<TaskOffset, 'offset'>): number {
   if (a.subtopologyId === b.subtopologyId) return a.partition - b.partition
   return a.subtopologyId < b.subtopologyId ? -1 : 1
 }

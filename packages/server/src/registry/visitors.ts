@@ -1,4 +1,5 @@
 // Who calls a node's registry: the user of a password or a token that a listener accepts, or of a client certificate.
+import { type JsonObject, tryParseJson } from '@odradek/base'
 import { ANONYMOUS, distinguishedName, Identity, type Proof, principalMapper } from '@odradek/security'
 import type { ServedRequest } from '@odradek/world'
 import { Logins } from '../services/logins.ts'
@@ -79,9 +80,5 @@ export class Visitors {
 function readClaims(token: string): Readonly<Record<string, unknown>> | undefined {
   const [, payload] = /^[\w=-]+\.([\w=-]+)\.[\w=-]*$/.exec(token) ?? []
   if (payload === undefined || token.length > TOKEN_LENGTH_MAX) return undefined
-  try {
-    return JSON.parse(Buffer.from(payload, 'base64url').toString())
-  } catch {
-    return undefined
-  }
+  return tryParseJson(Buffer.from(payload, 'base64url').toString()) as JsonObject | undefined
 }

@@ -2,7 +2,7 @@
 // throw an OdradekError for content that Kafka would not have written; the caller decides how serious that is.
 
 import type { Uuid } from '@odradek/base'
-import { isUuid, OdradekError } from '@odradek/base'
+import { isUuid, OdradekError, parseJsonFields } from '@odradek/base'
 
 export interface OffsetEntry {
   topic: string
@@ -118,14 +118,8 @@ export function formatMetaProperties(meta: { clusterId: string; nodeId: number; 
 
 /** The broker epoch that the last clean stop left, or undefined when the file holds none (an empty file of an older Kafka). */
 export function parseCleanShutdown(data: Buffer): number | undefined {
-  try {
-    const value: unknown = JSON.parse(data.toString('utf8'))
-    const epoch =
-      typeof value === 'object' && value !== null ? (value as { brokerEpoch?: unknown }).brokerEpoch : undefined
-    return typeof epoch === 'number' ? epoch : undefined
-  } catch {
-    return undefined
-  }
+  const { brokerEpoch } = parseJsonFields(data.toString('utf8'))
+  return typeof brokerEpoch === 'number' ? brokerEpoch : undefined
 }
 
 export function formatCleanShutdown(brokerEpoch: number): Buffer {

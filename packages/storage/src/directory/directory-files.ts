@@ -202,3 +202,12 @@ export async function writeCleanerOffsets(directory: LogDirectory): Promise<void
   const entries = cleaned.map((log) => ({ ...log.topicPartition, offset: log.state.cleanedOffset }))
   await writeCheckpoint(directory, CLEANER_CHECKPOINT, entries, true)
 }
+
+/** The offsets by partition name; none if the file cannot be read. */
+export async function readCheckpointOffsets(disk: Disk, path: string): Promise<Map<string, number>> {
+  const entries = await disk
+    .readFile(path)
+    .then((bytes) => parseOffsetCheckpoint(bytes, path))
+    .catch(() => [])
+  return new Map(entries.map(({ topic, partition, offset }) => [partitionName(topic, partition), offset]))
+}

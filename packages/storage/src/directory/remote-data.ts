@@ -1,7 +1,8 @@
 // Looks for signs that logs have records in a remote store of Apache Kafka, without changing a file. Opening such a log would raise its
 // start offset to its first local segment, and Apache Kafka deletes the remote segments below the start offset.
+
 import type { Disk } from '@odradek/world'
-import { parseOffsetCheckpoint } from './checkpoints.ts'
+import { readCheckpointOffsets } from './directory-files.ts'
 import {
   LOG_START_OFFSET_CHECKPOINT,
   LOG_SUFFIX,
@@ -24,7 +25,8 @@ export async function findRemoteData(
   const listings = await Promise.all(logDirs.map((path) => disk.readdir(path).catch((): string[] => [])))
   const hasIndexCache = listings.some((names) => names.includes(REMOTE_INDEX_CACHE))
   for (const [index, directory] of logDirs.entries()) {
-    const startOffsets = await readStartOffsets(disk, directory)
+    // Without a readable checkpoint every log counts as starting at 0.
+    const startOffsets = await readCheckpointOffsets(disk, `${directory}/${LOG_START_OFFSET_CHECKPOINT}`)
     for (const name of listings[index]) {
       const folder = parsePartitionDirectory(name)
       if (folder === undefined || !topics.has(folder.topic) || !['live', 'future'].includes(folder.kind)) continue
@@ -38,14 +40,4 @@ export async function findRemoteData(
     }
   }
   return undefined
-}
-
-/** Without a readable checkpoint every log counts as starting at 0. */
-async function readStartOffsets(disk: Disk, directory: string): Promise<Map<string, number>> {
-  const path = `${directory}/${LOG_START_OFFSET_CHECKPOINT}`
-  const entries = await disk
-    .readFile(path)
-    .then((bytes) => parseOffsetCheckpoint(bytes, path))
-    .catch(() => [])
-  return new Map(entries.map(({ topic, partition, offset }) => [partitionName(topic, partition), offset]))
 }

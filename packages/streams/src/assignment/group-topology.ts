@@ -1,6 +1,6 @@
 // The topology in the format of a streams group (KIP-1071): the topics and stores of each subtopology. Members of one group must send the
 // same, so everything has the order of the Java library.
-import { javaStringHash } from '@odradek/base'
+import { compareText, javaStringHash } from '@odradek/base'
 import type { StreamsGroupTopology } from '@odradek/client'
 import { hashTableSize, inHashOrder, stringsInHashOrder } from '@odradek/java'
 import { topologyInvalid } from '../errors.ts'
@@ -24,7 +24,7 @@ export function groupTopology(
   const subtopologies = groups.map((group) => describeGroup(topology, group, { ...options, copartitioned }))
   return {
     epoch: TOPOLOGY_EPOCH,
-    subtopologies: subtopologies.sort((a, b) => byName(a.subtopologyId, b.subtopologyId))
+    subtopologies: subtopologies.sort((a, b) => compareText(a.subtopologyId, b.subtopologyId))
   }
 }
 
@@ -45,7 +45,7 @@ function describeGroup(
     replicationFactor: settings['replication.factor'],
     topicConfigs: Object.entries(configs)
       .map(([key, value]) => ({ key, value }))
-      .sort((a, b) => byName(a.key, b.key))
+      .sort((a, b) => compareText(a.key, b.key))
   })
   const sources = nodes.filter((node) => node.kind === 'source')
   const pattern = sources.find((node) => node.pattern !== undefined)?.pattern
@@ -64,7 +64,7 @@ function describeGroup(
         repartitionConfigs({ topicConfigs })
       )
     )
-    .sort((a, b) => byName(a.name, b.name))
+    .sort((a, b) => compareText(a.name, b.name))
   const written = nodes.flatMap((node) => (node.kind === 'sink' && typeof node.topic === 'string' ? [node.topic] : []))
   const additionalRetentionMs = settings['windowstore.changelog.additional.retention.ms']
   const stores = [...connectedStores(topology, nodes)].filter(
@@ -87,7 +87,7 @@ function describeGroup(
           changelogConfigs(store, { additionalRetentionMs, topicConfigs })
         )
       )
-      .sort((a, b) => byName(a.name, b.name)),
+      .sort((a, b) => compareText(a.name, b.name)),
     copartitionGroups: copartitioned
       .filter((names) => names.every((name) => own.has(name)))
       .map((names) => ({
@@ -116,8 +116,4 @@ function copartitionGroups(topology: TopologyBuilder, applicationId: string): st
 
 function indexesIn(names: readonly string[], list: readonly string[]): number[] {
   return names.map((name) => list.indexOf(name)).filter((index) => index >= 0)
-}
-
-function byName(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0
 }

@@ -1,4 +1,5 @@
 // The storage of every store: a sorted map of bytes. This one is in memory; disk-bytes.ts has the one on disk.
+import { compareText } from '@odradek/base'
 import { fromLatin1, toLatin1 } from './bytes.ts'
 
 export interface Range {
@@ -169,11 +170,7 @@ function ownBytes(value: Buffer): Buffer {
 }
 
 export function inOrder(entries: Entry[], reverse: boolean): Entry[] {
-  return entries.sort((a, b) => (reverse ? byBytes(b[0], a[0]) : byBytes(a[0], b[0])))
-}
-
-function byBytes(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0
+  return entries.sort((a, b) => (reverse ? compareText(b[0], a[0]) : compareText(a[0], b[0])))
 }
 
 /** The index of the first of the sorted keys that is not below `key`. */

@@ -167,13 +167,7 @@ export class TopologyBuilder {
 
   /** Subtopologies in the order of their first nodes; their numbers are part of the names of tasks. */
   groups(): NodeGroup[] {
-    const groups = new Map<string, TopologyNode[]>()
-    for (const node of this.nodes.values()) {
-      const root = this.#union.findRoot(node.name)
-      const group = groups.get(root)
-      if (group === undefined) groups.set(root, [node])
-      else group.push(node)
-    }
+    const groups = Map.groupBy(this.nodes.values(), (node) => this.#union.findRoot(node.name))
     return [...groups.values()].map((nodes, id) => ({
       id,
       nodes,

@@ -1,4 +1,5 @@
 // Reads the expiry of a JWT. Nothing is verified here; the broker does that.
+import { parseJsonFields } from '@odradek/base'
 
 export interface JwtTimes {
   readonly issuedAtMs: number | undefined
@@ -9,16 +10,9 @@ export interface JwtTimes {
 export function jwtTimes(token: string): JwtTimes | undefined {
   const [, payload, ...rest] = token.split('.')
   if (payload === undefined || rest.length !== 1) return undefined
-  try {
-    const { exp, iat } = JSON.parse(Buffer.from(payload, 'base64url').toString('utf8')) as {
-      exp?: unknown
-      iat?: unknown
-    }
-    if (typeof exp !== 'number' || !Number.isFinite(exp)) return undefined
-    return { expiresAtMs: exp * 1000, issuedAtMs: typeof iat === 'number' && iat < exp ? iat * 1000 : undefined }
-  } catch {
-    return undefined
-  }
+  const { exp, iat } = parseJsonFields(Buffer.from(payload, 'base64url').toString('utf8'))
+  if (typeof exp !== 'number' || !Number.isFinite(exp)) return undefined
+  return { expiresAtMs: exp * 1000, issuedAtMs: typeof iat === 'number' && iat < exp ? iat * 1000 : undefined }
 }
 
 /** A token without a signature (`alg: none`) for development, like that of Kafka's own login without further settings. */

@@ -1,7 +1,7 @@
 // The sources of OAUTHBEARER tokens when no function provides them: an endpoint with the client credentials grant (RFC 6749, 4.4), a file,
 // or, for development, an unsigned token from the options of the login module.
 import { fileURLToPath } from 'node:url'
-import { errorText, OdradekError } from '@odradek/base'
+import { errorText, OdradekError, tryParseJson } from '@odradek/base'
 import { type AdminSettings, adminConfigDefinitions, parseValue } from '@odradek/config'
 import type { OAuthToken } from '@odradek/security'
 import { type HttpResponse, sleep, type World } from '@odradek/world'
@@ -119,12 +119,8 @@ function endpointFailed(url: URL, error: unknown): Error {
 }
 
 function tokenIn(body: Buffer): string {
-  let response: unknown
-  try {
-    response = JSON.parse(body.toString('utf8'))
-  } catch {
-    throw loginFailed('the answer of the endpoint is not JSON')
-  }
+  const response = tryParseJson(body.toString('utf8'))
+  if (response === undefined) throw loginFailed('the answer of the endpoint is not JSON')
   const token = (response as { access_token?: unknown } | null)?.access_token
   if (typeof token !== 'string' || token.trim() === '')
     throw loginFailed('the answer of the endpoint has no access_token')

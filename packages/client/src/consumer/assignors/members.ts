@@ -1,10 +1,6 @@
+import { compareText } from '@odradek/base'
 import { stringsInHashOrder } from '@odradek/java'
 import type { AssignorInput, AssignorPartition, MemberSubscription } from './types.ts'
-
-/** Java compares strings by UTF-16 units, like JavaScript. */
-export function compareText(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0
-}
 
 /** Static members first, by instance id; then the others, by member id. */
 export function compareMembers(a: MemberSubscription, b: MemberSubscription): number {

@@ -1,6 +1,7 @@
 // Round robin: all partitions in order are assigned to the subscribed members in turn.
+import { compareText } from '@odradek/base'
 import type { TopicPartition } from '../../types.ts'
-import { compareMembers, compareText, wantedTopics } from './members.ts'
+import { compareMembers, wantedTopics } from './members.ts'
 import type { ConsumerAssignor } from './types.ts'
 
 export const roundRobinAssignor: ConsumerAssignor = {

@@ -1,8 +1,7 @@
 // Sticky assignment for members with the same topics: each keeps its partitions up to a quota, and the others are distributed.
-import { javaStringHash } from '@odradek/base'
+import { compareText, javaStringHash } from '@odradek/base'
 import { inHashOrder } from '@odradek/java'
 import { partitionKey, type TopicPartition } from '../../types.ts'
-import { compareText } from './members.ts'
 import type { Racks } from './racks.ts'
 
 export interface StickyInput {

@@ -1,8 +1,7 @@
 // Sticky assignment for members with different topics: owned partitions stay, the others go to the member with the fewest, and then
 // partitions move one by one while that improves the balance.
-import { topicPartitionKey } from '@odradek/base'
+import { compareText, topicPartitionKey } from '@odradek/base'
 import { partitionKey, type TopicPartition } from '../../types.ts'
-import { compareText } from './members.ts'
 import { PartitionMoves } from './partition-moves.ts'
 import type { StickyInput, StickyResult } from './sticky-equal.ts'
 

@@ -1,6 +1,7 @@
 // A consumer in a classic group. Requests run in the background (group/classic-session.ts); partitions are revoked and assigned and
 // listeners called only inside poll (`poll` returns that work). Eager assignors revoke everything before joining. Cooperative ones keep
 // their partitions, revoke those that the rebalance assigned to others, and then join again.
+import { compareText } from '@odradek/base'
 import {
   ConsumerProtocolAssignment,
   DescribeGroupsRequest,
@@ -18,7 +19,6 @@ import { type Assignments, ClassicSession } from '../../group/classic-session.ts
 import type { Cluster } from '../../network/cluster.ts'
 import { unlessAborted } from '../../network/retry.ts'
 import { partitionKey, type TopicPartition } from '../../types.ts'
-import { compareText } from '../assignors/members.ts'
 import type {
   AssignorPartition,
   ConsumerAssignor,

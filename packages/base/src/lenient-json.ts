@@ -1,0 +1,16 @@
+// JSON that other programs wrote, where invalid text is no failure.
+
+/** undefined for text that is not JSON. */
+export function tryParseJson(text: string): unknown {
+  try {
+    return JSON.parse(text)
+  } catch {
+    return undefined
+  }
+}
+
+/** The fields of a JSON object. Any other text has no fields. */
+export function parseJsonFields(text: string): Record<string, unknown> {
+  const value = tryParseJson(text)
+  return typeof value === 'object' && !Array.isArray(value) ? { ...value } : {}
+}
