@@ -124,13 +124,22 @@ for (const index of [0, -1])
     await servers.create(5)
     await servers.kill(1, 2)
     const batch = iterateBatches(servers.storage(3).peek(LOG)).at(index) ?? assert.fail()
+    const epoch = batch.partitionLeaderEpoch
     servers.storage(3).flipBit(LOG, batch.end - batch.sizeInBytes + 14)
     await servers.start(2)
     const refusal = await servers.start(3).catch(String)
     await servers.start(1)
     assert.equal(await servers.count(), 5)
-    assert.match(String(refusal), /has a damaged leader epoch/)
-    servers.storage(3).image.removeTree(FOLDER)
+    if (index === 0) {
+      // The next batch shows the true epoch, so recovery writes it again.
+      assert.deepEqual(
+        [refusal, iterateBatches(servers.storage(3).peek(LOG))[0].partitionLeaderEpoch],
+        [undefined, epoch]
+      )
+    } else {
+      assert.match(String(refusal), /has a damaged leader epoch/)
+      servers.storage(3).image.removeTree(FOLDER)
+    }
     await servers.start(3)
     await servers.kill(1)
     assert.equal(await servers.count(), 5)
