@@ -191,6 +191,9 @@ function lastRecordsByProducer(log: PartitionLog): Map<number, LastRecord> {
 function groupSegments(log: PartitionLog, segments: readonly Segment[]): Segment[][] {
   const { segmentIndexBytes } = log.config
   const segmentBytes = Math.min(log.config.segmentBytes, log.directory.backgroundRoomBytes)
+  // A gap that may be a hole could no longer be found within a segment.
+  const doubted = log.damage.hasDoubts ? log.damage.gaps : []
+  const keptBases = new Set(doubted.map(({ endOffset }) => endOffset))
   const groups: Segment[][] = []
   let bytes = 0
   let entries = 0
@@ -199,6 +202,7 @@ function groupSegments(log: PartitionLog, segments: readonly Segment[]): Segment
     const end = log.state.segmentEnd(log.state.segments.indexOf(segment))
     const fits =
       group !== undefined &&
+      !keptBases.has(segment.baseOffset) &&
       bytes + segment.size <= segmentBytes &&
       (entries + segment.times.count) * 12 <= segmentIndexBytes &&
       end - group[0].baseOffset <= INT32_MAX

@@ -168,7 +168,9 @@ export class LogDamage {
   settleGaps(holes: readonly OffsetSpan[]): void {
     const { state } = this.#log
     this.hasDoubts = false
-    this.#gaps = this.#gaps.filter((gap) => !holes.includes(gap))
+    // The cleaner may have noted a gap again since the comparison began.
+    const ends = new Set(holes.map(({ endOffset }) => endOffset))
+    this.#gaps = this.#gaps.filter(({ endOffset }) => !ends.has(endOffset))
     for (const { startOffset } of holes) this.suspect(state.segments[Math.max(state.segmentIndexFor(startOffset), 0)])
   }
 

@@ -1,7 +1,8 @@
 // What the cleaner does when its log, its disk or its node changes during a pass.
 import assert from 'node:assert/strict'
 import { Cleaner } from '../../src/cleaner/cleaner.ts'
-import { before, COMPACT, diskError, pathAt, type Replica, replicaTest } from '../damage/replica.ts'
+import { compareGaps } from '../../src/index.ts'
+import { before, COMPACT, copyOf, diskError, pathAt, type Replica, replicaTest } from '../damage/replica.ts'
 
 const UNMERGED = { ...COMPACT, segmentBytes: 150, minCleanableDirtyRatio: 0 }
 const fail = (code: string, path?: string) => () => Promise.reject(diskError(code, path))
@@ -224,3 +225,23 @@ replicaTest(
   },
   COMPACT
 )
+
+for (const moment of ['before', 'during'])
+  replicaTest(
+    `a pass ${moment} the comparison with other replicas does not hide an inherited hole`,
+    'a|bc|dd|e',
+    async (replica) => {
+      replica.isInherited = true
+      await replica.restart('clean', () => replica.remove(1))
+      let cleaned = moment === 'before' ? await clean(replica) : undefined
+      await compareGaps(replica.log, [
+        async (offset) => {
+          cleaned ??= await clean(replica)
+          return copyOf('abcdde')(offset)
+        }
+      ])
+      await replica.restart()
+      assert.deepEqual([cleaned, await replica.read()], ['a___de', 'a??_de'])
+    },
+    COMPACT
+  )
