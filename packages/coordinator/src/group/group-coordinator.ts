@@ -44,7 +44,7 @@ import { consumerGroupHeartbeat, refused } from '../consumer/heartbeat.ts'
 import { commitError, commitOffsets, commitTransactionalOffsets, transactionalCommitError } from '../offsets/commit.ts'
 import type { DeletedTopic } from '../offsets/delete.ts'
 import { deleteGroups, deleteOffsets, onTopicsDeleted } from '../offsets/delete.ts'
-import { fetchError, fetchOffsets } from '../offsets/fetch.ts'
+import { fetchError, fetchOffsets, isOfPresentTopic } from '../offsets/fetch.ts'
 import type { EndTransactionMarker } from '../runtime/end-transaction-marker.ts'
 import type { LoadError } from '../runtime/loader.ts'
 import type { CoordinatorLog } from '../runtime/log.ts'
@@ -473,8 +473,10 @@ export class GroupCoordinator {
         ({ state }) => {
           const list: GroupOffset[] = []
           for (const [groupId, offsets] of state.offsets.groups()) {
-            for (const { topic, partition: index, offset } of offsets.values())
-              list.push({ groupId, topic, partition: index, offset })
+            for (const committed of offsets.values()) {
+              const { topic, partition: index, offset } = committed
+              if (isOfPresentTopic(state, committed)) list.push({ groupId, topic, partition: index, offset })
+            }
           }
           return list
         },

@@ -46,7 +46,7 @@ export function fetchOffsets(
         if (committedOffset === undefined && state.offsets.isUnstable(groupId, name, partition))
           return unstable(partition)
         const committed = offsets?.get(partitionKey(name, partition), committedOffset)
-        return committed !== undefined && isOfTopic(committed, topicId)
+        return committed !== undefined && isOfTopic(committed, topicId) && isOfPresentTopic(state, committed)
           ? found(committed)
           : missing(partition, ErrorCode.NONE)
       })
@@ -73,6 +73,8 @@ function fetchAll(state: GroupState, groupId: string, committedOffset: number | 
   for (const committed of state.offsets.ofGroup(groupId, committedOffset)?.values(committedOffset) ?? []) {
     const { topic, partition } = committed
     const isUnstable = committedOffset === undefined && state.offsets.isUnstable(groupId, topic, partition)
+    if (!isUnstable && !isOfPresentTopic(state, committed)) continue
+
     const partitions = byTopic.get(topic)
     const entry = isUnstable ? unstable(partition) : found(committed)
     if (partitions === undefined) byTopic.set(topic, [entry])
@@ -84,6 +86,11 @@ function fetchAll(state: GroupState, groupId: string, committedOffset: number | 
 /** A recreated topic starts without offsets. */
 function isOfTopic(committed: CommittedOffset, topicId: Uuid): boolean {
   return committed.topicId === topicId || committed.topicId === ZERO_UUID || topicId === ZERO_UUID
+}
+
+/** A deleted topic keeps its offsets if their coordinator was loading at the time. They are not those of a namesake. */
+export function isOfPresentTopic(state: GroupState, committed: CommittedOffset): boolean {
+  return isOfTopic(committed, state.image().topicIds.get(committed.topic) ?? ZERO_UUID)
 }
 
 function found({ partition, offset, leaderEpoch, metadata }: CommittedOffset): OffsetFetchResponsePartition {

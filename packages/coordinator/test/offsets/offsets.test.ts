@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { ZERO_UUID } from '@odradek/base'
 import { decodeRecords, ErrorCode, iterateBatches, type OffsetCommitResponse } from '@odradek/protocol'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { groupRecordSerde } from '../../src/group/records.ts'
@@ -154,6 +155,21 @@ test('offsets of a recreated topic are not those of the old one', async () => {
   assert.equal(await group.offset(0), -1)
   await bench.failOver()
   assert.equal(await group.offset(0), -1)
+})
+
+test('a recreated topic has no offsets, although no coordinator was loaded when the old one was deleted', async () => {
+  const bench = await GroupBench.start()
+  const group = bench.group()
+  bench.setTopics({ topic: 1 }, { topic: TOPIC_ID })
+  await group.commit({ 0: 5 }).value()
+
+  bench.setTopics({ topic: null })
+  bench.setTopics({ topic: 1 }, { topic: OTHER_ID })
+  await bench.failOver()
+
+  assert.equal(await group.offset(0, { topicId: ZERO_UUID }), -1)
+  await group.fetch(null).expect({ errorCode: 0, topics: [] })
+  assert.deepEqual([...bench.coordinator.committedOffsets()].flat(), [])
 })
 
 test('a stable fetch waits for earlier commits', async () => {
