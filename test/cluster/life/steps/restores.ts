@@ -81,7 +81,8 @@ async function attempt(life: Life, { options, location }: Wish, isDryRun: boolea
     if (!(error instanceof OdradekError)) throw error
 
     const isOfDamage = error.code === 'BACKUP_DAMAGED' && life.backups.some(({ mayBeDamaged }) => mayBeDamaged)
-    const isOfTime = error.code === 'BACKUP_REFUSED' && options.asOfMs !== undefined
+    const isIncomplete = error.code === 'BACKUP_REFUSED' && error.message.startsWith('The restore would be incomplete')
+    const isOfTime = isIncomplete && options.asOfMs !== undefined
     if (!isOfDamage && !isOfTime) throw error
 
     life.note(error.message)
@@ -212,6 +213,9 @@ export const restoreCluster: Step = {
 
     const brokers = wish.options.replicationFactor ?? 3
     life.nodes = await Nodes.start(life.operator, { brokers, isTiered: life.nodes.store !== undefined, settings: {} })
+    // A broker that has just started may not know the others yet.
+    await life.nodes.settle()
+
     const result = await carryOut(life, wish)
     if (result === undefined) return 'refused'
 
