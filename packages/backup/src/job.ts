@@ -13,6 +13,9 @@ export interface Job {
 }
 
 export interface BackupJob extends Job {
+  readonly number: number
+  /** The time of its last good backup that the cluster had stored when this one began. */
+  readonly lastBackupMs: number | undefined
   /** A dry run has none. */
   readonly lease: Lease | undefined
   readonly isFull: boolean

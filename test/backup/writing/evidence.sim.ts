@@ -49,12 +49,38 @@ async function copyFiles(site: Site): Promise<() => Promise<void>> {
     })
 }
 
+/** Has the second of the records `ann=1 bob=1` removed. Returns a time before that. */
+async function removeBob(site: Site, removal: string): Promise<number> {
+  await site.sleep(100)
+  const timeMs = site.now
+  await site.sleep(100)
+
+  if (removal === 'deletion') {
+    await site.admin.deleteRecords([{ ...ORDERS, beforeOffset: 2 }])
+    return timeMs
+  }
+
+  await configure(site, COMPACTED)
+  await write(site, 'bob=2')
+  await site.sleep(100)
+  await write(site, 'cy=1')
+  await site.sleep(3000)
+  assert.equal(await contents(site), 'ann=1 bob=2 cy=1')
+  return timeMs
+}
+
 /** Leaves of the newest manifest only what version 1 had. */
 async function downgrade(site: Site): Promise<void> {
   const { leftOut: _, ...manifest } = await newestManifest(site)
   const topics = manifest.topics.map(({ inherited: _, ...topic }) => ({
     ...topic,
-    partitions: topic.partitions.map(({ tail: _, compareAtOffset: __, ...partition }) => partition)
+    partitions: topic.partitions.map(({ series, startOffset, cutOffset, endOffset, leaderEpoch }) => ({
+      series,
+      startOffset,
+      cutOffset,
+      endOffset,
+      leaderEpoch
+    }))
   }))
   await site.tool.world.disk.removeTree(`${FOLDER}/backups`)
   await site.run(({ archive }) => archive.finish({ ...manifest, topics, version: 1 }))
@@ -311,3 +337,63 @@ for (const isLastWrite of [true, false]) {
     ONE_NODE
   )
 }
+
+// A node with a separate controller gets a new leader epoch. One that is its own forgets the time of the last backup.
+for (const isCombined of [true, false]) {
+  for (const removal of ['compaction', 'deletion']) {
+    scenario(
+      `a time joins no histories after ${removal} of all that differs, ${isCombined ? 'with' : 'without'} older metadata`,
+      async (site) => {
+        await create(site, removal === 'compaction' ? { 'cleanup.policy': 'compact' } : {})
+        await write(site, 'ann=1')
+        const goBack = await copyFiles(site)
+        await write(site, 'bob=undone')
+        await site.backUp()
+
+        await goBack()
+        await write(site, 'bob=1')
+        const asOfMs = await removeBob(site, removal)
+        await site.backUp()
+        await assert.rejects(restored(site, { asOfMs }), /orders-0 may mix two histories/)
+
+        // The doubt outlasts the backup that had it.
+        await site.backUp()
+        const { disk } = site.tool.world
+        await disk.unlink((await listFiles(disk, FOLDER)).filter((path) => path.endsWith('.done'))[1])
+        await assert.rejects(restored(site, { asOfMs }), /orders-0 may mix two histories/)
+      },
+      { isCombined }
+    )
+  }
+}
+
+for (const removal of ['compaction', 'deletion']) {
+  scenario(`a time is restored after ${removal} of the last saved record, under the same leader`, async (site) => {
+    await create(site, removal === 'compaction' ? { 'cleanup.policy': 'compact' } : {})
+    await write(site, 'ann=1 bob=1')
+    await site.backUp()
+
+    const asOfMs = await removeBob(site, removal)
+    await site.backUp()
+    assert.equal(await restored(site, { asOfMs }), 'ann=1 bob=1')
+  })
+}
+
+scenario(
+  'a time has no undone records of an interrupted backup, although compaction hides the difference',
+  async (site) => {
+    await create(site, { 'cleanup.policy': 'compact' })
+    await write(site, 'ann=1')
+    await site.backUp()
+    const goBack = await copyFiles(site)
+    await write(site, 'bob=undone')
+    await interrupt(site, 'Copying compacted topics', () => site.backUp())
+
+    await goBack()
+    await write(site, 'bob=1')
+    const asOfMs = await removeBob(site, 'compaction')
+    await site.backUp()
+    await assert.rejects(restored(site, { asOfMs }), /orders-0 lacks records from offset 1 on/)
+  },
+  ONE_NODE
+)

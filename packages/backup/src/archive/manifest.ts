@@ -18,6 +18,10 @@ export interface SavedPartition {
   readonly leaderEpoch: number
   /** The last batches, by which the next backup recognizes the log. Absent when there are none. */
   readonly tail?: Tail
+  /** The number of the oldest backup whose copy this one is proven to continue, or its own. */
+  readonly provenSince?: number
+  /** The partition's leader epoch before this copy was read. */
+  readonly listedEpoch?: number
   /** When a compacted log reaches this offset, a backup looks how much of the series the cluster still has. */
   readonly compareAtOffset?: number
   /** Set when the partition could not be read. The offsets are those of its last good copy, or all 0 without one. */

@@ -40,12 +40,12 @@ export async function backUp(given: Job, options: BackupOptions = {}): Promise<B
   if (keep !== undefined) checkKeep(keep)
 
   await using lease = isDryRun ? undefined : await Lease.take(cluster.world, archive.objects, 'write')
-  const job: BackupJob = { ...given, lease, isFull, buffers: new BufferPool(POOL_BYTES) }
-  const earlier = new EarlierBackups(job, (await archive.list()).finished)
+  const earlier = new EarlierBackups(given, (await archive.list()).finished)
   const number = earlier.nextNumber
-  const clusterId = await checkCluster(job, earlier)
-  const settings = await readSettings(job)
+  const clusterId = await checkCluster(given, earlier)
+  const { settings, lastBackupMs } = await readSettings(given)
 
+  const job: BackupJob = { ...given, number, lastBackupMs, lease, isFull, buffers: new BufferPool(POOL_BYTES) }
   const copy = new ClusterCopy(job, options, earlier)
   const content = isDryRun ? await copy.plan() : await copy.run()
   const manifest: Manifest = { version: FORMAT_VERSION, number, clusterId, ...content, settings }

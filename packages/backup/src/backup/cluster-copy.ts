@@ -71,7 +71,7 @@ export class ClusterCopy {
     const job = this.#job
     const found = await this.#prepare()
     const copies = this.#all
-    await job.archive.begin(this.#earlier.nextNumber)
+    await job.archive.begin(job.number)
 
     // These logs drop a record when a later one replaces it, so little of them may be left to copy at the cut.
     const rewritten = copies.filter(({ source }) => source.isCompacted || source.traits.movesRecords)

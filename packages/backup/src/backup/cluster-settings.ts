@@ -1,5 +1,6 @@
 // Reads the settings, ACLs and quotas that a backup saves.
 import type { ConfigEntry } from '@odradek/client'
+import { configResourceKey } from '@odradek/client/admin'
 import { LAST_BACKUP_SETTING } from '@odradek/operations/last-backup'
 import type { Configs, SavedSettings, SavedTopic } from '../archive/manifest.ts'
 import { TOPIC_DEFAULTS } from '../inheritance.ts'
@@ -9,6 +10,7 @@ import { hasCode } from '../steps.ts'
 export type ConfigEntries = ReadonlyMap<string, ConfigEntry>
 
 const DEFAULTS = ['default.replication.factor', 'offsets.topic.replication.factor', 'odradek.durability']
+const CLUSTER = { type: 'BROKER', name: '' } as const
 const BROKER_TIMEOUT_MS = 5000
 
 /** Throttles of moves and the time of the last backup mean nothing in another cluster. */
@@ -33,7 +35,7 @@ function ignoreUnsupported(error: unknown): undefined {
   if (!hasCode(error, 'UNSUPPORTED_VERSION', 'SECURITY_DISABLED')) throw error
 }
 
-export async function readSettings(job: Job): Promise<SavedSettings> {
+export async function readSettings(job: Job): Promise<{ settings: SavedSettings; lastBackupMs: number | undefined }> {
   const { admin } = job
   const acls = (await admin.describeAcls().catch(ignoreUnsupported)) ?? []
   const quotas = await admin.describeClientQuotas()
@@ -41,7 +43,7 @@ export async function readSettings(job: Job): Promise<SavedSettings> {
   const secrets = Array.from(users?.keys() ?? [], (user) => `the SCRAM password of ${user}`)
 
   const others = (await admin.listConfigResources(['GROUP', 'CLIENT_METRICS']).catch(ignoreUnsupported)) ?? []
-  const resources = await admin.describeConfigs([{ type: 'BROKER', name: '' }, ...others])
+  const resources = await admin.describeConfigs([CLUSTER, ...others])
   const configs = []
   for (const { type, name, entries } of resources.values()) {
     const own = type === 'BROKER' ? 'DYNAMIC_DEFAULT_BROKER_CONFIG' : `DYNAMIC_${type}_CONFIG`
@@ -50,7 +52,12 @@ export async function readSettings(job: Job): Promise<SavedSettings> {
     const hidden = [...entries.values()].filter(({ source, isSensitive }) => source === own && isSensitive)
     secrets.push(...hidden.map((entry) => `the setting ${entry.name}`))
   }
-  return { configs, acls, quotas, secrets, defaults: await readDefaults(job) }
+
+  const lastBackup = resources.get(configResourceKey(CLUSTER))?.entries.get(LAST_BACKUP_SETTING)?.value
+  return {
+    settings: { configs, acls, quotas, secrets, defaults: await readDefaults(job) },
+    lastBackupMs: lastBackup ? Number(lastBackup) : undefined
+  }
 }
 
 /** From the first broker that responds. */

@@ -32,8 +32,14 @@ export async function askOffsets(
   const offsets = new Map<PartitionCopy, number>()
   for (const copy of asked) {
     const listed = values.get(copy.source.key)
-    if (listed === undefined) copy.failure = errors.get(copy.source.key)?.message ?? 'Its offsets were not listed'
-    else offsets.set(copy, listed.offset)
+    if (listed === undefined) {
+      copy.failure = errors.get(copy.source.key)?.message ?? 'Its offsets were not listed'
+      continue
+    }
+
+    offsets.set(copy, listed.offset)
+    // Only the latest offset comes with the present epoch.
+    if (spec === 'latest') copy.source.noteEpoch(listed.leaderEpoch)
   }
   return offsets
 }

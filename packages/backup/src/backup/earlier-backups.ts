@@ -38,7 +38,7 @@ export class EarlierBackups {
     for await (const manifest of this.#newestFirst()) {
       const toBase = ({ failure, ...saved }: SavedPartition): Base | undefined => {
         const timeMs = failure === undefined ? manifest.timeMs : failure.lastGoodMs
-        return timeMs === undefined ? undefined : { saved, timeMs }
+        return timeMs === undefined ? undefined : { saved: { provenSince: manifest.number, ...saved }, timeMs }
       }
       for (const { topicId, partitions } of manifest.topics) {
         if (!bases.has(topicId)) bases.set(topicId, partitions.map(toBase))

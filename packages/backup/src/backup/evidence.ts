@@ -17,7 +17,14 @@ export type Comparison =
   | { readonly verdict: 'diverged' }
   /** The chunks may restore another table than the cluster has. */
   | { readonly verdict: 'unproven' }
-  | { readonly verdict: 'same'; readonly tail: Tail | undefined; readonly kept: number; readonly removed: number }
+  | {
+      readonly verdict: 'same'
+      readonly tail: Tail | undefined
+      /** The cluster has a record of the last saved batch up to `baseEndOffset`. */
+      readonly sharesEndOfBase: boolean
+      readonly kept: number
+      readonly removed: number
+    }
 
 const TAIL_BYTES = 64 * 1024
 /** The memory for keys in one comparison. A partition that needs more is copied again. */
@@ -53,7 +60,7 @@ export async function hasTail(source: SourceLog, { startOffset, hash }: Tail, en
 export async function compare(
   source: SourceLog,
   chunks: AsyncIterable<RecordBatch[]>,
-  range: OffsetRange & { readonly seams: readonly number[] }
+  range: OffsetRange & { readonly seams: readonly number[]; readonly baseEndOffset: number }
 ): Promise<Comparison> {
   let tail: Tail | undefined
   async function* readPresent(): AsyncGenerator<RecordBatch, undefined> {
@@ -68,6 +75,7 @@ export async function compare(
   const lostKeys = new LostKeys()
   const counts = { kept: 0, removed: 0 }
   let hasUnprovenTombstone = false
+  let sharesEndOfBase = false
   let next = (await presentBatches.next()).value
   for await (const savedBatches of chunks) {
     for (const saved of savedBatches) {
@@ -82,6 +90,7 @@ export async function compare(
       else hasUnprovenTombstone ||= decodeRecords(saved).some(({ value }) => value === null)
       if (hasUnprovenTombstone && range.seams.includes(saved.nextOffset)) return { verdict: 'unproven' }
 
+      if (saved.nextOffset <= range.baseEndOffset && saved.count !== 0) sharesEndOfBase = present !== undefined
       lostKeys.add(saved, removed)
       counts.kept += Math.max(0, saved.count - removed.size)
       counts.removed += removed.size
@@ -97,7 +106,9 @@ export async function compare(
       if (lostKeys.isEmpty || lostKeys.isFull) break
     }
   }
-  return next === undefined && lostKeys.isEmpty ? { verdict: 'same', tail, ...counts } : { verdict: 'unproven' }
+
+  if (next !== undefined || !lostKeys.isEmpty) return { verdict: 'unproven' }
+  return { verdict: 'same', tail, sharesEndOfBase, ...counts }
 }
 
 const NO_OFFSETS: ReadonlySet<number> = new Set()

@@ -25,6 +25,7 @@ export class PartitionCopy {
   readonly #job: BackupJob
   readonly #base: Base | undefined
   #series: Series
+  #hasDiverged = false
   /** The series that this run has written to and given up. */
   readonly #wasted: Series[] = []
 
@@ -55,8 +56,12 @@ export class PartitionCopy {
   }
 
   get saved(): SavedPartition {
-    if (this.failure === undefined) return this.#series.saved
-    return { ...(this.#base?.saved ?? NO_COPY), failure: { reason: this.failure, lastGoodMs: this.#base?.timeMs } }
+    if (this.failure !== undefined) {
+      return { ...(this.#base?.saved ?? NO_COPY), failure: { reason: this.failure, lastGoodMs: this.#base?.timeMs } }
+    }
+
+    const provenSince = this.#continuesHistory() ? this.#base?.saved.provenSince : this.#job.number
+    return { ...this.#series.saved, provenSince, listedEpoch: this.source.epoch.first }
   }
 
   /** Copies up to the listed end. */
@@ -82,6 +87,20 @@ export class PartitionCopy {
     }
   }
 
+  /**
+   * Whether the log has been one history since its base. Where the base's last records are gone, the metadata can show
+   * it: a cluster that has the time of that backup has not returned to older metadata, so its epochs have not repeated,
+   * and a leader that lost records would have got a new one.
+   */
+  #continuesHistory(): boolean {
+    if (this.#base === undefined || this.#hasDiverged) return false
+    if (this.#base.saved.endOffset === 0 || this.#series.sharesEndOfBase) return true
+
+    const { first, hasChanged } = this.source.epoch
+    const hasSameLeader = first !== undefined && first === this.#base.saved.listedEpoch && !hasChanged
+    return hasSameLeader && this.#job.lastBackupMs === this.#base.timeMs
+  }
+
   /** Updates the series, and follows the log's start while retention moves it towards the listed end. */
   async #update(advance: Advance): Promise<Flaw | undefined> {
     const { listed, traits, isCompacted } = this.source
@@ -103,6 +122,8 @@ export class PartitionCopy {
   }
 
   #beginNextSeries(flaw: Flaw): void {
+    this.#hasDiverged ||= flaw === 'diverged'
+
     const warning = WARNINGS[flaw]
     if (warning !== undefined)
       this.#job.reporter.warn(`${this.source.key} ${warning}, and is copied from its start again.`)

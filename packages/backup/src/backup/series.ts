@@ -32,9 +32,11 @@ export class Series {
   bytes = 0
   /** Counts the fetches of this run that had offsets without a record. */
   gaps = 0
+  /** The cluster still has the last batch of the base. Without it, a table can be right and its past be of another history. */
+  sharesEndOfBase = false
   readonly #job: BackupJob
   readonly #source: SourceLog
-  readonly #hasBase: boolean
+  readonly #base: SavedPartition | undefined
   /** The chunks have all offsets from `#startOffset` to `#endOffset`. */
   #startOffset: number
   #endOffset: number
@@ -51,7 +53,7 @@ export class Series {
     this.number = number
     this.#job = job
     this.#source = source
-    this.#hasBase = base !== undefined
+    this.#base = base
     this.#startOffset = base?.startOffset ?? 0
     this.#endOffset = base?.endOffset ?? 0
     this.#leaderEpoch = base?.leaderEpoch ?? -1
@@ -102,7 +104,7 @@ export class Series {
     if (listed.start <= this.#endOffset) return
 
     // The share coordinator deletes only records that later ones replace.
-    if ((this.#hasBase || this.#isOpen) && name.topic !== SHARE_STATE_TOPIC) {
+    if ((this.#base !== undefined || this.#isOpen) && name.topic !== SHARE_STATE_TOPIC) {
       const offsets = `${this.#endOffset} to ${listed.start - 1}`
       this.#job.reporter.warn(`${key} has deleted its offsets ${offsets} before a backup had them.`)
     }
@@ -131,7 +133,10 @@ export class Series {
     const tail = this.#tail !== undefined && this.#tail.startOffset >= this.#startOffset ? this.#tail : undefined
     const isSame = tail !== undefined && (await hasTail(this.#source, tail, this.#endOffset))
     this.#lastFetchMs = this.#job.cluster.world.clock.monotonicMs()
-    if (isSame) return undefined
+    if (isSame) {
+      this.sharesEndOfBase ||= this.#endOffset === this.#base?.endOffset
+      return undefined
+    }
     if (!this.#source.isCompacted) return tail === undefined ? await this.#compare() : 'diverged'
 
     // Compaction changes tails too. The comparison needs the new records, so it follows their copy.
@@ -172,7 +177,11 @@ export class Series {
       this.#needsComparison ||= this.#source.isCompacted || this.#mayLackTombstones(piece)
       this.#extend(piece)
     }
-    return this.#endOffset > baseEndOffset ? await this.#checkHistory() : undefined
+    if (this.#endOffset === baseEndOffset) return undefined
+
+    // Without their tail, these chunks could give a time before this backup the records of another history.
+    const flaw = await this.#checkHistory()
+    return flaw ?? (this.#seams.has(this.#endOffset) ? 'unproven' : undefined)
   }
 
   async #copyNew(advance: Advance): Promise<Flaw | undefined> {
@@ -241,13 +250,15 @@ export class Series {
     try {
       const found = await compare(this.#source, this.#job.archive.borrow(this.#log), {
         ...this.#log,
-        seams: [...this.#seams]
+        seams: [...this.#seams],
+        baseEndOffset: this.#base?.endOffset ?? 0
       })
       if (found.verdict !== 'same') return found.verdict
-      if (this.#hasBase && found.removed > Math.max(found.kept, OUTGROWN_RECORDS_MIN)) return 'outgrown'
+      if (this.#base !== undefined && found.removed > Math.max(found.kept, OUTGROWN_RECORDS_MIN)) return 'outgrown'
 
       this.#needsComparison = false
       this.#seams.clear()
+      this.sharesEndOfBase ||= found.sharesEndOfBase
       this.#tail = found.tail
       if (this.#source.isCompacted) this.#planComparison(found.kept)
       return undefined

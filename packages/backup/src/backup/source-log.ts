@@ -29,6 +29,8 @@ export class SourceLog {
   readonly traits: LogTraits
   /** The backup sets these offsets as it lists them. */
   readonly listed = { start: 0, cut: 0, end: 0 }
+  /** The leader epoch with the first listed offset, and whether a later one came with another. */
+  readonly epoch: { first?: number; hasChanged?: boolean } = {}
   readonly #job: BackupJob
 
   constructor(job: BackupJob, name: LogName, traits: LogTraits) {
@@ -44,6 +46,11 @@ export class SourceLog {
 
   get isCompacted(): boolean {
     return this.traits.tombstoneMs !== undefined
+  }
+
+  noteEpoch(leaderEpoch: number | undefined): void {
+    this.epoch.first ??= leaderEpoch
+    this.epoch.hasChanged ||= leaderEpoch !== this.epoch.first
   }
 
   /** With `mayEndEarly`, an empty response ends the range: an older Kafka's compaction can remove a log's last batch. */

@@ -5,7 +5,7 @@
 // election or a return to a copy of the files.
 import { isDeepStrictEqual } from 'node:util'
 import { decodeRecords } from '@odradek/protocol'
-import { type SavedLog, type SavedTopic, savedLogs } from '../archive/manifest.ts'
+import { offsetCount, type SavedLog, type SavedTopic, savedLogs } from '../archive/manifest.ts'
 import type { Job } from '../job.ts'
 import { unlessDamaged } from './pieces.ts'
 import type { LogToRestore } from './selection.ts'
@@ -14,6 +14,8 @@ import { earlierTopic, type Source } from './sources.ts'
 export interface LogAtTime extends LogToRestore {
   /** What the log may have had at the time and no backup has, as the end of a sentence about the partition. */
   readonly loss?: string
+  /** Nothing shows that its two pieces are of one history. */
+  readonly mayMixHistories?: boolean
   /** The log went on after `endOffset`, and no backup has that part. */
   readonly endsEarly?: boolean
 }
@@ -21,6 +23,8 @@ export interface LogAtTime extends LogToRestore {
 interface Copies {
   readonly earlier: SavedLog | undefined
   readonly later: SavedLog
+  /** The number of the backup that has `earlier`. */
+  readonly earlierNumber: number
   readonly asOfMs: number
   readonly isCompacted: boolean
 }
@@ -31,6 +35,7 @@ export async function findLogsAtTime(job: Job, source: Source): Promise<LogAtTim
   const { topic, manifest, asOfMs } = source
   const old = earlierTopic(source)
   const earlierLogs = old === undefined ? [] : savedLogs(old)
+  const earlierNumber = source.earlier?.number ?? 0
   const isCompacted = hasCompaction(topic) || hasCompaction(old)
 
   const logs: LogAtTime[] = []
@@ -41,7 +46,8 @@ export async function findLogsAtTime(job: Job, source: Source): Promise<LogAtTim
     } else if (asOfMs === Infinity) {
       logs.push(alone(later))
     } else {
-      logs.push(await joinCopies(job, { earlier: earlierLogs.at(later.partition), later, asOfMs, isCompacted }))
+      const earlier = earlierLogs.at(later.partition)
+      logs.push(await joinCopies(job, { earlier, later, earlierNumber, asOfMs, isCompacted }))
     }
   }
   return logs
@@ -56,7 +62,7 @@ function alone(log: SavedLog): LogToRestore {
 }
 
 async function joinCopies(job: Job, copies: Copies): Promise<LogAtTime> {
-  const { earlier, later, asOfMs, isCompacted } = copies
+  const { earlier, later, earlierNumber, asOfMs, isCompacted } = copies
   if (earlier === undefined) return await takeLater(job, copies)
 
   const certainOffset = earlier.cutOffset
@@ -73,17 +79,21 @@ async function joinCopies(job: Job, copies: Copies): Promise<LogAtTime> {
   const added = { ...later, startOffset: Math.max(later.startOffset, earlier.endOffset) }
   const joined = { ...later, startOffset: earlier.startOffset, certainOffset, pieces: [earlier, added] }
   if (earlier.endOffset < later.startOffset) return { ...joined, loss: deleted(earlier.endOffset, later) }
-  if (!isCompacted && !wasCopiedAgain) return joined
 
+  // Version 1 has recorded no proof, so its series has to do.
+  const hasProof = later.provenSince === undefined ? !wasCopiedAgain : later.provenSince <= earlierNumber
+  const isProven = hasProof || offsetCount(earlier) === 0
+  if (isProven && !isCompacted && !wasCopiedAgain) return joined
+
+  const isOneHistory = isProven || (wasCopiedAgain && (await sharesLastRecord(job, { earlier, later })))
   const { firstHole, firstLate } = await inspect(job, added, asOfMs)
   if (firstHole === undefined) {
-    const isOneHistory = !wasCopiedAgain || (await sharesLastRecord(job, { earlier, later }))
     if (isOneHistory) return joined
 
     const needsEarlier = firstLate !== undefined || earlier.startOffset < later.startOffset
-    if (needsEarlier) return { ...joined, loss: UNPROVEN }
+    if (needsEarlier) return { ...joined, loss: UNPROVEN, mayMixHistories: true }
   } else if (firstLate !== undefined) {
-    return { ...joined, loss: compacted(firstHole) }
+    return { ...joined, loss: compacted(firstHole), mayMixHistories: !isOneHistory }
   }
 
   // Nothing came after the time. The earlier copy would bring back keys that were erased, or are of another history.
@@ -101,7 +111,7 @@ async function takeLater(job: Job, { later, asOfMs, isCompacted }: Copies): Prom
   return beginsAfterTime ? { ...alone(later), loss: deleted(0, later) } : alone(later)
 }
 
-const UNPROVEN = 'may mix two histories, because compaction removed the records that connect its two backups'
+const UNPROVEN = 'may mix two histories, because the records that connect its two backups were compacted or deleted'
 
 const deleted = (offset: number, { startOffset }: SavedLog): string =>
   `lacks the offsets ${offset} to ${startOffset - 1}, which were deleted before a backup had them`
@@ -169,13 +179,15 @@ async function findDivergence(
   return next !== undefined && next.baseOffset < earlier.endOffset ? next.maxTimestamp : undefined
 }
 
-/** False when compaction has removed the earlier copy's last record, so that `findDivergence` could not compare it. */
+/** False when the later copy lacks the earlier copy's last record, so that `findDivergence` could not compare it. */
 async function sharesLastRecord(
   job: Job,
   { earlier, later }: { earlier: SavedLog; later: SavedLog }
 ): Promise<boolean> {
   const shared = await unlessDamaged(findLastRecord(job, later, earlier.endOffset))
-  const startOffset = Math.max(earlier.startOffset, later.startOffset, (shared?.offset ?? -1) + 1)
+  if (shared === undefined) return false
+
+  const startOffset = Math.max(earlier.startOffset, shared.offset + 1)
   const last = await unlessDamaged(findLastRecord(job, { ...earlier, startOffset }, earlier.endOffset))
   return last === undefined || last.offset < startOffset
 }

@@ -59,6 +59,9 @@ export async function replayPositions(
       for (const commit of offsetCommits(batch)) replay(commit, commit.offset < selection.keptBelow(batch))
     }
   }
+
+  // A return to older files may have undone any of these commits.
+  if (selection.log.mayMixHistories) for (const at of positions.values()) reportUnknownPosition(planning, at)
   return [...positions.values()]
 }
 

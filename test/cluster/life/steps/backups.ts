@@ -28,23 +28,24 @@ function forgetPruned(life: Life, pruned: readonly number[], { keep, topics }: B
   life.backups = life.backups.filter(({ number }) => !pruned.includes(number))
 }
 
+export async function backUpWith(life: Life, options: BackupOptions): Promise<'done'> {
+  const { number, problems, pruned } = await life.runJob((job) => backUp(job, options))
+  life.note({ number, pruned, ...options })
+  assert.deepEqual(problems, [])
+  if (options.isDryRun) return 'done'
+
+  const { topics = [...life.state.topics.keys()], excluded = [] } = options
+  const copied = topics.filter((name) => !excluded.includes(name))
+  const isSelection = options.topics !== undefined
+  life.backups.push({ ...life.moment(), number, copied, isSelection, excluded, mayBeDamaged: false })
+  forgetPruned(life, pruned, options)
+  return 'done'
+}
+
 export const makeBackup: Step = {
   name: 'make a backup',
   weight: 7,
-  async run(life) {
-    const options = drawOptions(life)
-    const { number, problems, pruned } = await life.runJob((job) => backUp(job, options))
-    life.note({ number, pruned, ...options })
-    assert.deepEqual(problems, [])
-    if (options.isDryRun) return 'done'
-
-    const { topics = [...life.state.topics.keys()], excluded = [] } = options
-    const copied = topics.filter((name) => !excluded.includes(name))
-    const isSelection = options.topics !== undefined
-    life.backups.push({ ...life.moment(), number, copied, isSelection, excluded, mayBeDamaged: false })
-    forgetPruned(life, pruned, options)
-    return 'done'
-  }
+  run: (life) => backUpWith(life, drawOptions(life))
 }
 
 const damageChunk: Step = {

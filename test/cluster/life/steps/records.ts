@@ -4,11 +4,11 @@ import { DAY_MS, GROUP, isCompacted, lastingRows, type Row } from '../model.ts'
 
 const KEYS = ['tea', 'cake', 'milk', 'soup']
 /** The cleaner looks for work at least once in this time. */
-const CLEANING_MS = 600
+export const CLEANING_MS = 600
 
 type NewRecord = Omit<Row, 'offset'> & { readonly topic: string; readonly partition: number }
 
-async function send(life: Life, records: readonly NewRecord[]): Promise<void> {
+export async function send(life: Life, records: readonly NewRecord[]): Promise<void> {
   await using producer = life.kafka.producer()
   const sent = await Promise.all(records.map(({ topic, ...record }) => producer.send(topic, record)))
 

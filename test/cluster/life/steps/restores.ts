@@ -191,6 +191,17 @@ const restoreTopic: Step = {
   }
 }
 
+/** Restores a topic as of a moment beside the original, and compares it. False after a refusal. */
+export async function restoresMoment(life: Life, name: string, moment: Moment): Promise<boolean> {
+  const options = { topics: [name], newName: 'copy', asOfMs: moment.timeMs, isPartial: false }
+  const wish = { options, moment, location: life.location }
+  if ((await carryOut(life, wish)) === undefined) return false
+
+  await checkTopic(life, wish, name)
+  await removeTopic(life, options.newName)
+  return true
+}
+
 async function checkUsers(life: Life, backup: Backup): Promise<void> {
   const withAcl = (await life.admin.describeAcls()).map(({ principal }) => principal.replace('User:', ''))
   const withQuota = (await life.admin.describeClientQuotas()).map(({ entity }) => entity.user)
