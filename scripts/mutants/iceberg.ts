@@ -20,6 +20,10 @@ export const icebergMutants: MutantsBySimulation = {
     ]),
     bug('a merged file escapes later deletes', 'I1', 'table/snapshots', ['replaces?.sequence ?? sequence', 'sequence']),
     bug('two tasks merge the same files', 'I1', 'upkeep/merge', ['!hasAll || ', '']),
+    bug('new position deletes replace the earlier ones', 'I1', 'upkeep/merge', [
+      'await rows.readPositions(file)',
+      'await rows.readPositions({ ...file, file_path: "" })'
+    ]),
     bug('dropped rows are not read again', 'I1', 'sink', ['this.lake.context.rewind?.()', '']),
     bug("the group's offsets pass uncommitted rows", 'I1', 'sink', ['position.heldFrom ??= offset', '']),
     bug('files of a commit with an unknown result are discarded', 'I2', 'table/snapshots', [

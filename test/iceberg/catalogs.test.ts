@@ -157,6 +157,16 @@ test('old versions in a folder are removed only as the table says, and the hint 
   assert.deepEqual(versions(), ['3', '4'])
 })
 
+test('a version that cannot be removed does not fail the commit, and goes with a later one', async () => {
+  const { lake, set, versions } = await open(FORGETFUL)
+  lake.intercept = ({ method }) => method === 'DELETE' && reply(400)
+  await set(...'abc')
+  assert.equal(versions().length, 4)
+  lake.intercept = () => undefined
+  await set('d')
+  assert.deepEqual(versions(), ['4', '5'])
+})
+
 test('a writer that is late for a version that was removed since commits again on the newest', async () => {
   const late = await open(FORGETFUL)
   late.lake.before(isAnyCommit, () => late.set(...'abc'))
@@ -464,11 +474,11 @@ test("the catalog's overrides win over the settings, and those over its defaults
 
 test('each branch has its own offsets, and a snapshot with deletes is no append', async () => {
   const lake = new VirtualLake()
-  for (const branch of ['dev', 'main'])
+  for (const branch of ['main', 'dev'])
     await (await lake.open({ ...UPSERTS, 'iceberg.tables.default-commit-branch': branch })).commit({ id: 0 })
   assert.deepEqual(
     lake.metadata.snapshots.map(({ summary }) => summary?.operation),
-    ['overwrite', 'overwrite']
+    ['append', 'overwrite']
   )
 })
 
@@ -483,13 +493,15 @@ test('a lost response is recognized among older snapshots, also for a change wit
 test('a commit that fails while it writes its manifests or their list leaves no file', async () => {
   for (const step of [0, 1, 2]) {
     const { lake, commit } = await open(UPSERTS)
+    await commit()
+    const paths = [...lake.objects.keys()]
     let left = step
     lake.before(
       ({ url }) => url.endsWith('.avro') && left-- === 0,
       (request) => ({ ...lake.handle(request), status: 400 })
     )
-    await assert.rejects(commit(), /refuses/)
-    assert.deepEqual([...lake.objects.keys()], [])
+    await assert.rejects(commit({ id: 0 }), /refuses/)
+    assert.deepEqual([...lake.objects.keys()], paths)
   }
 })
 

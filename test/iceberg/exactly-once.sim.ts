@@ -86,7 +86,8 @@ class Scenario {
       ...SINK,
       ...this.#catalog,
       'iceberg.tables.upsert-mode-enabled': String(upserts),
-      'iceberg.buffer.bytes': this.#random.pick(['3000', '1000000', '1000000'])
+      'iceberg.buffer.bytes': this.#random.pick(['3000', '1000000', '1000000']),
+      'iceberg.upkeep.deleted-percent': this.#random.pick(['0', '30', '100', '100'])
     }
     this.#world = withRequests(sim.node('user').world, async (request) => this.#lake.handle(request))
     this.#kafka = new Kafka({ brokers: BROKERS, world: this.#world })

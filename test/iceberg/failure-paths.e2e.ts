@@ -223,9 +223,11 @@ test('a file on a disk is created once, under a lock that a failure releases, an
   assert.equal(locks, 0)
   await assert.rejects(files({ lock: failure('EBUSY') }).create('/t/new', Buffer.of()), RetriableError)
   const broken = files(
-    Object.fromEntries(['lock', 'readFile', 'readdir', 'unlink'].map((call) => [call, failure('EIO')]))
+    Object.fromEntries(['lock', 'open', 'readFile', 'readdir', 'unlink'].map((call) => [call, failure('EIO')]))
   )
-  for (const call of ['read', 'list', 'remove', 'create'] as const)
+  await assert.rejects(broken.read('/t/new', { start: 0, end: 1 }).catch(ignoreMissing), /EIO/)
+  await assert.rejects(broken.read('/t/new').catch(ignoreMissing), /EIO/)
+  for (const call of ['list', 'remove', 'create'] as const)
     await assert.rejects(broken[call]('/t/new', Buffer.of()).catch(ignoreMissing), /EIO/)
 })
 

@@ -161,8 +161,24 @@ test('a table of upserts is announced without delete files, and takes no plain r
   await assert.rejects(topic.follow({ 'iceberg.tables': 'db.t,db.u' }), /writes one table/)
   await assert.rejects(topic.follow({ 'iceberg.tables.auto-create-enabled': 'false' }), /there is no table/)
   for (const _ of [1, 2]) await topic.follow(UPSERTS)
-  assert.deepEqual([await topic.lake.ids(), (await topic.lake.files()).length, topic.announced], [[1], 1, [2, 2]])
+  assert.deepEqual([await topic.lake.ids(), (await topic.lake.files()).length, topic.announced], [[1], 1, [1, 1]])
   await assert.rejects(topic.follow(), /add --upsert/)
+})
+
+test('upkeep that fails is reported, and the command still announces its table', async () => {
+  const topic = new Topic(rows(0))
+  await topic.follow()
+  topic.logs[0].push(...rows(1))
+  topic.lake.intercept = ({ body }) => String(body).includes('remove-snapshots') && reply(500)
+  await topic.follow({ 'iceberg.upkeep.snapshots': '1' })
+  assert.deepEqual(
+    [await topic.lake.ids(), topic.announced],
+    [
+      [0, 1],
+      [1, 2]
+    ]
+  )
+  assert.match(topic.warnings.join(), /upkeep of db.t has failed.*old snapshots/)
 })
 
 test('a command without a catalog holds its lease while it reads, and gives it up after a failure', async () => {

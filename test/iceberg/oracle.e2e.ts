@@ -188,7 +188,8 @@ async function readUpserts({ dir, catalog, ours, producer, settings, until, meta
   }
   const inFolder = { 'iceberg.catalog.type': 'hadoop', 'iceberg.catalog.warehouse': dir }
   await ours.create('deletes', { ...upserts, 'iceberg.tables': 'ours.deletes', 'iceberg.upkeep.tables': 'none' })
-  await ours.create('merged', { ...upserts, 'iceberg.tables': 'ours.merged' })
+  const percent = 'iceberg.upkeep.deleted-percent'
+  await ours.create('merged', { ...upserts, 'iceberg.tables': 'ours.merged', [percent]: '100' })
   await ours.create('folder', { ...upserts, 'iceberg.tables': 'folder', ...inFolder })
   const merged = ['ours.merged', join(dir, 'folder')]
   const model = new Map<number, JudgedRow>()
@@ -208,16 +209,19 @@ async function readUpserts({ dir, catalog, ours, producer, settings, until, meta
     await producer.sendBatch('changes', records)
     await until(ours, isCurrent)
   }
-  const countDeletes = async (table: string) => (await metadata(table)).snapshots.at(-1)?.summary['total-delete-files']
-  assert.ok(Number(await countDeletes('ours.deletes')) > 0)
+  const count = async (table: string, what: string) =>
+    Number((await metadata(table)).snapshots.at(-1)?.summary[`total-${what}-deletes`])
+  assert.ok((await count('ours.deletes', 'equality')) > 0)
   assert.deepEqual(await catalog.wrongFilters('ours.deletes'), [])
   // pyiceberg refuses equality deletes, so it has to wait for the merge.
   await until(ours, async () => {
-    assert.equal(await countDeletes('ours.merged'), '0')
+    assert.equal(await count('ours.merged', 'equality'), 0)
+    assert.ok((await count('ours.merged', 'position')) > 0)
     const scans = merged.map((table) => ({ table }))
     for (const { rows } of await readWithPython(catalog.uri, scans)) assertCurrent(rows)
   })
   await isCurrent()
+  assert.deepEqual(await catalog.wrongFilters('ours.merged'), [])
 }
 
 test("the Iceberg sink beside Apache's", { timeout: 480_000 }, async (t) => {

@@ -238,7 +238,7 @@ test("upkeep merges small files and removes its old ones, but neither a tag's no
   assert.deepEqual(await task.rows('db.t', 'v1'), [{ id: 0 }])
   assert.deepEqual(
     [objects.has(foreign), [...objects.keys()].filter((name) => name.endsWith('.parquet')).length],
-    [true, 3]
+    [true, 2]
   )
 })
 

@@ -245,11 +245,11 @@ test('a refusal of any one change to the lake fails the write, whose repetition 
   }
   const rows: ConnectValue[] = [{ id: 0 }, { id: 1, more: 1 }]
   // These are the changes up to the new column.
-  for (let step = 0; step < 9; step++) {
+  for (let step = 0; step < 8; step++) {
     const task = await open(settings)
     let left = step
     task.lake.intercept = ({ method, url }) =>
-      method !== 'GET' && !url.endsWith('namespaces') && left-- === 0 && reply(400)
+      /PUT|POST/.test(method) && !url.endsWith('namespaces') && left-- === 0 && reply(400)
     await assert.rejects(task.commit(...rows), /refuses/)
     task.offset = 0
     await task.commit(...rows)

@@ -1,13 +1,17 @@
 // Expiry and merges beside other writers.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { createPrng } from '@odradek/base'
+import type { Settings } from '@odradek/connect'
 import { assertFields } from '@odradek/testkit/assert-fields'
+import type { HttpRequest } from '@odradek/world'
 import { readManifestList } from '../../packages/connectors/src/iceberg/table/manifests.ts'
+import type { TableMetadata } from '../../packages/connectors/src/iceberg/table/metadata.ts'
 import { commitSnapshot } from '../../packages/connectors/src/iceberg/table/snapshots.ts'
 import { expireSnapshots } from '../../packages/connectors/src/iceberg/upkeep/expiry.ts'
 import { Upkeep } from '../../packages/connectors/src/iceberg/upkeep/upkeep.ts'
 import { pass } from '../../packages/connectors/test/virtual-time.ts'
-import { readTable, reply } from './support/fake-lake.ts'
+import { BUCKET, findTable, readTable, reply } from './support/fake-lake.ts'
 import { isCommit, isUpload, UPSERTS, VirtualLake } from './support/virtual-task.ts'
 
 const DAY_MS = 86_400_000
@@ -82,7 +86,7 @@ test('deletes are applied in rounds that fit the memory, and only the files of t
   await commit({ id: 1, n: 2 })
   const { upkeep } = await lake.open({ 'iceberg.buffer.bytes': '100', 'iceberg.upkeep.snapshots': '1' })
   await upkeep()
-  assert.deepEqual([await contents(lake), lake.metadata['last-sequence-number']], [[0, 0], 6])
+  assert.deepEqual([await contents(lake), lake.metadata['last-sequence-number']], [[0, 0], 5])
   await upkeep()
   assert.deepEqual(await lake.rows(), [
     { id: 0, n: 1 },
@@ -90,7 +94,7 @@ test('deletes are applied in rounds that fit the memory, and only the files of t
   ])
   assert.deepEqual([lake.parquetPaths.length, lake.objects.has(String(untouched))], [2, true])
   assertFields(lake.metadata.snapshots, [
-    { 'sequence-number': 6, summary: { operation: 'replace', 'total-records': '2', 'total-delete-files': '0' } }
+    { 'sequence-number': 5, summary: { operation: 'replace', 'total-records': '2', 'total-delete-files': '0' } }
   ])
 })
 
@@ -122,7 +126,7 @@ test('a merge that another has overtaken doubles no row, leaves no file, and beg
         [0, 0, 0]
       ]
     )
-    assert.equal(lake.parquetPaths.length, 4)
+    assert.equal(lake.parquetPaths.length, 3)
   }
 })
 
@@ -142,18 +146,19 @@ test("files that another writer's deletes may refer to are not rewritten, also w
 })
 
 test('a merge that is stopped or fails leaves the files as they were, and a lost file is reported', async () => {
-  const { lake, sink, upkeep } = await withUpdate()
-  const paths = lake.parquetPaths
+  const { lake, sink, upkeep, commit } = await withUpdate()
+  const pathsBefore = lake.parquetPaths
   lake.before(isUpload, (request) => ({ ...lake.handle(request), status: 400 }))
   await assert.rejects(upkeep(), /refuses/)
-  assert.deepEqual(lake.parquetPaths, paths)
+  assert.deepEqual(lake.parquetPaths, pathsBefore)
   await (await lake.open({}, { signal: AbortSignal.abort() })).upkeep()
-  await lake.time.advance(1000)
+  await commit({ id: 0, n: 1 })
+  const paths = lake.parquetPaths
   lake.requests.length = 0
   await sink.tick()
   await sink.close()
-  assert.match(String(lake.requests.at(-1)?.url), /parquet$/)
-  assert.deepEqual([lake.parquetPaths, lake.metadata.snapshots.length], [paths, 2])
+  assert.ok(lake.requests.length > 0, 'upkeep has begun')
+  assert.deepEqual([lake.parquetPaths, lake.metadata.snapshots.length], [paths, 3])
   for (const path of paths) lake.objects.delete(path)
   await assert.rejects((await lake.open()).upkeep(), /is missing/)
 })
@@ -168,41 +173,25 @@ test('five small files of one partition are merged, but not fewer or larger ones
   assert.deepEqual((await lake.files()).map((file) => file.record_count).sort(), [1, 1, 1, 1, 5])
 })
 
-test('upkeep follows every tenth commit or a quiet time, runs alone, and rests also after a failure', async () => {
-  for (const settings of [UPSERTS, {}]) {
-    const { lake, sink, warnings } = await new VirtualLake().open(settings)
-    const loads: PromiseWithResolvers<undefined>[] = []
-    const load = () => loads[loads.push(Promise.withResolvers()) - 1].promise
-    const upkeep = new Upkeep({ ...sink.lake, catalog: { load } as never })
-    const onCommit = (commits: number, created = 'true') => {
-      const properties = {
-        'odradek.created': created,
-        'odradek.offsets.main.c': JSON.stringify({ version: 1, commits })
-      }
-      upkeep.onCommit({ name: 'db.t', metadata: { properties } } as never)
-    }
-    const runsAfter = async (ms: number, hasRows = false) => {
-      await pass(lake.time, ms, ms)
-      upkeep.tick(() => hasRows)
-      return loads.length
-    }
-    onCommit(10, 'false')
-    onCommit(9)
-    assert.equal(await runsAfter(0), 0)
-    onCommit(10)
-    assert.equal(await runsAfter(0), 1)
-    onCommit(20)
-    assert.equal(await runsAfter(100), 1)
-    loads[0].reject(new Error('down'))
-    assert.deepEqual([await runsAfter(299), await runsAfter(1), warnings.length], [1, 2, 1])
-    loads[1].resolve(undefined)
-    assert.equal(await runsAfter(5000), 2)
-    onCommit(21)
-    assert.deepEqual(
-      [await runsAfter(999), await runsAfter(1, true), await runsAfter(0)],
-      [2, 2, settings === UPSERTS ? 3 : 2]
-    )
+test('upkeep follows every tenth commit and each that leaves equality deletes, runs alone, and rests also after a failure', async () => {
+  const { lake, sink, commit, warnings } = await new VirtualLake().open({ ...UPSERTS, 'iceberg.upkeep.commits': '3' })
+  const loads: PromiseWithResolvers<undefined>[] = []
+  const load = () => loads[loads.push(Promise.withResolvers()) - 1].promise
+  const upkeep = new Upkeep({ ...sink.lake, catalog: { load, create: assert.fail, commit: assert.fail } })
+  const runsAfter = async (ms: number, id?: number) => {
+    if (id !== undefined) await commit({ id }).then(async () => upkeep.onCommit(await lake.table()))
+    await pass(lake.time, ms, ms)
+    upkeep.tick()
+    return loads.length
   }
+  assert.deepEqual([await runsAfter(0, 1), await runsAfter(0, 2), await runsAfter(0, 3)], [0, 0, 1])
+  const startMs = lake.time.clock.monotonicMs()
+  assert.equal(await runsAfter(100, 1), 1)
+  const workedMs = lake.time.clock.monotonicMs() - startMs
+  loads[0].reject(new Error('down'))
+  assert.deepEqual([await runsAfter(3 * workedMs - 1), await runsAfter(1), warnings.length], [1, 2, 1])
+  loads[1].resolve(undefined)
+  assert.equal(await runsAfter(5000), 2)
 })
 
 test('a file that cannot be discarded hides no error, and a foreign one is never discarded', async () => {
@@ -337,4 +326,184 @@ test('a manifest has files of one content and one partition spec, also after a m
     manifests.map((each) => [each.content, each.partition_spec_id, each.existing_files_count].join()).sort(),
     ['0,0,0', '0,0,8', '0,1,0', '0,1,8', '1,1,0', '1,1,8']
   )
+})
+
+const range = (from: number, count: number): number[] => Array.from({ length: count }, (_, i) => from + i)
+const parquetReads = (lake: VirtualLake) =>
+  lake.requests.filter(({ method, url }) => method === 'GET' && url.endsWith('.parquet'))
+
+/** A table with the rows 0 to 9 in one file. */
+async function withTenRows(settings: Settings = {}) {
+  const task = await new VirtualLake().open({ ...UPSERTS, ...settings })
+  await task.commit(...range(0, 10).map((id) => ({ id, n: 0 })))
+  const [{ file_path: path }] = await task.lake.files()
+  const hasFirstFile = async () => (await task.lake.files()).some((file) => file.file_path === path)
+  const changed = async () => (await task.lake.rows()).map(({ n }) => n).join('')
+  return Object.assign(task, { hasFirstFile, changed })
+}
+
+test('a file gets one file of position deletes, and is written again only when 30 percent of it are deleted', async () => {
+  const { lake, commit, upkeep, hasFirstFile, changed } = await withTenRows()
+  const states: unknown[] = []
+  for (const id of [7, 2, 4]) {
+    await commit({ id, n: 1 })
+    await upkeep()
+    const { operation, 'total-position-deletes': positions } = lake.metadata.snapshots.at(-1)?.summary ?? {}
+    states.push([await changed(), await hasFirstFile(), (await contents(lake)).sort().join(''), positions, operation])
+  }
+  assert.deepEqual(states, [
+    ['0000000100', true, '001', '1', 'delete'],
+    ['0010000100', true, '0001', '2', 'delete'],
+    ['0010100100', false, '0000', '0', 'replace']
+  ])
+})
+
+test('for readers without deletes, upkeep also applies the position deletes of earlier runs', async () => {
+  const { lake, commit, upkeep, changed } = await withTenRows()
+  await commit({ id: 3, n: 1 })
+  await upkeep()
+  await (await lake.open({ 'iceberg.upkeep.deleted-percent': '0' })).upkeep()
+  assert.deepEqual([await changed(), await contents(lake)], ['0001000000', [0, 0]])
+})
+
+test('upkeep fetches only the key column, and only of the files whose bounds have a changed key', async () => {
+  const { lake, commit, upkeep } = await new VirtualLake().open(UPSERTS)
+  const random = createPrng('texts')
+  const text = () =>
+    range(0, 2000)
+      .map(() => random.uint32().toString(36))
+      .join('')
+  for (const from of [0, 100, 200]) await commit(...range(from, 50).map((id) => ({ id, text: text() })))
+  const [first, , last] = await lake.files()
+  await commit({ id: 5 }, { id: 205 })
+  const deletes = (await lake.files()).find(({ content }) => content === 2) ?? assert.fail()
+
+  lake.requests.length = 0
+  await upkeep()
+  const reads = parquetReads(lake)
+  assert.deepEqual(
+    new Set(reads.map(({ url }) => `s3:/${new URL(url).pathname}`)),
+    new Set([first, last, deletes].map((file) => file.file_path))
+  )
+  const fetchedBytes = reads.reduce((sum, request) => sum + lake.handle(request).body.length, 0)
+  assert.ok(fetchedBytes < first.file_size_in_bytes / 2, `${fetchedBytes} bytes`)
+  assert.equal((await lake.ids()).length, 150)
+})
+
+test('the bounds of any type of key hide no row from its delete', async () => {
+  const long = 'a key that is longer than a bound '
+  for (const keys of [
+    [-(2n ** 63n), -1, 2n ** 53n + 1n],
+    [`${long}a`, `${long}b`, `${long}c`],
+    ['z', '\uffff', '🧵'],
+    [false, true]
+  ])
+    for (const id of keys) {
+      const { lake, commit, upkeep } = await new VirtualLake().open(UPSERTS)
+      await commit(...keys.map((id) => ({ id, n: 0 })))
+      await commit({ id, n: 1 })
+      await upkeep()
+      assert.equal((await lake.rows()).length, keys.length, String(id))
+    }
+})
+
+test('inserts beyond the keys of the table leave no deletes, unless another writer adds such a key during the commit', async () => {
+  const { lake, commit, changed } = await withTenRows()
+  await commit({ id: 10, n: 0 })
+  assert.deepEqual([await contents(lake), lake.parquetPaths.length], [[0, 0], 2])
+
+  const other = await lake.open({ ...UPSERTS, name: 'other' })
+  lake.before(isCommit, () => other.commit({ id: 11, n: 1 }))
+  await commit({ id: 11, n: 2 })
+  assert.equal(await changed(), '000000000002')
+})
+
+test('a merge begins again when one of its files has got position deletes meanwhile', async () => {
+  const { lake, commit, upkeep } = await new VirtualLake().open(UPSERTS)
+  for (const from of range(0, 5)) await commit(...range(10 * from, 10).map((id) => ({ id, n: 0 })))
+  const other = await lake.open({ 'iceberg.tables.write-props.write.target-file-size-bytes': '100' })
+  lake.before(isCommit, () => commit({ id: 0, n: 1 }).then(other.upkeep))
+  await upkeep()
+  assert.deepEqual([await lake.ids(), (await lake.rows())[0]], [range(0, 50), { id: 0, n: 1 }])
+})
+
+test('an omitted value is not taken from a row that a position delete has removed', async () => {
+  const { lake, commit, write, upkeep, rejected } = await new VirtualLake().open(UPSERTS)
+  await commit(...range(0, 10).map((id) => ({ id, text: 'long' })))
+  await write({ key: 3, value: null })
+  await commit()
+  await upkeep()
+  await commit(...[3, 4].map((id) => ({ id, text: '__debezium_unavailable_value' })))
+  assert.deepEqual([(await lake.rows())[3], rejected], [{ id: 4, text: 'long' }, [11]])
+})
+
+test('position deletes go when another writer has removed their data file', async () => {
+  const { lake, commit, upkeep } = await withTenRows()
+  await commit({ id: 3, n: 1 })
+  await upkeep()
+  const paths = new Set([(await lake.files())[0].file_path])
+  await commitSnapshot(await lake.table(), { ...EMPTY, replaces: { paths, sequence: 3 } })
+  await upkeep()
+  assert.deepEqual(await contents(lake), [0])
+})
+
+test('deletes are applied although snapshots cannot expire or files cannot be removed', async () => {
+  for (const [isRefused, status] of [
+    [({ body }: HttpRequest) => String(body).includes('remove-snapshots'), 500],
+    [({ method }: HttpRequest) => method === 'DELETE', 403]
+  ] as const) {
+    const { lake, upkeep } = await withUpdate({ 'iceberg.upkeep.snapshots': '1' })
+    lake.intercept = (request) => isRefused(request) && reply(status)
+    await assert.rejects(upkeep(), /old snapshots or their files stay/)
+    assert.deepEqual([await lake.rows(), await contents(lake)], [UPDATED, [0, 0]])
+  }
+})
+
+test('snapshots expire with one id in each update, and a table without a rule for its metadata files gets one', async () => {
+  const { lake, commit, upkeep } = await withUpdate({ 'iceberg.upkeep.snapshots': '1' })
+  await commit({ id: 2 })
+  const property = 'write.metadata.delete-after-commit.enabled'
+  Reflect.deleteProperty(lake.metadata.properties, property)
+  lake.intercept = ({ body }) => /"snapshot-ids":\[\d+,/.test(String(body)) && reply(500)
+  await upkeep()
+  assert.deepEqual([lake.metadata.snapshots.length, lake.metadata.properties[property]], [2, 'true'])
+})
+
+/** Each of four commits has a schema of its own. */
+async function withSchemas(settings: Settings = {}) {
+  const evolving = { 'iceberg.tables.evolve-schema-enabled': 'true', 'iceberg.upkeep.snapshots': '2' }
+  const task = await new VirtualLake().open({ ...evolving, ...settings })
+  for (const id of range(0, 4)) await task.commit({ id, [`c${id}`]: id })
+  return task
+}
+
+const schemaIds = ({ schemas }: TableMetadata): number[] => schemas.map((schema) => schema['schema-id'])
+
+test('schemas go with their snapshots, but for the last one of a dropped column', async () => {
+  const { lake, upkeep } = await withSchemas(BUCKET)
+  await upkeep()
+  const table = (await findTable(lake.world, BUCKET, 'db.t')) ?? assert.fail()
+  assert.deepEqual([schemaIds(table.metadata), (await readTable(table)).length], [[2, 3], 4])
+
+  const dropped = await withSchemas()
+  for (const schema of dropped.lake.metadata.schemas.slice(2))
+    Object.assign(schema, { fields: schema.fields.filter(({ name }) => name !== 'c0') })
+  await dropped.upkeep()
+  assert.deepEqual(schemaIds(dropped.lake.metadata), [1, 2, 3])
+})
+
+test('a schema that came after the head stays, because a commit on its way may name it', async () => {
+  const { lake, upkeep } = await withSchemas()
+  const { schemas } = lake.metadata
+  const later = [4, 5].map((id) => ({ ...schemas[3], 'schema-id': id }))
+  Object.assign(lake.metadata, { schemas: [...schemas, ...later], 'current-schema-id': 5 })
+  await upkeep()
+  assert.deepEqual(schemaIds(lake.metadata), [2, 3, 4, 5])
+})
+
+test('a catalog that cannot remove schemas is asked once, and its snapshots still expire', async () => {
+  const { lake, upkeep, warnings } = await withSchemas()
+  lake.intercept = ({ body }) => String(body).includes('remove-schemas') && reply(400)
+  for (const _ of [1, 2]) await upkeep()
+  assert.deepEqual([lake.metadata.snapshots.length, schemaIds(lake.metadata).length, warnings.length], [2, 4, 1])
 })

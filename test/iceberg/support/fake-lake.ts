@@ -55,6 +55,8 @@ export class FakeLake {
       const page = keys.slice(0, PAGE_KEYS).map((key) => `<Key>${key}</Key>`)
       return { status: 200, body: Buffer.from(`${page.join('')}<IsTruncated>${keys.length > PAGE_KEYS}</IsTruncated>`) }
     }
+    const range = /^bytes=(\d+)-(\d+)$/.exec(String(headers.range))
+    if (found && range) return { status: 206, body: found.subarray(Number(range[1]), Number(range[2]) + 1) }
     if (method === 'GET') return found ? { status: 200, body: found } : reply(404)
     if (found && headers['if-none-match']) return reply(412)
     if (method === 'PUT') this.objects.set(location, Buffer.from(body ?? ''))
@@ -98,22 +100,37 @@ export function findTable(world: World, catalog: Settings, name: string): Promis
   return Table.load(world, openCatalog(world, readSettings({ ...catalog, 'iceberg.tables': name })), name)
 }
 
-/** Applies equality deletes as the specification says. */
+const POSITIONS = {
+  type: 'struct',
+  fields: [
+    { id: 2147483546, name: 'file_path', required: true, type: 'string' },
+    { id: 2147483545, name: 'pos', required: true, type: 'long' }
+  ]
+} as const
+
+/** Applies both kinds of deletes as the specification says. */
 export async function readTable(table: Table | undefined, branch = 'main'): Promise<Record<string, unknown>[]> {
   if (table === undefined) return []
   const schema = currentSchema(table.metadata)
-  const found: { file: LiveFile; row: readonly unknown[] }[] = []
-  for (const file of await listFiles(table, branchHead(table.metadata, branch)))
-    for await (const rows of readRows(parquet, await table.files.read(file.file_path), schema))
-      found.push(...rows.map((row) => ({ file, row })))
-  const deletes = found.filter(({ file }) => file.content === 2)
+  const found: { file: LiveFile; row: readonly unknown[]; position: number }[] = []
+  for (const file of await listFiles(table, branchHead(table.metadata, branch))) {
+    const pages = readRows(parquet, await table.files.read(file.file_path), file.content === 1 ? POSITIONS : schema)
+    for (const [position, row] of (await Array.fromAsync(pages)).flat().entries()) found.push({ file, row, position })
+  }
+  const deletes = found.filter(({ file }) => file.content !== 0)
   const isDeleted = (data: (typeof found)[number]): boolean =>
-    deletes.some(
-      ({ file, row }) =>
+    deletes.some(({ file, row }) => {
+      const isInPartition = file.specId === data.file.specId && String(file.partition) === String(data.file.partition)
+      if (file.content === 1) {
+        const isNamed = row[0] === data.file.file_path && row[1] === data.position
+        return isNamed && isInPartition && file.sequence >= data.file.sequence
+      }
+      return (
         file.sequence > data.file.sequence &&
-        (file.partition.length === 0 || String(file.partition) === String(data.file.partition)) &&
+        (file.partition.length === 0 || isInPartition) &&
         schema.fields.every(({ id }, i) => !file.equality_ids?.includes(id) || row[i] === data.row[i])
-    )
+      )
+    })
   return found
     .filter((each) => each.file.content === 0 && !isDeleted(each))
     .map(({ row }) =>

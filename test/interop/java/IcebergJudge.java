@@ -100,7 +100,9 @@ public class IcebergJudge extends HttpServlet {
   /** Values that JSON lacks become text, and bytes become hexadecimal. */
   static Object plain(Object value) {
     var object = new TreeMap<String, Object>();
-    if (value instanceof Record row) row.struct().fields().forEach(field -> object.put(field.name(), plain(row.getField(field.name()))));
+    // The reader adds the position of each row of a file that has position deletes.
+    if (value instanceof Record row) row.struct().fields().stream().filter(field -> field.fieldId() != MetadataColumns.ROW_POSITION.fieldId())
+        .forEach(field -> object.put(field.name(), plain(row.getField(field.name()))));
     else if (value instanceof Map<?, ?> map) map.forEach((key, item) -> object.put(plain(key).toString(), plain(item)));
     else if (value instanceof List<?> list) return list.stream().map(IcebergJudge::plain).toList();
     else if (value instanceof ByteBuffer bytes) return plain(ByteBuffers.toByteArray(bytes));

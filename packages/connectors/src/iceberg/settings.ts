@@ -121,7 +121,11 @@ const definitions = definePluginSettings({
     1,
     'The snapshots to keep, unless the table sets `history.expire.max-snapshot-age-ms`.'
   ),
-  'iceberg.upkeep.commits': count(10, 1, 'After this many commits, small files are merged and deletes are applied.')
+  'iceberg.upkeep.commits': count(10, 1, 'After this many commits, snapshots expire and small files are merged.'),
+  'iceberg.upkeep.deleted-percent': {
+    ...setting.wholeNumber(30, { min: 0, max: 100 }),
+    doc: 'A file is written again when this much of it is deleted. With `0`, upkeep leaves no delete files.'
+  }
 })
 
 export const icebergClass: SinkClass = {

@@ -85,7 +85,7 @@ export class IcebergSink implements Sink {
   tick(): Promise<void> {
     return this.#guarded(async () => {
       if (this.#dueMs !== undefined && this.lake.world.clock.monotonicMs() >= this.#dueMs) await this.#commitAll()
-      this.upkeep.tick((name) => this.#batches.has(name))
+      this.upkeep.tick()
     })
   }
 

@@ -4,7 +4,6 @@
 import { type ConnectValue, DataError, isObject, type SinkRecord } from '@odradek/connect'
 import { placeholderTest } from '../postgres/sink/sink-placeholder.ts'
 import type { RowChange } from './changes.ts'
-import { readRows } from './data/reader.ts'
 import type { RowConverter } from './data/rows.ts'
 import { FieldNames } from './data/schema.ts'
 import { createKeyText } from './data/table-writer.ts'
@@ -13,6 +12,7 @@ import { type Lake, rowOptions } from './lake.ts'
 import { isData, listFiles } from './table/manifests.ts'
 import { branchHead, currentSchema } from './table/metadata.ts'
 import type { Table } from './table/table.ts'
+import { TableRows } from './table/table-rows.ts'
 
 const OBJECT_BYTES = 100
 /** A guess for the record and for the value that will be read. */
@@ -80,16 +80,15 @@ export class Upserts {
     const table = this.#table
     const open = new Map(this.pending.entries().filter(([, { gaps }]) => gaps !== undefined))
     if (open.size === 0) return
-    const pause = table.slices()
     await table.update(async () => {
       checkFence()
       const files = await listFiles(table, branchHead(table.metadata, branch))
+      const stored = new TableRows(this.#lake.parquet, table, files)
       // A row is newer than a delete of the same commit.
       for (const file of files.sort((a, b) => b.sequence - a.sequence || a.content - b.content)) {
         if (file.content === FileContent.POSITION_DELETES) continue
         if (open.size === 0) break
-        for await (const rows of readRows(this.#lake.parquet, await table.files.read(file.file_path), this.#schema)) {
-          await pause()
+        for await (const rows of stored.readKept(file, this.#schema)) {
           for (const from of rows) {
             const key = this.#keyText(from)
             const found = open.get(key)

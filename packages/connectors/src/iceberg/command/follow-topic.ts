@@ -137,7 +137,7 @@ class Follower {
   }
 
   async #announce({ upkeep, lake }: IcebergSink, name: string): Promise<boolean> {
-    await upkeep.run(name)
+    await upkeep.run(name).catch((error) => upkeep.report(name, error))
     const found = await lake.catalog.load(name)
     if (found) this.#options.onReadable({ location: found.metadata.location, metadataLocation: found.metadataLocation })
     return found !== undefined

@@ -8,7 +8,10 @@ import { lowerBound, upperBound } from './primitives.ts'
 import type { WriteProperties } from './properties.ts'
 import type { FileDescription, Primitive, Row, WrittenFile } from './types.ts'
 
-export type FileIdentity = Pick<FileDescription, 'content' | 'path' | 'specId' | 'partition' | 'equalityIds'>
+export type FileIdentity = Pick<
+  FileDescription,
+  'content' | 'path' | 'specId' | 'partition' | 'equalityIds' | 'referencedPath'
+>
 type Metrics = Omit<FileDescription, keyof FileIdentity | 'recordCount' | 'fileSizeBytes' | 'splitOffsets'>
 
 /** The same rows in a page of each column. */

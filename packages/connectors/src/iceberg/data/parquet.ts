@@ -32,11 +32,21 @@ export interface SchemaTree {
   readonly path: string[]
 }
 
+export interface ColumnChunk {
+  readonly offset_index_offset?: bigint
+  readonly meta_data: {
+    path_in_schema: string[]
+    readonly dictionary_page_offset?: bigint
+    readonly data_page_offset: bigint
+    readonly total_compressed_size: bigint
+  }
+}
+
 export interface Footer {
   readonly schema: readonly SchemaElement[]
   readonly row_groups: readonly {
     readonly num_rows: bigint
-    readonly columns: readonly { offset_index_offset?: bigint; meta_data: { path_in_schema: string[] } }[]
+    readonly columns: readonly ColumnChunk[]
   }[]
 }
 
@@ -46,7 +56,7 @@ interface Writer {
 }
 
 interface Reader {
-  parquetMetadataAsync(file: object): Promise<Footer>
+  parquetMetadataAsync(file: object, options: { initialFetchSize: number }): Promise<Footer>
   parquetSchema(footer: Footer): SchemaTree
   parquetReadObjects(options: object): Promise<unknown[]>
   readOffsetIndex(reader: { view: DataView; offset: number }): { page_locations: { first_row_index: bigint }[] }

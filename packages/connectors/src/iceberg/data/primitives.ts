@@ -27,6 +27,14 @@ export function toBound(type: PrimitiveType, value: Primitive): Buffer {
   return bytes
 }
 
+/** Strings stay bytes. The bound of a column that was widened since has the length of the earlier type. Not for floats. */
+export function fromBound(type: PrimitiveType, bytes: Buffer): Primitive {
+  if (type === 'boolean') return bytes[0] !== 0
+  if (type.startsWith('decimal')) return Decimal.fromBytes(bytes, 0).unscaled
+  if (type === 'string' || type === 'binary' || fixedLength(type) !== undefined) return bytes
+  return bytes.length === 4 ? bytes.readInt32LE() : bytes.readBigInt64LE()
+}
+
 /** A decimal, uuid or fixed with all the bytes of its type. */
 export function toFixed(type: PrimitiveType, value: Primitive): Buffer {
   const bytes = toBound(type, value)

@@ -2,12 +2,15 @@
 
 import { brotliDecompressSync, gunzipSync, zstdDecompressSync } from 'node:zlib'
 import { ConfigError, Decimal, integer } from '@odradek/connect'
-import type { Footer, Parquet, SchemaTree } from './parquet.ts'
+import type { ColumnChunk, Footer, Parquet, SchemaTree } from './parquet.ts'
 import { children } from './schema.ts'
 import type { NestedField, PrimitiveType, Row, StructType, Type, Value } from './types.ts'
 
 type Decode = (stored: unknown) => Value
 type Group = Record<string, unknown>
+
+/** Fewer bytes than these cost as much as their request. */
+const REQUEST_BYTES = 64 * 1024
 
 const decompressors = {
   ZSTD: (page: Uint8Array) => zstdDecompressSync(page),
@@ -15,29 +18,92 @@ const decompressors = {
   BROTLI: (page: Uint8Array) => brotliDecompressSync(page)
 }
 
-/** Yields the rows in the order of the file, a page at a time. Columns that the file lacks are null. */
-export async function* readRows(parquet: Parquet, bytes: Uint8Array, schema: StructType): AsyncIterable<Row[]> {
-  const file = {
-    byteLength: bytes.length,
-    slice: (start: number, end?: number) => new Uint8Array(bytes.subarray(start, end)).buffer
+/** A stored file, of which parts can be fetched. */
+interface Source {
+  readonly size: number
+  read(start: number, end: number): Promise<Uint8Array>
+}
+
+/** Holds the parts of a file that were fetched. The library asks for each page, which would be a request each. */
+class FetchedFile {
+  readonly byteLength: number
+  readonly #source: Source
+  readonly #parts: { readonly start: number; readonly bytes: Uint8Array }[] = []
+
+  constructor(source: Source) {
+    this.#source = source
+    this.byteLength = source.size
   }
-  const metadata = await parquet.parquetMetadataAsync(file)
+
+  async fetch(start: number, end: number): Promise<Uint8Array> {
+    const known = this.#parts.find((part) => part.start <= start && end <= part.start + part.bytes.length)
+    if (known) return known.bytes.subarray(start - known.start, end - known.start)
+
+    const bytes = await this.#source.read(start, end)
+    if (bytes.length !== end - start) throw new Error('a Parquet file of the table is shorter than its manifest says')
+    this.#parts.push({ start, bytes })
+    return bytes
+  }
+
+  async slice(start: number, end = this.byteLength): Promise<ArrayBuffer> {
+    return new Uint8Array(await this.fetch(start, end)).buffer
+  }
+
+  /** Columns that are close to each other come in one request. */
+  async fetchChunks(chunks: readonly ColumnChunk[]): Promise<void> {
+    const ranges: { start: number; end: number }[] = []
+    for (const { meta_data: chunk } of chunks) {
+      const start = Number(chunk.dictionary_page_offset || chunk.data_page_offset)
+      const end = start + Number(chunk.total_compressed_size)
+      const last = ranges.at(-1)
+      if (last && start >= last.end && start - last.end < REQUEST_BYTES) last.end = end
+      else ranges.push({ start, end })
+    }
+    for (const { start, end } of ranges) await this.fetch(start, end)
+  }
+}
+
+/** Yields the rows in the order of the file, a page at a time. Columns that the file lacks are null. */
+export async function* readRows(
+  parquet: Parquet,
+  given: Uint8Array | Source,
+  schema: StructType
+): AsyncIterable<Row[]> {
+  const source =
+    given instanceof Uint8Array
+      ? { size: given.length, read: async (start: number, end: number) => given.subarray(start, end) }
+      : given
+  const file = new FetchedFile(source)
+  const metadata = await parquet.parquetMetadataAsync(file, { initialFetchSize: REQUEST_BYTES })
   const tree = removeAnnotations(parquet, metadata)
   const decode = fieldsDecoder(schema.fields, tree)
   const wanted = tree.children.filter(({ element }) => schema.fields.some(({ id }) => id === element.field_id))
   const columns = wanted.map(({ element }) => element.name)
   const options = { file, metadata, columns, compressors: decompressors, utf8: false, useOffsetIndex: true }
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+
   let rowStart = 0
   for (const group of metadata.row_groups) {
-    const offset = Number(group.columns[0].offset_index_offset ?? 0)
-    const pages = offset === 0 ? [] : parquet.readOffsetIndex({ view, offset }).page_locations
-    const ends = [...pages.slice(1).map((page) => page.first_row_index), group.num_rows]
+    await file.fetchChunks(group.columns.filter((chunk) => columns.includes(chunk.meta_data.path_in_schema[0])))
+    const pageStarts = await readPageStarts(parquet, file, group.columns[0])
+    const ends = [...pageStarts.slice(1), group.num_rows]
     for (const rowEnd of ends.map((end) => rowStart + Number(end))) {
-      yield (await parquet.parquetReadObjects({ ...options, rowStart, rowEnd })).map(decode)
+      // Without a column the library gives no rows.
+      const stored =
+        columns.length === 0
+          ? Array.from({ length: rowEnd - rowStart }, () => ({}))
+          : await parquet.parquetReadObjects({ ...options, rowStart, rowEnd })
+      yield stored.map(decode)
       rowStart = rowEnd
     }
   }
+}
+
+/** The indexes of all columns are at the end of the file, and are fetched together. */
+async function readPageStarts(parquet: Parquet, file: FetchedFile, chunk: ColumnChunk): Promise<bigint[]> {
+  if (!chunk.offset_index_offset) return []
+  const bytes = await file.fetch(Number(chunk.offset_index_offset), file.byteLength)
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+  return parquet.readOffsetIndex({ view, offset: 0 }).page_locations.map((page) => page.first_row_index)
 }
 
 /** The library would round decimals and timestamps, and turn the keys of maps and the names of fields into properties. */

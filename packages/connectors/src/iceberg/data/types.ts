@@ -100,6 +100,8 @@ export interface FileDescription {
   readonly upperBounds: ReadonlyMap<number, Buffer>
   readonly splitOffsets: readonly number[]
   readonly equalityIds?: readonly number[]
+  /** The data file of position deletes. */
+  readonly referencedPath?: string
 }
 
 export interface WrittenFile {

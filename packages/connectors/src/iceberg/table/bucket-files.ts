@@ -14,9 +14,10 @@ import { RetriableError, type Settings, withPrefix } from '@odradek/connect'
 import type { HttpResponse, World } from '@odradek/world'
 import { exchange } from '../../http-client.ts'
 import { formatTags, unlessTemporary } from '../../s3/bucket.ts'
-import { type Files, isInBucket, MissingFileError, retried } from './files.ts'
+import { type ByteRange, type Files, isInBucket, MissingFileError, retried } from './files.ts'
 
 const FILE_BYTES_MAX = 1024 * 1024 * 1024
+const PARTIAL_CONTENT = 206
 const READ_TIMEOUT_MS = 120_000
 const ENCRYPTIONS: Settings = { none: '', s3: 'AES256', kms: 'aws:kms', 'dsse-kms': 'aws:kms:dsse' }
 const WORDING = {
@@ -80,11 +81,12 @@ export class BucketFiles implements Files {
     this.#headers = putHeaders(properties)
   }
 
-  async read(location: string): Promise<Buffer> {
-    const request = { method: 'GET', bodyBytesMax: FILE_BYTES_MAX, timeoutMs: READ_TIMEOUT_MS } as const
+  async read(location: string, range?: ByteRange): Promise<Buffer> {
+    const headers: Settings = range ? { range: `bytes=${range.start}-${range.end - 1}` } : {}
+    const request = { method: 'GET', headers, bodyBytesMax: FILE_BYTES_MAX, timeoutMs: READ_TIMEOUT_MS } as const
     const { status, body } = await this.#send(location, request, 404)
     if (status === 404) throw new MissingFileError(location)
-    return body
+    return range && status !== PARTIAL_CONTENT ? body.subarray(range.start, range.end) : body
   }
 
   async write(location: string, bytes: Buffer): Promise<void> {

@@ -3,7 +3,7 @@
 import { posix } from 'node:path'
 import { RetriableError } from '@odradek/connect'
 import { sleep, systemErrorCode, type World } from '@odradek/world'
-import { type Files, isOnDisk, MissingFileError } from './files.ts'
+import { type ByteRange, type Files, isOnDisk, MissingFileError } from './files.ts'
 
 const LOCK_ATTEMPTS = 500
 const LOCK_WAIT_MS = 20
@@ -25,8 +25,9 @@ export class DiskFiles implements Files {
     this.#world = world
   }
 
-  async read(location: string): Promise<Buffer> {
-    const bytes = await this.#world.disk.readFile(diskPath(location)).catch(ignoreAbsence)
+  async read(location: string, range?: ByteRange): Promise<Buffer> {
+    const path = diskPath(location)
+    const bytes = await (range ? this.#readRange(path, range) : this.#world.disk.readFile(path)).catch(ignoreAbsence)
     if (bytes === undefined) throw new MissingFileError(location)
     return bytes
   }
@@ -69,6 +70,12 @@ export class DiskFiles implements Files {
     await this.makeFolder(parent)
     await disk.mkdir(path)
     await disk.syncDir(parent)
+  }
+
+  async #readRange(path: string, { start, end }: ByteRange): Promise<Buffer> {
+    const file = await this.#world.disk.open(path, 'read')
+    const bytes = Buffer.allocUnsafeSlow(end - start)
+    return bytes.subarray(0, await file.read(start, bytes, 0, bytes.length).finally(() => file.close()))
   }
 
   async #locked<T>(location: string, use: (path: string) => Promise<T>): Promise<T> {

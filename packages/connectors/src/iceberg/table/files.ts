@@ -5,10 +5,17 @@ import { sleep, type World } from '@odradek/world'
 
 const ATTEMPTS = 5
 const FIRST_WAIT_MS = 200
+const REQUESTED_WAIT_MS_MAX = 5000
+
+/** Not empty, and without the byte at `end`. */
+export interface ByteRange {
+  readonly start: number
+  readonly end: number
+}
 
 export interface Files {
   /** Throws a MissingFileError. */
-  read(location: string): Promise<Buffer>
+  read(location: string, range?: ByteRange): Promise<Buffer>
   /** For a new file that nothing refers to yet. */
   write(location: string, bytes: Buffer): Promise<void>
   /** Atomic. False when the file exists, which it may also do after a lost response to this call. */
@@ -34,6 +41,10 @@ export function ignoreMissing(error: unknown): undefined {
 export const isInBucket = (location: string): boolean => /^s3[an]?:\/\/[^/]/.test(location)
 export const isOnDisk = (location: string): boolean => /^(file:|[a-z]:)?\//i.test(location)
 
+/** The server's Retry-After, as far as a task can wait for it without polling. */
+export const requestedWaitMs = ({ retryAfterMs = 0 }: RetriableError): number =>
+  Math.min(retryAfterMs, REQUESTED_WAIT_MS_MAX)
+
 /** Outlasts a short fault, because after an error the task reads all its uncommitted records again. */
 export async function retried<T>(world: World, call: () => Promise<T>): Promise<T> {
   for (let attempt = 1; ; attempt++) {
@@ -41,7 +52,7 @@ export async function retried<T>(world: World, call: () => Promise<T>): Promise<
       return await call()
     } catch (error) {
       if (!(error instanceof RetriableError) || attempt === ATTEMPTS) throw error
-      await sleep(world, FIRST_WAIT_MS * 2 ** (attempt - 1))
+      await sleep(world, Math.max(FIRST_WAIT_MS * 2 ** (attempt - 1), requestedWaitMs(error)))
     }
   }
 }

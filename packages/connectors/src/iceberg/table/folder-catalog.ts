@@ -2,6 +2,7 @@
 // A commit is the creation of the next version. The highest version counts; version-hint.text only serves readers.
 
 import { gunzipSync } from 'node:zlib'
+import { errorText } from '@odradek/base'
 import { RetriableError, type Settings } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import { awsCredentials, BucketFiles } from './bucket-files.ts'
@@ -20,6 +21,7 @@ import {
 import type { Catalog, TableVersion } from './table.ts'
 
 const LOAD_ATTEMPTS = 10
+const REMOVED_AT_ONCE_MAX = 20
 
 const parseVersion = (file: string): number => Number(/(?:^|\/)v(\d+)(\.gz)?\.metadata\.json$/.exec(file)?.[1] ?? 0)
 
@@ -35,6 +37,7 @@ export class FolderCatalog implements Catalog {
   readonly #world: World
   readonly #warehouse: string
   readonly files: Files
+  #hasWarned = false
 
   constructor(world: World, properties: Settings) {
     this.#world = world
@@ -89,12 +92,26 @@ export class FolderCatalog implements Catalog {
     if ((await this.#findLatest(folder)) !== base.metadataLocation) return undefined
     if (!(await this.files.create(metadataLocation, Buffer.from(formatJson(metadata))))) return undefined
     await this.#writeHint(folder, metadataLocation)
-    if (properties['write.metadata.delete-after-commit.enabled'] === 'true')
-      for (const { 'metadata-file': file } of log.slice(0, -kept))
-        await this.files.remove(`${folder}/v${parseVersion(file)}.metadata.json`)
     // A writer that wakes up late can create a version that was removed long ago. Its next load also corrects the hint.
-    if ((await this.#findLatest(folder)) !== metadataLocation) return undefined
-    return { metadata, metadataLocation, files: this.files }
+    const names = await this.files.list(`${folder}/v`)
+    const version = parseVersion(metadataLocation)
+    const newest = names.reduce((highest, each) => Math.max(highest, parseVersion(each)), 0)
+    if (metadata.properties['write.metadata.delete-after-commit.enabled'] === 'true') {
+      const old = names.filter((each) => parseVersion(each) > 0 && parseVersion(each) < newest - kept)
+      await this.#removeVersions(old.map((each) => `${folder}/${each}`))
+    }
+    return newest === version ? { metadata, metadataLocation, files: this.files } : undefined
+  }
+
+  /** The commit stands whatever happens here, and the next one tries again. */
+  async #removeVersions(locations: readonly string[]): Promise<void> {
+    try {
+      for (const location of locations.slice(0, REMOVED_AT_ONCE_MAX)) await this.files.remove(location)
+    } catch (error) {
+      const level = this.#hasWarned ? 'DEBUG' : 'WARN'
+      this.#world.logger.log(level, 'odradek.connect.IcebergSink', `old metadata files stay: ${errorText(error)}`)
+      this.#hasWarned = true
+    }
   }
 
   /** The metadata of a copied folder names the files of the original, which upkeep would then remove. */

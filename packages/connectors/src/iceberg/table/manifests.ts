@@ -11,7 +11,10 @@ import type { Table } from './table.ts'
 
 export const Status = { EXISTING: 0, ADDED: 1, DELETED: 2 } as const
 
-/** The statistics and other fields pass through unread. */
+/** Avro's reader gives records, and its writer also takes pairs. */
+export type ByColumn<T> = readonly ({ readonly key: number; readonly value: T } | readonly [number, T])[] | null
+
+/** Other fields pass through unread. */
 export interface TableFile {
   readonly specId: number
   readonly content: FileContent
@@ -21,6 +24,10 @@ export interface TableFile {
   readonly record_count: number
   readonly file_size_in_bytes: number
   readonly equality_ids?: readonly number[] | null | undefined
+  readonly referenced_data_file?: string | null | undefined
+  readonly null_value_counts?: ByColumn<number>
+  readonly lower_bounds?: ByColumn<Buffer>
+  readonly upper_bounds?: ByColumn<Buffer>
 }
 
 export interface Entry {
@@ -52,7 +59,7 @@ export const countRows = (files: readonly TableFile[]): number =>
   files.reduce((sum, file) => sum + file.record_count, 0)
 
 export function toTableFile(file: FileDescription): TableFile {
-  const pairs = (map: ReadonlyMap<number, unknown>) => [...map]
+  const pairs = <T>(map: ReadonlyMap<number, T>) => [...map]
   const statistics = {
     column_sizes: pairs(file.columnSizes),
     value_counts: pairs(file.valueCounts),
@@ -71,7 +78,8 @@ export function toTableFile(file: FileDescription): TableFile {
     partition: file.partition,
     record_count: file.recordCount,
     file_size_in_bytes: file.fileSizeBytes,
-    equality_ids: file.equalityIds
+    equality_ids: file.equalityIds,
+    referenced_data_file: file.referencedPath
   }
 }
 
@@ -128,15 +136,28 @@ export async function readManifest(table: Table, manifest: Manifest): Promise<En
 
 export type LiveFile = TableFile & { readonly sequence: number }
 
+/** With their statistics, in the order of the manifests, which is roughly newest first. */
+export async function* readFiles(
+  table: Table,
+  snapshot: Snapshot | undefined,
+  only?: 'data' | 'deletes'
+): AsyncGenerator<LiveFile> {
+  for (const manifest of await readManifestList(table, snapshot)) {
+    if (only !== undefined && isData(manifest) !== (only === 'data')) continue
+    for (const entry of await readManifest(table, manifest))
+      yield { ...entry.data_file, sequence: entry.sequence_number }
+  }
+}
+
 /** Oldest first, and without statistics, which would fill the memory for a large table. */
 export async function listFiles(table: Table, snapshot: Snapshot | undefined): Promise<LiveFile[]> {
   const files: LiveFile[] = []
-  for (const manifest of await readManifestList(table, snapshot))
-    for (const { data_file, sequence_number: sequence } of await readManifest(table, manifest)) {
-      const { specId, content, file_path, file_format, partition, record_count, file_size_in_bytes } = data_file
-      const place = { specId, partition, sequence, equality_ids: data_file.equality_ids }
-      files.push({ ...place, content, file_path, file_format, record_count, file_size_in_bytes })
-    }
+  for await (const file of readFiles(table, snapshot)) {
+    const { specId, content, file_path, file_format, partition, record_count, file_size_in_bytes } = file
+    const { sequence, equality_ids, referenced_data_file } = file
+    const reach = { specId, partition, sequence, equality_ids, referenced_data_file }
+    files.push({ ...reach, content, file_path, file_format, record_count, file_size_in_bytes })
+  }
   return files.sort((a, b) => a.sequence - b.sequence)
 }
 

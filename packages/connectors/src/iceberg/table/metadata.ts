@@ -65,6 +65,7 @@ export type Update =
   | { readonly action: 'add-snapshot'; readonly snapshot: Snapshot }
   | ({ readonly action: 'set-snapshot-ref'; readonly 'ref-name': string } & Ref)
   | { readonly action: 'remove-snapshots'; readonly 'snapshot-ids': readonly SnapshotId[] }
+  | { readonly action: 'remove-schemas'; readonly 'schema-ids': readonly number[] }
   | { readonly action: 'set-properties'; readonly updates: Settings }
 
 export function parseJson<T>(bytes: Buffer | string): T {
@@ -175,6 +176,8 @@ function changedFields(metadata: TableMetadata, update: Update): Partial<TableMe
       return { schemas: [...schemas, update.schema], 'last-column-id': update['last-column-id'] }
     case 'set-current-schema':
       return { 'current-schema-id': schemas[schemas.length - 1]['schema-id'] }
+    case 'remove-schemas':
+      return { schemas: schemas.filter((schema) => !update['schema-ids'].includes(schema['schema-id'])) }
     case 'add-spec':
       return { 'partition-specs': [...metadata['partition-specs'], update.spec] }
     case 'set-properties':

@@ -41,10 +41,11 @@ function requirements(base: TableMetadata, updates: readonly Update[]): object[]
   })
   const equal = (name: string, value: number) => ({ type: `assert-${name}`, [name]: value })
   const found: object[] = [{ type: 'assert-table-uuid', uuid: base['table-uuid'] }]
-  if (updates.some(({ action }) => action === 'remove-snapshots')) found.push(...Object.keys(base.refs).map(ref))
+  if (updates.some(({ action }) => action.startsWith('remove-'))) found.push(...Object.keys(base.refs).map(ref))
   for (const update of updates) {
     if (update.action === 'set-snapshot-ref') found.push(ref(update['ref-name']))
     if (update.action === 'add-spec') found.push(equal('last-assigned-partition-id', base['last-partition-id']))
+    if (update.action === 'remove-schemas') found.push(equal('current-schema-id', base['current-schema-id']))
     if (update.action !== 'add-schema') continue
     found.push(equal('current-schema-id', base['current-schema-id']))
     found.push(equal('last-assigned-field-id', base['last-column-id']))

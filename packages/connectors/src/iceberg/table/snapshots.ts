@@ -3,11 +3,13 @@
 
 import { integer, type Settings } from '@odradek/connect'
 import { FileContent } from '../data/types.ts'
+import { fileRange, overlaps } from './key-ranges.ts'
 import {
   countRows,
   type Entry,
   isData,
   type Manifest,
+  readFiles,
   readManifest,
   readManifestList,
   Status,
@@ -38,6 +40,8 @@ interface Attempt {
   readonly sequence: number
   /** The manifest list, and then the manifests. */
   readonly paths: string[]
+  /** The added files that the snapshot does without. */
+  readonly needless: readonly TableFile[]
 }
 
 const countFiles = (manifest: Manifest): number => manifest.added_files_count + manifest.existing_files_count
@@ -55,8 +59,11 @@ export async function commitSnapshot(table: Table, change: Change): Promise<void
     await table.update(async () => {
       if (table.metadata.snapshots.some((snapshot) => snapshot['snapshot-id'] === id)) return []
       const properties = await change.check()
-      const attempt = { id, sequence: table.metadata['last-sequence-number'] + 1, paths: [table.newPath('metadata')] }
-      const updates = await prepareSnapshot(table, change, attempt).catch(async (error) => {
+      const needless = await findNeedlessDeletes(table, change)
+      const added = change.added.filter((file) => !needless.includes(file))
+      const sequence = table.metadata['last-sequence-number'] + 1
+      const attempt = { id, sequence, paths: [table.newPath('metadata')], needless }
+      const updates = await prepareSnapshot(table, { ...change, added }, attempt).catch(async (error) => {
         await table.discard(attempt.paths)
         throw error
       })
@@ -70,6 +77,25 @@ export async function commitSnapshot(table: Table, change: Change): Promise<void
   } finally {
     await table.discard(attempts.filter(isLost).flatMap(({ paths }) => paths))
   }
+
+  const lists = new Set(table.metadata.snapshots.map((snapshot) => snapshot['manifest-list']))
+  const applied = attempts.find(({ paths }) => lists.has(paths[0]))
+  await table.discard(applied?.needless.map((file) => file.file_path) ?? [])
+}
+
+/** Equality deletes whose keys are outside the bounds of all data files, as those of inserts with growing keys are. */
+async function findNeedlessDeletes(table: Table, { branch, added, truncates }: Change): Promise<TableFile[]> {
+  let needless = added.filter((file) => file.content === FileContent.EQUALITY_DELETES && file.lower_bounds)
+  if (needless.length === 0 || truncates) return needless
+
+  for await (const data of readFiles(table, branchHead(table.metadata, branch), 'data')) {
+    needless = needless.filter((file) => {
+      const keyIds = file.equality_ids ?? []
+      return !overlaps(fileRange(table, file, keyIds), fileRange(table, data, keyIds))
+    })
+    if (needless.length === 0) break
+  }
+  return needless
 }
 
 async function prepareSnapshot(table: Table, change: Change, attempt: Attempt): Promise<Update[]> {
@@ -147,8 +173,10 @@ function measure(files: readonly TableFile[]): Record<string, number> {
 function summarize(change: Change, removed: readonly TableFile[], parent: Snapshot | undefined): Settings {
   const isAppend = removed.length === 0 && change.added.every(isData)
   const operation = isAppend ? 'append' : change.added.some(isData) ? 'overwrite' : 'delete'
+  // Another program's compaction looks for new position deletes in all snapshots but those called `replace`.
+  const isReplace = change.replaces !== undefined && change.added.every(isData)
   const summary: Record<string, string> = {
-    operation: change.replaces ? 'replace' : operation,
+    operation: isReplace ? 'replace' : operation,
     'engine-name': 'odradek'
   }
   const [plus, minus] = [measure(change.added), measure(removed)]

@@ -4,7 +4,7 @@
 import { RetriableError } from '@odradek/connect'
 import { type Pause, sleep, type World } from '@odradek/world'
 import { AvroSchemas } from './avro-file.ts'
-import { type Files, MissingFileError } from './files.ts'
+import { type Files, MissingFileError, requestedWaitMs } from './files.ts'
 import type { NewTable, TableMetadata, Update } from './metadata.ts'
 
 const ATTEMPTS = 20
@@ -91,11 +91,16 @@ export class Table {
     return version.metadataLocation !== before.metadataLocation
   }
 
-  /** `prepare` returns no updates when the table has what it wants, as it may after a lost response. */
-  async update(prepare: () => readonly Update[] | Promise<readonly Update[]>): Promise<void> {
+  /**
+   * `prepare` returns no updates when the table has what it wants, as it may after a lost response. `failuresMax` limits the
+   * attempts that the catalog fails, but not those that lose a race.
+   */
+  async update(prepare: () => readonly Update[] | Promise<readonly Update[]>, failuresMax = ATTEMPTS): Promise<void> {
     let problem = 'other writers always came first'
-    for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    let [attempt, failures] = [0, 0]
+    for (; attempt < ATTEMPTS && failures < failuresMax; attempt++) {
       let refusal: unknown
+      let waitMs = this.world.random.below(Math.min(20 * 2 ** attempt, WAIT_MS_MAX))
       let isPrepared = false
       try {
         const updates = await prepare()
@@ -106,14 +111,18 @@ export class Table {
         if (version !== undefined) return
       } catch (error) {
         if (!isPrepared && !(error instanceof MissingFileError)) throw error
-        if (error instanceof RetriableError) problem = error.message
-        else refusal = error
+        if (error instanceof RetriableError) {
+          failures++
+          problem = error.message
+          waitMs = Math.max(waitMs, requestedWaitMs(error))
+        } else refusal = error
       }
-      await sleep(this.world, this.world.random.below(Math.min(20 * 2 ** attempt, WAIT_MS_MAX)))
+
+      await sleep(this.world, waitMs)
       // Some catalogs call it an invalid request when a commit to another branch has taken the sequence number.
       if (!(await this.refresh()) && refusal !== undefined) throw refusal
     }
-    throw new RetriableError(`the commit to ${this.name} has failed ${ATTEMPTS} times: ${problem}`)
+    throw new RetriableError(`the commit to ${this.name} has failed ${attempt} times: ${problem}`)
   }
 
   #ownPrefix(kind: 'data' | 'metadata'): string {

@@ -2,16 +2,22 @@
 // table, an expired snapshot has used it, and no remaining snapshot does. No file is removed because a listing shows it.
 
 import { type Manifest, readManifest, readManifestList } from '../table/manifests.ts'
-import { ancestry, type Snapshot } from '../table/metadata.ts'
+import { ancestry, type Snapshot, type TableMetadata, type Update } from '../table/metadata.ts'
 import type { Table } from '../table/table.ts'
 
 /** Iceberg's default. */
 const AGE_MS_MAX = 5 * 86_400_000
 const EXPIRED_AT_ONCE_MAX = 1000
+const REMOVES_VERSIONS = 'write.metadata.delete-after-commit.enabled'
+/** Nothing is lost when upkeep gives up, and the command waits for it. */
+export const UPKEEP_FAILURES_MAX = 4
+
+export const allowsRemoval = ({ properties }: TableMetadata): boolean =>
+  properties['gc.enabled']?.toLowerCase() !== 'false'
 
 function findExpired({ metadata, world }: Table, branch: string, countMax: number): Snapshot[] {
   const { properties, refs } = metadata
-  if (properties['gc.enabled']?.toLowerCase() === 'false' || !Object.hasOwn(refs, branch)) return []
+  if (!allowsRemoval(metadata) || !Object.hasOwn(refs, branch)) return []
   const ageMs = refs[branch]['max-snapshot-age-ms'] ?? properties['history.expire.max-snapshot-age-ms']
   const countMin = Number(
     refs[branch]['min-snapshots-to-keep'] ?? properties['history.expire.min-snapshots-to-keep'] ?? 1
@@ -42,10 +48,16 @@ export async function expireSnapshots(table: Table, branch: string, countMax: nu
   await table.update(() => {
     const expired = findExpired(table, branch, countMax)
     for (const snapshot of expired) offered.set(snapshot['manifest-list'], snapshot)
-    return expired.length === 0
-      ? []
-      : [{ action: 'remove-snapshots', 'snapshot-ids': expired.map((each) => each['snapshot-id']) }]
-  })
+    // Catalogs that are built on Iceberg 1.8 or older take one id in each update.
+    const updates = expired.map(
+      (each): Update => ({ action: 'remove-snapshots', 'snapshot-ids': [each['snapshot-id']] })
+    )
+    // Without this property each commit leaves a metadata file for good.
+    if (updates.length > 0 && !Object.hasOwn(table.metadata.properties, REMOVES_VERSIONS))
+      updates.push({ action: 'set-properties', updates: { [REMOVES_VERSIONS]: 'true' } })
+    return updates
+  }, UPKEEP_FAILURES_MAX)
+
   const { snapshots } = table.metadata
   for (const snapshot of snapshots) offered.delete(snapshot['manifest-list'])
   if (offered.size === 0) return
@@ -58,6 +70,16 @@ export async function expireSnapshots(table: Table, branch: string, countMax: nu
   for (const manifest of used.values())
     if (files.size > 0)
       for (const { data_file } of await readManifest(table, manifest)) files.delete(data_file.file_path)
-  for (const path of [...files, ...unused.keys(), ...offered.keys()])
-    if (table.isOwn(path)) await table.files.remove(path)
+
+  await removeFiles(table, [...files, ...unused.keys(), ...offered.keys()])
+}
+
+/** Goes on after a few refusals, because no later expiry knows of these files. */
+async function removeFiles(table: Table, paths: readonly string[]): Promise<void> {
+  const failures: unknown[] = []
+  for (const path of paths) {
+    if (table.isOwn(path)) await table.files.remove(path).catch((error) => failures.push(error))
+    if (failures.length === UPKEEP_FAILURES_MAX) break
+  }
+  if (failures.length > 0) throw failures[0]
 }

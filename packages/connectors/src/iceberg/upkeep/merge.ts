@@ -1,17 +1,18 @@
-// Merges the sink's small files, and applies its equality deletes. The new files get the sequence number up to which deletes
-// were applied, so the deletes that tasks commit meanwhile still reach their rows. Files of other writers stay as they are,
-// and so do the files that their deletes may refer to.
+// Merges the sink's small files, and turns its equality deletes into position deletes, which all readers take and apply fast.
+// A file is written again when enough of it is deleted. The new files get the sequence number up to which deletes were
+// applied, so the deletes that tasks commit meanwhile still reach their rows. Files of other writers stay as they are, and so
+// do the files that their deletes may refer to.
 
 import { tupleText } from '../data/primitives.ts'
-import { readRows } from '../data/reader.ts'
 import { findColumn } from '../data/schema.ts'
-import { createKeyText } from '../data/table-writer.ts'
-import { FileContent, type Row } from '../data/types.ts'
+import { FileContent } from '../data/types.ts'
 import { createWriter, type Lake, storeFiles } from '../lake.ts'
-import { isData, type LiveFile, listFiles, type TableFile } from '../table/manifests.ts'
+import { countRows, isData, type LiveFile, listFiles, type TableFile } from '../table/manifests.ts'
 import { branchHead, currentSchema } from '../table/metadata.ts'
 import { commitSnapshot, sizeTier } from '../table/snapshots.ts'
 import { ConflictError, type Table } from '../table/table.ts'
+import { isOwnPositions, TableRows } from '../table/table-rows.ts'
+import { EqualityDeletes } from './equality-deletes.ts'
 
 const MERGED_FILES = 5
 /** The memory for one deleted key. */
@@ -20,22 +21,34 @@ const KEY_BYTES = 100
 interface Plan {
   readonly sequence: number
   readonly small: ReadonlySet<LiveFile>
-  /** The small files, and those that may have deleted rows. */
+  /** The small files, and those that may get or lose position deletes. */
   readonly inputs: readonly LiveFile[]
+  /** The equality deletes to apply. */
   readonly deletes: readonly LiveFile[]
   /** No file outside of the inputs is older than one of the deletes. */
   readonly dropsDeletes: boolean
   readonly hasMoreDeletes: boolean
 }
 
-type Read = (file: LiveFile) => AsyncGenerator<Row[]>
+interface Job {
+  readonly lake: Lake
+  readonly table: Table
+  readonly plan: Plan
+  readonly rows: TableRows
+  readonly deletes: EqualityDeletes
+  readonly added: TableFile[]
+  readonly removed: TableFile[]
+}
 
 const partitionText = ({ specId, partition }: LiveFile): string => `${specId} ${tupleText(partition)}`
 
-function isForeignDelete(table: Table, file: LiveFile): boolean {
-  const hasKey = file.equality_ids?.every((id) => findColumn(currentSchema(table.metadata), id))
-  return !isData(file) && !(file.content === FileContent.EQUALITY_DELETES && hasKey && table.isOwn(file.file_path))
+function isOwnKeys(table: Table, file: LiveFile): boolean {
+  const hasKey = file.equality_ids?.every((id) => findColumn(currentSchema(table.metadata), id)) === true
+  return file.content === FileContent.EQUALITY_DELETES && hasKey && table.isOwn(file.file_path)
 }
+
+const isForeignDelete = (table: Table, file: LiveFile): boolean =>
+  !isData(file) && !isOwnKeys(table, file) && !isOwnPositions(table, file)
 
 function planMerge({ settings }: Lake, table: Table, files: readonly LiveFile[]): Plan {
   const { 'iceberg.buffer.bytes': memoryBytes, writeProperties } = settings
@@ -52,7 +65,7 @@ function planMerge({ settings }: Lake, table: Table, files: readonly LiveFile[])
   }
   const dropsDeletes = data.every(isMergeable)
   const oldest = dropsDeletes ? -1 : findSmall(data).reduce((low, file) => Math.min(low, file.sequence), Infinity)
-  const relevant = files.filter((file) => !isData(file) && !isForeignDelete(table, file) && file.sequence > oldest)
+  const relevant = files.filter((file) => isOwnKeys(table, file) && file.sequence > oldest)
   let keys = 0
   const last = relevant.find((file) => {
     keys += file.record_count
@@ -61,80 +74,75 @@ function planMerge({ settings }: Lake, table: Table, files: readonly LiveFile[])
   const sequence = (last ?? files.at(-1))?.sequence ?? 0
   const deletes = relevant.filter((file) => file.sequence <= sequence)
   const small = new Set(findSmall(data.filter((file) => file.sequence <= sequence)))
-  const inputs = data.filter(
-    (file) => small.has(file) || (dropsDeletes && file.sequence < (deletes.at(-1)?.sequence ?? 0))
-  )
+  const inputs = data.filter((file) => small.has(file) || (dropsDeletes && file.sequence <= sequence))
   return { sequence, small, inputs, deletes, dropsDeletes, hasMoreDeletes: deletes.length < relevant.length }
 }
 
-async function loadDeletes(table: Table, deletes: readonly LiveFile[], read: Read) {
-  const kinds: { keyText(row: Row): string; deletedAt: Map<string, number> }[] = []
-  for (const files of Map.groupBy(deletes, (file) => String(file.equality_ids)).values()) {
-    const keyText = createKeyText(currentSchema(table.metadata), files[0].equality_ids ?? [])
-    const deletedAt = new Map<string, number>()
-    for (const file of files)
-      for await (const rows of read(file)) for (const row of rows) deletedAt.set(keyText(row), file.sequence)
-    kinds.push({ keyText, deletedAt })
+/** For the input files of one partition. */
+async function mergePartition(job: Job, files: readonly LiveFile[]): Promise<void> {
+  const { lake, table, plan, rows, deletes, added, removed } = job
+  const { 'iceberg.buffer.bytes': memoryBytes, 'iceberg.upkeep.deleted-percent': percentMax } = lake.settings
+  const writer = createWriter(lake, table)
+  for (const file of files) {
+    const isRewritten = (deletedRows: number): boolean =>
+      plan.small.has(file) || (deletedRows > 0 && 100 * deletedRows >= percentMax * file.record_count)
+    const earlier = rows.positionFiles(file)
+    if (!deletes.mayHit(file) && !isRewritten(countRows(earlier))) continue
+
+    const deleted = await rows.readPositions(file)
+    const countBefore = deleted.count
+    await deletes.addPositions(file, deleted)
+
+    if (isRewritten(deleted.count)) {
+      removed.push(file, ...earlier)
+      if (deleted.count === file.record_count) continue
+      for await (const kept of rows.readKept(file, currentSchema(table.metadata), deleted)) {
+        for (const row of kept) writer.add(row)
+        await storeFiles(table, writer.takeFiles(memoryBytes / 2), added)
+      }
+    } else if (deleted.count > countBefore) {
+      removed.push(...earlier)
+      await storeFiles(table, [await rows.encodePositions(file, deleted)], added)
+    }
   }
-  return (row: Row, { sequence }: LiveFile): boolean =>
-    kinds.some(({ keyText, deletedAt }) => (deletedAt.get(keyText(row)) ?? 0) > sequence)
+  await storeFiles(table, writer.finish(), added)
 }
 
-/** Returns the files that it has replaced with `added`. */
-async function rewrite(lake: Lake, table: Table, plan: Plan, read: Read, added: TableFile[]): Promise<LiveFile[]> {
-  const isDeleted = await loadDeletes(table, plan.deletes, read)
-  const hasDeletedRows = async (file: LiveFile): Promise<boolean> => {
-    for await (const rows of read(file)) if (rows.some((row) => isDeleted(row, file))) return true
-    return false
-  }
-  const replaced: LiveFile[] = []
-  for (const files of Map.groupBy(plan.inputs, partitionText).values()) {
-    const writer = createWriter(lake, table)
-    for (const file of files) {
-      if (!plan.small.has(file) && !(await hasDeletedRows(file))) continue
-      replaced.push(file)
-      for await (const rows of read(file)) {
-        for (const row of rows) if (!isDeleted(row, file)) writer.add(row)
-        await storeFiles(table, writer.takeFiles(lake.settings['iceberg.buffer.bytes'] / 2), added)
-      }
-    }
-    await storeFiles(table, writer.finish(), added)
-  }
-  return replaced
+/** Position deletes whose data file another writer has removed. */
+function findDangling(table: Table, files: readonly LiveFile[]): LiveFile[] {
+  const paths = new Set<unknown>(files.map((file) => file.file_path))
+  return files.filter((file) => isOwnPositions(table, file) && !paths.has(file.referenced_data_file))
 }
 
 /** True when it has applied deletes, and there were more than fit into memory. */
 export async function mergeFiles(lake: Lake, table: Table, signal: AbortSignal): Promise<boolean> {
   const { branch } = lake.settings.forTable(table.name)
-  const list = () => listFiles(table, branchHead(table.metadata, branch))
-  const files = await list()
+  const head = () => branchHead(table.metadata, branch)
+  const files = await listFiles(table, head())
   const plan = planMerge(lake, table, files)
-  const pause = table.slices()
-  const read: Read = async function* (file) {
-    for await (const rows of readRows(
-      lake.parquet,
-      await table.files.read(file.file_path),
-      currentSchema(table.metadata)
-    )) {
-      signal.throwIfAborted()
-      await pause()
-      yield rows
-    }
-  }
+  const rows = new TableRows(lake.parquet, table, files, signal)
+  const deletes = await EqualityDeletes.load(table, head(), plan.deletes, rows)
+
   const added: TableFile[] = []
-  const replaced = await rewrite(lake, table, plan, read, added).catch(async (error) => {
+  const removed = [...findDangling(table, files), ...(plan.dropsDeletes ? plan.deletes : [])]
+  try {
+    for (const group of Map.groupBy(plan.inputs, partitionText).values())
+      await mergePartition({ lake, table, plan, rows, deletes, added, removed }, group)
+  } catch (error) {
     await table.discard(added.map((file) => file.file_path))
     throw error
-  })
-  const paths = new Set([...replaced, ...(plan.dropsDeletes ? plan.deletes : [])].map((file) => file.file_path))
-  if (paths.size === 0) return false
+  }
+  if (removed.length === 0) return false
+
+  // Only new rows and the sink's equality deletes may have come meanwhile. New position deletes would miss a merged file.
   const check = async () => {
-    const since = new Map((await list()).map((file) => [file.file_path, file]))
+    const since = new Map((await listFiles(table, head())).map((file) => [file.file_path, file]))
     const hasAll = files.every((file) => since.delete(file.file_path))
-    if (!hasAll || since.values().some((file) => isForeignDelete(table, file)))
+    if (!hasAll || since.values().some((file) => !isData(file) && !isOwnKeys(table, file)))
       throw new ConflictError(`another writer has changed the files of ${table.name}`)
     return {}
   }
+  const paths = new Set(removed.map((file) => file.file_path))
   await commitSnapshot(table, { branch, added, replaces: { paths, sequence: plan.sequence }, check })
   return plan.dropsDeletes && plan.hasMoreDeletes
 }

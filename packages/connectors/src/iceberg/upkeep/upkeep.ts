@@ -2,23 +2,33 @@
 // writer, so its failure costs nothing but the work. The count of commits in the table picks one of the tasks.
 
 import { errorText } from '@odradek/base'
+import { RetriableError } from '@odradek/connect'
 import { CREATED_PROPERTY, type Lake, loadTable } from '../lake.ts'
 import { TableOffsets } from '../offsets.ts'
 import { MissingFileError } from '../table/files.ts'
+import { branchHead } from '../table/metadata.ts'
 import { ConflictError, type Table } from '../table/table.ts'
 import { expireSnapshots } from './expiry.ts'
 import { mergeFiles } from './merge.ts'
+import { removeUnusedSchemas } from './schemas.ts'
 
 /** Upkeep rests this many times as long as it has worked. */
 const REST_FACTOR = 3
 const ROUNDS_MAX = 10_000
 
+async function isOvertaken(table: Table, error: unknown): Promise<boolean> {
+  return (
+    error instanceof ConflictError || (error instanceof MissingFileError && (await table.refresh().catch(() => false)))
+  )
+}
+
 export class Upkeep {
   readonly #lake: Lake
   readonly #abort = new AbortController()
-  readonly #due = new Set<string>()
-  /** When tables with new deletes count as quiet. They are merged then, because some readers take no delete files. */
-  readonly #quietAtMs = new Map<string, number>()
+  /** By table. New deletes call for a merge alone. */
+  readonly #due = new Map<string, { expires: boolean }>()
+  /** The tables whose catalog has refused to remove schemas. */
+  readonly #keepingSchemas = new Set<string>()
   #running: Promise<void> | undefined
   #restsUntilMs = 0
 
@@ -27,55 +37,83 @@ export class Upkeep {
   }
 
   onCommit(table: Table): void {
-    const { settings, world } = this.#lake
+    const { settings } = this.#lake
     if (!this.#isWanted(table)) return
-    if (new TableOffsets(table, settings).read().commits % settings['iceberg.upkeep.commits'] === 0)
-      this.#due.add(table.name)
-    if (settings.upserts)
-      this.#quietAtMs.set(table.name, world.clock.monotonicMs() + settings['iceberg.control.commit.interval-ms'])
+    const expires = new TableOffsets(table, settings).read().commits % settings['iceberg.upkeep.commits'] === 0
+    // Equality deletes make readers slow, and some readers refuse them.
+    const summary = branchHead(table.metadata, settings.forTable(table.name).branch)?.summary
+    const hasDeletes = settings.upserts && summary?.['total-equality-deletes'] !== '0'
+    if (expires || hasDeletes) this.#setDue(table.name, { expires })
   }
 
-  tick(hasRows: (name: string) => boolean): void {
-    const { world, context } = this.#lake
-    const startMs = world.clock.monotonicMs()
-    if (this.#running !== undefined || startMs < this.#restsUntilMs) return
-    for (const [name, atMs] of this.#quietAtMs) if (atMs <= startMs && !hasRows(name)) this.#due.add(name)
-    const [name] = this.#due
-    if (name === undefined) return
-    this.#due.delete(name)
-    this.#quietAtMs.delete(name)
+  tick(): void {
+    const { clock } = this.#lake.world
+    const startMs = clock.monotonicMs()
+    const [name] = this.#due.keys()
+    if (name === undefined || this.#running !== undefined || startMs < this.#restsUntilMs) return
     this.#running = this.#runOnce(name)
-      .catch((error) => {
-        context.log(`the upkeep of ${name} has failed: ${errorText(error)}`, 'WARN')
-      })
+      .catch((error) => this.report(name, error))
       .finally(() => {
         this.#running = undefined
-        this.#restsUntilMs = startMs + (1 + REST_FACTOR) * (world.clock.monotonicMs() - startMs)
+        this.#restsUntilMs = startMs + (1 + REST_FACTOR) * (clock.monotonicMs() - startMs)
       })
   }
 
-  /** Goes on until all deletes are applied. */
+  /** Goes on until all equality deletes are applied. A step that fails does not keep the others from their work. */
   async run(name: string): Promise<void> {
     await this.#running
-    this.#due.add(name)
-    for (let round = 0; round < ROUNDS_MAX && this.#due.delete(name); round++) await this.#runOnce(name)
+    this.#setDue(name, { expires: true })
+    const failures: unknown[] = []
+    for (let round = 0; round < ROUNDS_MAX && this.#due.has(name); round++)
+      await this.#runOnce(name).catch((error) => failures.push(error))
+    if (failures.length > 0) throw failures[0]
+  }
+
+  report(name: string, error: unknown): void {
+    this.#lake.context.log(`the upkeep of ${name} has failed, but its rows are safe: ${errorText(error)}`, 'WARN')
+  }
+
+  #setDue(name: string, { expires }: { expires: boolean }): void {
+    this.#due.set(name, { expires: expires || this.#due.get(name)?.expires === true })
   }
 
   async #runOnce(name: string): Promise<void> {
+    const expires = this.#due.get(name)?.expires === true
+    this.#due.delete(name)
     const signal = AbortSignal.any([this.#abort.signal, this.#lake.context.signal])
     const table = await loadTable(this.#lake, name)
     if (table === undefined || !this.#isWanted(table)) return
-    const { forTable, 'iceberg.upkeep.snapshots': kept } = this.#lake.settings
-    try {
-      await expireSnapshots(table, forTable(name).branch, kept)
-      if (await mergeFiles(this.#lake, table, signal)) this.#due.add(name)
-    } catch (error) {
-      if (signal.aborted) return
-      const isOvertaken =
-        error instanceof ConflictError || (error instanceof MissingFileError && (await table.refresh()))
-      if (!isOvertaken) throw error
-      this.#due.add(name)
+
+    const failures: string[] = []
+    const step = async (what: string, again: { expires: boolean }, work: () => Promise<unknown>) => {
+      try {
+        if (!signal.aborted) await work()
+      } catch (error) {
+        if (signal.aborted) return
+        if (await isOvertaken(table, error)) this.#setDue(name, again)
+        else failures.push(`${what}: ${errorText(error)}`)
+      }
     }
+
+    const { forTable, 'iceberg.upkeep.snapshots': kept } = this.#lake.settings
+    const { branch } = forTable(name)
+    if (expires) {
+      await step('old snapshots or their files stay', { expires }, () => expireSnapshots(table, branch, kept))
+      await this.#removeSchemas(table, branch)
+    }
+    await step('small files and equality deletes stay', { expires: false }, async () => {
+      if (await mergeFiles(this.#lake, table, signal)) this.#setDue(name, { expires: false })
+    })
+    if (failures.length > 0) throw new Error(failures.join('; '))
+  }
+
+  /** Catalogs that are built on Iceberg 1.8 or older cannot do this, so a refusal is reported once. */
+  async #removeSchemas(table: Table, branch: string): Promise<void> {
+    if (this.#keepingSchemas.has(table.name)) return
+    await removeUnusedSchemas(table, branch).catch((error) => {
+      if (!(error instanceof RetriableError || error instanceof ConflictError)) this.#keepingSchemas.add(table.name)
+      this.#lake.context.log(`the unused schemas of ${table.name} stay: ${errorText(error)}`, 'WARN')
+    })
   }
 
   async stop(): Promise<void> {
