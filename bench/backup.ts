@@ -5,6 +5,7 @@
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { mkdtempDisposableSync } from 'node:fs'
+import { writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { backUp, openArchive, restore } from '@odradek/backup'
@@ -19,7 +20,8 @@ import { cpuSeconds, median } from './support.ts'
 const [megabytes = '200', sizes = '100,1000', stores = 'folder,s3', rounds = '3'] = process.argv.slice(2)
 const TOPIC_BYTES = Number(megabytes) * 1e6
 const RECORDS_AT_ONCE = 5000
-const CHUNK_BYTES = 4 * 1024 * 1024
+const CHUNK = randomBytes(4 * 1024 * 1024)
+const CHUNKS = Array.from({ length: Math.round(TOPIC_BYTES / CHUNK.length) }, (_, index) => index)
 const PARTITIONS = [0, 1, 2, 3]
 
 using folder = mkdtempDisposableSync(join(tmpdir(), 'odradek-backup-'))
@@ -55,9 +57,15 @@ async function consume(topic: string, count: number): Promise<void> {
 
 /** The limit that the server sets: the same bytes in objects of a chunk's size, without Kafka and without checksums. */
 async function transfer(method: 'PUT' | 'GET'): Promise<void> {
-  const body = method === 'PUT' ? randomBytes(CHUNK_BYTES) : undefined
-  const paths = Array.from({ length: Math.round(TOPIC_BYTES / CHUNK_BYTES) }, (_, index) => `/plain/${index}`)
-  await atMost(PARTITIONS.length, paths, async (path) => s3?.request(method, path, body))
+  const body = method === 'PUT' ? CHUNK : undefined
+  await atMost(PARTITIONS.length, CHUNKS, async (index) => s3?.request(method, `/plain/${index}`, body))
+}
+
+/** The limit that the disk sets. */
+async function writeFiles(name: string): Promise<void> {
+  await atMost(PARTITIONS.length, CHUNKS, (index) =>
+    writeFile(join(folder.path, `${name}-${index}`), CHUNK, { flush: true })
+  )
 }
 
 /** In seconds. `servers` is the CPU time of the broker and the S3 server. */
@@ -89,10 +97,12 @@ for (const recordBytes of sizes.split(',').map(Number)) {
       const newName = `${topic}-${store}-${round}`
       const location = store === 's3' ? `s3://records/${newName}` : join(folder.path, newName)
       const archive = openArchive(world, location, new AbortController().signal)
+      const spoolFolder = store === 's3' ? folder.path : undefined
       const job = { cluster, admin, archive, reporter: { warn: console.error, progress: () => {} } }
       samples.push(await measure(`backup, ${store}`, () => backUp(job, { topics: [topic] })))
-      samples.push(await measure(`restore, ${store}`, () => restore(job, { topics: [topic], newName })))
+      samples.push(await measure(`restore, ${store}`, () => restore(job, { topics: [topic], newName, spoolFolder })))
     }
+    samples.push(await measure('plain synced write', () => writeFiles(`plain-${recordBytes}-${round}`)))
     if (s3 === undefined) continue
     samples.push(await measure('plain PUT, s3', () => transfer('PUT')))
     samples.push(await measure('plain GET, s3', () => transfer('GET')))

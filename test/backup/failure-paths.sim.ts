@@ -37,6 +37,31 @@ scenario('a restore keeps newer settings, and warns of records that retention wi
   )
 })
 
+scenario('a restore with a spool needs each chunk once, and leaves no file behind', async (site) => {
+  await site.backUp()
+  const { storage } = site.tool
+  site.onProgress = (step) => {
+    if (step === 'Verifying') storage.failNext({ operation: 'read', path: /\.log$/ })
+    assert.deepEqual(
+      storage.list().filter((path) => path.includes('odradek-restore')),
+      []
+    )
+  }
+
+  await site.restore({ topics: ['orders'], newName: 'copy', spoolFolder: '/tmp' })
+  assert.deepEqual(await site.read('copy'), await site.read('orders'))
+})
+
+scenario('a restore does without a spool whose disk fails', async (site) => {
+  await site.backUp()
+
+  for (const operation of ['open', 'write', 'read'] as const) {
+    site.tool.storage.failNext({ operation, path: /chunks$/ })
+    await site.restore({ topics: ['orders'], newName: operation, spoolFolder: '/tmp' })
+    assert.deepEqual(await site.read(operation), await site.read('orders'))
+  }
+})
+
 scenario('a restore whose request is refused says so, and is finished by the next one', async (site) => {
   await site.admin.alterConsumerGroupOffsets('billing', [{ ...ORDERS, offset: 2 }])
   await site.admin.deleteRecords([{ ...ORDERS, beforeOffset: 1 }])

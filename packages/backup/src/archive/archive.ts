@@ -11,6 +11,7 @@ import { type Advance, awaitedLater } from '../steps.ts'
 import { Lease } from './leases.ts'
 import { FORMAT_VERSION, type Manifest, type SavedLog } from './manifest.ts'
 import { type Allocate, type Objects, openObjects } from './objects.ts'
+import type { Spool } from './spool.ts'
 
 export interface Chunk {
   readonly key: string
@@ -54,11 +55,17 @@ export class Archive {
   readonly location: string
   readonly objects: Objects
   readonly #world: World
+  readonly #spool: Spool | undefined
 
-  constructor(world: World, objects: Objects) {
+  constructor(world: World, objects: Objects, spool?: Spool) {
     this.location = objects.location
     this.objects = objects
     this.#world = world
+    this.#spool = spool
+  }
+
+  withSpool(spool: Spool | undefined): Archive {
+    return new Archive(this.#world, this.objects, spool)
   }
 
   /** Keeps all backups from being pruned until the result is disposed. A reader calls it before it lists them. */
@@ -166,9 +173,16 @@ export class Archive {
     let problem = 'is missing'
     for (const chunk of chunks) {
       if (offset < chunk.startOffset || chunk.endOffset <= offset) continue
+
+      const spooled = await this.#spool?.get(chunk.key, allocate)
+      if (spooled !== undefined && crc32(spooled) === chunk.crc) return { ...chunk, batches: iterateBatches(spooled) }
+
       const bytes = await this.objects.get(chunk.key, allocate)
       if (bytes === undefined) continue
-      if (crc32(bytes) === chunk.crc) return { ...chunk, batches: iterateBatches(bytes) }
+      if (crc32(bytes) === chunk.crc) {
+        await this.#spool?.add(chunk.key, bytes)
+        return { ...chunk, batches: iterateBatches(bytes) }
+      }
       problem = `does not match its checksum: ${chunk.key}`
     }
     return problem

@@ -19,6 +19,8 @@ export interface RestoreOptions {
   /** Takes what is intact where the result would be incomplete. */
   readonly isPartial?: boolean
   readonly isDryRun?: boolean
+  /** A local folder for the verified chunks of a location that is slow to read. Default: they are read twice. */
+  readonly spoolFolder?: string
 }
 
 /** What the parts of a plan work with. */

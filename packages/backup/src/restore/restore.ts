@@ -5,6 +5,7 @@ import { KafkaError } from '@odradek/client'
 import { partitionKey } from '@odradek/client/admin'
 import { ErrorCode } from '@odradek/protocol'
 import { offsetCount } from '../archive/manifest.ts'
+import { Spool } from '../archive/spool.ts'
 import type { Job } from '../job.ts'
 import { appendBatches } from '../leaders.ts'
 import { runStep } from '../steps.ts'
@@ -31,12 +32,17 @@ interface RestoreResult {
   readonly gaps: readonly string[]
 }
 
-export async function restore(job: Job, options: RestoreOptions = {}): Promise<RestoreResult> {
+export async function restore(given: Job, options: RestoreOptions = {}): Promise<RestoreResult> {
+  const { archive, cluster, reporter } = given
+  const { isDryRun, spoolFolder } = options
+
   // The lease keeps a backup from pruning what the plan needs.
-  await using _lease = options.isDryRun ? undefined : await job.archive.protect(job.reporter.warn)
+  await using _lease = isDryRun ? undefined : await archive.protect(reporter.warn)
+  await using spool = isDryRun || spoolFolder === undefined ? undefined : await Spool.open(cluster.world, spoolFolder)
+  const job = { ...given, archive: archive.withSpool(spool) }
 
   const plan = await planRestore(job, options)
-  if (!options.isDryRun) await carryOut(job, plan)
+  if (!isDryRun) await carryOut(job, plan)
   return summarize(plan)
 }
 

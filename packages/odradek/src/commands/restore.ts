@@ -1,4 +1,6 @@
 // odradek restore: brings back topics or a whole cluster from a backup.
+import { tmpdir } from 'node:os'
+import { sep } from 'node:path'
 import { restore as restoreFrom } from '@odradek/backup'
 import { counted } from '@odradek/base'
 import { type CommandSpec, outputOption, readArguments } from './support/arguments.ts'
@@ -45,7 +47,8 @@ export async function restore(argv: readonly string[], io: CommandIo): Promise<n
     skippedGroups: args.texts('skip-group'),
     skippedTopics: args.texts('skip-topic'),
     isPartial: args.has('partial'),
-    isDryRun: args.has('dry-run')
+    isDryRun: args.has('dry-run'),
+    spoolFolder: args.rest[0].startsWith('s3://') ? tmpdir().split(sep).join('/') : undefined
   }
   return await withJob(args, io, async (job) => {
     const { topics, added, gaps } = await restoreFrom(job, options)

@@ -31,7 +31,8 @@ function drawWish(life: Life): Wish {
     skipsExisting: random.chance(0.2),
     skippedGroups: random.chance(0.1) ? [GROUP] : undefined,
     isPartial: random.chance(0.2),
-    isDryRun: random.chance(0.3)
+    isDryRun: random.chance(0.3),
+    spoolFolder: random.chance(0.3) ? '/tmp' : undefined
   }
   return { options, moment: asOf ?? numbered ?? last, location }
 }
