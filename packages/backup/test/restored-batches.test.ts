@@ -1,4 +1,4 @@
-// Batches that a restore cannot write as they are: those of the old formats, and those that name the CRC of another.
+// Batches that a restore cannot write as they are: old formats, expiring tombstones, and links to another's CRC.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { crc32 } from 'node:zlib'
@@ -33,6 +33,13 @@ test('a message of magic 1 is restored as a batch, with its time', async () => {
   assert.equal(batch.magic, 2)
   assert.equal(batch.maxTimestamp, 7)
   assert.deepEqual(values(batch), ['ab'])
+})
+
+test('a tombstone loses its delete horizon, so that it outlasts the values that are restored before it', async () => {
+  const tombstone = encodeBatch({ deleteHorizonMs: 500, records: [{ key: 'ann', value: null, timestamp: 7 }] })
+  const [batch] = await restored([tombstone])
+  assert.equal(batch.deleteHorizonMs, undefined)
+  assert.equal(decodeRecords(batch)[0].timestamp, 7)
 })
 
 const link = (crc: number) => `0000${int64(crc)}`

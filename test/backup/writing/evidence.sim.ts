@@ -397,3 +397,62 @@ scenario(
   },
   ONE_NODE
 )
+
+for (const { value, nextKey, expected } of [
+  { value: null, nextKey: 'cy', expected: 'ann=1 bob=1 cy=2' },
+  { value: 'aborted', nextKey: 'ann', expected: 'ann=1 bob=1 ann=2' }
+]) {
+  scenario(
+    `an aborted ${value === null ? 'tombstone' : 'value'} stays out when compaction has removed its marker`,
+    async (site) => {
+      await create(site, { 'cleanup.policy': 'compact' })
+      await write(site, 'ann=1')
+      await using producer = site.kafka.producer({ transactionalId: 'writer' })
+      const aborted = producer.transaction(async (open) => {
+        await open.send('orders', { key: 'ann', value })
+        await write(site, 'bob=1')
+        await site.backUp()
+        throw new Error('abort')
+      })
+      await assert.rejects(aborted, /abort/)
+      await producer.transaction((open) => open.send('orders', { key: nextKey, value: '2' }))
+
+      await configure(site, { ...COMPACTED, 'delete.retention.ms': '1' })
+      for (let cleaning = 0; cleaning < 4; cleaning++) {
+        await write(site, 'filler=1')
+        await site.sleep(1000)
+      }
+      await site.backUp()
+      assert.equal(await restored(site), expected)
+    }
+  )
+}
+
+scenario('a time is refused when a topic was compacted only between two backups', async (site) => {
+  await create(site)
+  await write(site, 'ann=1')
+  await site.backUp()
+
+  await write(site, 'bob=1')
+  const asOfMs = await removeBob(site, 'compaction')
+  await configure(site, { 'cleanup.policy': 'delete' })
+  await site.backUp()
+  await assert.rejects(restored(site, { asOfMs }), /orders-0 lacks records from offset 1 on/)
+})
+
+scenario(
+  'a time is refused when a partition has vanished with a return to older files',
+  async (site) => {
+    await create(site)
+    const goBack = await copyFiles(site)
+    await site.admin.createPartitions({ orders: { totalCount: 2 } })
+    await site.kafka.producer().send('orders', { partition: 1, value: 'undone' })
+    await site.backUp()
+    const asOfMs = site.now
+
+    await goBack()
+    await site.backUp()
+    await assert.rejects(restored(site, { asOfMs }), /orders had 2 partitions in backup 1, and has 1 in backup 2/)
+  },
+  ONE_NODE
+)

@@ -227,3 +227,22 @@ scenario('a fetched batch with a bad CRC is not saved', async (site) => {
     []
   )
 })
+
+scenario(
+  'a time has the listed position of a group that was deleted before the next backup',
+  async (site) => {
+    await create(site)
+    await write(site, 'a=1 b=2')
+    await site.admin.alterConsumerGroupOffsets('billing', [{ ...ORDERS, offset: 1 }])
+    await deny(site, 'READ', '__consumer_offsets')
+    await site.backUp()
+    const asOfMs = site.now
+
+    await site.admin.deleteConsumerGroups(['billing'])
+    await site.backUp()
+    await site.restore({ topics: ['orders'], newName: 'copy', asOfMs, skippedGroups: ['biling'] })
+    assert.deepEqual(await site.positions('billing'), { 'copy-0': 1 })
+    assert.match(site.warnings.join(), /--skip-group biling matches no group/)
+  },
+  WITH_ACLS
+)

@@ -133,15 +133,22 @@ function findRemoved(saved: RecordBatch, present: RecordBatch | undefined): Read
 interface KeyChange {
   readonly key: string
   readonly offset: number
-  readonly isLost: boolean
+  readonly isRemoved: boolean
+  readonly isTombstone: boolean
 }
 
-/** The keys whose last committed record is a value that the cluster has removed. A restore would bring them back. */
+/**
+ * The keys whose last committed record is a value that the cluster has removed. A restore would bring them back.
+ * A removed tombstone counts too if its own marker may be missing: it may be aborted, and a later commit would cover it.
+ */
 class LostKeys {
   readonly #offsets = new Map<string, number>()
   /** By producer id. */
   readonly #uncommitted = new Map<number, KeyChange[]>()
   #bytes = 0
+  #nextOffset = 0
+  /** The last offset so far that has no batch. */
+  #lastHole = -1
 
   get isEmpty(): boolean {
     return this.#offsets.size === 0
@@ -152,6 +159,9 @@ class LostKeys {
   }
 
   add(batch: RecordBatch, removed: ReadonlySet<number>): void {
+    if (batch.baseOffset > this.#nextOffset) this.#lastHole = batch.baseOffset - 1
+    this.#nextOffset = batch.nextOffset
+
     if (removed.size === 0 && this.#bytes === 0) return
     if (batch.isControl) {
       this.#endTransaction(batch)
@@ -159,9 +169,9 @@ class LostKeys {
     }
 
     for (const { key, value, offset } of decodeRecords(batch)) {
-      const isLost = value !== null && removed.has(offset)
       // No record replaces one without a key.
-      const change = { key: key === null ? `@${offset}` : `=${key.toString('latin1')}`, offset, isLost }
+      const name = key === null ? `@${offset}` : `=${key.toString('latin1')}`
+      const change = { key: name, offset, isRemoved: removed.has(offset), isTombstone: value === null }
       if (batch.isTransactional) this.#postpone(batch.producerId, change)
       else this.#apply(change)
     }
@@ -186,10 +196,11 @@ class LostKeys {
     }
   }
 
-  #apply({ key, offset, isLost }: KeyChange): void {
+  #apply({ key, offset, isRemoved, isTombstone }: KeyChange): void {
     // A transaction can commit after a later record of the same key.
     if (offset < (this.#offsets.get(key) ?? -1)) return
 
+    const isLost = isRemoved && (!isTombstone || this.#lastHole > offset)
     const sizeBefore = this.#offsets.size
     if (isLost) this.#offsets.set(key, offset)
     else this.#offsets.delete(key)

@@ -4,6 +4,7 @@
 // that retention or compaction removed before it was made. It may also be of another history, as after an unclean
 // election or a return to a copy of the files.
 import { isDeepStrictEqual } from 'node:util'
+import { SHARE_STATE_TOPIC } from '@odradek/base'
 import { decodeRecords } from '@odradek/protocol'
 import { offsetCount, type SavedLog, type SavedTopic, savedLogs } from '../archive/manifest.ts'
 import type { Job } from '../job.ts'
@@ -27,6 +28,8 @@ interface Copies {
   readonly earlierNumber: number
   readonly asOfMs: number
   readonly isCompacted: boolean
+  /** Offsets without a record are no sign of compaction. */
+  readonly hasOwnGaps: boolean
 }
 
 type SavedRecord = ReturnType<typeof decodeRecords>[number]
@@ -37,6 +40,7 @@ export async function findLogsAtTime(job: Job, source: Source): Promise<LogAtTim
   const earlierLogs = old === undefined ? [] : savedLogs(old)
   const earlierNumber = source.earlier?.number ?? 0
   const isCompacted = hasCompaction(topic) || hasCompaction(old)
+  const hasOwnGaps = !isCompacted && (topic.name === SHARE_STATE_TOPIC || mayHaveDelays(topic) || mayHaveDelays(old))
 
   const logs: LogAtTime[] = []
   for (const later of savedLogs(topic)) {
@@ -47,7 +51,7 @@ export async function findLogsAtTime(job: Job, source: Source): Promise<LogAtTim
       logs.push(alone(later))
     } else {
       const earlier = earlierLogs.at(later.partition)
-      logs.push(await joinCopies(job, { earlier, later, earlierNumber, asOfMs, isCompacted }))
+      logs.push(await joinCopies(job, { earlier, later, earlierNumber, asOfMs, isCompacted, hasOwnGaps }))
     }
   }
   return logs
@@ -57,12 +61,16 @@ function hasCompaction(topic: SavedTopic | undefined): boolean {
   return { ...topic?.inherited, ...topic?.configs }['cleanup.policy']?.includes('compact') ?? false
 }
 
+function mayHaveDelays(topic: SavedTopic | undefined): boolean {
+  return 'odradek.deliver.at.enable' in { ...topic?.inherited, ...topic?.configs }
+}
+
 function alone(log: SavedLog): LogToRestore {
   return { ...log, certainOffset: 0, pieces: [log] }
 }
 
 async function joinCopies(job: Job, copies: Copies): Promise<LogAtTime> {
-  const { earlier, later, earlierNumber, asOfMs, isCompacted } = copies
+  const { earlier, later, earlierNumber, asOfMs, hasOwnGaps } = copies
   if (earlier === undefined) return await takeLater(job, copies)
 
   const certainOffset = earlier.cutOffset
@@ -83,8 +91,9 @@ async function joinCopies(job: Job, copies: Copies): Promise<LogAtTime> {
   // Version 1 has recorded no proof, so its series has to do.
   const hasProof = later.provenSince === undefined ? !wasCopiedAgain : later.provenSince <= earlierNumber
   const isProven = hasProof || offsetCount(earlier) === 0
-  if (isProven && !isCompacted && !wasCopiedAgain) return joined
+  if (isProven && hasOwnGaps && !wasCopiedAgain) return joined
 
+  // Holes are looked for under every policy, because it may have been another one between the backups.
   const isOneHistory = isProven || (wasCopiedAgain && (await sharesLastRecord(job, { earlier, later })))
   const { firstHole, firstLate } = await inspect(job, added, asOfMs)
   if (firstHole === undefined) {

@@ -22,7 +22,8 @@ const REQUEST_BYTES = 1024 * 1024
 /** A batch and a segment count their offsets in 31 bits. */
 const EMPTY_OFFSETS_MAX = 2 ** 31 - 1
 const NEXT_CRC_POSITION = 2
-const TRANSACTIONAL = batchAttributes({ compressionId: 0, isTransactional: true })
+/** With its delete horizon, the first cleaning would remove a tombstone whose older values a consumer has just read. */
+const DROPPED_ATTRIBUTES = batchAttributes({ compressionId: 0, isTransactional: true, hasDeleteHorizon: true })
 
 interface PartitionRestore {
   /** The saved batches, a chunk at a time. */
@@ -121,8 +122,9 @@ function plainBatch(batch: RecordBatch, endOffset: number): RecordBatch | undefi
   const { buffer, position, magic } = batch
   if (magic >= 2 && batch.baseOffset >= endOffset) return undefined
   if (magic < 2 || batch.nextOffset > endOffset) return encodeAgain(batch, endOffset)
-  if (!batch.hasProducerId) return batch
-  buffer.writeInt16BE(batch.attributes & ~TRANSACTIONAL, position + BatchLayout.attributes)
+  if (!batch.hasProducerId && batch.deleteHorizonMs === undefined) return batch
+
+  buffer.writeInt16BE(batch.attributes & ~DROPPED_ATTRIBUTES, position + BatchLayout.attributes)
   buffer.fill(0xff, position + BatchLayout.producerId, position + BatchLayout.recordsCount)
   updateCrc(buffer, position)
   return batch

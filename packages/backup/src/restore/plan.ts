@@ -101,10 +101,13 @@ function leaveOutTaken(
 
 async function readContents(planning: Planning, targets: readonly Target[]): Promise<PlannedTopic[]> {
   const topics: PlannedTopic[] = []
+  const unmatched = new Set(planning.options.skippedGroups)
 
   for (const ofBackup of Map.groupBy(targets, ({ source }) => source.manifest).values()) {
     const sources = ofBackup.map(({ source }) => source)
     const contents = await scanBackup(planning, sources)
+    for (const { group } of contents.positions) unmatched.delete(group)
+
     const wanted = contents.positions.filter(({ group }) => !planning.options.skippedGroups?.includes(group))
     const selectionsByTopic = Map.groupBy(contents.selections, ({ log }) => log.topic)
     const positionsByTopic = Map.groupBy(wanted, ({ topic }) => topic)
@@ -116,6 +119,8 @@ async function readContents(planning: Planning, targets: readonly Target[]): Pro
       topics.push({ ...target, selections, positions })
     }
   }
+
+  for (const group of unmatched) planning.reporter.warn(`--skip-group ${group} matches no group with saved positions.`)
   return topics
 }
 

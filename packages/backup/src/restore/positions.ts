@@ -78,11 +78,12 @@ export function findListedPositions(
   let positions = inTopic(manifest)
   if (asOfMs !== Infinity) {
     const known = new Map(inTopic(earlierTopic(source) && earlier).map((at) => [positionName(at), at]))
-    positions = positions.map((at) => {
+    for (const at of positions) {
       const old = known.get(positionName(at)) ?? { ...at, offset: topic.partitions[at.partition].startOffset }
       if (old.offset !== at.offset) reportUnknownPosition(planning, at)
-      return old
-    })
+      known.set(positionName(at), old)
+    }
+    positions = [...known.values()]
   }
   if (list === 'groupPositions' || positions.length === 0) return positions
 

@@ -83,7 +83,7 @@ export class Selection<Log extends LogToRestore = LogToRestore> {
     if (!batch.isControl && batch.maxTimestamp >= 0) this.oldestMs = Math.min(this.oldestMs, batch.maxTimestamp)
     if (!batch.isTransactional) this.#addPlain(batch)
     else if (batch.isControl) this.#addMarker(batch)
-    else this.#parts(batch).open ??= { firstOffset: batch.baseOffset, epoch: batch.producerEpoch }
+    else this.#addTransactional(batch)
   }
 
   /** Drops the parts that are open where batches are missing: their markers may be among those, and may be aborts. */
@@ -117,6 +117,17 @@ export class Selection<Log extends LogToRestore = LogToRestore> {
     if (batch.baseOffset >= this.#plainEndOffset) return
     const first = decodeRecords(batch).find(({ timestamp }) => timestamp > asOfMs)
     if (first !== undefined) this.#plainEndOffset = first.offset
+  }
+
+  #addTransactional(batch: RecordBatch): void {
+    const parts = this.#parts(batch)
+
+    // Compaction has removed the marker of the open part. So that was aborted, or later records have replaced it.
+    if (parts.open !== undefined && parts.open.epoch !== batch.producerEpoch) {
+      parts.aborted.push(parts.open.firstOffset, batch.baseOffset)
+      parts.open = undefined
+    }
+    parts.open ??= { firstOffset: batch.baseOffset, epoch: batch.producerEpoch }
   }
 
   #addMarker(marker: RecordBatch): void {

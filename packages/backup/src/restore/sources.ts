@@ -64,6 +64,7 @@ async function chooseSource(planning: Planning, history: History, name: string):
   if (after === undefined || before?.manifest.timeMs === asOfMs) return ofBefore
 
   if (before?.topic.topicId === after.topic.topicId) {
+    reportLostPartitions(planning, { before, after })
     return await withPartitionsOfTime(planning, { ...after, earlier: before.manifest, asOfMs })
   }
 
@@ -77,6 +78,15 @@ async function chooseSource(planning: Planning, history: History, name: string):
 
   planning.reporter.warn(`${name} is left out: no record or backup shows that it existed at that time.`)
   return undefined
+}
+
+/** A topic has fewer partitions than before when the cluster has returned to older files. */
+function reportLostPartitions({ gaps }: Planning, { before, after }: { before: Copy; after: Copy }): void {
+  const [had, has] = [before, after].map(({ topic }) => topic.partitions.length)
+  if (has >= had) return
+
+  const earlier = `${before.topic.name} had ${had} partitions in backup ${before.manifest.number}`
+  gaps.add(`${earlier}, and has ${has} in backup ${after.manifest.number}, so the others are left out.`)
 }
 
 /** Leaves out the partitions that were added between the two backups, unless one of them was in use at the time. */
