@@ -231,8 +231,13 @@ test("a table's files get the catalog's keys for the longest fitting prefix, and
     config: { 's3.access-key-id': `key${id}`, 's3.secret-access-key': 's' }
   }))
   lake.vended = { 'storage-credentials': keys }
-  await (await load()).files.list('s3://lake/a')
-  assert.match(String(lake.requests.at(-1)?.headers.authorization), /=key1\//)
+  const { files } = await load()
+  const findKey = async (path: string) => {
+    await files.write(path, Buffer.of())
+    return /=(key\d)\//.exec(String(lake.requests.at(-1)?.headers.authorization))?.[1]
+  }
+  const paths = ['s3://lake/db.t/a', 's3://lake/a', 's3a://lake/db.t-other/a']
+  assert.deepEqual(await Array.fromAsync(paths, findKey), ['key1', 'key0', 'key2'])
   lake.vended = { config: { 's3.sse.type': 'custom' } }
   await assert.rejects(load(), /custom is not supported/)
   Object.assign(lake.metadata, { location: 'gs://lake' })

@@ -53,7 +53,9 @@ const CURES_MAX = 3
 function s3BucketUrl({ name, region, endpoint, usesPathStyle }: S3Bucket): string {
   const url = new URL(endpoint ?? `https://s3.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`)
   const path = url.pathname.replace(/\/+$/, '')
-  return usesPathStyle ? `${url.origin}${path}/${name}` : `${url.protocol}//${name}.${url.host}${path}`
+  // An IP address has no subdomains, so AWS's own clients use a path there too.
+  const isAddress = /^(\[|[\d.]+$)/.test(url.hostname)
+  return usesPathStyle || isAddress ? `${url.origin}${path}/${name}` : `${url.protocol}//${name}.${url.host}${path}`
 }
 
 /** The end of a multipart upload sends its status before it knows the result. */

@@ -18,7 +18,7 @@ import type { HttpRequest, HttpResponse } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
 import { ownConnectors } from '../src/index.ts'
 import { isConverted } from '../src/s3/compatibility.ts'
-import { Credentials } from '../src/s3/credentials.ts'
+import { Credentials, readCredentialsOptions } from '../src/s3/credentials.ts'
 import { openSink, type Response } from './sinks.ts'
 
 const base = {
@@ -588,7 +588,7 @@ test('files by the clock have no gaps, and ignored tombstones go only to a queue
 test('a task that has never had credentials fails, and one that cannot renew them waits', async (t) => {
   const keys = [undefined, { accessKeyId: 'a', secretAccessKey: 's' }]
   t.mock.method(AwsCredentialsSource.prototype, 'get', async () => keys.shift() ?? assert.fail('no keys'))
-  const credentials = new Credentials(node, base)
+  const credentials = new Credentials(node, readCredentialsOptions(base))
   const outcomes = await Array.fromAsync([1, 2, 3], () =>
     credentials.get().then(
       () => 'found',
@@ -600,7 +600,7 @@ test('a task that has never had credentials fails, and one that cannot renew the
     ['own.Provider', /Java classes/],
     ['io.confluent.connect.s3.auth.AwsAssumeRoleCredentialsProvider', /role.arn/]
   ] as const)
-    assert.throws(() => new Credentials(node, { 's3.credentials.provider.class': name }), message)
+    assert.throws(() => readCredentialsOptions({ 's3.credentials.provider.class': name }), message)
 })
 
 test('a record is converted to the schema of its file only if each of its values has a place there', () => {

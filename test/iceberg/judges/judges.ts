@@ -8,7 +8,13 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { eventually } from '../../client/eventually.ts'
 import { freePort } from '../../interop/support/brokers.ts'
-import { compiledJava, icebergClassPath, lightJava, pythonWithClients } from '../../interop/support/toolchains.ts'
+import {
+  compiledJava,
+  icebergClassPath,
+  lightJava,
+  nessieServer,
+  pythonWithClients
+} from '../../interop/support/toolchains.ts'
 
 export type JudgedRow = Record<string, unknown>
 
@@ -43,17 +49,10 @@ function start([program, ...args]: readonly string[]) {
 }
 
 /** The warehouse is in `dir`. */
-export async function startCatalog(dir: string) {
+export async function startCatalog(dir: string, classPath = installJudges().classPath) {
   const warehouse = `file://${join(dir, 'warehouse')}`
   const flags = ['-Xmx400m', ...lightJava, QUIET, `-Djava.io.tmpdir=${dir}`]
-  const { output, waitFor, stop } = start([
-    'java',
-    ...flags,
-    '-cp',
-    installJudges().classPath,
-    'IcebergJudge',
-    warehouse
-  ])
+  const { output, waitFor, stop } = start(['java', ...flags, '-cp', classPath, 'IcebergJudge', warehouse])
   const port = () => /^(\d+)\n/m.exec(output())?.[1]
   await waitFor(() => port() !== undefined)
   const uri = `http://127.0.0.1:${port()}`
@@ -80,9 +79,37 @@ export async function startCatalog(dir: string) {
   }
 }
 
+/** Nessie in memory, with the warehouse `s3://records/nessie` at the server that AWS's variables name. */
+export async function startNessie(dir: string, aws: Record<string, string>) {
+  const [port, managementPort] = [await freePort(), await freePort()]
+  const s3 = 'nessie.catalog.service.s3.default-options'
+  const properties = {
+    'java.io.tmpdir': dir,
+    'quarkus.http.host': '127.0.0.1',
+    'quarkus.http.port': port,
+    'quarkus.management.host': '127.0.0.1',
+    'quarkus.management.port': managementPort,
+    'quarkus.otel.sdk.disabled': true,
+    'nessie.catalog.default-warehouse': 'lake',
+    'nessie.catalog.warehouses.lake.location': 's3://records/nessie',
+    [`${s3}.endpoint`]: aws.AWS_ENDPOINT_URL_S3,
+    [`${s3}.region`]: aws.AWS_REGION,
+    [`${s3}.path-style-access`]: true,
+    [`${s3}.access-key`]: 'urn:nessie-secret:quarkus:keys',
+    'keys.name': aws.AWS_ACCESS_KEY_ID,
+    'keys.secret': aws.AWS_SECRET_ACCESS_KEY
+  }
+  const flags = Object.entries(properties).map(([name, value]) => `-D${name}=${value}`)
+  const { java, jar } = nessieServer()
+  const { output, waitFor, stop } = start([java, '-Xmx600m', ...lightJava, ...flags, '-jar', jar])
+  const uri = `http://127.0.0.1:${port}/iceberg`
+  await waitFor(async () => (await fetch(`${uri}/v1/config`).catch(() => undefined))?.ok === true)
+  return { uri, output, [Symbol.asyncDispose]: stop }
+}
+
 export async function readWithPython(
   catalogUri: string,
-  scans: readonly { table: string; filter?: string }[]
+  scans: readonly { table: string; filter?: string; properties?: Record<string, string> }[]
 ): Promise<{ types: Record<string, string>; rows: JudgedRow[] }[]> {
   const args = [join(import.meta.dirname, 'read.py'), catalogUri, JSON.stringify(scans)]
   return JSON.parse((await promisify(execFile)(installJudges().python, args, { maxBuffer: 64 << 20 })).stdout)

@@ -4,6 +4,7 @@ import math
 import sys
 
 from pyiceberg.catalog.rest import RestCatalog
+from pyiceberg.io.pyarrow import PyArrowFileIO
 from pyiceberg.table import StaticTable
 
 
@@ -22,6 +23,8 @@ def plain(value):
 def read(scan):
     name = scan["table"]
     table = StaticTable.from_metadata(name) if "/" in name else RestCatalog("judge", uri=sys.argv[1]).load_table(name)
+    if "properties" in scan:
+        table.io = PyArrowFileIO(scan["properties"])
     found = table.scan(row_filter=scan.get("filter", "true")).to_arrow()
     types = {field.name: f"{field.type}{'' if field.nullable else ' not null'}" for field in found.schema}
     return {"types": types, "rows": plain(found.to_pylist())}

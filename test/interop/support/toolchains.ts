@@ -275,6 +275,20 @@ export const connect44ClassPath = (): string => kafka44ClassPath() + delimiter +
 /** The workers of Kafka Connect with Apache Iceberg's sink, reader and REST catalog. */
 export const icebergClassPath = (): string => connectClassPath() + delimiter + mavenClassPath('iceberg')
 
+/** Iceberg 1.8's reader and REST catalog, and the Jetty of Kafka Connect. */
+export const iceberg18ClassPath = (): string => connectClassPath() + delimiter + mavenClassPath('iceberg18')
+
+/** The server of Nessie, which Maven Central lacks for the latest versions, and the Java 21 that it needs. */
+export function nessieServer(): { java: string; jar: string } {
+  const version = '0.99.0'
+  const dir = cached(`nessie-server-${version}`, (target) => {
+    const artifact = `org.projectnessie.nessie:nessie-quarkus:${version}:jar:runner`
+    run('mvn', ['-q', '-B', 'dependency:copy', `-Dartifact=${artifact}`, `-DoutputDirectory=${target}`])
+    run('micromamba', ['create', '-q', '-y', '-p', join(target, 'env'), '-c', 'conda-forge', 'openjdk=21'])
+  })
+  return { java: join(dir, 'env/lib/jvm/bin/java'), jar: join(dir, `nessie-quarkus-${version}-runner.jar`) }
+}
+
 /** A `plugin.path` with Debezium's PostgreSQL source, its transforms and its JDBC sink. */
 export function debeziumPlugins(): string {
   const pom = join(repositoryRoot, 'test/interop/java/debezium.xml')

@@ -71,6 +71,9 @@ const definitions = definePluginSettings({
   'iceberg.catalog.warehouse': text(
     'An absolute path or `s3://BUCKET/PREFIX`; for a REST catalog, what that asks for.'
   ),
+  'iceberg.catalog.new-tables.location': text(
+    'For a REST catalog that chooses no location: new tables go to `NAMESPACE/TABLE` below this one.'
+  ),
   'iceberg.catalog.token': secret('A bearer token.'),
   'iceberg.catalog.credential': secret('`ID:SECRET` for OAuth 2.'),
   'iceberg.catalog.oauth2-server-uri': text("The server of tokens; default: the catalog's `v1/oauth/tokens`."),
@@ -96,6 +99,10 @@ const definitions = definePluginSettings({
   ),
   'iceberg.catalog.s3.secret-access-key': secret('The secret of that key.'),
   'iceberg.catalog.s3.session-token': secret('The token of that key.'),
+  'iceberg.catalog.s3.remote-signing-enabled': text(
+    'With `true` a REST catalog signs the requests to S3; default: if it offers that, and the sink has no keys.'
+  ),
+  'iceberg.catalog.s3.delete-enabled': text('With `false` no file is removed from S3.'),
   'iceberg.catalog.s3.sse.type': {
     ...setting.oneOf(['none', 's3', 'kms', 'dsse-kms']),
     doc: 'Encryption by S3, with the key `iceberg.catalog.s3.sse.key`.'
@@ -147,7 +154,6 @@ export const icebergClass: SinkClass = {
   unsupported: {
     'iceberg.hadoop-conf-dir': '',
     'iceberg.tables.cdc-field': '',
-    'iceberg.catalog.s3.remote-signing-enabled': 'false',
     'iceberg.catalog.s3.access-grants.enabled': 'false',
     'iceberg.tables.auto-create-props.format-version': '2',
     'iceberg.tables.auto-create-props.write.format.default': 'parquet',
@@ -174,6 +180,8 @@ function readCatalog(settings: Settings): { isRest: boolean; catalog: Settings }
   if (type === 'rest') checkHttpUrl(required(settings, `${CATALOG}uri`), { setting: `${CATALOG}uri` })
   else if (!isOnDisk(required(settings, `${CATALOG}warehouse`)) && !isInBucket(catalog.warehouse))
     refuse(`${CATALOG}warehouse`, 'it must be an absolute path or s3://BUCKET/PREFIX')
+  if (type === 'hadoop' && catalog['s3.remote-signing-enabled']?.toLowerCase() === 'true')
+    refuse(`${CATALOG}s3.remote-signing-enabled`, 'only a REST catalog can sign requests')
   if ('io-impl' in catalog && !/\.(S3|Hadoop|Resolving)FileIO$/.test(catalog['io-impl']))
     refuse(`${CATALOG}io-impl`, `${catalog['io-impl']} is not supported; files are in S3 or in a folder`)
   checkProviderClass(settings, `${CATALOG}client.credentials-provider`)

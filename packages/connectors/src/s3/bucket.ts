@@ -5,7 +5,7 @@ import { type S3Bucket, S3Client, s3ErrorKind } from '@odradek/aws'
 import { RetriableError, type Settings, type SinkContext } from '@odradek/connect'
 import type { HttpResponse, World } from '@odradek/world'
 import { exchange, StatusError } from '../http-client.ts'
-import { Credentials } from './credentials.ts'
+import { Credentials, readCredentialsOptions } from './credentials.ts'
 import { readBucketProxy, readTags, s3Settings } from './settings.ts'
 
 const LAST_OFFSET = 'x-amz-meta-last-offset'
@@ -46,7 +46,7 @@ export async function openBucket(
 ): Promise<Bucket> {
   const client = new S3Client({
     bucket: readBucket(settings),
-    credentials: new Credentials(world, settings),
+    credentials: new Credentials(world, readCredentialsOptions(settings)),
     clock: world.clock,
     request: (request) => exchange(world, request).catch(unlessTemporary)
   })

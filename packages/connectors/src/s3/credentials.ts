@@ -1,4 +1,4 @@
-// The credentials of the S3 sink: the keys in its settings, or those that AWS's chain of providers finds; and a role that they assume.
+// The credentials of the sinks for S3 and Iceberg: the keys in their settings, or those that AWS's chain of providers finds; and a role that they assume.
 
 import { type AwsCredentials, type AwsCredentialsOptions, AwsCredentialsSource } from '@odradek/aws'
 import { RetriableError, required, type Settings } from '@odradek/connect'
@@ -37,8 +37,8 @@ export class Credentials {
   readonly #source: AwsCredentialsSource
   #wasFound = false
 
-  constructor(world: World, settings: Settings) {
-    this.#source = new AwsCredentialsSource(world, readCredentialsOptions(settings))
+  constructor(world: World, options: AwsCredentialsOptions) {
+    this.#source = new AwsCredentialsSource(world, options)
   }
 
   get(): Promise<AwsCredentials> {

@@ -2,7 +2,6 @@
 
 import { hash } from 'node:crypto'
 import {
-  AwsCredentialsSource,
   environmentSettings,
   S3Client,
   type S3Credentials,
@@ -11,9 +10,10 @@ import {
   s3ErrorKind
 } from '@odradek/aws'
 import { RetriableError, type Settings, withPrefix } from '@odradek/connect'
-import type { HttpResponse, World } from '@odradek/world'
+import type { HttpRequest, HttpResponse, World } from '@odradek/world'
 import { exchange } from '../../http-client.ts'
 import { formatTags, unlessTemporary } from '../../s3/bucket.ts'
+import { Credentials } from '../../s3/credentials.ts'
 import { type ByteRange, type Files, isInBucket, MissingFileError, retried } from './files.ts'
 
 const FILE_BYTES_MAX = 1024 * 1024 * 1024
@@ -26,6 +26,15 @@ const WORDING = {
   permissions: 's3:PutObject, s3:GetObject, s3:DeleteObject and s3:ListBucket'
 }
 
+/** How the requests for some files are signed. */
+export interface Access {
+  readonly credentials: S3Credentials
+  /** Replaces the signature. */
+  sign?(request: HttpRequest): Promise<HttpRequest>
+  /** For a request that is denied. */
+  readonly advice?: string
+}
+
 export function awsRegion(properties: Settings): string {
   return properties['s3.region'] ?? properties['client.region'] ?? environmentSettings().region ?? 'us-east-1'
 }
@@ -36,7 +45,7 @@ export function awsKeys(properties: Settings, prefix: 's3.' | 'rest.') {
   return { accessKeyId, secretAccessKey: others['secret-access-key'], sessionToken: others['session-token'] }
 }
 
-export function awsCredentials(world: World, properties: Settings, prefix: 's3.' | 'rest.'): AwsCredentialsSource {
+export function awsCredentials(world: World, properties: Settings, prefix: 's3.' | 'rest.'): S3Credentials {
   const { arn, region, ...others } = withPrefix(properties, 'client.assume-role.')
   const role = {
     arn,
@@ -44,7 +53,7 @@ export function awsCredentials(world: World, properties: Settings, prefix: 's3.'
     externalId: others['external-id'],
     stsRegion: region ?? awsRegion(properties)
   }
-  return new AwsCredentialsSource(world, { keys: awsKeys(properties, prefix), ...(arn && { role }) })
+  return new Credentials(world, { keys: awsKeys(properties, prefix), ...(arn && { role }) })
 }
 
 function putHeaders(properties: Settings): Settings {
@@ -70,14 +79,15 @@ function parseLocation(location: string): { name: string; key: string } {
 export class BucketFiles implements Files {
   readonly #world: World
   readonly #properties: Settings
-  readonly #credentials: S3Credentials
+  readonly #findAccess: (location: string) => Access
   readonly #headers: Settings
-  readonly #clients = new Map<string, S3Client>()
+  /** By access and bucket. */
+  readonly #clients = new Map<Access, Map<string, S3Client>>()
 
-  constructor(world: World, properties: Settings, credentials: S3Credentials) {
+  constructor(world: World, properties: Settings, findAccess: (location: string) => Access) {
     this.#world = world
     this.#properties = properties
-    this.#credentials = credentials
+    this.#findAccess = findAccess
     this.#headers = putHeaders(properties)
   }
 
@@ -102,6 +112,7 @@ export class BucketFiles implements Files {
   }
 
   async remove(location: string): Promise<void> {
+    if (this.#properties['s3.delete-enabled']?.toLowerCase() === 'false') return
     await this.#send(location, { method: 'DELETE' }, 404)
   }
 
@@ -126,26 +137,30 @@ export class BucketFiles implements Files {
 
   #send(location: string, request: Omit<S3Request, 'key'>, expectedStatus?: number): Promise<HttpResponse> {
     const { name, key } = parseLocation(location)
-    const client = this.#clients.get(name) ?? this.#createClient(name)
-    this.#clients.set(name, client)
+    const access = this.#findAccess(location)
+    const clients = this.#clients.get(access) ?? new Map<string, S3Client>()
+    const client = clients.get(name) ?? this.#createClient(name, access)
+    this.#clients.set(access, clients.set(name, client))
+
     return retried(this.#world, async () => {
       const response = await client.send({ ...request, key })
       const { status } = response
       if (status < 300 || (status === expectedStatus && s3ErrorCode(response) !== 'NoSuchBucket')) return response
-      const message = `the bucket ${name} refuses a request ${client.explain(response, WORDING)}`
+      const advice = status === 403 && access.advice ? `; ${access.advice}` : ''
+      const message = `the bucket ${name} refuses a request ${client.explain(response, WORDING)}${advice}`
       throw status === 409 || s3ErrorKind(response) === 'temporary' ? new RetriableError(message) : new Error(message)
     })
   }
 
-  #createClient(name: string): S3Client {
+  #createClient(name: string, { credentials, sign }: Access): S3Client {
     const endpoint = this.#properties['s3.endpoint'] ?? environmentSettings().s3Endpoint
     const style = this.#properties['s3.path-style-access']?.toLowerCase()
     const usesPathStyle = style === undefined ? endpoint !== undefined || name.includes('.') : style === 'true'
     return new S3Client({
       bucket: { name, region: awsRegion(this.#properties), adoptsRegion: true, endpoint, usesPathStyle },
-      credentials: this.#credentials,
+      credentials,
       clock: this.#world.clock,
-      request: (request) => exchange(this.#world, request).catch(unlessTemporary)
+      request: async (request) => exchange(this.#world, (await sign?.(request)) ?? request).catch(unlessTemporary)
     })
   }
 }

@@ -42,9 +42,8 @@ export class FolderCatalog implements Catalog {
   constructor(world: World, properties: Settings) {
     this.#world = world
     this.#warehouse = properties.warehouse.replace(/\/+$/, '')
-    this.files = isInBucket(this.#warehouse)
-      ? new BucketFiles(world, properties, awsCredentials(world, properties, 's3.'))
-      : new DiskFiles(world)
+    const access = { credentials: awsCredentials(world, properties, 's3.') }
+    this.files = isInBucket(this.#warehouse) ? new BucketFiles(world, properties, () => access) : new DiskFiles(world)
   }
 
   location(name: string): string {

@@ -1,56 +1,106 @@
 // Requests to a REST catalog with its login: a token, OAuth 2 with client credentials, a password, or AWS's signature.
 
 import { hash } from 'node:crypto'
-import { type AwsCredentialsSource, AwsSigner, encodeComponent, SIGNATURE_ALGORITHM } from '@odradek/aws'
-import { type Settings, withPrefix } from '@odradek/connect'
+import { AwsSigner, encodeComponent, type S3Credentials, SIGNATURE_ALGORITHM } from '@odradek/aws'
+import { isJsonObject } from '@odradek/base'
+import { RetriableError, type Settings, withPrefix } from '@odradek/connect'
 import type { HttpResponse, World } from '@odradek/world'
 import { parseObject } from '../../http/oauth.ts'
-import { basicAuthorization, exchange } from '../../http-client.ts'
+import { basicAuthorization, exchange, type Request, StatusError } from '../../http-client.ts'
 import { awsCredentials, awsRegion } from './bucket-files.ts'
-import { formatJson } from './metadata.ts'
+import { formatJson, parseJson } from './metadata.ts'
 
 /** The specification has 419 for a token that has expired. */
-const LOGIN_STATUSES = [401, 419]
+export const LOGIN_STATUSES = [401, 419]
+const REASON_CHARACTERS_MAX = 500
+const TOKEN_TYPE = 'urn:ietf:params:oauth:token-type:'
+/** In the order in which Java prefers them. */
+const TOKEN_TYPES = ['id_token', 'access_token', 'jwt', 'saml2', 'saml1'].map((name) => TOKEN_TYPE + name)
+
+interface Extras {
+  /** What the catalog has sent with a table. Its token replaces the session's. */
+  readonly config?: Settings | undefined
+  readonly headers?: Settings
+}
+
+/** What the catalog or the server of tokens says about an error, after a colon. */
+function findReason(body: Buffer): string {
+  const { error, error_description: description } = parseObject(body)
+  const parts = isJsonObject(error) ? [error.message] : [error, description]
+  const reason = parts.filter((part) => typeof part === 'string').join(': ')
+  return reason && `: ${reason.slice(0, REASON_CHARACTERS_MAX)}`
+}
+
+export function parseResponse<T>({ status, body }: HttpResponse, action: string): T {
+  if (status < 300 && /^\s*\{/.test(body.toString('utf8', 0, 100))) return parseJson(body)
+  throw new Error(`the catalog refuses to ${action} (HTTP ${status})${findReason(body)}`)
+}
+
+const lowerCaseNames = (headers: Settings): Settings =>
+  Object.fromEntries(Object.entries(headers).map(([name, value]) => [name.toLowerCase(), value]))
+
+const configuredHeaders = (properties: Settings): Settings => lowerCaseNames(withPrefix(properties, 'header.'))
+
+export const hasTableToken = (config: Settings = {}): boolean =>
+  ['token', ...TOKEN_TYPES].some((name) => Object.hasOwn(config, name))
 
 export class RestSession {
   readonly #world: World
-  readonly #properties: Settings
-  readonly #headers: Settings
-  readonly #aws: AwsCredentialsSource | undefined
+  /** By the configuration of a table that has a token to exchange. */
+  readonly #exchanged = new WeakMap<Settings, string>()
+  #properties: Settings = {}
+  #aws: S3Credentials | undefined
   #token: string | undefined
   #renewAtMs = Number.NEGATIVE_INFINITY
 
   constructor(world: World, properties: Settings) {
     this.#world = world
+    this.configure(properties)
+  }
+
+  /** A login that the new properties do not change goes on. */
+  configure(properties: Settings): void {
+    const before = this.#properties
     this.#properties = properties
-    const headers = Object.entries(withPrefix(properties, 'header.'))
-    this.#headers = Object.fromEntries(headers.map(([name, value]) => [name.toLowerCase(), value]))
     const isSigned = /true|sigv4/i.test(`${properties['rest.sigv4-enabled']} ${properties['rest.auth.type']}`)
-    this.#aws = isSigned ? awsCredentials(world, properties, 'rest.') : undefined
-    this.#token = properties.token
+    this.#aws = isSigned ? (this.#aws ?? awsCredentials(this.#world, properties, 'rest.')) : undefined
+    if (properties.token !== before.token) this.#token = properties.token
+    if (properties.credential !== before.credential) this.#renewAtMs = Number.NEGATIVE_INFINITY
   }
 
   /** A POST with a body, and a GET without. */
-  async send(url: string, body?: object): Promise<HttpResponse> {
+  async send(url: string, body?: object, { config = {}, headers: more = {} }: Extras = {}): Promise<HttpResponse> {
+    const headers = { ...configuredHeaders(config), ...lowerCaseNames(more) }
     const canRenew = this.#properties.credential !== undefined
     if (canRenew && this.#world.clock.monotonicMs() >= this.#renewAtMs) await this.#renewToken()
-    const response = await this.#sendOnce(url, body)
+    if (hasTableToken(config)) return await this.#sendOnce(url, body, headers, await this.#findTableToken(config))
+
+    const response = await this.#sendOnce(url, body, headers, this.#token)
     if (!canRenew || !LOGIN_STATUSES.includes(response.status)) return response
     await this.#renewToken()
-    return await this.#sendOnce(url, body)
+    return await this.#sendOnce(url, body, headers, this.#token)
   }
 
-  async #sendOnce(url: string, content: object | undefined): Promise<HttpResponse> {
+  async #sendOnce(url: string, content: object | undefined, more: Settings, token?: string): Promise<HttpResponse> {
     const { 'rest.auth.basic.username': user, 'rest.auth.basic.password': password } = this.#properties
     const body = content && formatJson(content)
     const method = body === undefined ? 'GET' : 'POST'
     const headers: Settings = {
       'content-type': 'application/json',
-      ...(this.#token === undefined ? basicAuthorization(user, password) : { authorization: `Bearer ${this.#token}` }),
-      ...this.#headers
+      ...(token === undefined ? basicAuthorization(user, password) : { authorization: `Bearer ${token}` }),
+      ...configuredHeaders(this.#properties),
+      ...more
     }
     const request = { url, method, body, headers } as const
-    return await exchange(this.#world, { ...request, headers: await this.#sign(request) })
+    return await this.#exchange({ ...request, headers: await this.#sign(request) })
+  }
+
+  #exchange(request: Request): Promise<HttpResponse> {
+    return exchange(this.#world, request).catch((error) => {
+      if (!(error instanceof StatusError)) throw error
+      const { message, response, retryAfterMs } = error
+      throw new RetriableError(message + findReason(response.body), { cause: error, retryAfterMs })
+    })
   }
 
   async #sign(request: { url: string; method: string; body?: string; headers: Settings }): Promise<Settings> {
@@ -80,25 +130,51 @@ export class RestSession {
   }
 
   async #renewToken(): Promise<void> {
-    const { credential, scope = 'catalog', audience, resource, uri } = this.#properties
+    const { credential } = this.#properties
     const colon = credential.indexOf(':')
-    const form = new URLSearchParams({
+    const { token, seconds } = await this.#fetchToken('iceberg.catalog.credential', {
       grant_type: 'client_credentials',
       ...(colon >= 0 && { client_id: credential.slice(0, colon) }),
-      client_secret: credential.slice(colon + 1),
-      scope,
-      ...(audience && { audience }),
-      ...(resource && { resource })
+      client_secret: credential.slice(colon + 1)
     })
-    const { status, body } = await exchange(this.#world, {
+    this.#token = token
+    this.#renewAtMs = this.#world.clock.monotonicMs() + 0.9 * seconds * 1000
+  }
+
+  /** A token of one of the types of RFC 8693 is exchanged for a bearer token. */
+  async #findTableToken(config: Settings): Promise<string> {
+    const known = config.token ?? this.#exchanged.get(config)
+    if (known !== undefined) return known
+
+    const [type] = TOKEN_TYPES.filter((name) => Object.hasOwn(config, name))
+    const actor = this.#token
+    const grant = {
+      grant_type: 'urn:ietf:params:oauth:grant-type:token-exchange',
+      subject_token: config[type],
+      subject_token_type: type,
+      ...(actor && { actor_token: actor, actor_token_type: `${TOKEN_TYPE}access_token` })
+    }
+    const { token } = await this.#fetchToken("the table's token", grant, actor)
+    this.#exchanged.set(config, token)
+    return token
+  }
+
+  async #fetchToken(what: string, grant: Settings, bearer?: string): Promise<{ token: string; seconds: number }> {
+    const { scope = 'catalog', audience, resource, uri } = this.#properties
+    const form = new URLSearchParams({ ...grant, scope, ...(audience && { audience }), ...(resource && { resource }) })
+    const { status, body } = await this.#exchange({
       url: new URL(this.#properties['oauth2-server-uri'] ?? 'v1/oauth/tokens', uri.replace(/\/*$/, '/')).href,
-      headers: { ...this.#headers, 'content-type': 'application/x-www-form-urlencoded' },
+      headers: {
+        ...(bearer && { authorization: `Bearer ${bearer}` }),
+        ...configuredHeaders(this.#properties),
+        'content-type': 'application/x-www-form-urlencoded'
+      },
       body: form.toString()
     })
-    const { access_token: token, expires_in: seconds } = parseObject(body)
-    if (status >= 300 || typeof token !== 'string')
-      throw new Error(`the server of tokens refuses iceberg.catalog.credential (HTTP ${status})`)
-    this.#token = token
-    this.#renewAtMs = this.#world.clock.monotonicMs() + 0.9 * (Number(seconds) || 3600) * 1000
+
+    const { access_token: token, expires_in: seconds, error } = parseObject(body)
+    if (status < 300 && typeof token === 'string') return { token, seconds: Number(seconds) || 3600 }
+    const advice = error === 'invalid_scope' ? '; set iceberg.catalog.scope=SCOPE' : ''
+    throw new Error(`the server of tokens refuses ${what} (HTTP ${status})${findReason(body)}${advice}`)
   }
 }

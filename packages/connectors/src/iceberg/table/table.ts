@@ -1,7 +1,7 @@
 // A table at the version that was last seen, and the one loop in which it is changed: make the updates for that version,
 // offer them to the catalog, and after a conflict or a lost response load the table and look again.
 
-import { RetriableError } from '@odradek/connect'
+import { RetriableError, type Settings } from '@odradek/connect'
 import { type Pause, sleep, type World } from '@odradek/world'
 import { AvroSchemas } from './avro-file.ts'
 import { type Files, MissingFileError, requestedWaitMs } from './files.ts'
@@ -14,6 +14,8 @@ export interface TableVersion {
   readonly metadata: TableMetadata
   readonly metadataLocation: string
   readonly files: Files
+  /** What a REST catalog has sent with the table, such as a token for its commits. */
+  readonly config?: Settings | undefined
 }
 
 /** A name has the levels of its namespace and the table, with dots between them. */
