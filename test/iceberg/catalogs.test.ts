@@ -5,13 +5,15 @@ import { RetriableError, type Settings } from '@odradek/connect'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import type { HttpRequest } from '@odradek/world'
 import { lockTable } from '../../packages/connectors/src/iceberg/command/writer-lock.ts'
-import { addUnpartitionedSpec, evolveTable, loadTable } from '../../packages/connectors/src/iceberg/lake.ts'
+import { addUnpartitionedSpec, loadTable } from '../../packages/connectors/src/iceberg/lake.ts'
 import { DiskFiles } from '../../packages/connectors/src/iceberg/table/disk-files.ts'
 import { readManifest, readManifestList, writeManifest } from '../../packages/connectors/src/iceberg/table/manifests.ts'
 import { applyUpdates } from '../../packages/connectors/src/iceberg/table/metadata.ts'
 import { RestSession } from '../../packages/connectors/src/iceberg/table/rest-session.ts'
 import { commitSnapshot } from '../../packages/connectors/src/iceberg/table/snapshots.ts'
 import { ConflictError } from '../../packages/connectors/src/iceberg/table/table.ts'
+import { changeTable } from '../../packages/connectors/src/iceberg/table-changes.ts'
+import { toRecords } from '../../packages/connectors/test/sinks.ts'
 import { pass } from '../../packages/connectors/test/virtual-time.ts'
 import { BUCKET, readTable, reply } from './support/fake-lake.ts'
 import { isCommit, UPSERTS, VirtualLake } from './support/virtual-task.ts'
@@ -77,11 +79,19 @@ test('a refusal is tried again if the table has changed, but a failure to prepar
 })
 
 test('each change requires the table and the part of it that the change was made for', async () => {
-  const { lake, sink, load } = await open({ 'iceberg.tables.default-partition-by': 'id' })
+  const { lake, sink, load } = await open({
+    'iceberg.tables.default-partition-by': 'id',
+    'iceberg.tables.evolve-schema-enabled': 'true'
+  })
   Object.assign(lake.metadata, { 'last-column-id': 7 })
   const table = await load()
   for (const _ of [1, 2]) {
-    await evolveTable(sink.lake, table, { schema: null, value: { more: 1 } })
+    const [record] = toRecords([{ value: { more: 1 } }])
+    await changeTable(sink.lake, table, {
+      record,
+      change: { action: 'write', schema: null, value: record.value },
+      later: []
+    })
     await addUnpartitionedSpec(table)
   }
   await commitSnapshot(table, EMPTY)
@@ -91,8 +101,8 @@ test('each change requires the table and the part of it that the change was made
     [
       [
         uuid,
-        { type: 'assert-current-schema-id', 'current-schema-id': 0 },
-        { type: 'assert-last-assigned-field-id', 'last-assigned-field-id': 7 }
+        { type: 'assert-last-assigned-field-id', 'last-assigned-field-id': 7 },
+        { type: 'assert-current-schema-id', 'current-schema-id': 0 }
       ],
       [uuid, { type: 'assert-last-assigned-partition-id', 'last-assigned-partition-id': 1000 }],
       [uuid, { type: 'assert-ref-snapshot-id', ref: 'main', 'snapshot-id': null }]

@@ -161,7 +161,7 @@ test('a table of upserts is announced without delete files, and takes no plain r
   await assert.rejects(topic.follow({ 'iceberg.tables': 'db.t,db.u' }), /writes one table/)
   await assert.rejects(topic.follow({ 'iceberg.tables.auto-create-enabled': 'false' }), /there is no table/)
   for (const _ of [1, 2]) await topic.follow(UPSERTS)
-  assert.deepEqual([await topic.lake.ids(), (await topic.lake.files()).length, topic.announced], [[1], 1, [1, 1]])
+  assert.deepEqual([await topic.lake.ids(), (await topic.lake.files()).length, topic.announced], [[1], 1, [3, 3]])
   await assert.rejects(topic.follow(), /add --upsert/)
 })
 
@@ -193,7 +193,8 @@ test('an integer beyond 64 bits is a bad record also in an envelope or a choice 
   const root = { properties: { id: { oneOf: [{ type: 'string' }, { type: 'integer' }, object] } } }
   const schema = { schemaType: 'JSON', schema: JSON.stringify(root), imports: [] }
   const decoder = new Decoder(async () => ({ getById: async () => schema, resolve: async () => schema }) as never)
-  const decode = async (text: string) => decoder.decode({ rawValue: Buffer.from(text), headers: [] } as never, 'value')
+  const decode = async (text: string) =>
+    decoder.decodeValue({ topic: 't', rawKey: null, rawValue: Buffer.from(text), headers: [] })
   for (const text of [
     '{"schema":{"type":"int64"},"payload":N}',
     '\0\0\0\0\x01{"id":N}',
@@ -237,10 +238,14 @@ test('a failure makes the command read again only what the table lacks, and an e
 })
 
 test('a command that fails removes the files that it has not committed', async () => {
-  const topic = new Topic(rows(0, 1, 2))
-  topic.onPoll = () => assert.equal(topic.lake.parquetPaths.length, 0, 'denied')
+  const topic = new Topic(rows(0))
+  await topic.follow()
+  const committed = [...topic.lake.objects.keys()]
+
+  topic.logs[0].push(...rows(1, 2, 3))
+  topic.onPoll = () => assert.equal(topic.lake.parquetPaths.length, 1, 'denied')
   await assert.rejects(topic.follow({ 'iceberg.buffer.bytes': '100' }), /denied/)
-  assert.equal(topic.lake.objects.size, 0)
+  assert.deepEqual([...topic.lake.objects.keys()], committed)
 })
 
 test('a running command counts each partition, and starts again in a topic that is created anew', async () => {
@@ -277,7 +282,7 @@ test("a key's schema is looked for under its own subject, and a missing one is t
   const getById = t.mock.fn(() => Promise.reject({ errorCode: 40403 }))
   const record = { topic: 't', rawKey: Buffer.of(0, 0, 0, 0, 7), headers: [] }
   await assert.rejects(
-    async () => new Decoder(async () => ({ getById }) as never).decode(record as never, 'key'),
+    async () => new Decoder(async () => ({ getById }) as never).decodeKey(record as never),
     DataError
   )
   assert.deepEqual(getById.mock.calls[0].arguments, [7, { subject: 't-key' }])

@@ -8,7 +8,17 @@ export {
 export * from './connector.ts'
 export { type RawHeader, type RecordConverter, ServiceError } from './converters/converter.ts'
 export { JsonConverter, toTicks } from './converters/json-converter.ts'
-export { isJsonObject, type Json, NumberText, parseJson, untypedMark, untypedValue } from './converters/json-text.ts'
+export {
+  exactValue,
+  isJsonObject,
+  type Json,
+  NumberText,
+  parseExactly,
+  parseJson,
+  untypedMark,
+  untypedValue,
+  WrittenNumber
+} from './converters/json-text.ts'
 export { isChangeEvent } from './data/change-event.ts'
 export { dateFormat } from './data/date-format.ts'
 export { Decimal } from './data/decimal.ts'

@@ -13,7 +13,16 @@ import { definePluginSettings } from '../settings.ts'
 import type { Converter } from './converter.ts'
 import { formatSchema, parseSchema } from './json-schema.ts'
 import type { Json } from './json-text.ts'
-import { isJsonObject, NumberText, parseJson, quote, untypedMark, untypedValue } from './json-text.ts'
+import {
+  exactValue,
+  isJsonObject,
+  NumberText,
+  parseExactly,
+  parseJson,
+  quote,
+  untypedMark,
+  untypedValue
+} from './json-text.ts'
 
 export const jsonConverterSettings = definePluginSettings({
   'schemas.enable': { ...setting.boolean(true), doc: 'Whether each value is in an envelope with its schema.' },
@@ -37,6 +46,7 @@ const NO_ENVELOPE =
 
 export class JsonConverter implements Converter {
   readonly #hasEnvelope: boolean
+  readonly #isExact: boolean
   readonly #isNumeric: boolean
   readonly #usesDefaults: boolean
   readonly #cacheSize: number
@@ -47,7 +57,9 @@ export class JsonConverter implements Converter {
   readonly #texts = new WeakMap<Schema, string>()
   readonly #schemas = new Map<string, Schema | null>()
 
-  constructor(settings: Settings = {}) {
+  /** With `isExact`, a value that Java would change is kept or refused: a great number, or one of the wrong type. */
+  constructor(settings: Settings = {}, { isExact = false } = {}) {
+    this.#isExact = isExact
     const values = jsonConverterSettings.read(settings)
     this.#hasEnvelope = values['schemas.enable']
     this.#isNumeric = values['decimal.format'] === 'NUMERIC'
@@ -68,8 +80,13 @@ export class JsonConverter implements Converter {
 
   toConnect(bytes: Uint8Array | null): SchemaAndValue {
     if (bytes === null || (bytes.length === 0 && !this.#hasEnvelope)) return { schema: null, value: null }
-    const json = bytes.length === 0 ? null : parseJson(bytes, this.#hasDecimals)
-    if (!this.#hasEnvelope) return { schema: untypedMark(json), value: untypedValue(json) }
+    if (bytes.length === 0) return this.readDocument(null)
+    return this.readDocument(this.#isExact ? parseExactly(bytes) : parseJson(bytes, this.#hasDecimals))
+  }
+
+  /** As `toConnect`, for JSON that is parsed already. */
+  readDocument(json: Json): SchemaAndValue {
+    if (!this.#hasEnvelope) return { schema: untypedMark(json), value: this.#read(null, json) }
     if (this.#schema !== null) return { schema: this.#schema, value: this.#read(this.#schema, json) }
     if (
       !isJsonObject(json) ||
@@ -201,7 +218,7 @@ export class JsonConverter implements Converter {
   // ---- reading
 
   #read(schema: Schema | null, json: Json | undefined): ConnectValue {
-    if (schema === null) return untypedValue(json)
+    if (schema === null) return this.#isExact ? exactValue(json) : untypedValue(json)
     if (json === null || json === undefined) {
       if (schema.default !== undefined && schema.default !== null && this.#usesDefaults) return schema.default
       if (schema.optional === true) return null
@@ -209,6 +226,9 @@ export class JsonConverter implements Converter {
     }
     if (schema.name === DECIMAL) return readDecimal(schema, json)
     if (schema.name === DATE || schema.name === TIME || schema.name === TIMESTAMP) return readTemporal(schema, json)
+    if (this.#isExact && !hasType(json, schema))
+      throw new DataError(`A value is no ${schema.type}, which its schema demands`)
+
     switch (schema.type) {
       case 'BOOLEAN':
         return json === true
@@ -217,9 +237,9 @@ export class JsonConverter implements Converter {
       case 'BYTES':
         return typeof json === 'string' ? Buffer.from(json, 'base64') : null
       case 'FLOAT32':
-        return Math.fround(toNumber(json))
+        return Math.fround(toFloat(json))
       case 'FLOAT64':
-        return toNumber(json)
+        return toFloat(json)
       case 'ARRAY':
         return Array.isArray(json) ? json.map((item: Json) => this.#read(schema.values ?? null, item)) : []
       case 'MAP':
@@ -316,6 +336,28 @@ function readDecimal(schema: Schema, json: Json): Decimal {
   throw new DataError(
     `Invalid type for Decimal, underlying representation should be numeric or bytes but was ${nodeType(json)}`
   )
+}
+
+/** Java's converter writes these texts too, but reads them as 0. */
+const isSpecialFloat = (json: Json): boolean => json === 'NaN' || json === 'Infinity' || json === '-Infinity'
+
+const toFloat = (json: Json): number => (isSpecialFloat(json) ? Number(json) : toNumber(json))
+
+/** Maps and structs check their JSON themselves. */
+function hasType(json: Json, { type }: Schema): boolean {
+  if (type === 'BOOLEAN') return typeof json === 'boolean'
+  if (type === 'STRING' || type === 'BYTES') return typeof json === 'string'
+  if (type === 'ARRAY') return Array.isArray(json)
+  if (type === 'MAP' || type === 'STRUCT') return true
+
+  const isNumber = typeof json === 'number' || json instanceof NumberText
+  if (type === 'FLOAT32' || type === 'FLOAT64')
+    return isSpecialFloat(json) || (isNumber && Number.isFinite(toNumber(json)))
+  if (typeof json === 'number')
+    return Number.isInteger(json) && json >= -(2 ** (BITS[type] - 1)) && json < 2 ** (BITS[type] - 1)
+
+  const whole = isNumber ? Decimal.parse(json.text)?.toWhole() : undefined
+  return whole !== undefined && BigInt(toInteger(toWholeNumber(json), BITS[type])) === whole
 }
 
 /** Other types count as 0, as in Java. */

@@ -1,6 +1,7 @@
 // JSON for the JsonConverter of Connect, with all digits of numbers that JavaScript would round.
 
 import { parseExactJson } from '@odradek/base'
+import { Decimal } from '../data/decimal.ts'
 import { floatMark, setMark } from '../data/floats.ts'
 import { DataError, DECIMAL, type Schema } from '../data/schema.ts'
 import { type ConnectValue, integer } from '../data/value.ts'
@@ -24,6 +25,7 @@ export type Json = null | boolean | number | string | NumberText | readonly Json
 const LONG_NUMBER = new RegExp(`\\d${'[\\d.]'.repeat(15)}`)
 /** A float that may be whole, such as 10.0 and 1e3, and would lose its type. */
 const WHOLE_FLOAT = /\d(?:\.0+|[eE][+-]?\d+)(?:[\s,\]}]|$)/
+const ENDS_IN_ZERO = /\.\d*0(?:[\s,\]}]|$)/
 /** The decoder throws, because JSON must be valid UTF-8. */
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: false })
 
@@ -52,6 +54,60 @@ export function untypedValue(json: Json | undefined): ConnectValue {
     setMark(container, key, untypedMark(item))
   }
   return container as ConnectValue
+}
+
+/** A number of JSON that a double would print in another way, such as 10.0, 1.50 or one with 30 digits. */
+export class WrittenNumber extends Decimal {
+  readonly #source: NumberText
+
+  constructor(source: NumberText) {
+    const exact = Decimal.parse(source.text)
+    if (exact === undefined) throw new DataError('A number has too many digits')
+    super(exact.unscaled, exact.scale)
+    this.#source = source
+  }
+
+  get isFloat(): boolean {
+    return this.#source.isFloat
+  }
+
+  override toNumber(): number {
+    return Number(this.#source.text)
+  }
+
+  override toString(): string {
+    return this.#source.text
+  }
+}
+
+/** Also keeps the text of a fraction that ends in 0. */
+export function parseExactly(bytes: Uint8Array): Json {
+  return parseJson(
+    bytes,
+    ENDS_IN_ZERO.test(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1'))
+  )
+}
+
+/** As `untypedValue`, but no number loses a digit, and none needs a mark. */
+export function exactValue(json: Json | undefined): ConnectValue {
+  if (json === undefined) return null
+  if (typeof json !== 'object' || json === null) return json
+  if (json instanceof NumberText) return exactNumber(json)
+
+  const container = json as Record<string, Json | ConnectValue>
+  for (const key of Array.isArray(json) ? json.keys() : Object.keys(json)) {
+    if (typeof container[key] === 'object') container[key] = exactValue(container[key] as Json)
+  }
+  return container as ConnectValue
+}
+
+function exactNumber(json: NumberText): ConnectValue {
+  const number = Number(json.text)
+  if (json.isFloat) return String(number) === json.text ? number : new WrittenNumber(json)
+  if (Number.isSafeInteger(number)) return number
+
+  const written = new WrittenNumber(json)
+  return BigInt.asIntN(64, written.unscaled) === written.unscaled ? written.unscaled : written
 }
 
 export function untypedMark(json: Json | undefined): Schema | null {

@@ -26,7 +26,7 @@ export interface Schema {
   readonly doc?: string
   readonly parameters?: Readonly<Record<string, string>>
   readonly default?: ConnectValue
-  /** Avro's logical type of an INT64 for which Connect has none, such as `timestamp-micros`. No converter writes it. */
+  /** Avro's logical type where Connect has none, such as `timestamp-micros` or `uuid`. No converter writes it. */
   readonly avroType?: string
   /** The values of this struct may have further fields, which have no schema. No converter sets or writes it. */
   readonly isOpen?: boolean
@@ -41,6 +41,8 @@ export interface Schema {
 export interface Field {
   readonly name: string
   readonly schema: Schema
+  /** The former names that its Avro schema gives. No converter writes them. */
+  readonly aliases?: readonly string[]
 }
 
 export interface SchemaAndValue {

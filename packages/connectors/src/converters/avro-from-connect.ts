@@ -43,6 +43,8 @@ export interface AvroOptions {
   readonly isEnhanced: boolean
   readonly scrubsNames: boolean
   readonly usesDefaults: boolean
+  /** For reading: types that Confluent's converter refuses get a schema too. */
+  readonly isExact?: boolean
   /** A second, different type with the same name gets a number. Otherwise it is refused. */
   readonly renamesTypes?: boolean
   /** A map with optional texts as keys is a map too, and no list of entries. */

@@ -134,6 +134,7 @@ export class ConnectSchemaBuilder {
     const others = type.inner.filter(({ kind }) => kind !== 'null')
     const optional = others.length < type.inner.length
     if (others.length === 1) return { ...this.schema(others[0]), optional }
+    if (others.length === 0 && optional && this.#options.isExact) return this.schema(type.inner[0])
     const fields = others.map((branch) => ({
       name: branchName(branch, this.#options.isEnhanced),
       schema: { ...this.schema(branch), optional: true }
@@ -164,7 +165,8 @@ export class ConnectSchemaBuilder {
         fields: this.#structs.members(type, () =>
           fields.map((field) => ({
             name: field.name,
-            schema: this.schema(field.type, field.properties.default)
+            schema: this.schema(field.type, field.properties.default),
+            ...(Array.isArray(field.properties.aliases) && { aliases: field.properties.aliases.map(String) })
           }))
         ),
         parameters: docs([
@@ -184,11 +186,12 @@ export class ConnectSchemaBuilder {
       ])
       return { type: 'STRING', parameters: { ...own, [ENUM]: fullName, ...Object.fromEntries(symbols) } }
     }
+    if (kind === 'null' && this.#options.isExact) return { type: 'STRING', optional: true }
     if (kind === 'null') throw unsupported('The type null outside of a union')
     const { precision = PRECISION_DEFAULT, size, logicalType, 'connect.type': small } = properties
     const base = logicalSchema(type) ?? {
       type: small === 'int8' ? 'INT8' : small === 'int16' ? 'INT16' : PRIMITIVES[kind],
-      ...(kind === 'long' && typeof logicalType === 'string' && { avroType: logicalType })
+      ...((kind === 'long' || logicalType === 'uuid') && typeof logicalType === 'string' && { avroType: logicalType })
     }
     const parameters = {
       ...base.parameters,

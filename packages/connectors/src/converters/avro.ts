@@ -25,8 +25,9 @@ import { avroSettings } from './settings.ts'
 
 const isDecimal = ({ kind, properties }: AvroType): boolean => kind === 'bytes' && properties.logicalType === 'decimal'
 
-export function avroFormat(settings: Settings): Format {
+export function avroFormat(settings: Settings, { isExact = false } = {}): Format {
   const options: AvroOptions = {
+    isExact,
     hasMetadata: avroSettings.get(settings, 'connect.meta.data'),
     isEnhanced: avroSettings.get(settings, 'enhanced.avro.schema.support'),
     scrubsNames: avroSettings.get(settings, 'scrub.invalid.names'),

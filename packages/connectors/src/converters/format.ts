@@ -25,6 +25,8 @@ export interface Format {
 export const PRECISION = 'connect.decimal.precision'
 /** The struct for a choice of types in a JSON Schema, which has one field for each. */
 export const ONE_OF = 'io.confluent.connect.json.OneOf'
+/** The name of a STRING that has JSON. Debezium's is the only one that others know. */
+export const JSON_TEXT = 'io.debezium.data.Json'
 export const DAY_MS = 86_400_000
 
 /** The records of such a schema are not at fault, so they are not skipped. */

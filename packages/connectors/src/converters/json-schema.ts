@@ -1,25 +1,25 @@
 // JSON Schema as a format of Connect's data, with the keywords `connect.*` of Confluent's converter.
 
+import { rawJson } from '@odradek/base'
 import {
   type ConnectValue,
   DataError,
   DECIMAL,
+  exactValue,
   type Field,
   hasRecursion,
   isJsonObject,
   isObject,
   type Json,
   JsonConverter,
-  markedObject,
   NumberText,
   objectFromEntries,
+  parseExactly,
   parseJson,
   type Schema,
   type SchemaType,
   type Settings,
   someSchema,
-  untypedMark,
-  untypedValue,
   withoutMark
 } from '@odradek/connect'
 import type { ResolvedSchema } from '@odradek/schema-registry'
@@ -31,6 +31,7 @@ import {
   hasTextKeys,
   invalid,
   itemSchema,
+  JSON_TEXT,
   mapEntries,
   ONE_OF,
   Structs,
@@ -40,7 +41,11 @@ import { jsonSchemaSettings } from './settings.ts'
 
 const NAMESPACE = 'io.confluent.connect.json'
 const ENUM = `${NAMESPACE}.Enum`
+/** The parameter of a text that has the JSON of a part without a type. */
+const FREE_FORM = 'odradek.free.form'
 const NULL_SYMBOL = '<NULL>'
+/** A choice without a type takes what no other does. */
+const LEAST_FIT = 0.5
 const TYPES_MAX = 100_000
 const MERGE_DEPTH_MAX = 200
 
@@ -50,12 +55,12 @@ interface Node {
   readonly required?: readonly string[]
 }
 
-/** Confluent's converter drops the properties that a schema does not declare. */
-export function jsonSchemaFormat(settings: Settings, { keepsUndeclared = false } = {}): Format {
+/** With `isExact` it reads what Confluent's converter drops or refuses: undeclared properties, and parts without a type. */
+export function jsonSchemaFormat(settings: Settings, { isExact = false } = {}): Format {
   const decimalFormat = jsonSchemaSettings.get(settings, 'decimal.format')
   const usesDefaults = !jsonSchemaSettings.get(settings, 'ignore.default.for.nullables')
   const values = new JsonValues(
-    new JsonConverter({ 'decimal.format': decimalFormat, 'replace.null.with.default': 'false' }),
+    new JsonConverter({ 'decimal.format': decimalFormat, 'replace.null.with.default': 'false' }, { isExact }),
     usesDefaults
   )
   const options = {
@@ -74,10 +79,12 @@ export function jsonSchemaFormat(settings: Settings, { keepsUndeclared = false }
     reader(registered, version) {
       const schema = {
         ...(version !== undefined && { version }),
-        ...new SchemaReader(registered, values, { ...options, keepsUndeclared }).root()
+        ...new SchemaReader(registered, values, { ...options, isExact }).root()
       }
-      const isExact = registered.schema.includes(DECIMAL)
-      return (payload) => ({ schema, value: values.read(schema, parseJson(payload, isExact)) })
+      const hasDecimals = registered.schema.includes(DECIMAL)
+      const parse = (payload: Buffer) =>
+        isExact && !hasDecimals ? parseExactly(payload) : parseJson(payload, hasDecimals)
+      return (payload) => ({ schema, value: values.read(schema, parse(payload)) })
     }
   }
 }
@@ -141,7 +148,7 @@ class SchemaReader {
   readonly #model: JsonSchemaModel
   readonly #values: JsonValues
   readonly #hasOptionals: boolean
-  readonly #keepsUndeclared: boolean
+  readonly #isExact: boolean
   readonly #structs = new Structs<Field>()
   /** The lists of fields that are being filled, and those that can only be merged after them. */
   readonly #unfinished = new Map<Schema['fields'], (() => void) | undefined>()
@@ -149,15 +156,11 @@ class SchemaReader {
   #open = new Set<Node>()
   #count = 0
 
-  constructor(
-    schema: ResolvedSchema,
-    values: JsonValues,
-    options: { hasOptionals: boolean; keepsUndeclared: boolean }
-  ) {
+  constructor(schema: ResolvedSchema, values: JsonValues, options: { hasOptionals: boolean; isExact: boolean }) {
     this.#model = new JsonSchemaModel(schema)
     this.#values = values
     this.#hasOptionals = options.hasOptionals
-    this.#keepsUndeclared = options.keepsUndeclared
+    this.#isExact = options.isExact
   }
 
   root(): Schema {
@@ -192,7 +195,7 @@ class SchemaReader {
     const schema: Schema = {
       ...(typeof title === 'string' && { name: title }),
       ...base,
-      ...(this.#keepsUndeclared && base.type === 'STRUCT' && { isOpen: true }),
+      ...(this.#isExact && base.type === 'STRUCT' && { isOpen: true }),
       ...(typeof version === 'number' && { version }),
       ...(typeof description === 'string' && { doc: description }),
       ...(parameters !== undefined && { parameters: { ...base.parameters, ...parameters } })
@@ -260,8 +263,12 @@ class SchemaReader {
     const found = /^(?:int(?:8|16|32|64)|float(?:32|64)|bytes)$/.test(String(own))
       ? String(own)
       : { integer: 'int64', number: 'float64', string: 'string', boolean: 'boolean' }[String(type)]
-    if (found === undefined) throw unsupported('A part of a JSON Schema without a type')
-    return { type: found.toUpperCase() as SchemaType }
+    return found === undefined ? this.#withoutType() : { type: found.toUpperCase() as SchemaType }
+  }
+
+  #withoutType(): Schema {
+    if (!this.#isExact) throw unsupported('A part of a JSON Schema without a type')
+    return { type: 'STRING', name: JSON_TEXT, optional: true, parameters: { [FREE_FORM]: 'true' } }
   }
 
   /** The fields of all parts, or the first part that has another type. */
@@ -269,7 +276,7 @@ class SchemaReader {
     const hasType = (part: Node) =>
       this.#model.parts(part).some((one) => one.type ?? one.properties ?? one.enum ?? one.const)
     const schemas = [...parts, own].filter(hasType).map((part) => this.#schema(part))
-    if (schemas.length === 0) throw unsupported('A part of a JSON Schema without a type')
+    if (schemas.length === 0) return this.#withoutType()
     const optional = schemas.every((one) => one.optional)
     if (schemas.length === 1 || schemas[0].type !== 'STRUCT') return { ...schemas[0], optional }
     if (schemas.some(({ type, name }) => type !== 'STRUCT' || name === ONE_OF))
@@ -347,6 +354,7 @@ class JsonValues {
     if (json === null && schema.optional === true && !this.#usesDefaults) return null
     if (json === undefined || json === null)
       return schema.default ?? (json === undefined ? null : this.#leaves.readValue(schema, null))
+    if (schema.parameters?.[FREE_FORM] !== undefined) return formatJson(json)
     if (schema.name === ONE_OF) {
       const [chosen] = fields
         .filter((field) => fit(field.schema, json) > 0)
@@ -373,16 +381,17 @@ class JsonValues {
     if (!schema.isOpen) return struct
     const others = Object.keys(json).filter((name) => !Object.hasOwn(struct, name))
     if (others.length === 0) return struct
-    return markedObject([
-      ...declared,
-      ...others.map((name) => [name, untypedValue(json[name]), untypedMark(json[name])] as const)
-    ])
+    return objectFromEntries([...declared, ...others.map((name) => [name, exactValue(json[name])] as const)])
   }
 }
+
+const formatJson = (json: Json): string =>
+  JSON.stringify(json, (_, value) => (value instanceof NumberText ? rawJson(value.text) : value))
 
 /** 0 when the value has another type. Of several structs, the one with most of the value's fields is chosen. */
 function fit(schema: Schema, json: Json): number {
   const { type, name, fields = [] } = schema
+  if (schema.parameters?.[FREE_FORM] !== undefined) return LEAST_FIT
   if (type === 'STRUCT') {
     const present = isJsonObject(json) ? fields.filter((field) => Object.hasOwn(json, field.name)) : []
     return present.reduce(

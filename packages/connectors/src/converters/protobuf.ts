@@ -31,6 +31,7 @@ import {
   fieldValue,
   invalid,
   itemSchema,
+  JSON_TEXT,
   mapEntries,
   PRECISION,
   Structs,
@@ -199,11 +200,45 @@ const MICROS: Reader = {
     return integer(BigInt(seconds) * 1_000_000n + BigInt(Math.floor(nanos / 1000)))
   }
 }
+const TIME_OF_DAY: Reader = {
+  schema: { type: 'INT64', avroType: 'time-micros' },
+  read(message) {
+    const { hours = 0, minutes = 0, seconds = 0, nanos = 0 } = message as Record<string, number | undefined>
+    return ((hours * 60 + minutes) * 60 + seconds) * 1e6 + Math.floor(nanos / 1000)
+  }
+}
+const asJson = (toValue: (message: Message) => unknown): Reader => ({
+  schema: { type: 'STRING', name: JSON_TEXT },
+  read: (message) => JSON.stringify(toValue(message as Message))
+})
 const EXACT_READERS = new Map([
+  ['.google.protobuf.Struct', asJson(fromStruct)],
+  ['.google.protobuf.Value', asJson(fromValue)],
+  ['.google.protobuf.ListValue', asJson(fromList)],
+  ['.google.type.TimeOfDay', TIME_OF_DAY],
   ['uint64', UNSIGNED],
   ['fixed64', UNSIGNED],
   ['.google.protobuf.Timestamp', MICROS]
 ])
+
+function fromStruct({ fields = {} }: Message): unknown {
+  return Object.fromEntries(
+    Object.entries(fields as Message).map(([name, value]) => [name, fromValue(value as Message)])
+  )
+}
+
+function fromList({ values = [] }: Message): unknown {
+  return (values as Message[]).map(fromValue)
+}
+
+/** protobufjs has its own copy of struct.proto, in camel case. JSON has no NaN and no infinities, so they are strings. */
+function fromValue(value: Message): unknown {
+  const [name = 'null', chosen] = Object.entries(value)[0] ?? []
+  if (name.startsWith('struct')) return fromStruct(chosen as Message)
+  if (name.startsWith('list')) return fromList(chosen as Message)
+  if (name.startsWith('null')) return null
+  return typeof chosen === 'number' && !Number.isFinite(chosen) ? String(chosen) : chosen
+}
 
 /** One instance for each message of a record. */
 class ReaderBuilder {

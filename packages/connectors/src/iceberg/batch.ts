@@ -3,14 +3,14 @@
 import { topicPartitionKey } from '@odradek/base'
 import { DataError, type SinkRecord } from '@odradek/connect'
 import type { RowChange } from './changes.ts'
-import { RowConverter } from './data/rows.ts'
 import type { TableWriter } from './data/table-writer.ts'
-import { createWriter, findKeyIds, type Lake, rowOptions, storeFiles } from './lake.ts'
+import { createWriter, type Lake, storeFiles } from './lake.ts'
 import { type EarlierEnd, type Range, type Source, TableOffsets } from './offsets.ts'
+import type { SourceWatch } from './source-watch.ts'
 import type { TableFile } from './table/manifests.ts'
-import { currentSchema } from './table/metadata.ts'
 import { commitSnapshot } from './table/snapshots.ts'
 import type { Table } from './table/table.ts'
+import type { TableColumns } from './table-columns.ts'
 import { Upserts } from './upserts.ts'
 
 /** The memory for the statistics of one column of a stored file. */
@@ -23,20 +23,23 @@ export class Batch {
   readonly table: Table
   readonly #lake: Lake
   readonly #offsets: TableOffsets
-  readonly #converter: RowConverter
+  readonly #columns: TableColumns
+  readonly #watch: SourceWatch
   readonly #ranges = new Map<Source, Range>()
   readonly #earlierEnds = new Map<Source, EarlierEnd[]>()
   readonly #files: TableFile[] = []
   #writer: TableWriter
   #upserts: Upserts | undefined
   #truncates = false
+  #hasPassedRejected = false
   storedBytes = 0
 
-  constructor(lake: Lake, table: Table) {
+  constructor(lake: Lake, table: Table, columns: TableColumns, watch: SourceWatch) {
     this.table = table
     this.#lake = lake
     this.#offsets = new TableOffsets(table, lake.settings)
-    this.#converter = new RowConverter(currentSchema(table.metadata), rowOptions(lake, table))
+    this.#columns = columns
+    this.#watch = watch
     this.#writer = createWriter(lake, table)
   }
 
@@ -66,22 +69,35 @@ export class Batch {
     context.log(`${state}, so the records before it are skipped`)
   }
 
-  /** False when the record needs `begin`, `truncate` or another schema first. Throws a DataError, and then changes nothing. */
+  /**
+   * False when the record needs `begin`, `truncate`, or a change of the table first. Throws a DataError, and then changes
+   * nothing.
+   */
   add(source: Source, record: SinkRecord, change: RowChange): boolean {
     const range = this.#ranges.get(source)
     if (range === undefined) return false
     if (record.offset < range.next || (range.next === 0 && this.#isRestored(source, record))) return true
-    if (change.action === 'truncate') return false
-    if (change.action === 'delete') this.#openUpserts(record).delete(change)
-    else {
-      const row = this.#converter.convert(change)
-      if (row === undefined) return false
-      if (this.#lake.settings.upserts) this.#openUpserts(record).write(record, change, row)
-      else this.#writer.add(row)
-    }
+    if (change.action === 'truncate' || this.hasNewKey(record, change)) return false
+
+    if (change.action === 'delete')
+      this.#openUpserts(record).delete(record, change, { followsLast: record.offset === range.next })
+    else if (!this.#write(record, change)) return false
+
     range.next = record.offset + 1
     range.latestMs = Math.max(range.latestMs ?? 0, record.timestamp ?? 0)
     return true
+  }
+
+  hasNewKey(record: SinkRecord, change: RowChange): boolean {
+    return this.#lake.settings.upserts && this.#watch.hasNewKey(record, change)
+  }
+
+  /** Moves the offsets beyond a rejected record, so that the next run does not reject it again. */
+  pass(source: Source, { offset }: SinkRecord): void {
+    const range = this.#ranges.get(source)
+    if (range === undefined || offset < range.next) return
+    range.next = offset + 1
+    this.#hasPassedRejected = true
   }
 
   /** Records of other partitions have no order with a truncate, which could then remove rows that came after it. */
@@ -109,7 +125,7 @@ export class Batch {
   async commit(): Promise<boolean> {
     const { settings, context } = this.#lake
     const { branch } = settings.forTable(this.table.name)
-    const check = () => this.#offsets.advance(this.#ranges)
+    const check = () => ({ ...this.#offsets.advance(this.#ranges), ...this.#watch.properties(this.table.metadata) })
     await this.#upserts?.fillGaps(branch, check)
     const pause = this.table.slices()
     for (const { row, isDelete } of this.#upserts?.pending.values() ?? []) {
@@ -118,7 +134,7 @@ export class Batch {
       await pause()
     }
     await storeFiles(this.table, this.#writer.finish(), this.#files)
-    if (this.#files.length === 0 && !this.#truncates) return false
+    if (this.#files.length === 0 && !this.#truncates && !this.#hasPassedRejected) return false
     // The offsets pass the rejected records too, which are never looked at again.
     await context.flushRejected?.()
     await this.table.refresh()
@@ -128,6 +144,17 @@ export class Batch {
 
   discard(): Promise<void> {
     return this.table.discard(this.#files.map((file) => file.file_path))
+  }
+
+  #write(record: SinkRecord, change: RowChange): boolean {
+    if (change.isChange) this.#watch.seeRow(record, change, this.#columns)
+    const source = this.#columns.makeRow(record, change)
+    const row = this.#columns.convert(source)
+    if (row === undefined) return false
+
+    if (this.#lake.settings.upserts) this.#openUpserts(record).write(record, { ...change, ...source }, row)
+    else this.#writer.add(row)
+    return true
   }
 
   /** A restore keeps offsets and timestamps, but a new topic may have old timestamps too, so the user decides. */
@@ -143,9 +170,9 @@ export class Batch {
 
   #openUpserts(record: SinkRecord): Upserts {
     if (this.#upserts !== undefined) return this.#upserts
-    const keyIds = findKeyIds(this.#lake, this.table.name, currentSchema(this.table.metadata), record)
+    const keyIds = this.#columns.keyIds(record)
     this.#writer = createWriter(this.#lake, this.table, keyIds)
-    this.#upserts = new Upserts(this.#lake, this.table, this.#converter, keyIds)
+    this.#upserts = new Upserts(this.#lake, this.table, { columns: this.#columns, watch: this.#watch, keyIds })
     return this.#upserts
   }
 }

@@ -10,15 +10,22 @@ import {
   type SchemaAndValue,
   type SinkRecord
 } from '@odradek/connect'
+import type { SourceRow } from './columns/options.ts'
 import { findNameProblem, type IcebergSettings } from './settings.ts'
 
+/** A record that could not be decoded takes its turn too, so that the records before it are committed first. */
+export interface TableRecord extends SinkRecord {
+  readonly failure?: DataError | undefined
+}
+
 /** With `action: 'delete'` the value has at least the key. */
-export interface RowChange extends SchemaAndValue {
+export interface RowChange extends SourceRow {
   readonly action: 'write' | 'delete' | 'truncate'
   readonly before?: SchemaAndValue | undefined
 }
 
-export function toChange(record: SinkRecord, { upserts }: IcebergSettings): RowChange | undefined {
+export function toChange(record: TableRecord, { upserts }: IcebergSettings): RowChange | undefined {
+  if (record.failure !== undefined) throw record.failure
   const { value, valueSchema: schema } = record
   if (!upserts) return value === null ? undefined : { action: 'write', schema, value }
   const key = { schema: record.keySchema, value: record.key }
@@ -30,7 +37,8 @@ export function toChange(record: SinkRecord, { upserts }: IcebergSettings): RowC
   })
   const before = isObject(value.before) ? part('before') : undefined
   if (value.op === 't') return { action: 'truncate', ...key }
-  return value.op === 'd' ? { action: 'delete', ...(before ?? key) } : { action: 'write', ...part('after'), before }
+  if (value.op === 'd') return { action: 'delete', ...(before ?? key), isChange: true }
+  return { action: 'write', ...part('after'), before, isChange: true }
 }
 
 export function createRouter(

@@ -73,6 +73,12 @@ export class TableOffsets {
     )
   }
 
+  /** The largest timestamp that the table has from the other partitions of a topic. */
+  latestMsBeside({ topic, topicId, partition }: Source): number {
+    const times = Object.entries(findTopic(this.read(), { topic, topicId, partition })?.latestMs ?? {})
+    return times.reduce((latest, [other, ms]) => (Number(other) === partition ? latest : Math.max(latest, ms)), 0)
+  }
+
   /** The property after a commit of these ranges. Fences a task whose partitions another task has committed meanwhile. */
   advance(ranges: ReadonlyMap<Source, Range>): Settings {
     const stored = this.read()

@@ -2,6 +2,7 @@
 
 import {
   definePluginSettings,
+  flag as isSet,
   list,
   required,
   type Settings,
@@ -15,6 +16,15 @@ import { PLACEHOLDER } from '../postgres/vocabulary.ts'
 import { retryDefinitions } from '../retries.ts'
 import { checkProviderClass } from '../s3/credentials.ts'
 import { refuse, type SinkClass } from '../sink-class.ts'
+import type { ColumnOptions } from './columns/options.ts'
+import {
+  COLUMN_SETTING,
+  parseRules,
+  RECORD_COLUMNS,
+  REKEY_SETTING,
+  RENAME_SETTING,
+  RETYPE_SETTING
+} from './columns/rules.ts'
 import { isInBucket, isOnDisk } from './table/files.ts'
 
 const MIB = 1024 * 1024
@@ -48,8 +58,19 @@ const definitions = definePluginSettings({
     'Creates missing tables, with the properties `iceberg.tables.auto-create-props.NAME`.'
   ),
   'iceberg.tables.evolve-schema-enabled': flag(
-    'Adds and widens columns. Without it, fields that have no column are left out.'
+    'Adds, widens and renames columns. Without it, fields that have no column are left out. ' +
+      '`iceberg.tables.retype.FIELD=true` lets a field that does not fit get a new column, and ' +
+      '`iceberg.tables.rename.FIELD=NAME` follows a rename.'
   ),
+  'iceberg.tables.text-fallback-enabled': flag(
+    'A new column is text when no other type holds its first values, or when the names in it are ids. ' +
+      '`iceberg.tables.column.FIELD=TYPE` declares a type, or `json`, `map`, `struct`, `omit` or `auto`.'
+  ),
+  'iceberg.tables.record-columns': {
+    ...setting.listOrEmpty(),
+    doc: "Adds columns such as `_offset` for the record's `time`, `key`, `topic`, `partition`, `offset` or `headers`."
+  },
+  [REKEY_SETTING]: flag('A table of upserts follows when the keys of its records get other fields.'),
   'iceberg.tables.schema-force-optional': flag('New columns are optional.'),
   'iceberg.tables.schema-case-insensitive': flag('A field finds its column in any case.'),
   'iceberg.tables.replace-null-with-default': {
@@ -57,7 +78,7 @@ const definitions = definePluginSettings({
     doc: 'A null becomes the default of its field, except in upserts.'
   },
   'iceberg.tables.time-types-enabled': flag(
-    "Avro's and Debezium's timestamps get columns of timestamps, as they always do with upserts."
+    'The times, decimals and UUIDs of Avro and Debezium get columns of these types, as they always do with upserts.'
   ),
   'iceberg.tables.upsert-mode-enabled': flag(
     "Keeps the last row of each key, and applies tombstones and Debezium's envelopes."
@@ -140,7 +161,7 @@ export const icebergClass: SinkClass = {
   aliases: ['IcebergSinkConnector', 'IcebergSink'],
   served: { ...definitions.descriptions, ...retryDefinitions },
   servedFamilies:
-    /^iceberg\.((catalog|kafka|tables\.(auto-create|write)-props)\.|table\..+\.(route-regex|id-columns|partition-by|commit-branch)$)/,
+    /^iceberg\.((catalog|kafka|tables\.((auto-create|write)-props|column|rename|retype))\.|table\..+\.(route-regex|id-columns|partition-by|commit-branch)$)/,
   withoutEffect: [
     'iceberg.catalog',
     'iceberg.control.group-id-prefix',
@@ -194,6 +215,42 @@ function readCatalog(settings: Settings): { isRest: boolean; catalog: Settings }
   return { isRest: type === 'rest', catalog }
 }
 
+type Values = ReturnType<typeof definitions.read>
+
+/** In the form in which a table stores them. */
+function readColumnRules(settings: Settings, values: Values): Settings {
+  const recordRules = values['iceberg.tables.record-columns'].map((name) => {
+    const known = RECORD_COLUMNS.find((each) => each === name.replace(/^_/, ''))
+    if (known === undefined) refuse('iceberg.tables.record-columns', `${name} is none of ${RECORD_COLUMNS.join(', ')}`)
+    return [`_${known}`, 'record']
+  })
+  const given = Object.entries(withPrefix(settings, COLUMN_SETTING)).map(([path, text]) => [path, text.toLowerCase()])
+
+  const rules = Object.fromEntries([...recordRules, ...given])
+  parseRules(rules)
+  return rules
+}
+
+function readColumnOptions(settings: Settings, values: Values): ColumnOptions {
+  const upserts = values['iceberg.tables.upsert-mode-enabled']
+  const retypes = Object.keys(withPrefix(settings, RETYPE_SETTING))
+  const renames = Object.entries(withPrefix(settings, RENAME_SETTING)).map(([path, given]): [string, string] => {
+    const parent = path.slice(0, path.lastIndexOf('.') + 1)
+    return [given.startsWith(parent) ? given : parent + given, path.slice(parent.length)]
+  })
+
+  return {
+    evolves: values['iceberg.tables.evolve-schema-enabled'],
+    forceOptional: values['iceberg.tables.schema-force-optional'],
+    caseInsensitive: values['iceberg.tables.schema-case-insensitive'],
+    usesDefaults: values['iceberg.tables.replace-null-with-default'] && !upserts,
+    hasLogicalTypes: upserts || values['iceberg.tables.time-types-enabled'],
+    fallsBackToText: values['iceberg.tables.text-fallback-enabled'],
+    formerNames: new Map(renames),
+    retypes: new Set(retypes.filter((path) => isSet(settings, RETYPE_SETTING + path, false)))
+  }
+}
+
 export type IcebergSettings = ReturnType<typeof readSettings>
 
 export function readSettings(settings: Settings) {
@@ -215,6 +272,8 @@ export function readSettings(settings: Settings) {
     routes,
     connector: settings.name ?? '',
     upserts: values['iceberg.tables.upsert-mode-enabled'],
+    columnRules: readColumnRules(settings, values),
+    columnOptions: readColumnOptions(settings, values),
     createProperties: withPrefix(settings, 'iceberg.tables.auto-create-props.'),
     writeProperties: withPrefix(settings, 'iceberg.tables.write-props.'),
     forTable(name: string) {

@@ -15,12 +15,16 @@ import {
 import type { World } from '@odradek/world'
 import { Retries } from '../retries.ts'
 import { Batch, ShortLogError } from './batch.ts'
-import { createRouter, type RowChange, toChange } from './changes.ts'
+import { createRouter, type RowChange, type TableRecord, toChange } from './changes.ts'
+import { adviseSettings } from './columns/rules.ts'
 import { loadParquet } from './data/parquet.ts'
-import { addUnpartitionedSpec, createTable, evolveTable, type Lake, loadTable, openCatalog } from './lake.ts'
+import { addUnpartitionedSpec, type Lake, loadTable, openCatalog, type TableContext } from './lake.ts'
 import type { Source } from './offsets.ts'
 import { readSettings } from './settings.ts'
-import { ConflictError } from './table/table.ts'
+import { SourceWatch } from './source-watch.ts'
+import { ConflictError, type Table } from './table/table.ts'
+import { type Cause, changeTable, createTable } from './table-changes.ts'
+import { TableColumns } from './table-columns.ts'
 import { adoptAnnouncedFiles } from './takeover.ts'
 import { Upkeep } from './upkeep/upkeep.ts'
 
@@ -33,14 +37,15 @@ interface Position extends Source {
   next: number
 }
 
-export async function openSink(world: World, given: SinkContext): Promise<IcebergSink> {
+export async function openSink(world: World, given: TableContext): Promise<IcebergSink> {
   const settings = readSettings(given.settings)
   const reject: SinkContext['reject'] = (record, { message }) => {
     const partition = partitionKey(record.originalTopic ?? record.topic, record.partition)
     return given.reject(record, new DataError(`${partition}, offset ${record.offset}: ${message}`))
   }
   const catalog = openCatalog(world, settings)
-  return new IcebergSink({ world, settings, catalog, parquet: await loadParquet(), context: { ...given, reject } })
+  const [context, advise] = [{ ...given, reject }, given.advise ?? adviseSettings]
+  return new IcebergSink({ world, settings, catalog, parquet: await loadParquet(), context, advise })
 }
 
 export class IcebergSink implements Sink {
@@ -51,6 +56,7 @@ export class IcebergSink implements Sink {
   readonly #positions = new Map<string, Position>()
   /** Undefined for a missing table of dynamic routing, which is looked for again after the next commit. */
   readonly #batches = new Map<string, Batch | undefined>()
+  readonly #watches = new Map<string, SourceWatch>()
   readonly #warnings = new Set<string>()
   readonly #shortLogs = new Set<string>()
   #dueMs: number | undefined
@@ -66,17 +72,17 @@ export class IcebergSink implements Sink {
     this.upkeep = new Upkeep(lake)
   }
 
-  write(records: readonly SinkRecord[]): Promise<void> {
+  write(records: readonly TableRecord[]): Promise<void> {
     return this.#guarded(async () => {
       let position: Position | undefined
-      for (const record of records) {
+      for (const [at, record] of records.entries()) {
         const { partition, offset, topicId, originalTopic: topic = record.topic } = record
         if (position?.partition !== partition || position.topic !== topic || position.topicId !== topicId)
           position = await this.#findPosition({ topic, partition, topicId }, offset)
         position.heldFrom ??= offset
         position.next = offset + 1
         this.#dueMs ??= this.lake.world.clock.monotonicMs() + this.lake.settings['iceberg.control.commit.interval-ms']
-        if (!this.#addAtOnce(position, record)) await this.#add(position, record)
+        if (!this.#addAtOnce(position, record)) await this.#add(position, records, at)
       }
       await this.#keepLimits()
     })
@@ -147,6 +153,7 @@ export class IcebergSink implements Sink {
     const discards = [this.#discarding, ...this.#batches.values().map((batch) => batch?.discard())]
     this.#discarding = Promise.all(discards).then(() => undefined)
     this.#batches.clear()
+    this.#watches.clear()
     this.#positions.clear()
     this.#dueMs = undefined
   }
@@ -175,55 +182,116 @@ export class IcebergSink implements Sink {
     }
   }
 
-  async #add(source: Source, record: SinkRecord): Promise<void> {
-    const change = toChange(record, this.lake.settings) as RowChange
+  async #add(source: Source, records: readonly TableRecord[], at: number): Promise<void> {
+    const record = records[at]
     let misfit: DataError | undefined
     const note = (error: unknown, table?: string): void => {
       if (!(error instanceof DataError)) throw error
       misfit ??= table === undefined ? error : new DataError(`${error.message} (table ${table})`)
     }
+
     try {
-      for (const name of this.#route(record, change))
-        await this.#addTo(name, source, record, change).catch((error) => note(error, name))
+      const change = toChange(record, this.lake.settings) as RowChange
+      const names = this.#route(record, change)
+      for (const name of names) {
+        const later = {
+          [Symbol.iterator]: () =>
+            records
+              .values()
+              .drop(at + 1)
+              .filter((next) => this.#isFor(name, next))
+        }
+        await this.#addTo(name, source, { record, change, later }).catch((error) =>
+          note(error, this.#hasOneTable ? undefined : name)
+        )
+      }
     } catch (error) {
       note(error)
     }
-    if (misfit === undefined) return
-    await this.lake.context.reject(record, misfit).catch(async (error) => {
+    if (misfit !== undefined) await this.#reject(source, record, misfit)
+  }
+
+  get #hasOneTable(): boolean {
+    return this.lake.settings.routes.length === 1
+  }
+
+  #isFor(name: string, record: TableRecord): boolean {
+    try {
+      const change = toChange(record, this.lake.settings)
+      return change !== undefined && this.#route(record, change).includes(name)
+    } catch (error) {
+      if (error instanceof DataError) return false
+      throw error
+    }
+  }
+
+  async #reject(source: Source, record: TableRecord, misfit: DataError): Promise<void> {
+    const { context, settings } = this.lake
+    await context.reject(record, misfit).catch(async (error) => {
+      // The records before one that stops the task are committed.
       await this.#commitAll()
       throw error
     })
+    if (!context.passesRejected) return
+
+    const [{ name }] = settings.routes
+    const table = this.#batches.has(name) ? undefined : await loadTable(this.lake, name)
+    const batch = table === undefined ? this.#batches.get(name) : await this.#beginBatch(table)
+    await batch?.begin(source, record)
+    batch?.pass(source, record)
   }
 
-  async #addTo(name: string, source: Source, record: SinkRecord, change: RowChange, hasEvolved = false): Promise<void> {
-    const batch = this.#batches.has(name) ? this.#batches.get(name) : await this.#open(name, record, change)
+  async #addTo(name: string, source: Source, cause: Cause, hasChanged = false): Promise<void> {
+    const { record, change } = cause
+    const batch = this.#batches.has(name) ? this.#batches.get(name) : await this.#open(name, cause)
     await batch?.begin(source, record)
     if (batch === undefined || batch.add(source, record, change)) return
+
     if (change.action === 'truncate') await batch.truncate(source, record)
     await this.#commit(name)
     if (change.action === 'truncate') return
-    if (hasEvolved) throw new RetriableError(`another writer has changed the schema of ${name} back`)
-    await evolveTable(this.lake, batch.table, change)
-    await this.#addTo(name, source, record, change, true)
+    if (hasChanged) throw new RetriableError(`another writer has changed the schema of ${name} back`)
+
+    const watch = this.#watches.get(name) as SourceWatch
+    const keyChange = batch.hasNewKey(record, change) ? { record, before: watch.state(record).key } : undefined
+    await changeTable(this.lake, batch.table, cause, keyChange)
+    if (keyChange !== undefined) watch.acceptKey(record)
+    await this.#addTo(name, source, cause, true)
   }
 
-  async #open(name: string, record: SinkRecord, change: RowChange): Promise<Batch | undefined> {
+  async #open(name: string, cause: Cause): Promise<Batch | undefined> {
     const lake = this.lake
-    const { upserts, 'iceberg.tables.auto-create-enabled': creates } = lake.settings
     let table = await loadTable(lake, name)
-    if (table === undefined && creates) {
-      if (change.action !== 'write') return undefined
-      await createTable(lake, name, record, change)
+    if (table === undefined && lake.settings['iceberg.tables.auto-create-enabled']) {
+      if (cause.change.action !== 'write') return undefined
+      await createTable(lake, name, cause)
       table = await loadTable(lake, name)
       if (table === undefined)
         throw new RetriableError(`the table ${name} was created, but the catalog does not have it`)
     }
-    if (table === undefined) {
-      const advice = 'create it, or set iceberg.tables.auto-create-enabled=true'
-      if (!lake.settings['iceberg.tables.dynamic-enabled']) throw new Error(`there is no table ${name}: ${advice}`)
-      this.#warnOnce(`the records for the missing table ${name} are skipped: ${advice}`)
-    } else if (upserts) await addUnpartitionedSpec(table)
-    const batch = table && new Batch(lake, table)
+    if (table !== undefined) return await this.#beginBatch(table)
+
+    const advice = 'create it, or set iceberg.tables.auto-create-enabled=true'
+    if (!lake.settings['iceberg.tables.dynamic-enabled']) throw new Error(`there is no table ${name}: ${advice}`)
+    this.#warnOnce(`the records for the missing table ${name} are skipped: ${advice}`)
+    this.#batches.set(name, undefined)
+    return undefined
+  }
+
+  async #beginBatch(table: Table): Promise<Batch> {
+    const { name } = table
+    if (this.lake.settings.upserts) await addUnpartitionedSpec(table)
+    const columns = new TableColumns(this.lake, name, table.metadata)
+    for (const former of columns.lateRenames)
+      this.#warnOnce(
+        `${name}: the column ${former} is not renamed, because the table has a column of the new name already`
+      )
+
+    const watch =
+      this.#watches.get(name) ??
+      new SourceWatch(name, table.metadata, columns, (text) => this.lake.context.log(text, 'WARN'))
+    this.#watches.set(name, watch)
+    const batch = new Batch(this.lake, table, columns, watch)
     this.#batches.set(name, batch)
     return batch
   }
@@ -253,6 +321,7 @@ export class IcebergSink implements Sink {
   async #commitAll(): Promise<void> {
     for (const name of this.#batches.keys()) await this.#commit(name)
     for (const position of this.#positions.values()) position.heldFrom = undefined
+    if (this.#watches.size > OPEN_TABLES_MAX) this.#watches.clear()
     this.#dueMs = undefined
     this.#retries.reset()
   }

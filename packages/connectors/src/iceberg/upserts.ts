@@ -1,28 +1,41 @@
 // The last change of each key in a batch. PostgreSQL omits large values that an update did not change; they are taken from
 // the earlier row, which is in the batch or else in the table.
 
-import { type ConnectValue, DataError, isObject, type SinkRecord } from '@odradek/connect'
+import { type ConnectValue, DataError, isObject, type SchemaAndValue, type SinkRecord } from '@odradek/connect'
 import { placeholderTest } from '../postgres/sink/sink-placeholder.ts'
 import type { RowChange } from './changes.ts'
-import type { RowConverter } from './data/rows.ts'
-import { FieldNames } from './data/schema.ts'
+import { ColumnMatcher, takesField } from './columns/matching.ts'
+import { toJson } from './columns/text.ts'
+import { typeText } from './data/schema.ts'
 import { createKeyText } from './data/table-writer.ts'
 import { FileContent, type Row, type TableSchema, type Value } from './data/types.ts'
-import { type Lake, rowOptions } from './lake.ts'
+import type { Lake } from './lake.ts'
+import type { SourceWatch } from './source-watch.ts'
 import { isData, listFiles } from './table/manifests.ts'
-import { branchHead, currentSchema } from './table/metadata.ts'
+import { branchHead } from './table/metadata.ts'
 import type { Table } from './table/table.ts'
 import { TableRows } from './table/table-rows.ts'
+import { columnIds, recordKeyNames, type TableColumns } from './table-columns.ts'
 
 const OBJECT_BYTES = 100
 /** A guess for the record and for the value that will be read. */
 const GAP_BYTES = 16 * 1024
+const RESELECT =
+  'Set unavailable.value.reselect=true at the source and update the row there; this record can then be skipped'
+
+/** The columns of a row whose values the record omits. */
+interface Gaps {
+  readonly positions: readonly number[]
+  /** The columns that the source no longer has. One of them may have the value under its former name. */
+  readonly absent: readonly number[]
+  readonly record: SinkRecord
+}
 
 interface Pending {
   readonly row: Row
   readonly isDelete?: boolean
-  /** The columns whose values are still to be read from the table. */
-  readonly gaps?: { readonly positions: readonly number[]; readonly record: SinkRecord }
+  /** Set while values are still to be read from the table. */
+  readonly gaps?: Gaps | undefined
 }
 
 function estimateBytes(value: Value): number {
@@ -30,49 +43,70 @@ function estimateBytes(value: Value): number {
   return typeof value === 'string' ? 24 + value.length : Buffer.isBuffer(value) ? OBJECT_BYTES + value.length : 16
 }
 
-const fill = (row: Row, positions: readonly number[], { from }: { from: Row }): Row =>
-  row.map((value, i) => (positions.includes(i) ? from[i] : value))
-
 export class Upserts {
   readonly pending = new Map<string, Pending>()
+  memoryBytes = 0
   readonly #lake: Lake
   readonly #table: Table
+  readonly #watch: SourceWatch
   readonly #schema: TableSchema
+  readonly #keyNames: readonly string[]
   readonly #keyText: (row: Row) => string
-  readonly #toKey: (change: Omit<RowChange, 'action'>) => Row
-  readonly #findGaps: (value: ConnectValue) => number[]
-  memoryBytes = 0
+  readonly #toKey: (change: SchemaAndValue) => Row
+  readonly #findPosition: (name: string) => number | undefined
+  readonly #isPlaceholder: (value: ConnectValue) => boolean
 
-  constructor(lake: Lake, table: Table, converter: RowConverter, keyIds: readonly number[]) {
+  constructor(
+    lake: Lake,
+    table: Table,
+    { columns, watch, keyIds }: { columns: TableColumns; watch: SourceWatch; keyIds: readonly number[] }
+  ) {
     this.#lake = lake
     this.#table = table
-    this.#schema = currentSchema(table.metadata)
+    this.#watch = watch
+    this.#schema = columns.schema as TableSchema
+    this.#keyNames = [...columnIds(this.#schema)].filter(([, id]) => keyIds.includes(id)).map(([path]) => path)
     this.#keyText = createKeyText(this.#schema, keyIds)
-    this.#toKey = (change) => converter.convertKey(change, keyIds)
-    const isPlaceholder = placeholderTest(lake.settings['unavailable.value.placeholder'])
-    const names = new FieldNames(rowOptions(lake, table))
-    const positions = names.positions(this.#schema.fields)
-    this.#findGaps = (value) =>
-      (isObject(value) ? Object.keys(value).filter((name) => isPlaceholder(value[name])) : []).flatMap(
-        (name) => positions.get(names.normalize(name)) ?? []
-      )
+    this.#toKey = (change) => columns.converter.convertKey(change, keyIds)
+    this.#isPlaceholder = placeholderTest(lake.settings['unavailable.value.placeholder'])
+
+    const matcher = new ColumnMatcher(columns.options)
+    const positions = matcher.positions(this.#schema.fields)
+    this.#findPosition = (name) => positions.get(matcher.normalize(name))
   }
 
   write(record: SinkRecord, change: RowChange, given: Row): void {
     const key = this.#keyText(this.#toKey(change))
+    const gaps = this.#findGaps(record, change.value)
     const earlier = this.pending.get(key)
-    const omitted = this.#findGaps(change.value)
-    if (omitted.length > 0 && earlier?.isDelete) throw this.#gapError(omitted)
-    const row = earlier && omitted.length > 0 ? fill(given, omitted, { from: earlier.row }) : given
-    const positions = omitted.filter((position) => earlier === undefined || earlier.gaps?.positions.includes(position))
+    if (gaps !== undefined && earlier?.isDelete) throw this.#gapError(gaps)
+    const next = gaps && earlier ? this.#fill({ row: given, gaps }, earlier) : { row: given, gaps }
+    if (next instanceof DataError) throw next
+
     // An update changes the key where the id columns are not those of the source's primary key.
-    if (change.before !== undefined) this.delete(change.before)
-    this.#set(key, positions.length === 0 ? { row } : { row, gaps: { positions, record } })
+    if (change.before !== undefined) this.#deleteRow(change.before)
+    this.#set(key, next)
+
+    const recordKey = record.key === null || change.isChange ? undefined : this.#recordKeyText(record)
+    if (recordKey !== undefined) this.#watch.setHasOtherKeys(record, recordKey !== key)
   }
 
-  delete(change: Omit<RowChange, 'action'>): void {
-    const row = this.#toKey(change)
-    this.#set(this.#keyText(row), { row, isDelete: true })
+  /** `followsLast` tells that no offset lies between the record and the last one that the table has. */
+  delete(record: SinkRecord, change: RowChange, { followsLast }: { followsLast: boolean }): void {
+    const isTombstone = record.value === null
+    const recordKey = () => toJson({ schema: record.keySchema, value: record.key })
+    const fields = recordKeyNames(record)
+    const lacksKey = fields.length > 0 && !this.#keyNames.every((path) => fields.includes(path.split('.')[0]))
+
+    // Debezium sends a delete with the old row, and then a tombstone that has only the primary key.
+    if (isTombstone && lacksKey && this.#watch.isRepeatedDelete(record, recordKey(), { followsLast })) return
+    if (isTombstone && this.#watch.state(record).hasOtherKeys) {
+      const problem = `the keys of this topic's records are not their values of ${this.#keyNames.join(', ')}`
+      throw new DataError(`The tombstone names no row, because ${problem}`)
+    }
+
+    this.#deleteRow(change)
+    if (change.isChange && lacksKey) this.#watch.setLastDelete(record, recordKey())
   }
 
   /** Reads the table from its newest file until all earlier rows are found. */
@@ -80,6 +114,8 @@ export class Upserts {
     const table = this.#table
     const open = new Map(this.pending.entries().filter(([, { gaps }]) => gaps !== undefined))
     if (open.size === 0) return
+
+    const failures = new Map<string, DataError>()
     await table.update(async () => {
       checkFence()
       const files = await listFiles(table, branchHead(table.metadata, branch))
@@ -89,21 +125,78 @@ export class Upserts {
         if (file.content === FileContent.POSITION_DELETES) continue
         if (open.size === 0) break
         for await (const rows of stored.readKept(file, this.#schema)) {
-          for (const from of rows) {
-            const key = this.#keyText(from)
+          for (const row of rows) {
+            const key = this.#keyText(row)
             const found = open.get(key)
-            if (found?.gaps && isData(file)) this.#set(key, { row: fill(found.row, found.gaps.positions, { from }) })
+            const filled = found && isData(file) ? this.#fill(found, { row }) : undefined
+            if (filled instanceof DataError) failures.set(key, filled)
+            else if (filled !== undefined) this.#set(key, filled)
             open.delete(key)
           }
         }
       }
       return []
     })
+
     for (const [key, { gaps }] of this.pending) {
       if (gaps === undefined) continue
-      await this.#lake.context.reject(gaps.record, this.#gapError(gaps.positions))
+      await this.#lake.context.reject(gaps.record, failures.get(key) ?? this.#gapError(gaps))
       this.pending.delete(key)
     }
+  }
+
+  #deleteRow(change: SchemaAndValue): void {
+    const row = this.#toKey(change)
+    this.#set(this.#keyText(row), { row, isDelete: true })
+  }
+
+  /** The key that a tombstone with the record's key would delete. Undefined if that tombstone would be a bad record. */
+  #recordKeyText({ keySchema: schema, key: value }: SinkRecord): string | undefined {
+    try {
+      return this.#keyText(this.#toKey({ schema, value }))
+    } catch (error) {
+      if (error instanceof DataError) return undefined
+      throw error
+    }
+  }
+
+  #findGaps(record: SinkRecord, value: ConnectValue): Gaps | undefined {
+    const names = isObject(value) ? Object.keys(value) : []
+    const omitted = names.filter((name) => this.#isPlaceholder((value as Record<string, ConnectValue>)[name]))
+    const positions = omitted.flatMap((name) => this.#findPosition(name) ?? [])
+    if (positions.length === 0) return undefined
+
+    const present = new Set(names.map(this.#findPosition))
+    const absent = [...this.#schema.fields.keys()].filter(
+      (at) => !present.has(at) && takesField(this.#schema.fields[at])
+    )
+    return { positions, absent, record }
+  }
+
+  /** A placeholder never stands for null: the earlier row has the value, though maybe in another column. */
+  #fill({ row: given, gaps }: Pending, earlier: Pending): Pending | DataError {
+    const { fields } = this.#schema
+    const { positions, absent, record } = gaps as Gaps
+    const row = [...given]
+    const hasValue = (at: number) => at >= 0 && earlier.row[at] !== null && !earlier.gaps?.positions.includes(at)
+    const stillOpen = positions.filter((position) => earlier.gaps?.positions.includes(position))
+
+    for (const position of positions.filter((each) => !stillOpen.includes(each))) {
+      const { type, origin, name } = fields[position]
+      const retired = (origin?.earlierIds ?? []).map((id) => fields.findIndex((field) => field.id === id))
+      const own = [position, ...retired].find(hasValue)
+      const renamed = absent.filter((at) => hasValue(at) && typeText(fields[at].type) === typeText(type))
+
+      row[position] = null
+      if (own !== undefined) row[own] = earlier.row[own]
+      else if (renamed.length === 1 && positions.filter((each) => !hasValue(each)).length === 1)
+        row[position] = earlier.row[renamed[0]]
+      else
+        return new DataError(
+          `Field ${name} is omitted as unchanged, but ${this.#table.name} cannot tell its earlier value. ${RESELECT}`
+        )
+    }
+    return { row, gaps: stillOpen.length === 0 ? undefined : { positions: stillOpen, absent, record } }
   }
 
   #set(key: string, next: Pending): void {
@@ -113,10 +206,10 @@ export class Upserts {
     this.pending.set(key, next)
   }
 
-  #gapError([position]: readonly number[]): DataError {
+  #gapError({ positions: [position] }: Gaps): DataError {
     const { name } = this.#schema.fields[position]
     return new DataError(
-      `Field ${name} is omitted as unchanged, but ${this.#table.name} has no earlier row with this key`
+      `Field ${name} is omitted as unchanged, but ${this.#table.name} has no earlier row with this key. ${RESELECT}`
     )
   }
 }

@@ -1,8 +1,21 @@
 // odradek table: follows a topic into an Iceberg table, with the sink of Connect but without a worker.
-import { resolve, sep } from 'node:path'
+import { randomUUID } from 'node:crypto'
+import { tmpdir } from 'node:os'
+import { join, resolve, sep } from 'node:path'
 import { counted, errorText, OdradekError } from '@odradek/base'
 import { consumerConfigDefinitions } from '@odradek/config'
-import { followTopic } from '@odradek/connectors/follow-topic'
+import {
+  type Advise,
+  COLUMN_SETTING,
+  type FollowOptions,
+  followTopic,
+  type Preview,
+  previewTable,
+  RECORD_COLUMNS,
+  REKEY_SETTING,
+  RENAME_SETTING,
+  RETYPE_SETTING
+} from '@odradek/connectors/follow-topic'
 import { createNodeWorld } from '@odradek/world/node'
 import { type Arguments, type CommandSpec, readArguments, usageError } from './support/arguments.ts'
 import { createReporter } from './support/backup-job.ts'
@@ -10,6 +23,9 @@ import { createLogger, withKafka } from './support/connect.ts'
 import type { CommandIo } from './support/io.ts'
 import { noSuchTopic } from './support/missing-topic.ts'
 import { openRegistry, registryOption } from './support/registry.ts'
+
+const MISFITS_SHOWN_MAX = 10
+const LARGE_RECORDS = { 'max.request.size': 128 << 20, 'buffer.memory': 128 << 20 }
 
 export const spec: CommandSpec = {
   usage: 'table TOPIC',
@@ -27,18 +43,40 @@ export const spec: CommandSpec = {
     'partition-by': { value: 'TERMS', help: "the partitions of a new table: 'day(at),region'" },
     upsert: { help: "keep the last row of each key; apply tombstones and Debezium's changes" },
     key: { value: 'COLUMNS', help: "with --upsert: the columns of the key (default: the fields of the records' keys)" },
+    preview: { help: 'print the columns that the table would get from the next records, and write nothing' },
+    column: {
+      value: 'FIELD=TYPE',
+      isMany: true,
+      help: "the type of a field's column, such as timestamptz or decimal(10,2); json or map keeps a subtree in one"
+    },
+    omit: { value: 'FIELD', isMany: true, help: 'leave a field out' },
+    add: { value: 'PARTS', isMany: true, help: `add columns for the record's own ${RECORD_COLUMNS.join(',')}` },
+    retype: {
+      value: 'FIELD',
+      isMany: true,
+      help: 'when a value does not fit, keep the column as FIELD_v1 and make a new one'
+    },
+    rename: { value: 'OLD=NEW', isMany: true, help: 'rename a column when its field has the new name' },
+    rekey: { help: "with --upsert: follow when the records' keys get other fields" },
     interval: { value: 'SECONDS', help: 'the time between commits (default: 60)' },
     'exit-at-end': { short: 'e', help: 'stop at the current end of the partitions' },
     'skip-bad': { help: 'report and skip records that do not fit (default: stop at the first)' },
+    'dead-letters': { value: 'TOPIC', help: 'skip such records, and keep them in this topic' },
     sink: { value: 'KEY=VALUE', isMany: true, help: 'one setting of the Iceberg sink' },
     ...registryOption
   }
 }
 
 function sinkSettings(args: Arguments, io: CommandIo): Record<string, string> {
-  const [to, catalog] = [args.text('to'), args.text('catalog')]
+  const catalog = args.text('catalog')
+  // No table is in this folder, so a preview shows a new one.
+  const to =
+    args.text('to') ?? (args.has('preview') && !catalog ? join(tmpdir(), `odradek-${randomUUID()}`) : undefined)
   if (!to && !catalog) throw usageError('Name the place of the table with --to or --catalog')
-  if (args.has('key') && !args.has('upsert')) throw usageError('--key needs --upsert')
+  for (const name of ['key', 'rekey'])
+    if (args.has(name) && !args.has('upsert')) throw usageError(`--${name} needs --upsert`)
+  if (args.text('dead-letters') === args.rest[0])
+    throw usageError('--dead-letters needs another topic than the one that is read')
   const isFolder = to !== undefined && catalog === undefined && !/^s3:\/\/[^/]/.test(to)
   if (isFolder && /^\w\w+:\//.test(to)) throw usageError(`--to is a folder or s3://BUCKET/PREFIX, not "${to}"`)
   return {
@@ -52,20 +90,54 @@ function sinkSettings(args: Arguments, io: CommandIo): Record<string, string> {
     'iceberg.tables.evolve-schema-enabled': 'true',
     'iceberg.tables.schema-force-optional': 'true',
     'iceberg.tables.time-types-enabled': 'true',
+    'iceberg.tables.text-fallback-enabled': 'true',
     'iceberg.tables.replace-null-with-default': 'false',
     'iceberg.tables.default-partition-by': args.text('partition-by') ?? '',
     'iceberg.tables.default-id-columns': args.text('key') ?? '',
     'iceberg.tables.upsert-mode-enabled': String(args.has('upsert')),
     'iceberg.control.commit.interval-ms': String(1000 * (args.number('interval') ?? 60)),
     ...(args.has('exit-at-end') && { 'max.retries': '3' }),
+    ...columnSettings(args),
     ...args.pairs('sink')
   }
 }
+
+function columnSettings(args: Arguments): Record<string, string> {
+  const named = (prefix: string, pairs: readonly (readonly [string, string])[]) =>
+    pairs.map(([field, value]) => {
+      if (value.trim() === '') throw usageError(`Nothing follows ${field}=`)
+      return [prefix + field, value]
+    })
+  const each = (option: string, value: string) => args.texts(option).map((field) => [field, value] as const)
+
+  return Object.fromEntries([
+    ...named(COLUMN_SETTING, [...args.entries('column'), ...each('omit', 'omit')]),
+    ...named(RETYPE_SETTING, each('retype', 'true')),
+    ...named(RENAME_SETTING, args.entries('rename')),
+    [REKEY_SETTING, String(args.has('rekey'))],
+    ['iceberg.tables.record-columns', args.texts('add').join()]
+  ])
+}
+
+/** A record has chosen the name of a field, so the shell must take it as text. */
+const shellWord = (text: string): string => (/^\w[\w.,:=-]*$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`)
+
+function toOption([name, value]: readonly [string, string]): string {
+  const field = (prefix: string) => name.slice(prefix.length)
+  if (name.startsWith(COLUMN_SETTING)) return `--column ${shellWord(`${field(COLUMN_SETTING)}=${value}`)}`
+  if (name.startsWith(RENAME_SETTING)) return `--rename ${shellWord(`${field(RENAME_SETTING)}=${value}`)}`
+  if (name.startsWith(RETYPE_SETTING)) return `--retype ${shellWord(field(RETYPE_SETTING))}`
+  if (name === REKEY_SETTING) return '--rekey'
+  return `${name === 'iceberg.tables' ? '--name' : '--key'} ${shellWord(value)}`
+}
+
+const advise: Advise = (...settings) => `add ${settings.map(toOption).join(' ')}`
 
 /** The sink's advice names its settings, which are options here. */
 const withOptions = (message: string): string =>
   message
     .replace('configuration iceberg.tables:', '--name:')
+    .replace('configuration iceberg.tables.record-columns:', '--add:')
     .replace('iceberg.tables.default-id-columns', '--key COLUMNS')
     .replace(/\bset (?=iceberg\.\S+=)/g, 'add --sink ')
 
@@ -83,12 +155,31 @@ function readerLines(
   return `DuckDB:    SELECT * FROM iceberg_scan('${path}');\npyiceberg: ${python}.scan().to_arrow()\n`
 }
 
+/** Fails if a record would not fit, as the real run would. */
+function printPreview({ columns, recordCount, notes, misfits }: Preview, args: Arguments, io: CommandIo): number {
+  const width = columns.reduce((widest, { name }) => Math.max(widest, JSON.stringify(name).length - 2), 0)
+  const isChanged = columns.some(({ isNew }) => !isNew)
+  for (const { name, type, isKey, isNew } of columns) {
+    const marks = [isKey && 'key', isChanged && isNew && 'new'].filter(Boolean).join(', ')
+    io.out(`${JSON.stringify(name).slice(1, -1).padEnd(width)}  ${type}${marks && ` (${marks})`}\n`)
+  }
+
+  const reporter = createReporter(io)
+  for (const line of [...notes, ...misfits.slice(0, MISFITS_SHOWN_MAX)]) reporter.warn(line)
+  const bad = misfits.length > 0 ? `, of which ${misfits.length} would not fit` : ''
+  reporter.warn(`The preview has looked at ${counted(recordCount, 'record')}${bad}. Nothing was written.`)
+  return misfits.length > 0 && !skipsBad(args) ? 1 : 0
+}
+
+const skipsBad = (args: Arguments): boolean => args.has('skip-bad') || args.has('dead-letters')
+
 export async function table(argv: readonly string[], io: CommandIo): Promise<number> {
   const args = readArguments(spec, argv, io)
   if (args === undefined) return 0
   const [topic] = args.rest
   const settings = sinkSettings(args, io)
   const reporter = createReporter(io)
+
   return await withKafka(args, io, async (kafka, client) => {
     const consumer = kafka.consumer({
       ...Object.fromEntries(Object.entries(client).filter(([name]) => consumerConfigDefinitions.has(name))),
@@ -99,26 +190,41 @@ export async function table(argv: readonly string[], io: CommandIo): Promise<num
     })
     if ((await consumer.partitionsFor(topic)).length === 0)
       throw usageError(noSuchTopic(topic, [...(await consumer.listTopics()).keys()]))
-    const world = createNodeWorld({ logger: createLogger(io), onHalt: () => {} })
-    const { read, skipped } = await followTopic(world, {
+
+    const letterTopic = args.text('dead-letters')
+    const options: FollowOptions = {
       topic,
       settings,
       consumer,
       reporter,
+      advise,
       signal: io.signal,
       stopsAtEnd: args.has('exit-at-end'),
-      skipsMisfits: args.has('skip-bad'),
+      skipsMisfits: skipsBad(args),
+      // The broker decides how large a letter may be.
+      deadLetters:
+        letterTopic === undefined ? undefined : { topic: letterTopic, producer: kafka.producer(LARGE_RECORDS) },
       openRegistry: () => openRegistry(args, io),
       onReadable: (found) => {
         reporter.clear()
         io.out(readerLines(found, settings))
       }
-    }).catch((error) => {
+    }
+    const world = createNodeWorld({ logger: createLogger(io), onHalt: () => {} })
+    const fail = (error: Error & { code?: string }): never => {
       reporter.clear()
       throw error.code === 'USAGE'
         ? error
         : new OdradekError('TOOL_FAILED', withOptions(errorText(error)), { cause: error })
-    })
+    }
+
+    if (args.has('preview')) {
+      const preview = await previewTable(world, options).catch(fail)
+      reporter.clear()
+      return printPreview(preview, args, io)
+    }
+
+    const { read, skipped } = await followTopic(world, options).catch(fail)
     reporter.warn(
       `${counted(read, 'record')} read into ${settings['iceberg.tables']}${skipped > 0 ? `, ${skipped} skipped` : ''}.`
     )

@@ -1,98 +1,175 @@
 // Decodes records whose format nobody has named: by the registry where they have a schema's id, and else as JSON.
+// Nothing here has to equal Connect's converters, so the formats keep what those lose.
 
+import { isUtf8 } from 'node:buffer'
 import { Lru } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
 import {
   DataError,
+  integer,
   isJsonObject,
   type Json,
   JsonConverter,
-  NumberText,
-  parseJson,
+  parseExactly,
   RetriableError,
-  type SchemaAndValue
+  type SchemaAndValue,
+  ServiceError
 } from '@odradek/connect'
-import type { SchemaRegistry } from '@odradek/schema-registry'
+import type { ResolvedSchema, SchemaRegistry } from '@odradek/schema-registry'
 import { hasSchemaId, type SchemaId, unframe, withSchemaIdHeader } from '@odradek/schema-registry/wire-format'
-import { type Format, ONE_OF } from '../../converters/format.ts'
 
 const READERS_MAX = 1000
-const WITH_SCHEMA = /^\{\s*"schema":\s*(null,\s*"payload"|\{\s*"type")/
+const SCHEMA_NOT_FOUND = 40403
+const CONNECT_TYPE = /^(?:struct|map|array|string|bytes|boolean|float|double|int(?:8|16|32|64))$/
 
 type Reader = (payload: Buffer) => SchemaAndValue
+type Part = 'key' | 'value'
+export type EncodedRecord = Pick<ConsumerRecord, 'topic' | 'rawKey' | 'rawValue' | 'headers'>
 
-/** Nothing here has to equal Confluent's converters, so the formats keep what those lose. */
-async function loadFormat(type: Format['schemaType']): Promise<Format> {
+const plain = new JsonConverter({ 'schemas.enable': 'false' }, { isExact: true })
+
+async function loadReader(registered: ResolvedSchema, type: string): Promise<Reader> {
   const settings = { 'ignore.default.for.nullables': 'true' }
-  if (type === 'AVRO') return (await import('../../converters/avro.ts')).avroFormat(settings)
-  if (type === 'JSON')
-    return (await import('../../converters/json-schema.ts')).jsonSchemaFormat(settings, { keepsUndeclared: true })
+  const exact = { isExact: true }
+  if (type === 'AVRO')
+    return (await import('../../converters/avro.ts')).avroFormat(settings, exact).reader(registered, undefined)
+
+  if (type === 'JSON') {
+    const { jsonSchemaFormat } = await import('../../converters/json-schema.ts')
+    try {
+      return jsonSchemaFormat(settings, exact).reader(registered, undefined)
+    } catch (error) {
+      // The records of a schema that has no form in Connect are still JSON.
+      if (error instanceof ServiceError) return (payload) => plain.toConnect(payload)
+      throw error
+    }
+  }
+
   const { protobufFormat, protobufOptions } = await import('../../converters/protobuf.ts')
   const { parseProtobufFile } = await import('@odradek/schema-registry')
-  return protobufFormat({ ...protobufOptions(settings), isExact: true }, parseProtobufFile)
+  return protobufFormat({ ...protobufOptions(settings), ...exact }, parseProtobufFile).reader(registered, undefined)
 }
 
-/** Converters of JSON keep the low 64 bits of a greater integer, as Java does. */
-function refuseOverflow(json: Json, read: unknown, path: readonly string[] = []): void {
-  const isChoice = Object.hasOwn(Object(read), `${ONE_OF}.field.0`)
-  const value = isChoice ? Object.values(Object(read)).find((chosen) => chosen !== null) : read
-  if (json instanceof NumberText) {
-    const low = json.isFloat ? undefined : BigInt.asIntN(64, BigInt(json.text))
-    if (low !== undefined && low !== BigInt(json.text) && String(value) === String(low))
-      throw new DataError(`Field ${path.join('.')} is an integer that does not fit the type long`)
-  } else if (typeof json === 'object' && json !== null)
-    for (const [name, item] of Object.entries(json)) refuseOverflow(item, Object(value)[name], [...path, name])
+/** Whether the JSON is that of the JsonConverter with `schemas.enable`. */
+function isEnvelope(json: Json): boolean {
+  if (!isJsonObject(json) || json.payload === undefined || Object.keys(json).length !== 2) return false
+  return json.schema === null || (isJsonObject(json.schema) && CONNECT_TYPE.test(String(json.schema.type)))
 }
 
-function readJson(read: Reader, bytes: Buffer, { hasEnvelope = false } = {}): SchemaAndValue {
-  const found = read(bytes)
-  const json = /\d{19}/.test(bytes.toString('latin1')) ? parseJson(bytes) : null
-  refuseOverflow(hasEnvelope && isJsonObject(json) ? json.payload : json, found.value)
-  return found
+/** Java's serializers write a long in 8 bytes and an int in 4. No text begins with the bytes of a small one. */
+function readNumberKey(bytes: Buffer): SchemaAndValue | undefined {
+  const startsAsNumber = bytes[0] < 0x09 || !isUtf8(bytes)
+  if (bytes.length === 8 && startsAsNumber) return { schema: LONG_KEY, value: integer(bytes.readBigInt64BE()) }
+  if (bytes.length === 4 && startsAsNumber) return { schema: INT_KEY, value: bytes.readInt32BE() }
+  return undefined
 }
+
+const LONG_KEY = { type: 'INT64', optional: true } as const
+const INT_KEY = { type: 'INT32', optional: true } as const
 
 export class Decoder {
   readonly #openRegistry: () => Promise<SchemaRegistry>
-  readonly #plain = new JsonConverter({ 'schemas.enable': 'false' })
-  readonly #withSchema = new JsonConverter({ 'replace.null.with.default': 'false' })
+  readonly #withSchema = new JsonConverter({ 'replace.null.with.default': 'false' }, { isExact: true })
   readonly #readers = new Lru<SchemaId, Reader>(READERS_MAX)
+  readonly #isKeyId = new Lru<SchemaId, boolean>(READERS_MAX)
   #registry: SchemaRegistry | undefined
 
   constructor(openRegistry: () => Promise<SchemaRegistry>) {
     this.#openRegistry = openRegistry
   }
 
-  decode(record: ConsumerRecord, part: 'key' | 'value'): SchemaAndValue | Promise<SchemaAndValue> {
-    const raw = part === 'key' ? record.rawKey : record.rawValue
-    if (raw === null) return { schema: null, value: null }
-    const bytes = withSchemaIdHeader(raw, record.headers, part)
+  decodeValue(record: EncodedRecord): SchemaAndValue | Promise<SchemaAndValue> {
+    if (record.rawValue === null) return { schema: null, value: null }
+    const bytes = withSchemaIdHeader(record.rawValue, record.headers, 'value')
+    return hasSchemaId(bytes) ? this.#readRegistered(bytes, record.topic, 'value') : this.#readJson(bytes, 'value')
+  }
+
+  /** A key may also be a text, a number of Java, or bytes. */
+  async decodeKey(record: EncodedRecord): Promise<SchemaAndValue> {
+    const { rawKey } = record
+    if (rawKey === null) return { schema: null, value: null }
+    const bytes = withSchemaIdHeader(rawKey, record.headers, 'key')
+    const number = bytes === rawKey ? readNumberKey(bytes) : undefined
+
     if (hasSchemaId(bytes)) {
-      const { id, payload } = unframe(bytes)
-      return this.#readers.get(id)?.(payload) ?? this.#load(id, `${record.topic}-${part}`).then((read) => read(payload))
+      const isNumber = number !== undefined && !(await this.#isKeySchema(bytes.readInt32BE(1)))
+      return isNumber ? number : await this.#readRegistered(bytes, record.topic, 'key')
     }
-    const start = bytes.toString('latin1', 0, 40)
-    if (part === 'key' && !/^[{"]/.test(start)) return { schema: null, value: bytes.toString() }
+    if (number !== undefined) return number
+    if (!isUtf8(bytes)) return { schema: null, value: bytes }
+    return /^[{"]/.test(bytes.toString('latin1', 0, 1))
+      ? this.#readJson(bytes, 'key')
+      : { schema: null, value: bytes.toString() }
+  }
+
+  #readJson(bytes: Buffer, part: Part): SchemaAndValue {
+    if (bytes.length === 0) return { schema: null, value: null }
     try {
-      const hasEnvelope = WITH_SCHEMA.test(start) && bytes.includes('"payload"')
-      return readJson((text) => (hasEnvelope ? this.#withSchema : this.#plain).toConnect(text), bytes, { hasEnvelope })
+      const json = parseExactly(bytes)
+      return (isEnvelope(json) ? this.#withSchema : plain).readDocument(json)
     } catch (error) {
+      if (error instanceof RangeError) throw new DataError(`The ${part} has too many levels`)
       // The converter has Apache's message, which names no cause.
       const { cause } = error as Error
-      if (!(cause instanceof SyntaxError)) throw error
-      throw new DataError(`The ${part} has no schema's id, and is not JSON: ${cause.message}`, { cause })
+      if (!(cause instanceof Error)) throw error
+      const problem = isUtf8(bytes) ? cause.message : 'its bytes are not UTF-8'
+      throw new DataError(`The ${part} has no schema's id, and is not JSON: ${problem}`, { cause })
     }
+  }
+
+  #readRegistered(bytes: Buffer, topic: string, part: Part): SchemaAndValue | Promise<SchemaAndValue> {
+    const { id, payload } = unframe(bytes)
+    return this.#readers.get(id)?.(payload) ?? this.#load(id, `${topic}-${part}`).then((read) => read(payload))
   }
 
   async #load(id: SchemaId, subject: string): Promise<Reader> {
     this.#registry ??= await this.#openRegistry()
     const schema = await this.#registry.getById(id, { subject }).catch((error) => {
-      if (error.errorCode === 40403) throw new DataError(`The registry has no schema with the id ${id}`)
-      throw error.retriable ? new RetriableError(error.message, { cause: error }) : error
+      if (error.errorCode === SCHEMA_NOT_FOUND) throw new DataError(`The registry has no schema with the id ${id}`)
+      throw asRetriable(error)
     })
-    const format = await loadFormat(schema.schemaType)
-    const read = format.reader(await this.#registry.resolve(schema), undefined)
-    const reader: Reader = schema.schemaType === 'JSON' ? (bytes) => readJson(read, bytes) : read
+
+    const reader = blamingRecord(await loadReader(await this.#registry.resolve(schema), schema.schemaType))
     this.#readers.set(id, reader)
     return reader
   }
+
+  /** A long looks like the id of a schema and three bytes. Below 2^24 that id is 0. */
+  async #isKeySchema(id: number): Promise<boolean> {
+    const known = id <= 0 ? false : this.#isKeyId.get(id)
+    if (known !== undefined) return known
+
+    // Without a registry no key has a schema.
+    this.#registry ??= await this.#openRegistry().catch((error) => {
+      if (error.code !== 'USAGE') throw asRetriable(error)
+      return undefined
+    })
+    const subjects = await this.#registry?.subjectsById(id).catch((error) => {
+      if (error.errorCode !== SCHEMA_NOT_FOUND) throw asRetriable(error)
+      return []
+    })
+
+    const isKey = subjects?.some((subject) => !/(?:-value|\.proto)$/.test(subject)) === true
+    this.#isKeyId.set(id, isKey)
+    return isKey
+  }
 }
+
+/** Bytes that do not match their schema are the fault of their record, whichever library finds it. */
+function blamingRecord(read: Reader): Reader {
+  return (payload) => {
+    try {
+      return read(payload)
+    } catch (error) {
+      if (error instanceof ServiceError) throw error
+      const { message, cause } = error as Error
+      const detail = message.endsWith(': ') && cause instanceof Error ? cause.message : message
+      throw error instanceof DataError && detail === message
+        ? error
+        : new DataError(`The record does not match its schema: ${detail}`, { cause: error })
+    }
+  }
+}
+
+const asRetriable = (error: Error & { retriable?: boolean }): Error =>
+  error.retriable ? new RetriableError(error.message, { cause: error }) : error

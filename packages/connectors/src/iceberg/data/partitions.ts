@@ -16,9 +16,8 @@ const ERA = { days: 146_097, months: 4800 }
 
 /** Parses a list such as `day(ts), bucket(id, 8), region`. */
 export function parsePartitionSpec(schema: TableSchema, text: string): PartitionSpec {
-  const terms = text.split(/,(?![^()]*\))/).map((term) => term.trim())
   const taken = new Set<string>()
-  const fields = terms.filter(Boolean).map((term, position) => {
+  const fields = splitTerms(text).map((term, position) => {
     const { column, transform, suffix } = parseTerm(term)
     const { id, type } = requireColumn(schema, column).field
     createTransform(transform, type as PrimitiveType, column)
@@ -30,6 +29,17 @@ export function parsePartitionSpec(schema: TableSchema, text: string): Partition
     return { name, transform, 'source-id': id, 'field-id': FIRST_FIELD_ID + position }
   })
   return { 'spec-id': 0, fields }
+}
+
+/** The columns by whose times the list partitions. */
+export function timeSources(text: string): string[] {
+  const parsed = splitTerms(text).map(parseTerm)
+  return parsed.filter(({ transform }) => /^(year|month|day|hour)$/.test(transform)).map(({ column }) => column)
+}
+
+function splitTerms(text: string): string[] {
+  const terms = text.split(/,(?![^()]*\))/).map((term) => term.trim())
+  return terms.filter(Boolean)
 }
 
 function parseTerm(term: string): { column: string; transform: string; suffix: string } {

@@ -9,18 +9,6 @@ export interface Column {
   readonly positions: readonly number[]
 }
 
-export interface NameOptions {
-  readonly caseInsensitive?: boolean
-  /** The table's property `schema.name-mapping.default`. */
-  readonly nameMapping?: string
-}
-
-interface MappedField {
-  readonly 'field-id'?: number
-  readonly names: readonly string[]
-  readonly fields?: readonly MappedField[]
-}
-
 export const isStruct = (type: Type | undefined): type is StructType =>
   typeof type === 'object' && type.type === 'struct'
 
@@ -83,33 +71,22 @@ export function fixedLength(type: Type): number | undefined {
 export const unknownTypeError = (type: string): Error =>
   new ConfigError(`The table has a column of the type ${type}, which is not part of Iceberg's format 2`)
 
-/** Decides which field of a struct takes a field of a record. */
-export class FieldNames {
-  readonly #aliases = new Map<number | undefined, readonly string[]>()
-  readonly #isCaseless: boolean
+/** Such as `decimal(10, 2)` or `list<struct>`. */
+export function typeText(type: Type): string {
+  if (typeof type === 'string') return type.replace(/,\s*/, ', ')
+  if (type.type === 'struct') return 'struct'
+  return `${type.type}<${children(type)
+    .map((child) => typeText(child.type))
+    .join(', ')}>`
+}
 
-  constructor({ caseInsensitive = false, nameMapping = '[]' }: NameOptions) {
-    this.#isCaseless = caseInsensitive
-    try {
-      const fields: MappedField[] = JSON.parse(nameMapping)
-      for (const field of fields) {
-        this.#aliases.set(field['field-id'], field.names.map(String))
-        fields.push(...(field.fields ?? []))
-      }
-    } catch (cause) {
-      throw new ConfigError("The table's property schema.name-mapping.default is not a name mapping", { cause })
-    }
+/** The struct with each field changed, also in nested structs, from the innermost ones outwards. */
+export function mapFields<T extends StructType>(struct: T, change: (field: NestedField) => NestedField): T {
+  const visit = (type: Type): Type => {
+    if (typeof type === 'string') return type
+    if (type.type === 'list') return { ...type, element: visit(type.element) }
+    if (type.type === 'map') return { ...type, key: visit(type.key), value: visit(type.value) }
+    return mapFields(type, change)
   }
-
-  normalize(name: string): string {
-    return this.#isCaseless ? name.toLowerCase() : name
-  }
-
-  /** The positions by normalized name. A mapped name wins over the own name of another field. */
-  positions(fields: readonly NestedField[]): Map<string, number> {
-    const positions = new Map(fields.map(({ name }, position) => [this.normalize(name), position]))
-    for (const [position, { id }] of fields.entries())
-      for (const name of this.#aliases.get(id) ?? []) positions.set(this.normalize(name), position)
-    return positions
-  }
+  return { ...struct, fields: struct.fields.map((field) => change({ ...field, type: visit(field.type) })) }
 }

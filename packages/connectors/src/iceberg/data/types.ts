@@ -24,6 +24,26 @@ export interface NestedField {
   readonly required: boolean
   readonly type: Type
   readonly doc?: string
+  /** No part of Iceberg's schema. The table has it in a property; see table-columns.ts. */
+  readonly origin?: Origin | undefined
+}
+
+/** What the sink remembers about the field of the records that a column is for. */
+export interface Origin {
+  /** The first declared type of the field, or of the items in it, such as `time in microseconds`. */
+  readonly source?: string | undefined
+  /** Its names, the latest first, if they are not just the name of the column. */
+  readonly names?: readonly string[]
+  /** Its numbers in Protobuf, such as `Order#3`. */
+  readonly numbers?: readonly string[]
+  /**
+   * `placeholder`: it has had only values that tell no type. `json`: it has each value as JSON, also a string.
+   * `overflow`: it has the further fields of its struct, as one object of JSON.
+   */
+  readonly role?: 'placeholder' | 'json' | 'overflow' | undefined
+  /** The columns that the field has had before, the latest first. They are retired. */
+  readonly earlierIds?: readonly number[]
+  readonly isRetired?: boolean
 }
 
 export interface StructType {

@@ -60,7 +60,8 @@ export interface NewTable {
 
 export type Update =
   | { readonly action: 'add-schema'; readonly schema: TableSchema; readonly 'last-column-id': number }
-  | { readonly action: 'set-current-schema'; readonly 'schema-id': -1 }
+  /** -1 stands for the schema that was added last. */
+  | { readonly action: 'set-current-schema'; readonly 'schema-id': number }
   | { readonly action: 'add-spec'; readonly spec: PartitionSpec }
   | { readonly action: 'add-snapshot'; readonly snapshot: Snapshot }
   | ({ readonly action: 'set-snapshot-ref'; readonly 'ref-name': string } & Ref)
@@ -175,7 +176,7 @@ function changedFields(metadata: TableMetadata, update: Update): Partial<TableMe
     case 'add-schema':
       return { schemas: [...schemas, update.schema], 'last-column-id': update['last-column-id'] }
     case 'set-current-schema':
-      return { 'current-schema-id': schemas[schemas.length - 1]['schema-id'] }
+      return { 'current-schema-id': (update['schema-id'] === -1 ? schemas[schemas.length - 1] : update)['schema-id'] }
     case 'remove-schemas':
       return { schemas: schemas.filter((schema) => !update['schema-ids'].includes(schema['schema-id'])) }
     case 'add-spec':

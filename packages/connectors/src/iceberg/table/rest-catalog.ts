@@ -38,10 +38,9 @@ function requirements(base: TableMetadata, updates: readonly Update[]): object[]
   for (const update of updates) {
     if (update.action === 'set-snapshot-ref') found.push(ref(update['ref-name']))
     if (update.action === 'add-spec') found.push(equal('last-assigned-partition-id', base['last-partition-id']))
-    if (update.action === 'remove-schemas') found.push(equal('current-schema-id', base['current-schema-id']))
-    if (update.action !== 'add-schema') continue
-    found.push(equal('current-schema-id', base['current-schema-id']))
-    found.push(equal('last-assigned-field-id', base['last-column-id']))
+    if (update.action === 'add-schema') found.push(equal('last-assigned-field-id', base['last-column-id']))
+    if (update.action === 'remove-schemas' || update.action === 'set-current-schema')
+      found.push(equal('current-schema-id', base['current-schema-id']))
   }
   return found
 }

@@ -3,11 +3,12 @@
 
 import { errorText } from '@odradek/base'
 import { RetriableError } from '@odradek/connect'
-import { CREATED_PROPERTY, type Lake, loadTable } from '../lake.ts'
+import { type Lake, loadTable } from '../lake.ts'
 import { TableOffsets } from '../offsets.ts'
 import { MissingFileError } from '../table/files.ts'
 import { branchHead } from '../table/metadata.ts'
 import { ConflictError, type Table } from '../table/table.ts'
+import { CREATED_PROPERTY } from '../table-columns.ts'
 import { expireSnapshots } from './expiry.ts'
 import { mergeFiles } from './merge.ts'
 import { removeUnusedSchemas } from './schemas.ts'

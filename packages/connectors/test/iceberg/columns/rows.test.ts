@@ -2,29 +2,28 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
 import { type ConnectValue, Decimal, JsonConverter, type SchemaAndValue } from '@odradek/connect'
-import { evolveSchema, inferSchema } from '../../../src/iceberg/data/evolution.ts'
+import type { ColumnOptions } from '../../../src/iceberg/columns/options.ts'
+import { planSchema } from '../../../src/iceberg/columns/plan.ts'
+import { RowConverter } from '../../../src/iceberg/columns/rows.ts'
 import { createPartitioner, parsePartitionSpec, partitionTypes } from '../../../src/iceberg/data/partitions.ts'
-import { RowConverter } from '../../../src/iceberg/data/rows.ts'
 import { children } from '../../../src/iceberg/data/schema.ts'
-import type { PrimitiveType, Row, TableSchema, Type, Value } from '../../../src/iceberg/data/types.ts'
-import { struct, table } from './tables.ts'
+import type { PrimitiveType, TableSchema, Type, Value } from '../../../src/iceberg/data/types.ts'
+import { struct, table } from '../data/tables.ts'
 
 const json = (text: string) => new JsonConverter({ 'schemas.enable': 'false' }).toConnect(Buffer.from(text))
 const row = (type: PrimitiveType, c: ConnectValue) =>
-  new RowConverter(table({ c: type })).convert({ schema: null, value: { c } }) as Row
+  new RowConverter(table({ c: type }), { isHandMade: true }).convert({ schema: null, value: { c } })
 const format = (type: Type): string =>
   typeof type === 'string'
     ? type
     : `<${children(type).map(({ id, name, required, type }) => `${id} ${name}${required ? '!' : ''} ${format(type)}`)}>`
 
-function evolved(schema: TableSchema, record: SchemaAndValue): string {
-  assert.equal(new RowConverter(schema, { evolves: true }).convert(record), undefined)
-  const next = evolveSchema(schema, record, { lastColumnId: 20 }) as TableSchema
-  assert.ok(new RowConverter(next, { evolves: true }).convert(record))
-  return format(next)
-}
+const inferSchema = (record: SchemaAndValue, options: ColumnOptions = {}) =>
+  planSchema(undefined, [record], { ...options, evolves: true, lastColumnId: 0 }).schema
+const evolved = (schema: TableSchema, record: SchemaAndValue) =>
+  format(planSchema(schema, [record], { evolves: true, lastColumnId: 20 }).schema)
 
-test('a column takes the other forms of its values', () => {
+test('a column that a person has made takes the other forms of its values', () => {
   const cases: [PrimitiveType, ConnectValue, Value][] = [
     ['boolean', 'TRUE', true],
     ['int', '-2147483648', -(2 ** 31)],
@@ -73,12 +72,11 @@ test('a value is never rounded, truncated or wrapped', () => {
 })
 
 test('a misfit is named by its path, and does not change the table', () => {
-  const converter = new RowConverter(inferSchema(json('{"a":[{"b":1}]}')), { evolves: true })
-  assert.throws(() => converter.convert(json('{"new":1,"a":[{"b":1.5}]}')), /Field a\.element\.b is a number/)
-  assert.throws(() => converter.convert(json('{"new":[1,"x"]}')), /Field new\.element is a string/)
-  assert.throws(() => converter.convert(json('{"a.element":1}')), /ambiguous name/)
-  assert.throws(() => converter.convert(json(`{"b":${'['.repeat(99)}${']'.repeat(99)}}`)), /Field b has more than 50/)
-  assert.throws(() => converter.convert(json('7')), /needs a value with fields/)
+  const schema = inferSchema(json('{"a":[{"b":1}]}'))
+  assert.throws(() => evolved(schema, json('{"new":1,"a":[{"b":1.5}]}')), /Field a\.b is a number/)
+  assert.throws(() => evolved(schema, json('{"new":[1,"x"]}')), /Field new is a string/)
+  assert.throws(() => evolved(schema, json(`{"b":${'['.repeat(99)}${']'.repeat(99)}}`)), /Field b has more than 50/)
+  assert.throws(() => evolved(schema, json('7')), /needs a value with fields/)
 })
 
 test('JSON gives its types, and a field waits for its first value', () => {
@@ -95,7 +93,10 @@ test('JSON gives its types, and a field waits for its first value', () => {
 
 test('a schema widens columns, makes them optional, and adds nested ones while they are null', () => {
   const first = struct({ id: { type: 'INT32' }, f: { type: 'FLOAT32' }, s: struct({ a: { type: 'STRING' } }) })
-  const schema = inferSchema({ schema: first, value: {} }, { idColumns: ['id'] })
+  const schema = {
+    ...inferSchema({ schema: first, value: { id: 1, f: 0, s: { a: '' } } }),
+    'identifier-field-ids': [1]
+  }
   const second = struct({
     id: { type: 'INT64', optional: true },
     f: { type: 'FLOAT64' },
@@ -105,14 +106,14 @@ test('a schema widens columns, makes them optional, and adds nested ones while t
     evolved(schema, { schema: second, value: { id: 2 ** 40, f: 0.1, s: null } }),
     '<1 id! long,2 f! double,3 s <4 a! string,21 b <22 c! int>>>'
   )
-  const forced = inferSchema({ schema: first, value: {} }, { forceOptional: true, idColumns: ['s.a'] })
-  assert.equal(format(forced), '<1 id int,2 f float,3 s! <4 a! string>>')
-  assert.throws(() => new RowConverter(forced).convert(json('{"s":{}}')), /Field s\.a is required/)
+  const forced = inferSchema({ schema: first, value: {} }, { forceOptional: true })
+  assert.equal(format(forced), '<1 id int,2 f float,3 s <4 a string>>')
+  assert.throws(() => new RowConverter(schema).convert(json('{"id":1,"f":0,"s":{}}')), /Field s\.a is required/)
 })
 
 test('a required column becomes optional when the schema of the records drops it', () => {
   const [id, a] = [{ type: 'INT32' }, { type: 'STRING' }] as const
-  const schema = inferSchema({ schema: struct({ id, a }), value: {} })
+  const schema = inferSchema({ schema: struct({ id, a }), value: { id: 1, a: '' } })
   assert.equal(evolved(schema, { schema: struct({ id }), value: { id: 1 } }), '<1 id! int,2 a string>')
 })
 
@@ -120,7 +121,7 @@ test("defaults and Debezium's types apply only on request", () => {
   const schema = struct({ c: { type: 'INT32', name: 'io.debezium.time.Date', optional: true, default: 5 } })
   const record = { schema, value: { c: null } }
   assert.equal(format(inferSchema(record)), '<1 c int>')
-  assert.equal(format(inferSchema(record, { hasDebeziumTypes: true })), '<1 c date>')
+  assert.equal(format(inferSchema(record, { hasLogicalTypes: true })), '<1 c date>')
   assert.deepEqual(new RowConverter(table({ c: 'date' })).convert(record), [null])
   assert.deepEqual(new RowConverter(table({ c: 'date' }), { usesDefaults: true }).convert(record), [5])
 })
@@ -186,13 +187,8 @@ test('a partition spec that cannot work is refused', () => {
 })
 
 test('no table is made that other engines could not load, and no column is added without evolution', () => {
-  const infer =
-    (value: ConnectValue, idColumns: string[] = []) =>
-    () =>
-      inferSchema({ schema: null, value }, { idColumns })
-  for (const id of [1.5, [1]]) assert.throws(infer({ id }, ['id']), /other than float and double/)
-  assert.throws(infer({ a: 1, id: null }, ['id']), /is an id column/)
-  assert.throws(infer({ '': 1 }), /empty or ambiguous/)
+  const infer = (value: ConnectValue) => () => inferSchema({ schema: null, value })
+  assert.equal(format(infer({ '': 1, 'a.b': 2, a: { b: 3 } })()), '<1 _ long,2 a.b long,3 a <4 b_2 long>>')
   assert.throws(infer({ a: new Decimal(10n ** 38n, 0) }), /more than 38 digits/)
   assert.equal(format(infer({ a: new Decimal(10n ** 37n, 1) })()), '<1 a decimal(38, 1)>')
   assert.deepEqual(new RowConverter(table({ a: 'long' })).convert(json('{"a":1,"b":2}')), [1])

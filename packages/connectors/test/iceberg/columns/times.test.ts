@@ -3,9 +3,9 @@ import { test } from 'node:test'
 import { AvroModel } from '@odradek/schema-registry/avro-model'
 import type { AvroOptions } from '../../../src/converters/avro-from-connect.ts'
 import { ConnectSchemaBuilder } from '../../../src/converters/avro-to-connect.ts'
-import { createCast } from '../../../src/iceberg/data/casts.ts'
-import { inferSchema } from '../../../src/iceberg/data/evolution.ts'
-import { struct } from './tables.ts'
+import { createCast } from '../../../src/iceberg/columns/casts.ts'
+import { struct } from '../data/tables.ts'
+import { MemoryTable } from './tables.ts'
 
 const MICROS = 1_700_000_000_123_456
 
@@ -23,8 +23,14 @@ test("Avro's times keep their unit", () => {
 
 test("Avro's microseconds get a column of timestamps, unless the types must be those of Apache's sink", () => {
   const record = { schema: struct({ c: avro('timestamp-micros') }), value: { c: MICROS } }
-  assert.equal(inferSchema(record, { hasAvroTypes: true }).fields[0].type, 'timestamptz')
-  assert.equal(inferSchema(record).fields[0].type, 'long')
+  for (const [hasLogicalTypes, c] of [
+    [true, 'timestamptz'],
+    [false, 'long']
+  ] as const) {
+    const table = new MemoryTable({ evolves: true, hasLogicalTypes })
+    assert.deepEqual(table.write(record), [{ c: MICROS }])
+    assert.deepEqual(table.columns, { c })
+  }
 })
 
 test('microseconds without a unit are not taken for milliseconds', () => {

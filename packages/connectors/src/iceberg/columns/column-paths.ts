@@ -1,0 +1,50 @@
+// Finds names for new columns that every reader can tell apart. DuckDB and Spark ignore the case of a name, and Java
+// cannot load a table with both a column "a.b" and a column "b" in "a".
+
+import { children } from '../data/schema.ts'
+import type { NestedField, Type } from '../data/types.ts'
+import { childPath } from './options.ts'
+
+export class ColumnPaths {
+  readonly #paths = new Set<string>()
+
+  constructor(table: Type | undefined) {
+    for (const column of table === undefined ? [] : children(table)) this.add('', column)
+  }
+
+  get size(): number {
+    return this.#paths.size
+  }
+
+  /** Takes the name for a new column, or else the first free one of `NAME_2`, `NAME_3` and so on. */
+  take(parent: string, wanted: string): string {
+    let name = wanted || '_'
+    for (let number = 2; this.#has(parent, name); number++) name = `${wanted}_${number}`
+    this.#paths.add(childPath(parent, name).toLowerCase())
+    return name
+  }
+
+  /** The first free one of `NAME_v1`, `NAME_v2` and so on. */
+  retiredName(parent: string, name: string): string {
+    let version = 1
+    while (this.#has(parent, `${name}_v${version}`)) version++
+    return `${name}_v${version}`
+  }
+
+  add(parent: string, column: NestedField): void {
+    for (const path of pathsOf(parent, column)) this.#paths.add(path)
+  }
+
+  delete(parent: string, column: Pick<NestedField, 'name' | 'type'>): void {
+    for (const path of pathsOf(parent, column)) this.#paths.delete(path)
+  }
+
+  #has(parent: string, name: string): boolean {
+    return this.#paths.has(childPath(parent, name).toLowerCase())
+  }
+}
+
+function pathsOf(parent: string, { name, type }: Pick<NestedField, 'name' | 'type'>): string[] {
+  const path = childPath(parent, name)
+  return [path.toLowerCase(), ...children(type).flatMap((child) => pathsOf(path, child))]
+}

@@ -1,0 +1,88 @@
+// Chooses the type of a new primitive column, from a field's schema and its first values.
+
+import {
+  type ConnectValue,
+  DataError,
+  Decimal,
+  isLong,
+  type Schema,
+  type SchemaAndValue,
+  WrittenNumber
+} from '@odradek/connect'
+import type { PrimitiveType } from '../data/types.ts'
+import { createCast, toDecimal } from './casts.ts'
+import { PRECISION_MAX } from './rules.ts'
+import { connectType, logicalType, sourceType } from './source-types.ts'
+
+/** A decimal without a declared scale gets this one, if its first values fit. */
+const VARIABLE_SCALE = 18
+
+export interface FirstValues {
+  readonly path: string
+  readonly schema: Schema | null
+  /** None is null. */
+  readonly samples: readonly SchemaAndValue[]
+}
+
+export function holdsAll(type: PrimitiveType, samples: readonly SchemaAndValue[]): boolean {
+  const cast = createCast(type)
+  return samples.every(({ schema, value }) => cast(value, schema) !== undefined)
+}
+
+/** The types that the values could get, the best first. None while a field without a schema has no value. */
+export function candidateTypes(field: FirstValues, { hasLogicalTypes = false }): PrimitiveType[] {
+  const { schema, samples, path } = field
+  if (schema === null) return samples.length === 0 ? [] : inferredTypes(samples, path)
+
+  const type = hasLogicalTypes ? sourceType(schema) : connectType(schema)
+  if (type === 'decimal') return decimalTypes(field, schema)
+  if (type === 'duration') return ['long']
+  // Format 2 has no nanoseconds, so such times stay counts.
+  return logicalType(schema).unit === 'nanoseconds' ? [type as PrimitiveType, 'long'] : [type as PrimitiveType]
+}
+
+function decimalTypes({ samples, path }: FirstValues, { parameters }: Schema): PrimitiveType[] {
+  const declared = parameters?.scale === undefined ? VARIABLE_SCALE : Number(parameters.scale)
+  if (!Number.isInteger(declared)) throw new DataError(`Field ${path} is a decimal without a valid scale`)
+
+  const scales = samples.map(({ schema, value }) => toDecimal(value, schema)?.scale ?? 0)
+  const greatest = scales.reduce((a, b) => Math.max(a, b), 0)
+  const usable = [declared, greatest].filter((scale) => scale <= PRECISION_MAX)
+  return usable.length === 0 ? ['string'] : usable.map((scale) => decimalType(PRECISION_MAX, scale))
+}
+
+const decimalType = (precision: number, scale: number): PrimitiveType => `decimal(${precision}, ${Math.max(scale, 0)})`
+
+/** JSON writes the price 12.0 as 12, so a fraction in any of the first values makes a double. */
+function inferredTypes(samples: readonly SchemaAndValue[], path: string): PrimitiveType[] {
+  const first = inferredType(samples[0], path)
+  if (first !== 'long') return [first]
+
+  const hasFraction = samples.some((sample) => isNumber(sample.value) && inferredType(sample, path) === 'double')
+  return hasFraction ? ['double'] : ['long', decimalType(PRECISION_MAX, 0)]
+}
+
+const isNumber = (value: ConnectValue): boolean =>
+  typeof value === 'number' || typeof value === 'bigint' || value instanceof WrittenNumber
+
+function inferredType({ schema: mark, value }: SchemaAndValue, path: string): PrimitiveType {
+  if (typeof value === 'boolean') return 'boolean'
+  if (typeof value === 'bigint') return 'long'
+  if (typeof value === 'number') return mark === null && isLong(value) ? 'long' : 'double'
+  if (value instanceof WrittenNumber) return value.isFloat ? 'double' : 'long'
+  if (value instanceof Date) return 'timestamptz'
+  if (value instanceof Uint8Array) return 'binary'
+  if (!(value instanceof Decimal)) return 'string'
+
+  const digits = String(value.unscaled).replace('-', '').length
+  const precision = Math.max(digits, digits - value.scale, value.scale)
+  if (precision > PRECISION_MAX)
+    throw new DataError(`Field ${path} is a decimal with more than ${PRECISION_MAX} digits`)
+  return decimalType(precision, value.scale)
+}
+
+/** JSON's types. A field with several of them has no better column than text. */
+export function jsonType(value: ConnectValue): string {
+  if (Array.isArray(value)) return 'array'
+  return isNumber(value) ? 'number' : typeof value
+}

@@ -1,0 +1,47 @@
+// The settings and the facts of a table by which records become its columns and rows.
+
+import type { SchemaAndValue } from '@odradek/connect'
+import type { Advise, ColumnRules } from './rules.ts'
+
+/** The value of a record that becomes a row. */
+export interface SourceRow extends SchemaAndValue {
+  /** Whether it is the row of a database, from Debezium's envelope. */
+  readonly isChange?: boolean
+}
+
+export interface ColumnOptions {
+  /** Whether columns are added, widened and renamed. Otherwise fields without a column are left out. */
+  readonly evolves?: boolean
+  readonly forceOptional?: boolean
+  readonly caseInsensitive?: boolean
+  /** Whether null becomes the default of the field's schema even where null is allowed. */
+  readonly usesDefaults?: boolean
+  /** Whether the types of Debezium and Avro get their own columns, where Apache's sink makes numbers and strings. */
+  readonly hasLogicalTypes?: boolean
+  /** Whether a new column is text when no other type holds all its first values. Otherwise the first value decides. */
+  readonly fallsBackToText?: boolean
+
+  readonly rules?: ColumnRules
+  /** The former name of a field, by its path. */
+  readonly formerNames?: ReadonlyMap<string, string>
+  /** The paths of the fields that may get a new column when a value does not fit. `*` stands for all. */
+  readonly retypes?: ReadonlySet<string>
+  readonly advise?: Advise
+
+  /** The table's property `schema.name-mapping.default`. */
+  readonly nameMapping?: string | undefined
+  /** Whether a person has made the table, and so has chosen its types. */
+  readonly isHandMade?: boolean
+  /** The columns of the key and of the partitions, which cannot be replaced. */
+  readonly fixedIds?: readonly number[]
+
+  /** For a new table, the paths of its key, and of the fields by whose times it is partitioned. */
+  readonly keyPaths?: readonly string[]
+  readonly timePaths?: readonly string[]
+}
+
+export const childPath = (path: string, name: string): string => (path === '' ? name : `${path}.${name}`)
+
+export function mayRetype({ evolves, retypes }: ColumnOptions, path: string): boolean {
+  return evolves === true && retypes !== undefined && (retypes.has(path) || retypes.has('*'))
+}

@@ -1,0 +1,69 @@
+// One place in a group of records, such as a field, with the values that the records have there.
+
+import { type Schema, type SchemaAndValue, withoutMark } from '@odradek/connect'
+import { entriesOf, itemsOf, membersOf } from './members.ts'
+import { childPath, type SourceRow } from './options.ts'
+
+export interface Part {
+  /** The path of the field, as rules name it. */
+  readonly path: string
+  /** The path of its column, as Iceberg names it: with `element` and `value` for the items of lists and maps. */
+  readonly columnPath: string
+  readonly schema: Schema | null
+  /** None is null. */
+  readonly samples: readonly SchemaAndValue[]
+  /** For each level above, the fields of its struct if it has declared ones. */
+  readonly ancestors: readonly Schema['fields'][]
+  readonly fallsBackToText: boolean
+  readonly isChange: boolean
+}
+
+export interface MemberPart extends Part {
+  readonly name: string
+  /** The place among the declared fields of its struct. */
+  readonly index: number | undefined
+}
+
+export function rootPart(schema: Schema | null, samples: readonly SourceRow[], fallsBackToText: boolean): Part {
+  const isChange = samples[0]?.isChange === true
+  return { path: '', columnPath: '', schema: withoutMark(schema), samples, ancestors: [], fallsBackToText, isChange }
+}
+
+/** The declared fields, and then those that only the values have. */
+export function memberParts(parent: Part): MemberPart[] {
+  const { schema: struct, path } = parent
+  const ancestors = [...parent.ancestors, struct?.fields]
+  const members = new Map<string, MemberPart & { samples: SchemaAndValue[] }>()
+  const add = (name: string, schema: Schema | null, index?: number) => {
+    const member = { ...parent, name, index, schema, samples: [], ancestors, path: childPath(path, name) }
+    members.set(name, member)
+    return member as MemberPart & { samples: SchemaAndValue[] }
+  }
+
+  for (const [index, { name, schema }] of (struct?.fields ?? []).entries()) add(name, schema, index)
+  for (const sample of parent.samples) {
+    for (const found of membersOf(struct, sample.value)) {
+      const member = members.get(found.name) ?? add(found.name, withoutMark(found.schema))
+      if (found.value !== null && found.value !== undefined) member.samples.push(found)
+    }
+  }
+  return [...members.values()]
+}
+
+/** The elements of a list, or the values of a map. */
+export function itemPart(parent: Part, kind: 'list' | 'map'): Part {
+  const { schema } = parent
+  const items = parent.samples.flatMap(({ value }) => {
+    if (kind === 'map') return entriesOf(value).length === 0 ? [] : membersOf(schema, value)
+    return Array.isArray(value) ? itemsOf(schema, value) : []
+  })
+
+  return {
+    ...parent,
+    columnPath: childPath(parent.columnPath, kind === 'list' ? 'element' : 'value'),
+    schema: schema?.values ?? null,
+    // The fields of a struct that goes into a map have schemas of their own, and tell nothing about new columns.
+    samples: schema?.fields?.length ? [] : items.filter(({ value }) => value !== null),
+    ancestors: [...parent.ancestors, undefined]
+  }
+}

@@ -1,0 +1,123 @@
+// Plans the next schema of a table: one that takes a record, and the records after it as far as they fit. Looking ahead
+// gives better types, and one change of the table where each record would need its own. A bad record changes nothing.
+
+import { DataError, describeKind, isChangeEvent } from '@odradek/connect'
+import { children } from '../data/schema.ts'
+import type { StructType, TableSchema, Type } from '../data/types.ts'
+import { Evolution, type EvolutionOptions, FIELDS_MAX, NEW } from './evolution.ts'
+import type { SourceRow } from './options.ts'
+import { RowConverter } from './rows.ts'
+import { Misfit } from './way-on.ts'
+
+export interface Plan {
+  /** The given schema itself if nothing changes. */
+  readonly schema: TableSchema
+  readonly notes: readonly string[]
+}
+
+/** Throws a DataError if no schema takes the first row. */
+export function planSchema(
+  table: TableSchema | undefined,
+  [first, ...later]: readonly SourceRow[],
+  given: EvolutionOptions
+): Plan {
+  const { options, plan: least } = planFirst(table, first, given)
+  const rowsOf = (plan: Plan | undefined, rows: readonly SourceRow[]): SourceRow[] => {
+    const converter = plan && new RowConverter(plan.schema, options)
+    return rows.filter((row) => converter && orUndefined(() => converter.convert(row)))
+  }
+
+  // The second round leaves out the rows that have turned out to be bad.
+  let rows = [first, ...later]
+  for (let round = 0; round < 2 && rows.length > 1; round++) {
+    const plan = orUndefined(() => mergeRows(table, rows, options))
+    const fitting = rowsOf(plan, rows)
+    if (plan === undefined || fitting[0] !== first) break
+    if (fitting.length === rows.length) return plan
+    rows = fitting
+  }
+
+  if (least instanceof DataError) throw least
+  return least
+}
+
+/** The least change for one row, and the options with which it has succeeded. */
+function planFirst(table: TableSchema | undefined, row: SourceRow, given: EvolutionOptions) {
+  const replacedIds = new Set<number>()
+  const options = { ...given, replacedIds }
+
+  // Each round replaces one more column of the table.
+  for (;;) {
+    let plan: Plan | undefined
+    try {
+      plan = mergeRows(table, [row], options)
+      new RowConverter(plan.schema, options).convert(row)
+      return { options, plan }
+    } catch (error) {
+      if (!(error instanceof DataError)) throw error
+      // A new table may get its types from later rows, as when the first has only nulls.
+      if (table === undefined && plan === undefined) return { options, plan: error }
+
+      const id = error instanceof Misfit ? error.replaceableId : undefined
+      if (id === undefined || id > given.lastColumnId || replacedIds.has(id)) throw error
+      replacedIds.add(id)
+    }
+  }
+}
+
+function orUndefined<T>(attempt: () => T): T | undefined {
+  try {
+    return attempt()
+  } catch (error) {
+    if (error instanceof DataError) return undefined
+    throw error
+  }
+}
+
+function mergeRows(table: TableSchema | undefined, rows: readonly SourceRow[], options: EvolutionOptions): Plan {
+  let draft = table
+  let lastId = options.lastColumnId
+  const notes: string[] = []
+
+  for (const [schema, group] of Map.groupBy(rows, (row) => row.schema)) {
+    const followsNumbers = !group[0].isChange && !isChangeEvent(group[0].value)
+    const evolution = new Evolution(draft, { ...options, followsNumbers })
+    const merged = evolution.merge(schema, group)
+    notes.push(...evolution.notes)
+    if (merged === undefined || merged === draft) continue
+
+    const numbered = withIds(merged, (id) => (id === NEW ? ++lastId : id))
+    draft = { ...draft, 'schema-id': table?.['schema-id'] ?? 0, ...numbered }
+  }
+
+  if (draft === undefined)
+    throw new DataError(`A table cannot be created from ${describeKind(rows[0].value)} without fields of a known type`)
+  if (table !== undefined) return { schema: draft, notes }
+
+  // A catalog numbers the columns of a new table itself, in this order.
+  let count = 0
+  return { schema: { ...draft, ...withIds(draft, () => ++count) }, notes }
+}
+
+/** Numbers the fields of each struct before those within them, and checks their names and their count. */
+function withIds(struct: StructType, nextId: (id: number) => number): StructType {
+  const paths = new Set<string>()
+  const visit = (type: Type, prefix: string): Type => {
+    if (typeof type === 'string') return type
+
+    const numbered = children(type).map((field) => ({ ...field, id: nextId(field.id) }))
+    const fields = numbered.map((field) => {
+      const path = prefix + field.name
+      if (paths.has(path)) throw new DataError(`Field "${path}" has an ambiguous name`)
+      if (paths.add(path).size > FIELDS_MAX)
+        throw new DataError(`With field ${path} the table would have more than ${FIELDS_MAX} fields`)
+      return { ...field, type: visit(field.type, `${path}.`) }
+    })
+
+    const [first, second] = fields
+    if (type.type === 'struct') return { type: 'struct', fields }
+    if (type.type === 'list') return { ...type, 'element-id': first.id, element: first.type }
+    return { ...type, 'key-id': first.id, key: first.type, 'value-id': second.id, value: second.type }
+  }
+  return visit(struct, '') as StructType
+}

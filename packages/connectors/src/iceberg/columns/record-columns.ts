@@ -1,0 +1,146 @@
+// Makes the value of a row from a record: without the fields that are left out, with the fields that only its key has,
+// and with its time, key, place and headers where the table has columns for them.
+
+import {
+  type ConnectHeader,
+  type ConnectValue,
+  copyFloatMarks,
+  DataError,
+  type Field,
+  isObject,
+  objectFromEntries,
+  type Schema,
+  type SinkRecord,
+  TIMESTAMP_SCHEMA
+} from '@odradek/connect'
+import { type Member, membersOf } from './members.ts'
+import { type ColumnOptions, childPath, type SourceRow } from './options.ts'
+import type { RecordColumn } from './rules.ts'
+import { toJson, toText } from './text.ts'
+
+const TEXT: Schema = { type: 'STRING', optional: true }
+const HEADER: Schema = {
+  type: 'STRUCT',
+  optional: true,
+  fields: [
+    { name: 'key', schema: TEXT },
+    { name: 'value', schema: { type: 'BYTES', optional: true } }
+  ]
+}
+
+const RECORD_FIELDS: Record<`_${RecordColumn}`, { schema: Schema; read(record: SinkRecord): ConnectValue }> = {
+  _time: {
+    schema: { ...TIMESTAMP_SCHEMA, optional: true },
+    read: ({ timestamp }) => (timestamp === null || timestamp < 0 ? null : new Date(timestamp))
+  },
+  _key: { schema: TEXT, read: ({ keySchema, key }) => (key === null ? null : textOrJson(key, keySchema)) },
+  _topic: { schema: TEXT, read: (record) => record.originalTopic ?? record.topic },
+  _partition: { schema: { type: 'INT32', optional: true }, read: ({ partition }) => partition },
+  _offset: { schema: { type: 'INT64', optional: true }, read: ({ offset }) => offset },
+  _headers: { schema: { type: 'ARRAY', optional: true, values: HEADER }, read: ({ headers }) => headers.map(toHeader) }
+}
+
+const textOrJson = (value: ConnectValue, schema: Schema | null): string =>
+  toText(value, schema) ?? toJson({ schema, value })
+
+function toHeader({ name, schema, value }: ConnectHeader): ConnectValue {
+  const isRaw = value === null || value instanceof Uint8Array
+  return { key: name, value: isRaw ? value : Buffer.from(textOrJson(value, schema)) }
+}
+
+export class RowMaker {
+  readonly #keyNames: (record: SinkRecord) => readonly string[]
+  readonly #hasField: (row: SourceRow, name: string) => boolean
+  readonly #recordFields: (typeof RECORD_FIELDS)['_key'][] = []
+  readonly #recordNames: string[] = []
+  readonly #omitted = new Set<string>()
+  /** The paths of the structs that have an omitted field within them. */
+  readonly #omittedParents = new Set<string>()
+  #last: { readonly base: Schema | null; readonly added: readonly Field[]; readonly schema: Schema } | undefined
+
+  /** `keyNames` gives the names of the fields of a record's row that make its key. */
+  constructor(
+    { rules = new Map(), caseInsensitive }: ColumnOptions,
+    keyNames: (record: SinkRecord) => readonly string[]
+  ) {
+    this.#keyNames = keyNames
+    this.#hasField = ({ value }, name) =>
+      Object.hasOwn(value as object, name) ||
+      (caseInsensitive === true && Object.keys(value as object).some((own) => own.toLowerCase() === name.toLowerCase()))
+
+    for (const [path, { kind }] of rules) {
+      if (kind === 'record' && Object.hasOwn(RECORD_FIELDS, path)) {
+        this.#recordNames.push(path)
+        this.#recordFields.push(RECORD_FIELDS[path as keyof typeof RECORD_FIELDS])
+      }
+      if (kind !== 'omit') continue
+      this.#omitted.add(path)
+      this.#omittedParents.add('')
+      for (const { index } of path.matchAll(/\./g)) this.#omittedParents.add(path.slice(0, index))
+    }
+  }
+
+  make(record: SinkRecord, given: SourceRow): SourceRow {
+    if (!isObject(given.value)) return given
+
+    const added = this.#fromKey(record, given)
+    for (const [at, { schema, read }] of this.#recordFields.entries()) {
+      const name = this.#recordNames[at]
+      if (this.#hasField(given, name))
+        throw new DataError(`Field ${name} has the name of a column for the record itself`)
+      added.push({ name, schema, value: read(record) })
+    }
+    if (added.length === 0 && this.#omitted.size === 0) return given
+
+    const extended = { ...given.value, ...objectFromEntries(added.map(({ name, value }) => [name, value])) }
+    const value = this.#withoutOmitted(extended, given.schema, '')
+    copyFloatMarks(given.value, value)
+    return { ...given, schema: this.#extend(given.schema, added), value }
+  }
+
+  /** The fields of the table's key that only the record's key has. */
+  #fromKey(record: SinkRecord, row: SourceRow): Member[] {
+    const { key, keySchema } = record
+    const names = key === null ? [] : this.#keyNames(record)
+    const missing = names.filter((name) => !name.includes('.') && !this.#hasField(row, name))
+    if (missing.length === 0) return []
+
+    if (isObject(key)) return membersOf(keySchema, key).filter(({ name }) => missing.includes(name))
+    return names.length === 1 ? [{ name: names[0], schema: keySchema, value: key }] : []
+  }
+
+  /** Records of one schema get one object, by which it is recognized later. */
+  #extend(base: Schema | null, members: readonly Member[]): Schema | null {
+    const added = members.flatMap(({ name, schema }) => (schema === null ? [] : [{ name, schema }]))
+    if (members.length === 0 || (base === null && added.length === 0)) return base
+
+    const last = this.#last
+    const isLast = ({ name, schema }: Field, at: number) =>
+      last?.added[at].name === name && last.added[at].schema === schema
+    if (last?.base === base && last.added.length === added.length && added.every(isLast)) return last.schema
+
+    const isOpen = base?.fields === undefined || base.isOpen === true || added.length < members.length
+    const schema: Schema = { ...base, type: 'STRUCT', fields: [...(base?.fields ?? []), ...added], isOpen }
+    this.#last = { base, added, schema }
+    return schema
+  }
+
+  #withoutOmitted(value: ConnectValue, schema: Schema | null, path: string): ConnectValue {
+    if (!this.#omittedParents.has(path)) return value
+    const item = (each: ConnectValue) => this.#withoutOmitted(each, schema?.values ?? null, path)
+
+    if (Array.isArray(value)) return value.map(item)
+    if (value instanceof Map) return new Map(Array.from(value, ([key, each]) => [key, item(each)]))
+    if (!isObject(value)) return value
+    if (schema?.type === 'MAP') return objectFromEntries(Object.entries(value).map(([key, each]) => [key, item(each)]))
+
+    const kept = Object.entries(value).filter(([name]) => !this.#omitted.has(childPath(path, name)))
+    const schemaOf = (name: string) => schema?.fields?.find((field) => field.name === name)?.schema ?? null
+    return objectFromEntries(
+      kept.map(([name, each]) => {
+        const inner = childPath(path, name)
+        return [name, this.#omittedParents.has(inner) ? this.#withoutOmitted(each, schemaOf(name), inner) : each]
+      })
+    )
+  }
+}

@@ -1,0 +1,87 @@
+// What a user says about columns. A rule names a field by its path: the names of the fields from the record down, with
+// dots between them. Lists and maps on the way have no name.
+
+import { ConfigError, type Settings } from '@odradek/connect'
+import { decimalDigits, fixedLength, isStruct, typeText } from '../data/schema.ts'
+import type { NestedField, PrimitiveType, Type } from '../data/types.ts'
+import type { Unit } from './source-types.ts'
+
+export type ColumnRule =
+  /** Of a list or a map, it is the type of the items. */
+  | { readonly kind: 'type'; readonly type: PrimitiveType; readonly unit?: Unit | undefined }
+  /** `record` is for the columns of record-columns.ts. */
+  | { readonly kind: 'json' | 'map' | 'struct' | 'omit' | 'record' }
+
+export type ColumnRules = ReadonlyMap<string, ColumnRule>
+
+/** Removes the rule that a table has stored. */
+export const NO_RULE = 'auto'
+export const PRECISION_MAX = 38
+
+/** Each has a column of its name after `_`. */
+export const RECORD_COLUMNS = ['time', 'key', 'topic', 'partition', 'offset', 'headers'] as const
+export type RecordColumn = (typeof RECORD_COLUMNS)[number]
+
+const KINDS = ['json', 'map', 'struct', 'omit', 'record'] as const
+const TYPES = 'boolean int long float double date time timestamp timestamptz string uuid binary'.split(' ')
+const UNITS = new Map<string, Unit>([
+  ['s', 'seconds'],
+  ['ms', 'milliseconds'],
+  ['us', 'microseconds'],
+  ['ns', 'nanoseconds']
+])
+
+export function parseRules(texts: Settings): ColumnRules {
+  const given = Object.entries(texts).filter(([, text]) => text !== NO_RULE)
+  return new Map(given.map(([path, text]) => [path, parseRule(text) ?? refuseRule(path, text)]))
+}
+
+function parseRule(text: string): ColumnRule | undefined {
+  const kind = KINDS.find((each) => each === text)
+  if (kind !== undefined) return { kind }
+
+  const [, timeType, unitName] = /^(time|timestamp|timestamptz):(\w+)$/.exec(text) ?? []
+  if (UNITS.has(unitName)) return { kind: 'type', type: timeType as PrimitiveType, unit: UNITS.get(unitName) }
+
+  const type = text as PrimitiveType
+  const digits = decimalDigits(type)
+  if (digits !== undefined) {
+    const { precision, scale } = digits
+    const isValid = precision > 0 && precision <= PRECISION_MAX && scale <= precision
+    return isValid ? { kind: 'type', type: `decimal(${precision}, ${scale})` } : undefined
+  }
+  const isFixed = /^fixed\[\d{1,6}\]$/.test(text) && fixedLength(type) !== 0
+  return isFixed || TYPES.includes(text) ? { kind: 'type', type } : undefined
+}
+
+function refuseRule(path: string, text: string): never {
+  throw new ConfigError(
+    `${text} is no type for the field ${path}. The types are ${TYPES.join(', ')}, decimal(PRECISION,SCALE) with up to ` +
+      `${PRECISION_MAX} digits, json, map and struct. A time takes the unit of its numbers, as in timestamptz:s`
+  )
+}
+
+/** The sentence that tells a user to give a setting. A command names its own options instead. */
+export type Advise = (...settings: readonly (readonly [name: string, value: string])[]) => string
+
+export const adviseSettings: Advise = (...settings) => `set ${settings.map((pair) => pair.join('=')).join(' and ')}`
+
+export const COLUMN_SETTING = 'iceberg.tables.column.'
+export const RENAME_SETTING = 'iceberg.tables.rename.'
+export const RETYPE_SETTING = 'iceberg.tables.retype.'
+export const REKEY_SETTING = 'iceberg.tables.rekey-enabled'
+
+/** Whether a column is as the rule asks. In a table that a person has made, any column of text may be meant for JSON. */
+export function isByRule({ type, origin }: NestedField, rule: ColumnRule, { isHandMade = false }): boolean {
+  if (rule.kind === 'omit' || rule.kind === 'record') return true
+  if (rule.kind === 'json') return type === 'string' && (isHandMade || origin?.role === 'json')
+  if (rule.kind === 'map') return typeof type !== 'string' && type.type === 'map'
+
+  const leaf = leafType(type)
+  return rule.kind === 'type' ? typeText(leaf) === typeText(rule.type) && origin?.role !== 'json' : isStruct(leaf)
+}
+
+function leafType(type: Type): Type {
+  if (typeof type === 'string' || type.type === 'struct') return type
+  return leafType(type.type === 'list' ? type.element : type.value)
+}

@@ -1,0 +1,203 @@
+// Reads and decodes the records of a topic that a table lacks. There is no group: the table's offsets say where to begin.
+
+import { topicPartitionKey } from '@odradek/base'
+import type { Consumer, ConsumerRecord } from '@odradek/client'
+import { DataError, type SchemaAndValue, type SinkPartition } from '@odradek/connect'
+import type { SchemaRegistry } from '@odradek/schema-registry'
+import type { TableRecord } from '../changes.ts'
+import { type Lake, loadTable } from '../lake.ts'
+import { TableOffsets } from '../offsets.ts'
+import { TableColumns } from '../table-columns.ts'
+import { Decoder } from './decoder.ts'
+import { KeyPhases } from './key-phases.ts'
+
+const POLL_MS = 200
+const NEW_PARTITIONS_MS = 30_000
+/** A new table gets its types from this many records, or from this many bytes of them. */
+const SAMPLE_RECORDS_MAX = 10_000
+const SAMPLE_BYTES_MAX = 16 << 20
+const NOTHING = { schema: null, value: null }
+
+export interface ReaderOptions {
+  readonly topic: string
+  readonly consumer: Consumer
+  readonly signal: AbortSignal
+  readonly reporter: {
+    warn(message: string): void
+    progress(step: string, state: { done: number; total: number }): void
+  }
+  openRegistry(): Promise<SchemaRegistry>
+}
+
+export interface ReadRecord extends TableRecord {
+  readonly original: ConsumerRecord
+}
+
+export class TopicReader {
+  /** The number of different records that were read. */
+  count = 0
+  readonly #lake: Lake
+  readonly #table: string
+  readonly #options: ReaderOptions
+  readonly #decoder: Decoder
+  readonly #phases: KeyPhases
+  /** The topic id for which each partition was set to the table's offset. */
+  readonly #placed = new Map<number, string | undefined>()
+  /** The last offsets that were counted, because records come again after a failure. */
+  readonly #counted = new Map<string, number>()
+  #ends: Map<string, number> | undefined
+  #assignAtMs = 0
+  #isTableMissing = true
+  #needsKeys = false
+
+  constructor(lake: Lake, table: string, options: ReaderOptions) {
+    this.#lake = lake
+    this.#table = table
+    this.#options = options
+    this.#decoder = new Decoder(options.openRegistry)
+    this.#phases = new KeyPhases(options.consumer)
+  }
+
+  get hasSeenRecords(): boolean {
+    return this.#placed.size > 0
+  }
+
+  /** The next records. While there is no table, they are as many as a sample may have. */
+  async read({ isSample = false } = {}): Promise<ReadRecord[]> {
+    await this.#assign()
+    const records: ReadRecord[] = []
+    let bytes = 0
+
+    for (;;) {
+      for (const record of await this.#poll()) {
+        records.push(record)
+        bytes += record.original.rawValue?.length ?? 0
+      }
+      const isFull = records.length >= SAMPLE_RECORDS_MAX || bytes >= SAMPLE_BYTES_MAX
+      const wantsMore = (isSample || this.#isTableMissing) && !isFull && !this.#options.signal.aborted
+      if (!wantsMore || (await this.isAtEnd())) break
+    }
+
+    if (records.length > 0) this.#isTableMissing = false
+    return records
+  }
+
+  /** Whether all records have been read that the topic had at the start. */
+  async isAtEnd(): Promise<boolean> {
+    const { consumer, reporter, topic } = this.#options
+    const state = { done: 0, total: 0 }
+    for (const partition of consumer.assignment()) {
+      const end = this.#ends?.get(topicPartitionKey(partition)) ?? 0
+      state.total += end
+      state.done += Math.min(end, await consumer.position(partition))
+    }
+    reporter.progress(topic, state)
+    return state.done === state.total
+  }
+
+  /** Goes back to the table's offsets. */
+  rewind(): void {
+    this.#placed.clear()
+    this.#phases.reset()
+    this.#options.consumer.seekToBeginning()
+  }
+
+  async #assign(): Promise<void> {
+    const { consumer, topic } = this.#options
+    const { clock } = this.#lake.world
+    if (clock.monotonicMs() < this.#assignAtMs) return
+
+    const partitions = (await consumer.partitionsFor(topic)).map(({ partition }) => ({ topic, partition }))
+    const known = new Set(consumer.assignment().map(({ partition }) => partition))
+    const added = partitions.filter(({ partition }) => !known.has(partition))
+    if (added.length > 0) {
+      consumer.assign(partitions)
+      consumer.seekToBeginning(added)
+    }
+    this.#ends ??= await consumer.endOffsets(partitions)
+    this.#assignAtMs = clock.monotonicMs() + NEW_PARTITIONS_MS
+  }
+
+  async #poll(): Promise<ReadRecord[]> {
+    await this.#phases.advance()
+    const polled = (await this.#options.consumer.poll({ timeoutMs: POLL_MS })).toArray()
+    const moved = await this.#place(polled)
+
+    const records: ReadRecord[] = []
+    for (const original of polled) {
+      if (moved.has(original.partition)) continue
+      const record = await this.#decode(original)
+      if (this.#lake.settings.upserts && !this.#phases.admits(record)) continue
+      this.#count(original)
+      records.push(record)
+    }
+    return records
+  }
+
+  async #decode(original: ConsumerRecord): Promise<ReadRecord> {
+    const { topic, topicId, partition, offset, timestamp } = original
+    let [key, value]: SchemaAndValue[] = [NOTHING, NOTHING]
+    let failure: DataError | undefined
+    try {
+      value = await this.#decoder.decodeValue(original)
+      if (this.#needsKeys) key = await this.#decodeKey(original, { isNeeded: value.value === null })
+    } catch (error) {
+      if (!(error instanceof DataError)) throw error
+      failure = error
+    }
+
+    const headers = original.headers.map((header) => ({ name: header.key, schema: null, value: header.value }))
+    const content = { keySchema: key.schema, key: key.value, valueSchema: value.schema, value: value.value, headers }
+    return { topic, topicId, partition, offset, timestamp, ...content, failure, original }
+  }
+
+  /** Beside a value, a key that cannot be decoded stays bytes. */
+  async #decodeKey(record: ConsumerRecord, { isNeeded }: { isNeeded: boolean }): Promise<SchemaAndValue> {
+    const { upserts, 'iceberg.tables.default-id-columns': idColumns } = this.#lake.settings
+    try {
+      return await this.#decoder.decodeKey(record)
+    } catch (error) {
+      const isOptional = !upserts || (!isNeeded && idColumns !== undefined)
+      const isUnreadable = error instanceof DataError || (error as { code?: string }).code === 'USAGE'
+      if (isOptional && isUnreadable) return { schema: null, value: record.rawKey }
+      throw error
+    }
+  }
+
+  /** Only a record tells the id of the topic that is really read. Returns the partitions that have got a new position. */
+  async #place(records: readonly ConsumerRecord[]): Promise<Set<number>> {
+    const moved = new Set<number>()
+    for (const { topic, topicId, partition } of records) {
+      if (this.#placed.has(partition) && this.#placed.get(partition) === topicId) continue
+      const table = await loadTable(this.#lake, this.#table)
+      const { rules } = new TableColumns(this.#lake, this.#table, table?.metadata).options
+      this.#isTableMissing = table === undefined
+      this.#needsKeys = this.#lake.settings.upserts || rules?.get('_key')?.kind === 'record'
+
+      const next =
+        table === undefined ? 0 : new TableOffsets(table, this.#lake.settings).next({ topic, partition, topicId })
+      await this.#seek({ topic, partition }, next)
+      this.#placed.set(partition, topicId)
+      moved.add(partition)
+    }
+    return moved
+  }
+
+  async #seek(source: SinkPartition, next: number): Promise<void> {
+    const { consumer, reporter } = this.#options
+    const [start] = (await consumer.beginningOffsets([source])).values()
+    if (next > 0 && next < start)
+      reporter.warn(`${topicPartitionKey(source)} has lost the offsets ${next} to ${start - 1} before they were read`)
+
+    // From the start, the sink finds out that the log is shorter than the table.
+    const isInLog = next > start && next <= ((await this.#lake.context.endOffset?.(source)) ?? next)
+    consumer.seek(source, isInLog ? next : start)
+  }
+
+  #count({ topicId, partition, offset }: ConsumerRecord): void {
+    const key = `${topicId} ${partition}`
+    if (offset <= (this.#counted.get(key) ?? -1)) return
+    this.#counted.set(key, offset)
+    this.count++
+  }
+}

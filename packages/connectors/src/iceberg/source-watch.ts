@@ -1,0 +1,199 @@
+// Watches the source of a table of upserts: the key of its records, and the columns of a database's rows. A database logs
+// no rows for ALTER TABLE, so a copy cannot follow what that does to untouched rows. It says so when it sees the change.
+//
+// The last state of each topic is a property of the table, and is committed with its rows:
+//
+//   odradek.sources = {"version":1,"topics":{"shop.users":{"key":["id"],"columns":[["id","int"],["name","string"]]}}}
+
+import { topicPartitionKey } from '@odradek/base'
+import { type ConnectValue, isObject, type Schema, type Settings, type SinkRecord } from '@odradek/connect'
+import type { RowChange } from './changes.ts'
+import { fieldNames, takesField } from './columns/matching.ts'
+import { leafSchema, sourceName, sourceType } from './columns/source-types.ts'
+import type { TableMetadata } from './table/metadata.ts'
+import { recordKeyNames, type TableColumns } from './table-columns.ts'
+
+const PROPERTY = 'odradek.sources'
+const VERSION = 1
+
+/** The type is empty for JSON without a schema. */
+type SourceColumn = readonly [name: string, type: string]
+
+interface TopicState {
+  /** The fields of the records' keys. */
+  key?: readonly string[]
+  /** Only for Debezium's envelopes. */
+  columns?: readonly SourceColumn[]
+  /** The time of the first record with these columns. */
+  sinceMs?: number | undefined
+  /** Whether the key of the last record was another than that of its row, so that a tombstone would find no row. */
+  hasOtherKeys?: boolean
+}
+
+function readTopics(name: string, { properties }: TableMetadata): Record<string, TopicState> {
+  const { version, topics } = JSON.parse(properties[PROPERTY] ?? `{"version":${VERSION},"topics":{}}`)
+  if (version !== VERSION) throw new Error(`${PROPERTY} of ${name} has version ${version}: use a later Odradek`)
+  return topics
+}
+
+export const sameNames = (a: readonly string[], b: readonly string[]): boolean =>
+  a.length === b.length && a.every((name) => b.includes(name))
+
+const topicOf = (record: SinkRecord): string => record.originalTopic ?? record.topic
+
+/** One for each table of a task. It outlasts the commits and the changes of the schema. */
+export class SourceWatch {
+  readonly #table: string
+  readonly #warn: (message: string) => void
+  readonly #topics: Map<string, TopicState>
+  /** For a table that has rows but no state: the fields that it had at the start. */
+  readonly #firstColumns: readonly SourceColumn[] | undefined
+  readonly #changed = new Set<string>()
+  /** The notices since the last change. */
+  readonly #said = new Set<string>()
+  readonly #lastDeletes = new Map<string, string>()
+  #lastSchema: Schema | null = null
+  #lastTopic = ''
+
+  constructor(table: string, metadata: TableMetadata, columns: TableColumns, warn: (message: string) => void) {
+    this.#table = table
+    this.#warn = warn
+    this.#topics = new Map(Object.entries(readTopics(table, metadata)))
+
+    const isFromEarlierRelease = this.#topics.size === 0 && metadata.snapshots.length > 0
+    const fields = columns.schema?.fields.filter(takesField).map((column) => [fieldNames(column)[0], ''] as const)
+    this.#firstColumns = isFromEarlierRelease ? fields : undefined
+  }
+
+  state(record: SinkRecord): Readonly<TopicState> {
+    return this.#topics.get(topicOf(record)) ?? {}
+  }
+
+  /** Whether the record's key has other fields than the last one. A database that loses its primary key sends none. */
+  hasNewKey(record: SinkRecord, change: RowChange): boolean {
+    const names = recordKeyNames(record)
+    const { key } = this.state(record)
+    if (names.length === 0) return key !== undefined && key.length > 0 && change.isChange === true
+    return key === undefined || !sameNames(key, names)
+  }
+
+  acceptKey(record: SinkRecord): void {
+    this.#set(record, { key: recordKeyNames(record) })
+  }
+
+  setHasOtherKeys(record: SinkRecord, hasOtherKeys: boolean): void {
+    if ((this.state(record).hasOtherKeys ?? false) !== hasOtherKeys) this.#set(record, { hasOtherKeys })
+  }
+
+  /** Remembers the key of a delete, for its tombstone. */
+  setLastDelete(record: SinkRecord, key: string): void {
+    this.#lastDeletes.set(topicPartitionKey(record), key)
+  }
+
+  /** Whether a tombstone follows the delete of its key. After a restart only its offset shows that compaction has left both. */
+  isRepeatedDelete(record: SinkRecord, key: string, { followsLast }: { followsLast: boolean }): boolean {
+    const lastDelete = this.#lastDeletes.get(topicPartitionKey(record))
+    return lastDelete === key || (followsLast && this.state(record).columns !== undefined)
+  }
+
+  /** Warns if the columns of a database's row differ from those of the last one. */
+  seeRow(record: SinkRecord, { schema, value }: RowChange, columns: TableColumns): void {
+    const isAsLast = schema !== null && schema === this.#lastSchema && topicOf(record) === this.#lastTopic
+    if (isAsLast) return
+    this.#lastSchema = schema
+    this.#lastTopic = topicOf(record)
+
+    const after = sourceColumns(schema, value)
+    const { columns: stored, sinceMs = 0 } = this.state(record)
+    const isSame = ([name, type]: SourceColumn, at: number) => after[at][0] === name && after[at][1] === type
+    if (stored?.length === after.length && stored.every(isSame)) return
+
+    // Another partition may still have records from before the change.
+    const timeMs = record.timestamp ?? undefined
+    const isEarlier = timeMs !== undefined && timeMs < sinceMs
+    if (!isEarlier) this.#set(record, { columns: after, sinceMs: timeMs })
+
+    const { rules, formerNames = new Map<string, string>() } = columns.options
+    const isCopied = ([name]: SourceColumn) => !['omit', 'record'].includes(rules?.get(name)?.kind ?? '')
+    const newNames = new Map(Array.from(formerNames, ([name, former]) => [former, name]))
+    const renamed = (list: readonly SourceColumn[]) =>
+      list.map(([name, type]): SourceColumn => [newNames.get(name) ?? name, type]).filter(isCopied)
+
+    const before = stored ?? this.#firstColumns
+    if (before === undefined) return
+    const [from, to] = (isEarlier ? [after, before] : [before, after]).map(renamed)
+    if (!isEarlier) this.#said.clear()
+    for (const notice of describeChanges(from, to, { isOrdered: stored !== undefined })) {
+      if (!this.#said.has(notice)) this.#warn(`${this.#table}: ${notice}`)
+      this.#said.add(notice)
+    }
+  }
+
+  /** The property for the next snapshot. Other tasks may have stored the states of other topics. */
+  properties(metadata: TableMetadata): Settings {
+    if (this.#changed.size === 0) return {}
+    const own = Array.from(this.#changed, (topic) => [topic, this.#topics.get(topic)])
+    const text = JSON.stringify({
+      version: VERSION,
+      topics: { ...readTopics(this.#table, metadata), ...Object.fromEntries(own) }
+    })
+    return text === metadata.properties[PROPERTY] ? {} : { [PROPERTY]: text }
+  }
+
+  #set(record: SinkRecord, change: TopicState): void {
+    this.#topics.set(topicOf(record), { ...this.state(record), ...change })
+    this.#changed.add(topicOf(record))
+  }
+}
+
+function sourceColumns(schema: Schema | null, value: ConnectValue): SourceColumn[] {
+  if (schema?.fields !== undefined) return schema.fields.map((field) => [field.name, describeType(field.schema)])
+  return isObject(value) ? Object.keys(value).map((name) => [name, '']) : []
+}
+
+function describeType(schema: Schema): string {
+  const leaf = leafSchema(schema) ?? schema
+  const scale = leaf.parameters?.scale
+  const kind =
+    leaf.name?.startsWith('io.debezium.data.') && sourceType(leaf) === 'string'
+      ? leaf.name.split('.').at(-1)
+      : undefined
+  const type = kind?.toLowerCase() ?? (scale === undefined ? sourceName(leaf) : `decimal with the scale ${scale}`)
+  return leaf === schema ? type : `${sourceName(schema)} of ${type}`
+}
+
+function describeChanges(
+  before: readonly SourceColumn[],
+  after: readonly SourceColumn[],
+  { isOrdered = false }
+): string[] {
+  const [oldTypes, newTypes] = [new Map(before), new Map(after)]
+  const gone = [...oldTypes.keys()].filter((name) => !newTypes.has(name))
+  const untouched = 'Rows that have not changed since'
+  const notices = gone.map(
+    (name) => `the source has dropped or renamed its column ${name}. ${untouched} keep their values there`
+  )
+
+  // PostgreSQL puts a new column last. One that has overtaken others was dropped and added again.
+  const oldPlaces = new Map(before.map(([name], at) => [name, at]))
+  let lastPlace = -1
+
+  for (const [name, type] of after) {
+    const [oldType, place] = [oldTypes.get(name), oldPlaces.get(name) ?? Number.POSITIVE_INFINITY]
+    if (oldType === undefined) {
+      const source = gone.length > 0 ? `a default, or the values of ${gone.join(' or ')}` : 'a default'
+      notices.push(
+        `the source has the new column ${name}. ${untouched} lack its values, also if the source gave them ${source}`
+      )
+      continue
+    }
+    if (oldType !== type && oldType !== '' && type !== '')
+      notices.push(
+        `the source has changed its column ${name} from ${oldType} to ${type}. ${untouched} keep their old values`
+      )
+    else if (isOrdered && place < lastPlace)
+      notices.push(`the source has moved its column ${name}, or made it anew. ${untouched} keep their old values`)
+    lastPlace = Math.max(lastPlace, place)
+  }
+  return notices.map((notice) => `${notice}. A new snapshot of the source brings them up to date`)
+}

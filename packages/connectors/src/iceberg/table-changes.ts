@@ -1,0 +1,133 @@
+// Creates a table for records, or changes its columns and its key so that it takes them.
+
+import { ConfigError, DataError, isObject } from '@odradek/connect'
+import { type RowChange, type TableRecord, toChange } from './changes.ts'
+import { itemsOf, membersOf } from './columns/members.ts'
+import { childPath, type SourceRow } from './columns/options.ts'
+import type { Plan } from './columns/plan.ts'
+import { parsePartitionSpec } from './data/partitions.ts'
+import { hasAnyId, mapFields, requireColumn } from './data/schema.ts'
+import type { TableSchema } from './data/types.ts'
+import { findNewKey, type KeyChange } from './key-change.ts'
+import { givenProperties, type Lake } from './lake.ts'
+import { sameNames } from './source-watch.ts'
+import type { NewTable } from './table/metadata.ts'
+import type { Table } from './table/table.ts'
+import { CREATED_PROPERTY, columnIds, recordKeyNames, TableColumns } from './table-columns.ts'
+
+/** A record that needs the change, and the records for the same table that have come after it. */
+export interface Cause {
+  readonly record: TableRecord
+  readonly change: RowChange
+  readonly later: Iterable<TableRecord>
+}
+
+export async function createTable(lake: Lake, name: string, cause: Cause): Promise<void> {
+  const columns = new TableColumns(lake, name, undefined)
+  const plan = planTable(lake, columns, cause)
+  await lake.catalog.create(name, newTable(lake, name, columns, plan))
+  report(lake, name, plan.notes)
+}
+
+export function newTable({ settings }: Lake, name: string, columns: TableColumns, plan: Plan): NewTable {
+  const { schema, properties: own } = columns.split(plan.schema)
+  const properties = {
+    'format-version': '2',
+    'write.parquet.compression-codec': 'zstd',
+    'write.metadata.delete-after-commit.enabled': 'true',
+    [CREATED_PROPERTY]: 'true',
+    ...givenProperties(settings),
+    ...own
+  }
+  return { schema, 'partition-spec': parsePartitionSpec(schema, settings.forTable(name).partitionBy), properties }
+}
+
+export async function changeTable(lake: Lake, table: Table, cause: Cause, keyChange?: KeyChange): Promise<void> {
+  let notes: readonly string[] = []
+  await table.update(async () => {
+    const columns = new TableColumns(lake, table.name, table.metadata)
+    // The record may lack the columns of the old key, which are required.
+    const open = keyChange && planTable(lake, columns, cause, withoutKey(columns.schema as TableSchema))
+    const keyIds = open && (await findNewKey(lake, table, { columns, schema: open.schema }, keyChange))
+    const plan = open && keyIds ? open : planTable(lake, columns, cause)
+
+    // After a lost response the table has the change already.
+    if (plan.notes.length > 0) notes = plan.notes
+    return columns.updates(plan.schema, keyIds)
+  })
+  report(lake, table.name, notes)
+}
+
+function report({ context }: Lake, name: string, notes: readonly string[]): void {
+  for (const note of new Set(notes)) context.log(`${name}: ${note}`, 'WARN')
+}
+
+/** The schema that the table needs for the record, and for as many later ones as fit. */
+export function planTable(lake: Lake, columns: TableColumns, cause: Cause, base = columns.schema): Plan {
+  const { record, change } = cause
+  if (change.action !== 'write') return { schema: base as TableSchema, notes: [] }
+
+  const sources = [{ change, row: columns.makeRow(record, change) }, ...laterRows(lake, columns, cause)]
+  const rows = sources.map(({ row }) => row)
+  const isNew = columns.schema === undefined
+  const keyPaths = isNew && lake.settings.upserts ? columns.wantedKey(record) : []
+  const { schema, notes } = columns.plan(rows, { base, keyPaths })
+
+  // A mistyped name would otherwise go unnoticed, and a field that should stay out would be written.
+  const isUsed = (path: string) => sources.some((each) => hasField(each.change, path) || hasField(each.row, path))
+  const unused = columns.newRules.filter((path) => columns.options.rules?.has(path) && !isUsed(path))
+  const warnings = unused.map((path) => `None of the next records has the field ${path}, which a setting names`)
+  return { schema: keyPaths.length > 0 ? withKey(schema, keyPaths) : schema, notes: [...notes, ...warnings] }
+}
+
+/** Each change of a database's table or of a key is handled at its own record, so the look ahead ends before it. */
+function* laterRows(lake: Lake, columns: TableColumns, { record: first, change, later }: Cause) {
+  const { settings } = lake
+  const firstKey = recordKeyNames(first)
+  const firstNames = isObject(change.value) ? Object.keys(change.value) : []
+
+  for (const record of later) {
+    try {
+      const next = toChange(record, settings)
+      if (next?.action !== 'write') continue
+
+      const hasOtherColumns = next.schema !== change.schema || !sameNames(firstNames, Object.keys(Object(next.value)))
+      if (change.isChange && hasOtherColumns) return
+      if (settings.upserts && !sameNames(firstKey, recordKeyNames(record))) return
+      yield { change: next, row: columns.makeRow(record, next) }
+    } catch (error) {
+      if (!(error instanceof DataError)) throw error
+    }
+  }
+}
+
+function hasField({ schema, value }: SourceRow, path: string, parent = ''): boolean {
+  if (Array.isArray(value)) return itemsOf(schema, value).some((item) => hasField(item, path, parent))
+
+  return membersOf(schema, value).some((member) => {
+    const own = schema?.type === 'MAP' ? parent : childPath(parent, member.name)
+    return own === path || (path.startsWith(`${own}.`) && hasField(member, path, own))
+  })
+}
+
+function withoutKey(schema: TableSchema): TableSchema {
+  const ids = schema['identifier-field-ids'] ?? []
+  const optional = mapFields(schema, (field) => (hasAnyId(field, ids) ? { ...field, required: false } : field))
+  return { ...optional, 'identifier-field-ids': [] }
+}
+
+function withKey(schema: TableSchema, paths: readonly string[]): TableSchema {
+  const known = columnIds(schema)
+  const ids = paths.map((path) => {
+    const id = known.get(path)
+    const type = id === undefined ? undefined : requireColumn(schema, id).field.type
+    const isNested = schema.fields.some((field) => field.name === path && typeof field.type !== 'string')
+    if (type === 'float' || type === 'double' || isNested)
+      throw new ConfigError(`The id column ${path} must have a primitive type other than float and double`)
+    if (id === undefined) throw new DataError(`Field ${path} is an id column, and has no value`)
+    return id
+  })
+
+  const required = mapFields(schema, (field) => (hasAnyId(field, ids) ? { ...field, required: true } : field))
+  return { ...required, 'identifier-field-ids': ids }
+}

@@ -1,0 +1,244 @@
+// The columns of one version of a table, with what the sink remembers about them. That is in a property of the table,
+// which changes in the same commit as the schema:
+//
+//   odradek.columns = {"version":1,"rules":{"at":"timestamptz"},"origins":{"7":{"source":"long"}},"keyIds":[1,7]}
+
+import { ConfigError, DataError, isObject, type Schema, type Settings, type SinkRecord } from '@odradek/connect'
+import { fieldNames, takesField } from './columns/matching.ts'
+import { type ColumnOptions, childPath, type SourceRow } from './columns/options.ts'
+import { type Plan, planSchema } from './columns/plan.ts'
+import { RowMaker } from './columns/record-columns.ts'
+import { RowConverter } from './columns/rows.ts'
+import { type Advise, NO_RULE, parseRules } from './columns/rules.ts'
+import { timeSources } from './data/partitions.ts'
+import { children, highestFieldId, isStruct, mapFields } from './data/schema.ts'
+import type { NestedField, Origin, Row, StructType, TableSchema, Type } from './data/types.ts'
+import type { IcebergSettings } from './settings.ts'
+import { currentSchema, type TableMetadata, type Update } from './table/metadata.ts'
+
+export const CREATED_PROPERTY = 'odradek.created'
+const PROPERTY = 'odradek.columns'
+const VERSION = 1
+
+interface Stored {
+  readonly version: number
+  readonly rules?: Settings | undefined
+  readonly origins?: Record<number, Origin> | undefined
+  /** The key after a change, since Iceberg's identifier fields would have to be required in all files. */
+  readonly keyIds?: readonly number[] | undefined
+}
+
+function readStored(name: string, metadata: TableMetadata | undefined): Stored {
+  const text = metadata?.properties[PROPERTY]
+  const stored: Stored = text === undefined ? { version: VERSION } : JSON.parse(text)
+  if (stored.version !== VERSION)
+    throw new Error(`${PROPERTY} of ${name} has version ${stored.version}: use a later Odradek`)
+  return stored
+}
+
+export const recordKeyNames = ({ key }: SinkRecord): string[] => (isObject(key) ? Object.keys(key) : [])
+
+/** The ids of the plain columns outside lists and maps, by the path of their fields. */
+export function columnIds(struct: StructType, prefix = '', found = new Map<string, number>()): Map<string, number> {
+  for (const column of struct.fields) {
+    if (column.origin?.isRetired) continue
+    const path = childPath(prefix, fieldNames(column)[0])
+    if (isStruct(column.type)) columnIds(column.type, path, found)
+    else if (typeof column.type === 'string') found.set(path, column.id)
+  }
+  return found
+}
+
+export class TableColumns {
+  /** Undefined before the table is created. */
+  readonly schema: TableSchema | undefined
+  readonly options: ColumnOptions
+  /** The key that the table itself names. */
+  readonly ownKeyIds: readonly number[]
+  /** The paths of the rules that the table has not stored yet. */
+  readonly newRules: readonly string[]
+
+  readonly #name: string
+  readonly #metadata: TableMetadata | undefined
+  readonly #stored: Stored
+  readonly #rules: Settings
+  readonly #idColumns: readonly string[]
+  readonly #maker: RowMaker
+  /** The schemas of records that need no change of the table. */
+  readonly #covered = new WeakSet<Schema>()
+  #converter: RowConverter | undefined
+
+  constructor(
+    { settings, advise }: { settings: IcebergSettings; advise: Advise },
+    name: string,
+    metadata: TableMetadata | undefined
+  ) {
+    this.#name = name
+    this.#metadata = metadata
+    const stored = readStored(name, metadata)
+    this.#stored = stored
+    const { idColumns, partitionBy } = settings.forTable(name)
+    this.#idColumns = idColumns
+
+    const withOrigin =
+      metadata && mapFields(currentSchema(metadata), (field) => ({ ...field, origin: stored.origins?.[field.id] }))
+    this.schema = withOrigin
+    this.ownKeyIds = stored.keyIds ?? withOrigin?.['identifier-field-ids'] ?? []
+
+    const rules = Object.entries({ ...stored.rules, ...settings.columnRules }).filter(([, text]) => text !== NO_RULE)
+    this.#rules = Object.fromEntries(rules)
+    this.newRules = Object.keys(settings.columnRules).filter((path) => this.#rules[path] !== stored.rules?.[path])
+
+    const partitionIds = metadata?.['partition-specs'].flatMap(({ fields }) =>
+      fields.map((field) => field['source-id'])
+    )
+    const ids = withOrigin && columnIds(withOrigin)
+    const givenKeyIds = settings.upserts ? idColumns.flatMap((path) => ids?.get(path) ?? []) : []
+    this.options = {
+      ...settings.columnOptions,
+      evolves: metadata === undefined || settings.columnOptions.evolves,
+      advise,
+      rules: parseRules(this.#rules),
+      nameMapping: metadata?.properties['schema.name-mapping.default'],
+      isHandMade: metadata !== undefined && !metadata.properties[CREATED_PROPERTY],
+      fixedIds: [...this.ownKeyIds, ...givenKeyIds, ...(partitionIds ?? [])],
+      timePaths: metadata === undefined ? timeSources(partitionBy) : []
+    }
+
+    const keyNames = settings.upserts ? this.#findKeyNames() : []
+    const takesRecordKey = settings.upserts && keyNames.length === 0
+    this.#maker = new RowMaker(this.options, takesRecordKey ? recordKeyNames : () => keyNames)
+  }
+
+  get converter(): RowConverter {
+    this.#converter ??= new RowConverter(this.schema as TableSchema, this.options)
+    return this.#converter
+  }
+
+  /** The former names of the settings that come too late, because the table has a column for each of the two names. */
+  get lateRenames(): string[] {
+    const columns = new Map<string, NestedField>()
+    const collect = (type: Type, prefix: string): void => {
+      for (const child of children(type).filter(takesField)) {
+        const path = isStruct(type) ? childPath(prefix, fieldNames(child)[0]) : prefix
+        if (isStruct(type)) columns.set(path, child)
+        collect(child.type, path)
+      }
+    }
+    if (this.schema !== undefined && this.options.formerNames?.size) collect(this.schema, '')
+
+    return [...(this.options.formerNames ?? [])].flatMap(([path, former]) => {
+      const column = columns.get(path)
+      return column === undefined || fieldNames(column).includes(former) ? [] : [former]
+    })
+  }
+
+  makeRow(record: SinkRecord, row: SourceRow): SourceRow {
+    return this.#maker.make(record, row)
+  }
+
+  /** Undefined when the table must change first. A record that would not fit after the change either throws a DataError. */
+  convert(source: SourceRow): Row | undefined {
+    const { schema } = source
+    const isUnchecked = this.newRules.length > 0 || (schema !== null && !this.#covered.has(schema))
+    if (isUnchecked && (this.#needsChange(source) || this.newRules.length > 0)) return undefined
+    if (isUnchecked && schema !== null) this.#covered.add(schema)
+
+    let row: Row
+    try {
+      row = this.converter.convert(source)
+    } catch (error) {
+      if (this.options.retypes?.size && this.#needsChange(source)) return undefined
+      throw error
+    }
+    if (!this.converter.wantsChange) return row
+    if (this.#needsChange(source)) return undefined
+
+    // Only in Apache's way does a field wait for its first value.
+    if (this.options.fallsBackToText) throw new DataError('The record has a value for which no column can be made')
+    return row
+  }
+
+  plan(
+    rows: readonly SourceRow[],
+    { base = this.schema, keyPaths = [] }: { base?: TableSchema; keyPaths?: readonly string[] } = {}
+  ): Plan {
+    return planSchema(base, rows, {
+      ...this.options,
+      keyPaths,
+      lastColumnId: this.#metadata?.['last-column-id'] ?? 0
+    })
+  }
+
+  /** The paths of the key's fields: those of the settings, or else of the table. Empty if neither names one. */
+  #findKeyNames(): readonly string[] {
+    if (this.#idColumns.length > 0 || this.schema === undefined) return this.#idColumns
+    return [...columnIds(this.schema)].filter(([, id]) => this.ownKeyIds.includes(id)).map(([path]) => path)
+  }
+
+  /** The key of upserts: that of the settings, or else of the table, or else of the record. */
+  keyIds(record: SinkRecord): readonly number[] {
+    if (this.#idColumns.length === 0 && this.ownKeyIds.length > 0) return this.ownKeyIds
+    const ids = columnIds(this.schema as TableSchema)
+    return this.wantedKey(record).map((path) => {
+      const id = ids.get(path)
+      if (id === undefined) throw new ConfigError(`The table ${this.#name} has no plain column ${path} for its key`)
+      return id
+    })
+  }
+
+  /** The key that a new table would get. */
+  wantedKey(record: SinkRecord): readonly string[] {
+    const names = this.#idColumns.length > 0 ? this.#idColumns : recordKeyNames(record)
+    if (names.length > 0) return names
+    throw new ConfigError('Upserts need iceberg.tables.default-id-columns, or records whose keys have fields')
+  }
+
+  /** Iceberg's form of the schema, and the property with the rest. A table that needs no property gets none. */
+  split(schema: TableSchema, keyIds = this.#stored.keyIds): { schema: TableSchema; properties: Settings } {
+    const origins: Record<number, Origin> = {}
+    const plain = mapFields(schema, ({ origin, ...field }) => {
+      if (origin !== undefined) origins[field.id] = origin
+      return field
+    })
+
+    const text = JSON.stringify({ version: VERSION, rules: this.#rules, origins, keyIds } satisfies Stored)
+    const before = this.#metadata?.properties[PROPERTY] ?? JSON.stringify({ version: VERSION, rules: {}, origins: {} })
+    return { schema: plain, properties: text === before ? {} : { [PROPERTY]: text } }
+  }
+
+  /** What makes the table have this schema and key. Empty if it has them. */
+  updates(next: TableSchema, keyIds?: readonly number[]): Update[] {
+    const metadata = this.#metadata as TableMetadata
+    const { schema, properties } = this.split(next, keyIds)
+    const setProperties: Update[] =
+      Object.keys(properties).length > 0 ? [{ action: 'set-properties', updates: properties }] : []
+
+    // Naming the present schema again makes the commit fail if another writer has changed it.
+    if (isSameSchema(schema, currentSchema(metadata))) {
+      const keepSchema: Update = { action: 'set-current-schema', 'schema-id': metadata['current-schema-id'] }
+      return setProperties.length === 0 ? [] : [keepSchema, ...setProperties]
+    }
+
+    const id = Math.max(...metadata.schemas.map((each) => each['schema-id'])) + 1
+    const lastColumnId = Math.max(metadata['last-column-id'], highestFieldId(schema))
+    return [
+      { action: 'add-schema', schema: { ...schema, 'schema-id': id }, 'last-column-id': lastColumnId },
+      { action: 'set-current-schema', 'schema-id': -1 },
+      ...setProperties
+    ]
+  }
+
+  #needsChange(source: SourceRow): boolean {
+    return this.plan([source]).schema !== this.schema
+  }
+}
+
+/** The order of the members of JSON's objects is the catalog's own. */
+function isSameSchema(a: TableSchema, b: TableSchema): boolean {
+  const sorted = (_: string, value: unknown) =>
+    value?.constructor === Object
+      ? Object.fromEntries(Object.entries(value).sort(([x], [y]) => (x < y ? -1 : 1)))
+      : value
+  return JSON.stringify(a, sorted) === JSON.stringify(b, sorted)
+}
