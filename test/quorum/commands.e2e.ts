@@ -97,7 +97,9 @@ test('the committed records of a forgotten topic are salvaged from disk and stor
       const byId = ['topic', 'salvage', 'stored', '--tier', tier, `--topic-id=${topicId}`, '-b', address]
 
       await assert.rejects(odradek(...byId, join(dataDir, 'invoices-0'), '--dry-run'), /belongs to the topic/)
-      await odradek(...byId, join(root, 'invoices-0'))
+      const fromStore = [...byId, join(root, 'invoices-0')]
+      await assert.rejects(odradek(...fromStore), /deleted records would return/)
+      await assert.rejects(odradek(...fromStore, '--from-offset', '0'), { code: 2, stdout: /where the log ended/ })
       assert.deepEqual((await readValues(kafka, 'stored')).slice(0, 2), ['first', 'second'])
     })
   })

@@ -1,16 +1,16 @@
 // Reads the committed records of a log that no broker serves: its folder, and the older segments in a remote store.
 // It changes no file. The first pass finds damage and the outcome of transactions, before the second yields a record.
-import { basename, dirname } from 'node:path'
+import { basename } from 'node:path'
 import { OdradekError, type OffsetSpan, type Uuid } from '@odradek/base'
+import { epochGeneration } from '@odradek/metadata'
 import { decodeRecords, nextBatch, type RecordBatch } from '@odradek/protocol'
-import type { RemoteStorage } from '@odradek/remote'
+import type { RemoteSegment, RemoteStorage } from '@odradek/remote'
 import {
   isHole,
-  LOG_START_OFFSET_CHECKPOINT,
+  type LogBounds,
   parsePartitionDirectory,
   parsePartitionMetadata,
-  partitionName,
-  readCheckpointOffsets,
+  readLogBounds,
   readSegmentNotes
 } from '@odradek/storage'
 import type { Disk } from '@odradek/world'
@@ -21,16 +21,13 @@ export interface SalvageSource {
   readonly folder: string
   readonly store?: RemoteStorage | undefined
   readonly topicId?: Uuid | undefined
+  /** Required where no file tells the start offset of the log. */
   readonly fromOffset?: number | undefined
   readonly signal: AbortSignal
 }
 
 export interface SalvagedLog {
   readonly partition: number
-  /** `fromOffset`, or the start offset of the log if that is higher. */
-  readonly startOffset: number
-  /** Where the segments in the folder begin. Infinity if it has none. */
-  readonly localStart: number
   readonly endOffset: number
   /** The lowest timestamp of a batch, as retention sees it. Infinity if none has one. */
   readonly oldestMs: number
@@ -67,17 +64,30 @@ export async function openSalvage(given: SalvageSource): Promise<SalvagedLog> {
   const named = parsePartitionDirectory(basename(folder))
   if (named === undefined) throw refused(`${folder} is not named like the folder of a partition, such as orders-0`)
 
-  const local = await localSegments(given)
-  const logStart = local.length === 0 ? 0 : await readLogStart(given, named)
-  const fromOffset = Math.max(given.fromOffset ?? 0, logStart)
+  const files = (await disk.exists(folder)) ? await disk.readdir(folder) : []
+  const local = await localSegments(given, files)
+  const stored = await findStoredSegments(given, named)
+  if (local.length + stored.length === 0) throw refused(`No segment of ${folder} was found`)
+
+  const bounds = await readLogBounds(disk, folder)
+  const fromOffset = chooseStart(given, bounds)
   const source = { ...given, fromOffset }
 
-  const localStart = local.length === 0 ? Infinity : local[0].baseOffset
-  const segments = [...(await remoteSegments(source, named, localStart)), ...local]
-  if (segments.length === 0) throw refused(`No segment of ${folder} was found`)
+  const localStart = local.at(0)?.baseOffset ?? Infinity
+  const segments = [...remoteSegments(source, stored, localStart), ...local]
+  const firstOffset = segments.at(0)?.baseOffset ?? fromOffset
+  if (firstOffset > fromOffset) {
+    const advice = given.store === undefined ? 'Name the store of earlier records with --tier' : 'Check --tier'
+    const what = `The records from offset ${fromOffset} are wanted, but the first segment begins at ${firstOffset}`
+    throw refused(`${what}. ${advice}, or confirm with --from-offset ${firstOffset}`)
+  }
 
   const compacted = (await readSegmentNotes(disk, folder, 0))?.gaps ?? []
-  const { uncommitted, ...summary } = await scan(segments, source, compacted)
+  const { uncommitted, lastEpoch, ...summary } = await scan(segments, source, compacted)
+
+  const reachedOffset = Math.max(summary.endOffset, fromOffset, local.at(-1)?.baseOffset ?? 0)
+  const lostEnd = describeLostEnd({ reachedOffset, lastEpoch, bounds, files, stored })
+  if (lostEnd !== undefined) summary.leftOut.push(lostEnd)
 
   async function* records(): ReturnType<SalvagedLog['records']> {
     for await (const batch of readBatches(segments, source)) {
@@ -86,18 +96,56 @@ export async function openSalvage(given: SalvageSource): Promise<SalvagedLog> {
       yield* decodeRecords(batch).filter(({ offset }) => offset >= fromOffset)
     }
   }
-  return { ...summary, startOffset: fromOffset, partition: named.partition, localStart, records }
+  return { ...summary, partition: named.partition, records }
 }
 
-/** A stray folder has its own checkpoint: that of the directory may tell of a new topic with the same name. */
-async function readLogStart(
-  { disk, folder }: SalvageSource,
-  { topic, partition, kind }: { topic: string; partition: number; kind: string }
-): Promise<number> {
-  const isLive = kind === 'live'
-  const path = `${isLive ? dirname(folder) : folder}/${LOG_START_OFFSET_CHECKPOINT}`
-  const offsets = await readCheckpointOffsets(disk, path)
-  return (isLive ? offsets.get(partitionName(topic, partition)) : offsets.values().next().value) ?? 0
+/** Refuses to guess: a segment stays whole until all its records are deleted, and a store may keep it longer. */
+function chooseStart({ folder, fromOffset }: SalvageSource, { startOffset }: LogBounds): number {
+  if (fromOffset === undefined && startOffset === undefined) {
+    throw refused(
+      `No file tells the start offset of ${folder}, so deleted records would return. For a copied folder, put the ` +
+        '*-checkpoint files of its data directory beside it. Otherwise give --from-offset, which is 0 for all records'
+    )
+  }
+  return Math.max(fromOffset ?? 0, startOffset ?? 0)
+}
+
+interface EndEvidence {
+  /** The offset after all that the segments have. */
+  readonly reachedOffset: number
+  readonly lastEpoch: number
+  readonly bounds: LogBounds
+  readonly files: readonly string[]
+  readonly stored: readonly RemoteSegment[]
+}
+
+/** Undefined when a checkpoint confirms that the segments reach the end, and nothing contradicts it. */
+function describeLostEnd({ reachedOffset, lastEpoch, bounds, files, stored }: EndEvidence): string | undefined {
+  // After a recovery, the store may continue with the other records of a leader that lacked these.
+  const continues = ({ leaderEpochs }: RemoteSegment) =>
+    epochGeneration(leaderEpochs[0].leaderEpoch) === epochGeneration(lastEpoch)
+  const ends = [
+    bounds.endOffset ?? 0,
+    ...stored.filter(continues).map(({ endOffset }) => endOffset + 1),
+    ...baseOffsets(files, 'snapshot')
+  ]
+  const endOffset = ends.reduce((a, b) => Math.max(a, b))
+  if (endOffset > reachedOffset) {
+    return `The offsets ${reachedOffset} to ${endOffset - 1} or more, which the log had at its end. Use another replica.`
+  }
+
+  const rest = `Any records from offset ${reachedOffset}`
+  const lastSegment = baseOffsets(files, 'log').at(-1) ?? -1
+  const hasOrphanedIndex = baseOffsets(files, 'index').some((offset) => offset > lastSegment && offset >= reachedOffset)
+  if (hasOrphanedIndex) return `${rest}: their segment is missing. Use another replica.`
+  if (bounds.endOffset === undefined) return `${rest}: no checkpoint tells where the log ended.`
+  return undefined
+}
+
+/** The offsets in the names of the files of one kind, ascending. */
+function baseOffsets(files: readonly string[], kind: 'log' | 'index' | 'snapshot'): number[] {
+  const names = files.filter((name) => /^\d{20}\.\w+$/.test(name) && name.endsWith(`.${kind}`))
+  return names.map((name) => Number.parseInt(name, 10))
 }
 
 async function scan(segments: readonly SegmentReader[], source: SalvageSource, compacted: readonly OffsetSpan[]) {
@@ -106,6 +154,7 @@ async function scan(segments: readonly SegmentReader[], source: SalvageSource, c
   const openByProducer = new Map<number, number[]>()
   let oldestMs = Infinity
   let endOffset = 0
+  let lastEpoch = -1
   let hasDelayed = false
 
   const leftOut: string[] = []
@@ -131,6 +180,7 @@ async function scan(segments: readonly SegmentReader[], source: SalvageSource, c
     const controlType = batch.isControl ? decodeRecords(batch).at(0)?.key?.readInt16BE(2) : undefined
     if (!batch.isControl && batch.maxTimestamp >= 0) oldestMs = Math.min(oldestMs, batch.maxTimestamp)
     endOffset = batch.nextOffset
+    lastEpoch = batch.partitionLeaderEpoch
 
     if (controlType === COMMIT_MARKER) {
       for (const offset of open) uncommitted.delete(offset)
@@ -146,7 +196,7 @@ async function scan(segments: readonly SegmentReader[], source: SalvageSource, c
 
   giveUpOpen()
   if (hasDelayed) leftOut.push('Delayed records that were not delivered yet.')
-  return { uncommitted, leftOut, oldestMs, endOffset }
+  return { uncommitted, leftOut, oldestMs, endOffset, lastEpoch }
 }
 
 /** Each offset once, although remote segments may overlap. */
@@ -191,8 +241,7 @@ async function* readSegment({ name, size, read }: SegmentReader, onTorn?: OnTorn
   if (bytes.length > 0) onTorn?.(`The last ${bytes.length} bytes of ${name}: an unfinished write, or damage.`)
 }
 
-async function localSegments({ disk, folder }: SalvageSource): Promise<SegmentReader[]> {
-  const files = (await disk.exists(folder)) ? await disk.readdir(folder) : []
+async function localSegments({ disk, folder }: SalvageSource, files: readonly string[]): Promise<SegmentReader[]> {
   const names = files.filter((name) => /^\d{20}\.log$/.test(name))
   const segments: SegmentReader[] = []
 
@@ -209,13 +258,11 @@ async function localSegments({ disk, folder }: SalvageSource): Promise<SegmentRe
   return segments
 }
 
-/** The segments below the local log. They are chosen from the end, so that the copy of the latest leader counts. */
-async function remoteSegments(
+async function findStoredSegments(
   source: SalvageSource,
-  { topic, partition }: { topic: string; partition: number },
-  localStart: number
-): Promise<SegmentReader[]> {
-  const { disk, folder, store, signal, fromOffset = 0 } = source
+  { topic, partition }: { topic: string; partition: number }
+): Promise<RemoteSegment[]> {
+  const { disk, folder, store, signal } = source
   if (store === undefined) return []
 
   const idFile = `${folder}/partition.metadata`
@@ -227,14 +274,21 @@ async function remoteSegments(
     )
   }
 
-  const found = await store.findSegments({ topic, partition, topicId }, new Set(), signal)
-  const newestFirst = found.sort((a, b) => b.eventTimestampMs - a.eventTimestampMs)
+  return await store.findSegments({ topic, partition, topicId }, new Set(), signal)
+}
+
+/** The segments below the local log. They are chosen from the end, so that the copy of the latest leader counts. */
+function remoteSegments(source: SalvageSource, found: readonly RemoteSegment[], localStart: number): SegmentReader[] {
+  const { store, signal, fromOffset = 0 } = source
+  if (store === undefined) return []
+
+  const newestFirst = found.toSorted((a, b) => b.eventTimestampMs - a.eventTimestampMs)
   const chosen: SegmentReader[] = []
   let endOffset = localStart < Infinity ? localStart : found.reduce((end, one) => Math.max(end, one.endOffset + 1), 0)
 
   while (endOffset > fromOffset) {
     const earlier = newestFirst.filter(({ startOffset }) => startOffset < endOffset)
-    if (earlier.length === 0 && found.length > 0) break
+    if (earlier.length === 0) break
 
     const segment = earlier.find((one) => one.endOffset + 1 >= endOffset)
     if (segment === undefined) {

@@ -20,13 +20,13 @@ export { readCheckpointOffsets, readMetaProperties, writeMetaProperties } from '
 export { isDiskFull } from './directory/disk-full.ts'
 export type { TopicPartition } from './directory/layout.ts'
 export {
-  LOG_START_OFFSET_CHECKPOINT,
   META_PROPERTIES,
   METADATA_TOPIC,
   offsetName,
   parsePartitionDirectory,
   partitionName
 } from './directory/layout.ts'
+export { type LogBounds, readLogBounds } from './directory/log-bounds.ts'
 export type { LogDirectory, StorageLimits } from './directory/log-directory.ts'
 export { defaultStorageLimits } from './directory/log-directory.ts'
 export { findRemoteData } from './directory/remote-data.ts'

@@ -20,7 +20,7 @@ export const salvage: Verb = {
     options: {
       tier: { value: 'URL|DIR', help: 'the tiered storage with the older segments of that log' },
       'topic-id': { value: 'ID', help: 'with --tier, if the folder is gone: the id that its topic had' },
-      'from-offset': { value: 'N', help: 'leave out earlier records' },
+      'from-offset': { value: 'N', help: 'leave out earlier records; required if no file tells where the log began' },
       append: { help: 'send them although the partition has records' },
       'dry-run': { help: 'read and count the records, send nothing' }
     },
@@ -30,7 +30,7 @@ export const salvage: Verb = {
   async run(args, io) {
     const [topic, folder] = args.rest
     const tier = args.text('tier')
-    const fromOffset = args.number('from-offset') ?? 0
+    const fromOffset = args.number('from-offset')
     if (args.has('topic-id') && tier === undefined) throw usageError('--topic-id needs the store: name it with --tier')
 
     const { openSalvage } = await import('../salvage.ts')
@@ -42,11 +42,6 @@ export const salvage: Verb = {
       fromOffset,
       signal: io.signal
     })
-
-    if (log.localStart > log.startOffset && tier === undefined) {
-      const advice = `Name the store of earlier records with --tier, or confirm with --from-offset ${log.localStart}`
-      throw new OdradekError('RECOVERY_REFUSED', `${folder} begins at offset ${log.localStart}. ${advice}`)
-    }
 
     return await withKafka(args, io, async (kafka, settings) => {
       const admin = kafka.admin(await adminSettings(settings))

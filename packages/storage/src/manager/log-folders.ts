@@ -1,10 +1,11 @@
 // Takes the folder of a log out of use. Its new name is longer and may need a block, which a full disk does not have.
 
-import { randomUuid } from '@odradek/base'
+import { type OffsetSpan, randomUuid } from '@odradek/base'
 import { isFileInUse } from '@odradek/world'
-import { formatOffsetCheckpoint } from '../directory/checkpoints.ts'
+import type { DirectoryCheckpoints } from '../directory/directory-files.ts'
 import { isDiskFull } from '../directory/disk-full.ts'
-import { LOG_START_OFFSET_CHECKPOINT, LOG_SUFFIX, renamedDirectory, type TopicPartition } from '../directory/layout.ts'
+import { LOG_SUFFIX, renamedDirectory, type TopicPartition } from '../directory/layout.ts'
+import { writeStrayBounds } from '../directory/log-bounds.ts'
 import type { LogDirectory } from '../directory/log-directory.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 
@@ -32,17 +33,40 @@ export async function renameAway(
   }
 }
 
-/** Gives a stray log a checkpoint of its own, so that a salvage does not bring deleted records back. */
-export async function noteStartOffset(log: PartitionLog): Promise<void> {
-  const { logStartOffset: offset, topicPartition, path, node } = log
-  // A log without its topic's settings may begin at its first segment, although a remote store has earlier records.
-  if (offset === 0 || offset === log.state.segments.at(0)?.baseOffset) return
+/**
+ * Gives a log that becomes a stray the bounds that a salvage needs. It may have been opened within narrower ones than
+ * it had: without its topic's settings it begins at its first segment, although a remote store has earlier records,
+ * and its last segment may be missing.
+ */
+export class StrayBounds {
+  readonly #narrowed = new WeakMap<PartitionLog, { opened: OffsetSpan; stored: OffsetSpan }>()
 
-  try {
-    const checkpoint = formatOffsetCheckpoint([{ ...topicPartition, offset }])
-    await node.world.disk.writeFileAtomic(`${path}/${LOG_START_OFFSET_CHECKPOINT}`, checkpoint)
-  } catch (error) {
-    if (!isDiskFull(error)) throw error
+  onLoaded(log: PartitionLog, { logStartOffsets, recoveryPoints }: DirectoryCheckpoints): void {
+    const opened = { startOffset: log.logStartOffset, endOffset: log.logEndOffset }
+    const beginsAtSegment = log.logStartOffset === log.state.segments.at(0)?.baseOffset
+    const stored = {
+      startOffset: beginsAtSegment
+        ? Math.min(opened.startOffset, logStartOffsets.get(log.name) ?? 0)
+        : opened.startOffset,
+      endOffset: Math.max(opened.endOffset, recoveryPoints.get(log.name) ?? 0)
+    }
+
+    const isNarrowed = stored.startOffset < opened.startOffset || stored.endOffset > opened.endOffset
+    if (isNarrowed) this.#narrowed.set(log, { opened, stored })
+  }
+
+  /** Writes nothing to a full disk. A salvage then asks for the start offset. */
+  async write(log: PartitionLog): Promise<void> {
+    const { logStartOffset, logEndOffset, topicPartition, path, node } = log
+    const loaded = this.#narrowed.get(log)
+    const startOffset = loaded?.opened.startOffset === logStartOffset ? loaded.stored.startOffset : logStartOffset
+    const endOffset = loaded?.opened.endOffset === logEndOffset ? loaded.stored.endOffset : logEndOffset
+
+    try {
+      await writeStrayBounds(node.world.disk, path, { ...topicPartition, startOffset, endOffset })
+    } catch (error) {
+      if (!isDiskFull(error)) throw error
+    }
   }
 }
 

@@ -34,7 +34,7 @@ import { savePartitionMetadata } from '../log/log-flush.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { ProducerMemory } from '../producers/producer-memory.ts'
 import type { RequiredRecords } from '../segment/segment-recovery.ts'
-import { noteStartOffset, removeInPlace, renameAway } from './log-folders.ts'
+import { removeInPlace, renameAway, StrayBounds } from './log-folders.ts'
 import { openLog } from './log-loader.ts'
 import { LogMoves } from './log-moves.ts'
 import { LogScheduler } from './log-scheduler.ts'
@@ -63,7 +63,7 @@ export interface LogManagerOptions {
   limits?: Partial<StorageLimits>
   /** The producer ids that all logs together may remember. Default: no limit. */
   producersMax?: () => number
-  /** `cordoned.log.dirs`: excludes the directory from new logs. */
+  /** `cordoned.log.dirs`: the directory gets a new log only if no other can. */
   isCordoned?: (path: string) => boolean
   /** A directory went offline while the node runs. */
   onDirectoryOffline?: (directory: DirectoryInfo, error: unknown) => void
@@ -120,6 +120,7 @@ export class LogManager {
   readonly #duplicated = new Set<PartitionLog>()
   /** Stray logs that still have their old name, because their disk is full. The next start finds them again. */
   readonly #unrenamed = new Set<PartitionLog>()
+  readonly #strayBounds = new StrayBounds()
   #loading: 'before' | 'begun' | 'done' = 'before'
   #isLoadingStopped = false
   #metadataLock: { release(): Promise<void> } | undefined
@@ -338,6 +339,7 @@ export class LogManager {
           mayHaveGaps: this.#knownConfigFor(folder.topic) === undefined || checkpoints.cleanerOffsets.has(name)
         })
         restoreCleanedOffset(log, checkpoints)
+        this.#strayBounds.onLoaded(log, checkpoints)
         this.#add(log)
       })
       if (this.#isLoadingStopped) return undefined
@@ -486,11 +488,14 @@ export class LogManager {
       return named
     }
     const open = usable.filter((directory) => this.#options.isCordoned?.(directory.path) !== true)
-    const [first] = open.sort((a, b) => a.logs.size + a.logsInMaking - (b.logs.size + b.logsInMaking))
+    // The controller has assigned the replica already, so a cordoned directory is better than none.
+    const [first] = (open.length > 0 ? open : usable).sort(
+      (a, b) => a.logs.size + a.logsInMaking - (b.logs.size + b.logsInMaking)
+    )
     if (first === undefined)
       throw new OdradekError(
         'STORAGE_NO_DIRECTORY',
-        'no directory of log.dirs accepts new logs: all are offline, full, hanging or cordoned'
+        'no directory of log.dirs accepts new logs: all are offline, full or hanging'
       )
     return first
   }
@@ -526,7 +531,7 @@ export class LogManager {
     await log.abandon()
     directory.onDeparted(log.name)
     try {
-      if (kind === 'stray') await noteStartOffset(log)
+      if (kind === 'stray') await this.#strayBounds.write(log)
       const target = await renameAway(log, kind)
       if (kind === 'stray') {
         if (target === undefined) this.#unrenamed.add(log)

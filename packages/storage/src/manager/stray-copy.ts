@@ -3,6 +3,7 @@ import { OdradekError, randomUuid, readUuid, type Uuid, uuidHash, ZERO_UUID } fr
 import type { Disk } from '@odradek/world'
 import { formatPartitionMetadata } from '../directory/checkpoints.ts'
 import { LOG_SUFFIX, offsetName, PARTITION_METADATA, renamedDirectory } from '../directory/layout.ts'
+import { writeStrayBounds } from '../directory/log-bounds.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import type { Segment } from '../segment/segment.ts'
 import { locate } from '../segment/segment-files.ts'
@@ -35,7 +36,7 @@ export async function copyToStray(log: PartitionLog, start: CopyStart): Promise<
       missingBytes = bytes - (await disk.space(log.path)).freeBytes
       if (missingBytes > 0) return
 
-      await writeFolder(log, ends, folder)
+      await writeFolder(log, { ends, startOffset: start.offset }, folder)
     }
     await disk.syncDir(log.directory.path)
   })
@@ -75,7 +76,11 @@ async function findSegmentEnds(log: PartitionLog, offset: number): Promise<Segme
 }
 
 /** Until it is whole, the folder is named like a deleted log. The start after a crash removes those. */
-async function writeFolder(log: PartitionLog, ends: readonly SegmentEnd[], folder: string): Promise<void> {
+async function writeFolder(
+  log: PartitionLog,
+  { ends, startOffset }: { ends: readonly SegmentEnd[]; startOffset: number },
+  folder: string
+): Promise<void> {
   const { disk, random } = log.node.world
   const id = randomUuid((size) => random.bytes(size))
   const unfinished = folderPath(log, id, 'delete')
@@ -83,6 +88,7 @@ async function writeFolder(log: PartitionLog, ends: readonly SegmentEnd[], folde
   try {
     await disk.mkdir(unfinished)
     for (const end of ends) await copySegmentEnd(disk, end, unfinished)
+    await writeStrayBounds(disk, unfinished, { ...log.topicPartition, startOffset, endOffset: log.logEndOffset })
     if (log.topicId !== undefined) {
       await disk.writeFileAtomic(`${unfinished}/${PARTITION_METADATA}`, formatPartitionMetadata(log.topicId))
     }
