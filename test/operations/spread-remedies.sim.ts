@@ -88,15 +88,13 @@ scenario(
   }
 )
 
-scenario('a broker that was emptied while it was down stays empty by a second run', HEALING, async (site) => {
+scenario('a broker that was emptied while it was down stays empty', HEALING, async (site) => {
   await site.restart(3, { 'broker.rack': 'b' })
   await createOrders(site, [1, 3])
   await site.stop(3)
   await site.run(balance(site, 3))
 
   await site.start(3)
-  await site.run(balance(site, 3))
-  await site.restart(3)
   await site.pass(45_000)
   assert.ok(!holdsOrders(site, 3))
 })

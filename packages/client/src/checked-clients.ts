@@ -25,7 +25,7 @@ const adminCalls: Calls<Admin> = {
     { ...call, includeSynonyms: true, includeDocumentation: true, names: true },
     { 0: ['type', 'name'] }
   ],
-  incrementalAlterConfigs: [2, validated, { 0: ['type', 'name', 'ops'] }],
+  incrementalAlterConfigs: [2, { ...validated, throughAnyBroker: true }, { 0: ['type', 'name', 'ops'] }],
   listConfigResources: [2, call],
   listClientMetricsResources: [1, call],
   listOffsets: [2, { ...call, isolationLevel: true }, { 0: [...partitions, 'spec'] }],

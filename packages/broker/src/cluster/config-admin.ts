@@ -77,11 +77,22 @@ export async function refuseAlteration(
   const nulls = refuseNulls(ops)
   // a controller accepts the settings of any broker, because that broker has checked them
   if (nulls !== undefined || resourceType !== CONFIG_RESOURCE_BROKER || broker.isController === true) return nulls
+  if (isCordonOfOther(broker, resourceName, ops)) return undefined
+
   const otherNode =
     resourceName === ''
       ? undefined
       : refuseOtherNode(broker, resourceName, `Unexpected broker id, expected ${broker.nodeId}, but received`)
   return otherNode ?? refuseBrokerConfigs(broker, resourceName, ops)
+}
+
+/** A cordon of all directories needs no check by its broker, which may be down. Apache Kafka refuses this. */
+function isCordonOfOther({ nodeId }: ConfiguredNode, resourceName: string, ops: readonly AlterOp[]): boolean {
+  const isOther = /^\d{1,9}$/.test(resourceName) && Number(resourceName) !== nodeId
+  if (!isOther || ops.length !== 1) return false
+
+  const [{ name, op, value }] = ops
+  return name === 'cordoned.log.dirs' && op === 'SET' && value === '*'
 }
 
 /** A broker changes the levels of its loggers itself and returns the outcome. */

@@ -50,6 +50,7 @@ const SHUTDOWN_MS_MAX = 90_000
 export class BrokerLifecycle {
   readonly #options: BrokerLifecycleOptions
   readonly #nodeId: number
+  readonly #unsubscribe: () => void
   readonly #registered = Promise.withResolvers<void>()
   readonly whenRegistered = this.#registered.promise
   #epoch = -1
@@ -64,12 +65,19 @@ export class BrokerLifecycle {
   /** The registration was recorded under a metadata.version without directories, which has been raised since. */
   #lacksDirectories = false
   #timer: TimerHandle | undefined
+  /** Between two periodic heartbeats. */
+  #isIdle = false
+  /** The cordon has changed since the newest periodic heartbeat was built. */
+  #hasNewCordon = false
   /** Ends the wait between two attempts. */
   #wake: (() => void) | undefined
 
   constructor(options: BrokerLifecycleOptions) {
     this.#options = options
     this.#nodeId = options.config.nodeId
+    this.#unsubscribe = options.config.subscribe((changed) => {
+      if (changed.has('cordoned.log.dirs')) this.#reportCordon()
+    })
   }
 
   get epoch(): number {
@@ -194,6 +202,7 @@ export class BrokerLifecycle {
 
   close(): void {
     this.#state = 'NOT_RUNNING'
+    this.#unsubscribe()
     this.#timer?.cancel()
     this.#wake?.()
   }
@@ -252,13 +261,26 @@ export class BrokerLifecycle {
     }
   }
 
+  /** Sends the next heartbeat early: until it arrives, the controller places replicas by the old cordon. */
+  #reportCordon(): void {
+    this.#hasNewCordon = true
+    if (this.#state !== 'RUNNING' || !this.#isIdle) return
+
+    this.#timer?.cancel()
+    this.#schedule(0)
+  }
+
   #schedule(delayMs: number): void {
-    this.#timer = this.#options.world.timers.schedule(delayMs, () => void this.#keepAlive())
+    this.#isIdle = true
+    this.#timer = this.#options.world.timers.schedule(this.#hasNewCordon ? 0 : delayMs, () => void this.#keepAlive())
   }
 
   async #keepAlive(): Promise<void> {
     const { config, world } = this.#options
     const wasFenced = this.#isFenced
+    this.#isIdle = false
+    this.#hasNewCordon = false
+
     try {
       const disks = this.#options.reportDisks?.()
       const wantFence = this.#state === 'RECOVERY' || disks?.wantFence === true

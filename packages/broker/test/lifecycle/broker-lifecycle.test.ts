@@ -106,6 +106,22 @@ test('a registration is repeated while its error may pass, and reports the last 
   }
 })
 
+test('a changed cordon is reported at once, or right after a running heartbeat', async () => {
+  const { node, world, start, script, during } = createLifecycle()
+  const cordon = (value: string) =>
+    node.config.reconfigure({ perBroker: new Map([['cordoned.log.dirs', value]]), clusterWide: new Map() })
+  await start()
+
+  script.push(() => sleep(world, 100).then(() => ({})))
+  cordon('*')
+  assert.deepEqual(await during(50), ['beat'])
+
+  cordon('')
+  assert.deepEqual(await during(40), [])
+  assert.deepEqual(await during(20), ['beat'])
+  assert.deepEqual(await during(BEAT_MS), ['beat'])
+})
+
 test('a broker registers its working directories and its last clean epoch, and its heartbeats name the others', async () => {
   const { start, requests, state, during } = createLifecycle()
   await start()

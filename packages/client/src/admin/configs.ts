@@ -11,7 +11,7 @@ import { warnOfNames } from '@odradek/world'
 import { errorForCode, KafkaError } from '../errors.ts'
 import type { Cluster, Target } from '../network/cluster.ts'
 import type { CallOptions } from '../types.ts'
-import { controllerRetries, drive, type Router } from './driver.ts'
+import { controllerRetries, drive, type Router, toAnyNode } from './driver.ts'
 import type { KeyedResult } from './keyed-result.ts'
 import {
   type AlterConfigOpName,
@@ -159,7 +159,11 @@ function configEntry(config: DescribeConfigsResponse['results'][number]['configs
 export function incrementalAlterConfigs(
   cluster: Cluster,
   changes: readonly AlterConfigs[],
-  options: CallOptions & { readonly validateOnly?: boolean } = {}
+  options: CallOptions & {
+    readonly validateOnly?: boolean
+    /** For a broker that is down. Only Odradek accepts it, and only to set `cordoned.log.dirs` to `*`. */
+    readonly throughAnyBroker?: boolean
+  } = {}
 ): KeyedResult<void> {
   warnOfNames(
     'An operation of incrementalAlterConfigs()',
@@ -173,7 +177,7 @@ export function incrementalAlterConfigs(
     {
       what: 'incrementalAlterConfigs',
       keys: [...wanted.keys()],
-      route: toOwners(byKey(changes)),
+      route: options.throughAnyBroker ? toAnyNode : toOwners(byKey(changes)),
       retryOn: controllerRetries,
       async send({ target, keys }, signal) {
         const body = {

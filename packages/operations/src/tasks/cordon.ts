@@ -27,6 +27,8 @@ interface Emptying {
   readonly isLasting: boolean
 }
 
+const brokerResource = (id: number) => ({ type: 'BROKER' as const, name: String(id) })
+
 export const liftCordonCommand = (brokerId: number | string): string =>
   `kafka-configs --alter --broker ${brokerId} --delete-config ${CORDONED}`
 
@@ -35,18 +37,23 @@ export async function planCordon(
   { admin }: TaskClients,
   { isLeaving, targets, isLasting }: Emptying
 ): Promise<Cordon | undefined> {
-  const findRunning = async () =>
-    (await admin.describeCluster()).nodes
-      .filter(({ id }) => isLeaving(id))
-      .map(({ id }) => ({ type: 'BROKER' as const, name: String(id) }))
+  const findRunning = async () => (await admin.describeCluster()).nodes.map(({ id }) => id)
+  const [brokers, running] = await Promise.all([readBrokers(admin), findRunning()])
+  const crowdsReplicas = findCrowdedMoves(targets, brokers).size > 0
 
-  const crowdsReplicas = findCrowdedMoves(targets, await readBrokers(admin)).size > 0
-  const described = admin.describeConfigs(await findRunning(), { names: [CORDONED, BALANCES, HEALS_AFTER], ...BRIEFLY })
-  const earlier = new Map<string, string>()
+  // A broker that is down may return, unless it is removed. The others tell whether it would be filled again.
+  const leaving = brokers.map(({ id }) => id).filter((id) => isLasting && isLeaving(id))
+  const asked = running.filter((id) => isLasting || isLeaving(id)).map(brokerResource)
+  const described = admin.describeConfigs(asked, { names: [CORDONED, BALANCES, HEALS_AFTER], ...BRIEFLY })
+
+  const earlier = new Map<number, string>()
   for (const { name, entries } of withoutSilent(await described.outcomes())) {
     const balances = entries.get(BALANCES)?.value === 'true'
     const heals = Number(entries.get(HEALS_AFTER)?.value ?? -1) >= 0
-    if (balances || (heals && crowdsReplicas)) earlier.set(name, ownValue(entries.get(CORDONED)))
+    if (!balances && !(heals && crowdsReplicas)) continue
+
+    if (isLeaving(Number(name))) earlier.set(Number(name), ownValue(entries.get(CORDONED)))
+    for (const id of leaving) earlier.set(id, earlier.get(id) ?? '')
   }
   if (earlier.size === 0) return undefined
 
@@ -64,11 +71,17 @@ export async function planCordon(
 
   const change = async (value?: string): Promise<void> => {
     const changes = (await findRunning())
-      .filter(({ name }) => earlier.has(name))
-      .map((broker) => ({ ...broker, ops: [setOrDelete(CORDONED, value ?? earlier.get(broker.name))] }))
+      .filter((id) => earlier.has(id))
+      .map((id) => ({ ...brokerResource(id), ops: [setOrDelete(CORDONED, value ?? earlier.get(id))] }))
     const { errors } = await admin.incrementalAlterConfigs(changes, BRIEFLY).outcomes()
     // A broker that has just died must not stop the task.
     for (const error of errors.values()) ignoring('REQUEST_TIMED_OUT')(error)
+    if (!isLasting || value === undefined) return
+
+    const hasCordon = (id: number) => changes.some(({ name }) => name === String(id)) && !errors.has(`BROKER:${id}`)
+    const missed = [...earlier.keys()].filter((id) => !hasCordon(id))
+    const cordons = missed.map((id) => ({ ...brokerResource(id), ops: [setOrDelete(CORDONED, value)] }))
+    if (cordons.length > 0) await admin.incrementalAlterConfigs(cordons, { throughAnyBroker: true })
   }
-  return { brokerIds: Array.from(earlier.keys(), Number), set: () => change('*'), lift: () => change() }
+  return { brokerIds: [...earlier.keys()], set: () => change('*'), lift: () => change() }
 }

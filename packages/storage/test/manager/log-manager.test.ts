@@ -42,7 +42,12 @@ test('new directories get an identity and a lock, and refuse another node, anoth
   await assert.rejects(openManager(world, { nodeId: 2 }), { code: 'STORAGE_WRONG_NODE' })
 })
 
-test('new logs go to the directory with the fewest, or to a requested one, and never to a cordoned one', async () => {
+test('a log is created although all directories are cordoned', async () => {
+  const manager = await openManager(memoryWorld(), { logDirs: DIRS, isCordoned: () => true })
+  assert.equal((await createLog(manager, logConfig(), 't')).path, `${DIRS[0]}/t-0`)
+})
+
+test('new logs go to the directory with the fewest, or to a requested one, and not to a cordoned one', async () => {
   const manager = await openManager(memoryWorld(), { logDirs: DIRS, isCordoned: (path) => path === '/disks/b' })
   for (let i = 0; i < 6; i++) await createLog(manager, logConfig(), 't', i)
   assert.deepEqual(
