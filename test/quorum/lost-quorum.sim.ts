@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import type { Kafka } from '@odradek/client'
 import type { MetadataImage } from '@odradek/metadata'
+import { SimulatedStore } from '@odradek/remote/sim'
 import { sweepSeeds } from '@odradek/testkit'
 import { openSalvage } from '../../packages/odradek/src/salvage.ts'
 import { SimCluster } from '../cluster/sim-cluster.ts'
@@ -115,7 +116,11 @@ class Life {
     await site.interrupt(voter, { atEffect: 1 + this.draw(30), kind: 'kill' }, () => site.recover(voter, request))
     await site.recover(voter, request)
     before.delete('partition.metadata')
-    assert.deepEqual(await site.files(voter, `${METADATA}/before-recovery-1`), before, 'the replaced files are kept')
+    assert.deepEqual(
+      await site.files(voter, `${METADATA}/before-recovery-${voter}`),
+      before,
+      'the replaced files are kept'
+    )
 
     if (voter === 4) await this.#makeBrokerController()
     await site.start(voter)
@@ -184,7 +189,9 @@ class Life {
     const messages: string[] = []
 
     if (this.draw(2) === 0) {
-      // Together they are a majority of the old quorum, and delete a topic there.
+      // Together they are a majority of the old quorum, and delete a topic there. The store would end them too.
+      const otherStore = new SimulatedStore(site.cluster.sim.prng.fork('other store'))
+      for (const id of LOST) site.server(id).remoteStore = otherStore
       network.partition(['broker1', 'broker2'], ['broker3', 'broker4'])
       await site.start(...LOST)
       const deletion = { topics: [{ name: 'orders', topicId: 'A'.repeat(22) }], topicNames: [], timeoutMs: 10_000 }
@@ -193,6 +200,7 @@ class Life {
 
       network.heal()
       messages.push(...(await Promise.all(LOST.map((id) => site.whenEnded(id)))))
+      for (const id of LOST) site.server(id).remoteStore = site.store
     } else {
       for (const id of LOST) messages.push(await site.startInVain(id))
     }

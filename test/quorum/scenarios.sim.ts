@@ -108,7 +108,7 @@ for (const kind of ['kill', 'power-loss'] as const) {
 
       await site.recover(3, { lost })
       assert.equal((await site.recover(3, { lost })).state, 'recoveredBefore')
-      assert.deepEqual((await site.files(3, `${METADATA}/before-recovery-1`)).get(log), before.get(log))
+      assert.deepEqual((await site.files(3, `${METADATA}/before-recovery-3`)).get(log), before.get(log))
     }
 
     await site.start(3)
@@ -236,4 +236,84 @@ scenario('a second recovery does not count on a node that the first has given up
   assert.ok(outcome.state === 'recovered')
   assert.deepEqual(outcome.plan.withoutReplica, ['elsewhere-0'])
   assert.deepEqual(outcome.plan.survivors, [])
+})
+
+/** Recovers a node as the only survivor, and returns the counters that it gives out first. */
+async function recoverAlone(site: Disaster, id: number, options: { isAgain?: boolean } = {}) {
+  site.kill(1, 2, 3)
+  await site.recover(id, { lost: [1, 2, 3].filter((other) => other !== id), ...options })
+  await site.start(id)
+  await site.pass(2000)
+
+  const { server } = site.server(id)
+  const { nextProducerId, provenance } = server?.image ?? assert.fail()
+  const { leaderEpoch } = server?.image.partition(TOPIC, 0) ?? assert.fail()
+  return {
+    nextProducerId,
+    leaderEpoch,
+    quorumEpoch: provenance.epoch,
+    brokerEpoch: server?.image.brokers.get(id)?.epoch ?? 0
+  }
+}
+
+scenario('recoveries on nodes that have not met give out no id or epoch twice', async (site) => {
+  const [first, second] = [await recoverAlone(site, 3), await recoverAlone(site, 2)]
+  const third = await recoverAlone(site, 1, { isAgain: true })
+
+  for (const name of ['nextProducerId', 'leaderEpoch', 'quorumEpoch', 'brokerEpoch'] as const) {
+    assert.ok(Math.abs(first[name] - second[name]) > 1_000_000, `the ranges of ${name} are apart`)
+    assert.ok(third[name] > Math.max(first[name], second[name]), `--again gives the highest ${name}`)
+  }
+})
+
+scenario('a recovered node that another recovery has ended can be recovered above it', async (site) => {
+  await recoverAlone(site, 3)
+  await recoverAlone(site, 2)
+  site.server(3).boot(site.shell(3))
+  assert.match(await site.whenEnded(2), /recovered without/)
+
+  await recoverAlone(site, 2)
+  assert.match(await site.startInVain(3), /recovered without/)
+})
+
+async function fillStore(site: Disaster): Promise<void> {
+  await using kafka = site.connect(1)
+  const configs = { 'remote.storage.enable': 'true', 'local.retention.ms': '1', 'segment.ms': '500' }
+  await kafka.admin().createTopics([{ name: 'archive', replicasAssignments: { 0: [1, 2, 3] }, configs }])
+  await kafka.producer().send('archive', { value: 'old' })
+
+  const log = () => site.server(3).server?.replicas.get('archive', 0)?.log
+  await site.until('the record is only in the store', () => log()?.localLogStartOffset === 1)
+}
+
+scenario('the recovery of a clone leaves no mark that would end the original', async (site) => {
+  await fillStore(site)
+  const { marks } = site.store
+  const findMark = (pattern: RegExp) => marks.keys().find((name) => pattern.test(name))
+
+  // The original has restarted node 3 since it was copied, and has no node 2.
+  site.kill(1, 2, 3)
+  marks.set(findMark(/owner-.*-3$/) ?? assert.fail(), 'later')
+  marks.delete(findMark(/owner-.*-2$/) ?? assert.fail())
+
+  await recoverAlone(site, 3)
+  await site.shell(2).disk.removeTree(DATA)
+  await site.server(2).format()
+  await site.start(2)
+  await site.pass(15_000)
+
+  assert.ok(findMark(/owner-.*-2$/), 'the new broker uses the store')
+  assert.equal(findMark(/recovery/), undefined)
+})
+
+scenario('old voters that reach only the tiered store end', async (site) => {
+  await fillStore(site)
+  await recoverAlone(site, 3)
+  await site.pass(10_000)
+  site.cluster.sim.network.partition(['broker1', 'broker2'], ['broker3'])
+  for (const id of lost) site.server(id).boot(site.shell(id))
+
+  // The other one may still be registering, and is no majority alone.
+  const message = await Promise.race(lost.map((id) => site.whenEnded(id)))
+  assert.match(message, /recovered without this node.*odradek-recovery-/)
 })

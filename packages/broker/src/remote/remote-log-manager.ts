@@ -101,7 +101,7 @@ export class RemoteLogManager {
   /** Called whenever the role or the settings of a partition may have changed. */
   updatePartition(partition: Partition): void {
     if (this.#closing.signal.aborted) return
-    this.#storeCheck.markSoon()
+    this.#storeCheck.onReplica()
     if (partition.topic === REMOTE_LOG_METADATA_TOPIC) this.#placeSweep(partition)
     const tiered = this.#tiered.get(partition)
     if (partition.errorCode === ErrorCode.NONE && partition.log.config.tier !== undefined) {

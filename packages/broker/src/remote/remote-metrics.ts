@@ -10,6 +10,8 @@ export interface HeldUp {
 
 /** What a broker tells the doctor and the other brokers about its store. */
 export interface StoreStatus {
+  /** The broker does not know yet, or denies, that it belongs to the cluster that owns the store. */
+  readonly isContested?: boolean
   readonly failure?: string | undefined
   /** Null while it is being written. */
   readonly mark?: string | null | undefined

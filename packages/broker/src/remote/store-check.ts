@@ -13,6 +13,7 @@ import type { StoreStatus } from './remote-metrics.ts'
 import type { RemoteSegments } from './remote-segments.ts'
 import type { RemoteServices } from './remote-services.ts'
 import { RepeatedTask } from './repeated-task.ts'
+import { checkGeneration } from './store-generation.ts'
 import { StoreMark } from './store-mark.ts'
 
 /** A store that lacks so many segments is not searched further. */
@@ -38,6 +39,7 @@ export class StoreCheck {
   /** The store has shown a segment of this cluster, and has kept this broker's mark since. */
   #hasSegments = false
   #isUnused = false
+  #hasReplicas = false
   #arePeersOriginal = false
 
   constructor(services: RemoteServices, cluster: Cluster, onEmptied: () => void) {
@@ -58,19 +60,26 @@ export class StoreCheck {
     return this.#accessFailure ?? (this.#wrongness && `${this.#services.storage.location} ${this.#wrongness}`)
   }
 
+  onReplica(): void {
+    if (!this.#hasReplicas && this.#mark !== undefined) this.#renewal.wake()
+    this.#hasReplicas = true
+    this.#markSoon()
+  }
+
   /** Other brokers wait for the mark, and it must be new before a copy of the stopped cluster starts. */
-  markSoon(): void {
+  #markSoon(): void {
     const mark = this.#mark
     if (mark !== undefined && mark.seen === undefined) this.#renewal.wake()
   }
 
   status(): StoreStatus {
     const mark = this.#mark
-    this.markSoon()
+    this.#markSoon()
     return {
       failure: this.failure,
       mark: mark?.seen ?? (this.#renewal.heldUp === undefined ? null : undefined),
       hasSegments: this.#hasSegments,
+      ...(mark?.isOwner === false && { isContested: true }),
       foreignMarks: mark?.isCloned ? `${this.#services.storage.location}/${mark.objectName('*')}` : undefined
     }
   }
@@ -86,7 +95,7 @@ export class StoreCheck {
     this.#arePeersOriginal ||= (await this.#askPeers()).every(({ foreignMarks }) => foreignMarks === undefined)
     if (!(await this.#renew()) || !this.#arePeersOriginal) return false
     await this.#judge(partition)
-    return true
+    return await checkGeneration(this.#services, this.#cluster.image(), async () => false)
   }
 
   /** Rejects unless a missing copy was lost by this store. An outdated copy of the right store has earlier segments too. */
@@ -124,7 +133,12 @@ export class StoreCheck {
     const hasTopics =
       mark !== undefined && [...image.topicsById.values()].some(({ name }) => hasRemoteStorageEnabled(image, name))
     if (mark === undefined || (this.#isUnused && !hasTopics)) return
-    await this.#renew()
+    const isOwner = await this.#renew()
+    // A broker that was added to a clone owns its mark too.
+    const ownsStore = async () => isOwner && (await this.#askPeers()).every(({ isContested }) => !isContested)
+
+    // Until the broker has its replicas, its metadata may be the outdated copy on its disk.
+    if (this.#hasReplicas) await checkGeneration(this.#services, this.#cluster.image(), ownsStore)
     if (hasTopics) return
     for await (const segments of this.#allSegments()) if (segments.segmentCount > 0) return
     await mark.remove()

@@ -49,10 +49,15 @@ export class StoreMark {
     this.#onVanished = onVanished
   }
 
+  /** At the last look. */
+  get isOwner(): boolean {
+    return this.#isOwner && this.seen === this.#claim?.mark
+  }
+
   /** Resolves to whether this broker may delete objects. */
   async renew(): Promise<boolean> {
     await this.#looks.run()
-    return this.#isOwner && this.seen === this.#claim?.mark
+    return this.isOwner
   }
 
   /** For a cluster that has nothing in the store. */

@@ -1,11 +1,17 @@
 // A generation is the life of a cluster between two recoveries of its quorum; the first is 0. The lost voters may have
 // given out offsets, ids and epochs that no survivor has seen, so each generation counts in a range of its own. The
 // offset of the metadata log therefore tells the generation, and no record or file has to.
+//
+// A node may be recovered that has never met an earlier recovery. So the nodes take turns at the numbers, and two of
+// them do not choose the same one.
 import type { Uuid } from '@odradek/base'
 import type { MetadataImage } from '../image/metadata-image.ts'
 
 const IDS_PER_GENERATION = 1e12
 const EPOCHS_PER_GENERATION = 1e7
+
+/** A prime, so that ids such as 100, 200 and 300 get different turns. */
+export const GENERATIONS_PER_ROUND = 11
 
 /** Epochs are int32. */
 export const GENERATION_MAX = 200
@@ -24,6 +30,12 @@ export const imageGeneration = (image: MetadataImage): number => generationAt(im
 
 /** The first generation whose epochs are far above this one. A cluster may have outgrown its own range. */
 export const generationAbove = (epoch: number): number => Math.round(epoch / EPOCHS_PER_GENERATION) + 1
+
+/** The first generation from `lowest` on that belongs to this node. */
+export function ownGeneration({ nodeId, lowest }: { nodeId: number; lowest: number }): number {
+  const turn = nodeId % GENERATIONS_PER_ROUND
+  return turn + Math.ceil((lowest - turn) / GENERATIONS_PER_ROUND) * GENERATIONS_PER_ROUND
+}
 
 /** True for records of a leader before the last recovery. The metadata may have lost their topic or replica. */
 export function predatesRecovery(image: MetadataImage, leaderEpoch: number): boolean {

@@ -13,7 +13,7 @@ import {
   metadataFolder,
   PENDING_SUFFIX
 } from './recovery-files.ts'
-import { checkRecovery, planRecovery, type RecoveryPlan, type RecoveryRequest } from './recovery-plan.ts'
+import { checkRecovery, isOvertaken, planRecovery, type RecoveryPlan, type RecoveryRequest } from './recovery-plan.ts'
 import { refused, whileStopped } from './stopped-node.ts'
 
 export type RecoveryOutcome =
@@ -36,7 +36,7 @@ export function recoverQuorum(world: World, request: RecoveryRequest): Promise<R
     }
 
     const plan = await planRecovery(world, request)
-    if (wasRecovered(request, plan)) {
+    if (wasRecovered(request, plan) && !isOvertaken(request, plan)) {
       // The snapshot has the time of the last record that it was made from.
       const [own, ...others] = plan.copies
       const newer = others.find(({ image }) => image.provenance.timestampMs > own.image.provenance.timestampMs)

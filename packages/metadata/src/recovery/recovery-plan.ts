@@ -4,7 +4,7 @@ import type { BrokerConfig, HostPort } from '@odradek/config'
 import { machineId } from '@odradek/placement'
 import type { Voter } from '@odradek/raft'
 import type { World } from '@odradek/world'
-import { GENERATION_MAX, isGivenUp } from './generation.ts'
+import { GENERATION_MAX, GENERATIONS_PER_ROUND, isGivenUp, ownGeneration } from './generation.ts'
 import { compareCopies, type MetadataCopy, readMetadataCopy } from './metadata-copy.ts'
 import { findPartitionsAtRisk, nextGeneration, type PartitionsAtRisk } from './recovered-image.ts'
 import { metadataFolder, readSuperseded } from './recovery-files.ts'
@@ -19,6 +19,8 @@ export interface RecoveryRequest {
   readonly otherCopies?: readonly string[]
   /** The settings of the node, if it has a file. Before metadata.version 3.7 only they have the voters' addresses. */
   readonly config?: BrokerConfig | undefined
+  /** Another node was recovered before, which this one has not met, and that cluster is lost too. */
+  readonly isAgain?: boolean
   readonly isDryRun?: boolean
 }
 
@@ -72,8 +74,11 @@ export async function planRecovery({ disk }: World, request: RecoveryRequest): P
   const registered = image.controllers.get(nodeId)?.listeners.values() ?? []
   const endpoints = voters.find(({ id }) => id === nodeId)?.endpoints ?? [...registered]
 
+  // A recovery that this node has missed lies within the next round.
+  const lowest = Math.max(nextGeneration(image), superseded + 1) + (request.isAgain ? GENERATIONS_PER_ROUND : 0)
+
   return {
-    generation: Math.max(nextGeneration(image), superseded + 1),
+    generation: ownGeneration({ nodeId, lowest }),
     isSuperseded: superseded > 0,
     voter: { id: nodeId, directoryId, endpoints, minSupportedVersion: 0, maxSupportedVersion: 1 },
     copies,
@@ -112,12 +117,17 @@ export async function checkRecovery(world: World, request: RecoveryRequest, plan
 
   const hasOwnLog = copies.some(({ directory, isDamaged }) => directory === directories[0] && !isDamaged)
   const left = formerVoters.filter((id) => (id === nodeId ? hasOwnLog : !lost.includes(id)))
-  if (left.length > formerVoters.length / 2) {
+  if (left.length > formerVoters.length / 2 && !isOvertaken(request, plan)) {
     throw refused(
       `Of the voters ${formerVoters.join(', ')} a majority is not lost (${left.join(', ')}). ` +
         'Start those, which loses nothing, or name all lost nodes with --lost'
     )
   }
+}
+
+/** True when it is no remedy to start the voters of this metadata, because a later generation may end them. */
+export function isOvertaken({ isAgain = false }: RecoveryRequest, { isSuperseded }: RecoveryPlan): boolean {
+  return isAgain || isSuperseded
 }
 
 /** An accepted connection counts, so the check needs no credentials, and wrong ones cannot hide a running node. */

@@ -27,6 +27,7 @@ export const recover: Verb = {
     options: {
       lost: { value: 'IDS', isMany: true, help: 'all nodes that are gone with their disks, as in 1,2; or none' },
       from: { value: 'DIR', isMany: true, help: "a copy of another survivor's metadata, which is used if it is newer" },
+      again: { help: 'another node was recovered before, and is lost too: count on above its epochs' },
       ...nodeOptions
     }
   },
@@ -36,7 +37,8 @@ export const recover: Verb = {
     const otherCopies = args.texts('from').map((path) => resolve(io.cwd, path))
 
     const { recoverQuorum } = await import('@odradek/metadata/recovery')
-    const outcome = await recoverQuorum(createNodeWorld({ logLevel: 'OFF' }), { ...node, lost, otherCopies })
+    const request = { ...node, lost, otherCopies, isAgain: args.has('again') }
+    const outcome = await recoverQuorum(createNodeWorld({ logLevel: 'OFF' }), request)
 
     if (outcome.state === 'recoveredBefore') {
       io.out(`This node is recovered already: start it. ${NOTHING_CHANGED}`)
