@@ -2,8 +2,8 @@
 //
 // The node follows the founders: the brokers that were the cluster before any node joined. Where they disagree, the
 // safest value counts. When the last founder has left, no node speaks for the cluster. The node then keeps its
-// settings, and takes from the others only values that are safer.
-import { INHERITED_SETTING, type Inheritance, parseInheritance, type SettingTexts } from './inheritance.ts'
+// settings, and takes from the others only values that are safer, or that one of them shares by the operator's wish.
+import { INHERITED_SETTING, type Inheritance, overlay, parseInheritance, type SettingTexts } from './inheritance.ts'
 import { safestSettings } from './safety.ts'
 import { clusterSettingNames } from './scope.ts'
 
@@ -88,5 +88,22 @@ export function inherit(
   const kept = previous ?? (candidates.length === 0 ? copies[0] : undefined)
   if (!haveFoundersSpoken && kept !== undefined) candidates.unshift(kept.settings)
 
-  return { inheritance: { settings: safestSettings(candidates), founders, epochs }, unknown }
+  const safest = safestSettings(
+    candidates,
+    kept?.settings ?? (founders.length === 0 ? copies.at(0)?.settings : undefined)
+  )
+  const sharing = founders.length > 0 ? [] : copies.map(({ shared }) => shared).filter((one) => one !== undefined)
+  const settings = sharing.length === 0 ? safest : withShared(safest, sharing)
+
+  const shared = previous?.shared
+  return { inheritance: { settings, founders, epochs, ...(shared && { shared }) }, unknown }
+}
+
+/** Where several nodes share a setting, the safest of their values counts. */
+function withShared(settings: SettingTexts, sharing: readonly SettingTexts[]): SettingTexts {
+  const apply = (lower: SettingTexts, upper: SettingTexts): SettingTexts =>
+    Object.fromEntries(overlay(lower, new Map(Object.entries(upper))))
+
+  const withAll = sharing.reduce(apply, settings)
+  return safestSettings(sharing.map((shared) => apply(withAll, shared)))
 }

@@ -16,6 +16,8 @@ export interface Inheritance {
   readonly founders: readonly number[]
   /** The epochs of the brokers that the settings were read from, by id. Static settings change only with the epoch. */
   readonly epochs: Readonly<Record<number, number>>
+  /** The own settings of a node that runs with `--share-settings`. Without founders they count for all nodes. */
+  readonly shared?: SettingTexts | undefined
 }
 
 const hasOnly = (values: unknown, type: 'string' | 'number'): boolean =>
@@ -24,9 +26,9 @@ const hasOnly = (values: unknown, type: 'string' | 'number'): boolean =>
 /** Throws CONFIG_INVALID. */
 export function parseInheritance(text: string): Inheritance {
   try {
-    const { settings, founders, epochs } = JSON.parse(text)
+    const { settings, founders, epochs, shared } = JSON.parse(text)
     const isValid = hasOnly(settings, 'string') && Array.isArray(founders) && hasOnly(epochs, 'number')
-    if (isValid) return { settings, founders, epochs }
+    if (isValid && hasOnly(shared ?? {}, 'string')) return { settings, founders, epochs, ...(shared && { shared }) }
   } catch {
     // Text that is no JSON gets the same error as JSON of another shape.
   }
@@ -38,7 +40,11 @@ export function withInherited(own: ReadonlyMap<string, string>): ReadonlyMap<str
   const text = own.get(INHERITED_SETTING)
   if (text === undefined) return own
 
-  const isOwn = (name: string): boolean => brokerConfigSynonyms(name).some((synonym) => own.has(synonym))
-  const inherited = Object.entries(parseInheritance(text).settings).filter(([name]) => !isOwn(name))
-  return new Map([...inherited, ...own])
+  return overlay(parseInheritance(text).settings, own)
+}
+
+/** A setting of `upper` hides those of `lower` in any unit. */
+export function overlay(lower: SettingTexts, upper: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
+  const isHidden = (name: string): boolean => brokerConfigSynonyms(name).some((synonym) => upper.has(synonym))
+  return new Map([...Object.entries(lower).filter(([name]) => !isHidden(name)), ...upper])
 }

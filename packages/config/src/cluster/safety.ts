@@ -37,24 +37,39 @@ export const safetySettings: readonly BrokerConfigName[] = [
   'log.message.timestamp.type'
 ]
 
-/** The settings of the first candidate, with the safest value of all candidates wherever one is safer than another. */
-export function safestSettings(candidates: readonly SettingTexts[]): SettingTexts {
+/**
+ * The settings of the first candidate, with the safest value of all candidates wherever one is safer than another.
+ * Between deletion and compaction, `usual` decides.
+ */
+export function safestSettings(candidates: readonly SettingTexts[], usual = candidates[0]): SettingTexts {
   const configs = candidates.map((texts) => new BrokerConfig(new Map(Object.entries(texts))))
   const safest = { ...candidates[0] }
 
   for (const [name, rank] of RANKS) {
     const ranks = configs.map((config) => rank(config.get(name)))
-    const chosen = candidates[ranks.indexOf(Math.max(...ranks))]
-    for (const synonym of brokerConfigSynonyms(name)) {
-      if (synonym in chosen) safest[synonym] = chosen[synonym]
-      else delete safest[synonym]
-    }
+    copySetting(name, { from: candidates[ranks.indexOf(Math.max(...ranks))], to: safest })
   }
 
-  // Keep only the policies that all have: deletion and compaction each remove records that the other keeps.
-  const policies = configs.map((config) => config.get(POLICY))
-  const common = policies[0].filter((policy) => policies.every((list) => list.includes(policy)))
-  if (common.length < policies[0].length) safest[POLICY] = common.join()
+  const policy = safestPolicy(configs.map((config) => config.get(POLICY)))
+  if (policy === undefined) copySetting(POLICY, { from: usual, to: safest })
+  else if (policy.length < configs[0].get(POLICY).length) safest[POLICY] = policy.join()
 
   return safest
+}
+
+/**
+ * The policies that all have: deletion and compaction each remove records that the other keeps. Undefined if that leaves
+ * none although nobody wants none, because the disks would then fill.
+ */
+function safestPolicy(policies: readonly (readonly string[])[]): readonly string[] | undefined {
+  const common = policies[0].filter((policy) => policies.every((list) => list.includes(policy)))
+  const isWanted = common.length > 0 || policies.some((list) => list.length === 0)
+  return isWanted ? common : undefined
+}
+
+function copySetting(name: string, { from, to }: { from: SettingTexts; to: Record<string, string> }): void {
+  for (const synonym of brokerConfigSynonyms(name)) {
+    if (synonym in from) to[synonym] = from[synonym]
+    else delete to[synonym]
+  }
 }

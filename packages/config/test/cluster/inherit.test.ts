@@ -65,3 +65,31 @@ test('after the founder has left, no node shortens the retention of another', ()
   assert.deepEqual(inheritance.settings, LONG)
   assert.deepEqual(inheritance.founders, [])
 })
+
+const orphaned = (settings: SettingTexts, shared?: SettingTexts): Inheritance => ({
+  settings,
+  founders: [],
+  epochs: {},
+  shared
+})
+
+test("one node's other cleanup policy does not end all cleaning, on a node that runs or one that joins", () => {
+  const peers = [up(2, { 'log.cleanup.policy': 'compact' }, orphaned({})), up(3, {}, orphaned({}))]
+  for (const previous of [orphaned({}), undefined]) assert.deepEqual(inherit(previous, peers).inheritance.settings, {})
+})
+
+test('without a founder, shared settings count even if they are less safe, and of two the safer one', () => {
+  const sharing = (id: number, shared: SettingTexts) => up(id, shared, orphaned(LONG, shared))
+  const settings = (...peers: ReturnType<typeof up>[]) => inherit(orphaned(LONG), peers).inheritance.settings
+
+  assert.deepEqual(settings(sharing(2, SHORT), up(3, LONG, orphaned(LONG))), SHORT)
+
+  const middle = { 'log.retention.minutes': '5' }
+  assert.deepEqual(settings(sharing(2, middle), sharing(3, SHORT)), middle)
+  assert.deepEqual(settings(sharing(2, SHORT), sharing(3, { 'num.partitions': '3' })), {
+    ...SHORT,
+    'num.partitions': '3'
+  })
+
+  assert.deepEqual(inherit(copy(LONG), [up(1, LONG), sharing(2, SHORT)]).inheritance.settings, LONG)
+})

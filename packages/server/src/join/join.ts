@@ -60,6 +60,7 @@ export async function prepareJoin(command: JoinCommand): Promise<NodeSettings | 
 
   if (stored === undefined) {
     const joined = await withCluster(command, {}, (clients) => joinFirst(command, clients, draft))
+    if (joined !== undefined) warnOfFounders(command, joined)
     return joined && nodeSettings(command, joined)
   }
   if (join.isDryRun) {
@@ -72,7 +73,15 @@ export async function prepareJoin(command: JoinCommand): Promise<NodeSettings | 
   // Check the settings before they are stored: a wish for a vote in a static quorum must not spoil later starts.
   const { metadataLogDir } = configFor(command, joined)
   await remember(command, metadataLogDir, joined)
+  warnOfFounders(command, joined)
   return nodeSettings(command, joined)
+}
+
+function warnOfFounders({ join, print }: JoinCommand, { inheritance: { founders } }: Joined): void {
+  if (!join.sharesSettings || founders.length === 0) return
+  print(
+    `WARNING: --share-settings has no effect as long as the nodes follow the settings of node ${founders.join(', ')}.`
+  )
 }
 
 async function joinFirst(command: JoinCommand, clients: TaskClients, draft: BrokerConfig): Promise<Joined | undefined> {
@@ -198,6 +207,12 @@ async function settle(command: JoinCommand, clients: TaskClients, config: Broker
 
   const role = becomesBroker ? { isVoter: false, hadVote: false } : { hadVote: joined.hadVote || hasVote }
   await remember(command, metadataLogDir, await withCurrentVoters(clients, { ...joined, ...role }))
+}
+
+/** Copies the renewed settings into joined.json when the node has stopped, because an earlier release reads only that. */
+export async function rememberAtStop(command: JoinCommand, directory: string): Promise<void> {
+  const joined = await readJoined(command.world.disk, directory).catch(() => undefined)
+  if (joined !== undefined) await remember(command, directory, joined)
 }
 
 async function withCluster<T>(

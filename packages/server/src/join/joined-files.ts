@@ -28,7 +28,11 @@ export async function readJoined(disk: Disk, directory: string): Promise<Joined 
   const joined = { ...stored, hadVote: stored.hadVote && (await hasMetadataLog(disk, directory)) }
 
   try {
-    return { ...joined, inheritance: parseInheritance(String(await disk.readFile(`${directory}/${INHERITED_FILE}`))) }
+    // What a node shares is decided by each start.
+    const { shared: _, ...inheritance } = parseInheritance(
+      String(await disk.readFile(`${directory}/${INHERITED_FILE}`))
+    )
+    return { ...joined, inheritance }
   } catch {
     // The settings in joined.json stand in. They have no epochs, so no record is removed before they are renewed.
     return joined

@@ -2,7 +2,7 @@
 import { createNodeWorld } from '@odradek/world/node'
 import { type RunServerOptions, runServer } from '../run-server.ts'
 import type { JoinOptions, StartOptions } from '../start-options.ts'
-import { finishJoin, prepareJoin } from './join.ts'
+import { finishJoin, prepareJoin, rememberAtStop } from './join.ts'
 
 /** The start is reported when the node has its vote. */
 export async function runJoined(
@@ -15,9 +15,16 @@ export async function runJoined(
   if (settings === undefined) return 0
 
   const ended = new AbortController()
+  let directory: string | undefined
   const onServing: RunServerOptions['onServing'] = async (node) => {
+    directory = node.config.metadataLogDir
     await finishJoin(command, node.config, ended.signal)
     if (!ended.signal.aborted) server.onServing?.(node)
   }
-  return await runServer({ ...server, ...settings, prepare: undefined, onServing }).finally(() => ended.abort())
+
+  const exitCode = await runServer({ ...server, ...settings, prepare: undefined, onServing }).finally(() =>
+    ended.abort()
+  )
+  if (directory !== undefined) await rememberAtStop(command, directory)
+  return exitCode
 }

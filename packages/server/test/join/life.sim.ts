@@ -2,7 +2,7 @@
 // leaves. Each broker must keep the records that the operator believes it keeps, and in the end remove the others.
 import assert from 'node:assert/strict'
 import type { Simulation } from '@odradek/world/sim'
-import { type Machine, type Operator, scenario, type Texts } from './machines.ts'
+import { type Machine, type Operator, type Start, scenario, type Texts } from './machines.ts'
 
 const STEPS = 14
 const HOUR_MS = 3_600_000
@@ -48,6 +48,39 @@ class Life {
     }
     await this.#checkKept()
     await this.#checkRemoval()
+
+    if (this.#nodes.has(this.#first)) {
+      await this.#operator.remove(this.#first)
+      this.#nodes.delete(this.#first)
+    }
+    await this.#shareShortRetention()
+  }
+
+  /** The way down from the safest values: one node shares its own, and they stay when it does so no more. */
+  async #shareShortRetention(): Promise<void> {
+    const sharer = this.#prng.pick(this.#running)
+    for (const [machine, believed] of this.#nodes) {
+      believed.opinion = undefined
+      await this.#restart(machine, {})
+    }
+    this.#cluster = 'remove'
+
+    await this.#restart(sharer, { sharesSettings: true, settings: this.#spell('remove') })
+    await this.#checkRemoval({ isCertain: true })
+    await this.#restart(sharer, {})
+    await this.#checkRemoval({ isCertain: true })
+  }
+
+  async #restart(machine: Machine, { sharesSettings, settings }: Start): Promise<void> {
+    const cores = { 'odradek.cores': String(machine.brokers.length) }
+    const join = this.#running.find((other) => other !== machine)
+    await machine.restart({
+      join,
+      sharesSettings,
+      settings: { ...settings, ...cores },
+      isVoter: this.#isVoter(machine)
+    })
+    await this.#operator.pass(5000)
   }
 
   get #running(): Machine[] {
@@ -151,13 +184,12 @@ class Life {
   }
 
   /** A node that never removes anything fails here. */
-  async #checkRemoval(): Promise<void> {
+  async #checkRemoval({ isCertain = this.#nodes.has(this.#first) } = {}): Promise<void> {
     const topics: string[] = []
-    const hasFirst = this.#nodes.has(this.#first)
     for (const [machine, { opinion }] of this.#nodes) {
       // Without the first node, one that has missed its last change may still keep records, and the others with it.
-      const isCertain = hasFirst || opinion !== undefined
-      if (isCertain && !this.#keeps(machine)) topics.push(...(await this.#write(machine)))
+      const isKnown = isCertain || opinion !== undefined
+      if (isKnown && !this.#keeps(machine)) topics.push(...(await this.#write(machine)))
     }
 
     await this.#operator.pass(5000)

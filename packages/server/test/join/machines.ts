@@ -20,6 +20,7 @@ export interface Start {
   readonly isVoter?: boolean
   readonly replaced?: number
   readonly isDryRun?: boolean
+  readonly sharesSettings?: boolean
   readonly host?: string
   readonly settings?: Texts
   /** The content of the file in --config. */
@@ -80,6 +81,7 @@ export class Machine {
         address: `${join.node.name}:9092`,
         replaced: start.replaced,
         isDryRun: start.isDryRun,
+        sharesSettings: start.sharesSettings,
         clientFile: undefined
       },
       print: (line) => this.printed.push(line)
