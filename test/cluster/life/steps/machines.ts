@@ -2,11 +2,15 @@
 import assert from 'node:assert/strict'
 import { planBalancing, planRemoval, runTask, type Task, type TaskProgress } from '@odradek/operations/tasks'
 import { coreBrokerId, machineId } from '@odradek/placement'
+import type { Disk } from '@odradek/world'
+import { openSalvage } from '../../../../packages/odradek/src/salvage.ts'
 import type { SimServer } from '../../sim-cluster.ts'
 import type { Life, Step } from '../life.ts'
+import { lastingRows } from '../model.ts'
 
 const RACKS = ['rack1', 'rack2', 'rack3']
 const BROKERS_MAX = 5
+const COPY = '/copy'
 const CLUSTER = { type: 'BROKER', name: '' } as const
 
 const rackOf = ({ properties }: SimServer): string => properties['broker.rack']
@@ -140,4 +144,94 @@ const loseRack: Step = {
   }
 }
 
-export const machineSteps = [addNode, addCore, changeRack, removeNode, loseRack]
+const emptyNode: Step = {
+  name: 'empty a node that runs or is down, and let it take replicas again',
+  weight: 1,
+  async run(life) {
+    const { nodes, random } = life
+    if (countMachines(nodes.brokers) <= 3 && (await addNode.run(life)) === 'skipped') return 'skipped'
+
+    const cores = pickMachine(life)
+    const ids = cores.map(({ id }) => id)
+    const placements = () =>
+      [...nodes.image.topics()].flatMap(({ partitions }) => Array.from(partitions.entries(), ([, one]) => one))
+    const hasOnlyCopy = placements().some(({ replicas }) => replicas.every((id) => ids.includes(id)))
+    const stopped = !hasOnlyCopy && random.chance(0.5) ? cores : []
+    life.note({ ids, isDown: stopped.length > 0 })
+
+    await life.configure(CLUSTER, { 'odradek.balance.enable': 'true' })
+    for (const core of stopped) await stop(core)
+    await life.disconnect()
+    await runTask(await planBalancing(clientsOf(life), { measureMs: 0, without: new Set([ids[0]]) }), {
+      signal: new AbortController().signal,
+      onProgress() {}
+    })
+    for (const core of stopped) core.boot(core.node.restart())
+    await life.configure(CLUSTER, { 'odradek.balance.enable': 'false' })
+
+    await life.admin.createTopics([{ name: 'probe', numPartitions: BROKERS_MAX, replicationFactor: 1 }])
+    const misplaced = placements().filter(({ replicas }) => replicas.some((id) => ids.includes(id)))
+    assert.deepEqual(misplaced, [], 'the emptied node has no replica')
+    await life.admin.deleteTopics(['probe'])
+
+    for (const id of ids) await life.configure({ type: 'BROKER', name: String(id) }, { 'cordoned.log.dirs': '' })
+    return await balance(life)
+  }
+}
+
+const salvageReplica: Step = {
+  name: "salvage a copy of a stopped node's log, which may lack its last segment",
+  weight: 1,
+  async run(life) {
+    const { nodes, random } = life
+    const picked = life.pickTopic()
+    if (picked === undefined) return 'skipped'
+
+    const { name, topic } = picked
+    const brokerId = random.pick(nodes.image.partition(name, 0)!.replicas)
+    const broker = nodes.brokers.find(({ id }) => id === brokerId)!
+    await stop(broker)
+
+    const world = broker.node.restart()
+    const folder = await copyLog(world.disk, { directory: broker.properties['log.dirs'], name: `${name}-0` })
+    const segments = (await world.disk.readdir(folder)).filter((file) => file.endsWith('.log'))
+    const isDamaged = segments.length > 1 && random.chance(0.5)
+    if (isDamaged) await world.disk.unlink(`${folder}/${segments.at(-1)}`)
+    life.note({ name, brokerId, isDamaged })
+
+    const { signal } = new AbortController()
+    const log = await openSalvage({ disk: world.disk, folder, store: nodes.store?.connect(world.timers), signal })
+    const rows = await Array.fromAsync(log.records(), ({ offset, key, value }) => ({
+      offset,
+      key: String(key),
+      value: value && String(value)
+    }))
+    broker.boot(world)
+
+    // The last segment may have been empty.
+    if (isDamaged && log.leftOut.length > 0) return 'done'
+    assert.deepEqual(log.leftOut, [])
+    assert.deepEqual(lastingRows({ ...topic, partitions: [rows] }, 0), lastingRows(topic, 0))
+    return 'done'
+  }
+}
+
+async function stop(broker: SimServer): Promise<void> {
+  await broker.server?.shutdown()
+  broker.node.kill()
+}
+
+/** Copies the folder of a log, and the checkpoints beside it. Returns the new folder. */
+async function copyLog(disk: Disk, { directory, name }: { directory: string; name: string }): Promise<string> {
+  await disk.removeTree(COPY)
+  await disk.mkdir(`${COPY}/${name}`)
+
+  const checkpoints = (await disk.readdir(directory)).filter((file) => file.endsWith('-checkpoint'))
+  const files = (await disk.readdir(`${directory}/${name}`)).map((file) => `${name}/${file}`)
+  for (const path of [...checkpoints, ...files]) {
+    await disk.writeFileAtomic(`${COPY}/${path}`, await disk.readFile(`${directory}/${path}`))
+  }
+  return `${COPY}/${name}`
+}
+
+export const machineSteps = [addNode, addCore, changeRack, removeNode, loseRack, emptyNode, salvageReplica]
