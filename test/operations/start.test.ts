@@ -43,7 +43,14 @@ async function run(t: TestContext, line: string) {
 
 const JOIN = '--join 127.0.0.1:1'
 const joining = (more: object) => ({
-  join: { address: '127.0.0.1:1', replaced: undefined, isDryRun: undefined, clientFile: undefined, ...more }
+  join: {
+    address: '127.0.0.1:1',
+    replaced: undefined,
+    isDryRun: undefined,
+    sharesSettings: undefined,
+    clientFile: undefined,
+    ...more
+  }
 })
 const LISTENERS = 'PLAINTEXT://127.0.0.1:5,CONTROLLER://127.0.0.1:6'
 
@@ -85,6 +92,7 @@ for (const [line, expected] of Object.entries({
   '--secure --host 127.0.0.2': { overrides: { ...SECURED, listeners: `SASL_SSL://127.0.0.2:9092,${CONTROLLER}` } },
   [`${JOIN} --port 5 --voter`]: { ...joining({}), isVoter: true, overrides: { listeners: LISTENERS } },
   [`${JOIN} --replace 3 --dry-run`]: joining({ replaced: 3, isDryRun: true }),
+  [`${JOIN} --share-settings`]: joining({ sharesSettings: true }),
   [`${JOIN} --secure --data @new`]: joining({ clientFile: `${join(folder, 'new')}-secure/admin.properties` }),
   [`${JOIN} --secure --data @new --command-config a`]: joining({ clientFile: 'a' }),
   '--join far.invalid:1 --config a': joining({ address: 'far.invalid:1' })

@@ -13,8 +13,7 @@ import type { StoreStatus } from './remote-metrics.ts'
 import type { RemoteSegments } from './remote-segments.ts'
 import type { RemoteServices } from './remote-services.ts'
 import { RepeatedTask } from './repeated-task.ts'
-import { checkGeneration } from './store-generation.ts'
-import { StoreMark } from './store-mark.ts'
+import { checkGeneration, StoreMark } from './store-mark.ts'
 
 /** A store that lacks so many segments is not searched further. */
 const MISSING_MAX = 16

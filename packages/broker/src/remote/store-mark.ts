@@ -7,7 +7,8 @@
 //
 // A copy of a stopped broker has the current mark too, and differs only in its home: its host, its path or its files.
 // So does a broker that has moved. Both leave the mark alone for a day, in which a restarted original replaces it.
-import { randomUuid, type Uuid } from '@odradek/base'
+import { OdradekError, REMOTE_LOG_METADATA_TOPIC, randomUuid, type Uuid } from '@odradek/base'
+import { imageGeneration, type MetadataImage } from '@odradek/metadata'
 import { META_PROPERTIES, SharedRun } from '@odradek/storage'
 import { sleep, systemErrorCode } from '@odradek/world'
 import type { RemoteServices } from './remote-services.ts'
@@ -173,4 +174,30 @@ export class StoreMark {
     closing.throwIfAborted()
     log.log('WARN', 'mark', `No remote segment is deleted while ${this.#path} cannot be used: ${error}`)
   }
+}
+
+/**
+ * Ends a broker whose quorum was recovered elsewhere, and then resolves to false. Lost voters that return may reach no recovered node, but they
+ * reach the store. Only a cluster that owns the store marks it with its generation: the recovery of a clone must not end the original.
+ */
+export async function checkGeneration(
+  { world, storage, closing }: RemoteServices,
+  image: MetadataImage,
+  ownsStore: () => Promise<boolean>
+): Promise<boolean> {
+  const name = `odradek-recovery-${image.topic(REMOTE_LOG_METADATA_TOPIC)?.id}`
+  const own = imageGeneration(image)
+  // Without s3:ListBucket a missing object is refused like a forbidden one.
+  const stored = Number((await storage.readMark(name, closing).catch(() => undefined)) ?? 0)
+
+  if (stored > own) {
+    const message =
+      `The metadata quorum was recovered without this node, as ${storage.location}/${name} shows. Start the node where ` +
+      'it reaches the recovered cluster. Only if that cluster is gone for good, delete that object'
+    world.halt(message, new OdradekError('QUORUM_SUPERSEDED', message))
+    return false
+  }
+
+  if (stored < own && (await ownsStore())) await storage.writeMark(name, String(own), closing)
+  return true
 }
