@@ -398,12 +398,14 @@ scenario(
   ONE_NODE
 )
 
-for (const { value, nextKey, expected } of [
-  { value: null, nextKey: 'cy', expected: 'ann=1 bob=1 cy=2' },
-  { value: 'aborted', nextKey: 'ann', expected: 'ann=1 bob=1 ann=2' }
+// Before Kafka 4, the next transaction of a producer has the same epoch.
+for (const { value, nextKey, releaseVersion, expected } of [
+  { value: null, nextKey: 'cy', releaseVersion: '4.0', expected: 'ann=1 bob=1 cy=2' },
+  { value: 'aborted', nextKey: 'ann', releaseVersion: '4.0', expected: 'ann=1 bob=1 ann=2' },
+  { value: 'aborted', nextKey: 'ann', releaseVersion: '3.9', expected: 'bob=1 ann=2' }
 ]) {
   scenario(
-    `an aborted ${value === null ? 'tombstone' : 'value'} stays out when compaction has removed its marker`,
+    `an aborted ${value === null ? 'tombstone' : 'value'} stays out when compaction has removed its marker, in ${releaseVersion}`,
     async (site) => {
       await create(site, { 'cleanup.policy': 'compact' })
       await write(site, 'ann=1')
@@ -424,7 +426,8 @@ for (const { value, nextKey, expected } of [
       }
       await site.backUp()
       assert.equal(await restored(site), expected)
-    }
+    },
+    { releaseVersion }
   )
 }
 

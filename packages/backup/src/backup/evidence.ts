@@ -72,7 +72,7 @@ export async function compare(
   }
 
   const presentBatches = readPresent()
-  const lostKeys = new LostKeys()
+  const lostKeys = new LostKeys(range.baseEndOffset)
   const counts = { kept: 0, removed: 0 }
   let hasUnprovenTombstone = false
   let sharesEndOfBase = false
@@ -107,7 +107,7 @@ export async function compare(
     }
   }
 
-  if (next !== undefined || !lostKeys.isEmpty) return { verdict: 'unproven' }
+  if (next !== undefined || !lostKeys.isEmpty || lostKeys.mayCommitAborted) return { verdict: 'unproven' }
   return { verdict: 'same', tail, sharesEndOfBase, ...counts }
 }
 
@@ -135,6 +135,7 @@ interface KeyChange {
   readonly offset: number
   readonly isRemoved: boolean
   readonly isTombstone: boolean
+  readonly producerEpoch: number
 }
 
 /**
@@ -149,6 +150,19 @@ class LostKeys {
   #nextOffset = 0
   /** The last offset so far that has no batch. */
   #lastHole = -1
+  readonly #baseEndOffset: number
+  #hasDoubtfulCommit = false
+
+  constructor(baseEndOffset: number) {
+    this.#baseEndOffset = baseEndOffset
+  }
+
+  /** The base ends within a transaction whose marker may be gone, and a restore could take a later commit for it. */
+  get mayCommitAborted(): boolean {
+    return (
+      this.#hasDoubtfulCommit || [...this.#uncommitted.values()].flat().some((change) => this.#mayLackMarker(change))
+    )
+  }
 
   get isEmpty(): boolean {
     return this.#offsets.size === 0
@@ -171,7 +185,13 @@ class LostKeys {
     for (const { key, value, offset } of decodeRecords(batch)) {
       // No record replaces one without a key.
       const name = key === null ? `@${offset}` : `=${key.toString('latin1')}`
-      const change = { key: name, offset, isRemoved: removed.has(offset), isTombstone: value === null }
+      const change = {
+        key: name,
+        offset,
+        isRemoved: removed.has(offset),
+        isTombstone: value === null,
+        producerEpoch: batch.producerEpoch
+      }
       if (batch.isTransactional) this.#postpone(batch.producerId, change)
       else this.#apply(change)
     }
@@ -192,8 +212,17 @@ class LostKeys {
     const isCommit = decodeControlRecords(marker).at(0)?.record.type === 'COMMIT'
     for (const change of changes) {
       this.#bytes -= change.key.length + KEY_OVERHEAD_BYTES
-      if (isCommit) this.#apply(change)
+      if (!isCommit) continue
+
+      // With a new epoch for each transaction, a restore tells them apart by itself.
+      const sharesEpoch = change.producerEpoch === marker.producerEpoch
+      this.#hasDoubtfulCommit ||= sharesEpoch && this.#mayLackMarker(change)
+      this.#apply(change)
     }
+  }
+
+  #mayLackMarker({ isRemoved, offset }: KeyChange): boolean {
+    return isRemoved && offset < this.#baseEndOffset && this.#lastHole >= this.#baseEndOffset
   }
 
   #apply({ key, offset, isRemoved, isTombstone }: KeyChange): void {
