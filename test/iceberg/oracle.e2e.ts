@@ -114,6 +114,8 @@ async function compareInJava({ catalog, metadata }: Lake, name: string): Promise
     const { schemas, 'partition-specs': specs } = await metadata(table)
     const rows = byId(await catalog.read(table))
     if (name === 'json') return { rows, schema: unordered(schemas.at(-1)) }
+    // Apache's sink ends a file at each change of the schema, and ours plans one change for a whole delivery.
+    if (name === 'evolved') return { rows, schema: schemas.at(-1), specs }
     const files = (await catalog.files(table)).sort((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1))
     return { rows, schema: schemas.at(-1), specs, files }
   })

@@ -18,6 +18,8 @@ const PARALLEL_WRITES = 8
 /** What the command adds to the context of a worker. */
 export interface TableContext extends SinkContext {
   readonly advise?: Advise | undefined
+  /** Messages then need not name the table. */
+  readonly hasOneTable?: boolean
   /** Whether the table's offsets pass a rejected record even when no row follows it. In Connect the group's offsets do. */
   readonly passesRejected?: boolean
 }

@@ -202,17 +202,13 @@ export class IcebergSink implements Sink {
               .filter((next) => this.#isFor(name, next))
         }
         await this.#addTo(name, source, { record, change, later }).catch((error) =>
-          note(error, this.#hasOneTable ? undefined : name)
+          note(error, this.lake.context.hasOneTable ? undefined : name)
         )
       }
     } catch (error) {
       note(error)
     }
     if (misfit !== undefined) await this.#reject(source, record, misfit)
-  }
-
-  get #hasOneTable(): boolean {
-    return this.lake.settings.routes.length === 1
   }
 
   #isFor(name: string, record: TableRecord): boolean {

@@ -61,6 +61,7 @@ async function open(world: World, options: FollowOptions): Promise<Run> {
     settings,
     signal,
     advise,
+    hasOneTable: true,
     passesRejected: deadLetters !== undefined,
     log: (message) => reporter.warn(message),
     reject: (record, error) => badRecords.reject((record as ReadRecord).original, error.message),
