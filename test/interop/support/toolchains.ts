@@ -250,6 +250,14 @@ export function registryClientsFolder(): string {
   })
 }
 
+/** A folder whose node_modules has public samples of real events in JSON. */
+export function eventSamplesFolder(): string {
+  const packages = ['@octokit/webhooks-examples@7.6.1', '@serverless/event-mocks@1.1.1', 'vega-datasets@3.3.1']
+  return cached(`event-samples-${hashOf(packages.join())}`, (target) => {
+    run('npm', ['install', '--prefix', target, '--ignore-scripts', '--no-audit', '--no-fund', ...packages])
+  })
+}
+
 export const BULLMQ_VERSION = '6.9.0'
 
 /** A folder whose node_modules has BullMQ, for the benchmark of queues. */
@@ -449,6 +457,7 @@ export const downloads: Readonly<Record<string, readonly (() => unknown)[]>> = {
     unsupportedNodes,
     awsProvidersFolder,
     registryClientsFolder,
+    eventSamplesFolder,
     seaweedProgram,
     ...['registry', 'franz', 'franzread', 'franztxn', 'sarama'].map((name) => () => builtGo(name))
   ]
