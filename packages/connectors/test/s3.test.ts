@@ -609,6 +609,10 @@ test('a record is converted to the schema of its file only if each of its values
     [int, long, true],
     [{ ...int, optional: true }, { ...int, default: 0 }, true],
     [long, int, false],
+    [int, { type: 'FLOAT64' }, true],
+    [int, { type: 'FLOAT32' }, false],
+    [long, { type: 'FLOAT64' }, false],
+    [{ ...long, avroType: 'local-timestamp-millis' }, { ...long, avroType: 'local-timestamp-micros' }, false],
     [{ type: 'STRING' }, int, false],
     [int, { ...int, name: 'other' }, false],
     [{ ...int, optional: true }, int, false],
@@ -638,4 +642,23 @@ test('a release leaves the other partitions of its topic, and the same partition
     all.map((place) => run.sink.heldFrom?.(place)),
     [undefined, 1, 2]
   )
+})
+
+test('a time that the files have without its unit is named once', async () => {
+  const at = { type: 'INT64', name: 'io.debezium.time.MicroTimestamp' } as const
+  const record = { valueSchema: { type: 'STRUCT', fields: [{ name: 'at', schema: at }] }, value: { at: 1 } } as const
+  for (const [format, hasTypes, count] of [
+    ['ParquetFormat', 'false', 1],
+    ['AvroFormat', 'false', 1],
+    ['ParquetFormat', 'true', 0],
+    ['JsonFormat', 'false', 0]
+  ] as const) {
+    const run = await openSink(
+      'S3Sink',
+      { ...base, 'format.class': format, 'odradek.time.types.enabled': hasTypes },
+      missing
+    )
+    await run.write([record, record])
+    assert.equal(run.warnings.filter((text) => text.includes('the field at as a number')).length, count, format)
+  }
 })

@@ -238,3 +238,71 @@ postgresTest(
     )
   }
 )
+
+postgresTest('a value that its column would change is refused, and the advised type keeps it', async (database) => {
+  const cases: [type: string, old: string, value: ConnectValue, advised: string, rows: string[]][] = [
+    ['integer', '7', '01067', 'text', ['7', '01067']],
+    ['smallint', '7', 70_000, 'bigint', ['7', '70000']],
+    ['numeric(4,2)', '9.90', 2.555, 'numeric', ['9.90', '2.555']],
+    ['real', '0.5', 16_777_217, 'double precision', ['0.5', '16777217']],
+    ['double precision', '0.1', 9007199254740993n, 'numeric', ['0.1', '9007199254740993']],
+    ['boolean', 'true', 'yes', 'text', ['true', 'yes']],
+    ['date', "'2024-01-02'", 20240103, 'text', ['2024-01-02', '20240103']],
+    ['date', "'2024-01-02'", '2024-01-03T10:00', 'timestamp', ['2024-01-02 00:00:00', '2024-01-03 10:00:00']],
+    ['time(0)', "'10:00'", '10:00:00.6', 'time', ['10:00:00', '10:00:00.6']],
+    ['text', "'paid'", Buffer.of(255), 'bytea', ['\\x70616964', '\\xff']],
+    ['integer[]', "'{7}'", ['01067'], 'text[]', ['{7}', '{01067}']]
+  ]
+  for (const [type, old, value, advised, rows] of cases) {
+    await database.sql(
+      `DROP TABLE IF EXISTS topic; CREATE TABLE topic (id int, v ${type}); INSERT INTO topic VALUES (1, ${old})`
+    )
+    const write = () => writeTo(sink, { ...database.sink, ...AUTO }, records({ id: 2, v: value }))
+    const [refusal] = await write()
+    const statement = /ALTER TABLE .*;/.exec(refusal?.error.message)?.[0] ?? assert.fail(`${type} takes ${value}`)
+    assert.ok(statement.includes(`"v" TYPE ${advised} USING`), statement)
+
+    await database.sql(statement)
+    assert.deepEqual(await write(), [])
+    assert.deepEqual(await database.sql('SELECT v FROM topic ORDER BY id'), rows)
+  }
+})
+
+postgresTest("a user's own table rounds as it is declared, and the sink says so", async (database) => {
+  await database.sql('CREATE TABLE topic (price numeric(4,2))')
+  const warnings: string[] = []
+  const { signal } = new AbortController()
+  const task = await sink.open({
+    settings: database.sink,
+    signal,
+    reject: (_, error) => Promise.reject(error),
+    log: (text) => warnings.push(text)
+  })
+  const record = { topic: 'topic', partition: 0, offset: 0, timestamp: 0, headers: [], key: null, keySchema: null }
+  await task.write([{ ...record, valueSchema: null, value: { price: 2.555 } }])
+  await task.close?.()
+
+  assert.deepEqual(await database.sql('TABLE topic'), ['2.56'])
+  assert.match(warnings.join(), /column "price" .* numeric\(4,2\), which does not keep .* ALTER TABLE/)
+})
+
+postgresTest(
+  'after the advised statement a table takes records with the old and the new key, also twice',
+  async (database) => {
+    const settings = { ...database.sink, ...MIRROR, ...AUTO }
+    const changes = [
+      { key: { id: 1 }, value: { tenant: 'a', n: 1 } },
+      { key: { id: 1 }, value: { tenant: 'b', n: 2 } },
+      { key: { tenant: 'a', id: 1 }, value: { n: 3 } },
+      { key: { tenant: 'c', id: 1 }, value: { n: 4 } }
+    ] as const
+    const { message } = await writeTo(sink, settings, changes).catch((error) => error)
+    assert.match(message, /on "tenant", "id", but its primary key is "id"/)
+
+    await database.sql(/ALTER TABLE .*;/.exec(message)?.[0] ?? assert.fail(message))
+    for (const attempt of ['first', 'second']) {
+      assert.deepEqual(await writeTo(sink, settings, changes), [])
+      assert.deepEqual(await database.sql('SELECT tenant, n FROM topic ORDER BY 1'), ['a|3', 'b|2', 'c|4'], attempt)
+    }
+  }
+)

@@ -438,3 +438,20 @@ postgresTest('with slot.drop.on.stop a stop leaves no slot, and the next start h
   await using next = new Reader(settings, offset)
   await next.expect('r 1 - 1|b')
 })
+
+postgresTest("Debezium's class names a null that a converter would turn into its default", async (database) => {
+  await database.sql(
+    "CREATE TABLE notes (id int PRIMARY KEY, state text DEFAULT 'new'); INSERT INTO notes VALUES (1, NULL)"
+  )
+  for (const [slot, more, count] of [
+    ['silent', { 'value.converter.replace.null.with.default': 'false' }, 0],
+    ['warns', {}, 1]
+  ] as const) {
+    await using reader = new Reader({ ...database.debezium, 'slot.name': slot, ...more })
+    await reader.expect('r 1 - 1|')
+    assert.equal(
+      reader.warnings.filter((text) => /notes.state has a null.*with.default=false/.test(text)).length,
+      count
+    )
+  }
+})

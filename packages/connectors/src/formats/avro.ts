@@ -11,6 +11,7 @@ import { AvroSchemaBuilder } from '../converters/avro-from-connect.ts'
 import { s3Settings } from '../s3/settings.ts'
 import { type Encoder, type Format, rowOfBytes } from './format.ts'
 import { plainAvroSchema } from './plain-avro-schema.ts'
+import { TIME_TYPES } from './time-types.ts'
 import { DEFAULT_PRECISION, type Dialect, encodersBySchema, plainValue } from './typed-values.ts'
 
 const MAGIC = Buffer.from('Obj\x01')
@@ -38,6 +39,7 @@ const plainDialect: Dialect = {
 
 export function avroFormat(settings: Settings): Format {
   const isPlain = s3Settings.get(settings, 'odradek.avro.schemas') === 'plain'
+  const hasTimeTypes = s3Settings.get(settings, TIME_TYPES)
   const options = {
     hasMetadata: s3Settings.get(settings, 'connect.meta.data'),
     isEnhanced: s3Settings.get(settings, 'enhanced.avro.schema.support'),
@@ -50,8 +52,12 @@ export function avroFormat(settings: Settings): Format {
   const create = (given: Schema): Encoder<string> => {
     // A record without a value has no row.
     const schema = { ...given, optional: false }
-    const text = JSON.stringify(isPlain ? plainAvroSchema(schema) : new AvroSchemaBuilder(options).type(schema))
-    const { root } = new AvroModel({ schema: text, imports: [] })
+    const text = JSON.stringify(
+      isPlain ? plainAvroSchema(schema, { hasTimeTypes }) : new AvroSchemaBuilder(options).type(schema)
+    )
+    // The writer would want Dates for the logical types of times, whose numbers have the same bytes.
+    const written = isPlain ? JSON.stringify(plainAvroSchema(schema)) : text
+    const { root } = new AvroModel({ schema: written, imports: [] })
     return {
       row(value) {
         const writer = new AvroWriter(options)

@@ -16,6 +16,7 @@ import {
 import { importOptional, PARQUET_WRITER } from '../optional-package.ts'
 import { s3Settings } from '../s3/settings.ts'
 import type { Encoder, Format } from './format.ts'
+import { TIME_TYPES, timeType } from './time-types.ts'
 import { type Dialect, decimalDigits, encodersBySchema, known, mapKeySchema, plainValue } from './typed-values.ts'
 
 interface HyparquetWriter {
@@ -52,6 +53,7 @@ export const compressors: Readonly<Record<string, (page: Uint8Array) => Uint8Arr
 }
 
 const dialect: Dialect = {
+  emptyStruct: true,
   decimal: ({ unscaled }) => unscaled,
   bytes: (value) => new Uint8Array(value),
   map: (entries) => entries
@@ -60,6 +62,7 @@ const dialect: Dialect = {
 export async function parquetFormat(settings: Settings): Promise<Format> {
   const { parquetWriteBuffer } = await importOptional<HyparquetWriter>(PARQUET_WRITER)
   const codec = s3Settings.get(settings, 'parquet.codec').replace('uncompressed', 'none')
+  const hasTimeTypes = s3Settings.get(settings, TIME_TYPES)
   const options = {
     codec: codec === 'none' ? 'UNCOMPRESSED' : codec.toUpperCase(),
     compressors,
@@ -67,8 +70,9 @@ export async function parquetFormat(settings: Settings): Promise<Format> {
   }
   const create = (schema: Schema): Encoder<Columns> => {
     if (schema.type !== 'STRUCT') throw new DataError('Parquet needs values with fields: use the transform HoistField')
+    if (!schema.fields?.length) throw new DataError('Parquet cannot store a value without fields')
     if (hasRecursion(schema)) throw recursionError('Parquet')
-    const elements = schemaElements({ name: 'root', schema: { ...schema, optional: false } })
+    const elements = schemaElements({ name: 'root', schema: { ...schema, optional: false } }, hasTimeTypes)
     return {
       row: (value) => {
         const data = plainValue(schema, value, dialect) as Columns
@@ -84,21 +88,20 @@ export async function parquetFormat(settings: Settings): Promise<Format> {
 }
 
 /** Parquet lists the tree of a schema depth first. */
-function schemaElements({ name, schema }: Field): object[] {
+function schemaElements({ name, schema }: Field, hasTimeTypes: boolean): object[] {
   const element = { name, repetition_type: schema.optional ? 'OPTIONAL' : 'REQUIRED' }
   const group = (head: object, fields: readonly Field[]): object[] => [
     { ...head, num_children: fields.length },
-    ...fields.flatMap(schemaElements)
+    ...fields.flatMap((field) => schemaElements(field, hasTimeTypes))
   ]
   if (schema.name === DECIMAL) {
     const digits = decimalDigits(schema)
     const bytes = Math.ceil((digits.precision * Math.log2(10) + 1) / 8)
     return [{ ...element, type: 'FIXED_LEN_BYTE_ARRAY', type_length: bytes, converted_type: 'DECIMAL', ...digits }]
   }
-  if (schema.type === 'STRUCT') {
-    if (!schema.fields?.length) throw new DataError(`Parquet cannot store ${name}, a struct without fields`)
-    return group(element, schema.fields)
-  }
+  // Parquet has no empty groups. A struct without fields only says that it is there, as in a oneof.
+  if (schema.type === 'STRUCT')
+    return schema.fields?.length ? group(element, schema.fields) : [{ ...element, ...PRIMITIVES.BOOLEAN }]
   if (schema.type === 'ARRAY') {
     const list = group({ name: 'list', repetition_type: 'REPEATED' }, [
       { name: 'element', schema: known(schema.values) }
@@ -115,7 +118,8 @@ function schemaElements({ name, schema }: Field): object[] {
       ...group({ name: 'key_value', repetition_type: 'REPEATED' }, fields)
     ]
   }
-  return [{ ...element, converted_type: LOGICAL_TYPES.get(schema.name ?? ''), ...PRIMITIVES[schema.type] }]
+  const time = hasTimeTypes ? timeType(schema)?.replace('local-', '').replace('-', '_').toUpperCase() : undefined
+  return [{ ...element, converted_type: LOGICAL_TYPES.get(schema.name ?? '') ?? time, ...PRIMITIVES[schema.type] }]
 }
 
 function estimateBytes(value: unknown): number {

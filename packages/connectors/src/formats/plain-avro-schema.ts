@@ -3,32 +3,41 @@
 import { isDeepStrictEqual } from 'node:util'
 import { DECIMAL, hasRecursion, type Schema } from '@odradek/connect'
 import { LOGICAL, PRIMITIVES } from '../converters/avro-from-connect.ts'
+import { timeType } from './time-types.ts'
 import { decimalDigits, known, mapKeySchema } from './typed-values.ts'
 
-/** The fields of the records so far, by full name: Avro defines a name once, and refers to it afterwards. */
-type Defined = Map<string, Schema['fields']>
-
-export function plainAvroSchema(schema: Schema, defined: Defined = new Map()): unknown {
-  return schema.optional ? ['null', requiredType(schema, defined)] : requiredType(schema, defined)
+interface Context {
+  /** The fields of the records so far, by full name: Avro defines a name once, and refers to it afterwards. */
+  readonly defined: Map<string, Schema['fields']>
+  readonly hasTimeTypes: boolean
 }
 
-function requiredType(schema: Schema, defined: Defined): unknown {
+export function plainAvroSchema(schema: Schema, { hasTimeTypes = false } = {}): unknown {
+  return avroType(schema, { defined: new Map(), hasTimeTypes })
+}
+
+function avroType(schema: Schema, context: Context): unknown {
+  return schema.optional ? ['null', requiredType(schema, context)] : requiredType(schema, context)
+}
+
+function requiredType(schema: Schema, context: Context): unknown {
   if (schema.name === DECIMAL) return { type: 'bytes', logicalType: 'decimal', ...decimalDigits(schema) }
-  if (schema.type === 'STRUCT') return recordType(schema, defined)
-  if (schema.type === 'ARRAY') return { type: 'array', items: plainAvroSchema(known(schema.values), defined) }
+  if (schema.type === 'STRUCT') return recordType(schema, context)
+  if (schema.type === 'ARRAY') return { type: 'array', items: avroType(known(schema.values), context) }
   if (schema.type === 'MAP') {
-    if (schema.keys?.type === 'STRING') return { type: 'map', values: plainAvroSchema(known(schema.values), defined) }
+    if (schema.keys?.type === 'STRING') return { type: 'map', values: avroType(known(schema.values), context) }
     const fields = [
       { name: 'key', schema: mapKeySchema(schema) },
       { name: 'value', schema: known(schema.values) }
     ]
-    return { type: 'array', items: recordType({ type: 'STRUCT', name: 'MapEntry', fields }, defined) }
+    return { type: 'array', items: recordType({ type: 'STRUCT', name: 'MapEntry', fields }, context) }
   }
-  const logicalType = LOGICAL[schema.name ?? '']
+  const logicalType = LOGICAL[schema.name ?? ''] ?? (context.hasTimeTypes ? timeType(schema) : undefined)
   return logicalType === undefined ? PRIMITIVES[schema.type] : { type: PRIMITIVES[schema.type], logicalType }
 }
 
-function recordType(schema: Schema, defined: Defined): unknown {
+function recordType(schema: Schema, context: Context): unknown {
+  const { defined } = context
   const { name: given = 'ConnectDefault', fields = [], doc } = schema
   // A name without a namespace would inherit that of the record around it.
   const wanted = (given.includes('.') ? given : `connect.${given}`).replace(/[^\w.]|(?<=^|\.)(?=\d)/g, '_')
@@ -38,7 +47,7 @@ function recordType(schema: Schema, defined: Defined): unknown {
   defined.set(name, fields)
   const typed = fields.map(({ name, schema }) => ({
     name: requireValid(name),
-    type: plainAvroSchema(schema, defined),
+    type: avroType(schema, context),
     ...(schema.optional && { default: null })
   }))
   return { type: 'record', name, doc, fields: typed }

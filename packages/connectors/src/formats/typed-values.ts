@@ -2,13 +2,16 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import {
+  type ConnectObject,
   type ConnectValue,
   DataError,
   DECIMAL,
   Decimal,
   describeKind,
+  type Field,
   isObject,
   isTemporal,
+  ownField,
   type Schema,
   toTicks
 } from '@odradek/connect'
@@ -21,6 +24,8 @@ export const DEFAULT_PRECISION = 38
 /** The values that the libraries want in different forms. */
 export interface Dialect {
   readonly keepsDates?: boolean
+  /** The value for a struct without fields. */
+  readonly emptyStruct?: unknown
   decimal(value: Decimal): unknown
   bytes(value: Uint8Array): unknown
   map(entries: { key: unknown; value: unknown }[], schema: Schema): unknown
@@ -64,11 +69,9 @@ export function plainValue(schema: Schema, given: ConnectValue, dialect: Dialect
   switch (schema.type) {
     case 'STRUCT':
       if (!isObject(value)) break
+      if (!schema.fields?.length) return dialect.emptyStruct ?? {}
       return Object.fromEntries(
-        (schema.fields ?? []).map(({ name, schema }) => [
-          name,
-          inner(schema, Object.hasOwn(value, name) ? value[name] : null)
-        ])
+        schema.fields.map((field) => [field.name, inner(field.schema, memberValue(value, field))])
       )
     case 'ARRAY':
       if (!Array.isArray(value)) break
@@ -99,6 +102,14 @@ export function plainValue(schema: Schema, given: ConnectValue, dialect: Dialect
     }
   }
   throw new DataError(`Invalid type for ${schema.type}: ${describeKind(value)}`)
+}
+
+function memberValue(struct: ConnectObject, { name, schema }: Field): ConnectValue {
+  const value = ownField(struct, name)
+  if (value !== null || schema.optional || (schema.default ?? null) !== null) return value
+  throw new DataError(
+    `the required field ${name} has no value; for a property that its JSON Schema does not require, set value.converter.use.optional.for.nonrequired=true`
+  )
 }
 
 /** Neither format has maps with null as a key. */

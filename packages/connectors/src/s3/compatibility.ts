@@ -3,7 +3,13 @@
 import { isDeepStrictEqual } from 'node:util'
 import { type ConnectValue, DataError, findField, isObject, type Schema } from '@odradek/connect'
 
-const NUMBERS = ['INT8', 'INT16', 'INT32', 'INT64', 'FLOAT32', 'FLOAT64']
+/** The types that hold each value of another. Confluent's sink also converts large integers to floats, and so rounds them. */
+const WIDER: Readonly<Record<string, readonly string[]>> = {
+  INT8: ['INT16', 'INT32', 'INT64', 'FLOAT32', 'FLOAT64'],
+  INT16: ['INT32', 'INT64', 'FLOAT32', 'FLOAT64'],
+  INT32: ['INT64', 'FLOAT64'],
+  FLOAT32: ['FLOAT64']
+}
 
 /** BACKWARD and FULL convert older versions, and FORWARD newer ones. Without versions the order is unknown. */
 export function isConverted(compatibility: string, { from, to }: { from: Schema; to: Schema }): boolean {
@@ -15,9 +21,8 @@ export function isConverted(compatibility: string, { from, to }: { from: Schema;
 /** Whether every value of `from` has one in `to`, apart from the fields that `to` does not have. */
 function fits(from: Schema | null | undefined, to: Schema | null | undefined): boolean {
   if (!from || !to) return !from && !to
-  const rank = NUMBERS.indexOf(from.type)
-  if (from.type !== to.type && (rank < 0 || rank > NUMBERS.indexOf(to.type))) return false
-  if (from.name !== to.name || (from.optional && !canBeMissing(to))) return false
+  if (from.type !== to.type && !WIDER[from.type]?.includes(to.type)) return false
+  if (from.name !== to.name || from.avroType !== to.avroType || (from.optional && !canBeMissing(to))) return false
   if (to.type !== 'STRUCT')
     return isDeepStrictEqual(from.parameters, to.parameters) && fits(from.keys, to.keys) && fits(from.values, to.values)
   return (to.fields ?? []).every(({ name, schema }) => {

@@ -98,6 +98,10 @@ export const s3Settings = definePluginSettings({
     ...setting.oneOf(['plain', 'converter'], 'plain'),
     doc: "The schemas of AvroFormat: only Connect's types, or the AvroConverter's with unions, enums and defaults."
   },
+  'odradek.time.types.enabled': {
+    ...setting.boolean(false),
+    doc: "Whether Debezium's dates and times and Avro's microseconds get their logical types in Parquet and in plain Avro schemas. Otherwise they are numbers."
+  },
   'enhanced.avro.schema.support': { ...setting.boolean(true), doc: 'Whether the schemas of the converter keep enums.' },
   'connect.meta.data': {
     ...setting.boolean(true),

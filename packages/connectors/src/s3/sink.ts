@@ -4,12 +4,13 @@
 import { isDeepStrictEqual } from 'node:util'
 import { needsProviders } from '@odradek/aws'
 import { topicPartitionKey } from '@odradek/base'
-import type { Settings, Sink, SinkConnector, SinkContext, SinkPartition, SinkRecord } from '@odradek/connect'
+import type { Schema, Settings, Sink, SinkConnector, SinkContext, SinkPartition, SinkRecord } from '@odradek/connect'
 import { DataError, localTime, RetriableError } from '@odradek/connect'
 import type { Clock, World } from '@odradek/world'
 import { avroFormat } from '../formats/avro.ts'
 import { byteArrayFormat, type Format, jsonFormat, type Row } from '../formats/format.ts'
 import { parquetFormat } from '../formats/parquet.ts'
+import { findTimeField, TIME_TYPES } from '../formats/time-types.ts'
 import { AWS_PROVIDERS, checkInstalled, PARQUET_WRITER } from '../optional-package.ts'
 import { Retries } from '../retries.ts'
 import { defineSink, type SinkClass } from '../sink-class.ts'
@@ -49,7 +50,7 @@ export function s3Sinks(world: World, version: string): SinkConnector[] {
         const bucket = await openBucket(world, { settings, signal, log })
         const format = await createFormat()
         const layout = createLayout(settings, clock, format.extension)
-        return new S3Sink({ sinkClass, settings, reject, bucket, clock, format, layout })
+        return new S3Sink({ sinkClass, settings, reject, log, bucket, clock, format, layout })
       }
     })
   )
@@ -82,7 +83,7 @@ function readPlan(sinkClass: SinkClass, given: Settings) {
   return { settings: given, createLayout: partitionerLayout, createFormat, hasParquet }
 }
 
-interface Options extends Pick<SinkContext, 'settings' | 'reject'> {
+interface Options extends Pick<SinkContext, 'settings' | 'reject' | 'log'> {
   readonly sinkClass: SinkClass
   readonly bucket: Bucket
   readonly clock: Clock
@@ -108,6 +109,8 @@ class S3Sink implements Sink {
   #handled = new Set<SinkRecord>()
   /** At least the bytes of all partitions. The exact sum is only computed when this number reaches the limit. */
   #bytesBound = 0
+  /** Whether the format drops the units of times, until that is reported. */
+  #hasBareTimes: boolean
 
   constructor(options: Options) {
     const { settings, sinkClass, clock } = options
@@ -115,6 +118,10 @@ class S3Sink implements Sink {
     this.#limits = readLimits(settings)
     this.#retries = new Retries(clock, settings, { isConstant: sinkClass === confluentClass })
     this.#compatibility = s3Settings.get(settings, 'schema.compatibility')
+    const isPlainAvro =
+      options.format.extension === '.avro' && s3Settings.get(settings, 'odradek.avro.schemas') === 'plain'
+    this.#hasBareTimes =
+      (isPlainAvro || options.format.extension.endsWith('.parquet')) && !s3Settings.get(settings, TIME_TYPES)
     this.#toScheduleTime = sinkClass === confluentClass ? localTime(settings, 'timezone') : undefined
   }
 
@@ -213,7 +220,19 @@ class S3Sink implements Sink {
     const schema = converts ? to : from
     const encoder = format.encoderFor(schema, record)
     const row = encoder.row(converts ? convert(record.value, to) : record.value, schema, record)
+    if (schema && encoder !== open?.encoder) this.#reportBareTimes(schema)
     return { folder, timeMs, schema, encoder, row }
+  }
+
+  #reportBareTimes(schema: Schema): void {
+    const field = this.#hasBareTimes ? findTimeField(schema) : undefined
+    if (field === undefined) return
+
+    this.#hasBareTimes = false
+    this.#options.log(
+      `the files have the field ${field} as a number without its unit, which may change with the schema: set ${TIME_TYPES}=true for new folders`,
+      'WARN'
+    )
   }
 
   #dropsNulls(): boolean {

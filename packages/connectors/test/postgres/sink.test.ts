@@ -51,11 +51,12 @@ class FakeTarget extends FakeServer {
     level.push(...values)
   }
 
-  async openSink(settings: Settings = {}) {
+  async openSink(settings: Settings = {}, partitions = 1) {
     const [abort, rejected, warnings] = [new AbortController(), [] as number[], [] as string[]]
     const sink = await postgresSink(this.world, '').open({
       settings: { 'connection.url': URL, ...settings },
       signal: abort.signal,
+      countPartitions: async () => partitions,
       reject: async ({ offset }, error) => {
         if (settings['errors.tolerance'] !== 'all') throw error
         rejected.push(offset)
@@ -317,5 +318,23 @@ test('a key of several columns has its own parameters in inserts, updates and de
     const server = Object.assign(new FakeTarget(t), { tables: { '"t"': ['a', 'b', 'c'] } })
     await (await server.openSink(settings)).write(Array(2).fill({ partition: 7, key: { A: 8, B: 9 }, value }))
     assert.deepEqual([server.matching(/"t"/)[0].includes(statement), server.written.join()], [true, values], statement)
+  }
+})
+
+test('a truncate is applied only from a topic of one partition, and is never ignored without a word', async (t) => {
+  const debezium = { 'connector.class': 'io.debezium.connector.jdbc.JdbcSinkConnector' }
+  for (const [settings, partitions, deletes, outcome] of [
+    [{ 'truncate.enabled': 'true' }, 1, 1, /^$/],
+    [{ 'truncate.enabled': 'true' }, 2, 0, /^DataException.*several partitions/],
+    [{ 'truncate.enabled': 'true', ...debezium }, 2, 1, /^the topic t has several partitions/],
+    [{}, 1, 0, /without truncate.enabled=true/]
+  ] as const) {
+    const server = new FakeTarget(t)
+    const { write, warnings } = await server.openSink(settings, partitions)
+    assert.match(
+      await write([{ value: { op: 't', source: {}, after: null } }]).then(() => warnings.join(), String),
+      outcome
+    )
+    assert.equal(server.matching(/^DELETE/).length, deletes)
   }
 })

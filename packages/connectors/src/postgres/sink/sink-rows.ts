@@ -29,6 +29,8 @@ export interface Row {
   readonly isChange?: boolean
   readonly key: readonly Cell[]
   readonly others: readonly Cell[]
+  /** The fields that have a placeholder. */
+  readonly omitted?: readonly Cell[]
 }
 
 /** Undefined for a record that the settings ignore. Throws a DataError for a record that is no row. */
@@ -67,8 +69,9 @@ export function toRow(record: SinkRecord, settings: SinkSettings): Row | undefin
     .map(named)
     .filter(({ name }) => !key.some((cell) => cell.name === name))
   const others = wanted.filter((cell) => !isPlaceholder(cell.value))
-  const action = mode === 'upsert' && others.length < wanted.length ? 'patch' : mode
-  return { action, table: table(), isChange: event !== undefined, key, others }
+  const omitted = others.length < wanted.length ? wanted.filter((cell) => !others.includes(cell)) : undefined
+  const action = mode === 'upsert' && omitted !== undefined ? 'patch' : mode
+  return { action, table: table(), isChange: event !== undefined, key, others, omitted }
 }
 
 function toCells(schema: Schema | null, object: ConnectObject): Cell[] {

@@ -94,7 +94,10 @@ const sinkSettings = defineSettings(
       ...setting.boolean(false),
       doc: 'Whether missing tables are created. Nested values become jsonb, and numbers without a schema numeric.'
     },
-    'auto.evolve': { ...setting.boolean(false), doc: 'Whether missing columns are added. Types are never altered.' },
+    'auto.evolve': {
+      ...setting.boolean(false),
+      doc: 'Whether missing columns are added. Types are never altered: a value that its column would change is refused.'
+    },
     'quote.sql.identifiers': {
       ...setting.hidingDefault(setting.oneOf(['always', 'never'], 'always')),
       doc: "With never, names are written in small letters; that is the default under Debezium's class."
@@ -199,6 +202,8 @@ export function readSinkSettings(given: Settings, { isStored = false }: Settings
     canTruncate: read.get('truncate.enabled'),
     canCreate: read.get('auto.create'),
     canEvolve: read.get('auto.evolve'),
+    /** Nobody may have chosen the type of a column, so it must not change a value. */
+    choosesTypes: read.get('auto.create') || read.get('auto.evolve'),
     isFolding: read.get('quote.sql.identifiers') === 'never',
     batchSize: read.get('batch.size') || 1,
     isPlaceholder: placeholderTest(read.get('unavailable.value.placeholder'))

@@ -33,8 +33,10 @@ export function groupIntoRuns(rows: readonly FittedRow[], rowsMax: number): Fitt
 }
 
 export async function execute(database: Database, run: readonly FittedRow[]): Promise<void> {
-  const [{ action, table, key, others }] = run
+  const [{ action, table, key, others, widerKey }] = run
   const values = run.flatMap((row) => row.values)
+  if (action === 'patch' && widerKey !== undefined) await keepOneRow(database, run[0], widerKey)
+
   // An upsert checks NOT NULL before it finds the existing row, so a patch begins as an update.
   if (action === 'update' || action === 'patch') {
     const where = `WHERE (${quoteNames(key)}) = (${parameters(key.length)})`
@@ -54,8 +56,21 @@ export async function execute(database: Database, run: readonly FittedRow[]): Pr
   })
 }
 
+/** A record from before the key has grown may be delivered again, and then finds rows that the later records will write again. */
+async function keepOneRow(database: Database, row: FittedRow, widerKey: readonly string[]): Promise<void> {
+  const { table, key, others } = row
+  const names = [...key, ...others]
+  const values = [...key, ...widerKey].map((name) => row.values[names.indexOf(name)] ?? null)
+  const primary = quoteNames(widerKey)
+  await database.query(
+    `DELETE FROM ${table} WHERE (${primary}) IN (SELECT ${primary} FROM ${table} WHERE (${quoteNames(key)}) = (${parameters(key.length)})
+       ORDER BY (${primary}) = (${parameters(widerKey.length, key.length)}) DESC OFFSET 1)`,
+    values
+  )
+}
+
 function buildStatement(run: readonly FittedRow[]): string {
-  const [{ action, table, key, others, values }] = run
+  const [{ action, table, key, others, values, widerKey = key }] = run
   // TRUNCATE would be refused for a table that a foreign key refers to.
   if (action === 'truncate') return `DELETE FROM ${table}`
   const tuples = run.map((_, i) => `(${parameters(values.length, i * values.length)})`).join()
@@ -63,5 +78,5 @@ function buildStatement(run: readonly FittedRow[]): string {
   const insert = `INSERT INTO ${table} AS target (${quoteNames([...key, ...others])}) OVERRIDING SYSTEM VALUE VALUES ${tuples}`
   if (action === 'insert') return insert
   const changes = others.map(quoteName).map((name) => `${name} = EXCLUDED.${name}`)
-  return `${insert} ON CONFLICT (${quoteNames(key)}) DO ${others.length === 0 ? 'NOTHING' : `UPDATE SET ${changes.join()}`}`
+  return `${insert} ON CONFLICT (${quoteNames(widerKey)}) DO ${others.length === 0 ? 'NOTHING' : `UPDATE SET ${changes.join()}`}`
 }

@@ -1,10 +1,12 @@
 // Fits rows to their tables, and creates tables and columns where the settings allow it. An instance serves one batch, so that the sink
 // notices the changes that others make to a table.
 
-import type { SinkRecord } from '@odradek/connect'
+import type { Schema, SinkRecord } from '@odradek/connect'
 import { DataError } from '@odradek/connect'
 import { type Database, quoteName, quoteNames, type Text } from '../database.ts'
 import { debeziumColumnType, type TableNames } from './sink-dialect.ts'
+import { findWiderKey, UNIQUE_INDEXES, type UniqueIndex } from './sink-keys.ts'
+import { adapt, findWiderType, hasType, type Typed, wideningStatement } from './sink-misfits.ts'
 import type { Cell, Row } from './sink-rows.ts'
 import type { SinkSettings } from './sink-settings.ts'
 import { inZone, sqlColumnType, type Target, toSqlText } from './sink-types.ts'
@@ -12,7 +14,13 @@ import { inZone, sqlColumnType, type Target, toSqlText } from './sink-types.ts'
 interface TargetColumn extends Target {
   readonly name: string
   readonly isGenerated: boolean
+  /** The type as SQL spells it. */
+  readonly declared: string
+  /** Those of the table, with its first column. */
+  readonly indexes?: readonly UniqueIndex[] | null
 }
+
+const OLD_ROWS = 'rows without a later change or snapshot'
 
 type Columns = ReadonlyMap<string, TargetColumn>
 
@@ -24,6 +32,8 @@ export interface FittedRow extends Pick<Row, 'action'> {
   readonly others: readonly string[]
   /** The values of `key`, then those of `others`. */
   readonly values: readonly Text[]
+  /** The table's primary key, where `key` is only a part of it. */
+  readonly widerKey?: readonly string[] | undefined
 }
 
 export async function inTransaction<T>(database: Database, work: () => Promise<T>): Promise<T> {
@@ -43,6 +53,9 @@ export class SinkTables {
   readonly #database: Database
   readonly #settings: SinkSettings
   readonly #known = new Map<string, Columns>()
+  readonly #indexes = new Map<string, readonly UniqueIndex[]>()
+  /** By table: the schema of the last change whose columns were compared. */
+  readonly #compared = new Map<string, Schema>()
   readonly #chosen = new Map<string, string>()
   readonly #warn: (message: string) => void
 
@@ -66,23 +79,79 @@ export class SinkTables {
     if (columns === undefined && (action === 'delete' || action === 'truncate')) return undefined
     if (missingCells(row, columns).length > 0 && (columns === undefined || canEvolve))
       columns = await this.#extend(table, row)
+    if (columns !== undefined) this.#reportDifferences(record, row, { table, columns })
+
+    const key = row.key.map(({ name }) => name)
+    const isUpsert = this.#settings.mode === 'upsert' && action !== 'truncate'
+    const indexes = this.#indexes.get(table) ?? []
+    const hasColumn = (name: string): boolean => columns?.has(name) === true
+    const widerKey = isUpsert ? findWiderKey(key, { name: table, indexes, hasColumn }) : undefined
+
     const others = row.others.filter(({ name, value }) =>
       columns?.has(name) ? !columns.get(name)?.isGenerated : value !== null
     )
-    const values = [...row.key, ...others].map(({ name, schema, value }, i) => {
+    const values = [...row.key, ...others].map((cell, i) => {
+      const { name } = cell
       const column = columns?.get(name)
       const remedy = i < row.key.length ? ' for the key' : ': add it, or set auto.evolve=true'
       if (column === undefined) throw new DataError(`the table ${table} has no column ${quoteName(name)}${remedy}`)
-      return toSqlText(schema, inZone(schema, value, column, this.#settings.zone), column)
+      return this.#toText(cell, row, { table, column })
     })
     if (values.length === 0 && action !== 'truncate') throw new DataError('the record has no field to write')
     return {
       record,
-      action,
+      action: action === 'upsert' && widerKey !== undefined ? 'patch' : action,
       table,
-      key: row.key.map(({ name }) => name),
+      key,
       others: others.map(({ name }) => name),
-      values
+      values,
+      widerKey
+    }
+  }
+
+  /** In a table that its user has made, the column's type is a wish, so a value that it changes gets only a warning. */
+  #toText(cell: Cell, row: Row, { table, column }: { table: string; column: TargetColumn }): Text {
+    const { choosesTypes, zone } = this.#settings
+    const format = ({ schema, value }: Typed, target: Target): Text =>
+      toSqlText(schema, inZone(schema, value, target, zone), target)
+    const isUsual = column.modifier < 0 && hasType(column, sqlColumnType(cell.schema, cell.value))
+    if (isUsual && column.type !== 'jsonb') return format(cell, column)
+
+    const adapted = choosesTypes ? adapt(cell, column) : cell
+    const isCounting = column.category === 'N' && !knowsTimes(row, this.#settings)
+    const seen = isCounting ? { ...adapted, schema: withoutTimes(adapted.schema) } : adapted
+    const wider = findWiderType(seen, column, (item) => format(item, { ...column, isArray: false }) ?? '')
+    if (wider === undefined) return format(adapted, column)
+
+    const type = sqlColumnType(adapted.schema, adapted.value)
+    const misfit = `the column ${quoteName(cell.name)} of ${table} has the type ${column.declared}, which does not keep a value of the type ${type}`
+    const remedy = `run ${wideningStatement(table, cell.name, wider)}`
+    if (choosesTypes) throw new DataError(`${misfit}: ${remedy} and restart the task`)
+    this.#warn(`${misfit}; to keep such values, ${remedy}`)
+    return format(cell, column)
+  }
+
+  /** The log of a database has no changes for the rows that ALTER TABLE has changed, so the copy can only name the columns. */
+  #reportDifferences(
+    { valueSchema }: SinkRecord,
+    row: Row,
+    { table, columns }: { table: string; columns: Columns }
+  ): void {
+    if (!row.isChange || !this.#settings.choosesTypes || !valueSchema || this.#compared.get(table) === valueSchema)
+      return
+    this.#compared.set(table, valueSchema)
+
+    const cells = [...row.key, ...row.others, ...(row.omitted ?? [])]
+    for (const column of columns.values()) {
+      const cell = cells.find(({ name }) => name === column.name)
+      const type = cell && sqlColumnType(cell.schema, cell.value)
+      const subject = `the column ${quoteName(column.name)} of ${table}`
+      if (type === undefined && !column.isGenerated)
+        this.#warn(`${subject} is not in the records: if the source has dropped or renamed it, it keeps its old values`)
+      else if (type !== undefined && !hasType(column, type))
+        this.#warn(
+          `${subject} has the type ${column.declared}, and its field ${type}: if the source has altered it, ${OLD_ROWS} keep their old values`
+        )
     }
   }
 
@@ -122,8 +191,13 @@ export class SinkTables {
       const primary = key.length === 0 ? [] : [`PRIMARY KEY (${quoteNames(key.map(({ name }) => name))})`]
       if (columns === undefined)
         await database.query(`CREATE TABLE IF NOT EXISTS ${table} (${[...added, ...primary].join()})`)
-      else if (added.length > 0 && this.#settings.canEvolve)
+      else if (added.length > 0 && this.#settings.canEvolve) {
         await database.query(`ALTER TABLE ${table} ${added.map((column) => `ADD IF NOT EXISTS ${column}`).join()}`)
+        for (const { name } of row.isChange ? missingCells(row, columns) : [])
+          this.#warn(
+            `the column ${quoteName(name)} is new in ${table}: ${OLD_ROWS} lack its default, or its values from before a rename`
+          )
+      }
     })
     return this.#describe(table)
   }
@@ -131,12 +205,17 @@ export class SinkTables {
   async #describe(table: string): Promise<Columns | undefined> {
     const found = await this.#database.objects<TargetColumn>(
       `SELECT attname AS name, attgenerated <> '' AS "isGenerated", t.typcategory = 'A' AS "isArray", t.typdelim AS delimiter,
-         e.typcategory AS category, greatest(atttypmod, t.typtypmod) AS modifier,
+         e.typcategory AS category, greatest(atttypmod, t.typtypmod) AS modifier, format_type(atttypid, atttypmod) AS declared,
+         CASE WHEN row_number() OVER () = 1 THEN ${UNIQUE_INDEXES} END AS indexes,
          (WITH RECURSIVE bases AS (SELECT e.typname, e.typbasetype UNION ALL SELECT b.typname, b.typbasetype FROM pg_type b, bases
            WHERE b.oid = bases.typbasetype) SELECT typname FROM bases WHERE typbasetype = 0) AS type
        FROM pg_attribute JOIN pg_type t ON t.oid = atttypid JOIN pg_type e ON e.oid = CASE t.typcategory WHEN 'A' THEN coalesce(nullif(t.typelem, 0), t.oid) ELSE t.oid END
        WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped`,
       [table]
+    )
+    this.#indexes.set(
+      table,
+      found.flatMap(({ indexes }) => indexes ?? [])
     )
     if (found.length > 0) this.#known.set(table, new Map(found.map((column) => [column.name, column])))
     else this.#known.delete(table)
@@ -150,19 +229,26 @@ function withColumnNames(row: Row, columns: Columns | undefined): Row {
     const name = cell.name.toLowerCase()
     return name === cell.name || (columns?.has(cell.name) && !columns.has(name)) ? cell : { ...cell, name }
   }
-  return { ...row, key: row.key.map(named), others: row.others.map(named) }
+  return { ...row, key: row.key.map(named), others: row.others.map(named), omitted: row.omitted?.map(named) }
+}
+
+/** The sinks of Confluent and Aiven store Debezium's times as numbers and text. They take no envelopes. */
+const knowsTimes = ({ isChange }: Pick<Row, 'isChange'>, { dialect }: Pick<SinkSettings, 'dialect'>): boolean =>
+  dialect === 'odradek' || dialect === 'debezium' || isChange === true
+
+function withoutTimes(schema: Schema | null): Schema | null {
+  return schema?.name?.startsWith('io.debezium.') && schema.type !== 'STRUCT' ? { ...schema, name: undefined } : schema
 }
 
 /** Under the class PostgresSink all columns accept null. An added column does so too, unless a default fills the existing rows. */
 export function columnDefinition(
   { name, schema, value }: Cell,
-  { isChange }: Pick<Row, 'isChange'>,
+  row: Pick<Row, 'isChange'>,
   { dialect }: Pick<SinkSettings, 'dialect'>,
   isNewTable: boolean
 ): string {
-  const knowsDebezium = dialect === 'odradek' || dialect === 'debezium' || isChange
-  const isPlain = !knowsDebezium && schema?.name?.startsWith('io.debezium.') && schema.type !== 'STRUCT'
-  const seen = isPlain && schema ? { ...schema, name: undefined } : schema
+  const known = knowsTimes(row, { dialect }) ? schema : withoutTimes(schema)
+  const seen = dialect === 'odradek' || known === null ? known : { ...known, avroType: undefined }
   const usual = sqlColumnType(seen, value)
   const parts = [quoteName(name), dialect === 'debezium' ? debeziumColumnType(seen, usual) : usual]
   if (dialect === 'odradek' || seen === null) return parts.join(' ')

@@ -43,6 +43,8 @@ export interface Target {
 type Format = (value: ConnectValue) => string
 
 const DAY_MS = 86_400_000
+/** PostgreSQL's limit. */
+const SCALE_MAX = 16_383
 const VARIABLE_DECIMAL = 'io.debezium.data.VariableScaleDecimal'
 
 function counted(format: (count: bigint) => string, ...spellings: ReadonlyMap<string, bigint>[]): Format {
@@ -61,10 +63,18 @@ const time = (unitNs: bigint): Format => counted((count) => formatTimeUs((count 
 const timestamp = (unitNs: bigint): Format =>
   counted((count) => formatTimestampUs(floorDivide(count * unitNs, 1000n)), INFINITE_TIMESTAMPS, INFINITE_MICROSECONDS)
 
+/** Without the exponent that Java gives a small number, because a column of text would keep it. */
+function decimalText(value: Decimal): string {
+  const { unscaled, scale } = value
+  if (scale <= 0 || scale > SCALE_MAX) return value.toString()
+  const digits = String(unscaled < 0n ? -unscaled : unscaled).padStart(scale + 1, '0')
+  return `${unscaled < 0n ? '-' : ''}${digits.slice(0, -scale)}.${digits.slice(-scale)}`
+}
+
 function variableDecimal(value: ConnectValue): string {
   if (!isObject(value) || !(value.value instanceof Uint8Array))
     throw new DataError('a VariableScaleDecimal needs a scale and bytes')
-  return Decimal.fromBytes(value.value, Number(value.scale)).toString()
+  return decimalText(Decimal.fromBytes(value.value, Number(value.scale)))
 }
 
 const LOGICAL = new Map<string | undefined, readonly [type: string, format?: Format]>([
@@ -96,8 +106,15 @@ const LOGICAL = new Map<string | undefined, readonly [type: string, format?: For
   ['io.debezium.time.MicroDuration', ['interval', (value) => `${value} microseconds`]],
   ['io.debezium.data.Json', ['jsonb']],
   ['io.debezium.data.Uuid', ['uuid']],
-  ['io.debezium.data.Xml', ['xml']]
+  ['io.debezium.data.Xml', ['xml']],
+  // Avro's logical types for which Connect has none.
+  ['time-micros', ['time', time(1000n)]],
+  ['timestamp-micros', ['timestamp', timestamp(1000n)]],
+  ['local-timestamp-millis', ['timestamp', timestamp(1_000_000n)]],
+  ['local-timestamp-micros', ['timestamp', timestamp(1000n)]]
 ])
+
+const logical = (schema: Schema | null) => LOGICAL.get(schema?.name) ?? LOGICAL.get(schema?.avroType)
 
 const PLAIN: Readonly<Record<SchemaType, string>> = {
   INT8: 'smallint',
@@ -117,11 +134,11 @@ const PLAIN: Readonly<Record<SchemaType, string>> = {
 /** Without a schema every number is numeric: a price of 3 may be followed by one of 3.5. */
 export function sqlColumnType(schema: Schema | null, value: ConnectValue): string {
   if (schema?.type === 'ARRAY' && schema.values) {
-    const element = LOGICAL.get(schema.values.name)?.[0]
+    const element = logical(schema.values)?.[0]
     if (element !== undefined || PLAIN[schema.values.type] !== 'jsonb')
       return `${element ?? PLAIN[schema.values.type]}[]`
   }
-  if (schema !== null) return LOGICAL.get(schema.name)?.[0] ?? PLAIN[schema.type]
+  if (schema !== null) return logical(schema)?.[0] ?? PLAIN[schema.type]
   if (typeof value === 'number' || typeof value === 'bigint' || value instanceof Decimal) return 'numeric'
   if (value instanceof Date) return 'timestamptz'
   if (value instanceof Uint8Array) return 'bytea'
@@ -158,7 +175,7 @@ export function toSqlText(schema: Schema | null, value: ConnectValue, target: Ta
     return `{${items.join(target.delimiter)}}`
   }
   if (isJson && typeof value !== 'string') return toJson(schema, value)
-  const format = LOGICAL.get(schema?.name)?.[1]
+  const format = logical(schema)?.[1]
   const special = target.isArray ? undefined : specialText(value, target)
   if (special !== undefined) return special
   // Confluent's sink does not know Debezium's times, so its tables have them as numbers and ISO 8601.
@@ -171,7 +188,8 @@ export function toSqlText(schema: Schema | null, value: ConnectValue, target: Ta
     return Object.is(value, -0) ? '-0' : schema?.type === 'FLOAT32' ? formatFloat(value, 32) : String(value)
   if (value instanceof Uint8Array) return toHex(value)
   if (value instanceof Date) return timestamp(1_000_000n)(value)
-  return typeof value !== 'object' || value instanceof Decimal ? String(value) : toJson(schema, value)
+  if (value instanceof Decimal) return decimalText(value)
+  return typeof value !== 'object' ? String(value) : toJson(schema, value)
 }
 
 /** The types whose text is far from Debezium's values. */
@@ -206,7 +224,7 @@ function fromBase64(text: string): Buffer {
 /** Unlike the JsonConverter, this writes decimals as numbers and times as text, so that SQL can use them. */
 function toJson(schema: Schema | null, value: ConnectValue): string {
   if (value === null || typeof value === 'boolean' || value instanceof Decimal) return String(value)
-  const format = LOGICAL.get(schema?.name)?.[1]
+  const format = logical(schema)?.[1]
   if (format !== undefined) return schema?.name === VARIABLE_DECIMAL ? format(value) : JSON.stringify(format(value))
   if (typeof value === 'bigint' || Number.isFinite(value)) return String(value)
   if (value instanceof Uint8Array) return `"${Buffer.from(value).toString('base64')}"`

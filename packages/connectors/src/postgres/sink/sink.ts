@@ -2,7 +2,7 @@
 // Only faults of a row reject its record; a database that is down is awaited, and any other error ends the task.
 
 import type { Sink, SinkConnector, SinkContext, SinkRecord } from '@odradek/connect'
-import { DataError, equalTasks, RetriableError } from '@odradek/connect'
+import { DataError, equalTasks, isChangeEvent, RetriableError } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import { checkInstalled, PG } from '../../optional-package.ts'
 import { type Access, Database, loadDriver, SqlError } from '../database.ts'
@@ -93,6 +93,18 @@ class TableSink implements Sink {
     return this.#database
   }
 
+  /** A truncate is in one partition, and has no order with the records of the others. */
+  async #checkTruncate({ topic, originalTopic = topic }: SinkRecord): Promise<void> {
+    const { canTruncate, dialect } = this.#settings
+    if (!canTruncate)
+      return this.#warn(`the topic ${topic} has a truncate, which empties no table without truncate.enabled=true`)
+    if (((await this.#context.countPartitions?.(originalTopic)) ?? 1) === 1) return
+
+    const problem = `the topic ${topic} has several partitions, so its truncate could remove later rows and leave earlier ones`
+    if (dialect !== 'odradek') return this.#warn(problem)
+    throw new DataError(`${problem}: write a new snapshot to a new topic and table`)
+  }
+
   async #write(database: Database, records: readonly SinkRecord[]): Promise<void> {
     const tables = new SinkTables(database, this.#settings, this.#warn)
     const faults = new Map<SinkRecord, Error>()
@@ -102,6 +114,7 @@ class TableSink implements Sink {
         const row = toRow(record, this.#settings)
         if (record.value === null && !this.#settings.canDelete)
           this.#warn(`the topic ${record.topic} has tombstones, which delete no rows without delete.enabled=true`)
+        if (isChangeEvent(record.value) && record.value.op === 't') await this.#checkTruncate(record)
         const fitted = row && (await tables.fit(record, row))
         if (fitted !== undefined) rows.push(fitted)
       } catch (error) {

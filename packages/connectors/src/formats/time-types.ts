@@ -1,0 +1,36 @@
+// The dates and times that Connect has only as numbers. A file without their logical type does not tell days from milliseconds or
+// microseconds, and the unit of a field changes with the precision of its column.
+
+import type { Schema } from '@odradek/connect'
+
+export const TIME_TYPES = 'odradek.time.types.enabled'
+
+const DEBEZIUM_TIMES = new Map<string | undefined, string>([
+  ['io.debezium.time.Date', 'date'],
+  ['io.debezium.time.Time', 'time-millis'],
+  ['io.debezium.time.MicroTime', 'time-micros'],
+  ['io.debezium.time.Timestamp', 'timestamp-millis'],
+  ['io.debezium.time.MicroTimestamp', 'timestamp-micros']
+])
+
+/** Avro's name of the logical type. */
+export function timeType({ name, avroType }: Schema): string | undefined {
+  return (
+    DEBEZIUM_TIMES.get(name) ??
+    (/^(?:local-)?time(?:stamp)?-(?:millis|micros)$/.test(avroType ?? '') ? avroType : undefined)
+  )
+}
+
+/** The name of the first field with such a number. */
+export function findTimeField(root: Schema): string | undefined {
+  const seen = new Set<Schema['fields']>()
+  const find = (name: string, schema: Schema | null | undefined): string | undefined => {
+    if (!schema || seen.has(schema.fields)) return undefined
+    if (timeType(schema) !== undefined) return name
+    if (schema.fields === undefined) return find(name, schema.values)
+
+    seen.add(schema.fields)
+    return schema.fields.map((field) => find(field.name, field.schema)).find((found) => found !== undefined)
+  }
+  return find('value', root)
+}

@@ -1,0 +1,157 @@
+// Finds the values that their column would not give back. PostgreSQL reads a parameter as the type of its column, and so turns `01067`
+// into 1067, rounds a decimal, and cuts the time off a timestamp, all without an error.
+//
+// The remedy is a wider type. It also holds the older values, because their records are delivered again after a failure.
+
+import { type ConnectValue, Decimal, formatFloat, isObject, ownField, type Schema } from '@odradek/connect'
+import { quoteName } from '../database.ts'
+import { sqlColumnType, type Target } from './sink-types.ts'
+
+/** The names that the converters give to the structs for Avro's unions, Protobuf's oneofs and JSON Schema's oneOf. */
+const CHOICE = /^io\.confluent\.connect\.(?:avro\.Union$|protobuf\.Union\.|json\.OneOf$)/
+const PLAIN_NUMBER = /^(?:-?(?:0|[1-9]\d*)(?:\.\d+)?|NaN|NAN|-?Infinity)$/
+const NUMBERS = new Set(['smallint', 'integer', 'bigint', 'numeric', 'real', 'double precision'])
+const INTEGER_BITS: Readonly<Record<string, number>> = { int2: 16, int4: 32, int8: 64 }
+const DAY = /^\d{4,}-\d\d-\d\d(?:[T ]00:00(?::00(?:\.0+)?)?(?:Z|\+00(?::?00)?)?)?(?: BC)?$|^-?infinity$/
+const INSTANT = /^\d{4,}-\d\d-\d\d(?:[T ]|$| BC)|^-?infinity$/
+const OFFSET = /:\d\d(?:\.\d+)? ?[+-](?!00(?::?00)?(?: BC)?$)\d/
+const CLOCK = /^\d\d?:\d\d/
+const UUID = /^\{?(?:[0-9a-f]{4}-?){8}\}?$/i
+/** The names in the catalog for those that `sqlColumnType` spells otherwise. */
+const CATALOG_NAMES: Readonly<Record<string, RegExp>> = {
+  smallint: /^int2$/,
+  integer: /^int4$/,
+  bigint: /^int8$/,
+  real: /^float4$/,
+  'double precision': /^float8$/,
+  boolean: /^bool$/,
+  jsonb: /^jsonb?$/,
+  varbit: /^(?:var)?bit$/,
+  text: /^(?:text|varchar|bpchar)$/
+}
+
+export interface Typed {
+  readonly schema: Schema | null
+  readonly value: ConnectValue
+}
+
+const isJson = ({ type }: Target): boolean => type === 'json' || type === 'jsonb'
+
+export function hasType(column: Target, sqlType: string): boolean {
+  const element = sqlType.replace('[]', '')
+  const isSame = CATALOG_NAMES[element]?.test(column.type) ?? column.type === element
+  return isSame && column.isArray === sqlType.endsWith('[]')
+}
+
+/** The form of a value for a column that was made for another type of its field. */
+export function adapt({ schema, value }: Typed, column: Target): Typed {
+  if (CHOICE.test(schema?.name ?? '') && isObject(value) && !isJson(column)) {
+    const chosen = schema?.fields?.find(({ name }) => ownField(value, name) !== null)
+    if (chosen === undefined) return { schema, value: null }
+    if (chosen.schema.type !== 'STRUCT') return adapt({ schema: chosen.schema, value: value[chosen.name] }, column)
+  }
+
+  if (column.isArray && Array.isArray(value) && column.type === 'bytea' && schema?.values?.type === 'STRING')
+    return { schema, value: value.map((item) => adapt({ schema, value: item }, { ...column, isArray: false }).value) }
+  if (column.isArray) return { schema, value }
+
+  const whole = value instanceof Decimal && column.type in INTEGER_BITS ? value.toWhole() : undefined
+  if (whole !== undefined) return { schema, value: whole }
+  if (typeof value !== 'string') return { schema, value }
+  if (column.type === 'bytea' && schema !== null) return { schema: null, value: Buffer.from(value) }
+
+  const isText = isJson(column) && schema?.name !== 'io.debezium.data.Json' && !isDocument(value)
+  return { schema, value: isText ? JSON.stringify(value) : value }
+}
+
+function isDocument(text: string): boolean {
+  try {
+    return /^\s*[[{]/.test(text) && JSON.parse(text) !== undefined
+  } catch {
+    return false
+  }
+}
+
+/** Undefined if the column gives the value back. `format` is the text of the parameter for a value or an item. */
+export function findWiderType(given: Typed, column: Target, format: (item: Typed) => string): string | undefined {
+  const { schema, value } = given
+  if (value === null) return undefined
+  if (column.isArray) {
+    if (!Array.isArray(value)) return typeof value === 'string' && value.startsWith('{') ? undefined : 'text'
+    for (const item of value.flat(Number.POSITIVE_INFINITY)) {
+      const wider = findWiderType(
+        { schema: schema?.values ?? null, value: item },
+        { ...column, isArray: false },
+        format
+      )
+      if (wider !== undefined) return `${wider}[]`
+    }
+    return undefined
+  }
+
+  if (isJson(column)) return undefined
+  if (CHOICE.test(schema?.name ?? '')) return 'jsonb'
+  const type = sqlColumnType(schema, value)
+  if (column.category === 'S') return type === 'bytea' ? 'bytea' : undefined
+  if (column.type === 'bool') return /^(?:true|false|0|1)$/.test(format(given)) ? undefined : 'text'
+  if (column.type === 'uuid') return UUID.test(format(given)) ? undefined : 'text'
+  if (column.category === 'D') return widerForTime(type, format(given), column)
+  if (!/^(?:int[248]|float[48]|numeric)$/.test(column.type)) return undefined
+
+  // Earlier releases have made columns of numbers for Avro's microseconds.
+  const isCount = schema?.avroType !== undefined || (type === 'interval' && typeof value !== 'string')
+  const isNumber = NUMBERS.has(type) || isCount || (type === 'text' && PLAIN_NUMBER.test(format(given)))
+  return isNumber ? widerForNumber(type, format(given), column) : 'text'
+}
+
+function widerForTime(type: string, text: string, { type: columnType, modifier }: Target): string | undefined {
+  const isClock = columnType === 'time' || columnType === 'timetz'
+  if (NUMBERS.has(type) || !(isClock ? CLOCK : INSTANT).test(text)) return 'text'
+  if (OFFSET.test(text) && !columnType.endsWith('tz')) return isClock ? 'text' : 'timestamptz'
+  if (columnType === 'date') return DAY.test(text) ? undefined : 'timestamp'
+
+  const digits = /:\d\d\.(\d*?)0*(?!\d)/.exec(text)?.[1].length ?? 0
+  if (digits > 6) return 'text'
+  return modifier >= 0 && digits > modifier ? columnType : undefined
+}
+
+function widerForNumber(type: string, text: string, { type: columnType, modifier }: Target): string | undefined {
+  const number = Decimal.parse(text)
+  const bits = INTEGER_BITS[columnType]
+  if (bits !== undefined) {
+    const whole = /^-?\d+$/.test(text) ? BigInt(text) : undefined
+    if (whole === undefined || BigInt.asIntN(64, whole) !== whole) return 'numeric'
+    return BigInt.asIntN(bits, whole) === whole ? undefined : 'bigint'
+  }
+
+  if (columnType === 'numeric') {
+    if (modifier < 0 || /^nan$/i.test(text)) return undefined
+    // The scale has 11 bits and a sign.
+    const [precision, scale] = [(modifier - 4) >> 16, ((modifier - 4) << 21) >> 21]
+    const unscaled = number && new Decimal(number.unscaled, number.scale - scale).toWhole()
+    return unscaled !== undefined && String(unscaled).replace('-', '').length <= precision ? undefined : 'numeric'
+  }
+
+  if (number === undefined || type === 'real') return undefined
+  const double = Number(text)
+  if (!isSameNumber(number, String(double))) return 'numeric'
+  const single = Math.fround(double)
+  const isShortest = type !== 'double precision' && isSameNumber(number, formatFloat(single, 32))
+  return columnType === 'float8' || single === double || isShortest ? undefined : 'double precision'
+}
+
+function isSameNumber(number: Decimal, text: string): boolean {
+  const other = Decimal.parse(text)
+  return other !== undefined && new Decimal(number.unscaled, number.scale - other.scale).toWhole() === other.unscaled
+}
+
+/** Casts between the types of numbers round, so the old values go through their text. */
+export function wideningStatement(table: string, column: string, type: string): string {
+  const name = quoteName(column)
+  const special: Readonly<Record<string, string>> = {
+    bytea: `convert_to(${name}::text, 'UTF8')`,
+    'bytea[]': `replace(${name}::text, '\\\\', '\\\\\\\\')::bytea[]`,
+    jsonb: `to_jsonb(${name})`
+  }
+  return `ALTER TABLE ${table} ALTER ${name} TYPE ${type} USING ${special[type] ?? `${name}::text::${type}`};`
+}
