@@ -98,11 +98,9 @@ test('the examples for a folder, a bucket, a catalog and Connect give their rows
   await kafka.producer().send('orders', { value: '{"item":"tea","cups":"many"}' })
   const worker = stack.use(await startWorker(WORKER, { dir: cwd, brokers }))
   const own = { 'iceberg.catalog.uri': catalog.uri, 'iceberg.control.commit.interval-ms': '200' }
-  // The guide's cluster has the three brokers that a topic of dead letters wants by default.
-  await kafka.admin().createTopics([{ name: 'orders-bad' }])
   await worker.create('lake', { ...settings(guide, 'name=lake'), ...own })
   await soon(async () => assert.deepEqual(await cups('shop.orders'), [0.5, 2, 3]))
-  await soon(async () => assert.match((await sh('odradek consume orders-bad -e')).stdout, /many/))
+  await soon(async () => assert.match((await sh('odradek consume orders-bad --from-beginning -e')).stdout, /many/))
 })
 
 postgresTest('the copy of a PostgreSQL table does what the guide says', async (database, t) => {

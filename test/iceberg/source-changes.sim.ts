@@ -104,6 +104,11 @@ test('a renamed column of the key keeps its rows', async () => {
   assert.equal(warnings, 'db.t: The column id is renamed to uid')
 })
 
+test('a delete may be the first record with the renamed key', async () => {
+  const records = [put('id', { id: 1 }), put('id', { id: 2 }), event('d', ['uid'], { uid: 1 })]
+  assert.deepEqual((await new Copy().run(records, { 'iceberg.tables.rename.id': 'uid' })).rows, [{ uid: 2 }])
+})
+
 test('each change of the columns is said once, when it happens', async () => {
   const copy = new Copy()
   const said = async (row: ConnectObject) => (await copy.run([put('id', row), put('id', row)])).warnings

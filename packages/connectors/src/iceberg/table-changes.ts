@@ -65,7 +65,7 @@ function report({ context }: Lake, name: string, notes: readonly string[]): void
 /** The schema that the table needs for the record, and for as many later ones as fit. */
 export function planTable(lake: Lake, columns: TableColumns, cause: Cause, base = columns.schema): Plan {
   const { record, change } = cause
-  if (change.action !== 'write') return { schema: base as TableSchema, notes: [] }
+  if (change.action !== 'write') return planDelete(columns, change, base as TableSchema)
 
   const sources = [{ change, row: columns.makeRow(record, change) }, ...laterRows(lake, columns, cause)]
   const rows = sources.map(({ row }) => row)
@@ -78,6 +78,18 @@ export function planTable(lake: Lake, columns: TableColumns, cause: Cause, base 
   const unused = columns.newRules.filter((path) => columns.options.rules?.has(path) && !isUsed(path))
   const warnings = unused.map((path) => `None of the next records has the field ${path}, which a setting names`)
   return { schema: keyPaths.length > 0 ? withKey(schema, keyPaths) : schema, notes: [...notes, ...warnings] }
+}
+
+/** A delete changes the table only if it is the first record with a renamed column of the key. */
+function planDelete(columns: TableColumns, change: RowChange, base: TableSchema): Plan {
+  const unchanged = { schema: base, notes: [] }
+  if (!columns.options.formerNames?.size) return unchanged
+  try {
+    return columns.plan([{ ...change, schema: change.schema && { ...change.schema, isOpen: true } }], { base })
+  } catch (error) {
+    if (error instanceof DataError) return unchanged
+    throw error
+  }
 }
 
 /** Each change of a database's table or of a key is handled at its own record, so the look ahead ends before it. */

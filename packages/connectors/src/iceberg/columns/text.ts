@@ -70,6 +70,12 @@ export function toJson({ schema, value: given }: SchemaAndValue, depth = 0): str
   if (Array.isArray(value)) return `[${itemsOf(schema, value).map(inner).join()}]`
   // The choices of a JSON Schema have no names.
   if (schema?.name === ONE_OF) return inner(chosenBranch(schema, value))
+  // The names in an object of JSON are strings, so a map with other keys is a list of pairs.
+  if (value instanceof Map && value.keys().some((key) => typeof key !== 'string')) {
+    const pair = ([key, item]: [ConnectValue, ConnectValue]) =>
+      `[${inner({ schema: schema?.keys ?? null, value: key })},${inner({ schema: schema?.values ?? null, value: item })}]`
+    return `[${Array.from(value, pair).join()}]`
+  }
   if (isObject(value) || value instanceof Map) {
     const members = membersOf(schema, value).map((member) => `${JSON.stringify(member.name)}:${inner(member)}`)
     return `{${members.join()}}`

@@ -215,6 +215,11 @@ test('a oneof keeps its column when a new one is put above it, and an empty mess
     ])
 })
 
+test('a map whose keys are no strings keeps them in JSON text', () => {
+  const schema: Schema = { type: 'MAP', keys: struct({ x: { type: 'INT32' } }), values: { type: 'STRING' } }
+  assert.deepEqual(withRules({ c: 'json' }).write(one(schema, new Map([[{ x: 1 }, 'a']]))), [{ c: '[[{"x":1},"a"]]' }])
+})
+
 test('a recursive type is JSON text from where it repeats', () => {
   const record = avro(
     [
