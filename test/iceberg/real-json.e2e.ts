@@ -14,7 +14,9 @@ const readJson = (path: string) => JSON.parse(readFileSync(path, 'utf8'))
 
 const SETS: Record<string, (modules: string) => unknown[]> = {
   github: (modules) =>
-    readJson(join(modules, '@octokit/webhooks-examples/api.github.com/index.json')).flatMap(({ examples }) => examples),
+    readJson(join(modules, '@octokit/webhooks-examples/api.github.com/index.json')).flatMap(
+      ({ examples }: { examples: unknown[] }) => examples
+    ),
   aws: (modules) => globSync(join(modules, '@serverless/event-mocks/dist/events/aws/*.json')).sort().map(readJson),
   earthquakes: (modules) => readJson(join(modules, 'vega-datasets/data/earthquakes.json')).features
 }
