@@ -29,7 +29,7 @@ export { PeerConnection, type PeerConnectionOptions } from './peer-connection.ts
 export { printable, RateLimitedLog } from './rate-limited-log.ts'
 export type { ReleasableResponse, TimeRecorder } from './response-writer.ts'
 export { CachedToken, tokenInTime } from './sasl/cached-token.ts'
-export { gssapiMechanism, kerberosKey, NO_SECURITY_LAYER, requireKerberos } from './sasl/gssapi.ts'
+export { gssapiMechanism, kerberosKey, kerberosModules, NO_SECURITY_LAYER, requireKerberos } from './sasl/gssapi.ts'
 export { unsecuredJwt } from './sasl/jwt.ts'
 export { readTlsSettings, tokenFetcher } from './sasl/token-fetchers.ts'
 export {

@@ -36,7 +36,8 @@ test('a KDC that is away is a failed connection, and a security layer or a wrong
   ] as const) {
     const kerberos = (async (name: string): Promise<unknown> => {
       if (name === 'release' || name === 'onRefused') throw new Error('nobody awaits this')
-      return offer instanceof Error ? Promise.reject(offer) : offer
+      if (offer instanceof Error) throw offer
+      return name === 'initiate' ? { contextId: 'a', token: Buffer.of(1) } : offer
     }) as Kerberos
     const { authenticate } = gssapiMechanism({ ...world, kerberos }, {} as KerberosSettings, {
       serviceName: 'kafka',
@@ -66,7 +67,7 @@ test('options with which no login can succeed are refused', () => {
 })
 
 test('a broker may still refuse the last message of an exchange', async () => {
-  const kerberos = async (name: string) => Buffer.of(name === 'wrap' ? 9 : 1, 0, 0, 0)
+  const kerberos = async (name: string) => name === 'initiate' ? { contextId: 'a', token: Buffer.of(1) } : Buffer.of(name === 'wrap' ? 9 : 1, 0, 0, 0)
   const { authenticate } = gssapiMechanism({ kerberos } as never, {} as KerberosSettings, {
     serviceName: 'kafka',
     useKeyTab: 'true',
@@ -74,4 +75,17 @@ test('a broker may still refuse the last message of an exchange', async () => {
   })
   const send = async (bytes: Buffer) => (bytes?.[0] === 9 ? assert.fail('refused') : bytes)
   await assert.rejects(authenticate({ host: 'b', port: 1, send }), /refused/)
+})
+
+test('an empty response to the ticket gets one empty message, as Redpanda needs', async () => {
+  const kerberos = async (name: string, _: unknown, bytes: Buffer) =>
+    name === 'initiate' ? { contextId: 'a', token: Buffer.of(7) } : bytes
+  const options = { serviceName: 'kafka', useTicketCache: 'true' }
+  const { authenticate } = gssapiMechanism({ kerberos } as never, {} as KerberosSettings, options)
+  const responses = [Buffer.of(), Buffer.of(1, 0, 0, 0), Buffer.of()]
+  const sent: number[][] = []
+  await authenticate({ host: 'b', port: 1, send: async (bytes) => responses[sent.push([...bytes]) - 1] })
+  assert.deepEqual(sent, [[7], [], [1, 0, 0, 0]])
+  const endless = authenticate({ host: 'b', port: 1, send: async () => Buffer.of() })
+  await assert.rejects(endless, { code: 'SASL_AUTHENTICATION_FAILED' })
 })

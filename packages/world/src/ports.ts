@@ -54,8 +54,12 @@ export interface FileStat {
   isDirectory: boolean
   /** ms since the epoch */
   mtimeMs: number
-  /** A copy of a file has another one. Only the disks of a machine have them. */
+  /** A copy of a file has another one, and a new file may get that of a deleted one. Simulated disks have none. */
   inode?: number
+  /** When the file was created. Where the file system does not know it, this is 0 or the time of the last change. */
+  birthtimeMs?: number
+  /** True for a pipe, a socket or a device. */
+  isSpecial?: boolean
 }
 
 /**
@@ -451,6 +455,8 @@ export interface World {
   readonly heartbeatThread?: HeartbeatThread
   /** A simulation has none. */
   readonly kerberos?: Kerberos
+  /** Java's property `sun.security.krb5.principal`, which replaces the principal of each login module. */
+  readonly kerberosPrincipal?: string | undefined
   readonly logger: Logger
   /**
    * Stops the node after an internal error or a failure that makes it unsafe to continue. The caller returns immediately and does nothing

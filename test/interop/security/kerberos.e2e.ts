@@ -120,6 +120,7 @@ test('Kerberos', { timeout: 400_000 }, async (t) => {
 
   await t.test('rules give the names that the classes of Apache Kafka give', compareRules)
   await t.test("Java's tools, kcat and our commands log in, with and without TLS", () => useTools(broker, tlsPort))
+  await t.test("our commands take the files and properties that Java's take", (t) => useJavaFiles(t, broker))
   await t.test('an old client sends its tokens without requests', () => sendBareTokens(broker))
   await t.test('an old sarama sends no handshake either', () => sendBareTokens(broker, { hasHandshake: false }))
   await testRefusals(t, broker)
@@ -166,6 +167,40 @@ async function compareRules(): Promise<void> {
       ({ code }) => (code === 'PRINCIPAL_RULES_INVALID' ? 'invalid' : 'refused')
     )
     assert.equal(ours, theirs[index], `${text}: ${ours} and ${theirs[index]}`)
+  }
+}
+
+async function useJavaFiles(t: TestContext, broker: BrokerProcess): Promise<void> {
+  const config = readFileSync(kdc.config, 'utf8')
+  const twoHosts = config.replace('kdc = ', `kdc = 127.0.0.1:${await freePort()} `)
+  const noCache = (flag: string) =>
+    `com.sun.security.auth.module.Krb5LoginModule ${flag} useTicketCache=true ticketCache="${kdc.dir}/none" doNotPrompt=true;`
+  const rows: Record<string, { config?: string; section?: string; property?: string; isRefused?: boolean }> = {
+    'an indented krb5.conf': { config: config.replace(/^/gm, '  ') },
+    'two hosts in one line': { config: twoHosts },
+    'two hosts in an included file': { config: `include ${write('included.conf', twoHosts)}\n` },
+    'a sufficient cache before a keytab': { section: noCache('sufficient') + jaas('alice') },
+    'a required cache before a keytab': { section: noCache('required') + jaas('alice'), isRefused: true },
+    'the module of another mechanism': {
+      section: `org.apache.kafka.common.security.plain.PlainLoginModule required username="a" password="b"; ${jaas('alice')}`
+    },
+    'the principal as a property': { section: jaas('alice').replace(/principal="\w+"/, ''), property: 'alice' },
+    'a property that replaces the principal': { section: jaas('bob', keytab('alice')), property: 'alice' }
+  }
+  const client = write('plain.properties', 'security.protocol=SASL_PLAINTEXT\nsasl.kerberos.service.name=kafka\n')
+  const args = ['--bootstrap-server', `localhost:${broker.port}`, '--command-config', client, '--list']
+  for (const [name, row] of Object.entries(rows)) {
+    await t.test(name, async () => {
+      const KAFKA_OPTS = [
+        krb5Option(write('other.conf', row.config ?? config)),
+        `-Djava.security.auth.login.config=${write('other.jaas', `KafkaClient { ${row.section ?? jaas('alice')} };`)}`,
+        ...(row.property ? [`-Dsun.security.krb5.principal=${row.property}`] : [])
+      ].join(' ')
+      const command = join(repositoryRoot, 'bin/kafka-topics')
+      const { exitCode, stdout, stderr } = await runProcess(command, args, { env: { KAFKA_OPTS }, timeoutMs: 60_000 })
+      assert.equal(exitCode, row.isRefused ? 1 : 0, stdout + stderr)
+      assert.match(stdout + stderr, row.isRefused ? /has no valid ticket/ : /^SASL_PLAINTEXT$/m)
+    })
   }
 }
 

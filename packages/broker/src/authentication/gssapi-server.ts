@@ -3,7 +3,7 @@
 import { errorText, OdradekError } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import { type JaasEntry, kerberosNamer, parseJaasSection, type SaslProof, type SaslServer } from '@odradek/security'
-import { kerberosKey, NO_SECURITY_LAYER, printable, requireKerberos } from '@odradek/transport'
+import { kerberosKey, kerberosModules, NO_SECURITY_LAYER, printable, requireKerberos } from '@odradek/transport'
 import type { Kerberos, KerberosKey, World } from '@odradek/world'
 
 export const GSSAPI = 'GSSAPI'
@@ -18,11 +18,14 @@ export interface KerberosListener {
 }
 
 /** Throws CONFIG_INVALID. `setting` is the one that has selected GSSAPI, perhaps only by its default. */
-export function kerberosOptions(config: BrokerConfig, listenerName: string, setting: string): JaasEntry['options'] {
-  const entry = parseJaasSection(config.jaasConfig(listenerName, GSSAPI) ?? '').find(
-    ({ module }) => module === 'kerberos'
-  )
-  if (entry !== undefined) return entry.options
+export function kerberosOptions(
+  world: World,
+  config: BrokerConfig,
+  listenerName: string,
+  setting: string
+): JaasEntry['options'][] {
+  const modules = kerberosModules(world, parseJaasSection(config.jaasConfig(listenerName, GSSAPI) ?? ''))
+  if (modules.length > 0) return modules
   const key = `listener.name.${listenerName.toLowerCase()}.gssapi.sasl.jaas.config`
   throw new OdradekError(
     'CONFIG_INVALID',
@@ -32,9 +35,10 @@ export function kerberosOptions(config: BrokerConfig, listenerName: string, sett
 }
 
 /** Throws an OdradekError when no client could log in. */
-export function readKerberosListener(config: BrokerConfig, listenerName: string): KerberosListener {
-  const key = kerberosKey(kerberosOptions(config, listenerName, 'sasl.enabled.mechanisms'))
-  if (key.keytab === undefined)
+export function readKerberosListener(world: World, config: BrokerConfig, listenerName: string): KerberosListener {
+  const keys = kerberosOptions(world, config, listenerName, 'sasl.enabled.mechanisms').map(kerberosKey)
+  const key = keys.find(({ keytab }) => keytab !== undefined)
+  if (key === undefined)
     throw new OdradekError('CONFIG_INVALID', `Listener ${listenerName}: Krb5LoginModule needs useKeyTab=true`)
   return { key, namer: kerberosNamer(config.getForListener(listenerName, 'sasl.kerberos.principal.to.local.rules')) }
 }

@@ -67,7 +67,7 @@ export class ListenerSecurity {
     const { dynamic } = this.#config
     const known = this.#kerberos.get(listenerName)
     if (known?.dynamic === dynamic) return known
-    const listener = { ...readKerberosListener(this.#config, listenerName), dynamic }
+    const listener = { ...readKerberosListener(this.#world, this.#config, listenerName), dynamic }
     this.#kerberos.set(listenerName, listener)
     return listener
   }
@@ -133,7 +133,7 @@ const hasKerberos = (config: BrokerConfig, { listenerName, securityProtocol }: E
   securityProtocol.startsWith('SASL') && config.getForListener(listenerName, 'sasl.enabled.mechanisms').includes(GSSAPI)
 
 async function checkKeytab(world: World, config: BrokerConfig, listenerName: string): Promise<void> {
-  const { key } = readKerberosListener(config, listenerName)
+  const { key } = readKerberosListener(world, config, listenerName)
   await requireKerberos(world)('checkKey', key)
 }
 

@@ -116,7 +116,11 @@ function kerberosLogin(world: World, config: BrokerConfig, listenerName: string)
     'sasl.kerberos.ticket.renew.window.factor': get('sasl.kerberos.ticket.renew.window.factor')
   }
   const peers = config.controllerListenerNames.includes(listenerName) ? 'controller' : 'inter.broker'
-  return gssapiMechanism(world, settings, kerberosOptions(config, listenerName, `sasl.mechanism.${peers}.protocol`))
+  return gssapiMechanism(
+    world,
+    settings,
+    ...kerberosOptions(world, config, listenerName, `sasl.mechanism.${peers}.protocol`)
+  )
 }
 
 function tokenLogin(

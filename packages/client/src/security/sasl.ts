@@ -13,6 +13,7 @@ import {
   type CustomSaslMechanism,
   gssapiMechanism,
   type JaasEntry,
+  kerberosModules,
   type OAuthToken,
   oauthBearerMechanism,
   parseJaasConfig,
@@ -87,8 +88,9 @@ export function saslMechanism(
     if (settings[name] !== null && settings[name] !== ownHandler)
       throw invalidConfig(`${name} names a Java class: remove it`)
   if (mechanism === 'GSSAPI' && settings['sasl.jaas.config'] === null) return kerberosFromFile(world, settings)
-  const entry = jaasEntry(settings, mechanism)
-  if (mechanism === 'GSSAPI') return kerberosMechanism(world, settings, entry.options)
+  const entries = jaasEntries(settings, mechanism)
+  if (mechanism === 'GSSAPI') return kerberosMechanism(world, settings, ...kerberosModules(world, entries))
+  const [entry] = entries
   if (mechanism === 'AWS_MSK_IAM') return iamMechanism(world, entry.options)
   if (usesIamToken) return iamOAuthMechanism(world, entry.options)
   if (mechanism === 'OAUTHBEARER') {
@@ -100,9 +102,13 @@ export function saslMechanism(
   return passwordMechanism(world, mechanism, { username, password, isToken: tokenauth?.toLowerCase() === 'true' })
 }
 
-function kerberosMechanism(world: World, settings: SaslSettings, options: JaasEntry['options']): CustomSaslMechanism {
+function kerberosMechanism(
+  world: World,
+  settings: SaslSettings,
+  ...options: JaasEntry['options'][]
+): CustomSaslMechanism {
   try {
-    return gssapiMechanism(world, settings, options)
+    return gssapiMechanism(world, settings, ...options)
   } catch (error) {
     throw invalidConfig((error as Error).message)
   }
@@ -121,9 +127,9 @@ function kerberosFromFile(world: World, settings: SaslSettings): CustomSaslMecha
     try {
       const text = expandJaasFile((await world.disk.readFile(path)).toString(), env)
       const section = jaasSection(text, 'KafkaClient')
-      const entry = parseJaasSection(section ?? '').find(({ module }) => module === 'kerberos')
-      if (entry === undefined) throw new Error('it has no section KafkaClient with a Krb5LoginModule')
-      return gssapiMechanism(world, settings, entry.options)
+      const options = kerberosModules(world, parseJaasSection(section ?? ''))
+      if (options.length === 0) throw new Error('it has no section KafkaClient with a Krb5LoginModule')
+      return gssapiMechanism(world, settings, ...options)
     } catch (cause) {
       throw new OdradekError('SASL_LOGIN_FAILED', `No login with the JAAS file ${path}: ${errorText(cause)}`, { cause })
     }
@@ -212,18 +218,32 @@ function knownMechanism(name: string): Mechanism {
   throw invalidConfig(`sasl.mechanism=${name} is not supported: use one of ${Object.keys(modules).join(', ')}`)
 }
 
-function jaasEntry(settings: SaslSettings, mechanism: Mechanism): JaasEntry {
+/** The modules of the mechanism. The commands pass on the section of a JAAS file, which may have those of others too. */
+function jaasEntries(settings: SaslSettings, mechanism: Mechanism): JaasEntry[] {
   const text = settings['sasl.jaas.config']
   if (text === null) {
     if (mechanism === 'OAUTHBEARER' && settings['sasl.oauthbearer.token.endpoint.url'] !== null)
-      return { module: 'oauthbearer', options: {} }
+      return [{ module: 'oauthbearer', options: {} }]
     throw invalidConfig('sasl.jaas.config is missing: set it to the credentials (or set `sasl` in code)')
   }
   try {
+    const section = parseSectionOrNothing(text)
+    const own = section.filter(({ module }) => module === modules[mechanism])
+    if (section.length > 1 && (own.length === 1 || (own.length > 1 && mechanism === 'GSSAPI'))) return own
+
     const entry = parseJaasConfig(text)
-    if (entry.module === modules[mechanism]) return entry
+    if (entry.module === modules[mechanism]) return [entry]
   } catch (error) {
     throw invalidConfig(toKafkaError(error).message)
   }
   throw invalidConfig(`The login module of sasl.jaas.config does not support ${mechanism}`)
+}
+
+/** The parser of a single module has the better message for a text that is neither. */
+function parseSectionOrNothing(text: string): JaasEntry[] {
+  try {
+    return parseJaasSection(text)
+  } catch {
+    return []
+  }
 }

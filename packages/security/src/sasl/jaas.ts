@@ -6,6 +6,8 @@ export interface JaasEntry {
   /** PlainLoginModule, ScramLoginModule, OAuthBearerLoginModule, Krb5LoginModule or AWS's IAMLoginModule. */
   readonly module: 'plain' | 'scram' | 'oauthbearer' | 'kerberos' | 'aws-msk-iam'
   readonly options: Readonly<Record<string, string>>
+  /** In a section, the module is `sufficient` or `optional`: after its failure the next one is tried. */
+  readonly mayFail?: true
 }
 
 const modules: Readonly<Record<string, JaasEntry['module']>> = {
@@ -40,7 +42,8 @@ export function parseJaasSection(text: string): JaasEntry[] {
     const [className, ...rest] = tokens.splice(0, tokens.indexOf(END) + 1).slice(0, -1)
     const module = loginModule(className)
     const options = parseOptions(rest)
-    if (module !== undefined) entries.push({ module, options })
+    const mayFail = /^(sufficient|optional)$/i.test(String(rest[0]))
+    if (module !== undefined) entries.push({ module, options, ...(mayFail && { mayFail }) })
   }
   return entries
 }

@@ -148,7 +148,7 @@ function loginModule(section: string, mechanism: string): string {
   const own = entries.filter((entry) => entry.module === kind)
   const entry =
     kind === 'oauthbearer' || kind === 'kerberos'
-      ? own[0]
+      ? (own.find(({ options }) => options.useKeyTab?.toLowerCase() === 'true') ?? own[0])
       : [...own, ...entries].find(({ options }) => 'username' in options)
   const options = Object.entries(entry?.options ?? {}).filter(([key]) => !key.startsWith('user_'))
   const texts = options.map(([key, value]) => ` ${key}="${String(value).replace(/["\\]/g, '\\$&')}"`)

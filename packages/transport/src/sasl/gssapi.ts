@@ -3,7 +3,7 @@
 import { OdradekError } from '@odradek/base'
 import type { AdminSettings } from '@odradek/config'
 import { authenticationFailed, type JaasEntry } from '@odradek/security'
-import type { Kerberos, KerberosKey, KerberosLogin, World } from '@odradek/world'
+import type { Kerberos, KerberosContext, KerberosKey, KerberosLogin, World } from '@odradek/world'
 import type { CustomSaslMechanism, SaslConversation } from '../client-security.ts'
 
 type Options = JaasEntry['options']
@@ -30,12 +30,42 @@ export function kerberosKey({ useKeyTab, keyTab, principal }: Options): Kerberos
   return { principal, keytab: isOn(useKeyTab) ? withoutScheme(keyTab) : undefined }
 }
 
-/** Throws CONFIG_INVALID. */
-export function gssapiMechanism(world: World, settings: KerberosSettings, options: Options): CustomSaslMechanism {
+/** The options of the Kerberos modules in a section, in the order in which Java would try them. */
+export function kerberosModules({ kerberosPrincipal }: World, entries: readonly JaasEntry[]): Options[] {
+  const own = entries.filter(({ module }) => module === 'kerberos')
+  const tried = own.slice(0, own.findIndex(({ mayFail }) => !mayFail) + 1 || own.length)
+  return tried.map(({ options }) => (kerberosPrincipal ? { ...options, principal: kerberosPrincipal } : options))
+}
+
+/** The first module that gets a ticket logs in. Throws CONFIG_INVALID. */
+export function gssapiMechanism(world: World, settings: KerberosSettings, ...modules: Options[]): CustomSaslMechanism {
+  const service = serviceName(settings, modules.find((options) => 'serviceName' in options) ?? {})
+  const logins = modules.map((options) => kerberosLogin(settings, options))
+  const kerberos = requireKerberos(world)
+  return {
+    name: 'GSSAPI',
+    authenticate: (conversation) =>
+      exchange(kerberos, logins, service, conversation).catch((cause: OdradekError) => {
+        const { code, message, retriable } = cause
+        if (code === 'SASL_AUTHENTICATION_FAILED')
+          for (const login of logins) kerberos('onRefused', login).catch(() => {})
+        if (code !== 'KERBEROS_FAILED') throw cause
+        // A KDC that is away must not fail the records of a producer.
+        if (retriable) throw new OdradekError('CONNECTION_FAILED', message, { cause, retriable })
+        throw new OdradekError('SASL_LOGIN_FAILED', message, { cause })
+      })
+  }
+}
+
+function serviceName(settings: KerberosSettings, options: Options): string {
   const service = settings['sasl.kerberos.service.name'] ?? options.serviceName
   if (!service) throw invalid('sasl.kerberos.service.name is missing: set it to the name of the brokers, often kafka')
   if (service !== (options.serviceName ?? service))
     throw invalid(`sasl.kerberos.service.name is ${service}, but Krb5LoginModule has ${options.serviceName}`)
+  return service
+}
+
+function kerberosLogin(settings: KerberosSettings, options: Options): KerberosLogin {
   // As in Java, a ticket cache names its own principal, and a keytab without one is not used.
   const isCacheOnly = isOn(options.useTicketCache) && options.principal === undefined
   const login: KerberosLogin = {
@@ -47,26 +77,37 @@ export function gssapiMechanism(world: World, settings: KerberosSettings, option
   }
   if ((login.keytab ?? login.ticketCache) === undefined)
     throw invalid('Krb5LoginModule needs useKeyTab=true or useTicketCache=true')
-  const kerberos = requireKerberos(world)
-  return {
-    name: 'GSSAPI',
-    authenticate: (conversation) =>
-      exchange(kerberos, login, service, conversation).catch((cause: OdradekError) => {
-        const { code, message, retriable } = cause
-        if (code === 'SASL_AUTHENTICATION_FAILED') kerberos('onRefused', login).catch(() => {})
-        if (code !== 'KERBEROS_FAILED') throw cause
-        // A KDC that is away must not fail the records of a producer.
-        if (retriable) throw new OdradekError('CONNECTION_FAILED', message, { cause, retriable })
-        throw new OdradekError('SASL_LOGIN_FAILED', message, { cause })
-      })
+  return login
+}
+
+async function initiate(
+  kerberos: Kerberos,
+  [login, ...others]: readonly KerberosLogin[],
+  target: { service: string; host: string }
+): Promise<KerberosContext> {
+  try {
+    return await kerberos('initiate', login, target)
+  } catch (error) {
+    // A KDC that is away for a moment must not change who logs in.
+    if (others.length === 0 || (error as OdradekError).retriable) throw error
+    return initiate(kerberos, others, target)
   }
 }
 
-async function exchange(kerberos: Kerberos, login: KerberosLogin, service: string, { host, send }: SaslConversation) {
-  const { contextId, token } = await kerberos('initiate', login, { service, host })
+async function exchange(
+  kerberos: Kerberos,
+  logins: readonly KerberosLogin[],
+  service: string,
+  { host, send }: SaslConversation
+) {
+  const { contextId, token } = await initiate(kerberos, logins, { service, host })
   try {
+    // Redpanda responds to the ticket with an empty token, and to an empty one with its offer.
+    const response = await send(token)
+    const wrappedOffer = response.length === 0 ? await send(Buffer.alloc(0)) : response
+
     // Only a broker that could read the ticket can sign its offer.
-    const offer = await kerberos('unwrap', contextId, await send(token))
+    const offer = await kerberos('unwrap', contextId, wrappedOffer)
     if (offer.length !== 4 || (offer[0] & NO_SECURITY_LAYER) === 0)
       throw authenticationFailed(`${host} demands a security layer of GSSAPI`)
     await send(await kerberos('wrap', contextId, Buffer.of(NO_SECURITY_LAYER, 0, 0, 0)))

@@ -1,19 +1,15 @@
 // Chooses the proxy for a URL. Java's system properties come first. HTTP_PROXY, HTTPS_PROXY and NO_PROXY apply only when Node's own
 // switch for them is on, because many machines have them set for other programs.
 import { BlockList, isIP } from 'node:net'
+import { environmentProperties } from './java-properties.ts'
 
 export type Environment = Readonly<Record<string, string | undefined>>
 
 const JAVA_DEFAULT_EXCEPTIONS = 'localhost|127.*|[::1]|0.0.0.0|[::0]'
 
-export function javaProperties(options: string): ReadonlyMap<string, string> {
-  const found = options.matchAll(/(?:^|\s)["']?-D([\w.]+)=("[^"]*"(?!\S)|\S*)/g)
-  return new Map(Array.from(found, ([, name, value]) => [name, value.replace(/^["']|["']$/g, '')]))
-}
-
 /** Undefined for a direct connection. Throws for a proxy that is not supported. */
 export function findProxy(url: URL, env: Environment): URL | undefined {
-  const properties = javaProperties(`${env.JAVA_TOOL_OPTIONS ?? ''} ${env.KAFKA_OPTS ?? ''}`)
+  const properties = environmentProperties(env)
   const scheme = url.protocol.slice(0, -1)
   if (properties.get(`${scheme}.proxyHost`)) return javaProxy(url, scheme, properties)
   if (env.NODE_USE_ENV_PROXY !== '1' && !/(^|\s)--use-env-proxy\b/.test(env.NODE_OPTIONS ?? '')) return undefined

@@ -8,6 +8,7 @@ import { nodeClock, nodeRandom, nodeScheduler, nodeTimers } from './clock.ts'
 import { NodeCodecThreads } from './codec-threads.ts'
 import { createNodeDisk } from './disk.ts'
 import { NodeHeartbeatThread } from './heartbeat-thread.ts'
+import { environmentProperties } from './java-properties.ts'
 import type { KerberosProcess } from './kerberos/kerberos-process.ts'
 import { createNodeLogger } from './logger.ts'
 import type { LoopWatch } from './loop-watch.ts'
@@ -69,6 +70,7 @@ export function createNodeWorld(options: NodeWorldOptions = {}): World {
     network: createNodeNetwork(logger),
     codecThreads,
     kerberos,
+    kerberosPrincipal: environmentProperties(process.env).get('sun.security.krb5.principal'),
     // The thread knows only the machine's time.
     heartbeatThread: options.clock === undefined ? heartbeatThread : undefined,
     logger,
@@ -88,8 +90,8 @@ export async function processTrust(): Promise<{ ca: string[]; allowPartialTrustC
 }
 
 /** A disk in memory without faults, bounded by `maxBytes`; several nodes may share one as they may share a real one. */
-export function createMemoryDisk(options: MemoryDiskOptions = {}): MemoryDisk {
-  return new MemoryDisk({ ...options, now: nodeClock.now })
+export function createMemoryDisk(options: MemoryDiskOptions = {}, now = nodeClock.now): MemoryDisk {
+  return new MemoryDisk({ ...options, now })
 }
 export { interfaceAddresses } from './dns.ts'
 export { plainAddress } from './socket.ts'

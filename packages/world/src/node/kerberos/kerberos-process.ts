@@ -3,7 +3,7 @@
 import type { ChildProcess } from 'node:child_process'
 import { errorText, OdradekError } from '@odradek/base'
 import type { KerberosCalls } from '../../kerberos.ts'
-import { javaProperties } from '../http-proxy.ts'
+import { environmentProperties } from '../java-properties.ts'
 
 export interface KerberosRequest {
   readonly id: number
@@ -81,7 +81,7 @@ export class KerberosProcess {
 function environment(): NodeJS.ProcessEnv {
   // The debugger and the preloaded modules of an application are not for this process.
   const { NODE_OPTIONS: _, ...env } = process.env
-  const properties = javaProperties(`${env.JAVA_TOOL_OPTIONS ?? ''} ${env.KAFKA_OPTS ?? ''}`)
+  const properties = environmentProperties(env)
   if (properties.has('java.security.krb5.kdc'))
     throw failed('-Djava.security.krb5.kdc is not supported: name the realm and its KDC in krb5.conf')
   // Each call that waits for a KDC takes a thread.

@@ -1,6 +1,7 @@
 // The child process of kerberos-process.ts.
 import { accessSync, constants } from 'node:fs'
 import { errorText } from '@odradek/base'
+import { ConfigFiles } from './config-files.ts'
 import { Contexts } from './contexts.ts'
 import type { KerberosRequest, KerberosResponse } from './kerberos-process.ts'
 import { KerberosError } from './library.ts'
@@ -26,9 +27,21 @@ function open(): Contexts {
 }
 
 let contexts: Contexts | undefined
+const configFiles = new ConfigFiles()
+const configPaths = process.env.KRB5_CONFIG || '/etc/krb5.conf'
+
+/** The library reads a changed file again, so its copy must follow it. */
+function updateConfig(): void {
+  const paths = configPaths
+    .split(':')
+    .map((path) => configFiles.readablePath(path))
+    .join(':')
+  if (paths !== (process.env.KRB5_CONFIG || configPaths)) process.env.KRB5_CONFIG = paths
+}
 
 async function respond({ id, name, values }: KerberosRequest): Promise<KerberosResponse> {
   try {
+    if (contexts === undefined || name === 'initiate' || name === 'accept') updateConfig()
     contexts ??= open()
     return { id, value: await Reflect.apply(contexts[name], contexts, values) }
   } catch (error) {
@@ -38,6 +51,12 @@ async function respond({ id, name, values }: KerberosRequest): Promise<KerberosR
 
 process.on('message', async (request: KerberosRequest) => process.send?.(await respond(request), () => {}))
 // An exit would wait for the threads that wait for a KDC.
-process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'))
+process.on('disconnect', () => {
+  try {
+    configFiles.removeCopies()
+  } finally {
+    process.kill(process.pid, 'SIGKILL')
+  }
+})
 // These reach all processes of a terminal or a service, and a node still logs in to others while it shuts down.
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => {})

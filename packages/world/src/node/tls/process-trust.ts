@@ -4,7 +4,7 @@ import { readFileSync, statSync } from 'node:fs'
 import * as tls from 'node:tls'
 import { errorText, isError } from '@odradek/base'
 import { readKeyStore, storeInvalid, toPem } from '@odradek/base/key-stores'
-import { javaProperties } from '../http-proxy.ts'
+import { javaProperties } from '../java-properties.ts'
 
 /** The key derivation of a store takes up to half a second, so it is read again only after a change. */
 let last: { readonly version: string; readonly authorities: readonly string[] | Error } | undefined
