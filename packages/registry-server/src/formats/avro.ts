@@ -3,6 +3,7 @@ import {
   AvroModel,
   type AvroType,
   aliases,
+  avroIdentity,
   isDefault,
   LibrarySchema,
   printAvro,
@@ -29,7 +30,7 @@ class AvroSchema extends AvroModel implements Parsed {
   }
 
   identity({ normalize }: { normalize: boolean }): string {
-    return printAvro(this.root, [], normalize ? sortKeys : undefined)
+    return avroIdentity(this.root, normalize ? sortKeys : undefined)
   }
 
   formatted(format: string): string | undefined {

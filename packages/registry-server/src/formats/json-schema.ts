@@ -30,8 +30,9 @@ class JsonSchema extends JsonSchemaModel implements Parsed {
     return JSON.stringify(normalize ? sortKeys(this.exact) : this.exact)
   }
 
-  identity(options: { normalize: boolean }): string {
-    return this.canonical(options)
+  identity({ normalize }: { normalize: boolean }): string {
+    const schema = this.comparable({ sortsSets: normalize })
+    return JSON.stringify(normalize ? sortKeys(schema) : schema)
   }
 
   formatted(): undefined {

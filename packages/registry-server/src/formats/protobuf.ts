@@ -12,7 +12,8 @@ import {
   ProtobufModel,
   packagePrefix,
   parseFile,
-  printFile
+  printFile,
+  protobufIdentity
 } from '@odradek/schema-registry/protobuf-model'
 import { type Import, Pairs, type Parsed, type Reason } from './format.ts'
 
@@ -41,8 +42,7 @@ class ProtobufSchema extends ProtobufModel implements Parsed {
 
   /** Files whose messages have other indexes are never the same. */
   identity({ normalize }: { normalize: boolean }): string {
-    const file = { ...this.file, syntax: this.file.syntax || 'proto2' }
-    return this.isPrintable ? printFile(file, { isSorted: normalize, mergesOptions: true }) : this.#text
+    return this.isPrintable ? protobufIdentity(this.file, this, { isSorted: normalize }) : this.#text
   }
 
   formatted(format: string): string | undefined {

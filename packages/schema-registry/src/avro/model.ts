@@ -3,7 +3,7 @@
 
 import { isJsonObject, type JsonObject, numberDigits } from '@odradek/base'
 import { inReference } from '../errors.ts'
-import { parseSchemaJson } from '../schema-json.ts'
+import { parseSchemaJson, withCanonicalNumbers } from '../schema-json.ts'
 import type { SchemaTexts } from '../types.ts'
 
 export interface AvroType {
@@ -110,6 +110,8 @@ interface Printing {
   readonly isKnown: (type: AvroType) => boolean
   /** Puts properties and aliases in order. */
   readonly sortKeys?: (properties: JsonObject) => JsonObject
+  /** Gives each default one spelling. */
+  readonly spellDefault?: (type: AvroType, value: unknown) => unknown
 }
 
 /** The types in `known` are printed as their names. */
@@ -118,15 +120,48 @@ export function printAvro(root: AvroType, known: Iterable<AvroType>, sortKeys?: 
   return JSON.stringify(print(root, '', { isKnown: (type) => seen.has(type) || !seen.add(type), sortKeys }))
 }
 
+/** A text that all spellings of a schema share. Libraries print their own digits for the numbers of a file. */
+export function avroIdentity(root: AvroType, sortKeys?: Printing['sortKeys']): string {
+  const seen = new Set<AvroType>()
+  return printIdentity(root, { isKnown: (type) => seen.has(type) || !seen.add(type), sortKeys })
+}
+
 /** The definition of one type, with only the names of those in it. */
 function ownText(type: AvroType): string {
   let count = 0
-  return JSON.stringify(print(type, '', { isKnown: () => count++ > 0 }))
+  return printIdentity(type, { isKnown: () => count++ > 0 })
+}
+
+/** As in Java, a number with a fraction or an exponent is a double. */
+function printIdentity(root: AvroType, printing: Printing): string {
+  const budget = { steps: 0 }
+  const json = print(root, '', { ...printing, spellDefault: (type, value) => canonicalDefault(type, value, budget) })
+  const round = (digits: string) => (/^-?\d+$/.test(digits) ? digits : String(Number(digits)))
+  return JSON.stringify(withCanonicalNumbers(json, round))
+}
+
+/** A floating-point number counts with the precision of its type, also in quotes. The entries of an object have no order. */
+function canonicalDefault(type: AvroType | undefined, value: unknown, budget: { steps: number }): unknown {
+  if (type?.kind === 'union') {
+    const branch = type.inner.find((each) => budget.steps < DEFAULT_STEPS_MAX / 2 && isDefault(each, value, budget))
+    return canonicalDefault(branch, value, budget)
+  }
+  if ((type?.kind === 'float' || type?.kind === 'double') && isDefault(type, value)) {
+    const number = Number(numberDigits(value) ?? value)
+    return { [type.kind]: Object.is(number, -0) ? '-0' : String(type.kind === 'float' ? Math.fround(number) : number) }
+  }
+  if (Array.isArray(value)) return value.map((item) => canonicalDefault(type?.inner[0], item, budget))
+  if (!isJsonObject(value)) return value
+  const fieldTypes = new Map(type?.fields.map((field) => [field.name, field.type]))
+  const keys = Object.keys(value).sort()
+  return Object.fromEntries(
+    keys.map((key) => [key, canonicalDefault(fieldTypes.get(key) ?? type?.inner[0], value[key], budget)])
+  )
 }
 
 function print(type: AvroType, namespace: string, printing: Printing): unknown {
   const { kind, properties, fullName } = type
-  const { isKnown, sortKeys } = printing
+  const { isKnown, sortKeys, spellDefault } = printing
   const others = (object: JsonObject, keys: readonly string[]): JsonObject => {
     const rest = Object.fromEntries(Object.entries(object).filter(([key]) => !keys.includes(key)))
     return sortKeys?.(rest) ?? rest
@@ -146,7 +181,7 @@ function print(type: AvroType, namespace: string, printing: Printing): unknown {
     name,
     type: print(type, space, printing),
     doc: given.doc ?? undefined,
-    default: given.default,
+    default: spellDefault && 'default' in given ? spellDefault(type, given.default) : given.default,
     order:
       String(given.order ?? '')
         .toLowerCase()

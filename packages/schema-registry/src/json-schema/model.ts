@@ -2,7 +2,7 @@
 // commands and Connect all read schemas through this file.
 import { isJsonObject, type JsonObject } from '@odradek/base'
 import metaSchema from 'ajv/dist/refs/json-schema-draft-07.json' with { type: 'json' }
-import { parseSchemaJson } from '../schema-json.ts'
+import { parseSchemaJson, withCanonicalNumbers } from '../schema-json.ts'
 import type { SchemaTexts } from '../types.ts'
 
 const BASE = 'https://schema.invalid/root/main'
@@ -46,6 +46,16 @@ export class JsonSchemaModel {
       this.#index(document, absolute(name, { base: BASE }), document)
     }
     this.#index(this.root, BASE, this.root)
+  }
+
+  /** The schema with one spelling of each number. With `sortsSets`, the names in `required` are in order too. */
+  comparable({ sortsSets }: { sortsSets: boolean }): unknown {
+    const sort = (schema: unknown): unknown => {
+      if (!isJsonObject(schema)) return schema
+      const mapped = mapSubschemas(schema, sort)
+      return Array.isArray(mapped.required) ? { ...mapped, required: mapped.required.toSorted() } : mapped
+    }
+    return withCanonicalNumbers(sortsSets ? sort(this.exact) : this.exact)
   }
 
   /** 4, 6, 7, 2019 or 2020. A reference that names no known draft has that of the root. */

@@ -28,7 +28,7 @@ type Described = Field & { defaultValue?: string; jsonName?: string }
 type Scalar = 'int64'
 
 const LENGTH_DELIMITED = 2
-const optionsMessage = (kind: string): string => `.google.protobuf.${kind}Options`
+export const optionsMessage = (kind: string): string => `.google.protobuf.${kind}Options`
 const scalarName = (field: Field) => (field.type === 'TYPE_ENUM' ? 'int32' : typeText(field)) as Scalar
 const wireType = (field: Field): number => protobufjs.types.basic[scalarName(field)] ?? LENGTH_DELIMITED
 
@@ -94,7 +94,8 @@ export function decodeFile(schema: string): { file: File; readOptions(declaratio
 
 function readLiteral(reader: protobufjs.Reader, field: Field, declarations: Declarations): string {
   if (wireType(field) === LENGTH_DELIMITED) return quote(reader.bytes())
-  const text = String(reader[scalarName(field)]()).replace('Infinity', 'inf').toLowerCase()
+  const value: unknown = reader[scalarName(field)]()
+  const text = Object.is(value, -0) ? '-0' : String(value).replace('Infinity', 'inf').toLowerCase()
   return declarations.enumValues(typeText(field)).find(({ number }) => String(number) === text)?.name ?? text
 }
 
@@ -131,13 +132,15 @@ function encodeOptions(message: string, options: Option[], declarations: Declara
   return writer.finish()
 }
 
-function parseLiteral(literal: string, field: Field, declarations: Declarations): unknown {
+/** The value of a literal for a field; undefined if it has none. */
+export function parseLiteral(literal: string, field: Field, declarations: Declarations): unknown {
   const type: string = scalarName(field)
   if (type === 'string' || type === 'bytes') return unquote(literal)
   if (wireType(field) === LENGTH_DELIMITED) return undefined
   const text = String(unquote(literal))
   if (type === 'bool') return /^(true|t|1)$/i.test(text)
-  if (type === 'float' || type === 'double') return Number(text.replace(/inf(inity)?/i, 'Infinity').replace(/f$/i, ''))
+  if (type === 'float' || type === 'double')
+    return Number(parseInteger(text) || text.replace(/inf(inity)?/i, 'Infinity').replace(/f$/i, ''))
   const whole = declarations.enumValues(typeText(field)).find(({ name }) => name === text)?.number ?? parseInteger(text)
   return whole === undefined ? undefined : (type.endsWith('64') ? String : Number)(whole)
 }

@@ -10,6 +10,7 @@ export {
   type Message,
   packagePrefix
 } from './file.ts'
+export { protobufIdentity } from './identity.ts'
 export { ProtobufModel } from './model.ts'
 export { parseFile } from './parser.ts'
 export { printFile } from './printer.ts'
