@@ -4,7 +4,7 @@ import { avroMapping } from './avro/json.ts'
 import { compileSchema } from './compiled-schema.ts'
 import { parsing } from './errors.ts'
 import { jsonSchemaMapping } from './json-schema/json.ts'
-import { type JsonMapping, type MappingOptions, printRaw } from './json-values.ts'
+import { type FoundValue, type JsonMapping, type MappingOptions, printRaw } from './json-values.ts'
 import { protobufMapping } from './protobuf/json.ts'
 import type { SchemaRegistry } from './schema-registry.ts'
 import type { ResolvedSchema } from './types.ts'
@@ -54,12 +54,19 @@ export function jsonEncoder(
   }
 }
 
+interface Decoded {
+  readonly format: string
+  readonly text: string
+  /** Only for a search, and only where the schema knows more than the text. */
+  readonly find?: (path: readonly string[]) => FoundValue[]
+}
+
 /** The function rejects with the reason why the bytes are not decoded. The subject decides the context of their id. */
 export function jsonDecoder(
   registry: SchemaRegistry,
   monotonicMs: () => number,
   options?: MappingOptions
-): (bytes: Buffer, subject?: string) => Promise<{ readonly format: string; readonly text: string }> {
+): (bytes: Buffer, subject?: string, use?: { readonly isSearched?: boolean }) => Promise<Decoded> {
   const schemas = new Lru<string, NamedMapping>(CACHED_MAX)
   const failures = new Lru<string, { readonly error: Error; readonly untilMs: number }>(CACHED_MAX)
   // Without this memory each record of a list would cost a request or a timeout.
@@ -81,11 +88,12 @@ export function jsonDecoder(
       throw error
     }
   }
-  return async (bytes, subject) => {
+  return async (bytes, subject, { isSearched } = {}) => {
     const { id, payload } = unframe(bytes)
-    const { format, print } = await load(id, subject)
+    const { format, print, find } = await load(id, subject)
     try {
-      return { format: `${format}, schema ${id}`, text: print(payload) }
+      const decoded = { format: `${format}, schema ${id}`, text: print(payload) }
+      return isSearched && find ? { ...decoded, find: (path) => find(payload, path) } : decoded
     } catch (error) {
       throw new Error(`they do not fit it: ${(error as Error).message}`)
     }

@@ -17,9 +17,23 @@ export interface MappingOptions {
   readonly keepsNames?: boolean
 }
 
+/** A part of a record that a search has named. */
+export interface FoundValue {
+  /** Its JSON. */
+  readonly shown: unknown
+  /** The steps of the path that lead further into `shown`, of which the schema says nothing. */
+  readonly rest?: readonly string[]
+  /** The number for which a text stands: that of an enum's value, a time, a decimal or a long. */
+  readonly number?: string
+  /** It has 32 bits, so a number must be rounded like it before a comparison. */
+  readonly isFloat?: boolean
+}
+
 /** The bytes are those after the schema id. Each function throws for input that does not fit. */
 export interface JsonMapping {
   print(payload: Buffer): string
+  /** The parts at a path, whose steps may be any name or number that the schema has for a field, or `*`. */
+  find?(payload: Buffer, path: readonly string[]): FoundValue[]
   encode(text: string): readonly Uint8Array[]
   /** The JSON value that a cell of a table stands for in a field. */
   readCell(field: string, cell: string): unknown
@@ -59,6 +73,9 @@ export function showScalar(value: unknown): unknown {
   if (Object.is(value, -0)) return rawJson('-0.0')
   return typeof value === 'number' && !Number.isFinite(value) ? String(value) : value
 }
+
+/** The fewest digits that give the same float of 32 bits: 0.1, and not 0.10000000149011612. */
+export const showFloat = (value: number): unknown => showScalar(Number(floatToString(value)))
 
 export function showJavaFloat(value: number, type: string): unknown {
   return Number.isFinite(value) ? rawJson((type === 'float' ? floatToString : doubleToString)(value)) : String(value)

@@ -204,7 +204,7 @@ const topicSchemas = {
     base64: optional(text),
     size: integer,
     isCut: flag,
-    decoded: optional(objectOf<Decoded>({ format: text, text })),
+    decoded: optional(objectOf<Omit<Decoded, 'find'>>({ format: text, text })),
     problem: optional(text)
   }),
   Record: objectOf<RecordView>({

@@ -2,6 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import type { ConsumerRecord } from '@odradek/client'
 import { coordinatorRecordReader, type JsonValue } from '@odradek/protocol'
+import type { FindFields } from './filter.ts'
 import { guess, isPlainText } from './guesses.ts'
 
 export interface Content {
@@ -22,6 +23,8 @@ export interface Decoded {
   readonly format: string
   /** JSON */
   readonly text: string
+  /** Finds fields by what their schema knows. Only a search has it, until it makes its preview. */
+  readonly find?: FindFields
 }
 
 export interface RecordView {
@@ -52,7 +55,11 @@ export function toContent(bytes: Uint8Array | null, bytesMax = Number.POSITIVE_I
 }
 
 /** Decodes bytes that begin as a serializer of a schema registry writes them. It rejects with the reason when it cannot. */
-export type Decoder = (bytes: Buffer, subject: string) => Promise<Decoded | undefined>
+export type Decoder = (
+  bytes: Buffer,
+  subject: string,
+  use?: { readonly isSearched?: boolean }
+) => Promise<Decoded | undefined>
 
 type AnyRecord = ConsumerRecord<unknown, unknown>
 
@@ -62,7 +69,8 @@ export const isPlain = ({ rawKey, rawValue }: Pick<AnyRecord, 'rawKey' | 'rawVal
 /** Converts the records of a topic for the pages. Only records with a schema need a promise. */
 export function createViewer(
   topic: string,
-  decoder: Decoder | undefined
+  decoder: Decoder | undefined,
+  use?: { readonly isSearched: boolean }
 ): (record: AnyRecord, bytesMax?: number) => RecordView | Promise<RecordView> {
   const read = coordinatorRecordReader(topic)
   return (record, bytesMax) => {
@@ -91,7 +99,7 @@ export function createViewer(
     ): Promise<Content | null> => {
       const content = view[part]
       if (content === null || withId === undefined) return guessed(content, bytes)
-      return await decoder(withId, `${topic}-${part}`).then(
+      return await decoder(withId, `${topic}-${part}`, use).then(
         (decoded) => ({ ...content, decoded }),
         (error: Error) => guessed(content, bytes, error.message)
       )
@@ -128,14 +136,12 @@ function guessed(content: Content | null, bytes: Buffer | null, reason = NO_REGI
 
 /** Cuts the decoded forms for a list, after a search has seen them whole. */
 export function toPreview(view: RecordView): RecordView {
-  const truncate = (content: Content | null): Content | null =>
-    content?.decoded === undefined || content.decoded.text.length <= PREVIEW_BYTES
-      ? content
-      : {
-          ...content,
-          isCut: true,
-          decoded: { ...content.decoded, text: `${content.decoded.text.slice(0, PREVIEW_BYTES)}…` }
-        }
+  const truncate = (content: Content | null): Content | null => {
+    if (content?.decoded === undefined) return content
+    const { format, text } = content.decoded
+    if (text.length <= PREVIEW_BYTES) return { ...content, decoded: { format, text } }
+    return { ...content, isCut: true, decoded: { format, text: `${text.slice(0, PREVIEW_BYTES)}…` } }
+  }
   return { ...view, key: truncate(view.key), value: truncate(view.value) }
 }
 

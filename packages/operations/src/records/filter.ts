@@ -4,10 +4,22 @@ import { fieldsAt, isExactNumber, parseExactly, parsePath } from '../exact-json.
 import { Refusal } from '../refusal.ts'
 import { parseTime, withoutSeparators } from '../typed-values.ts'
 
+interface Found {
+  /** Its JSON. */
+  readonly shown: unknown
+  /** The steps of the path that lead further into `shown`. */
+  readonly rest?: readonly string[]
+  /** The number for which a text stands, such as that of an enum's value. */
+  readonly number?: string
+  /** It has 32 bits. */
+  readonly isFloat?: boolean
+}
+export type FindFields = (path: readonly string[]) => readonly Found[]
+
 type AnyRecord = Pick<
   ConsumerRecord<unknown, unknown>,
   'partition' | 'offset' | 'timestamp' | 'rawKey' | 'rawValue' | 'headers'
->
+> & { readonly find?: Readonly<Record<'key' | 'value', FindFields | undefined>> }
 type Test = (record: AnyRecord) => boolean
 /** The JSON of a key or a value, which all conditions of a search share. */
 type Parse = (bytes: Uint8Array) => unknown
@@ -125,24 +137,23 @@ function wantedValue(field: string, text: string): string {
   return field === 'offset' ? withoutSeparators(text) : text
 }
 
-function createComparison(operator: string, wanted: string): (found: unknown) => boolean {
+function createComparison(operator: string, wanted: string): (found: Found) => boolean {
   const number = NUMBER.test(wanted) ? parseNumber(wanted) : undefined
-  const [isEquality, acceptsEqual, acceptsLess] = [
-    operator.startsWith('='),
-    operator.endsWith('='),
-    operator.startsWith('<')
-  ]
-  return (found) => {
-    const text = typeof found === 'object' ? JSON.stringify(found) : String(found)
+  const isEquality = operator.startsWith('=')
+  const accepts = (order: number): boolean =>
+    order === 0 ? operator.endsWith('=') : !isEquality && order < 0 === operator.startsWith('<')
+  return ({ shown, number: digits, isFloat }) => {
+    const text = typeof shown === 'object' ? JSON.stringify(shown) : String(shown)
     if (operator === '~') return text.includes(wanted)
-    if (isEquality)
-      return (typeof found === 'number' || isExactNumber(found)) && number !== undefined
-        ? compareValues(parseNumber(text), number) === 0
-        : text === wanted
-    // Null and words are neither above nor below a number.
-    if (found === null || (number !== undefined && !NUMBER.test(text))) return false
-    const order = number === undefined ? compareValues(text, wanted) : compareValues(parseNumber(text), number)
-    return order === 0 ? acceptsEqual : order < 0 === acceptsLess
+    if (number === undefined)
+      return isEquality ? text === wanted : shown !== null && accepts(compareValues(text, wanted))
+
+    // Null and words are neither above nor below a number, and a text equals only its own digits.
+    const isNumber = digits !== undefined || typeof shown === 'number' || isExactNumber(shown)
+    if (isEquality && !isNumber) return text === wanted
+    if (!NUMBER.test(digits ?? text)) return false
+    if (isFloat) return accepts(compareValues(Math.fround(Number(text)), Math.fround(Number(number))))
+    return accepts(compareValues(parseNumber(digits ?? text), number))
   }
 }
 
@@ -151,18 +162,22 @@ const parseNumber = (text: string): bigint | number => (/^-?\d{16,100}$/.test(te
 const compareValues = <T extends string | number | bigint>(a: T, b: T): number => Number(a > b) - Number(a < b)
 
 /** A field has several values when a header is repeated or a path has a `*`. */
-function fieldReader(field: string, parse: Parse): (record: AnyRecord) => readonly unknown[] {
-  if (field === 'partition') return ({ partition }) => [partition]
-  if (field === 'offset') return ({ offset }) => [offset]
-  if (field === 'timestamp') return ({ timestamp }) => [timestamp]
-  const text = (bytes: Uint8Array | null): string | null => (bytes === null ? null : toBuffer(bytes).toString())
+function fieldReader(field: string, parse: Parse): (record: AnyRecord) => readonly Found[] {
+  if (field === 'partition' || field === 'offset' || field === 'timestamp')
+    return (record) => [{ shown: record[field] }]
+  const asText = (bytes: Uint8Array | null): Found => ({ shown: bytes === null ? null : toBuffer(bytes).toString() })
   const [, name] = /^headers?\.(.*)/.exec(field) ?? []
   if (name !== undefined)
-    return ({ headers }) => headers.filter(({ key }) => key === name).map(({ value }) => text(value))
+    return ({ headers }) => headers.filter(({ key }) => key === name).map(({ value }) => asText(value))
+
   const [kind, ...path] = parsePath(field)
+  const partsAt = (json: unknown, steps: readonly string[]) => fieldsAt(json, steps).map((shown) => ({ shown }))
   return (record) => {
+    const find = record.find?.[kind === 'key' ? 'key' : 'value']
+    if (find !== undefined)
+      return find(path).flatMap((found) => (found.rest?.length ? partsAt(found.shown, found.rest) : found))
     const bytes = kind === 'key' ? record.rawKey : record.rawValue
-    if (path.length === 0) return [text(bytes)]
-    return bytes === null ? [] : fieldsAt(parse(bytes), path)
+    if (path.length === 0) return [asText(bytes)]
+    return bytes === null ? [] : partsAt(parse(bytes), path)
   }
 }

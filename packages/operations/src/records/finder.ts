@@ -13,10 +13,11 @@ import type { LiveQuery } from './read.ts'
 
 export type Finder = (record: ConsumerRecord) => RecordView | undefined | Promise<RecordView | undefined>
 
-/** Gives the view of a record that passes the search. Decoded keys and values are searched as they are shown. */
+/** Gives the view of a record that passes the search. Decoded keys and values are searched as they are shown, and by their schema. */
 export function createFinder({ topic, search }: LiveQuery, decoder: Decoder | undefined): Finder {
   const isWanted = compileFilter(search)
-  const toRecordView = createViewer(topic, decoder)
+  const toRecordView = createViewer(topic, decoder, { isSearched: true })
+  const toPlainView = createViewer(topic, decoder)
   const decoded = (content: Content | null): Buffer | undefined => {
     const text = content?.decoded?.text
     // The quotes of a string belong to its JSON, and not to its value.
@@ -26,13 +27,14 @@ export function createFinder({ topic, search }: LiveQuery, decoder: Decoder | un
     const view = await toRecordView(record, PREVIEW_BYTES)
     const rawKey = decoded(view.key) ?? record.rawKey
     const rawValue = decoded(view.value) ?? record.rawValue
-    return isWanted({ ...view, rawKey, rawValue, headers: record.headers }) ? toPreview(view) : undefined
+    const find = { key: view.key?.decoded?.find, value: view.value?.decoded?.find }
+    return isWanted({ ...view, rawKey, rawValue, headers: record.headers, find }) ? toPreview(view) : undefined
   }
   return (record) => {
     // Each access to the bytes of a record makes a new Buffer.
     const { partition, offset, timestamp, rawKey, rawValue, headers } = record
     const fields = { partition, offset, timestamp, rawKey, rawValue, headers }
     if (!isPlain(fields)) return findDecoded(record)
-    return isWanted(fields) ? toRecordView(record, PREVIEW_BYTES) : undefined
+    return isWanted(fields) ? toPlainView(record, PREVIEW_BYTES) : undefined
   }
 }

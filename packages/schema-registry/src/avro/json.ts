@@ -1,18 +1,20 @@
 // Avro records as JSON. A union is its plain value, or `{"branch": value}` where that value would not name its branch.
 import { isJsonObject, type JsonObject, parseExactJson } from '@odradek/base'
 import {
+  type FoundValue,
   type JsonForm,
   type JsonMapping,
   type MappingOptions,
   parseCell,
   readFloat,
+  showFloat,
   showJavaFloat,
   showScalar
 } from '../json-values.ts'
 import type { SchemaTexts } from '../types.ts'
 import { AvroInput, encodeFloat, encodeItems, encodeLong, encodeSized } from './binary.ts'
 import { bytesMeaning, integerMeaning } from './logical-types.ts'
-import { AvroModel, type AvroType } from './model.ts'
+import { AvroModel, type AvroType, strings } from './model.ts'
 
 /** Empty records, defaults and nested unions cost work that the size of their input does not limit. */
 const STEPS = { least: 200_000, perByte: 10 }
@@ -33,6 +35,10 @@ export function avroMapping(schema: SchemaTexts, { form = 'logical' }: MappingOp
       const value = new Conversion(payload.length, form).show(root, input)
       if (!input.isAtEnd) throw new Error('trailing data')
       return JSON.stringify(value)
+    },
+    find(payload, path) {
+      const input = new AvroInput(isBare ? encodeSized(payload) : payload)
+      return new Conversion(payload.length, form).find(root, input, path)
     },
     encode(text) {
       const bytes = new Conversion(text.length, form).encode(root, parseExactJson(text), { path: '' })
@@ -81,7 +87,8 @@ class Conversion {
       case 'float':
       case 'double': {
         const number = kind === 'float' ? input.take(4).readFloatLE() : input.take(8).readDoubleLE()
-        return this.#form === 'java' ? showJavaFloat(number, kind) : showScalar(number)
+        if (this.#form === 'java') return showJavaFloat(number, kind)
+        return kind === 'float' ? showFloat(number) : showScalar(number)
       }
       case 'string':
         return input.take().toString()
@@ -102,6 +109,42 @@ class Conversion {
       default:
         return bytesMeaning(type, this.#form).show(input.take(kind === 'fixed' ? Number(properties.size) : undefined))
     }
+  }
+
+  /** Reads one value, as `show` does. The name of a union's branch may be left out of the path. */
+  find(type: AvroType, input: AvroInput, path: readonly string[]): FoundValue[] {
+    this.#step()
+    const { kind, inner, fields, properties } = type
+    const [step, ...rest] = path
+    const findIf = (isNamed: boolean, child: AvroType): FoundValue[] => {
+      if (isNamed || step === '*') return this.find(child, input, rest)
+      this.show(child, input)
+      return []
+    }
+
+    if (kind === 'union') {
+      const branch = input.choice(inner)
+      const isField = branch.fields.some(({ name }) => name === step)
+      const namesBranch = step === branchName(branch) && !isField && nonNull(type).length > 1
+      return this.find(branch, input, namesBranch ? rest : path)
+    }
+    if (step !== undefined && kind === 'record') {
+      const named =
+        fields.find(({ name }) => name === step) ??
+        fields.find((field) => strings(field.properties.aliases).includes(step))
+      return fields.flatMap((field) => findIf(field === named, field.type))
+    }
+    if (step !== undefined && (kind === 'array' || kind === 'map')) {
+      let index = 0
+      return input.items(() => findIf(step === String(kind === 'map' ? input.take() : index++), inner[0])).flat()
+    }
+    if (step === undefined && (kind === 'int' || kind === 'long')) {
+      const number = BigInt(input.long())
+      return [{ shown: integerMeaning(type, this.#form).show(number), number: String(number) }]
+    }
+    const shown = this.show(type, input)
+    const isDecimal = /decimal$/.test(String(properties.logicalType)) && typeof shown === 'string'
+    return [{ shown, rest: path, isFloat: kind === 'float', ...(isDecimal && { number: shown }) }]
   }
 
   encode(type: AvroType, value: unknown, origin: Origin): Buffer {

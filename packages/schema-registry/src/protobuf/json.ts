@@ -5,12 +5,14 @@ import protobufjs from 'protobufjs'
 import protojson from 'protobufjs/ext/protojson.js'
 import { messageOf } from '../errors.ts'
 import {
+  type FoundValue,
   type JsonMapping,
   type MappingOptions,
   parseCell,
   readBase64,
   readFloat,
   readScaled,
+  showFloat,
   showJavaFloat,
   showScalar
 } from '../json-values.ts'
@@ -40,6 +42,10 @@ export function protobufMapping(schema: SchemaTexts, options: MappingOptions = {
       const { type, bytes } = file.message(payload)
       return JSON.stringify(showMessage(type, type.toObject(type.decode(bytes), EXACT), options))
     },
+    find(payload, path) {
+      const { type, bytes } = file.message(payload)
+      return findInMessage(type, type.toObject(type.decode(bytes), EXACT), path, options)
+    },
     encode: (text) => write(readMessage(written, parseExactJson(text), { path: '', isRaw: options.form === 'raw' })),
     readCell(name, cell) {
       const field = findField(written, name)
@@ -58,23 +64,68 @@ function showMessage(type: protobufjs.Type, message: JsonObject, options: Mappin
     // An Any of an unknown type and a time beyond the year 9999 are shown by their fields.
   }
   const entries = type.fieldsArray.flatMap((field): [string, unknown][] => {
-    const value = Object.hasOwn(message, field.name) ? message[field.name] : undefined
+    const value = fieldValue(type, message, field)
     const show = (each: unknown) => showField(field, each, options)
     const name = options.keepsNames && !field.declaringField ? (field.protoName ?? field.name) : printedName(field)
-    if (field.map) return [[name, mapValues((value ?? {}) as JsonObject, show)]]
-    if (field.repeated) return [[name, ((value ?? []) as unknown[]).map(show)]]
-    const hasPresence = field.hasPresence || field.resolvedType instanceof protobufjs.Type
-    if (value === undefined && hasPresence && !WRAPPER.test(type.fullName)) return []
-    return [[name, show(value ?? (field.long ? 0 : field.bytes ? '' : field.typeDefault))]]
+    if (field.map) return [[name, mapValues(value as JsonObject, show)]]
+    if (field.repeated) return [[name, (value as unknown[]).map(show)]]
+    return value === undefined ? [] : [[name, show(value)]]
   })
   return WRAPPER.test(type.fullName) ? entries[0][1] : Object.fromEntries(entries)
+}
+
+/** The value with its default; undefined for a field that is not set, and can tell. */
+function fieldValue(type: protobufjs.Type, message: JsonObject, field: protobufjs.Field): unknown {
+  const value = Object.hasOwn(message, field.name) ? message[field.name] : undefined
+  if (field.map || field.repeated) return value ?? (field.map ? {} : [])
+  const hasPresence = field.hasPresence || field.resolvedType instanceof protobufjs.Type
+  if (value === undefined && hasPresence && !WRAPPER.test(type.fullName)) return undefined
+  return value ?? (field.long ? 0 : field.bytes ? '' : field.typeDefault)
+}
+
+function findInMessage(
+  type: protobufjs.Type,
+  message: JsonObject,
+  path: readonly string[],
+  options: MappingOptions
+): FoundValue[] {
+  if (path.length === 0 && WRAPPER.test(type.fullName)) return findInMessage(type, message, ['value'], options)
+  const isOpaque = FREE_FORM.test(type.fullName) || type.fullName === '.google.protobuf.Any'
+  if (path.length === 0 || isOpaque) return [{ shown: showMessage(type, message, options), rest: path }]
+
+  const [step, ...rest] = path
+  const named = findField(type, step) ?? type.fieldsArray.find(({ id }) => String(id) === step)
+  return (step === '*' ? type.fieldsArray : named ? [named] : []).flatMap((field) => {
+    const value = fieldValue(type, message, field)
+    if (!field.map && !field.repeated) return value === undefined ? [] : findInField(field, value, rest, options)
+
+    const show = (each: unknown) => showField(field, each, options)
+    if (rest.length === 0)
+      return [{ shown: Array.isArray(value) ? value.map(show) : mapValues(value as JsonObject, show) }]
+    const items = Object.entries(value as object).filter(([key]) => rest[0] === key || rest[0] === '*')
+    return items.flatMap(([, item]) => findInField(field, item, rest.slice(1), options))
+  })
+}
+
+function findInField(
+  field: protobufjs.Field,
+  value: unknown,
+  path: readonly string[],
+  options: MappingOptions
+): FoundValue[] {
+  const { resolvedType, type, long } = field
+  if (resolvedType instanceof protobufjs.Type)
+    return findInMessage(resolvedType, (value ?? {}) as JsonObject, path, options)
+  const shown = showField(field, value, options)
+  const hasNumber = long || (resolvedType !== null && shown !== null)
+  return [{ shown, rest: path, isFloat: type === 'float', ...(hasNumber && { number: String(value) }) }]
 }
 
 function showField({ resolvedType, type, long }: protobufjs.Field, value: unknown, options: MappingOptions): unknown {
   if (resolvedType instanceof protobufjs.Type) return showMessage(resolvedType, (value ?? {}) as JsonObject, options)
   if (options.form === 'java' && long) return String(value)
   if (options.form === 'java' && /^(float|double)$/.test(type)) return showJavaFloat(value as number, type)
-  if (resolvedType === null) return showScalar(value)
+  if (resolvedType === null) return type === 'float' ? showFloat(value as number) : showScalar(value)
   return NULLABLE.test(resolvedType.fullName) ? null : (resolvedType.valuesById[value as number] ?? value)
 }
 

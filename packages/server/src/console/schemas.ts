@@ -43,7 +43,7 @@ export function schemaClients(
   }
   return {
     isRegistryShared: visitor !== undefined && !access.inheritsLogin,
-    decoder: async (bytes, subject) => await (await once()).decode(bytes, subject),
+    decoder: async (bytes, subject, use) => await (await once()).decode(bytes, subject, use),
     async findEncoder(subject, message) {
       const found = await findLatest(subject)
       return found?.json.jsonEncoder(found.schema, { id: found.latest.id, message, isKey: subject.endsWith('-key') })
