@@ -43,6 +43,9 @@ const different: Readonly<Record<number, RegExp>> = {
 /** These only differ for a standalone worker. */
 const { 73: _restart, 78: _topics, ...differentInCluster } = different
 
+const isOwnSetting = (item?: { name?: string; value?: { name?: string } }): boolean =>
+  (item?.name ?? item?.value?.name) === 'rotated.folder'
+
 const connectors = mirrorConnectors(createNodeWorld(), '4.3.1')
 
 /**
@@ -57,6 +60,9 @@ function comparable({ method, response }: Pick<Line, 'method' | 'response'>, fol
   const left = new Set(method === 'GET' ? ['task.class'] : ['task.class', 'tasks'])
   return JSON.parse(text, (key, value) => {
     if (key === 'documentation') return undefined
+    // The file source has one more setting, and its offsets identify their files.
+    if (key === 'files') return undefined
+    if (Array.isArray(value) && value.some(isOwnSetting)) return value.filter((item) => !isOwnSetting(item))
     if (key === 'trace') return /^(?:.*?: )?(.*)/.exec(value)?.[1]
     return left.has(key) && !Array.isArray(value) === (key === 'task.class') ? undefined : value
   })

@@ -5,7 +5,6 @@ import { VirtualWorld } from '@odradek/testkit/virtual-world'
 import { createMemoryDisk, createNodeWorld } from '@odradek/world/node'
 import { fileSink } from '../src/file/sink.ts'
 import { fileSource } from '../src/file/source.ts'
-import { pass } from './virtual-time.ts'
 
 test('lines and their ends may cross the chunks in which a file is read', async () => {
   const disk = createMemoryDisk()
@@ -60,19 +59,13 @@ test("the sink writes a struct from a schema registry as Java's text, and others
   assert.deepEqual(lines, ['Struct{n=1.0}\n', '{"n":1.0}\n'])
 })
 
-test('the source waits for a missing or short file with one warning, and closes one that cannot be read', async (t) => {
-  const fail = (code: string) => async () => Promise.reject(Object.assign(new Error(code), { code }))
-  const [close, log] = [t.mock.fn(), t.mock.fn()]
-  const file = (read: () => unknown) => () => ({ close, read, stat: () => ({ size: 1 }) })
-  const opens = [fail('ENOENT'), fail('ENOENT'), file(() => 0), file(fail('EIO')), fail('EACCES')]
-  const timers = { schedule: (_: number, run: () => void) => ({ cancel() {}, handle: setImmediate(run) }) }
-  const source = fileSource({ timers, disk: { open: () => opens.shift()?.() } } as never, '1')
-  const context = { settings: { file: '/a', topic: 't' }, signal: t.signal, log, offsetOf: () => ({ position: 5 }) }
-  for (const message of [/EIO/, /cannot be read: EACCES/])
-    await assert.rejects(Array.fromAsync(source.read(context as never)), message)
-  assert.deepEqual([close.mock.callCount(), log.mock.callCount()], [2, 2])
-  for (const offset of [{ at: 1 }, { position: -1 }, { position: '1' }])
-    assert.throws(() => source.checkOffsets?.({}, [{ partition: { filename: '/a' }, offset } as never]), /position/)
+test('offsets that the source cannot continue at are refused', () => {
+  const source = fileSource(createNodeWorld(), '1')
+  for (const offset of [{ at: 1 }, { position: -1 }, { position: '1' }, { position: 1, files: 'live:x' }]) {
+    const check = () => source.checkOffsets?.({}, [{ partition: { filename: '/a' }, offset } as never])
+    assert.throws(check, /'position'|'files'/)
+  }
+  assert.throws(() => source.checkOffsets?.({}, [{ partition: {}, offset: null }]), /filename/)
 })
 
 test('two sinks append to one file in turns, and a part of a line that cannot be removed ends the task', async (t) => {
@@ -88,19 +81,10 @@ test('two sinks append to one file in turns, and a part of a line that cannot be
   await assert.rejects(write('c'), /^Error: EIO/)
 })
 
-test('an idle source looks at its file once a second, and a line has a limit', async (t) => {
-  const [world, abort] = [new VirtualWorld(), new AbortController()]
-  const open = t.mock.fn(() => ({ stat: () => ({ size: 0 }), read: () => 0, close() {} }))
+test('a line has a limit', async () => {
   const streams = { read: () => Array(1025).fill(Buffer.alloc(64 * 1024)) }
-  const source = fileSource({ ...world, disk: { open } } as never, '1', streams as never)
-  const read = (file: string) =>
-    Array.fromAsync(source.read({ settings: { file, topic: 't' }, signal: abort.signal, offsetOf() {} } as never))
-  const reading = read('/a')
-  await pass(world, 1900, 100)
-  abort.abort()
-  assert.deepEqual([await reading, open.mock.callCount()], [[], 2])
-  await assert.rejects(read(''), /line at 0 has more than/)
-  assert.throws(() => source.checkOffsets?.({}, [{ partition: {}, offset: null }]), /filename/)
+  const source = fileSource(new VirtualWorld() as never, '1', streams as never)
+  await assert.rejects(readFrom(source, { topic: 't' }, { records: 1 }), /line at 0 has more than/)
 })
 
 test('each line of a chunk is read once, and only its rest begins the next', async () => {

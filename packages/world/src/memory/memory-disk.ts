@@ -9,10 +9,13 @@ import { PagedBytes } from './paged-bytes.ts'
 export interface MemoryDiskOptions {
   /** Above this size a write fails with ENOSPC. Default 1 GiB; memory is allocated on write. */
   maxBytes?: number
+  /** Files get an inode and a time of birth. As on ext4, a new file takes the inode of a deleted one. */
+  hasInodes?: boolean
 }
 
 interface MemoryFile {
   readonly bytes: PagedBytes
+  readonly identity?: { readonly inode: number; readonly birthtimeMs: number }
   mtimeMs: number
   openCount: number
   isLinked: boolean
@@ -24,12 +27,16 @@ export class MemoryDisk implements Disk {
   readonly #maxBytes: number
   readonly #now: () => number
   #usedBytes = 0
+  readonly #hasInodes: boolean
+  readonly #freeInodes: number[] = []
+  #lastInode = 0
   /** Writes to a path fail with ENOSPC when this returns true, even when they need no more memory. */
   isFullFor: ((path: string) => boolean) | undefined
 
   constructor(options: MemoryDiskOptions & { now: () => number }) {
     this.#maxBytes = options.maxBytes ?? 2 ** 30
     this.#now = options.now
+    this.#hasInodes = options.hasInodes ?? false
   }
 
   /** Memory taken by all files, in bytes. */
@@ -165,18 +172,27 @@ export class MemoryDisk implements Disk {
       }
       this.#usedBytes += change
     }
-    return { bytes: new PagedBytes(account), mtimeMs: this.#now(), openCount: 0, isLinked: true, isLocked: false }
+    const mtimeMs = this.#now()
+    const identity = this.#hasInodes
+      ? { inode: this.#freeInodes.pop() ?? ++this.#lastInode, birthtimeMs: mtimeMs }
+      : undefined
+    return { bytes: new PagedBytes(account), identity, mtimeMs, openCount: 0, isLinked: true, isLocked: false }
   }
 
   #unlinked(file: MemoryFile): void {
     file.isLinked = false
-    if (file.openCount === 0) file.bytes.truncate(0)
+    if (file.openCount === 0) this.#free(file)
   }
 
   /** Frees a deleted file after its last close. */
   #release(file: MemoryFile): void {
     file.openCount--
-    if (file.openCount === 0 && !file.isLinked) file.bytes.truncate(0)
+    if (file.openCount === 0 && !file.isLinked) this.#free(file)
+  }
+
+  #free(file: MemoryFile): void {
+    file.bytes.truncate(0)
+    if (file.identity !== undefined) this.#freeInodes.push(file.identity.inode)
   }
 }
 
@@ -247,6 +263,6 @@ class MemoryDiskFile implements DiskFile {
   }
 }
 
-function fileStat(file: MemoryFile): FileStat {
-  return { size: file.bytes.size, isDirectory: false, mtimeMs: file.mtimeMs }
+function fileStat({ bytes, mtimeMs, identity }: MemoryFile): FileStat {
+  return { size: bytes.size, isDirectory: false, mtimeMs, ...identity }
 }

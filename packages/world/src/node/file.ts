@@ -125,7 +125,9 @@ export function runInLoop<T>(path: string, { watch, onBlocked }: NodeFileOptions
 }
 
 export function toFileStat(stats: fs.Stats): FileStat {
-  return { size: stats.size, isDirectory: stats.isDirectory(), mtimeMs: stats.mtimeMs, inode: stats.ino }
+  const { size, mtimeMs, ino: inode, birthtimeMs } = stats
+  const isDirectory = stats.isDirectory()
+  return { size, isDirectory, mtimeMs, inode, birthtimeMs, isSpecial: !isDirectory && !stats.isFile() }
 }
 
 /** Adds the path to errors of a descriptor, which do not contain it. */

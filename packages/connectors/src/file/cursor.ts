@@ -1,0 +1,122 @@
+// A position in one file of a log, with what identifies that file, and its form in Connect's offsets.
+//
+// A name passes to other files, an inode is used again, and a copy has another inode. So a file is known by two samples
+// of its text: its first bytes, and those before the position. The inode only decides between files with equal samples.
+import { hash } from 'node:crypto'
+import { type ConnectObject, DataError } from '@odradek/connect'
+import type { FileStat } from '@odradek/world'
+import type { Readable } from './content.ts'
+
+export const SAMPLE_BYTES = 1024
+const DIGEST_LENGTH = 12
+
+/** The digest of the bytes before `end`, of which it covers at most SAMPLE_BYTES. */
+export interface Sample {
+  readonly end: number
+  readonly digest: string
+}
+
+/**
+ * - `live`: the file has the log's name.
+ * - `rotated`: it has the name of a rotated file.
+ * - `unlisted`: it is deleted or has an unknown name, and is read through its descriptor.
+ * - `copy`: it repeats the start of the live file, and is not read.
+ * - `skipped`: it is not read for another reason.
+ */
+const KINDS = ['live', 'rotated', 'unlisted', 'copy', 'skipped'] as const
+
+export type FileState = Pick<FileStat, 'size' | 'mtimeMs' | 'inode' | 'birthtimeMs'>
+
+export interface Cursor {
+  kind: (typeof KINDS)[number]
+  position: number
+  head: Sample
+  tail: Sample
+  /** The file as it was last seen. */
+  state: FileState
+  /** All text that the file had in that state is sent. */
+  isDrained: boolean
+  /** The file was cut off from the next one by a truncation, so its last line may continue there. */
+  isContinued: boolean
+}
+
+export const NO_SAMPLE: Sample = { end: 0, digest: '' }
+
+/** `bytes` end at the position `end`. */
+export function takeSample(bytes: Buffer, end: number): Sample {
+  if (end === 0) return NO_SAMPLE
+  return { end, digest: hash('sha256', bytes.subarray(-SAMPLE_BYTES), 'base64url').slice(0, DIGEST_LENGTH) }
+}
+
+export async function readSample(file: Readable, end: number): Promise<Sample> {
+  return takeSample(await file.read(Math.max(0, end - SAMPLE_BYTES), end), end)
+}
+
+export async function hasSample(file: Readable, sample: Sample): Promise<boolean> {
+  return sample.end === 0 || (await readSample(file, sample.end)).digest === sample.digest
+}
+
+export async function hasSamples(file: Readable, { head, tail }: Cursor): Promise<boolean> {
+  return (await hasSample(file, head)) && (await hasSample(file, tail))
+}
+
+export function createCursor(kind: Cursor['kind'], state: FileState, head: Buffer): Cursor {
+  const samples = { head: takeSample(head, head.length), tail: NO_SAMPLE }
+  return { kind, position: 0, ...samples, state, isDrained: false, isContinued: false }
+}
+
+export const isRead = ({ kind }: Cursor): boolean => kind !== 'copy' && kind !== 'skipped'
+export const isBlank = ({ head }: Cursor): boolean => head.end === 0
+export const hasSameInode = (a: FileState, b: FileState): boolean => Boolean(a.inode) && a.inode === b.inode
+export const isSameFile = (a: FileState, b: FileState): boolean => hasSameInode(a, b) && a.birthtimeMs === b.birthtimeMs
+
+export function isUnchanged(a: FileState, b: FileState): boolean {
+  return a.inode === b.inode && a.size === b.size && a.mtimeMs === b.mtimeMs
+}
+
+/**
+ * Returns the offset of a log for each position of `moving`. `position` is that in the live file, which is all that
+ * Java's connector reads and writes. `files` has the cursors, as text because Java's workers refuse nested offsets.
+ */
+export function formatOffsets(cursors: readonly Cursor[], moving?: Cursor): (position: number) => ConnectObject {
+  const livePosition = cursors.find(({ kind }) => kind === 'live')?.position ?? 0
+  const texts = cursors.map((cursor) => formatCursor(cursor))
+  const files = texts.join(' ')
+  if (moving === undefined) return () => ({ position: livePosition, files })
+  if (moving.kind === 'live') return (position) => ({ position, files })
+
+  const at = cursors.indexOf(moving)
+  const before = [...texts.slice(0, at), formatCursor(moving, '')].join(' ')
+  const after = ['', ...texts.slice(at + 1)].join(' ')
+  return (position) => ({ position: livePosition, files: before + position + after })
+}
+
+function formatCursor(cursor: Cursor, position = cursor.kind === 'live' ? '' : String(cursor.position)): string {
+  const { kind, head, tail, state, isDrained, isContinued } = cursor
+  const flags = (isDrained ? 'd' : '') + (isContinued ? 'c' : '')
+  const numbers = [head.end, tail.end, state.size, state.mtimeMs, state.inode, state.birthtimeMs]
+  return [kind, flags, head.digest, tail.digest, ...numbers, position].join(':')
+}
+
+/** Undefined for an offset that has only a position. */
+export function parseOffset({ position: livePosition, files }: ConnectObject): Cursor[] | undefined {
+  if (files === undefined || files === null) return undefined
+  return Array.from(String(files).matchAll(/\S+/g), ([text]): Cursor => {
+    const [name, flags, headDigest, tailDigest, ...rest] = text.split(':')
+    const kind = KINDS.find((known) => known === name)
+    if (kind === undefined || rest.length !== 7 || rest.map(Number).some(Number.isNaN))
+      throw new DataError("The value for the 'files' key in the offset is not this connector's; leave the key out")
+
+    const [headEnd, tailEnd, size, mtimeMs, , , position] = rest.map(Number)
+    const [inode, birthtimeMs] = rest.slice(4).map((number) => (number === '' ? undefined : Number(number)))
+    return {
+      kind,
+      position: kind === 'live' ? Number(livePosition) : position,
+      head: { end: headEnd, digest: headDigest },
+      tail: { end: tailEnd, digest: tailDigest },
+      state: { size, mtimeMs, inode, birthtimeMs },
+      isDrained: flags.includes('d'),
+      isContinued: flags.includes('c')
+    }
+  })
+}

@@ -1,0 +1,316 @@
+// Keeps the cursors of one log in step with its files, and reports what has vanished unread.
+//
+// The cursors are in the order of reading: the oldest file first, the live one last. Files that may still grow are held
+// open, so that a deletion or an unknown name does not take their last lines away.
+import type { ConnectObject } from '@odradek/connect'
+import type { World } from '@odradek/world'
+import { Content, isForbidden } from './content.ts'
+import {
+  type Cursor,
+  formatOffsets,
+  hasSameInode,
+  hasSamples,
+  isBlank,
+  isRead,
+  isSameFile,
+  isUnchanged,
+  parseOffset,
+  SAMPLE_BYTES,
+  takeSample
+} from './cursor.ts'
+import type { FileName } from './file-names.ts'
+import { ListedFile } from './listed-file.ts'
+import { Matching } from './matching.ts'
+
+const WATCHED_MS = 5000
+/** Each file has an entry in the offset, which is one record. */
+const FILES_MAX = 2000
+/** A file that has left the log's name stays open until it has not grown for this long. */
+const HOLD_MS = 30_000
+
+export interface Surroundings {
+  readonly world: World
+  log(message: string, level?: 'INFO' | 'WARN'): void
+  /** For a state that lasts. */
+  warnOnce(message: string): void
+}
+
+/** What only this process knows about the file of a cursor. */
+export interface Track {
+  readonly cursor: Cursor
+  file?: ListedFile
+  held?: Content
+  headBytes?: Buffer
+  /** The bytes from the position to the end of the file; undefined until it is read in its present state. */
+  rest?: Buffer
+  changedAtMs: number
+}
+
+export class FollowedLog {
+  readonly path: string
+  tracks: Track[]
+  /** Unfinished lines of files that have vanished. */
+  readonly orphans: Buffer[] = []
+  readonly #surroundings: Surroundings
+  #isFirstLook: boolean
+  #barePosition = 0
+  #lookedAtMs = Number.NEGATIVE_INFINITY
+
+  /** Without an offset, `readsRotated` says whether the rotated files are new to the connector. */
+  constructor(surroundings: Surroundings, path: string, offset: ConnectObject | undefined, readsRotated: boolean) {
+    const cursors = offset && parseOffset(offset)
+    this.path = path
+    this.#surroundings = surroundings
+    this.tracks = (cursors ?? []).map((cursor) => ({ cursor, changedAtMs: this.#nowMs }))
+    this.#isFirstLook = offset === undefined ? !readsRotated : cursors === undefined
+    if (cursors === undefined) this.#barePosition = Number(offset?.position ?? 0)
+  }
+
+  get #nowMs(): number {
+    return this.#surroundings.world.clock.monotonicMs()
+  }
+
+  /** The offset of the log for each position in the file of `moving`. */
+  offsets(moving?: Cursor): (position: number) => ConnectObject {
+    return formatOffsets(this.#cursors, moving)
+  }
+
+  get #cursors(): Cursor[] {
+    return this.tracks.map(({ cursor }) => cursor)
+  }
+
+  /** Returns false, and changes no position, when files have moved during the look. */
+  async look(names: readonly FileName[], findNames: () => Promise<readonly FileName[]>): Promise<boolean> {
+    const files = await this.#list(names)
+    const live = files.find(({ isLive }) => isLive)
+    const heldLive = await this.#checkHeld(live)
+    const isWatched = this.#nowMs - this.#lookedAtMs <= WATCHED_MS
+    const matching = await Matching.find(this.#cursors, files, {
+      isWatched,
+      isFirstLook: this.#isFirstLook,
+      barePosition: this.#barePosition,
+      headBytes: (cursor) => this.tracks.find((track) => track.cursor === cursor)?.headBytes,
+      holdsLive: (cursor) => heldLive?.cursor === cursor
+    })
+
+    // A blank cursor gets its first sample from this look.
+    const blanks = this.#cursors.filter(isBlank).flatMap((cursor) => matching.found.get(cursor) ?? [])
+    for (const file of blanks) await file.head()
+    const isInPlace = ({ cursor, file }: Track) => file !== undefined && matching.found.get(cursor)?.path === file.path
+    const isAsBefore =
+      matching.added.length === 0 && this.tracks.every(isInPlace) && blanks.every(({ stat }) => stat.size === 0)
+    if (!isAsBefore) {
+      const laterNames = await findNames()
+      const hasSameNames = JSON.stringify(laterNames) === JSON.stringify(names)
+      if (!hasSameNames || (await haveMoved(files, await this.#list(laterNames)))) return false
+    }
+
+    this.#reportFindings(matching, files, isWatched)
+    await this.#apply(matching, heldLive)
+    this.#isFirstLook = false
+    this.#barePosition = 0
+    this.#lookedAtMs = this.#nowMs
+    return true
+  }
+
+  /** Takes over the cursor of a file that was renamed from another log's name to this one's. */
+  async adoptFrom(others: Iterable<FollowedLog>): Promise<void> {
+    const { disk } = this.#surroundings.world
+    const [live] = await ListedFile.list(disk, [{ path: this.path, isLive: true, isWanted: true }])
+    if (live === undefined || this.tracks.length > 0) return
+    for (const other of others) {
+      const track = other.tracks.find(({ cursor }) => isRead(cursor) && isSameFile(cursor.state, live.stat))
+      if (track === undefined || !(await hasSamples(live, track.cursor))) continue
+      const formerName = await disk.stat(track.file?.path ?? other.path).catch(() => undefined)
+      if (formerName !== undefined && isSameFile(formerName, live.stat)) continue
+
+      other.tracks = other.tracks.filter((kept) => kept !== track)
+      track.cursor.kind = 'live'
+      this.tracks = [track]
+      return
+    }
+  }
+
+  /** Closes the files that have stopped growing, and forgets those of them that have no name. Call it after reading. */
+  async releaseQuietFiles(): Promise<void> {
+    for (const track of this.tracks) {
+      if (track.held === undefined || track.cursor.kind === 'live' || this.#nowMs - track.changedAtMs < HOLD_MS)
+        continue
+      await release(track)
+      if (track.cursor.kind !== 'unlisted') continue
+      this.#forget(track)
+      this.tracks = this.tracks.filter((kept) => kept !== track)
+    }
+  }
+
+  async close(): Promise<void> {
+    for (const track of this.tracks) await release(track)
+  }
+
+  async #list(names: readonly FileName[]): Promise<ListedFile[]> {
+    const files = await ListedFile.list(this.#surroundings.world.disk, names)
+    if (files.length > FILES_MAX)
+      this.#surroundings.warnOnce(`${this.path}: only its newest ${FILES_MAX} files are followed`)
+    return files.slice(-FILES_MAX)
+  }
+
+  /** Returns the track that holds the live file. Other held files may have grown, which tells more about their text. */
+  async #checkHeld(live: ListedFile | undefined): Promise<Track | undefined> {
+    let heldLive: Track | undefined
+    for (const track of this.tracks) {
+      const { cursor, held } = track
+      if (held === undefined) continue
+      const stat = await held.stat().catch(() => undefined)
+      if (stat !== undefined && live !== undefined && hasSameInode(stat, live.stat)) heldLive = track
+      else if (stat === undefined || !(await hasSamples(held, cursor))) await release(track)
+      else if (cursor.head.end < SAMPLE_BYTES && !held.isCompressed) setHead(track, await held.read(0, SAMPLE_BYTES))
+    }
+    return heldLive
+  }
+
+  async #apply(matching: Matching, heldLive: Track | undefined): Promise<void> {
+    const { hasSameLive } = matching
+    // The text of a blank cursor that has no file any more is in a new archive, or is lost.
+    const hasLostBlank = this.#cursors.some(
+      (cursor) => isRead(cursor) && isBlank(cursor) && !matching.found.has(cursor)
+    )
+    const tracks: Track[] = []
+    const createTrack = (cursor: Cursor): Track => ({ cursor, changedAtMs: this.#nowMs })
+    for (const track of this.tracks) {
+      const { cursor } = track
+      const file = matching.found.get(cursor)
+      // The descriptor is of no use when the text has moved to a copy, or into a new live file.
+      if ((track === heldLive) !== (file?.isLive ?? false)) await release(track)
+      if (cursor.kind === 'live' && !file?.isLive) {
+        cursor.isContinued = hasSameLive
+        track.changedAtMs = this.#nowMs
+      }
+
+      const inCopy = matching.shortCopies.get(cursor)
+      if (inCopy !== undefined) {
+        inCopy.isContinued = cursor.isContinued
+        if (track.held !== undefined) inCopy.kind = 'skipped'
+        else
+          this.#warn(
+            `it was written to while it was copied to ${matching.found.get(inCopy)?.path}; lines from just before its truncation may be lost`
+          )
+        tracks.push(createTrack(inCopy))
+      }
+      if (file !== undefined || track.held !== undefined) tracks.push(track)
+      else if (inCopy === undefined) this.#forget(track)
+    }
+    for (const cursor of matching.added) {
+      cursor.isContinued = hasSameLive && !hasLostBlank && cursor.kind === 'rotated'
+      tracks.push(createTrack(cursor))
+    }
+
+    for (const track of tracks) await this.#place(track, matching.found.get(track.cursor))
+    this.tracks = tracks.sort((a, b) => Number(a.cursor.kind === 'live') - Number(b.cursor.kind === 'live'))
+  }
+
+  async #place(track: Track, file: ListedFile | undefined): Promise<void> {
+    const { cursor } = track
+    track.file = file
+    if (file === undefined) {
+      cursor.kind = 'unlisted'
+      return
+    }
+    if (!isUnchanged(cursor.state, file.stat)) {
+      cursor.isDrained = false
+      track.rest = undefined
+    }
+    cursor.state = file.stat
+    if (!isRead(cursor)) return
+
+    cursor.kind = file.isLive ? 'live' : 'rotated'
+    if (isBlank(cursor) || (track.headBytes === undefined && !cursor.isDrained)) {
+      const head = await file.head()
+      if (isBlank(cursor) || (await hasSamples(file, cursor)))
+        setHead(track, head.subarray(0, cursor.head.end || undefined))
+    }
+    if (file.isLive && track.held === undefined) await this.#hold(track, file)
+  }
+
+  async #hold(track: Track, file: ListedFile): Promise<void> {
+    track.held = await Content.open(this.#surroundings.world.disk, file.path).catch((error) => {
+      // logrotate creates the new file first, and then gives it its owner.
+      if (isForbidden(error) && file.stat.size === 0) return undefined
+      throw error
+    })
+    if (track.held !== undefined && (await track.held.stat()).inode !== file.stat.inode) await release(track)
+  }
+
+  #forget(track: Track): void {
+    const { cursor, rest } = track
+    if (rest?.length) this.orphans.push(rest)
+    // A line that was to end in this file must not take the end of another one.
+    const before = this.tracks.slice(0, this.tracks.indexOf(track)).findLast((other) => isRead(other.cursor))
+    if (before !== undefined && isRead(cursor)) before.cursor.isContinued = false
+
+    const isFinished = cursor.kind === 'rotated' && cursor.isDrained
+    if (!isRead(cursor) || isBlank(cursor) || isFinished) return
+    this.#warn(
+      `a file of it was deleted, truncated or moved out of sight after the source had read ${cursor.position} bytes; ` +
+        'lines after those are lost. If rotated files go to another folder, set rotated.folder'
+    )
+  }
+
+  #reportFindings(matching: Matching, files: readonly ListedFile[], isWatched: boolean): void {
+    const { added, found, strangers, unreadable } = matching
+    for (const { path } of strangers) this.#warn(`${path} has appeared without a rotation, and is not read`)
+    for (const { path, damage } of unreadable)
+      this.#warn(`${path} cannot be read (${damage}); lines that only it has are lost`)
+
+    if (this.#isFirstLook) {
+      const skipped = added.filter(({ kind }) => kind === 'skipped').length
+      if (skipped > 0)
+        this.#surroundings.log(`${this.path}: ${skipped} rotated files are older than the offsets, and are not read`)
+      const isPlaced = added.some(({ position }) => position === this.#barePosition)
+      if (this.#barePosition > 0 && !isPlaced)
+        this.#warn(
+          `no file of it reaches the stored position ${this.#barePosition}, so it is read from its start; lines may be lost`
+        )
+      return
+    }
+    if (isWatched) return
+
+    const newFiles = added.filter(isRead).map((cursor) => found.get(cursor))
+    const hasSurvivor = this.#cursors.some((cursor) => found.has(cursor) && !isBlank(cursor))
+    const hasLostTrack = this.tracks.length > 0 && !hasSurvivor && this.#cursors.some((cursor) => !found.has(cursor))
+    if (hasLostTrack && newFiles.length > 0)
+      this.#warn('none of the files that the source knew is left; files may have been rotated out unread')
+
+    const numbers = new Set(files.map(({ number }) => number))
+    const moved = this.#cursors.filter(({ kind }) => kind === 'live').map((cursor) => found.get(cursor))
+    const beforeGap = [...moved, ...newFiles].find(
+      (file) => (file?.number ?? 0) > 1 && !numbers.has((file?.number ?? 0) - 1)
+    )
+    if (beforeGap !== undefined) this.#warn(`the file after ${beforeGap.path} is missing; its lines may be lost`)
+  }
+
+  #warn(message: string): void {
+    this.#surroundings.log(`${this.path}: ${message}`, 'WARN')
+  }
+}
+
+export function setHead(track: Track, bytes: Buffer): void {
+  track.headBytes = Buffer.from(bytes)
+  track.cursor.head = takeSample(bytes, bytes.length)
+}
+
+async function release(track: Track): Promise<void> {
+  const { held } = track
+  track.held = undefined
+  await held?.close()
+}
+
+/** Files may have grown, but must have kept their names and their text. */
+async function haveMoved(before: readonly ListedFile[], after: readonly ListedFile[]): Promise<boolean> {
+  const stats = new Map(after.map(({ path, stat }) => [path, stat]))
+  const isKept = ({ path, stat }: ListedFile): boolean => {
+    const later = stats.get(path)
+    return later !== undefined && later.inode === stat.inode && later.size >= stat.size
+  }
+  if (before.length !== after.length || !before.every(isKept)) return true
+  return (await before.find(({ isLive }) => isLive)?.hasAnotherHead()) ?? false
+}

@@ -1,0 +1,80 @@
+// Splits bytes into lines, which end with \n, \r\n or \r.
+import { DataError } from '@odradek/connect'
+
+const LINE_BYTES_MAX = 64 * 1024 * 1024
+const NEWLINE = 10
+const RETURN = 13
+
+export interface Line {
+  readonly text: string
+  /** The position after the line's end. */
+  readonly end: number
+}
+
+export const isLineEnd = (byte: number | undefined): boolean => byte === NEWLINE || byte === RETURN
+
+export class LineSplitter {
+  readonly #source: string
+  #position: number
+  #rest: Buffer[]
+  #restBytes: number
+
+  /** The first chunk begins at `position`. It continues the line that `begun` has begun. */
+  constructor(source: string, position = 0, begun: Buffer = Buffer.alloc(0)) {
+    this.#source = source
+    this.#position = position - begun.length
+    this.#rest = [begun]
+    this.#restBytes = begun.length
+  }
+
+  /** The bytes after the last complete line. */
+  get rest(): Buffer {
+    return Buffer.concat(this.#rest)
+  }
+
+  /** A \r at the end of the bytes may be followed by \n, so its line is complete only with more bytes. */
+  push(chunk: Buffer): Line[] {
+    const hasEnd = chunk.includes(NEWLINE) || chunk.includes(RETURN) || this.#rest.at(-1)?.at(-1) === RETURN
+    this.#rest.push(chunk)
+    this.#restBytes += chunk.length
+    if (!hasEnd && this.#restBytes > LINE_BYTES_MAX)
+      throw new DataError(`${this.#source}: the line at ${this.#position} has more than ${LINE_BYTES_MAX} bytes`)
+    if (!hasEnd) return []
+
+    const bytes = this.rest
+    const lines = split(bytes, this.#position)
+    const used = (lines.at(-1)?.end ?? this.#position) - this.#position
+    this.#position += used
+    this.#rest = [bytes.subarray(used)]
+    this.#restBytes = bytes.length - used
+    return lines
+  }
+}
+
+/** The text of a line that will get no end. */
+export function unfinishedText(rest: Buffer): string {
+  return rest.toString('utf8', 0, rest.at(-1) === RETURN ? rest.length - 1 : rest.length)
+}
+
+export function* inBatches(lines: readonly Line[], linesMax: number): Generator<Line[]> {
+  for (let at = 0; at < lines.length; at += linesMax) yield lines.slice(at, at + linesMax)
+}
+
+function split(bytes: Buffer, position: number): Line[] {
+  const lines: Line[] = []
+  const find = (byte: number, from: number): number => {
+    const at = bytes.indexOf(byte, from)
+    return at < 0 ? bytes.length : at
+  }
+  let newline = -1
+  let carriage = -1
+  for (let start = 0; ; ) {
+    if (newline < start) newline = find(NEWLINE, start)
+    if (carriage < start) carriage = find(RETURN, start)
+    const at = Math.min(newline, carriage)
+    if (at === bytes.length || (at === carriage && at + 1 === bytes.length)) return lines
+    const end = at === carriage && newline === at + 1 ? at + 2 : at + 1
+    lines.push({ text: bytes.toString('utf8', start, at), end: position + end })
+    start = end
+  }
+}

@@ -1,0 +1,106 @@
+// A file of a log, as one look at its folder has found it.
+import type { Disk, FileStat } from '@odradek/world'
+import { COMPRESSION_SUFFIX, Content, isForbidden, isMissing, type Readable } from './content.ts'
+import { SAMPLE_BYTES } from './cursor.ts'
+import { type FileName, parseRotation } from './file-names.ts'
+
+const NOTHING: Buffer = Buffer.alloc(0)
+
+export class ListedFile implements Readable {
+  readonly path: string
+  /** The file has the log's own name. All others are rotated ones. */
+  readonly isLive: boolean
+  /** The pattern names this file itself, and not only its log. */
+  readonly isWanted: boolean
+  readonly isCompressed: boolean
+  /** The `2` of `app.log.2.gz`. */
+  readonly number: number | undefined
+  readonly date: string | undefined
+  readonly stat: FileStat
+  /** Why not all of it can be read. */
+  damage: string | undefined
+  readonly #disk: Disk
+  #head: Buffer | undefined
+
+  private constructor(disk: Disk, { path, isLive, isWanted }: FileName, stat: FileStat) {
+    this.#disk = disk
+    this.path = path
+    this.isLive = isLive
+    this.isWanted = isWanted
+    this.isCompressed = COMPRESSION_SUFFIX.test(path)
+    const rotation = isLive ? {} : parseRotation(path)
+    this.number = rotation.number
+    this.date = rotation.date
+    this.stat = stat
+  }
+
+  /** The oldest file comes first, and the live one last. */
+  static async list(disk: Disk, names: readonly FileName[]): Promise<ListedFile[]> {
+    const files: ListedFile[] = []
+    for (const name of names) {
+      try {
+        files.push(new ListedFile(disk, name, await disk.stat(name.path)))
+      } catch (error) {
+        if (!isMissing(error)) throw error
+      }
+    }
+    const regular = files.filter(({ stat }) => !stat.isDirectory && !stat.isSpecial)
+    return [...sortByAge(regular.filter(({ isLive }) => !isLive)), ...regular.filter(({ isLive }) => isLive)]
+  }
+
+  async head(): Promise<Buffer> {
+    this.#head ??= await this.#use(NOTHING, (content) => content.read(0, SAMPLE_BYTES))
+    return this.#head
+  }
+
+  /** True when the first bytes were read, and the file begins with others by now. */
+  async hasAnotherHead(): Promise<boolean> {
+    const head = this.#head
+    return head !== undefined && !head.equals(await this.#use(NOTHING, (content) => content.read(0, head.length)))
+  }
+
+  async read(start: number, end: number): Promise<Buffer> {
+    if (end <= SAMPLE_BYTES) return (await this.head()).subarray(start, end)
+    return this.#use(NOTHING, (content) => content.read(start, end))
+  }
+
+  /** The number of bytes in the text. */
+  async length(): Promise<number> {
+    if (!this.isCompressed) return this.stat.size
+    return this.#use(0, async (content) => {
+      let length = 0
+      for await (const chunk of content.chunks(0, Infinity)) length += chunk.length
+      return length
+    })
+  }
+
+  async #use<T>(otherwise: T, use: (content: Content) => Promise<T>): Promise<T> {
+    if (this.stat.size === 0) return otherwise
+    let content: Content | undefined
+    try {
+      content = await Content.open(this.#disk, this.path)
+      return content === undefined ? otherwise : await use(content)
+    } catch (error) {
+      if (this.isLive || !isForbidden(error)) throw error
+      this.damage = (error as Error).message
+      return otherwise
+    } finally {
+      this.damage ??= content?.damage
+      await content?.close()
+    }
+  }
+}
+
+/** Names decide where they can, because a compression or a late line changes the time of a file. */
+function sortByAge(files: ListedFile[]): ListedFile[] {
+  const byTime = (a: ListedFile, b: ListedFile): number => a.stat.mtimeMs - b.stat.mtimeMs
+  if (files.every(({ date }) => date !== undefined))
+    return files.sort((a, b) => (a.date ?? '').localeCompare(b.date ?? '', 'en', { numeric: true }) || byTime(a, b))
+  if (files.some(({ number }) => number === undefined)) return files.sort(byTime)
+
+  // logrotate gives the highest number to the oldest file, and Log4j to the newest.
+  files.sort((a, b) => (b.number ?? 0) - (a.number ?? 0))
+  const alike = files.filter(({ isCompressed }) => isCompressed === files[0].isCompressed)
+  const isNewestFirst = alike.length > 1 && alike.slice(1).every((file, at) => byTime(alike[at], file) > 0)
+  return isNewestFirst ? files.reverse() : files
+}

@@ -1,0 +1,176 @@
+// Reads the new lines of a log's files, from the oldest file to the live one, and moves their cursors.
+import type { ConnectObject } from '@odradek/connect'
+import { Content, isForbidden } from './content.ts'
+import { hasSamples, isBlank, isRead, isUnchanged, SAMPLE_BYTES, takeSample } from './cursor.ts'
+import { type FollowedLog, type Surroundings, setHead, type Track } from './followed-log.ts'
+import { inBatches, type Line, LineSplitter, unfinishedText } from './lines.ts'
+
+/** The time that a program has to finish its line in a renamed file, once the next file has text. */
+const LINE_END_MS = 5000
+const NOTHING: Buffer = Buffer.alloc(0)
+
+export interface Batch {
+  readonly lines: readonly Line[]
+  offsetAt(end: number): ConnectObject
+}
+
+export class LogReader {
+  readonly #log: FollowedLog
+  readonly #surroundings: Surroundings
+  readonly #linesMax: number
+  /** The files whose rests are the start of a line that has not ended yet. */
+  #begun: Track[] = []
+  readonly #waitsSinceMs = new WeakMap<Track, number>()
+
+  constructor(log: FollowedLog, surroundings: Surroundings, linesMax: number) {
+    this.#log = log
+    this.#surroundings = surroundings
+    this.#linesMax = linesMax
+  }
+
+  /** Reads as far as the files reached at the last look. Ends early at a file that has moved since. */
+  async *read(): AsyncGenerator<Batch> {
+    const { orphans } = this.#log
+    if (orphans.length > 0) yield this.#unfinished(Buffer.concat(orphans.splice(0)))
+
+    const tracks = this.#log.tracks.filter(({ cursor }) => isRead(cursor))
+    this.#begun = []
+    for (const [index, track] of tracks.entries()) {
+      const { cursor } = track
+      if (cursor.position > 0) yield* this.#endBegunLine()
+      if (!(yield* this.#readFile(track))) return
+      if (!track.rest?.length) continue
+
+      this.#begun.push(track)
+      if (cursor.kind === 'live' || cursor.isContinued) continue
+      const hasSuccessor = tracks.slice(index + 1).some((later) => !isBlank(later.cursor))
+      const isClosed = track.file?.isCompressed === true && track.held === undefined
+      if (isClosed || (hasSuccessor && this.#isQuiet(track))) yield* this.#endBegunLine()
+      else if (hasSuccessor && this.#mayWaitFor(track)) return
+      this.#begun = []
+    }
+    await this.#log.releaseQuietFiles()
+  }
+
+  /** Files of a pattern that look like rotated ones, without a live file, may all be in use. */
+  #isQuiet({ cursor, file, changedAtMs }: Track): boolean {
+    const { clock } = this.#surroundings.world
+    if (file?.isWanted && this.#log.tracks.at(-1)?.cursor.kind !== 'live') return false
+    const isOld = file !== undefined && clock.now() - cursor.state.mtimeMs >= LINE_END_MS
+    return isOld || clock.monotonicMs() - changedAtMs >= LINE_END_MS
+  }
+
+  /** Newer files wait for the end of an older line, which keeps the order, but not for a program that goes on writing. */
+  #mayWaitFor(track: Track): boolean {
+    const nowMs = this.#surroundings.world.clock.monotonicMs()
+    if (!this.#waitsSinceMs.has(track)) this.#waitsSinceMs.set(track, nowMs)
+    return nowMs - (this.#waitsSinceMs.get(track) ?? nowMs) <= LINE_END_MS
+  }
+
+  *#endBegunLine(): Generator<Batch> {
+    const bytes = this.#begunBytes
+    this.#passBegun()
+    if (bytes.length > 0) yield this.#unfinished(bytes)
+  }
+
+  get #begunBytes(): Buffer {
+    return Buffer.concat(this.#begun.map(({ rest }) => rest ?? NOTHING))
+  }
+
+  #passBegun(): void {
+    for (const track of this.#begun.splice(0)) {
+      track.cursor.position += track.rest?.length ?? 0
+      track.cursor.isDrained = true
+      track.rest = NOTHING
+    }
+  }
+
+  #unfinished(bytes: Buffer): Batch {
+    return { lines: [{ text: unfinishedText(bytes), end: 0 }], offsetAt: this.#log.offsets() }
+  }
+
+  /** Returns false when the file is not where the last look has found it. */
+  async *#readFile(track: Track): AsyncGenerator<Batch, boolean> {
+    const { cursor, file, held } = track
+    // A held file that is not the listed one was deleted after its compression, and may still be written to.
+    const stat = held !== undefined && cursor.kind !== 'live' ? await held.stat() : cursor.state
+    const isRestKnown = track.rest !== undefined && stat.size === cursor.position + track.rest.length
+    const isSettled =
+      stat === cursor.state || isUnchanged(stat, cursor.state)
+        ? track.rest !== undefined || cursor.isDrained
+        : isRestKnown
+    if (isSettled || isBlank(cursor)) return true
+
+    const content = held ?? (await this.#open(file?.path ?? ''))
+    if (content === undefined) return false
+    try {
+      const isInPlace = yield* this.#readContent(track, content, content.isCompressed ? Infinity : stat.size)
+      // The next look must compare the text.
+      if (!isInPlace) cursor.state = { ...cursor.state, size: -1 }
+      return isInPlace
+    } finally {
+      if (content !== held) await content.close()
+    }
+  }
+
+  async #open(path: string): Promise<Content | undefined> {
+    try {
+      return await Content.open(this.#surroundings.world.disk, path)
+    } catch (error) {
+      if (!isForbidden(error)) throw error
+      this.#surroundings.warnOnce(`${this.#log.path} waits for a file that cannot be read: ${(error as Error).message}`)
+      return undefined
+    }
+  }
+
+  async *#readContent(track: Track, content: Content, end: number): AsyncGenerator<Batch, boolean> {
+    const { cursor } = track
+    const start = cursor.position
+    if (content.isCompressed && !(await hasSamples(content, cursor))) return false
+
+    track.rest = undefined
+    cursor.isDrained = false
+    let splitter: LineSplitter | undefined
+    let recent = NOTHING
+    let recentEnd = Math.max(0, start - SAMPLE_BYTES)
+    for await (const chunk of content.chunks(recentEnd, end)) {
+      // A chunk counts only if the file was not truncated before it was read.
+      if (!content.isCompressed && !(await hasSamples(content, cursor))) return false
+      recent = Buffer.concat([recent.subarray(-SAMPLE_BYTES), chunk])
+      recentEnd += chunk.length
+      let fresh = chunk.subarray(Math.max(0, chunk.length - (recentEnd - start)))
+
+      // A program that does not append leaves a hole at the start of a truncated file.
+      if (splitter === undefined && start === 0) fresh = withoutLeadingZeros(fresh)
+      if (fresh.length === 0) continue
+      splitter ??= new LineSplitter(this.#log.path, recentEnd - fresh.length, this.#begunBytes)
+
+      for (const lines of inBatches(splitter.push(fresh), this.#linesMax)) {
+        const position = lines[lines.length - 1].end
+        const passed = recent.subarray(0, recent.length - (recentEnd - position))
+        if (passed.length === position && position > cursor.head.end) setHead(track, passed.subarray(0, SAMPLE_BYTES))
+        this.#passBegun()
+        cursor.position = position
+        cursor.tail = takeSample(passed, position)
+        yield { lines, offsetAt: this.#log.offsets(cursor) }
+      }
+    }
+    if (!content.isCompressed && recentEnd < end) return false
+
+    track.changedAtMs = this.#surroundings.world.clock.monotonicMs()
+    track.rest = splitter?.rest.subarray(this.#begunBytes.length) ?? NOTHING
+    cursor.position = Math.max(cursor.position, recentEnd - track.rest.length)
+    if (content.damage !== undefined) {
+      const cause = `${track.file?.path} cannot be read beyond ${cursor.position} bytes (${content.damage})`
+      this.#surroundings.log(`${this.#log.path}: ${cause}; lines after those may be lost`, 'WARN')
+      track.rest = NOTHING
+    }
+    cursor.isDrained = cursor.kind !== 'live' && track.rest.length === 0
+    return true
+  }
+}
+
+function withoutLeadingZeros(bytes: Buffer): Buffer {
+  const first = bytes.findIndex((byte) => byte !== 0)
+  return first < 0 ? NOTHING : bytes.subarray(first)
+}

@@ -1,0 +1,157 @@
+// The logs that one source follows: a single one, or those of a pattern. Each log is a partition of the offsets.
+// A pattern has one more, with the names of its logs, so that a log which has vanished during a stop is noticed.
+import type { ConnectObject, SourceContext } from '@odradek/connect'
+import { DataError } from '@odradek/connect'
+import { systemMessage, type World } from '@odradek/world'
+import { isForbidden } from './content.ts'
+import { type FileName, FileNames, isPattern } from './file-names.ts'
+import { FollowedLog, type Surroundings } from './followed-log.ts'
+import { ListedFile } from './listed-file.ts'
+import { type Batch, LogReader } from './log-reader.ts'
+
+/** Each log has an open file, and its name in one record of the offsets. */
+const LOGS_MAX = 2000
+const WARNINGS_MAX = 10_000
+
+export interface LogSettings {
+  readonly file: string
+  readonly rotatedFolder: string
+  readonly linesMax: number
+}
+
+/** A batch without lines only has an offset to store. */
+export interface LogBatch extends Batch {
+  readonly path: string
+}
+
+interface Entry {
+  readonly log: FollowedLog
+  readonly reader: LogReader
+  /** The last offset that the worker has got, as JSON. */
+  sentOffset: string
+}
+
+export class LogSet {
+  readonly #settings: LogSettings
+  readonly #context: SourceContext
+  readonly #surroundings: Surroundings
+  readonly #names: FileNames
+  readonly #entries = new Map<string, Entry>()
+  readonly #warnings = new Set<string>()
+  /** The names in the offset of the pattern; undefined until it has one. */
+  #sentNames: string | undefined
+
+  constructor(world: World, settings: LogSettings, context: SourceContext) {
+    const warnOnce = (message: string): void => {
+      if (this.#warnings.has(message)) return
+      if (this.#warnings.size >= WARNINGS_MAX) this.#warnings.clear()
+      this.#warnings.add(message)
+      context.log(message, 'WARN')
+    }
+    this.#settings = settings
+    this.#context = context
+    this.#surroundings = { world, log: context.log, warnOnce }
+    this.#names = new FileNames(world.disk, settings, warnOnce)
+  }
+
+  async start(): Promise<void> {
+    const { file } = this.#settings
+    const names = isPattern(file) ? (await this.#context.offsetOf({ filename: file }))?.logs : undefined
+    const paths: string[] = isPattern(file) ? JSON.parse(String(names ?? '[]')) : [file]
+    if (typeof names === 'string') this.#sentNames = names
+    for (const path of paths) await this.#add(path)
+  }
+
+  /** Looks at all logs, and then reads what they have. */
+  async *read(): AsyncGenerator<LogBatch> {
+    const { file } = this.#settings
+    const found = await this.#names.findLogs(new Set(this.#entries.keys()))
+    for (const [path, names] of found) await this.#guard(path, () => this.#addIfNew(path, names))
+
+    const settled: Entry[] = []
+    for (const [path, entry] of this.#entries) {
+      const findNames = async () => (await this.#names.findLogs(new Set(this.#entries.keys()), path)).get(path) ?? []
+      if (!(await this.#guard(path, () => entry.log.look(found.get(path) ?? [], findNames)))) continue
+      settled.push(entry)
+      // Lines that wait to be sent must come before the offset that has forgotten their file.
+      if (entry.log.orphans.length === 0) yield* this.#changedOffset(entry)
+    }
+    if (isPattern(file)) yield* this.#changedNames()
+
+    for (const entry of settled) yield* this.#readLog(entry)
+    if (this.#entries.values().every(({ log }) => log.tracks.length === 0) && settled.length === this.#entries.size) {
+      const state = isPattern(file) ? 'matches no file' : 'does not exist or is no regular file'
+      this.#surroundings.warnOnce(`${file} ${state}; the source waits for it`)
+    }
+  }
+
+  async close(): Promise<void> {
+    for (const { log } of this.#entries.values()) await log.close()
+  }
+
+  async #addIfNew(path: string, names: readonly FileName[]): Promise<void> {
+    if (this.#entries.has(path) || (await ListedFile.list(this.#surroundings.world.disk, names)).length === 0) return
+    const others = Array.from(this.#entries.values(), ({ log }) => log)
+    await (await this.#add(path)).adoptFrom(others)
+  }
+
+  async #add(path: string): Promise<FollowedLog> {
+    const { file, linesMax } = this.#settings
+    if (this.#entries.size >= LOGS_MAX)
+      throw new DataError(
+        `${file} matches more than ${LOGS_MAX} logs: remove old ones, or divide them among connectors`
+      )
+    const offset = await this.#context.offsetOf({ filename: path })
+    const log = new FollowedLog(this.#surroundings, path, offset, this.#sentNames !== undefined)
+    const reader = new LogReader(log, this.#surroundings, linesMax)
+    this.#entries.set(path, { log, reader, sentOffset: JSON.stringify(offset ?? null) })
+    return log
+  }
+
+  async *#readLog(entry: Entry): AsyncGenerator<LogBatch> {
+    const { log, reader } = entry
+    try {
+      for await (const batch of reader.read()) {
+        entry.sentOffset = JSON.stringify(batch.offsetAt(batch.lines[batch.lines.length - 1].end))
+        yield { path: log.path, ...batch }
+      }
+    } catch (error) {
+      throw explain(log.path, error)
+    }
+    if (log.orphans.length > 0) return
+    yield* this.#changedOffset(entry)
+    if (isPattern(this.#settings.file) && log.tracks.length === 0) this.#entries.delete(log.path)
+  }
+
+  *#changedOffset(entry: Entry): Generator<LogBatch> {
+    const offset = entry.log.offsets()(0)
+    if (JSON.stringify(offset) === entry.sentOffset) return
+    entry.sentOffset = JSON.stringify(offset)
+    yield offsetOnly(entry.log.path, offset)
+  }
+
+  *#changedNames(): Generator<LogBatch> {
+    const logs = JSON.stringify([...this.#entries.keys()])
+    if (logs === this.#sentNames) return
+    this.#sentNames = logs
+    yield offsetOnly(this.#settings.file, { position: 0, logs })
+  }
+
+  /** One log of a pattern that the worker may not read does not stop the others. */
+  async #guard<T>(path: string, work: () => Promise<T>): Promise<T | undefined> {
+    try {
+      return await work()
+    } catch (error) {
+      if (!isPattern(this.#settings.file) || !isForbidden(error)) throw explain(path, error)
+      this.#surroundings.warnOnce(`${explain(path, error).message}; the source waits for it`)
+      return undefined
+    }
+  }
+}
+
+const offsetOnly = (path: string, offset: ConnectObject): LogBatch => ({ path, lines: [], offsetAt: () => offset })
+
+function explain(path: string, error: unknown): Error {
+  const message = systemMessage(error)
+  return message === undefined ? (error as Error) : new Error(`${path} cannot be read: ${message}`, { cause: error })
+}

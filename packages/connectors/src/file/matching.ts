@@ -1,0 +1,250 @@
+// Finds the file of each cursor among the files that a log has now, and decides what becomes of the other files.
+// It changes no cursor, because its result is dropped when a rotation has moved files meanwhile.
+import { COMPRESSION_SUFFIX } from './content.ts'
+import {
+  type Cursor,
+  createCursor,
+  hasSameInode,
+  hasSample,
+  hasSamples,
+  isBlank,
+  isRead,
+  isSameFile,
+  isUnchanged,
+  readSample,
+  SAMPLE_BYTES
+} from './cursor.ts'
+import { isLineEnd } from './lines.ts'
+import type { ListedFile } from './listed-file.ts'
+
+/** A copy is finished at most this long after a write that it lacks. */
+const COPY_END_MS = 5000
+
+export interface Circumstances {
+  /** The last look at the log was a moment ago. */
+  readonly isWatched: boolean
+  /** The log has no history, so its rotated files are older than the connector. */
+  readonly isFirstLook: boolean
+  /** The position of an offset that identifies no file, or 0. */
+  readonly barePosition: number
+  /** The first bytes of the files that this process has seen. */
+  headBytes(cursor: Cursor): Buffer | undefined
+  /** True when the source has the cursor's file open, and that is the live one. */
+  holdsLive(cursor: Cursor): boolean
+}
+
+export class Matching {
+  /** The file of each cursor that has one. */
+  readonly found = new Map<Cursor, ListedFile>()
+  /** For a cursor whose file was copied before it had all that the source has seen: a cursor in that copy. */
+  readonly shortCopies = new Map<Cursor, Cursor>()
+  /** Cursors for the files that had none, oldest first. */
+  readonly added: Cursor[] = []
+  /** Files with the name of a rotated one that have appeared without a rotation. */
+  readonly strangers: ListedFile[] = []
+  readonly unreadable: ListedFile[] = []
+  readonly #cursors: readonly Cursor[]
+  readonly #free: Set<ListedFile>
+  readonly #live: ListedFile | undefined
+  readonly #liveCursor: Cursor | undefined
+  readonly #circumstances: Circumstances
+
+  private constructor(cursors: readonly Cursor[], files: readonly ListedFile[], circumstances: Circumstances) {
+    this.#cursors = cursors
+    this.#free = new Set(files)
+    this.#live = files.find(({ isLive }) => isLive)
+    this.#liveCursor = cursors.find(({ kind }) => kind === 'live')
+    this.#circumstances = circumstances
+  }
+
+  static async find(cursors: readonly Cursor[], files: readonly ListedFile[], given: Circumstances): Promise<Matching> {
+    const matching = new Matching(cursors, files, given)
+    await matching.#matchCursors()
+    await matching.#addCursors()
+    return matching
+  }
+
+  /** True when the live file is the one of the last look, even if it was truncated. */
+  get hasSameLive(): boolean {
+    const [cursor, live] = [this.#liveCursor, this.#live]
+    if (cursor === undefined || live === undefined) return false
+    return this.#circumstances.holdsLive(cursor) || isSameFile(cursor.state, live.stat)
+  }
+
+  async #matchCursors(): Promise<void> {
+    const unmatched = () => this.#cursors.filter((cursor) => !this.found.has(cursor))
+    for (const cursor of this.#cursors) {
+      if (cursor.kind === 'rotated' || cursor.kind === 'skipped') this.#claim(cursor, this.#findUnchanged(cursor))
+    }
+    this.#dropUnfinishedArchives()
+
+    // Files may begin alike, so the cursor that knows most chooses first.
+    const knownBytes = ({ head, tail }: Cursor): number => Math.max(head.end, tail.end)
+    for (const cursor of unmatched().sort((a, b) => knownBytes(b) - knownBytes(a))) {
+      if (cursor.kind !== 'copy') this.#claim(cursor, await this.#findByText(cursor))
+    }
+    for (const cursor of unmatched().filter(isRead)) await this.#findShortCopy(cursor)
+    for (const cursor of unmatched()) {
+      if (cursor.kind === 'copy') this.#claim(cursor, this.#findUnchanged(cursor))
+    }
+  }
+
+  #claim(cursor: Cursor, file: ListedFile | undefined): void {
+    if (file === undefined) return
+    this.found.set(cursor, file)
+    this.#free.delete(file)
+  }
+
+  get #freeRotated(): ListedFile[] {
+    return [...this.#free].filter(({ isLive }) => !isLive)
+  }
+
+  #findUnchanged({ state }: Cursor): ListedFile | undefined {
+    return this.#free.values().find(({ isLive, stat }) => !isLive && isUnchanged(state, stat))
+  }
+
+  /** An archive is still being written while the file that it is made of exists. */
+  #dropUnfinishedArchives(): void {
+    const paths = new Set([...this.found.values(), ...this.#freeRotated].map(({ path }) => path))
+    for (const file of this.#freeRotated) {
+      if (file.isCompressed && paths.has(file.path.replace(COMPRESSION_SUFFIX, ''))) this.#free.delete(file)
+    }
+  }
+
+  async #findByText(cursor: Cursor): Promise<ListedFile | undefined> {
+    const live = this.#live !== undefined && this.#free.has(this.#live) ? this.#live : undefined
+    const isOwn = ({ stat }: ListedFile): boolean => isSameFile(cursor.state, stat)
+    if (isBlank(cursor)) return cursor === this.#liveCursor && this.hasSameLive ? live : this.#free.values().find(isOwn)
+
+    const mayBeLive = live !== undefined && (cursor.kind === 'live' || isOwn(live))
+    const fitsLive = mayBeLive && (await hasSamples(live, cursor))
+    for (const file of this.#freeRotated.sort((a, b) => Number(isOwn(b)) - Number(isOwn(a)))) {
+      // A skipped archive has only its first bytes as a sample.
+      const isOtherArchive = cursor.kind === 'skipped' && cursor.tail.end === 0 && file.stat.size !== cursor.state.size
+      if (isOtherArchive || !(await hasSamples(file, cursor))) continue
+      if (!fitsLive) return file
+
+      const isSecondName = hasSameInode(file.stat, live.stat) && isOwn(live)
+      if (!isSecondName && (isOwn(file) || !(await this.#isCopy(file)))) return file
+    }
+    return fitsLive ? live : undefined
+  }
+
+  /** A program writes on between the copy and the truncation of its log, and the source may have seen those bytes. */
+  async #findShortCopy(cursor: Cursor): Promise<void> {
+    if (isBlank(cursor)) return
+    for (const file of this.#freeRotated.reverse()) {
+      const head = await file.head()
+      const seen = this.#circumstances.headBytes(cursor)?.subarray(0, head.length)
+      const beginsAlike = head.length > 0 && (seen?.equals(head) || (await hasSample(file, cursor.head)))
+      const isInTime = file.stat.mtimeMs <= cursor.state.mtimeMs + COPY_END_MS
+      if (!this.#isKnownCopy(file) && !(beginsAlike && isInTime)) continue
+      const length = await file.length()
+      if (length >= Math.max(cursor.head.end, cursor.tail.end)) continue
+
+      const position = Math.min(cursor.position, length)
+      const inCopy = { ...createCursor('rotated', file.stat, head), position, tail: await readSample(file, position) }
+      this.shortCopies.set(cursor, inCopy)
+      this.#claim(inCopy, file)
+      return
+    }
+  }
+
+  #isKnownCopy({ stat }: ListedFile): boolean {
+    return this.#cursors.some(({ kind, state }) => kind === 'copy' && isSameFile(state, stat))
+  }
+
+  async #repeatsLive(file: ListedFile): Promise<boolean> {
+    if (this.#live === undefined) return false
+    const head = await file.head()
+    if (!head.equals(await this.#live.read(0, head.length))) return false
+    return hasSample(this.#live, await readSample(file, await file.length()))
+  }
+
+  /** A file that repeats the start of the live one is a copy, or an earlier file with the same lines. In doubt it is read. */
+  async #isCopy(file: ListedFile): Promise<boolean> {
+    if (this.#live === undefined || !(await this.#repeatsLive(file))) return false
+    const isNewer = file.stat.mtimeMs > this.#live.stat.mtimeMs
+    const isLong = (await file.head()).length === SAMPLE_BYTES
+    const isLikely = this.hasSameLive && (isLong || this.#circumstances.isWatched)
+    return isNewer || isLikely || this.#isKnownCopy(file) || isSameFile(file.stat, this.#live.stat)
+  }
+
+  async #addCursors(): Promise<void> {
+    const { isFirstLook, barePosition } = this.#circumstances
+    if (barePosition > 0) await this.#placeBarePosition(barePosition)
+
+    const isUndisturbed = await this.#isUndisturbed()
+    const bare = this.added.splice(0)
+    for (const file of this.#freeRotated) {
+      const head = await file.head()
+      if (head.length === 0 && file.damage === undefined) {
+        if (this.#isEmptyPredecessor(file)) this.#add(createCursor('rotated', file.stat, head), file)
+        continue
+      }
+      const isOld = isFirstLook && !file.isWanted
+      const isStranger = isUndisturbed && !file.isWanted
+
+      let kind: Cursor['kind'] = 'skipped'
+      if (head.length === 0) {
+        if (!isOld) this.unreadable.push(file)
+      } else if (await (isOld || isUndisturbed ? this.#repeatsLive(file) : this.#isCopy(file))) kind = 'copy'
+      else if (isStranger) this.strangers.push(file)
+      else if (!isOld) kind = 'rotated'
+
+      const cursor = createCursor(kind, file.stat, head)
+      if (kind === 'skipped' && !file.isCompressed) cursor.tail = await readSample(file, file.stat.size)
+      this.#add(cursor, file)
+    }
+    this.added.push(...bare)
+    const live = this.#live
+    if (live !== undefined && this.#free.has(live)) this.#add(createCursor('live', live.stat, await live.head()), live)
+  }
+
+  /** A program may yet write to an empty file that was renamed. An empty copy is younger than the live file. */
+  #isEmptyPredecessor({ stat, isCompressed }: ListedFile): boolean {
+    const isOlder = (stat.birthtimeMs ?? 0) <= (this.#live?.stat.birthtimeMs ?? Infinity)
+    return isOlder && !isCompressed && !this.hasSameLive && !this.#circumstances.isFirstLook
+  }
+
+  #add(cursor: Cursor, file: ListedFile): void {
+    this.added.push(cursor)
+    this.#claim(cursor, file)
+  }
+
+  /** True when there was certainly no rotation: the live file goes on, and no new file has its first line and other ones after it. */
+  async #isUndisturbed(): Promise<boolean> {
+    const [cursor, live] = [this.#liveCursor, this.#live]
+    if (cursor === undefined || live === undefined || isBlank(cursor) || this.found.get(cursor) !== live) return false
+    if (!this.hasSameLive || this.#cursors.some((other) => other.kind !== 'copy' && !this.found.has(other)))
+      return false
+    const head = await live.head()
+    const firstLine = head.subarray(0, head.findIndex(isLineEnd) + 1 || head.length)
+    for (const file of this.#freeRotated) {
+      if (firstLine.equals(await file.read(0, firstLine.length)) && !(await this.#repeatsLive(file))) return false
+    }
+    return true
+  }
+
+  /**
+   * A bare position is in the live file, unless only a rotated file has the end of a line there. The files after that
+   * one are new. Java's connector counts characters, so its positions may be inside a line.
+   */
+  async #placeBarePosition(position: number): Promise<void> {
+    const files = [...this.#free]
+    const longLive = files.find(({ isLive, stat }) => isLive && stat.size >= position)
+    let chosen = longLive
+    for (const file of files.toReversed().slice(0, longLive === undefined ? undefined : 2)) {
+      if (!isLineEnd((await file.read(position - 1, position))[0])) continue
+      chosen = file
+      break
+    }
+    if (chosen === undefined) return
+
+    const cursor = createCursor(chosen.isLive ? 'live' : 'rotated', chosen.stat, await chosen.head())
+    this.#add({ ...cursor, position, tail: await readSample(chosen, position) }, chosen)
+    for (const file of files.slice(files.indexOf(chosen) + 1, this.#live === undefined ? undefined : -1)) {
+      this.#add(createCursor('rotated', file.stat, await file.head()), file)
+    }
+  }
+}

@@ -1,0 +1,162 @@
+// What the life of logs does not draw: old offsets, equal files, strange names, and the warnings.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { gzipSync, zstdCompressSync } from 'node:zlib'
+import { createDiskError } from '@odradek/world'
+import { createMemoryDisk } from '@odradek/world/node'
+import { Collector } from './collector.ts'
+
+async function createLogs(files: Record<string, string>, file = '/log') {
+  const time = { nowMs: 1_000_000 }
+  const disk = createMemoryDisk({ hasInodes: true }, () => ++time.nowMs)
+  const change = async (path: string, text: string | Buffer, keepsText: boolean) => {
+    const opened = await disk.open(path, 'create')
+    if (!keepsText) await opened.truncate(0)
+    await opened.write((await opened.stat()).size, [Buffer.from(text)])
+    await opened.close()
+  }
+  const write = (path: string, text: string | Buffer) => change(path, text, false)
+  const append = (path: string, text: string) => change(path, text, true)
+  for (const [path, text] of Object.entries(files)) await write(path, text)
+  return { disk, write, append, source: new Collector(disk, { file }, time) }
+}
+
+const idle = Array.from({ length: 4 }, () => () => {})
+
+test('an offset with only a position continues in the file that it fits', async () => {
+  const rows: [files: Record<string, string>, lines: string[], warnings: number][] = [
+    [{ '/log.1': 'old\n', '/log': 'one\ntwo\n' }, ['two'], 0],
+    [{ '/log.2': 'old\n', '/log.1': 'one\ntwo\n', '/log': 'three\n' }, ['two', 'three'], 0],
+    [{ '/log.2': 'one\ntwo\n', '/log.1': 'three\n', '/log': 'x\n' }, ['two', 'three', 'x'], 0],
+    [{ '/log': 'inside\n' }, ['de'], 0],
+    [{ '/log': 'x\n' }, ['x'], 1]
+  ]
+  for (const [files, lines, warnings] of rows) {
+    const { source } = await createLogs(files)
+    source.offsets.set('/log', { position: 4 })
+    await source.runThrough()
+    await source.runThrough()
+    assert.deepEqual([source.lines, source.warnings.length], [lines, warnings])
+    assert.equal(source.offsets.get('/log')?.position, files['/log'].length)
+  }
+})
+
+test('the first start skips rotated files, unless the pattern names them', async () => {
+  const files = { '/a.log.1': 'a1\n', '/a.log': 'a\n', '/a.log-b': 'b\n', '/node.1.log': 'n\n', '/.c.log': 'c\n' }
+  const expected = { '/a.log': ['a'], '/*.log': ['a', 'n'], '/a.log*': ['a1', 'a', 'b'] }
+  for (const [pattern, lines] of Object.entries(expected)) {
+    const { source } = await createLogs(files, pattern)
+    await source.runThrough()
+    await source.runThrough()
+    assert.deepEqual(source.lines, lines)
+  }
+})
+
+test('files with equal text are each read, after a rename and after a truncation', async () => {
+  const { source, disk, write } = await createLogs({ '/log': 'ok\n' })
+  await source.runThrough()
+  await disk.rename('/log', '/log-20260101')
+  await write('/log-20260102.zst', zstdCompressSync('ok\n'))
+  await write('/log', 'ok\n')
+  await source.runThrough()
+  await write('/log-20260103', 'ok\n')
+  await write('/log', 'ok\n')
+  await source.runThrough()
+  assert.deepEqual([source.lines, source.warnings], [['ok', 'ok', 'ok', 'ok'], []])
+})
+
+test('files with a long common start are told apart by the bytes before the position', async () => {
+  const banner = 'b'.repeat(2000)
+  const { source, write } = await createLogs({ '/log': `${banner}\none\n` })
+  await source.runThrough()
+  await write('/log.1.gz', gzipSync(`${banner}\none\ntwo\n`))
+  await write('/log', `${banner}\nsix\nten\n`)
+  await source.runThrough()
+  assert.deepEqual(source.lines, [banner, 'one', 'two', banner, 'six', 'ten'])
+})
+
+test("Log4j's files are read from the lowest number on", async () => {
+  const { source, disk, write } = await createLogs({ '/app.log': 'one\n' }, '/app.log')
+  await source.runThrough()
+  await disk.rename('/app.log', '/app.1.log')
+  for (const name of ['app.2', 'app.3', 'app']) await write(`/${name}.log`, `${name}\n`)
+  await source.runThrough()
+  assert.deepEqual(source.lines, ['one', 'app.2', 'app.3', 'app'])
+})
+
+test('a deleted file is read while its program writes to it, and is then closed', async () => {
+  const { source, disk } = await createLogs({ '/log': 'one\n' })
+  const program = await disk.open('/log', 'write')
+  const finish = () => program.write(4, [Buffer.from('two\nhalf')]).then(() => program.close())
+  const assertClosed = () => assert.equal(disk.usedBytes, 0)
+  await source.runThrough(() => disk.unlink('/log'), finish, ...idle, assertClosed)
+  assert.deepEqual(source.lines, ['one', 'two', 'half'])
+  assert.match(source.warnings[0], /^\/log: .* deleted.* had read 8 bytes/)
+})
+
+test('a log that is renamed to another name of the pattern goes on at its position', async () => {
+  const { source, disk, append } = await createLogs({ '/a.log': 'one\n' }, '/*.log')
+  await source.runThrough(() => disk.rename('/a.log', '/b.log').then(() => append('/b.log', 'two\n')), ...idle)
+  await disk.rename('/b.log', '/c.log')
+  await append('/c.log', 'three\n')
+  await source.runThrough()
+  assert.deepEqual([source.lines, source.warnings], [['one', 'two', 'three'], []])
+})
+
+test('a copy that lacks lines which the source has read is not read again', async () => {
+  const { source, write, append } = await createLogs({ '/log': 'one\n' })
+  const copy = () => write('/log.1', 'one\n').then(() => append('/log', 'two\n'))
+  await source.runThrough(copy, () => write('/log', 'three\n'))
+  assert.deepEqual(source.lines, ['one', 'two', 'three'])
+  assert.match(source.warnings.join(), /written to while it was copied to \/log\.1/)
+})
+
+test('the hole that a truncation leaves under a program that does not append is no part of a line', async () => {
+  const { source, write } = await createLogs({ '/log': 'one\n' })
+  await source.runThrough(() => write('/log.1', 'one\n').then(() => write('/log', '\0\0\0\0two\n')))
+  assert.deepEqual(source.lines, ['one', 'two'])
+})
+
+test('what the source cannot have seen is reported once', async () => {
+  const rows: [files: Record<string, string | Buffer>, lines: string[], warning: RegExp][] = [
+    [{ '/log': 'new\n' }, ['new'], /truncated .* had read 4 bytes/],
+    [{ '/log.1': 'mid\n', '/log': 'new\n' }, ['mid', 'new'], /may have been rotated out unread/],
+    [{ '/log.3': 'one\n', '/log.1': 'mid\n', '/log': '' }, ['mid'], /after \/log\.3 is missing/],
+    [{ '/log.2': 'one\n', '/log.1.xz': 'xz', '/log': '' }, [], /log\.1\.xz cannot be read .*only \.gz and \.zst/],
+    [{ '/log.2': 'one\n', '/log.1.gz': gzipSync('mid\nhalf').subarray(0, -8), '/log': '' }, ['mid'], /beyond 4 bytes/],
+    [{ '/log.1': 'other\n' }, [], /log\.1 has appeared without a rotation/]
+  ]
+  for (const [files, lines, warning] of rows) {
+    const { source, write } = await createLogs({ '/log': 'one\n' })
+    await source.runThrough()
+    for (const [path, text] of Object.entries(files)) await write(path, text)
+    await source.runThrough()
+    await source.runThrough()
+    assert.deepEqual(source.lines, ['one', ...lines])
+    assert.equal(source.warnings.filter((text) => warning.test(text)).length, 1, `${warning} in ${source.warnings}`)
+  }
+})
+
+test('a log of a pattern that was deleted during a stop is reported', async () => {
+  const { source, disk } = await createLogs({ '/a.log': 'a\n', '/b.log': 'b\n' }, '/*.log')
+  await source.runThrough()
+  await disk.unlink('/b.log')
+  await source.runThrough()
+  assert.match(source.warnings.join(), /^\/b\.log: a file of it was deleted/)
+})
+
+test('the source waits for a missing file with one warning, and a forbidden one stops only a source without a pattern', async (t) => {
+  const missing = await createLogs({})
+  await missing.source.runThrough(() => missing.write('/log', 'one\n'))
+  assert.deepEqual([missing.source.lines, missing.source.warnings.length], [['one'], 1])
+
+  for (const file of ['/a.log', '/*.log']) {
+    const { source, disk } = await createLogs({ '/a.log': 'a\n', '/b.log': 'b\n' }, file)
+    const open = disk.open.bind(disk)
+    const forbidden = createDiskError('EACCES', 'permission denied')
+    t.mock.method(disk, 'open', (path: string) => (path === '/a.log' ? Promise.reject(forbidden) : open(path, 'read')))
+    const outcome = await source.runThrough().then(() => source.warnings.join(), String)
+    assert.match(outcome, /\/a\.log cannot be read: EACCES/)
+    assert.deepEqual(source.lines, file === '/a.log' ? [] : ['b'])
+  }
+})
