@@ -67,7 +67,8 @@ test('options with which no login can succeed are refused', () => {
 })
 
 test('a broker may still refuse the last message of an exchange', async () => {
-  const kerberos = async (name: string) => name === 'initiate' ? { contextId: 'a', token: Buffer.of(1) } : Buffer.of(name === 'wrap' ? 9 : 1, 0, 0, 0)
+  const kerberos = async (name: string) =>
+    name === 'initiate' ? { contextId: 'a', token: Buffer.of(1) } : Buffer.of(name === 'wrap' ? 9 : 1, 0, 0, 0)
   const { authenticate } = gssapiMechanism({ kerberos } as never, {} as KerberosSettings, {
     serviceName: 'kafka',
     useKeyTab: 'true',

@@ -106,7 +106,7 @@ export class FollowedLog {
     }
 
     this.#reportFindings(matching, files, isWatched)
-    await this.#apply(matching, heldLive)
+    await this.#apply(matching, files, heldLive)
     this.#isFirstLook = false
     this.#barePosition = 0
     this.#lookedAtMs = this.#nowMs
@@ -168,7 +168,7 @@ export class FollowedLog {
     return heldLive
   }
 
-  async #apply(matching: Matching, heldLive: Track | undefined): Promise<void> {
+  async #apply(matching: Matching, files: readonly ListedFile[], heldLive: Track | undefined): Promise<void> {
     const { hasSameLive } = matching
     // The text of a blank cursor that has no file any more is in a new archive, or is lost.
     const hasLostBlank = this.#cursors.some(
@@ -199,13 +199,19 @@ export class FollowedLog {
       if (file !== undefined || track.held !== undefined) tracks.push(track)
       else if (inCopy === undefined) this.#forget(track)
     }
+    const lastWithText = tracks.findLastIndex(({ cursor }) => !isBlank(cursor))
     for (const cursor of matching.added) {
       cursor.isContinued = hasSameLive && !hasLostBlank && cursor.kind === 'rotated'
       tracks.push(createTrack(cursor))
     }
 
     for (const track of tracks) await this.#place(track, matching.found.get(track.cursor))
-    this.tracks = tracks.sort((a, b) => Number(a.cursor.kind === 'live') - Number(b.cursor.kind === 'live'))
+    // A new file may be older than one that was known only while it was empty.
+    const age = ({ file }: Track): number => (file === undefined ? -1 : files.indexOf(file))
+    const unread = tracks.splice(lastWithText + 1).sort((a, b) => age(a) - age(b))
+    this.tracks = [...tracks, ...unread].sort(
+      (a, b) => Number(a.cursor.kind === 'live') - Number(b.cursor.kind === 'live')
+    )
   }
 
   async #place(track: Track, file: ListedFile | undefined): Promise<void> {
