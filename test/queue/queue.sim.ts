@@ -324,16 +324,25 @@ scenario('a failed job keeps a readable error, whatever its handler throws', asy
   )
 })
 
-scenario('workers warn when their retries together fill the window', async ({ kafka, queue, sleep, warnings }) => {
+scenario('jobs that wait for a retry hold up no others, and are counted', async ({ queue, connect, kafka, sleep }) => {
   await queue.setUp()
   const ops = [{ name: 'share.partition.max.record.locks', value: '100' }]
   await kafka.admin().incrementalAlterConfigs([{ type: 'GROUP', name: 'mail.jobs', ops }])
 
+  const workers = connect()
   const fail = () => sleep(50).then(() => Promise.reject(new Error('no database')))
-  for (let worker = 0; worker < 2; worker++) void queue.work(fail, { backoff: { initialMs: 60_000 } })
-  await queue.addMany(Array.from({ length: 120 }, () => ({ value: 'a' })))
+  for (let worker = 0; worker < 2; worker++) void workers.queue('mail').work(fail, { backoff: { initialMs: 60_000 } })
+  const values = Array.from({ length: 120 }, (_, at) => `job-${at}`).sort()
+  await queue.addMany(values.map((value) => ({ value })))
   await sleep(35_000)
+  assert.deepEqual(await queue.counts(), { ...EMPTY, active: 120 })
 
-  assert.deepEqual(await queue.counts(), { ...EMPTY, active: 100, waiting: 20 })
-  assert.ok(warnings.some((text) => /held up .* 100 unfinished .* window of 100/.test(text)))
+  await workers.close()
+  assert.deepEqual(await queue.counts(), { ...EMPTY, waiting: 120 })
+  assert.deepEqual((await queue.listWaiting({ limit: 200 })).map(({ value }) => value).sort(), values)
+
+  const done = collect(queue)
+  await sleep(30_000)
+  assert.deepEqual(done.sort(), values)
+  assert.deepEqual(await queue.counts(), EMPTY)
 })

@@ -160,7 +160,8 @@ export class Kafka implements AsyncDisposable {
         cluster,
         settings,
         decompressedBytesMax: options.decompressedBytesMax,
-        deadLetters: () => this.#deadLetters()
+        deadLetters: () => this.#deadLetters(),
+        createReader: (readerOptions) => this.consumer(readerOptions)
       })
     )
   }

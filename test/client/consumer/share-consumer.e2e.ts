@@ -60,6 +60,8 @@ for (const kind of ['apache', 'odradek'] as const)
       'group.share.min.record.lock.duration.ms': '1000',
       'group.share.min.heartbeat.interval.ms': '500',
       'group.share.heartbeat.interval.ms': '500',
+      'group.share.min.session.timeout.ms': '8000',
+      'group.share.session.timeout.ms': '8000',
       'share.coordinator.state.topic.num.partitions': '4'
     }
 

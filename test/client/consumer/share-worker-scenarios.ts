@@ -170,22 +170,17 @@ export const scenarios: Readonly<Record<string, (place: Workplace) => Promise<vo
     assert.ok(place.warnings.some((line) => line.includes('onFailure threw')))
   },
 
-  async 'jobs that fail through many restarts are run in the end, or kept'(place) {
+  async 'jobs that fail through many restarts are run in the end'(place) {
     await place.create(1)
     await place.add(numbered(3))
 
-    for (let life = 1; life <= (place.env.isApache ? 5 : 7); life++) {
+    for (let life = 1; life <= 7; life++) {
       const tried = new Set<string>()
       const worker = place.work((value) => tried.add(value) && fail())
       await place.until('all jobs fail', () => tried.size === 3)
       await worker.stop(60_000)
     }
 
-    if (place.env.isApache) {
-      const kept = await place.letters(3, `${place.name}.unfinished`)
-      assert.deepEqual(kept.map(({ value }) => String(value)).sort(), numbered(3))
-      return
-    }
     place.work(() => {})
     await place.untilDone(numbered(3))
   },
@@ -238,7 +233,7 @@ export const scenarios: Readonly<Record<string, (place: Workplace) => Promise<vo
     await place.untilDone(numbered(100))
   },
 
-  async 'a long job keeps its lock, and others pass it or the worker says why not'(place) {
+  async 'a long job runs once, and more jobs pass it than the window has room for'(place) {
     await place.create(1, { 'share.partition.max.record.locks': 100, 'share.record.lock.duration.ms': 15_000 })
     await place.add(['long', ...numbered(300)])
 
@@ -248,17 +243,90 @@ export const scenarios: Readonly<Record<string, (place: Workplace) => Promise<vo
       place.work((value) => value === 'long' && ++starts && long.promise, { concurrency: 5 })
     }
 
-    const hasWarned = () => place.warnings.some((line) => /at offset 0.*share.partition.max.record.locks/.test(line))
-    if (place.env.isApache) await place.until('the full window is reported', hasWarned)
-    else {
-      await place.untilDone(numbered(300))
-      await place.env.sleep(40_000)
-      assert.ok(!hasWarned())
-    }
+    await place.untilDone(numbered(300))
+    await place.env.sleep(place.env.isApache ? 12_000 : 40_000)
+    assert.ok(!place.warnings.some((line) => line.includes('held up')))
 
     long.resolve()
     await place.untilDone(['long', ...numbered(300)])
     assert.equal(starts, 1)
+  },
+
+  async 'a long job that others have passed outlives the stop of one worker and the crash of the next'(place) {
+    await place.create(1, { 'share.partition.max.record.locks': 100 })
+    const timestamp = place.env.now() - 60_000
+    await place.add(['long', ...numbered(200)], { timestamp })
+
+    const seen: number[] = []
+    const hang: Handler = (value, job) => value === 'long' && seen.push(job.timestamp) && never
+    const stopped = place.work(hang, { concurrency: 2 })
+    await place.untilDone(numbered(200))
+    await stopped.stop(4000)
+
+    const killed = place.work(hang)
+    await place.until('the next worker has the job', () => seen.length === 2)
+    killed.kill()
+
+    place.work(() => {})
+    await place.untilDone(['long'])
+    assert.deepEqual(seen, [timestamp, timestamp])
+  },
+
+  async 'more jobs wait for a retry than the window has room for, and hold up no others'(place) {
+    await place.create(1, { 'share.partition.max.record.locks': 100 })
+    await place.add([...numbered(150, 'bad'), ...numbered(10)])
+
+    const retry = backoff(1, { initialMs: 3_600_000 })
+    const worker = place.work((value) => value.startsWith('bad') && fail(), { retry, concurrency: 10 })
+    await place.untilDone(numbered(10))
+    await worker.stop(60_000)
+
+    place.work(() => {}, { concurrency: 50 })
+    await place.untilDone(numbered(150, 'bad'))
+    assert.equal(place.done.length, 160)
+  },
+
+  async 'a crash in the last delivery drops no job'(place) {
+    await place.create(1, { 'share.delivery.count.limit': 2 })
+    await place.add(['killer'])
+
+    for (let crashes = 0; crashes < 2; crashes++) {
+      let hasBegun = false
+      const worker = place.work(() => {
+        hasBegun = true
+        return never
+      })
+      await place.until('the job runs', () => hasBegun)
+      worker.kill()
+    }
+
+    await place.kafka.admin().createTopics([`${place.name}.unfinished`])
+    place.work(() => {})
+    const [kept] = await place.letters(1, `${place.name}.unfinished`)
+    assert.equal(`${kept.value} ${kept.header('dlq.original.offset')}`, 'killer 0')
+  },
+
+  async 'several killers in one fetch make no neighbour a dead letter'(place) {
+    await place.create(1)
+    const killers = numbered(4, 'killer')
+    await place.add([...killers.slice(0, 2), ...numbered(12), ...killers.slice(2)])
+
+    const supervise = (): void => {
+      const worker = place.work(
+        async (value) => {
+          await place.env.sleep(value.startsWith('killer') ? 30 : 100)
+          if (!value.startsWith('killer')) return
+          worker.kill()
+          supervise()
+        },
+        { concurrency: 20, deadLetter: place.deadLetter }
+      )
+    }
+    supervise()
+
+    const letters = await place.letters(4)
+    assert.deepEqual(letters.map(({ value }) => String(value)).sort(), killers)
+    await place.untilDone(numbered(12))
   },
 
   async 'a job that kills its workers is kept as failed, and its neighbours are done'(place) {

@@ -7,6 +7,7 @@ import { simulate, testSeeds } from '@odradek/testkit'
 import type { Logger } from '@odradek/world'
 import type { Simulation } from '@odradek/world/sim'
 import { PORT, SimCluster } from '../../cluster/sim-cluster.ts'
+import { withoutWorkerExtensions } from './plain-member.ts'
 import { type Environment, numbered, scenarios, Workplace } from './share-worker-scenarios.ts'
 
 const settings = {
@@ -15,16 +16,17 @@ const settings = {
   'share.coordinator.state.topic.num.partitions': '1'
 }
 
-function environment(sim: Simulation, cluster: SimCluster): Environment {
+function environment(sim: Simulation, cluster: SimCluster, isApache: boolean): Environment {
   const brokers = cluster.brokers.map(({ node }) => `${node.name}:${PORT}`)
   let processes = 0
   return {
-    isApache: false,
+    isApache,
     spawn(warn) {
       const node = sim.node(`client-${++processes}`)
       const logger: Logger = { isEnabled: (level) => level === 'WARN', log: (_level, _name, message) => warn(message) }
+      const world = isApache ? withoutWorkerExtensions(node.world) : node.world
       return {
-        kafka: new Kafka({ brokers, world: { ...node.world, logger } }),
+        kafka: new Kafka({ brokers, world: { ...world, logger } }),
         kill: () => node.kill()
       }
     },
@@ -33,18 +35,52 @@ function environment(sim: Simulation, cluster: SimCluster): Environment {
   }
 }
 
-function simulated(name: string, scenario: (place: Workplace, cluster: SimCluster) => Promise<void>): void {
+function simulated(name: string, scenario: (place: Workplace, cluster: SimCluster) => Promise<void>, isApache = false): void {
   for (const seed of testSeeds(1, { isFixed: true })) {
     test(`${name} (seed ${seed})`, async () => {
       await simulate({ seed }, async (sim) => {
         const cluster = await SimCluster.start(sim, { brokers: 3, settings })
-        await sim.complete(scenario(new Workplace(environment(sim, cluster), 'jobs'), cluster))
+        await sim.complete(scenario(new Workplace(environment(sim, cluster, isApache), 'jobs'), cluster))
       })
     })
   }
 }
 
 for (const [name, scenario] of Object.entries(scenarios)) simulated(name, scenario)
+
+simulated(
+  'of many workers that find the jobs of a dead one at once, one runs each',
+  async (place) => {
+    await place.create(1, { 'share.partition.max.record.locks': 100 })
+    await place.add([...numbered(10, 'long'), ...numbered(200)])
+    const dying = place.work((value) => value.startsWith('long') && new Promise(() => {}), { concurrency: 12 })
+    await place.untilDone(numbered(200))
+    await place.env.sleep(1000)
+    dying.kill()
+    await place.env.sleep(60_000)
+
+    for (let worker = 0; worker < 4; worker++) place.work(() => place.env.sleep(15_000), { concurrency: 4 })
+    await place.untilDone(numbered(10, 'long'))
+    await place.env.sleep(40_000)
+    assert.equal(place.done.length, 210)
+  },
+  true
+)
+
+simulated(
+  'a worker that cannot set a long job aside says why its partition stands still',
+  async (place) => {
+    await place.create(1, { 'share.partition.max.record.locks': 100 })
+    await place.kafka.admin().createTopics(['jobs.set-aside'])
+    await place.add(['long', ...numbered(200)])
+    place.work((value) => value === 'long' && place.env.sleep(20_000), { concurrency: 2 })
+
+    await place.untilDone(['long', ...numbered(200)])
+    assert.ok(place.done.indexOf('long') <= 100, 'a topic with retention takes no job')
+    assert.match(place.warnings.join(), /held up by the job jobs-0 at offset 0.*share.partition.max.record.locks/)
+  },
+  true
+)
 
 simulated('a free handler takes its next job at once, whichever broker has it', async (place) => {
   await place.create(6)

@@ -49,6 +49,7 @@ import {
 } from './options.ts'
 import { readBacklog, readProgress, trimFinishedJobs } from './progress.ts'
 import { type Resolution, resolveFailedJobs } from './resolve-failed.ts'
+import { readAsideJobs } from './set-aside.ts'
 import { Setup } from './setup.ts'
 import { awaitSetup, keepUp } from './upkeep.ts'
 
@@ -132,17 +133,24 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
   /** Counts the jobs that are not finished. It reads all failed jobs for that. */
   counts(options: CallOptions = {}): Promise<JobCounts> {
     return this.#within('counts()', options, async (signal) => {
-      // Failed jobs are counted last, so that a job that fails meanwhile is not missed.
+      // The places are read in the order in which a job moves, so that none is missed.
       const { waiting, acquired, delayed, isExact } = await readProgress(this.#context, { signal })
+      const aside = await readAsideJobs(this.#context, 0, signal)
       const { ids } = await indexFailedJobs(this.#context, signal)
-      return { waiting, active: acquired, delayed, failed: ids.size, isExact }
+      return { waiting: waiting + aside.waiting, active: acquired + aside.acquired, delayed, failed: ids.size, isExact }
     })
   }
 
   /** Lists waiting and active jobs, the oldest first. Refused on Apache Kafka. */
   async listWaiting(options: ListJobsOptions = {}): Promise<WaitingJob<V>[]> {
     const { unfinishedRecords } = await this.#readBacklog('listWaiting()', options)
-    const jobs = unfinishedRecords.map(async (record) => ({
+    const { limit, ...call } = checkListOptions('listWaiting()', options)
+    const aside = await this.#within('listWaiting()', call, (signal) => readAsideJobs(this.#context, limit, signal))
+
+    // A job that is being set aside is in both places.
+    const byId = new Map([...unfinishedRecords, ...aside.records].map((record) => [jobId(record), record]))
+    const oldest = [...byId.values()].sort((a, b) => a.timestamp - b.timestamp).slice(0, limit)
+    const jobs = oldest.map(async (record) => ({
       id: jobId(record),
       ...(await this.#toListed(record)),
       isActive: record.isAcquired,

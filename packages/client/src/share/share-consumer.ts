@@ -8,6 +8,7 @@ import type { PollMetrics } from '../consumer/consumer-metrics.ts'
 import { ConsumerRecords, type Taken } from '../consumer/consumer-records.ts'
 import { checkDeserializer, Turn, topicTypes } from '../consumer/engine.ts'
 import type { Deserializers } from '../consumer/fetched-records.ts'
+import { PartitionState } from '../consumer/partition-state.ts'
 import { PollTimer } from '../consumer/poll-timer.ts'
 import { PollWait } from '../consumer/poll-wait.ts'
 import type { ConsumerRecord } from '../consumer/record.ts'
@@ -32,6 +33,7 @@ import { ShareFetcher } from './share-fetcher.ts'
 import { ShareMembership } from './share-membership.ts'
 import { shareMetrics } from './share-metrics.ts'
 import type { SharePartition } from './share-partition.ts'
+import { Aside, type AsideOptions } from './worker/aside.ts'
 import {
   type AnyRunOptions,
   checkRetryTopics,
@@ -49,6 +51,7 @@ export interface ShareConsumerInit {
   readonly settings: ShareConsumerSettings
   readonly decompressedBytesMax?: number
   readonly deadLetters?: () => DeadLetterSender
+  readonly createReader?: AsideOptions['createReader']
 }
 
 /** A run or stream in progress. */
@@ -56,6 +59,7 @@ interface Work {
   readonly worker: ShareWorker
   readonly isStream: boolean
   readonly failures: Failures
+  readonly aside: Aside | undefined
   readonly unlink: () => void
   /** Resolves when all its jobs are acknowledged or given back. */
   settled?: Promise<void>
@@ -85,12 +89,13 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   #work: Work | undefined
   readonly #groupId: string
   readonly #deadLetters: (() => DeadLetterSender) | undefined
+  readonly #createReader: ShareConsumerInit['createReader']
   readonly #pollTimer: PollTimer
   readonly #closing: Closing
   readonly #gave: Turn
   #closed: Promise<void> | undefined
 
-  constructor({ cluster, settings, decompressedBytesMax, deadLetters }: ShareConsumerInit) {
+  constructor({ cluster, settings, decompressedBytesMax, deadLetters, createReader }: ShareConsumerInit) {
     super(cluster)
     this.#cluster = cluster
     this.#metrics = shareMetrics(cluster)
@@ -99,6 +104,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     if (groupId === null || groupId === '') throw invalidConfig('A share consumer needs a group.id')
     this.#groupId = groupId
     this.#deadLetters = deadLetters
+    this.#createReader = createReader
     this.#closing = new Closing(cluster, settings['max.poll.interval.ms'])
     this.#defaults = {
       key: checkDeserializer<K>('key.deserializer', settings['key.deserializer']),
@@ -213,13 +219,10 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   acknowledge(record: TopicPartition & { readonly offset: number }, type: Acknowledgement = 'accept'): void {
     const { topic, partition, offset } = record
     const key = partitionKey(topic, partition)
-    for (const each of this.#fetcher.partitions()) {
-      if (each.key === key && each.holds(offset)) {
-        this.#acknowledge(each, offset, type)
-        return
-      }
-    }
-    throw illegalState(`The record ${key} at offset ${offset} is not held by this consumer`)
+    const isHolder = (each: SharePartition) => each.key === key && each.holds(offset)
+    const holder = [...this.#fetcher.partitions()].find(isHolder) ?? this.#work?.aside?.locks().find(isHolder)
+    if (holder === undefined) throw illegalState(`The record ${key} at offset ${offset} is not held by this consumer`)
+    this.#acknowledge(holder, offset, type)
   }
 
   /** Sends acknowledgements and waits for the responses. Keys have Kafka's format for partitions; undefined means success. */
@@ -381,14 +384,16 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
 
     const isRecordLimit = this.#settings['share.acquire.mode'].toLowerCase() === 'record_limit'
     const deadLetterTopic = deadLetter === undefined ? undefined : toTopicName(deadLetter)
+    const aside = this.#createAside()
     const worker = new ShareWorker({
       cluster: this.#cluster,
       groupId: this.#groupId,
       fetcher: this.#fetcher,
       runner,
       rescue: new Rescue({ cluster: this.#cluster, failures, deadLetterTopic }),
+      aside,
       prefetchMax: isRecordLimit ? 0 : this.#settings['max.poll.records'] - 1,
-      takeArrival: () => this.#takeArrival()
+      takeArrival: () => this.#takeArrival(aside)
     })
 
     const onAbort = (): void => worker.stop(signal?.reason)
@@ -399,6 +404,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
       worker,
       isStream: runner instanceof StreamRunner,
       failures,
+      aside,
       unlink: () => signal?.removeEventListener('abort', onAbort)
     }
     this.#fetcher.workerSinceMs = this.#cluster.world.clock.now()
@@ -408,9 +414,27 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     return this.#work
   }
 
-  #takeArrival(): Arrival | undefined {
+  #createAside(): Aside | undefined {
+    const createSender = this.#deadLetters
+    const createReader = this.#createReader
+    if (createSender === undefined || createReader === undefined) return undefined
+
+    return new Aside({
+      cluster: this.#cluster,
+      groupId: this.#groupId,
+      memberId: this.#membership.memberId,
+      topics: () => this.subscription(),
+      deserializersOf: (topic) => this.#topics.get(topic) ?? this.#defaults,
+      createSender,
+      createReader,
+      onAck: (partition, offset) => this.#acknowledge(partition, offset, 'accept'),
+      wake: () => this.#wait.wake()
+    })
+  }
+
+  #takeArrival(aside: Aside | undefined): Arrival | undefined {
     const deserializersOf = (topic: string) => this.#topics.get(topic) ?? this.#defaults
-    const arrived = this.#fetcher.takeArrived(deserializersOf)
+    const arrived = takeClaimed(aside) ?? this.#fetcher.takeArrived(deserializersOf)
     if (arrived === undefined) {
       this.#metrics.polled()
       this.#wait.throwPending()
@@ -638,4 +662,14 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   #log(message: string, error?: unknown): void {
     this.#cluster.world.logger.log('WARN', LOGGER, message, error)
   }
+}
+
+/** The next job that was taken over from another worker, in the form of fetched records. */
+function takeClaimed(aside: Aside | undefined) {
+  const claimed = aside?.takeClaimed()
+  if (claimed === undefined) return undefined
+
+  const { partition, record } = claimed
+  const taken: Taken = { state: new PartitionState(record.topic, record.partition), from: 0, to: 1 }
+  return { partition, records: [record], taken }
 }

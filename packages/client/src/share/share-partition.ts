@@ -18,7 +18,7 @@ import {
 export type AnyRecord = ConsumerRecord<unknown, unknown>
 
 /** `refund` is a release that asks the broker not to count the delivery. */
-type Settlement = Acknowledgement | 'refund'
+export type Settlement = Acknowledgement | 'refund'
 
 interface Renewal {
   readonly record: AnyRecord

@@ -55,6 +55,8 @@ export interface DeliveryBudget {
   readonly lastRun: number
   /** From this delivery on, a job is copied instead of run. Odradek delivers beyond its limit for that purpose. */
   readonly firstCopy: number
+  /** From this delivery on, a job on Apache Kafka is set aside before it runs, so that a crash cannot drop it. */
+  readonly firstAside: number
 }
 
 /** The highest value of group.share.delivery.count.limit. */
@@ -63,10 +65,11 @@ const DELIVERIES_MAX = 10
 export function deliveryBudget({ deliveriesMax, isAssumed }: GroupRules, hasDeadLetterTopic: boolean): DeliveryBudget {
   const firstSuspect = Math.max(2, Math.ceil(deliveriesMax / 2))
   if (!hasDeadLetterTopic) {
-    return { firstSuspect, lastRun: deliveriesMax, firstCopy: (isAssumed ? DELIVERIES_MAX : deliveriesMax) + 1 }
+    const firstCopy = (isAssumed ? DELIVERIES_MAX : deliveriesMax) + 1
+    return { firstSuspect, lastRun: deliveriesMax, firstCopy, firstAside: Math.max(2, deliveriesMax - 1) }
   }
 
   // A generous limit has room for a second try at the dead letter, in case the worker dies during the first.
   const lastRun = deliveriesMax - (deliveriesMax >= 8 ? 2 : 1)
-  return { firstSuspect, lastRun, firstCopy: lastRun + 1 }
+  return { firstSuspect, lastRun, firstCopy: lastRun + 1, firstAside: Math.max(2, lastRun) }
 }

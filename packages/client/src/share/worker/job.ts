@@ -42,6 +42,7 @@ const BYTES_MAX = 256 * 2 ** 20
 /** The unfinished jobs of a worker. */
 export class Jobs {
   readonly #byPartition = new Map<string, Map<number, Job>>()
+  readonly #newestOffsets = new Map<string, number>()
   #size = 0
   #bytes = 0
 
@@ -57,6 +58,11 @@ export class Jobs {
     return this.#byPartition.get(partition.id)?.get(offset)
   }
 
+  /** The highest offset of all jobs that the partition has had. */
+  newestOffset(partition: SharePartition): number {
+    return this.#newestOffsets.get(partition.id) ?? -1
+  }
+
   all(): Job[] {
     return [...this.#byPartition.values()].flatMap((byOffset) => [...byOffset.values()])
   }
@@ -69,6 +75,7 @@ export class Jobs {
     }
 
     byOffset.set(job.record.offset, job)
+    this.#newestOffsets.set(job.partition.id, Math.max(job.record.offset, this.newestOffset(job.partition)))
     this.#size++
     this.#bytes += job.record.serializedValueSize
   }

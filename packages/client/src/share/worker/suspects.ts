@@ -50,14 +50,24 @@ export class Suspects {
     this.#waiting.push(job)
   }
 
+  /** The suspects that would lose a delivery if the next one killed the worker. */
+  behindNext(): Job[] {
+    this.#sort()
+    return this.#waiting.slice(1)
+  }
+
   takeNext(nowMs: number, { lastRun }: DeliveryBudget): Job | undefined {
-    this.#waiting = this.#waiting.filter(({ state }) => state === 'ready').sort(compareSuspects)
+    this.#sort()
     const job = this.#waiting.shift()
     if (job === undefined) return undefined
 
     if (job.deliveryCount === lastRun) this.#inLastRun = job
     this.#trial = { job, untilMs: nowMs + (job.deliveryCount >= lastRun ? LAST_RUN_ALONE_MS : ALONE_MS) }
     return job
+  }
+
+  #sort(): void {
+    this.#waiting = this.#waiting.filter(({ state }) => state === 'ready').sort(compareSuspects)
   }
 }
 

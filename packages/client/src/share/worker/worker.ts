@@ -3,6 +3,7 @@
 //
 // The broker drops a job after a few deliveries, so the loop spends them with care: a retry waits under its lock, and a
 // job is given back only where that is free, or where it has a delivery to spare. Otherwise it is run, or copied.
+// A job that the broker would drop, or that fills its window of locks, is set aside (mover.ts).
 // All decisions are taken in `#step`, once in a turn of the event loop, so that one request serves many jobs.
 import { setMaxListeners } from 'node:events'
 import type { TimerHandle } from '@odradek/world'
@@ -13,12 +14,13 @@ import { unlessAborted } from '../../network/retry.ts'
 import type { ShareVerdict } from '../options.ts'
 import type { ShareFetcher } from '../share-fetcher.ts'
 import type { AnyRecord, SharePartition } from '../share-partition.ts'
+import type { Aside } from './aside.ts'
 import { DEFAULT_RULES, type DeliveryBudget, deliveryBudget, type GroupRules, readGroupRules } from './group-rules.ts'
 import { isLocked, type Job, Jobs, LOGGER, type Outcome } from './job.ts'
+import { isAside, Mover } from './mover.ts'
 import { Prefetch } from './prefetch.ts'
 import type { Rescue } from './rescue.ts'
 import { Suspects } from './suspects.ts'
-import { findFullWindows } from './window-watch.ts'
 
 export interface Arrival {
   readonly partition: SharePartition
@@ -48,6 +50,7 @@ export interface WorkerOptions {
   readonly fetcher: ShareFetcher
   readonly runner: JobRunner
   readonly rescue: Rescue
+  readonly aside: Aside | undefined
   readonly prefetchMax: number
   /** Returns the next fetched records of one partition. Throws the errors that a poll would. */
   readonly takeArrival: () => Arrival | undefined
@@ -59,7 +62,7 @@ const SURPLUS_MS = 250
 /** The pause before a release by the program, doubled with each delivery. */
 const RELEASE_PAUSE_MS = 250
 const RELEASE_PAUSE_MS_MAX = 30_000
-/** How often the group's settings are read again, and full windows are reported. */
+/** How often the group's settings are read again. */
 const REVIEW_MS = 30_000
 const COPY_PAUSE_MS = 5000
 const RULES_TIMEOUT_MS = 2000
@@ -68,6 +71,7 @@ export class ShareWorker {
   readonly #options: WorkerOptions
   readonly #jobs = new Jobs()
   readonly #prefetch: Prefetch
+  readonly #mover: Mover
   readonly #suspects = new Suspects()
   readonly #stop = new AbortController()
   readonly #end = new AbortController()
@@ -95,6 +99,7 @@ export class ShareWorker {
   constructor(options: WorkerOptions) {
     this.#options = options
     this.#prefetch = new Prefetch({ concurrency: options.runner.concurrency, prefetchMax: options.prefetchMax })
+    this.#mover = new Mover({ ...options, jobs: this.#jobs, wake: () => this.wake() })
     this.#context = this.#createContext(DEFAULT_RULES)
     this.#activeAtMs = this.#now()
 
@@ -152,11 +157,18 @@ export class ShareWorker {
 
   /** Gives all unfinished jobs back, and copies those that would never run again. `signal` ends the copying. */
   async end(signal: AbortSignal): Promise<void> {
+    const { aside } = this.#options
     this.stop()
     this.#receive()
     this.#end.abort(this.#stop.signal.reason)
     this.#ticker?.cancel()
     this.#drained.resolve()
+
+    // Locks that are on their way have to be given back too.
+    if (this.#mover.moves !== undefined || aside?.isClaiming) {
+      await settlesBefore(Promise.all([this.#mover.moves, aside?.untilClaimed()]), signal)
+      this.#receive()
+    }
 
     const endangered: Job[] = []
     for (const job of this.#jobs.all()) {
@@ -172,12 +184,13 @@ export class ShareWorker {
       if (await this.#options.rescue.copy(job, signal)) this.#finish(job, 'accept')
     })
     await Promise.all(copies)
+    await aside?.close(signal)
   }
 
   // ---- one step
 
   #step(): void {
-    const { fetcher } = this.#options
+    const { fetcher, aside } = this.#options
     const arrived = this.#receive()
     this.#dispatch()
 
@@ -188,10 +201,12 @@ export class ShareWorker {
     }
 
     const quietMs = this.#due.length > 0 ? 0 : this.#now() - this.#activeAtMs
-    fetcher.exchange({ room: this.#room(), holdsRecords: this.#jobs.size > 0, quietMs })
+    const room = this.#room()
+    if (this.#canFetch && !this.#stop.signal.aborted) aside?.step(room)
+    fetcher.exchange({ room: aside?.isClaiming ? 0 : room, holdsRecords: this.#jobs.size > 0, quietMs })
 
-    const isDrained = this.#stop.signal.aborted && this.#running === 0 && !fetcher.isExchanging
-    if (isDrained) this.#drained.resolve()
+    const isIdle = this.#running === 0 && !this.#mover.isGuarding
+    if (this.#stop.signal.aborted && isIdle && !fetcher.isExchanging) this.#drained.resolve()
   }
 
   /** Makes jobs of the fetched records, and returns their number. */
@@ -221,12 +236,9 @@ export class ShareWorker {
     const deliveryCount = record.deliveryCount ?? 1
     if (deliveryCount > 1) this.#prefetch.reset()
 
-    // A job that lost its lock, as with a broken connection, goes on under the new one and is not run twice.
     const known = this.#jobs.find(partition, record.offset)
     if (known !== undefined) {
-      if (known.partition !== partition) known.partition.dropLock(record.offset)
-      known.partition = partition
-      known.deliveryCount = deliveryCount
+      this.#relock(known, partition, deliveryCount)
       return
     }
 
@@ -243,15 +255,42 @@ export class ShareWorker {
       timer: undefined
     }
     this.#jobs.add(job)
+    this.#guard(job)
 
     this.#wasLastJobSuspect = this.#suspects.isSuspect(job, this.#context.budget)
     if (this.#wasLastJobSuspect) this.#suspects.add(job)
     else this.#fresh.push(job)
   }
 
+  /** A job that comes again, as after a broken connection, goes on under one lock and is not run twice. */
+  #relock(job: Job, partition: SharePartition, deliveryCount: number): void {
+    const { offset } = job.record
+    if (isAside(job)) {
+      partition.acknowledge(offset, 'accept')
+      return
+    }
+
+    if (isAside({ partition }) && isLocked(job)) job.partition.acknowledge(offset, 'accept')
+    else if (job.partition !== partition) job.partition.dropLock(offset)
+    job.partition = partition
+    job.deliveryCount = deliveryCount
+    this.#guard(job)
+  }
+
+  #guard(job: Job): void {
+    const { firstAside, firstCopy } = this.#context.budget
+    const isEndangered = job.deliveryCount >= firstAside && job.deliveryCount < firstCopy
+    if (isEndangered && !this.#outlivesCrash(job)) this.#mover.guard(job)
+  }
+
+  /** True if a crash in the job's last delivery would not drop it. */
+  #outlivesCrash(job: Job): boolean {
+    return this.#options.fetcher.hasWorkerExtensions || this.#context.rules.hasBrokerDeadLetters || isAside(job)
+  }
+
   /** The number of further jobs to lock. */
   #room(): number {
-    const isTrial = this.#suspects.hasWaiting || this.#suspects.isOneRunningAlone(this.#now())
+    const isTrial = this.#mover.isGuarding || this.#suspects.hasWaiting || this.#suspects.isOneRunningAlone(this.#now())
     if (!this.#canFetch || this.#stop.signal.aborted || this.#jobs.isFull || isTrial) return 0
 
     const freeHandlers = this.#options.runner.concurrency - this.#running - this.#fresh.length
@@ -306,14 +345,13 @@ export class ShareWorker {
   }
 
   #attempt(job: Job, context: AttemptContext): Promise<Outcome> {
-    const { runner, rescue, fetcher } = this.#options
+    const { runner, rescue } = this.#options
     const { rules, budget } = context
     if (job.deliveryCount >= budget.firstCopy) {
       return rescue.copy(job, this.#end.signal).then((isCopied) => (isCopied ? 'accept' : { retryInMs: COPY_PAUSE_MS }))
     }
 
-    const isKeptByBroker = fetcher.hasWorkerExtensions || rules.hasBrokerDeadLetters
-    if (job.deliveryCount >= rules.deliveriesMax && job.attempts === 0 && !isKeptByBroker) {
+    if (job.deliveryCount >= rules.deliveriesMax && job.attempts === 0 && !this.#outlivesCrash(job)) {
       this.#warn(
         `The job ${describeRecord(job.record)} is in its last delivery, so the broker drops it if this worker dies. A run with deadLetter keeps such jobs`
       )
@@ -334,13 +372,17 @@ export class ShareWorker {
   }
 
   #takeNext(nowMs: number): Job | undefined {
-    const { fetcher, runner } = this.#options
-    if (this.#suspects.isOneRunningAlone(nowMs)) return undefined
+    const { fetcher, runner, aside } = this.#options
+    if (this.#mover.isGuarding || this.#suspects.isOneRunningAlone(nowMs)) return undefined
 
     // A suspect begins when the brokers know of all finished jobs, and no further job is on its way here.
     if (this.#suspects.hasWaiting) {
+      for (const job of this.#suspects.behindNext()) {
+        if (this.#isGivenBackForFree(job)) this.#giveBack(job)
+      }
+
       if (this.#suspects.awaitsRetry(nowMs)) return this.#due.shift()
-      return fetcher.isExchanging ? undefined : this.#suspects.takeNext(nowMs, this.#context.budget)
+      return fetcher.isExchanging || aside?.isExchanging ? undefined : this.#suspects.takeNext(nowMs, this.#context.budget)
     }
 
     const isTurnOfRetry = this.#retriesSinceFetch < runner.concurrency || this.#jobs.isFull
@@ -378,7 +420,7 @@ export class ShareWorker {
     if (job.deliveryCount >= deliveriesMax) {
       const fate = hasBrokerDeadLetters ? 'writes its dead letter' : 'drops it. A run with deadLetter keeps such jobs'
       this.#warn(`The job ${describeRecord(job.record)} was released in its last delivery, so the broker ${fate}`)
-      this.#finish(job, 'release')
+      this.#finish(job, isAside(job) ? 'reject' : 'release')
       return
     }
 
@@ -412,7 +454,7 @@ export class ShareWorker {
   }
 
   #isGivenBackForFree(job: Job): boolean {
-    return this.#options.fetcher.hasWorkerExtensions && !job.isReleased
+    return (this.#options.fetcher.hasWorkerExtensions || isAside(job)) && !job.isReleased
   }
 
   #isGivenBackHarmlessly(job: Job): boolean {
@@ -443,6 +485,7 @@ export class ShareWorker {
     this.#giveBackSurplus(nowMs)
     this.#renewLocks(nowMs)
     if (nowMs >= this.#reviewAtMs) void this.#review(nowMs)
+    void this.#mover.relieveWindows({ ...this.#context, passesFinished: this.#options.fetcher.hasWorkerExtensions })
 
     // Retries do not wait for a fetch that cannot be sent.
     if (this.#running === 0 && !this.#options.fetcher.isExchanging) this.#retriesSinceFetch = 0
@@ -464,7 +507,7 @@ export class ShareWorker {
 
   /** Reads the group's settings, and reports what holds the worker up. */
   async #review(nowMs: number): Promise<void> {
-    const { cluster, groupId, fetcher } = this.#options
+    const { cluster, groupId } = this.#options
     const { signal } = this.#stop
     this.#reviewAtMs = nowMs + REVIEW_MS
 
@@ -482,11 +525,6 @@ export class ShareWorker {
         `This worker takes no more jobs, because ${this.#jobs.size} wait for a retry or an acknowledgement: let failed jobs leave with deadLetter`
       )
     }
-
-    const jobs = this.#jobs.all().filter(({ arrivedAtMs }) => nowMs - arrivedAtMs > REVIEW_MS / 3)
-    const { locksMax } = this.#context.rules
-    const query = { groupId, jobs, locksMax, passesFinished: fetcher.hasWorkerExtensions, signal }
-    for (const warning of await findFullWindows(cluster, query).catch(() => [])) this.#warn(warning)
   }
 
   #createContext(rules: GroupRules): AttemptContext {

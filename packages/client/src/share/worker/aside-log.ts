@@ -1,0 +1,201 @@
+// The compacted topic `TOPIC.set-aside`, which has the jobs that workers have taken out of the broker's window of locks.
+//
+// The newest record of a key is a whole job, with the member that owns it. A tombstone says that the job is finished.
+// Only offsets and owners are held in memory, so the jobs themselves take a second pass.
+import { ErrorCode, type RecordHeader, type TimestampType } from '@odradek/protocol'
+import { describeConfigs } from '../../admin/configs.ts'
+import { describeShareGroups } from '../../admin/share-groups.ts'
+import { createTopics, describeTopics } from '../../admin/topics.ts'
+import type { Consumer } from '../../consumer/consumer.ts'
+import type { ConsumerOptions } from '../../consumer/options.ts'
+import type { ConsumerRecord } from '../../consumer/record.ts'
+import { illegalState, toKafkaError } from '../../errors.ts'
+import type { DeadLetter } from '../../failures/copies.ts'
+import type { Cluster } from '../../network/cluster.ts'
+import type { CallOptions } from '../../types.ts'
+
+/** Where the job's record was, and who has the job. */
+export interface AsideState {
+  /** The id of a member, or '' for a job that was given back. */
+  readonly owner: string
+  readonly deliveryCount: number
+  readonly topicId: string
+  readonly partition: number
+  readonly offset: number
+  readonly timestamp: number
+  readonly timestampType: TimestampType
+  readonly leaderEpoch: number
+}
+
+export interface AsideJob {
+  /** Unique for each move, so that a tombstone never ends another worker's copy of the same record. */
+  readonly id: string
+  readonly state: AsideState
+  readonly key: Buffer | null
+  readonly value: Buffer | null
+  readonly headers: readonly RecordHeader[]
+}
+
+export interface AsideLogOptions {
+  readonly cluster: Cluster
+  readonly jobsTopic: string
+  readonly groupId: string
+  readonly createReader: (options: ConsumerOptions) => Consumer
+}
+
+const STATE_HEADER = 'aside.state'
+const KEY_HEADER = 'aside.key'
+const POLL_MS = 100
+const SETTINGS = { 'cleanup.policy': 'compact', 'segment.ms': '3600000', 'segment.bytes': String(128 * 2 ** 20) }
+/** The room that a job needs for its key and state. */
+const STATE_BYTES = 16 * 1024
+const NOT_VISIBLE: readonly number[] = [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.TOPIC_AUTHORIZATION_FAILED]
+
+export class AsideLog {
+  readonly topic: string
+  /** The group's unfinished jobs by id, as of the last `catchUp`. The offset is that of the newest record. */
+  readonly entries = new Map<string, { readonly offset: number; readonly owner: string }>()
+  readonly #options: AsideLogOptions
+  #topicId: string | undefined
+  #position = 0
+  #reader: Consumer | undefined
+
+  constructor(options: AsideLogOptions) {
+    this.topic = `${options.jobsTopic}.set-aside`
+    this.#options = options
+  }
+
+  /** Creates the topic. Rejects if it could lose a job, or if this client could not take one out of it. */
+  async prepare(options: CallOptions): Promise<void> {
+    const { cluster, jobsTopic } = this.#options
+    const readSetting = async (topic: string, name: string) => {
+      const described = await describeConfigs(cluster, [{ type: 'TOPIC', name: topic }], options)
+      return [...described.values()][0].entries.get(name)?.value
+    }
+
+    if ((await this.#findTopic(options)) === undefined) {
+      const jobBytes = Number(await readSetting(jobsTopic, 'max.message.bytes').catch(() => undefined))
+      const size = jobBytes < 2 ** 30 ? { 'max.message.bytes': String(jobBytes + STATE_BYTES) } : undefined
+      const topic = { name: this.topic, numPartitions: 1, configs: { ...SETTINGS, ...size } }
+      await createTopics(cluster, [topic], { ...options, ifNotExists: true })
+    }
+
+    const isCompacted = (await readSetting(this.topic, 'cleanup.policy')) === 'compact'
+    const isReadable = (await this.#findTopic(options))?.authorizedOperations?.includes('READ') !== false
+    if (!isCompacted || !isReadable) throw illegalState(`${this.topic} needs cleanup.policy=compact and the right Read`)
+  }
+
+  /** Reads what is new. `onJob` gets each record of the group, with undefined for a tombstone. */
+  async catchUp(signal: AbortSignal, onJob?: (id: string, job: AsideJob | undefined) => void): Promise<void> {
+    const topicId = (await this.#findTopic({ signal }))?.topicId
+    if (topicId !== this.#topicId) {
+      this.#topicId = topicId
+      this.#position = 0
+      this.entries.clear()
+    }
+    if (topicId === undefined) return
+
+    const [end] = (await this.#openReader().endOffsets([{ topic: this.topic, partition: 0 }], { signal })).values()
+    for await (const record of this.#readRange(this.#position, end, signal)) {
+      this.#position = record.offset + 1
+      const id = this.#readId(record)
+      if (id === undefined) continue
+
+      const job = decode(id, record)
+      if (job === undefined) this.entries.delete(id)
+      else this.entries.set(id, { offset: record.offset, owner: job.state.owner })
+      onJob?.(id, job)
+    }
+  }
+
+  /**
+   * The offsets of those entries whose owner is no member of the group, or is `self`. The members are read after the
+   * log, so that each living owner is among them.
+   */
+  async findOrphans(ids: readonly string[], signal: AbortSignal, self?: string): Promise<Map<string, number>> {
+    const { cluster, groupId } = this.#options
+    const orphans = new Map<string, number>()
+    if (ids.length === 0) return orphans
+
+    const [{ members }] = (await describeShareGroups(cluster, [groupId], { signal })).values()
+    const living = new Set(members.map(({ consumerId }) => consumerId).filter((id) => id !== self))
+    for (const id of ids) {
+      const entry = this.entries.get(id)
+      if (entry !== undefined && !living.has(entry.owner)) orphans.set(id, entry.offset)
+    }
+    return orphans
+  }
+
+  /** Reads the jobs of these entries. One that has a newer record by now may be missing. */
+  async read(ids: readonly string[], signal: AbortSignal): Promise<AsideJob[]> {
+    const wanted = new Map(ids.map((id) => [this.entries.get(id)?.offset ?? -1, id]))
+    wanted.delete(-1)
+    if (wanted.size === 0) return []
+
+    const offsets = [...wanted.keys()].sort((a, b) => a - b)
+    const jobs: AsideJob[] = []
+    for await (const record of this.#readRange(offsets[0], offsets[offsets.length - 1] + 1, signal)) {
+      const id = wanted.get(record.offset)
+      const job = id === undefined ? undefined : decode(id, record)
+      if (job !== undefined) jobs.push(job)
+    }
+    return jobs
+  }
+
+  /** The record for a job, or the tombstone of a finished one. */
+  encode(id: string, job: AsideJob | undefined): DeadLetter {
+    const address = { topic: this.topic, partition: 0, key: Buffer.from(`${this.#options.groupId}/${id}`) }
+    if (job === undefined) return { ...address, value: null, headers: [] }
+
+    const state = { key: STATE_HEADER, value: JSON.stringify({ ...job.state, hasValue: job.value !== null }) }
+    const headers = [state, { key: KEY_HEADER, value: job.key }, ...job.headers]
+    return { ...address, value: job.value ?? Buffer.alloc(0), headers }
+  }
+
+  async close(): Promise<void> {
+    await this.#reader?.close({ timeoutMs: 0 })
+  }
+
+  /** Undefined for the records of other groups. An id has no slash. */
+  #readId({ rawKey }: ConsumerRecord): string | undefined {
+    const key = String(rawKey)
+    const slash = key.lastIndexOf('/')
+    return key.slice(0, slash) === this.#options.groupId ? key.slice(slash + 1) : undefined
+  }
+
+  async #findTopic(options: CallOptions) {
+    try {
+      const describing = { ...options, includeAuthorizedOperations: true }
+      return [...(await describeTopics(this.#options.cluster, [this.topic], describing)).values()][0]
+    } catch (error) {
+      if (NOT_VISIBLE.includes(toKafkaError(error).errorCode)) return undefined
+      throw error
+    }
+  }
+
+  #openReader(): Consumer {
+    const settings = { autoOffsetReset: 'earliest', allowAutoCreateTopics: false, fetchMaxWaitMs: 10 } as const
+    this.#reader ??= this.#options.createReader(settings)
+    return this.#reader
+  }
+
+  async *#readRange(from: number, end: number, signal: AbortSignal): AsyncGenerator<ConsumerRecord> {
+    if (from >= end) return
+
+    const reader = this.#openReader()
+    const topicPartition = { topic: this.topic, partition: 0 }
+    reader.assign([topicPartition])
+    reader.seek(topicPartition, from)
+    while ((await reader.position(topicPartition, { signal })) < end) {
+      yield* await reader.poll({ timeoutMs: POLL_MS, signal })
+    }
+  }
+}
+
+function decode(id: string, { rawValue, headers }: ConsumerRecord): AsideJob | undefined {
+  if (rawValue === null) return undefined
+
+  const [stateHeader, keyHeader, ...own] = headers
+  const { hasValue, ...state } = JSON.parse(String(stateHeader.value))
+  return { id, state, key: keyHeader.value, value: hasValue ? rawValue : null, headers: own }
+}

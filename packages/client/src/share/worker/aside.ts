@@ -1,0 +1,295 @@
+// Holds jobs in place of the broker: those that fill its window of locks, and those that Apache Kafka is about to drop.
+//
+// A job is written to the aside log (aside-log.ts) before its original is accepted, so one of the two always has it.
+// Its handler notices nothing. A job belongs to its worker while that is a member of the group. After a crash or a
+// stop another worker claims it by writing it again under its own name, and the first such record wins.
+// Races can run a job twice, but only the end of a job writes a tombstone.
+import { ErrorCode } from '@odradek/protocol'
+import type { Deserializers } from '../../consumer/fetched-records.ts'
+import { legacyRecord } from '../../consumer/record.ts'
+import { toKafkaError } from '../../errors.ts'
+import type { DeadLetterSender } from '../../failures/copies.ts'
+import { sleep, unlessAborted } from '../../network/retry.ts'
+import { type AnyRecord, type Settlement, SharePartition } from '../share-partition.ts'
+import { type AsideJob, AsideLog, type AsideLogOptions, type AsideState } from './aside-log.ts'
+import { type Job, LOGGER } from './job.ts'
+
+export interface AsideOptions extends Omit<AsideLogOptions, 'jobsTopic'> {
+  readonly memberId: string
+  readonly topics: () => Iterable<string>
+  readonly deserializersOf: (topic: string) => Deserializers<unknown, unknown>
+  readonly createSender: () => DeadLetterSender
+  readonly onAck: (partition: SharePartition, offset: number) => void
+  readonly wake: () => void
+}
+
+/** The lock of one job that is set aside. It never expires. */
+export class AsideLock extends SharePartition {
+  readonly #onSettled: (type: Settlement) => void
+
+  constructor(topic: string, { topicId, partition }: AsideState, onSettled: (type: Settlement) => void) {
+    super({ nodeId: -1, topic, topicId, partition })
+    this.#onSettled = onSettled
+  }
+
+  override acknowledge(offset: number, type: Settlement): void {
+    this.dropLock(offset)
+    this.#onSettled(type)
+  }
+
+  override renew(): void {}
+}
+
+/** The jobs of one topic that have no living owner: the offset of each one's record, by id. */
+interface Orphans {
+  readonly topic: string
+  readonly offsets: Map<string, number>
+}
+
+const SCAN_INTERVAL_MS = 10_000
+const SCAN_TIMEOUT_MS = 60_000
+/** A worker fetches nothing during a claim. */
+const CLAIM_TIMEOUT_MS = 5000
+const WRITE_PAUSE_MS = 1000
+
+export class Aside {
+  readonly #options: AsideOptions
+  readonly #logs = new Map<string, AsideLog>()
+  readonly #preparing = new Map<AsideLog, Promise<void>>()
+  /** The jobs of this worker by id, until their last record is written. A move in progress has no lock yet. */
+  readonly #held = new Map<string, AsideLock | undefined>()
+  readonly #writes = new Set<Promise<void>>()
+  readonly #closing = new AbortController()
+  readonly #idPrefix: string
+  #moveCount = 0
+  #firstTries = 0
+  #orphans: Orphans[] = []
+  #claimed: { readonly partition: AsideLock; readonly record: AnyRecord }[] = []
+  #task: { readonly isClaim: boolean; readonly done: Promise<void> } | undefined
+  #scanAtMs = 0
+  #sender: DeadLetterSender | undefined
+
+  constructor(options: AsideOptions) {
+    this.#options = options
+    this.#idPrefix = Buffer.from(options.cluster.world.random.bytes(12)).toString('hex')
+  }
+
+  /** True while jobs are being claimed, finished or given back. A write that has failed once does not count. */
+  get isExchanging(): boolean {
+    return this.isClaiming || this.#firstTries > 0
+  }
+
+  get isClaiming(): boolean {
+    return this.#task?.isClaim === true
+  }
+
+  locks(): AsideLock[] {
+    return [...this.#held.values()].filter((lock) => lock !== undefined)
+  }
+
+  /** Writes a copy of the job, and resolves to its lock. */
+  async put({ record, partition, deliveryCount }: Job): Promise<AsideLock> {
+    const { topic, topicId } = partition.location
+    const { offset, timestamp, timestampType, leaderEpoch = -1, rawKey: key, rawValue: value, headers } = record
+    const origin = { topicId, partition: record.partition, offset, timestamp, timestampType, leaderEpoch }
+    const state = { owner: this.#options.memberId, deliveryCount, ...origin }
+    const job = { id: `${this.#idPrefix}-${this.#moveCount++}`, state, key, value, headers }
+
+    const log = this.#log(topic)
+    await this.#prepare(log)
+
+    this.#held.set(job.id, undefined)
+    try {
+      await this.#send(log, job.id, job)
+    } catch (error) {
+      // The copy may have been written all the same.
+      this.#write(log, job.id, undefined)
+      throw error
+    }
+
+    const lock = this.#lock(topic, job)
+    lock.hold(record)
+    return lock
+  }
+
+  /** Looks for orphans now and then, and claims up to `room` of them. */
+  step(room: number): void {
+    if (this.#task !== undefined) return
+
+    const [orphans] = this.#orphans
+    if (orphans !== undefined && room > 0) this.#begin(true, (signal) => this.#claim(orphans, room, signal))
+    else if (this.#now() >= this.#scanAtMs) this.#begin(false, (signal) => this.#scan(signal))
+  }
+
+  takeClaimed(): { readonly partition: AsideLock; readonly record: AnyRecord } | undefined {
+    return this.#claimed.shift()
+  }
+
+  /** Resolves when no claim is in progress. */
+  async untilClaimed(): Promise<void> {
+    if (this.#task?.isClaim) await this.#task.done
+  }
+
+  /** Waits for the last writes, until the signal aborts. A job without one goes to the next worker. */
+  async close(signal: AbortSignal): Promise<void> {
+    await unlessAborted(Promise.all(this.#writes), signal).catch(() => {})
+    this.#closing.abort()
+    await Promise.all([this.#sender?.close(0), ...Array.from(this.#logs.values(), (log) => log.close())])
+  }
+
+  #begin(isClaim: boolean, work: (signal: AbortSignal) => Promise<void>): void {
+    const { cluster, wake } = this.#options
+    const options = { timeoutMs: isClaim ? CLAIM_TIMEOUT_MS : SCAN_TIMEOUT_MS, signal: this.#closing.signal }
+
+    const done = cluster
+      .within('Looking for jobs that were set aside', options, work)
+      .catch((error) => {
+        const hasJobs = this.#logs.values().some(({ entries }) => entries.size > 0)
+        const isWorthReporting = hasJobs || toKafkaError(error).errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED
+        this.#orphans = []
+        if (isWorthReporting) this.#warn('The jobs that other workers have set aside cannot be read yet', error)
+      })
+      .finally(() => {
+        this.#task = undefined
+        wake()
+      })
+    this.#task = { isClaim, done }
+  }
+
+  async #scan(signal: AbortSignal): Promise<void> {
+    const { memberId, topics } = this.#options
+    this.#scanAtMs = this.#now() + SCAN_INTERVAL_MS
+
+    const found: Orphans[] = []
+    for (const topic of topics()) {
+      const log = this.#log(topic)
+      await log.catchUp(signal)
+      const ids = [...log.entries.keys()].filter((id) => !this.#held.has(id))
+      const offsets = await log.findOrphans(ids, signal, memberId)
+      if (offsets.size > 0) found.push({ topic, offsets })
+    }
+    this.#orphans = found
+  }
+
+  async #claim({ topic, offsets }: Orphans, room: number, signal: AbortSignal): Promise<void> {
+    const { memberId } = this.#options
+    const log = this.#log(topic)
+    await log.catchUp(signal)
+
+    // An entry that has changed since the scan has a new owner, or is finished.
+    const ids: string[] = []
+    for (const [id, offset] of offsets) {
+      if (ids.length >= room) break
+      offsets.delete(id)
+      if (log.entries.get(id)?.offset === offset) ids.push(id)
+    }
+    if (offsets.size === 0) this.#orphans.shift()
+
+    // A job that has this worker's name already is from a claim that was interrupted, and has been counted.
+    const claims = (await log.read(ids, signal)).map((job) =>
+      job.state.owner === memberId ? job : withState(job, { owner: memberId, deliveryCount: job.state.deliveryCount + 1 })
+    )
+    await unlessAborted(Promise.all(claims.map((job) => this.#send(log, job.id, job))), signal)
+
+    const newer = new Map<string, (AsideJob | undefined)[]>(claims.map(({ id }) => [id, []]))
+    await log.catchUp(signal, (id, job) => newer.get(id)?.push(job))
+
+    for (const claim of claims) {
+      const records = newer.get(claim.id) ?? []
+      const isOwn = (job: AsideJob | undefined) => job?.state.owner === memberId
+      if (isOwn(records[0])) this.#deliver(topic, claim)
+      // A late claim is undone, because compaction would keep it in place of the record that counts.
+      else if (isOwn(records.at(-1))) this.#write(log, claim.id, records.includes(undefined) ? undefined : records[0])
+    }
+  }
+
+  #deliver(topic: string, job: AsideJob): void {
+    const { deserializersOf, onAck } = this.#options
+    const { state } = job
+    const lock = this.#lock(topic, job)
+
+    const hooks = { onAck: (offset: number) => onAck(lock, offset), deliveryCountOf: () => state.deliveryCount }
+    const { key, value } = deserializersOf(topic)
+    const source = { ...state, ...hooks, key, value, topic, topicId: undefined }
+    const record = legacyRecord(source, { ...job, ...state })
+    lock.hold(record)
+    this.#claimed.push({ partition: lock, record })
+  }
+
+  #lock(topic: string, job: AsideJob): AsideLock {
+    const lock = new AsideLock(topic, job.state, (type) => {
+      const isFinished = type === 'accept' || type === 'reject'
+      const deliveryCount = job.state.deliveryCount - (type === 'refund' ? 1 : 0)
+      this.#write(this.#log(topic), job.id, isFinished ? undefined : withState(job, { owner: '', deliveryCount }))
+    })
+    this.#held.set(job.id, lock)
+    return lock
+  }
+
+  /** Writes this worker's last record of a job in the background, and repeats that through an outage. */
+  #write(log: AsideLog, id: string, job: AsideJob | undefined): void {
+    const { signal } = this.#closing
+    const tryOnce = () =>
+      this.#send(log, id, job).then(
+        () => true,
+        (error) => {
+          this.#warn(`The state of a job could not be written to ${log.topic}, so the job may run again`, error)
+          return signal.aborted || toKafkaError(error).fatal
+        }
+      )
+
+    const write = async (): Promise<void> => {
+      this.#firstTries++
+      let isOver = await tryOnce()
+      this.#firstTries--
+      this.#options.wake()
+
+      while (!isOver) {
+        await sleep(this.#options.cluster.world, WRITE_PAUSE_MS, signal).catch(() => {})
+        isOver = signal.aborted || (await tryOnce())
+      }
+      this.#held.delete(id)
+      if (job !== undefined) this.#scanAtMs = 0
+    }
+
+    const writing = write().finally(() => this.#writes.delete(writing))
+    this.#writes.add(writing)
+  }
+
+  async #send(log: AsideLog, id: string, job: AsideJob | undefined): Promise<void> {
+    this.#closing.signal.throwIfAborted()
+    this.#sender ??= this.#options.createSender()
+    await this.#sender.send(log.encode(id, job))
+  }
+
+  /** Moves that begin together share one check. Later ones check again, because somebody may delete the topic. */
+  #prepare(log: AsideLog): Promise<void> {
+    let preparing = this.#preparing.get(log)
+    if (preparing === undefined) {
+      preparing = log.prepare({ signal: this.#closing.signal }).finally(() => this.#preparing.delete(log))
+      this.#preparing.set(log, preparing)
+    }
+    return preparing
+  }
+
+  #log(jobsTopic: string): AsideLog {
+    let log = this.#logs.get(jobsTopic)
+    if (log === undefined) {
+      log = new AsideLog({ ...this.#options, jobsTopic })
+      this.#logs.set(jobsTopic, log)
+    }
+    return log
+  }
+
+  #warn(message: string, error: unknown): void {
+    if (!this.#closing.signal.aborted) this.#options.cluster.world.logger.log('WARN', LOGGER, message, error)
+  }
+
+  #now(): number {
+    return this.#options.cluster.world.clock.monotonicMs()
+  }
+}
+
+function withState(job: AsideJob, changes: Partial<AsideState>): AsideJob {
+  return { ...job, state: { ...job.state, ...changes } }
+}
