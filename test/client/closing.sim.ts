@@ -132,3 +132,36 @@ test('a close without a deadline waits beyond max.poll.interval.ms for a job who
     const { waiting, active, failed } = await kafka().queue('mail').counts()
     assert.deepEqual({ waiting, active, failed }, { waiting: 0, active: 0, failed: 0 })
   }))
+
+for (const kind of ['consumer', 'queue']) {
+  test(`a handler of a ${kind} that awaits its own close does not wait for the time of that close`, () =>
+    simulateKafka(shareCluster, async ({ kafka, sleep, now }) => {
+      const limits = [
+        { timeoutMs: 600_000, endTimeoutMs: undefined, withinMs: 9000 },
+        { timeoutMs: Infinity, endTimeoutMs: Infinity, withinMs: 310_000 }
+      ]
+      await kafka().producer().send('orders', { value: 'tea' })
+      await kafka().queue('mail').add('hello')
+
+      for (const { timeoutMs, endTimeoutMs, withinMs } of limits) {
+        const service = kafka()
+        const begun = Promise.withResolvers<void>()
+        const closed = Promise.withResolvers<number>()
+        const handler = async (): Promise<void> => {
+          await sleep(10)
+          begun.resolve()
+          const beganMs = now()
+          await service.close({ timeoutMs })
+          closed.resolve(now() - beganMs)
+        }
+
+        const consumer = service.consumer({ groupId: `billing-${timeoutMs}`, autoOffsetReset: 'earliest' })
+        if (kind === 'queue') void service.queue('mail').work(handler, { endTimeoutMs })
+        else void consumer.run('orders', handler, { endTimeoutMs })
+
+        await begun.promise
+        const tookMs = await Promise.race([closed.promise, sleep(withinMs).then(() => Infinity)])
+        assert.ok(tookMs < withinMs, `a close with timeoutMs ${timeoutMs} still waits for its caller`)
+      }
+    }))
+}

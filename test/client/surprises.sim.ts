@@ -167,7 +167,11 @@ scenario('a key keeps its bytes, and a value gets the defaults of its schema', a
   const serde = json(z.object({ tenant: z.string().default('main') }))
   await kafka.producer().send(topic('orders', { key: serde, value: serde }), { key: {}, value: {} })
 
-  assert.deepEqual(await readCommitted(cluster), ['{}={"tenant":"main"}'])
+  const own: typeof serde = { serialize: (value, name) => serde.serialize(value, name), deserialize: serde.deserialize }
+  await kafka.producer().send(topic('orders', { key: own, value: own }), { key: {}, value: {} })
+  await kafka.producer().send('orders', { key: serde.serialize({}, 'orders'), value: 'by hand' })
+
+  assert.deepEqual(await readCommitted(cluster), ['{}={"tenant":"main"}', '{}={"tenant":"main"}', '{}=by hand'])
 })
 
 for (const groupProtocol of ['classic', 'consumer'] as const) {

@@ -8,7 +8,7 @@ import { invalidConfig } from './options.ts'
 export type { NamesOf } from './call-checks.ts'
 export { type ClientMetric, MetricsSnapshot } from './metrics/client-metrics.ts'
 export { Sensor } from './metrics/sensor.ts'
-export { jsonDetails } from './serdes/json.ts'
+export { jsonDetails, serializeValue } from './serdes/json.ts'
 export { builtInKind, contents, isFields, isPlainJson, isSameValue, parseBuffer } from './serdes/json-values.ts'
 export { readBack, UNREADABLE } from './serdes/schema-reader.ts'
 

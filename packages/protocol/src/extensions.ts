@@ -25,6 +25,10 @@ export const ExtensionTag = {
   SHARE_UNSEEN: 20_311,
   /** A partition of a ListOffsets request and response: its delayed records, and those unfinished by a share group. */
   BACKLOG: 20_312,
+  /** DescribeConfigs request, empty. The response has the node's time in ms since 1970, as an int64. */
+  CLOCK: 20_313,
+  /** A topic of a DeleteRecords request: its id as text. Nothing is deleted from another topic of that name. */
+  TOPIC_ID: 20_314,
   /** DescribeConfigs request, empty: a joined node reads a broker's settings, for which ClusterAction is enough. */
   SETTINGS_FOR_NODE: 20_320,
   /** Requests and responses between members of the quorum, one byte: how often the quorum was recovered. */
@@ -56,9 +60,13 @@ export interface ShareWorker {
 
 /** SHARE_WORKER with the worker's start as an int64. The field may also be empty. */
 export function shareWorkerField(startMs: number): UnknownTaggedField {
+  return timeField(ExtensionTag.SHARE_WORKER, startMs)
+}
+
+export function timeField(tag: ExtensionTag, ms: number): UnknownTaggedField {
   const data = Buffer.alloc(8)
-  data.writeBigInt64BE(BigInt(Math.floor(startMs)))
-  return extensionField(ExtensionTag.SHARE_WORKER, data)
+  data.writeBigInt64BE(BigInt(Math.floor(ms)))
+  return extensionField(tag, data)
 }
 
 export function readShareWorker(request: Extensible): ShareWorker | undefined {

@@ -35,7 +35,11 @@ function environment(sim: Simulation, cluster: SimCluster, isApache: boolean): E
   }
 }
 
-function simulated(name: string, scenario: (place: Workplace, cluster: SimCluster) => Promise<void>, isApache = false): void {
+function simulated(
+  name: string,
+  scenario: (place: Workplace, cluster: SimCluster) => Promise<void>,
+  isApache = false
+): void {
   for (const seed of testSeeds(1, { isFixed: true })) {
     test(`${name} (seed ${seed})`, async () => {
       await simulate({ seed }, async (sim) => {

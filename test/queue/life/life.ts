@@ -2,6 +2,7 @@
 import type { Prng } from '@odradek/base'
 import { type Admin, Kafka, type Producer, type Queue, type QueueOptions, string } from '@odradek/client'
 import type { SimNode, Simulation } from '@odradek/world/sim'
+import { withoutWorkerExtensions } from '../../client/consumer/plain-member.ts'
 import { hostOf, PORT, SimCluster } from '../../cluster/sim-cluster.ts'
 import { type KeptJob, Model } from './model.ts'
 import { DEAD_LETTERS, draw, GROUP, JOBS, PROGRAMS, QUEUE, type Style } from './programs.ts'
@@ -30,6 +31,8 @@ export class Life {
   readonly queue: Queue<string> | undefined
   /** In other lives nothing crashes, so no job may run twice. */
   readonly hasFaults: boolean
+  /** True if the brokers treat workers as Apache Kafka does. */
+  readonly isLikeApache: boolean
   #machines = 0
 
   static async start(sim: Simulation, style: Style): Promise<Life> {
@@ -37,7 +40,7 @@ export class Life {
     const brokers = random.chance(0.12) ? 3 : 1
     const cluster = await SimCluster.start(sim, { brokers, isCombined: true, settings: brokerSettings(brokers) })
     const life = new Life(cluster, style, random)
-    if (style !== 'queue') await sim.complete(life.#setUpByHand())
+    await sim.complete(style === 'queue' ? life.#narrowWindow() : life.#setUpByHand())
     return life
   }
 
@@ -47,6 +50,7 @@ export class Life {
     this.style = style
     this.random = random
     this.hasFaults = random.chance(0.5)
+    this.isLikeApache = random.chance(0.4)
     this.kafka = this.connect('application').kafka
     this.admin = this.kafka.admin()
     this.producer = this.kafka.producer()
@@ -71,7 +75,8 @@ export class Life {
   connect(role: string): { kafka: Kafka; node: SimNode } {
     const node = this.sim.node(`${role}${++this.#machines}`)
     const brokers = this.cluster.brokers.map(({ id }) => `${hostOf(id)}:${PORT}`)
-    return { kafka: new Kafka({ brokers, world: node.world }), node }
+    const world = this.isLikeApache ? withoutWorkerExtensions(node.world) : node.world
+    return { kafka: new Kafka({ brokers, world }), node }
   }
 
   startWorker(concurrency?: number): void {
@@ -100,6 +105,8 @@ export class Life {
       workers.delete(worker)
       if (!node.isAlive) return
 
+      // On Apache Kafka a clean stop costs each locked job a delivery.
+      if (this.isLikeApache) model.faults++
       const usesSignal = this.style === 'stream' || random.chance(0.5)
       if (usesSignal) stopping.abort()
       const closed = usesSignal ? running.then(() => kafka.close()) : kafka.close()
@@ -145,6 +152,12 @@ export class Life {
     return kept
   }
 
+  /** A queue leaves a chosen value as it is. */
+  async #narrowWindow(): Promise<void> {
+    const ops = [{ name: 'share.partition.max.record.locks', value: '100' }]
+    await this.admin.incrementalAlterConfigs([{ type: 'GROUP', name: GROUP, ops }])
+  }
+
   async #setUpByHand(): Promise<void> {
     const ops = [
       { name: 'share.auto.offset.reset', value: 'earliest' },
@@ -161,7 +174,7 @@ export class Life {
   }
 }
 
-/** Retention and locks are short, so that a life of a minute outlasts them. */
+/** Retention, locks and sessions are short, so that a life of a minute outlasts them. */
 function brokerSettings(brokers: number): Record<string, string> {
   const minIsr = String(Math.min(brokers, 2))
   const ofInternalTopics = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic'].flatMap(
@@ -182,6 +195,8 @@ function brokerSettings(brokers: number): Record<string, string> {
     'log.retention.ms': '3000',
     'log.retention.check.interval.ms': '3000',
     'log.initial.task.delay.ms': '0',
+    'group.share.min.session.timeout.ms': '20000',
+    'group.share.session.timeout.ms': '20000',
     'group.share.record.lock.duration.ms': '15000',
     'group.share.partition.max.record.locks': '100'
   }

@@ -25,10 +25,11 @@ export const STEPS: Record<string, Step> = {
     run: (life) => add(life, life.random.pick([repeat('slow', 20), repeat('quick', 130)]))
   },
   'add a long job': { weight: 1, applies: (life) => countJobs(life, 'long') < 2, run: (life) => add(life, ['long']) },
-  'add a killer among others': {
+  'add killers among others': {
     weight: 1,
     applies: (life) => life.hasFaults && countJobs(life, 'killer') === 0,
-    run: (life) => add(life, life.random.shuffle(['killer', 'slow', ...repeat('quick', 6)]))
+    run: (life) =>
+      add(life, life.random.shuffle([...repeat('killer', life.random.between(1, 3)), 'slow', ...repeat('quick', 6)]))
   },
   'add in a transaction': { weight: 2, run: addInTransaction },
   'start a worker': { weight: 3, applies: (life) => life.workers.size < 3, run: async (life) => life.startWorker() },
@@ -39,8 +40,13 @@ export const STEPS: Record<string, Step> = {
   'add a partition': { weight: 1, applies: exists, run: addPartition },
   'pass a long job': {
     weight: 1,
-    applies: (life) => life.style !== 'stream' && !life.hasFaults && isCalm(life) && countJobs(life, 'long') < 2,
+    applies: (life) => life.style !== 'stream' && isCalm(life) && countJobs(life, 'long') < 2,
     run: passLongJob
+  },
+  'pass jobs that wait for a retry': {
+    weight: 1,
+    applies: (life) => life.style === 'run' && isCalm(life) && countJobs(life, 'broken') < 100,
+    run: passRetries
   },
   'kill a worker': { weight: 2, applies: (life) => life.hasFaults && life.workers.size > 0, run: killWorker },
   'upset a broker': { weight: 2, applies: hasFaults, run: upsetBroker },
@@ -148,18 +154,29 @@ async function addPartition({ admin }: Life): Promise<void> {
   await admin.createPartitions({ [JOBS.name]: { totalCount: partitions.length + 1 } })
 }
 
-/** Outside of a queue these are more jobs than the broker's window of locks has room for. */
 async function passLongJob(life: Life): Promise<void> {
   life.startWorker(20)
   await add(life, ['long'])
   await life.sleep(1000)
+  await passWindow(life)
+}
+
+async function passRetries(life: Life): Promise<void> {
+  life.startWorker(20)
+  await add(life, repeat('broken', 105))
+  await passWindow(life)
+}
+
+/** These are more jobs than the broker's window of locks has room for. */
+async function passWindow(life: Life): Promise<void> {
   const jobs = await add(life, repeat('quick', 130))
 
   // The limit leaves time for the open transaction of a killed caller to expire.
   const countWaiting = () => jobs.filter(({ finishes }) => finishes === 0).length
   const untilMs = life.nowMs + (life.queue === undefined ? 12_000 : 25_000)
   while (countWaiting() > 0 && life.nowMs < untilMs) await life.sleep(250)
-  assert.equal(countWaiting(), 0, 'quick jobs wait although handlers are free')
+  if (life.nowMs > life.model.disturbedUntilMs)
+    assert.equal(countWaiting(), 0, 'quick jobs wait although handlers are free')
 }
 
 async function killWorker(life: Life): Promise<void> {

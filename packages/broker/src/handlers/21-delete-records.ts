@@ -3,7 +3,14 @@
 // have applied it. Records that wait for their `deliverAt` move to the end of the log first: nobody could read them yet.
 
 import { holdsBrokerState } from '@odradek/base'
-import { DeleteRecordsRequest, DeleteRecordsResponse, ErrorCode, type Input } from '@odradek/protocol'
+import {
+  DeleteRecordsRequest,
+  DeleteRecordsResponse,
+  ErrorCode,
+  ExtensionTag,
+  type Input,
+  readExtension
+} from '@odradek/protocol'
 import { DELETE, forEachItem, TOPIC } from '../access/access.ts'
 import { missingTopicCode } from '../cluster/topic-lookup.ts'
 import { findDelivery } from '../delivery/deliveries.ts'
@@ -52,10 +59,12 @@ export const deleteRecordsHandler = defineHandler<BrokerContext, DeleteRecordsRe
     const work: Work = { deletions: [], moves: [], timeoutMs }
     const wanted = request.topics.filter(({ partitions }) => partitions.length > 0)
     const response = {
-      topics: lastOfEach(wanted, named).map(({ name, partitions }) => ({
-        name,
-        partitions: partitions.map((partition) => deleteRecords(broker, { topic: name, wanted: partition, work }))
-      }))
+      topics: lastOfEach(wanted, named).map((topic) => {
+        const topicId = readExtension(topic, ExtensionTag.TOPIC_ID)?.toString()
+        const deleteFrom = (partition: DeleteRecordsRequestDeleteRecordsPartition) =>
+          deleteRecords(broker, { topic: topic.name, topicId, wanted: partition, work })
+        return { name: topic.name, partitions: topic.partitions.map(deleteFrom) }
+      })
     }
     if (work.deletions.length + work.moves.length === 0) return response
     return finish(broker, work).then(() => response)
@@ -104,16 +113,18 @@ async function awaitFollowers(
 
 interface Wanted {
   readonly topic: string
+  readonly topicId: string | undefined
   readonly wanted: DeleteRecordsRequestDeleteRecordsPartition
   readonly work: Work
 }
 
-function deleteRecords(broker: BrokerContext, { topic, wanted, work }: Wanted): Result {
+function deleteRecords(broker: BrokerContext, { topic, topicId, wanted, work }: Wanted): Result {
   const { partitionIndex } = wanted
   if (holdsBrokerState(topic)) return failed(partitionIndex, ErrorCode.INVALID_TOPIC_EXCEPTION)
   const partition = broker.replicas.get(topic, partitionIndex)
   if (partition === undefined) return failed(partitionIndex, missingTopicCode(broker, topic, partitionIndex))
-  const errorCode = partition.checkLeader()
+  const isOtherTopic = topicId !== undefined && topicId !== partition.topicId
+  const errorCode = isOtherTopic ? ErrorCode.INCONSISTENT_TOPIC_ID : partition.checkLeader()
   if (errorCode !== ErrorCode.NONE) return failed(partitionIndex, errorCode)
   const { log } = partition
   if (log.config.isCompact && !log.config.isDelete) return failed(partitionIndex, ErrorCode.POLICY_VIOLATION)

@@ -24,7 +24,8 @@ import {
   ExtensionTag,
   errorByCode,
   hasExtension,
-  type Input
+  type Input,
+  timeField
 } from '@odradek/protocol'
 import { CLUSTER_ACTION, configsCode, DESCRIBE_CONFIGS, forEachItem, unlessCluster } from '../access/access.ts'
 import { createGate } from '../access/gate.ts'
@@ -77,8 +78,10 @@ function handleDescribeConfigs(
     (one) => one.resourceType === CONFIG_RESOURCE_BROKER && one.resourceName === String(node.nodeId)
   )
   const metrics = describeClusterMetrics(node, own?.configurationKeys ?? [], createGate(node, context))
+  const asksTime = hasExtension(request, ExtensionTag.CLOCK)
   let others = 0
   return {
+    ...(asksTime && { unknownTaggedFields: [timeField(ExtensionTag.CLOCK, node.world.clock.now())] }),
     results: request.resources.map((resource) =>
       resource.resourceType !== CONFIG_RESOURCE_TOPIC && ++others > OTHER_RESOURCES_MAX
         ? failed(resource, TOO_MANY)

@@ -2,6 +2,8 @@ import {
   DeleteRecordsRequest,
   DeleteRecordsResponse,
   ErrorCode,
+  ExtensionTag,
+  extensionField,
   IsolationLevel,
   ListOffsetsRequest,
   ListOffsetsResponse,
@@ -160,11 +162,14 @@ export function deleteRecords(
   return deleteRecordsChecked(cluster, partitions, undefined, options)
 }
 
-/** Awaits `check` before each request, also before a repeated one. A final KafkaError of it prevents the deletion. */
+/**
+ * Deletes only from the topic with the id of `guard`. Apache Kafka ignores the id, so `check` is awaited before each
+ * request, also before a repeated one. A final KafkaError of it prevents the deletion.
+ */
 export function deleteRecordsChecked(
   cluster: Cluster,
   partitions: readonly Named<RecordsToDelete>[],
-  check: ((signal: AbortSignal) => Promise<void>) | undefined,
+  guard: { readonly topicId: string; readonly check: (signal: AbortSignal) => Promise<void> } | undefined,
   options: CallOptions
 ): KeyedResult<DeletedRecords> {
   const wanted = keyed<RecordsToDelete>(partitions)
@@ -180,11 +185,12 @@ export function deleteRecordsChecked(
       async send({ target, keys }, signal) {
         const topics = [...groupByTopic(wanted, keys)].map(([name, own]) => ({
           name,
-          partitions: own.map(({ partition, beforeOffset }) => ({ partitionIndex: partition, offset: beforeOffset }))
+          partitions: own.map(({ partition, beforeOffset }) => ({ partitionIndex: partition, offset: beforeOffset })),
+          unknownTaggedFields: guard && [extensionField(ExtensionTag.TOPIC_ID, Buffer.from(guard.topicId))]
         }))
         const body = { topics, timeoutMs: cluster.requestTimeoutMs }
 
-        if (check !== undefined) await check(signal)
+        if (guard !== undefined) await guard.check(signal)
         const response = await cluster.attempt(target, DeleteRecordsRequest, DeleteRecordsResponse, body, { signal })
         return response.topics.flatMap(({ name: topic, partitions: results }) =>
           results.map(

@@ -257,7 +257,7 @@ class Runner<K, V> {
       if (work === undefined) return
       const worker = { work }
       this.#running.add(worker)
-      void this.#runWorker(worker)
+      this.#engine.closing.runHandlers(() => this.#runWorker(worker))
     }
   }
 

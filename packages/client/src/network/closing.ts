@@ -1,5 +1,6 @@
 // The one deadline of a consumer's close. It is `timeoutMs` of the call, else `endTimeoutMs` of the run, else 9 s.
 // It also replaces the deadline of a run that was ending already, because its signal had aborted.
+import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Cluster } from './cluster.ts'
 import { END_TIMEOUT_MS, Ending, workBudgetMs } from './ending.ts'
 import { endsWithin } from './retry.ts'
@@ -8,6 +9,9 @@ import { endsWithin } from './retry.ts'
 const OWN_WORK_MS = 100
 /** The default wait for a loop. Some readers take a single record and never return. */
 const LOOP_MS = 3_000
+
+/** The closing of the consumer whose handler is running. Before Node 24 it would slow down every promise. */
+const handlers = Number.parseInt(process.versions.node, 10) >= 24 ? new AsyncLocalStorage<Closing>() : undefined
 
 export class Closing {
   readonly #cluster: Cluster
@@ -26,12 +30,22 @@ export class Closing {
     this.#endlessWorkMs = endlessWorkMs
   }
 
+  /** Begins a loop of handlers, so that a close can tell whether one of them has called it. */
+  runHandlers(loop: () => Promise<void>): void {
+    void (handlers === undefined ? loop() : handlers.run(this, loop))
+  }
+
   /** `mayBeInLoop`: a loop has got a record in this turn of the event loop, so it may be the caller. */
   begin(what: string, { timeoutMs, mayBeInLoop }: { timeoutMs?: number; mayBeInLoop: boolean }): Ending {
     const isEndless = timeoutMs === Infinity
-    const workMs = isEndless
+    const askedMs = isEndless
       ? Math.max(this.#endlessWorkMs, this.runTimeoutMs ?? 0)
       : workBudgetMs(timeoutMs ?? this.runTimeoutMs ?? END_TIMEOUT_MS)
+
+    // A handler that has called this may be awaiting it. Then it cannot end, so the call does not extend its time.
+    const ownMs =
+      this.runTimeoutMs === Infinity ? this.#endlessWorkMs : workBudgetMs(this.runTimeoutMs ?? END_TIMEOUT_MS)
+    const workMs = handlers?.getStore() === this ? Math.min(askedMs, ownMs) : askedMs
     this.#workDeadlineMs = this.#cluster.world.clock.monotonicMs() + workMs
     this.#onBegin?.()
 

@@ -6,7 +6,7 @@ import { type World, warnOfNames } from '@odradek/world'
 import { ownEntries } from '../call-checks.ts'
 import { KafkaError } from '../errors.ts'
 import { aKind, invalidConfig, quoted } from '../options.ts'
-import { jsonDetails } from '../serdes/json.ts'
+import { serializeValue } from '../serdes/json.ts'
 import type { Serialized, Serializer } from '../serdes/serde.ts'
 import { raw } from '../topic.ts'
 import type { Bytes } from './producer-batch.ts'
@@ -66,8 +66,9 @@ export class RecordPreparer {
       throw invalidConfig(`A partition must be a whole number from 0 on, not ${quoted(partition)}`)
     if (timestamp !== undefined && !(Number.isInteger(timestamp) && timestamp >= 0))
       throw invalidConfig(`A timestamp must be a whole number of ms from 0 on, not ${quoted(timestamp)}`)
-    const key: Bytes = givenKey === null || givenKey === undefined ? null : serializeKey(keySerializer, givenKey, topic)
-    const value: Bytes = givenValue === null ? null : toBytes(valueSerializer.serialize(givenValue, topic))
+    const key: Bytes =
+      givenKey === null || givenKey === undefined ? null : toBytes(keySerializer.serialize(givenKey, topic))
+    const value: Bytes = givenValue === null ? null : toBytes(serializeValue(valueSerializer, givenValue, topic))
     const headers = record.headers === undefined ? undefined : toHeaders(record.headers)
     const sizeMax = estimateSize(key, value, headers)
     this.#checkSize(sizeMax + RECORD_BATCH_OVERHEAD)
@@ -103,10 +104,6 @@ export class RecordPreparer {
     const message = `The record is ${size} bytes when serialized, which is larger than ${setting}=${bytesMax}`
     throw new KafkaError(ErrorCode.MESSAGE_TOO_LARGE, { message })
   }
-}
-
-function serializeKey(serializer: Serializer<unknown>, key: unknown, topic: string): Bytes {
-  return toBytes((jsonDetails(serializer)?.forKeys ?? serializer).serialize(key, topic))
 }
 
 /** Reports the wrong field name `messages` of kafkajs. */

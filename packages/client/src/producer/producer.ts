@@ -96,7 +96,7 @@ export type Transaction = Pick<Producer, 'send' | 'sendBatch'> & {
 type AnyRecord = ProducerRecord<unknown, unknown>
 
 const FOREIGN_CALL =
-  'Another caller is inside transaction(), and this call would share its fate: use a transaction() of your own, or a producer without transactional.id'
+  'Another caller is inside transaction(), and this call would share its fate: use a transaction() of your own, or a producer without transactional.id. A callback of an emitter or a pool that works for that transaction has to use its tx'
 const LATE_CALL = 'This transaction has ended: await all its work before its function returns or throws'
 /** How long a close waits to learn whether a topic has delayed its records. */
 const DELAY_CHECK_MS = 1000

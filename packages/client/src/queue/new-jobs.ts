@@ -3,6 +3,7 @@ import { DELIVER_AT_HEADER, parseDeliverAt } from '@odradek/protocol'
 import { invalidConfig, quoted } from '../options.ts'
 import { toHeaders } from '../producer/prepared-record.ts'
 import type { Header } from '../producer/types.ts'
+import { serializeValue } from '../serdes/json.ts'
 import type { Serialized, Serializer } from '../serdes/serde.ts'
 import type { JobOptions, NewJob } from './options.ts'
 
@@ -12,20 +13,36 @@ export interface JobRecord {
   readonly headers: readonly Header[] | undefined
 }
 
-export function toRecord<In>(job: NewJob<In>, serde: Serializer<In>, topic: string, nowMs: number): JobRecord {
+/** When a delayed job is due. A relative time is by this machine's clock, and has to be moved to the broker's. */
+export interface DueTime {
+  readonly ms: number
+  readonly isRelative: boolean
+}
+
+export function toRecord<In>(job: NewJob<In>, serde: Serializer<In>, topic: string): JobRecord {
   const { key, value } = job
   if (value === undefined || value === null) throw invalidConfig(`A job needs a value, not ${value}`)
   if (key !== undefined && typeof key !== 'string') throw invalidConfig(`The key of a job is text, not ${quoted(key)}`)
 
-  const record = { key, value: serde.serialize(value, topic), headers: toHeaders(job.headers) }
+  const record = { key, value: serializeValue(serde, value, topic), headers: toHeaders(job.headers) }
   if (isDelayed(record)) throw invalidConfig(`Delay a job with delayMs or at, not with the header ${DELIVER_AT_HEADER}`)
+  return record
+}
 
-  const dueMs = readDueMs(job, nowMs)
-  if (dueMs <= nowMs) return record
+/** Undefined for a job that is due at once. */
+export function toDueTime(job: JobOptions, nowMs: number): DueTime | undefined {
+  const ms = readDueMs(job, nowMs)
+  return ms > nowMs ? { ms, isRelative: job.delayMs !== undefined } : undefined
+}
+
+export function withDueTime(record: JobRecord, due: DueTime | undefined, clockLeadMs: number): JobRecord {
+  if (due === undefined) return record
+
+  const dueMs = Math.ceil(due.ms + (due.isRelative ? clockLeadMs : 0))
   return { ...record, headers: [...(record.headers ?? []), { key: DELIVER_AT_HEADER, value: String(dueMs) }] }
 }
 
-export function isDelayed({ headers }: JobRecord): boolean {
+function isDelayed({ headers }: JobRecord): boolean {
   return headers?.some(({ key }) => key === DELIVER_AT_HEADER) ?? false
 }
 

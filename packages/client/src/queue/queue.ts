@@ -27,7 +27,7 @@ import {
   toListedJob,
   type WaitingJob
 } from './jobs.ts'
-import { isDelayed, type JobRecord, toRecord } from './new-jobs.ts'
+import { type DueTime, type JobRecord, toDueTime, toRecord, withDueTime } from './new-jobs.ts'
 import {
   type AddManyOptions,
   type AddOptions,
@@ -237,14 +237,21 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     }
 
     const nowMs = this.#context.cluster.world.clock.now()
-    const records = jobs.map((job) => toRecord(job, this.#topic.value, this.#topic.name, nowMs))
-    const sending = this.#send(records, options)
+    const records = jobs.map((job) => toRecord(job, this.#topic.value, this.#topic.name))
+    const dueTimes = jobs.map((job) => toDueTime(job, nowMs))
+    const sending = this.#send(records, dueTimes, options)
     this.#adding.add(sending)
     await sending.finally(() => this.#adding.delete(sending))
   }
 
-  async #send(records: readonly JobRecord[], { transaction, signal }: AddManyOptions): Promise<void> {
-    await unlessAborted(this.#setup.prepareAdding(records.some(isDelayed) ? 'delayed' : 'immediate'), signal)
+  async #send(
+    jobs: readonly JobRecord[],
+    dueTimes: readonly (DueTime | undefined)[],
+    { transaction, signal }: AddManyOptions
+  ): Promise<void> {
+    const kind = dueTimes.some((due) => due !== undefined) ? 'delayed' : 'immediate'
+    const { clockLeadMs } = await unlessAborted(this.#setup.prepareAdding(kind), signal)
+    const records = jobs.map((job, at) => withDueTime(job, dueTimes[at], clockLeadMs))
 
     const sending = (transaction ?? this.#producer).sendBatch(this.#rawTopic, records, { signal })
     await needing(this.#context, `Write on the topic ${this.#topic.name}`, sending)

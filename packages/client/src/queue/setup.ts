@@ -12,6 +12,7 @@ import {
 import { untilBrokersHaveSettings } from '../admin/propagation.ts'
 import { createTopics, describeTopics } from '../admin/topics.ts'
 import { illegalState, KafkaError } from '../errors.ts'
+import { readClockLeadMs } from './broker-clock.ts'
 import { hasErrorCode, lacksRight, needing, type QueueContext, REQUEST_BYTES_MAX, warn } from './context.ts'
 import type { QueueOptions } from './options.ts'
 
@@ -19,6 +20,11 @@ type Settings = Readonly<Record<string, string>>
 type Entries = ReadonlyMap<string, ConfigEntry>
 type JobKind = 'immediate' | 'delayed'
 type Shape = Pick<QueueOptions, 'partitions' | 'replicationFactor'>
+
+interface Check {
+  /** How far the brokers' clock is ahead. It is only read for delayed jobs. */
+  readonly clockLeadMs: number
+}
 
 interface Wanted {
   readonly required: Settings
@@ -49,7 +55,7 @@ export class Setup {
   readonly #context: QueueContext
   readonly #shape: Shape
   readonly #jobs: ConfigResource
-  readonly #checks = new Map<JobKind, { readonly done: Promise<void>; readonly untilMs: number }>()
+  readonly #checks = new Map<JobKind, { readonly done: Promise<Check>; readonly untilMs: number }>()
   #hasComparedShape = false
 
   constructor(context: QueueContext, shape: Shape) {
@@ -59,12 +65,13 @@ export class Setup {
   }
 
   /** Simultaneous calls share one check, whose success is remembered for a while. */
-  prepareAdding(kind: JobKind): Promise<void> {
+  prepareAdding(kind: JobKind): Promise<Check> {
     const { clock } = this.#context.cluster.world
     const last = this.#checks.get(kind)
     if (last !== undefined && clock.monotonicMs() < last.untilMs) return last.done
 
-    const done = this.#checkForAdding(kind)
+    const reading = kind === 'delayed' ? readClockLeadMs(this.#context.cluster) : 0
+    const done = Promise.all([reading, this.#checkForAdding(kind)]).then(([clockLeadMs]) => ({ clockLeadMs }))
     this.#checks.set(kind, { done, untilMs: Infinity })
     done.then(
       () => this.#checks.set(kind, { done, untilMs: clock.monotonicMs() + CHECK_VALID_MS[kind] }),

@@ -1,5 +1,5 @@
-// Deletes records only from the topic whose offsets were read. DeleteRecords names a topic without its id, so a late or
-// repeated request would delete the jobs of a new topic with the same name.
+// Deletes records only from the topic whose offsets were read. Kafka's DeleteRecords names a topic without its id, so a
+// late or repeated request would delete the jobs of a new topic with the same name.
 import { ErrorCode } from '@odradek/protocol'
 import { deleteRecordsChecked, type RecordsToDelete } from '../admin/offsets.ts'
 import { describeTopics } from '../admin/topics.ts'
@@ -22,7 +22,7 @@ export async function beginTrim(context: QueueContext, topic: string, options: C
   }
 
   return (deletions) => {
-    const deleting = deleteRecordsChecked(cluster, deletions, requireSameTopic, options)
+    const deleting = deleteRecordsChecked(cluster, deletions, { topicId: idBefore, check: requireSameTopic }, options)
     return needing(context, `Delete on the topic ${topic}`, deleting)
   }
 }

@@ -2,7 +2,7 @@
 import { isPlainJson, isSameValue } from './json-values.ts'
 import { readParsed, validate } from './schema-reader.ts'
 import { SchemaWriter } from './schema-writer.ts'
-import { described, type Serde, type Serializer, serializationError } from './serde.ts'
+import { described, type Serde, type Serialized, type Serializer, serializationError } from './serde.ts'
 import {
   issuesText,
   type SchemaInput,
@@ -11,26 +11,25 @@ import {
   type StandardSchema
 } from './standard-schema.ts'
 
-/** What the producer and Streams need to know of a serde from `json`. */
+/** What Streams needs to know of a serde from `json`. */
 export interface JsonDetails {
   readonly schema: StandardSchema | undefined
-  /** Writes keys as they are given, because their bytes choose the partition. */
-  readonly forKeys: Serde<unknown>
 }
 
 const DETAILS = Symbol.for('odradek.json')
 
+let isWritingValue = false
+
 /**
- * Without a schema the type is not checked. With one, a value is sent only if the schema can read its JSON. It is sent
- * with the schema's defaults and without the fields that the schema strips. Transformations apply when it is received.
- * The schema must be synchronous.
+ * Without a schema the type is not checked. With one, a value is sent only if the schema can read its JSON. A record's
+ * value is sent with the schema's defaults and without the fields that the schema strips; a key is sent as it is.
+ * Transformations apply when it is received. The schema must be synchronous.
  */
 export function json<T = unknown>(): Serde<T>
 export function json<S extends StandardSchema>(schema: S): Serde<SchemaOutput<S>, SchemaInput<S>>
 export function json(schema?: StandardSchema): Serde<unknown> {
-  const plain = { serialize: printed, deserialize: parsed }
-  const serde = schema === undefined ? plain : withSchema(schema, new SchemaWriter(schema))
-  const details: JsonDetails = { schema, forKeys: schema === undefined ? plain : withSchema(schema) }
+  const serde = schema === undefined ? { serialize: printed, deserialize: parsed } : withSchema(schema)
+  const details: JsonDetails = { schema }
 
   // The details are not enumerable, so that a program's `{ ...json(), serialize }` is a serde of its own.
   return Object.defineProperty(serde, DETAILS, { value: details })
@@ -41,7 +40,22 @@ export function jsonDetails(serde: Serializer<never> & { readonly [DETAILS]?: Js
   return serde[DETAILS]
 }
 
-function withSchema(schema: StandardSchema, writer?: SchemaWriter): Serde<unknown> {
+/**
+ * Serializes the value of a record. Only here does `json(schema)` fill in and strip fields, also inside a program's
+ * own serde. Any other call may be for a key, whose bytes choose the partition and must never change.
+ */
+export function serializeValue<T>(serializer: Serializer<T>, value: T, topic: string): Serialized {
+  const wasWritingValue = isWritingValue
+  isWritingValue = true
+  try {
+    return serializer.serialize(value, topic)
+  } finally {
+    isWritingValue = wasWritingValue
+  }
+}
+
+function withSchema(schema: StandardSchema): Serde<unknown> {
+  const writer = new SchemaWriter(schema)
   return {
     serialize(value, topic) {
       let input = value
@@ -53,7 +67,7 @@ function withSchema(schema: StandardSchema, writer?: SchemaWriter): Serde<unknow
         output = requireValid(readParsed(schema, JSON.parse(text)), 'Once it is JSON, a value for', topic)
       }
 
-      const isUnchanged = writer === undefined || isSameValue(input, output)
+      const isUnchanged = !isWritingValue || isSameValue(input, output)
       return printed(isUnchanged ? input : writer.choose({ input, output }), topic)
     },
     deserialize: (bytes, topic) => requireValid(readParsed(schema, parsed(bytes, topic)), 'A value of', topic)

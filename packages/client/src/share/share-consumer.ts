@@ -387,6 +387,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     const aside = this.#createAside()
     const worker = new ShareWorker({
       cluster: this.#cluster,
+      closing: this.#closing,
       groupId: this.#groupId,
       fetcher: this.#fetcher,
       runner,

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { z } from 'zod'
-import { json } from '../../src/serdes/json.ts'
+import { json, serializeValue } from '../../src/serdes/json.ts'
 
-const sent = (schema: z.ZodType, value: unknown): string => String(json(schema).serialize(value, 't'))
+const sent = (schema: z.ZodType, value: unknown): string => String(serializeValue(json(schema), value, 't'))
 const read = (schema: z.ZodType, text: string): unknown => json(schema).deserialize(Buffer.from(text), 't')
 
 test('dates and bytes come back where the schema asks for them, and text stays text', () => {

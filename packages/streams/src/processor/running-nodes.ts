@@ -10,7 +10,7 @@ import {
   storeUnavailable,
   topologyInvalid
 } from '../errors.ts'
-import { resolveSerde, toNullableBytes } from '../serdes/serde-source.ts'
+import { forRecordValues, resolveSerde, toNullableBytes } from '../serdes/serde-source.ts'
 import { isWindowedSerde } from '../serdes/windowed.ts'
 import type { StateStore } from '../state/state-store.ts'
 import { hashKey, placingSerde } from '../topology/key-placement.ts'
@@ -382,7 +382,7 @@ class RunningSink implements RunningNode {
   readonly #task: StreamTask
   readonly #gate: Gate
   readonly #key: Serde<unknown>
-  readonly #value: Serde<unknown>
+  readonly #value: Serializer<unknown>
   readonly #topic: string | undefined
   /** undefined: the producer finds the partition from the bytes of the key. */
   readonly #placing: Serializer<unknown> | undefined
@@ -397,7 +397,8 @@ class RunningSink implements RunningNode {
     const serdes = topic === undefined ? task.options.serdes : task.written.defaultsFor({ topic, internalTopic })
     const defaults = { ...serdes, isUserTopic: internalTopic === undefined }
     this.#key = resolveSerde(node.key, defaults, 'key')
-    this.#value = resolveSerde(node.value, defaults, 'value')
+    const value = resolveSerde(node.value, defaults, 'value')
+    this.#value = defaults.isUserTopic ? forRecordValues(value) : value
     this.#topic = topic
     const placing =
       (typeof node.topic === 'string' && placingSerde(task.options.topology, node.topic, task.options.serdes)) ||

@@ -47,6 +47,8 @@ interface Instance {
 }
 
 const NOWHERE: Position = new Map()
+/** How long a task that one thread has given up may be on its way to another thread of this instance. */
+const HANDOVER_MS = 10_000
 
 export class LocalState {
   readonly #topology: TopologyBuilder
@@ -54,6 +56,11 @@ export class LocalState {
   readonly #global: GlobalTask
   readonly #threads: Iterable<StreamThread>
   readonly #instance: Instance
+  /** The partitions that have been active here, by store. A time says since when one is gone. */
+  readonly #seen = new Map<string, Map<number, number | undefined>>()
+  #hasRun = false
+  #hasHadStandbys = false
+  #hasWarned = false
 
   constructor(topology: TopologyBuilder, applicationId: string, instance: Instance) {
     this.#topology = topology
@@ -61,6 +68,23 @@ export class LocalState {
     this.#global = instance.global
     this.#threads = instance.threads
     this.#instance = instance
+  }
+
+  /** Notes where the tasks are. `mayHandOver` is true if one that is gone may come to another thread, unannounced. */
+  onChange({ isRunning, mayHandOver }: { readonly isRunning: boolean; readonly mayHandOver: boolean }): void {
+    const nowMs = this.#instance.world.clock.monotonicMs()
+    this.#hasRun ||= isRunning
+    this.#hasHadStandbys ||= [...this.#threads].some((thread) =>
+      thread.slots().some(({ state }) => state === 'standby')
+    )
+
+    for (const name of this.#topology.stores.keys()) {
+      const seen = this.#seen.get(name) ?? new Map<number, number | undefined>()
+      const goneSinceMs = mayHandOver ? nowMs : Number.NEGATIVE_INFINITY
+      for (const [partition, goneMs] of seen) seen.set(partition, goneMs ?? goneSinceMs)
+      for (const { partition } of this.#parts(name).filter(({ isActive }) => isActive)) seen.set(partition, undefined)
+      this.#seen.set(name, seen)
+    }
   }
 
   read<S>(name: string, options: ReadStoreOptions = {}, viewOf: StoreView = plainValues): S {
@@ -94,7 +118,10 @@ export class LocalState {
     if ([...this.#threads].some(({ awaitsTasks }) => awaitsTasks)) return false
 
     const running = new Set(parts.filter(({ isActive }) => isActive).map(({ partition }) => partition))
-    return this.#instance.expectedPartitions(name).every((partition) => running.has(partition))
+    const nowMs = this.#instance.world.clock.monotonicMs()
+    const handedOver = [...(this.#seen.get(name) ?? [])].filter(([, goneMs = nowMs]) => nowMs - goneMs < HANDOVER_MS)
+    const expected = [...this.#instance.expectedPartitions(name), ...handedOver.map(([partition]) => partition)]
+    return expected.every((partition) => running.has(partition))
   }
 
   query<R>({
@@ -122,9 +149,19 @@ export class LocalState {
       else results.set(partition, executionInfoEnabled ? this.#askWithInfo(part, query) : ask(part, query))
     }
 
-    // Other requests accept stale results, like `staleStores`.
-    const isIncomplete = requireActive && partitions === undefined && !this.#isWhole(name)
-    return new Results(results, isIncomplete ? notHereYet(name) : undefined)
+    const isIncomplete = partitions === undefined && !this.#isWhole(name)
+    return new Results(results, isIncomplete ? () => this.#onUnprovenMiss(name, requireActive) : undefined)
+  }
+
+  /** Throws, except where programs poll until a key appears: during the first start, and where standbys answer. */
+  #onUnprovenMiss(name: string, requireActive: boolean): void {
+    const acceptsStale = !requireActive && (!this.#hasRun || this.#hasHadStandbys)
+    if (!acceptsStale) throw notHereYet(name)
+    if (this.#hasWarned) return
+
+    this.#hasWarned = true
+    const message = `A query of ${name} has no result while a part of the store is being moved or restored, so the key may exist: with requireActive such a query throws`
+    this.#instance.world.logger.log('WARN', 'odradek.streams', message)
   }
 
   #askWithInfo<R>(part: LocalPart, query: StoreQueryRequest<R>['query']): QueryResult<R> {
@@ -219,17 +256,17 @@ function failed(
 class Results<R> implements StateQueryResult<R> {
   readonly partitionResults: ReadonlyMap<number, QueryResult<R>>
   /** Set when a missing result proves nothing. */
-  readonly #incomplete: Error | undefined
+  readonly #onUnprovenMiss: (() => void) | undefined
 
-  constructor(results: ReadonlyMap<number, QueryResult<R>>, incomplete: Error | undefined) {
-    this.#incomplete = incomplete
+  constructor(results: ReadonlyMap<number, QueryResult<R>>, onUnprovenMiss: (() => void) | undefined) {
+    this.#onUnprovenMiss = onUnprovenMiss
     this.partitionResults = results
   }
 
   get onlyPartitionResult(): R | undefined {
     const found = [...this.partitionResults.values()].filter((each) => each.isSuccess && each.result !== undefined)
     if (found.length > 1) throw storeUnavailable(`${found.length} partitions have a result: read partitionResults`)
-    if (found.length === 0 && this.#incomplete !== undefined) throw this.#incomplete
+    if (found.length === 0) this.#onUnprovenMiss?.()
     return found[0]?.isSuccess ? found[0].result : undefined
   }
 

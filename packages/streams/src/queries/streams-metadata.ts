@@ -1,6 +1,5 @@
 // The instances with their parts of each store, from the assignment of the group.
 import { partitionKey, type Serializer, type TopicPartition } from '@odradek/client'
-import { jsonDetails } from '@odradek/client/world'
 import type { AssignmentInfo, PartitionsByHost } from '../assignment/assignment-info.ts'
 import type { TopicsPlan } from '../assignment/topics-plan.ts'
 import type { DefaultSerdes, TaskId } from '../processor/types.ts'
@@ -84,9 +83,7 @@ export class StreamsMetadata {
     const placing = placingSerde(this.#topology, source?.topics[0] ?? '', this.#serdes)
     const topic = tasks[0][1][0].topic
     const partition =
-      typeof by === 'function'
-        ? by(key, tasks.length)
-        : hashKey(key, placing ?? jsonDetails(by)?.forKeys ?? by, topic) % tasks.length
+      typeof by === 'function' ? by(key, tasks.length) : hashKey(key, placing ?? by, topic) % tasks.length
     const [, topicPartitions] = tasks[partition]
     const hostsIn = (byHost: PartitionsByHost): string[] =>
       [...byHost]

@@ -318,8 +318,8 @@ export class KafkaStreams implements AsyncDisposable {
 
   /**
    * Queries each local partition of a store, also standbys (KIP-796). A request has `skipCache()`, `enableExecutionInfo()` and
-   * `requireActiveTask()`. With the last, `onlyPartitionResult` throws STORE_UNAVAILABLE while a missing key may be on its
-   * way here.
+   * `requireActiveTask()`. `onlyPartitionResult` throws STORE_UNAVAILABLE while a missing key may be on its way here.
+   * During the first start, and on an instance with standbys, it does so only with `requireActiveTask()`.
    */
   query<R>(request: StoreQueryRequest<R>): StateQueryResult<R> {
     return this.#local.query(request)
@@ -561,7 +561,13 @@ export class KafkaStreams implements AsyncDisposable {
 
   #onChange(): void {
     if (this.#state !== 'REBALANCING' && this.#state !== 'RUNNING') return
-    this.#setState([...this.#threads].every(({ isSettled }) => isSettled) ? 'RUNNING' : 'REBALANCING')
+    const isRunning = [...this.#threads].every(({ isSettled }) => isSettled)
+
+    // Without an address the group's metadata does not say where a task goes.
+    const hasSeveralThreads = this.#threads.size + this.#leaving.size > 1
+    const mayHandOver = hasSeveralThreads && this.#options.settings['application.server'] === ''
+    this.#local.onChange({ isRunning, mayHandOver })
+    this.#setState(isRunning ? 'RUNNING' : 'REBALANCING')
   }
 
   #fail(error: unknown): void {

@@ -1,9 +1,10 @@
 // Serdes in the DSL: known, derived from the defaults of the application, or missing.
 
 import { json, type Serde, type Serializer } from '@odradek/client'
-import { jsonDetails, parseBuffer } from '@odradek/client/world'
+import { jsonDetails, parseBuffer, serializeValue } from '@odradek/client/world'
 import { requireSettled } from '../errors.ts'
 import type { DefaultSerdes } from '../processor/types.ts'
+import { withoutDrift } from './drifting-serdes.ts'
 import { storedKeys, storedValues } from './stored-json.ts'
 
 export type SerdeSource<T> = Serde<T> | ((defaults: DefaultSerdes) => Serde<T>) | undefined
@@ -35,7 +36,10 @@ const asStoredJson: Serde<unknown> = {
 export function resolveSerde<T>(source: SerdeSource<T>, defaults: DefaultSerdes, kind: 'key' | 'value'): Serde<T> {
   const serde = typeof source === 'function' ? source(defaults) : (source ?? ((defaults[kind] ?? asJson) as Serde<T>))
   defaults.onResolved?.(serde as Serde<unknown>, kind)
-  return adaptJson(serde as Serde<unknown>, kind, defaults.isUserTopic === true) as Serde<T>
+
+  // A derived serde has resolved its parts already.
+  const place = { kind, isUserTopic: defaults.isUserTopic === true, isDerived: typeof source === 'function' }
+  return adapt(serde as Serde<unknown>, place) as Serde<T>
 }
 
 type Adapt = <T>(inner: Serde<T>) => Serde<T>
@@ -44,28 +48,45 @@ const wrappers = new WeakMap<object, (adapt: Adapt) => Serde<unknown>>()
 
 /** Makes a serde around another. It is made again for each place, so that inner JSON gets its form for that place. */
 export function wrapping<T, S extends Serde<unknown>>(inner: Serde<T>, wrap: (inner: Serde<T>) => S): S {
-  // A producer may use it for keys, whose bytes choose the partition.
-  const serde = wrap((jsonDetails(inner)?.forKeys ?? inner) as Serde<T>)
-  wrappers.set(serde, (adapt) => {
-    const adapted = adapt(inner)
+  const serde = wrap(inner)
+  wrappers.set(serde, (adaptInner) => {
+    const adapted = adaptInner(inner)
     return adapted === inner ? serde : wrap(adapted)
   })
   return serde
 }
 
-/** The form of a JSON serde for its place. Streams' own data must come back unchanged (stored-json.ts). */
-function adaptJson(serde: Serde<unknown>, kind: 'key' | 'value', isUserTopic: boolean): Serde<unknown> {
+interface Place {
+  readonly kind: 'key' | 'value'
+  readonly isUserTopic: boolean
+  readonly isDerived: boolean
+}
+
+/** The form of a serde for its place. Streams' own data must come back unchanged (stored-json.ts). */
+function adapt(serde: Serde<unknown>, place: Place): Serde<unknown> {
+  const { kind, isUserTopic, isDerived } = place
   if (serde === asJson) return kind === 'key' || isUserTopic ? asJson : asStoredJson
 
   const rewrap = wrappers.get(serde)
-  if (rewrap !== undefined) return rewrap(<T>(inner: Serde<T>) => adaptJson(inner, kind, isUserTopic) as Serde<T>)
+  if (rewrap !== undefined) return rewrap(<T>(inner: Serde<T>) => adapt(inner, place) as Serde<T>)
+
+  if (isUserTopic) return serde
 
   const details = jsonDetails(serde)
-  if (details === undefined) return serde
+  if (details === undefined) {
+    // The serdes of a schema registry cannot read before they have loaded a schema.
+    const staysAsItIs = kind === 'key' || isDerived || serde.load !== undefined || serde.withHeaders !== undefined
+    return staysAsItIs ? serde : withoutDrift(serde, (value, topic) => toBytes(serde, value, topic))
+  }
 
-  const { schema, forKeys } = details
-  if (kind === 'value') return isUserTopic ? serde : storedValues(serde, schema)
-  return isUserTopic || schema === undefined ? forKeys : storedKeys(forKeys, schema)
+  const { schema } = details
+  if (kind === 'value') return storedValues(serde, schema)
+  return schema === undefined ? serde : storedKeys(serde, schema)
+}
+
+/** For a user's topic, which gets its values as a producer would write them. */
+export function forRecordValues<T>(serializer: Serializer<T>): Serializer<T> {
+  return { serialize: (value, topic) => serializeValue(serializer, value, topic) }
 }
 
 /** A serde that is created from others when these are known. */

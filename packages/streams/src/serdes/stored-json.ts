@@ -3,7 +3,7 @@
 // A value is written as ordinary JSON if its serde reads all of it back. Otherwise, as with `Infinity` or a
 // schema that transforms, it is written as `{"$odradek.exact":…}`, which is read without the schema. In that form each
 // list begins with the name of its type: `{"min":["Number","Infinity"],"seen":["Set",1,2]}`.
-import { json, type Serde, type StandardSchema } from '@odradek/client'
+import { json, type Serde, type Serialized, type StandardSchema } from '@odradek/client'
 import { builtInKind, contents, isFields, isPlainJson, isSameValue, readBack, UNREADABLE } from '@odradek/client/world'
 
 const EXACT = '$odradek.exact'
@@ -21,19 +21,27 @@ export function storedValues(reader: Serde<unknown>, schema?: StandardSchema): S
   return {
     serialize(value, topic) {
       if (survives(value)) return plainJson.serialize(value, topic)
-
-      const onClass = ({ constructor: { name } }: object): void => {
-        if (schema === undefined) return
-        throw new TypeError(`The schema for ${topic} cannot read its own output, which has a ${name}: set a serde`)
-      }
-      return plainJson.serialize({ [EXACT]: encode(value, onClass) }, topic)
+      return writeExact(value, topic, { refusesClasses: schema !== undefined })
     },
-    deserialize(bytes, topic) {
-      const isExact = bytes[2] === EXACT_START[2] && EXACT_START.equals(bytes.subarray(0, EXACT_START.length))
-      if (!isExact) return reader.deserialize(bytes, topic)
-      return decode(plainJson.deserialize(bytes.subarray(EXACT_START.length, -1), topic))
-    }
+    deserialize: (bytes, topic) => (isExactForm(bytes) ? readExact(bytes, topic) : reader.deserialize(bytes, topic))
   }
+}
+
+export function isExactForm(bytes: Buffer): boolean {
+  return bytes[2] === EXACT_START[2] && EXACT_START.equals(bytes.subarray(0, EXACT_START.length))
+}
+
+/** An instance of a class comes back as its fields, unless it is refused. */
+export function writeExact(value: unknown, topic: string, { refusesClasses }: { refusesClasses: boolean }): Serialized {
+  const onClass = ({ constructor: { name } }: object): void => {
+    if (!refusesClasses) return
+    throw new TypeError(`The schema for ${topic} cannot read its own output, which has a ${name}: set a serde`)
+  }
+  return plainJson.serialize({ [EXACT]: encode(value, onClass) }, topic)
+}
+
+export function readExact(bytes: Buffer, topic: string): unknown {
+  return decode(plainJson.deserialize(bytes.subarray(EXACT_START.length, -1), topic))
 }
 
 /** True when a schema has at most added its defaults, and turned times into dates. */

@@ -2,10 +2,9 @@
 
 import { OdradekError } from '@odradek/base'
 import type { Deserializer, Serializer } from '@odradek/client'
-import { jsonDetails } from '@odradek/client/world'
 import type { RecordHeader } from '@odradek/protocol'
 import { noHeaders } from '../processor/record.ts'
-import { toNullableBytes } from '../serdes/serde-source.ts'
+import { forRecordValues, toNullableBytes } from '../serdes/serde-source.ts'
 import type { OutputQueue, RecordBytes } from './output-queue.ts'
 
 export interface TestRecordOptions {
@@ -80,8 +79,8 @@ export class TestInputTopic<K, V> {
   #send(key: K | null, value: V | null, { timestamp, headers = noHeaders }: TestRecordOptions = {}): void {
     const { key: keys, value: values, autoAdvanceMs } = this.#settings
     this.#pipe({
-      key: toNullableBytes(jsonDetails(keys)?.forKeys ?? keys, key, this.name),
-      value: toNullableBytes(values, value, this.name),
+      key: toNullableBytes(keys, key, this.name),
+      value: toNullableBytes(forRecordValues(values), value, this.name),
       timestamp: timestamp ?? this.#timestamp,
       headers
     })

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { OdradekError } from '@odradek/base'
 import { string } from '@odradek/client'
 import { createSimulation } from '@odradek/world/sim'
+import { KeyQuery } from '../../src/index.ts'
 import { SimulatedCluster, text } from '../simulated.ts'
 
 for (const groupProtocol of ['classic', 'streams'] as const) {
@@ -53,5 +54,52 @@ for (const groupProtocol of ['classic', 'streams'] as const) {
     await sim.complete(Promise.all([visit(), keepAsking()]))
 
     await sim.complete(cluster.until(() => ask('nobody') === 'missing'))
+  })
+}
+
+for (const groupProtocol of ['classic', 'streams'] as const) {
+  test(`keys are found or unavailable while threads come and go, without applicationServer: ${groupProtocol}`, async () => {
+    const sim = createSimulation({ seed: 1, logLevel: 'ERROR' })
+    const cluster = await SimulatedCluster.start(sim, { users: 4 })
+    const keys = [...'abcdefgh']
+    const own = cluster.instance('own', (builder) => builder.table('users', { ...text, store: 'users' }), {
+      groupProtocol,
+      commitIntervalMs: 100
+    })
+
+    const readers = [
+      (key: string) => own.keyValueStore<string, string>('users').get(key),
+      (key: string) => own.query({ store: 'users', query: KeyQuery.withKey<string, string>(key) }).onlyPartitionResult
+    ]
+    const ask = (key: string): string[] =>
+      readers.map((read) => {
+        try {
+          return read(key) ?? 'missing'
+        } catch (error) {
+          if (error instanceof OdradekError && error.code === 'STORE_UNAVAILABLE') return 'unavailable'
+          throw error
+        }
+      })
+    const hasAll = (): boolean => keys.flatMap(ask).every((result) => result === 'known')
+
+    const records = keys.map((key): [string, string] => [key, 'known'])
+    await sim.complete(cluster.send('users', records))
+    await sim.complete(own.start().then(() => cluster.until(hasAll)))
+    await sim.advance(1000)
+
+    let isOver = false
+    const visit = async (): Promise<void> => {
+      own.addStreamThread()
+      await cluster.until(() => own.threads().every(({ activeTasks }) => activeTasks.length > 0) && hasAll())
+      await own.removeStreamThread()
+      await cluster.until(hasAll)
+      isOver = true
+    }
+    const keepAsking = async (): Promise<void> => {
+      for (; !isOver; await cluster.sleep(5)) assert.ok(!keys.flatMap(ask).includes('missing'))
+    }
+    await sim.complete(Promise.all([visit(), keepAsking()]))
+
+    await sim.complete(cluster.until(() => ask('nobody').every((result) => result === 'missing')))
   })
 }

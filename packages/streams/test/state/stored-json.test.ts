@@ -131,3 +131,44 @@ test("a stored value gets the defaults and dates of its store's schema", () => {
     assert.deepEqual(stored.deserialize(toBytes(stored, { at }, 't'), 't'), { at: new Date(5), count: 0 })
   }
 })
+
+/** The sum of 0, 1, 2 and 3 after a repartition and a store. */
+function sumWith(value: Serde<{ amount: number }>): unknown {
+  const payments = topic('payments', { key: string(), value })
+  const builder = new StreamsBuilder()
+  builder
+    .stream(payments)
+    .repartition()
+    .groupByKey()
+    .reduce((a, b) => ({ amount: a.amount + b.amount }), { store: 'sums' })
+
+  using driver = new TopologyTestDriver(builder.build())
+  for (const amount of [0, 1, 2, 3]) driver.createInputTopic(payments).pipeInput('ann', { amount })
+  return driver.getKeyValueStore('sums').get('ann')
+}
+
+test("a program's own serde transforms once, or is refused where its bytes may be secret", () => {
+  const { serialize, deserialize } = json(inCents)
+  assert.deepEqual(sumWith({ serialize, deserialize }), { amount: 600 })
+
+  const encoded: Serde<{ amount: number }> = {
+    serialize: (value, name) => Buffer.from(serialize(value, name)).reverse(),
+    deserialize: (bytes, name) => deserialize(Buffer.from(bytes).reverse(), name)
+  }
+  assert.throws(() => sumWith(encoded), /changes a value each time that it is written and read/)
+})
+
+test('a serde that rounds or stamps its values keeps its bytes', () => {
+  let stamps = 0
+  const rounding: Serde<number> = { serialize: (value) => value.toFixed(1), deserialize: (bytes) => Number(bytes) }
+  const stamping: Serde<object> = { serialize: () => 'x', deserialize: () => ({ stamp: ++stamps }) }
+
+  assert.equal(String(toBytes(resolveSerde(rounding, {}, 'value'), 1.26, 't')), '1.3')
+  assert.equal(String(toBytes(resolveSerde(stamping, {}, 'value'), {}, 't')), 'x')
+})
+
+test('a text that looks like the exact form comes back as that text', () => {
+  const serde = resolveSerde(string(), {}, 'value')
+  const text = '{"$odradek.exact":1}'
+  assert.equal(serde.deserialize(toBytes(serde, text, 't'), 't'), text)
+})

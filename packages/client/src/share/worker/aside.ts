@@ -187,7 +187,9 @@ export class Aside {
 
     // A job that has this worker's name already is from a claim that was interrupted, and has been counted.
     const claims = (await log.read(ids, signal)).map((job) =>
-      job.state.owner === memberId ? job : withState(job, { owner: memberId, deliveryCount: job.state.deliveryCount + 1 })
+      job.state.owner === memberId
+        ? job
+        : withState(job, { owner: memberId, deliveryCount: job.state.deliveryCount + 1 })
     )
     await unlessAborted(Promise.all(claims.map((job) => this.#send(log, job.id, job))), signal)
 

@@ -82,7 +82,8 @@ export class Mover {
     for (const window of await finding.catch(() => [])) {
       try {
         // The broker could not write the dead letter of a job that it counts as accepted.
-        if (rules.hasBrokerDeadLetters) throw new Error('Jobs stay in a group that has a dead letter topic on the broker')
+        if (rules.hasBrokerDeadLetters)
+          throw new Error('Jobs stay in a group that has a dead letter topic on the broker')
         if (!signal.aborted) await Promise.all(window.jobs.map((job) => this.#move(job)))
       } catch (error) {
         pauseMs = PAUSE_AFTER_FAILURE_MS

@@ -9,6 +9,7 @@ import { setMaxListeners } from 'node:events'
 import type { TimerHandle } from '@odradek/world'
 import { closedError } from '../../errors.ts'
 import { describeRecord } from '../../failures/failures.ts'
+import type { Closing } from '../../network/closing.ts'
 import type { Cluster } from '../../network/cluster.ts'
 import { unlessAborted } from '../../network/retry.ts'
 import type { ShareVerdict } from '../options.ts'
@@ -46,6 +47,7 @@ export interface JobRunner {
 
 export interface WorkerOptions {
   readonly cluster: Cluster
+  readonly closing: Closing
   readonly groupId: string
   readonly fetcher: ShareFetcher
   readonly runner: JobRunner
@@ -307,7 +309,7 @@ export class ShareWorker {
     while (this.#running < this.#options.runner.concurrency) {
       const job = this.#takeRunnable(this.#now())
       if (job === undefined) return
-      void this.#runHandler(job)
+      this.#options.closing.runHandlers(() => this.#runHandler(job))
     }
   }
 
@@ -382,7 +384,9 @@ export class ShareWorker {
       }
 
       if (this.#suspects.awaitsRetry(nowMs)) return this.#due.shift()
-      return fetcher.isExchanging || aside?.isExchanging ? undefined : this.#suspects.takeNext(nowMs, this.#context.budget)
+      return fetcher.isExchanging || aside?.isExchanging
+        ? undefined
+        : this.#suspects.takeNext(nowMs, this.#context.budget)
     }
 
     const isTurnOfRetry = this.#retriesSinceFetch < runner.concurrency || this.#jobs.isFull

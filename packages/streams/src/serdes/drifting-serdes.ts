@@ -1,0 +1,48 @@
+// A program's own serde in stores and internal topics. One that transforms, as from euros to cents, would do so again
+// with each trip through a store. Such a value is written in the exact form of stored-json.ts, or refused.
+import type { Serde } from '@odradek/client'
+import { isSameValue } from '@odradek/client/world'
+import { isExactForm, readExact, writeExact } from './stored-json.ts'
+
+/** A serde can only be run, not inspected. Its first values are read back, and later a sample, which keeps it cheap. */
+const FIRST_CHECKS = 1000
+const SAMPLE_INTERVAL = 64
+
+export function withoutDrift(serde: Serde<unknown>, write: (value: unknown, topic: string) => Buffer): Serde<unknown> {
+  let count = 0
+  let hasDrifted = false
+
+  /** False for a serde that only normalizes, as by rounding, and for one that adds a time or a random id. */
+  function drifts(value: unknown, bytes: Buffer, topic: string): boolean {
+    const read = (written: Buffer) => serde.deserialize(Buffer.from(written), topic)
+    try {
+      const once = read(bytes)
+      if (isSameValue(once, value)) return false
+
+      const twice = read(write(once, topic))
+      return !isSameValue(twice, once) && isSameValue(read(write(value, topic)), once)
+    } catch {
+      // A store that is only written needs no deserializer, and a reader gets the error itself.
+      return false
+    }
+  }
+
+  return {
+    serialize(value, topic) {
+      const bytes = write(value, topic)
+      if (isExactForm(bytes)) return writeExact(value, topic, { refusesClasses: true })
+
+      const isChecked = hasDrifted || ++count <= FIRST_CHECKS || count % SAMPLE_INTERVAL === 0
+      if (!isChecked || !drifts(value, bytes, topic)) return bytes
+      hasDrifted = true
+
+      // Other bytes may be encrypted, which the exact form would undo.
+      const isReadable = [value, JSON.stringify(value)].includes(bytes.toString())
+      if (isReadable) return writeExact(value, topic, { refusesClasses: true })
+      throw new TypeError(
+        `The serde for ${topic} changes a value each time that it is written and read: give this store or repartition a serde that does not transform`
+      )
+    },
+    deserialize: (bytes, topic) => (isExactForm(bytes) ? readExact(bytes, topic) : serde.deserialize(bytes, topic))
+  }
+}
