@@ -1,6 +1,7 @@
 // kafka.queue on Apache Kafka, together with Java's tools.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { Kafka, PermanentError } from '@odradek/client'
 import { eventually } from '@odradek/testkit'
 import { quickHeartbeats, startBroker } from '../interop/support/brokers.ts'
@@ -61,4 +62,36 @@ test('a queue works on Apache Kafka, where Java adds and takes jobs', { timeout:
     const [start] = (await admin.listOffsets([{ topic: 'mail.jobs', partition: 0, spec: 'earliest' }])).values()
     assert.ok(start.offset >= 2, 'the finished jobs are deleted')
   }, WAIT_MS)
+
+  await passLongJob(kafka)
 })
+
+/** More jobs pass a long one than the window has room for. It outlives a trim and a stop, and is counted meanwhile. */
+async function passLongJob(kafka: Kafka): Promise<void> {
+  const queue = kafka.queue<string>('reports')
+  const admin = kafka.admin()
+  await queue.addMany(['long', ...Array.from({ length: 5000 }, () => 'quick')].map((value) => ({ value })))
+
+  let passed = 0
+  const stopping = new AbortController()
+  const working = queue.work(
+    async ({ value }, { signal }) => {
+      if (value === 'long') await sleep(3_600_000, undefined, { signal })
+      else passed++
+    },
+    { concurrency: 10, signal: stopping.signal }
+  )
+  await eventually(async () => {
+    assert.equal(passed, 5000)
+    assert.deepEqual(await queue.counts(), { waiting: 0, active: 1, delayed: 0, failed: 0, isExact: false })
+
+    await queue.trim()
+    const [start] = (await admin.listOffsets([{ topic: 'reports.jobs', partition: 0, spec: 'earliest' }])).values()
+    assert.ok(start.offset > 0, 'the record of the long job is deleted')
+  }, WAIT_MS)
+  stopping.abort()
+  await working
+
+  const next = await new Promise((resolve, reject) => queue.work(({ value }) => resolve(value)).catch(reject))
+  assert.equal(next, 'long')
+}

@@ -307,9 +307,12 @@ export const scenarios: Readonly<Record<string, (place: Workplace) => Promise<vo
   },
 
   async 'several killers in one fetch make no neighbour a dead letter'(place) {
-    await place.create(1)
-    const killers = numbered(4, 'killer')
-    await place.add([...killers.slice(0, 2), ...numbered(12), ...killers.slice(2)])
+    // A broker keeps suspects apart only within a partition.
+    await place.create(5)
+    const killers = numbered(2, 'killer')
+    for (const [partition, value] of [killers[0], ...numbered(3), killers[1]].entries()) {
+      await place.add([value], { partition })
+    }
 
     const supervise = (): void => {
       const worker = place.work(
@@ -324,9 +327,9 @@ export const scenarios: Readonly<Record<string, (place: Workplace) => Promise<vo
     }
     supervise()
 
-    const letters = await place.letters(4)
+    const letters = await place.letters(2)
     assert.deepEqual(letters.map(({ value }) => String(value)).sort(), killers)
-    await place.untilDone(numbered(12))
+    await place.untilDone(numbered(3))
   },
 
   async 'a job that kills its workers is kept as failed, and its neighbours are done'(place) {

@@ -26,7 +26,7 @@ export const STEPS: Record<string, Step> = {
   },
   'add a long job': { weight: 1, applies: (life) => countJobs(life, 'long') < 2, run: (life) => add(life, ['long']) },
   'add killers among others': {
-    weight: 1,
+    weight: 2,
     applies: (life) => life.hasFaults && countJobs(life, 'killer') === 0,
     run: (life) =>
       add(life, life.random.shuffle([...repeat('killer', life.random.between(1, 3)), 'slow', ...repeat('quick', 6)]))
@@ -39,12 +39,12 @@ export const STEPS: Record<string, Step> = {
   'wait beyond retention': { weight: 1, run: (life) => life.sleep(7000) },
   'add a partition': { weight: 1, applies: exists, run: addPartition },
   'pass a long job': {
-    weight: 1,
+    weight: 2,
     applies: (life) => life.style !== 'stream' && isCalm(life) && countJobs(life, 'long') < 2,
     run: passLongJob
   },
   'pass jobs that wait for a retry': {
-    weight: 1,
+    weight: 2,
     applies: (life) => life.style === 'run' && isCalm(life) && countJobs(life, 'broken') < 100,
     run: passRetries
   },
@@ -159,12 +159,19 @@ async function passLongJob(life: Life): Promise<void> {
   await add(life, ['long'])
   await life.sleep(1000)
   await passWindow(life)
+  if (life.hasFaults && life.random.chance(0.5)) killAllWorkers(life)
 }
 
 async function passRetries(life: Life): Promise<void> {
   life.startWorker(20)
   await add(life, repeat('broken', 105))
   await passWindow(life)
+  if (life.hasFaults && life.random.chance(0.5)) killAllWorkers(life)
+}
+
+function killAllWorkers({ workers, model }: Life): void {
+  model.faults++
+  for (const worker of [...workers]) worker.crash()
 }
 
 /** These are more jobs than the broker's window of locks has room for. */

@@ -33,9 +33,10 @@ export function toRunOptions<V>(options: WorkOptions, failedTopic: string): Shar
 /** The result of `handler` is dropped, because `run` would take the text 'reject' for a verdict. */
 export function toShareHandler<V>(
   handler: JobHandler<V>,
-  markResolved: (id: string) => Promise<void>
+  { onJob, markResolved }: { onJob: () => void; markResolved: (id: string) => Promise<void> }
 ): ShareHandler<string, V> {
   return async (record, context) => {
+    onJob()
     const job = readJob(record)
     const wasDeliveredBefore = (record.deliveryCount ?? 1) > context.attempt
     await handler(job, context)

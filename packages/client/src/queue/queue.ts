@@ -101,7 +101,11 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     const checked = checkWorkOptions(options)
     const runOptions = toRunOptions<V>(checked, failedTopic)
     const limited = withTimeLimit(context.cluster.world, handler, checked.timeoutMs)
-    const shareHandler = toShareHandler(limited, (id) => this.#markResolved(id))
+    const firstJob = Promise.withResolvers<void>()
+    const shareHandler = toShareHandler(limited, {
+      onJob: firstJob.resolve,
+      markResolved: (id) => this.#markResolved(id)
+    })
     this.#stop.signal.throwIfAborted()
 
     const consumer = context.clients.shareConsumer({ groupId })
@@ -109,7 +113,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     this.#workers.add(consumer)
     try {
       await awaitSetup(context, this.#setup, controller.signal)
-      void keepUp(context, this.#setup, controller.signal)
+      void keepUp(context, this.#setup, firstJob.promise, controller.signal)
       await consumer.run(this.#topic, shareHandler, runOptions).catch((error) => {
         if (!hasErrorCode(error, ErrorCode.GROUP_AUTHORIZATION_FAILED)) throw error
         throw lacksRight(context, error.errorCode, `Read on the group ${groupId}`)

@@ -97,14 +97,16 @@ export class Setup {
   /** Also checks the rights whose lack would show only with the first failed job. */
   async prepareWorking(): Promise<void> {
     const { cluster, layout } = this.#context
-    await this.prepareAll()
-
     const needs = [
       { topic: layout.topic, operation: 'READ', right: 'Read' },
       { topic: layout.failedTopic, operation: 'WRITE', right: 'Write' }
     ] as const
     const names = needs.map(({ topic }) => topic)
-    const { values, errors } = await describeTopics(cluster, names, { includeAuthorizedOperations: true }).outcomes()
+    const readRights = () => describeTopics(cluster, names, { includeAuthorizedOperations: true }).outcomes()
+
+    // The rights are read beside the settings, and once more if the topics did not exist then.
+    const [early] = await Promise.all([readRights().catch(() => undefined), this.prepareAll()])
+    const { values, errors } = early?.errors.size === 0 ? early : await readRights()
 
     for (const { topic, operation, right } of needs) {
       const isHidden = hasErrorCode(errors.get(topic), ErrorCode.TOPIC_AUTHORIZATION_FAILED)

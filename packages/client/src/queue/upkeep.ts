@@ -7,6 +7,7 @@ import { trimFinishedJobs } from './progress.ts'
 import type { Setup } from './setup.ts'
 
 const SETUP_PAUSE_MS = 1000
+const FIRST_TRIM_MS = 250
 const UPKEEP_INTERVAL_MS = 30_000
 
 /** Waits through an outage, as a running worker does. Rejects for a lasting error, or when the signal aborts. */
@@ -23,13 +24,22 @@ export async function awaitSetup(context: QueueContext, setup: Setup, signal: Ab
   }
 }
 
-/** Runs until the signal aborts, and never rejects. It begins with a trim, for workers that live only briefly. */
-export async function keepUp(context: QueueContext, setup: Setup, signal: AbortSignal): Promise<void> {
+/**
+ * Runs until the signal aborts, and never rejects. It begins with a trim, for workers that live only briefly. That
+ * waits a moment for the first job, whose way it would slow down.
+ */
+export async function keepUp(
+  context: QueueContext,
+  setup: Setup,
+  firstJob: Promise<void>,
+  signal: AbortSignal
+): Promise<void> {
   const { name } = context.layout
   const report = (what: string) => (error: unknown) => {
     if (!signal.aborted) warn(context, `${what}: ${errorText(error)}`)
   }
 
+  await Promise.race([firstJob, sleep(context.cluster.world, FIRST_TRIM_MS, signal).catch(() => {})])
   while (!signal.aborted) {
     await trimFinishedJobs(context, { signal }).catch(report(`The finished jobs of ${name} stay on the disk for now`))
     await sleep(context.cluster.world, UPKEEP_INTERVAL_MS, signal)

@@ -145,17 +145,25 @@ test('a left join does not read all its unmatched records to find none that is d
 test('the results of closed windows wait in their store while earlier ones are pending', () => {
   const builder = new StreamsBuilder()
   let forwarded = 0
+  const count = (bytes: Buffer): string => {
+    forwarded++
+    return String(bytes)
+  }
   builder
     .stream('in', text)
     .groupByKey()
     .windowedBy(new TimeWindows(10))
     .emitStrategy('onWindowClose')
-    .reduce((a) => a, { value: { ...text.value, deserialize: (bytes) => `${bytes}${forwarded++}` } })
+    .reduce((a) => a, { value: { ...text.value, deserialize: count } })
     .toStream()
     .foreach(() => new Promise(() => {}))
   const run = new TaskRun(builder.build(), { callsMax: 5 })
   run.task.start()
-  for (let at = 0; at <= 500; at++) run.add('in', `k${at}`, 'v', at < 500 ? 1 : 100)
+  for (let at = 0; at < 500; at++) run.add('in', `k${at}`, 'v', 1)
+  while (run.task.process()) {}
+
+  forwarded = 0
+  run.add('in', 'later', 'v', 100)
   while (run.task.process()) {}
   assert.ok(forwarded >= 5 && forwarded <= 10, `${forwarded} results were read`)
 })

@@ -204,7 +204,7 @@ export class ShareWorker {
 
     const quietMs = this.#due.length > 0 ? 0 : this.#now() - this.#activeAtMs
     const room = this.#room()
-    if (this.#canFetch && !this.#stop.signal.aborted) aside?.step(room)
+    if (fetcher.fetchCount > 0 && !this.#stop.signal.aborted) aside?.step(room)
     fetcher.exchange({ room: aside?.isClaiming ? 0 : room, holdsRecords: this.#jobs.size > 0, quietMs })
 
     const isIdle = this.#running === 0 && !this.#mover.isGuarding
