@@ -19,7 +19,7 @@ interface WindowQuery {
   readonly signal: AbortSignal
 }
 
-export interface FullWindow {
+interface FullWindow {
   /** The jobs that have to leave the window. */
   readonly jobs: readonly Job[]
   /** For the case that they cannot. */
