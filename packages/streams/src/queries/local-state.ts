@@ -153,9 +153,10 @@ export class LocalState {
     return new Results(results, isIncomplete ? () => this.#onUnprovenMiss(name, requireActive) : undefined)
   }
 
-  /** Throws, except where programs poll until a key appears: during the first start, and where standbys answer. */
+  /** Throws, except where programs poll until a key appears: while the store starts, and where standbys answer. */
   #onUnprovenMiss(name: string, requireActive: boolean): void {
-    const acceptsStale = !requireActive && (!this.#hasRun || this.#hasHadStandbys)
+    const isStarting = !this.#hasRun || !this.#parts(name).some(({ isActive }) => isActive)
+    const acceptsStale = !requireActive && (isStarting || this.#hasHadStandbys)
     if (!acceptsStale) throw notHereYet(name)
     if (this.#hasWarned) return
 

@@ -319,7 +319,8 @@ export class KafkaStreams implements AsyncDisposable {
   /**
    * Queries each local partition of a store, also standbys (KIP-796). A request has `skipCache()`, `enableExecutionInfo()` and
    * `requireActiveTask()`. `onlyPartitionResult` throws STORE_UNAVAILABLE while a missing key may be on its way here.
-   * During the first start, and on an instance with standbys, it does so only with `requireActiveTask()`.
+   * During the first start, while no task of the store runs here, and on an instance with standbys, it only warns
+   * unless the request has `requireActiveTask()`.
    */
   query<R>(request: StoreQueryRequest<R>): StateQueryResult<R> {
     return this.#local.query(request)
