@@ -12,6 +12,8 @@ export interface TableName {
 }
 
 export interface CatalogColumn extends Column {
+  /** Its place in the table, from 1 on. A dropped column leaves a gap. */
+  readonly number?: number
   readonly isRequired: boolean
   readonly isGenerated: boolean
   readonly default: string | null
@@ -63,7 +65,7 @@ export async function describeTable({ database }: Session, id: number): Promise<
   const [table] = await database.objects<CatalogTable>(
     `SELECT ${TABLE_NAME},
        ARRAY(SELECT json_build_object('name', attname, 'typeId', atttypid::int8, 'modifier', atttypmod,
-               'isRequired', attnotnull OR typnotnull, 'isGenerated', attgenerated <> '', 'default', pg_get_expr(adbin, adrelid))
+               'number', attnum, 'isRequired', attnotnull OR typnotnull, 'isGenerated', attgenerated <> '', 'default', pg_get_expr(adbin, adrelid))
              FROM pg_attribute JOIN pg_type t ON t.oid = atttypid LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
              WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum) AS columns,
        false AS "isKeyPrimary",

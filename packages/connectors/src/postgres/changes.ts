@@ -30,6 +30,16 @@ interface Table {
   readonly hasSignals: boolean
 }
 
+/** The name that a column of the log has in the table today. A renamed one is known by its place, unless a column before it was dropped. */
+function presentName({ columns }: Relation, index: number, present: CatalogTable): string | undefined {
+  const { name, typeId, modifier } = columns[index]
+  const inPlace = present.columns[index]
+  const isRenamed =
+    inPlace?.number === index + 1 && !inPlace.isGenerated && !columns.some((column) => column.name === inPlace.name)
+  const found = present.columns.find((column) => column.name === name) ?? (isRenamed ? inPlace : undefined)
+  return found?.typeId === typeId && found.modifier === modifier ? found.name : undefined
+}
+
 export class Changes {
   position: Position
   /** The size of the values that were read from tables; the queue of the stream does not limit them. */
@@ -212,17 +222,20 @@ export class Changes {
     const keyColumns = [...relation.columns.keys()].filter((i) => relation.key.includes(relation.columns[i].name))
     if (!row.includes(undefined) || present === undefined || keyColumns.length === 0) return row
     const { database, settings } = this.#session
-    const exists = (i: number): boolean => {
-      const { name, typeId, modifier } = relation.columns[i]
-      return present.columns.some(
-        (column) => column.name === name && column.typeId === typeId && column.modifier === modifier
-      )
-    }
+    const presentNames = relation.columns.map((_, i) => presentName(relation, i, present))
+    const exists = (i: number): boolean => presentNames[i] !== undefined
     const isWanted = (i: number): boolean => isNewKey || settings.isReselecting || !envelopes.canHoldPlaceholder(i)
     const missing = valueColumns.filter((i) => row[i] === undefined && isWanted(i) && exists(i))
+    const lost = isNewKey
+      ? valueColumns.filter((i) => row[i] === undefined && !(exists(i) && keyColumns.every(exists)))
+      : []
+    for (const i of lost)
+      this.#session.warn(
+        `a row of ${relation.schema}.${relation.name} with a new key lacks its large value in ${relation.columns[i].name}, since the table was altered afterwards: copy the table again`
+      )
     if (missing.length === 0 || !keyColumns.every(exists)) return row
     await this.#awaitVisibility()
-    const names = (places: readonly number[]): string => quoteNames(places.map((i) => relation.columns[i].name))
+    const names = (places: readonly number[]): string => quoteNames(places.map((i) => String(presentNames[i])))
     const statement = `SELECT ${names(missing)} FROM ${sqlName(present)} WHERE (${names(keyColumns)}) = (${parameters(keyColumns.length)})`
     const key = keyColumns.map((i) => row[i] ?? null)
     const [found = []] = await database.query(statement, key).catch((error) => {

@@ -12,6 +12,7 @@ import {
   withoutMark
 } from '@odradek/connect'
 import { JSON_TEXT, ONE_OF } from '../../converters/format.ts'
+import { decimalText } from '../../decimal-text.ts'
 import { formatUuid } from '../../postgres/columns/debezium-types.ts'
 import { VARIABLE_DECIMAL } from '../../postgres/columns/source-types.ts'
 import { chosenBranch, itemsOf, membersOf } from './members.ts'
@@ -42,7 +43,8 @@ export function toText(given: ConnectValue, schema: Schema | null): string | und
     return moment === undefined ? undefined : formatMoment(moment, isTemporal(type) ? type : 'timestamptz')
   }
   if (typeof value === 'number') return numberToText(value, schema)
-  return typeof value !== 'object' || value instanceof Decimal ? String(value) : toJson({ schema, value })
+  if (value instanceof Decimal) return schema === null ? String(value) : decimalText(value)
+  return typeof value !== 'object' ? String(value) : toJson({ schema, value })
 }
 
 /** As in Avro, bytes that are read as a string are UTF-8. */

@@ -60,13 +60,14 @@ export function adapt({ schema, value }: Typed, column: Target): Typed {
   if (typeof value !== 'string') return { schema, value }
   if (column.type === 'bytea' && schema !== null) return { schema: null, value: Buffer.from(value) }
 
-  const isText = isJson(column) && schema?.name !== 'io.debezium.data.Json' && !isDocument(value)
+  const isText = isJson(column) && schema?.name !== 'io.debezium.data.Json' && !isJsonText(value)
   return { schema, value: isText ? JSON.stringify(value) : value }
 }
 
-function isDocument(text: string): boolean {
+/** Whether the text is JSON that a column gives back: `12E3` would become 12000. */
+function isJsonText(text: string): boolean {
   try {
-    return /^\s*[[{]/.test(text) && JSON.parse(text) !== undefined
+    return typeof JSON.parse(text) !== 'number' || PLAIN_NUMBER.test(text)
   } catch {
     return false
   }

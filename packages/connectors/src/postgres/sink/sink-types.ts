@@ -16,6 +16,7 @@ import {
   TIME,
   TIMESTAMP
 } from '@odradek/connect'
+import { decimalText } from '../../decimal-text.ts'
 import type { Text } from '../database.ts'
 import {
   DEBEZIUM_INFINITE_DATES,
@@ -43,8 +44,6 @@ export interface Target {
 type Format = (value: ConnectValue) => string
 
 const DAY_MS = 86_400_000
-/** PostgreSQL's limit. */
-const SCALE_MAX = 16_383
 const VARIABLE_DECIMAL = 'io.debezium.data.VariableScaleDecimal'
 
 function counted(format: (count: bigint) => string, ...spellings: ReadonlyMap<string, bigint>[]): Format {
@@ -62,14 +61,6 @@ function counted(format: (count: bigint) => string, ...spellings: ReadonlyMap<st
 const time = (unitNs: bigint): Format => counted((count) => formatTimeUs((count * unitNs) / 1000n))
 const timestamp = (unitNs: bigint): Format =>
   counted((count) => formatTimestampUs(floorDivide(count * unitNs, 1000n)), INFINITE_TIMESTAMPS, INFINITE_MICROSECONDS)
-
-/** Without the exponent that Java gives a small number, because a column of text would keep it. */
-function decimalText(value: Decimal): string {
-  const { unscaled, scale } = value
-  if (scale <= 0 || scale > SCALE_MAX) return value.toString()
-  const digits = String(unscaled < 0n ? -unscaled : unscaled).padStart(scale + 1, '0')
-  return `${unscaled < 0n ? '-' : ''}${digits.slice(0, -scale)}.${digits.slice(-scale)}`
-}
 
 function variableDecimal(value: ConnectValue): string {
   if (!isObject(value) || !(value.value instanceof Uint8Array))
