@@ -1,0 +1,75 @@
+// The two sides of a life. A history changes a source and knows what its user believes; a copy follows the history's topic.
+import type { Settings, SinkRecord } from '@odradek/connect'
+import { JsonConverter, type RecordConverter } from '@odradek/connect'
+import { registryConverters } from '@odradek/connectors'
+import type { Kafka } from 'odradek'
+import type { Row } from './meaning.ts'
+
+export interface RawRecord {
+  readonly key: Buffer | null
+  readonly value: Buffer | null
+}
+
+/** What a user sees of a table. */
+export interface TableView {
+  readonly rows: readonly Row[]
+  readonly warnings: readonly string[]
+  /** Whether the copy promises to rename a column by Avro's aliases and Protobuf's numbers. */
+  readonly followsRenames: boolean
+}
+
+export interface History extends Partial<AsyncDisposable> {
+  readonly topic: Topic
+  /** Whether a copy has the last row of each key, and not each record. */
+  readonly isKeyed: boolean
+  /** The copies that take such records at all. */
+  readonly copies: readonly ('iceberg' | 'jdbc' | 'avro' | 'parquet')[]
+  /** Whether the key has a column that older rows lack, so that a copy may ask for a new snapshot. */
+  readonly needsSnapshot: boolean
+  /** Changes the source, and returns when the topic has the records. */
+  step(): Promise<void>
+  checkTable(view: TableView): void
+  /** For files that have each record. */
+  checkLog(rows: readonly Row[]): void
+}
+
+export interface Copy extends Partial<AsyncDisposable> {
+  /** Starts the copy, lets it reach the end of the topic, and stops it. Returns the message of a refusal. */
+  run(): Promise<string | undefined>
+  /** Does what the message advises, and names the kind of advice. Undefined if there is none. */
+  follow(message: string): Promise<string | undefined>
+  check(): Promise<void>
+}
+
+/** A topic of one partition, with the converter that a worker would have for it. */
+export class Topic {
+  readonly name: string
+  readonly converter: RecordConverter
+  readonly records: RawRecord[] = []
+  readonly #producer: ReturnType<Kafka['producer']>
+
+  constructor(name: string, producer: ReturnType<Kafka['producer']>, converter: { name: string; settings: Settings }) {
+    const plugin = registryConverters('1').find((found) => found.name.endsWith(`.${converter.name}`))
+    this.name = name
+    this.converter =
+      plugin?.create(converter.settings, { isKey: false, now: Date.now }) ?? new JsonConverter(converter.settings)
+    this.#producer = producer
+  }
+
+  async send(records: readonly RawRecord[]): Promise<void> {
+    this.records.push(...records)
+    await Promise.all(records.map((record) => this.#producer.send({ topic: this.name, ...record })))
+  }
+
+  /** The records from an offset on, as a worker gives them to a sink. */
+  async read(from: number): Promise<SinkRecord[]> {
+    const records: SinkRecord[] = []
+    for (let offset = from; offset < this.records.length; offset++) {
+      const key = await this.converter.toConnect(this.records[offset].key, this.name)
+      const { schema: valueSchema, value } = await this.converter.toConnect(this.records[offset].value, this.name)
+      const place = { topic: this.name, partition: 0, offset, timestamp: offset }
+      records.push({ ...place, headers: [], keySchema: key.schema, key: key.value, valueSchema, value })
+    }
+    return records
+  }
+}

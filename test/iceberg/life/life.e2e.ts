@@ -1,0 +1,171 @@
+// A table's life: a source changes at random, copies follow it with restarts, and independent readers compare every value.
+//
+// The rule: a run of a copy gives what the model says, or refuses with a way on, which the life takes. `SEEDS=1-500` runs more lives,
+// and `COPIES=jdbc,avro` only some copies. A failed life prints its steps.
+import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { testSeeds } from '@odradek/testkit'
+import { Kafka, startKafka } from 'odradek'
+import { postgresTest, TestDatabase } from '../../connect/postgres/server.ts'
+import { pythonWithClients, toolchain } from '../../interop/support/toolchains.ts'
+import { avro } from './avro.ts'
+import { Dice } from './dice.ts'
+import type { Copy, History } from './history.ts'
+import { icebergCopy } from './iceberg-copy.ts'
+import { jdbcCopy } from './jdbc-copy.ts'
+import { jsonSchema, plainJson } from './json.ts'
+import { PostgresHistory } from './postgres-history.ts'
+import { protobuf } from './protobuf.ts'
+import { type FileReader, startReader } from './reader.ts'
+import { s3Copy } from './s3-copy.ts'
+import { SchemaHistory } from './schema-history.ts'
+
+const LIVES = 16
+const STEPS = 9
+/** The seeds take turns. A seed without a format changes a table of PostgreSQL. */
+const FORMATS = [plainJson, undefined, avro, undefined, protobuf, undefined, jsonSchema, avro]
+/** More refusals than this in one run mean that the advice leads in a circle. */
+const REFUSALS_MAX = 12
+
+interface Servers {
+  readonly broker: Awaited<ReturnType<typeof startKafka>>
+  readonly kafka: Kafka
+  readonly producer: ReturnType<Kafka['producer']>
+  readonly source: TestDatabase
+  readonly target: TestDatabase
+  readonly reader: FileReader
+}
+
+class Life {
+  readonly steps: string[] = []
+  /** By copy. A copy leaves the life at its first failure. */
+  readonly failures = new Map<string, string>()
+  readonly #servers: Servers
+  readonly #seed: number
+  readonly #count: (outcome: string) => void
+
+  constructor(servers: Servers, seed: number, count: (outcome: string) => void) {
+    this.#servers = servers
+    this.#seed = seed
+    this.#count = count
+  }
+
+  async live(): Promise<void> {
+    await using stack = new AsyncDisposableStack()
+    const folder = stack.adopt(mkdtempSync(join(tmpdir(), 'odradek-life-')), (path) =>
+      rmSync(path, { recursive: true })
+    )
+    const history = stack.adopt(this.#createHistory(), (used) => used[Symbol.asyncDispose]?.())
+    const admin = stack.use(this.#servers.kafka.admin())
+    await admin.createTopics([{ name: history.topic.name }])
+    stack.defer(async () => void (await admin.deleteTopics([history.topic.name])))
+
+    const copies = new Map<string, Copy>()
+    for (const kind of history.copies.filter((kind) => process.env.COPIES?.includes(kind) ?? true))
+      copies.set(
+        kind,
+        stack.adopt(this.#createCopy(kind, history, folder), (used) => used[Symbol.asyncDispose]?.())
+      )
+
+    const dice = new Dice(`runs ${this.#seed}`)
+    for (let step = 1; step <= STEPS && copies.size > 0; step++) {
+      await history.step()
+      if (step < STEPS && !dice.oneIn(step === 1 ? 2 : 3)) continue
+
+      for (const [kind, copy] of copies) {
+        const goesOn = await this.#runToEnd(kind, copy, history).catch((error) => {
+          this.failures.set(kind, error instanceof assert.AssertionError ? error.message : error.stack)
+          return false
+        })
+        if (!goesOn) copies.delete(kind)
+      }
+    }
+  }
+
+  /** Returns false for a copy that must start anew. */
+  async #runToEnd(kind: string, copy: Copy, history: History): Promise<boolean> {
+    for (let refusals = 0; ; refusals++) {
+      const message = await copy.run()
+      this.steps.push(`${kind} ${message === undefined ? 'runs' : `refuses: ${message.trim()}`}`)
+      if (message === undefined) break
+
+      if (history.needsSnapshot && /new (table and a new )?snapshot/.test(message)) {
+        this.#count(`${kind}: new snapshot`)
+        return false
+      }
+      const advice = await copy.follow(message)
+      assert.ok(advice !== undefined, `no way on: ${message}`)
+      assert.ok(refusals < REFUSALS_MAX, `the advice does not help: ${message}`)
+      this.#count(`${kind}: ${advice}`)
+    }
+
+    await copy.check()
+    this.#count(`${kind}: equal`)
+    return true
+  }
+
+  #createHistory(): History {
+    const { broker, producer, source } = this.#servers
+    const format = FORMATS[this.#seed % FORMATS.length]
+    const note = (step: string): void => void this.steps.push(step)
+    const common = { name: `life${this.#seed}`, dice: new Dice(`history ${this.#seed}`), producer, note }
+    if (format === undefined) return new PostgresHistory({ ...common, database: source })
+
+    note(format.name)
+    return new SchemaHistory({ ...common, format, registryUrl: String(broker.schemaRegistryUrl) })
+  }
+
+  #createCopy(kind: History['copies'][number], history: History, folder: string): Copy {
+    const { broker, reader, target } = this.#servers
+    const dice = new Dice(`${kind} ${this.#seed}`)
+    if (kind === 'jdbc') return jdbcCopy(history, { name: `copy${this.#seed}`, dice, database: target })
+    if (kind !== 'iceberg')
+      return s3Copy(history, { format: kind === 'avro' ? 'AvroFormat' : 'ParquetFormat', folder, dice, reader })
+
+    const env = { ODRADEK_BROKERS: broker.bootstrapServers, ODRADEK_SCHEMA_REGISTRY: broker.schemaRegistryUrl }
+    return icebergCopy(history, { folder, env, reader })
+  }
+}
+
+postgresTest('copies stay true while their source changes, or refuse with a way on', async (source, context) => {
+  const python = toolchain(context, 'Python with DuckDB, Arrow and fastavro', () => pythonWithClients('iceberg.txt'))
+  if (python === undefined) return
+  await using reader = startReader(python)
+  await using broker = await startKafka({ schemaRegistry: true })
+  await using kafka = new Kafka({ brokers: broker.bootstrapServers })
+  await using target = new TestDatabase(source.server, 'copies')
+  await source.sql('CREATE DATABASE copies')
+  await source.sql("SET TimeZone = 'UTC'")
+  await target.sql("SET TimeZone = 'UTC'")
+  const servers = { broker, kafka, producer: kafka.producer(), source, target, reader }
+
+  const outcomes = new Map<string, number>()
+  const count = (outcome: string): void => void outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1)
+  const failed: number[] = []
+  for (const seed of testSeeds(LIVES)) {
+    const life = new Life(servers, seed, count)
+    await life.live().catch((error) => life.failures.set('source', error.stack))
+    if (process.env.SEEDS !== undefined && life.failures.size === 0) console.log(`life ${seed} is clean`)
+    if (life.failures.size === 0) continue
+
+    failed.push(seed)
+    console.log(life.steps.map((step) => `    ${step}`).join('\n'))
+    for (const [kind, failure] of life.failures) {
+      count(`${kind}: failed`)
+      console.log(`seed ${seed}, ${kind}: ${failure}`)
+    }
+  }
+
+  for (const [outcome, times] of [...outcomes].sort()) context.diagnostic(`${outcome}: ${times}`)
+  assert.deepEqual(failed, [], `run them alone with SEEDS=${failed}`)
+
+  const sum = (pattern: RegExp): number =>
+    [...outcomes].reduce((all, [outcome, times]) => all + (pattern.test(outcome) ? times : 0), 0)
+  for (const kind of ['iceberg', 'jdbc']) {
+    const equal = sum(new RegExp(`^${kind}: equal`))
+    const refusals = sum(new RegExp(`^${kind}:`)) - equal
+    assert.ok(equal < 30 || refusals < equal, `${kind} has refused ${refusals} times in ${equal} runs`)
+  }
+})

@@ -1,0 +1,284 @@
+// Random DML and DDL on a table that the PostgreSQL source reads with the settings of its guide.
+//
+// The truth is the table itself. The model only adds what the log has told about each row: a copy cannot know more, so where the two
+// differ it may have the older value, once it has warned about that column.
+import assert from 'node:assert/strict'
+import { type ConnectObject, JsonConverter, withPrefix } from '@odradek/connect'
+import type { Kafka } from 'odradek'
+import { eventOf, Reader } from '../../connect/postgres/reader.ts'
+import type { TestDatabase } from '../../connect/postgres/server.ts'
+import type { Dice } from './dice.ts'
+import { guideSettings } from './guide.ts'
+import { type History, type RawRecord, type TableView, Topic } from './history.ts'
+import { columnsFor, isRow, isSame, newestValue, type Row, show, type Value } from './meaning.ts'
+import { COLUMN_TYPES, readTable } from './postgres-types.ts'
+
+const TYPES = Object.keys(COLUMN_TYPES)
+/** The log may omit a value of this length from an update that leaves it as it is. */
+const LARGE = 2000
+
+interface Column {
+  name: string
+  type: string
+  readonly formerNames: string[]
+}
+
+interface Options {
+  readonly name: string
+  readonly dice: Dice
+  readonly database: TestDatabase
+  readonly producer: ReturnType<Kafka['producer']>
+  readonly note: (step: string) => void
+}
+
+export class PostgresHistory implements History {
+  readonly topic: Topic
+  readonly isKeyed = true
+  readonly copies = ['iceberg', 'jdbc', 'avro', 'parquet'] as const
+  needsSnapshot = false
+  readonly #options: Options
+  readonly #dice: Dice
+  readonly #table: string
+  readonly #settings: Record<string, string>
+  readonly #converter: JsonConverter
+  /** Beside these, `n` names a row for ever, `version` names a write, and `id` and `tenant` are for keys. */
+  readonly #columns: Column[] = []
+  #key = ['id']
+  #count = 0
+  #truth: Row[] = []
+  /** By `n`: the last value that the log has had under each name of a column. */
+  readonly #told = new Map<Value, Row>()
+  /** By `version`: the row after that write, without the values that the log may omit. */
+  readonly #writes = new Map<Value, Row>()
+  #source: Reader | undefined
+  #offset: ConnectObject | undefined
+
+  constructor(options: Options) {
+    const { name, dice, database, producer, note } = options
+    this.#options = options
+    this.#dice = dice
+    this.#table = `public.${name}`
+
+    const isDebezium = dice.oneIn(3)
+    note(isDebezium ? "Debezium's class" : 'PostgresSource')
+    this.#settings = {
+      ...guideSettings('connector.class=PostgresSource'),
+      ...(isDebezium ? database.debezium : database.source),
+      'table.include.list': this.#table,
+      'slot.name': name,
+      'publication.name': name
+    }
+
+    const settings = withPrefix(guideSettings('bootstrap.servers=localhost:9092'), 'value.converter.')
+    this.#converter = new JsonConverter(settings)
+    this.topic = new Topic(`shop.${this.#table}`, producer, { name: 'JsonConverter', settings })
+  }
+
+  async step(): Promise<void> {
+    const dice = this.#dice
+    if (this.#count === 0) return await this.#create()
+
+    if (dice.oneIn(6)) await this.#stopSource()
+    if (!dice.oneIn(3)) await this.#alter()
+    for (let left = 1 + dice.below(3); left > 0; left--) await this.#change()
+    await this.#insert()
+    await this.#deliver()
+  }
+
+  checkTable({ rows, warnings }: TableView): void {
+    const numbers = (some: readonly Row[]): Value[] => some.map(({ n }) => n).sort()
+    assert.deepEqual(numbers(rows), numbers(this.#truth), 'the copy has other rows than the table')
+
+    const isWarned = (name: string): boolean => warnings.some((text) => new RegExp(`\\b${name}\\b`).test(text))
+    for (const row of rows) {
+      const truth = this.#truth.find(({ n }) => n === row.n) ?? {}
+      const told = this.#told.get(row.n) ?? {}
+      for (const [name, expected] of Object.entries(truth)) {
+        const found = newestValue(row, name)
+        if (isSame(expected, found)) continue
+
+        const difference = `row ${row.n} has ${show(found)} in ${name}, and the table ${show(expected)}`
+        assert.ok(isSame(told[name] ?? null, found), difference)
+        assert.ok(isWarned(name), `${difference}, without a warning`)
+        const former = this.#columns.find((column) => column.name === name)?.formerNames.findLast((old) => old in told)
+        const isKept = name in told || former === undefined || isSame(told[former], newestValue(row, former))
+        assert.ok(isKept, `${difference}; its value is not in ${former} either`)
+      }
+
+      const current = Object.keys(truth).flatMap((name) => columnsFor(row, name))
+      for (const name of Object.keys(row).filter((name) => row[name] !== null && !current.includes(name)))
+        assert.ok(
+          isWarned(name.replace(/_v\d+$/, '')),
+          `the copy has values in ${name}, which is gone, without a warning`
+        )
+    }
+  }
+
+  checkLog(envelopes: readonly Row[]): void {
+    const rows = envelopes.map(({ after }) => after).filter(isRow)
+    assert.deepEqual(
+      rows.map(({ version }) => version).sort(),
+      [...this.#writes.keys()].sort(),
+      'the files have other writes'
+    )
+    assert.equal(envelopes.length, this.topic.records.filter(({ value }) => value !== null).length)
+
+    for (const row of rows) {
+      for (const [name, expected] of Object.entries(this.#writes.get(row.version) ?? {}))
+        assert.ok(
+          isSame(expected, row[name] ?? null),
+          `write ${row.version} has ${show(row[name])} in ${name}, not ${show(expected)}`
+        )
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    const { database, name } = this.#options
+    await this.#source?.stop()
+    await database.shows(`SELECT count(*) FROM pg_replication_slots WHERE slot_name = '${name}' AND active`, ['0'])
+    await database.sql(
+      `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = '${name}'`
+    )
+    await database.sql(`DROP TABLE IF EXISTS ${this.#table}; DROP PUBLICATION IF EXISTS ${name}`)
+  }
+
+  async #create(): Promise<void> {
+    const dice = this.#dice
+    const columns = Array.from({ length: 2 + dice.below(4) }, () => this.#newColumn())
+    if (dice.oneIn(4)) this.#key = ['tenant', 'id']
+    await this.#sql(
+      `CREATE TABLE ${this.#table} (n int, version int, id int NOT NULL, tenant text NOT NULL, ${columns.join(', ')},
+       CONSTRAINT ${this.#options.name}_key PRIMARY KEY (${this.#key}))`
+    )
+    if (dice.oneIn(5)) await this.#sql(`ALTER TABLE ${this.#table} REPLICA IDENTITY FULL`)
+
+    for (let left = 1 + dice.below(4); left > 0; left--) await this.#insert()
+    await this.#deliver()
+  }
+
+  /** Returns its definition. */
+  #newColumn(): string {
+    const type = this.#dice.oneIn(5) ? 'text' : this.#dice.pick(TYPES)
+    const name = `c${++this.#count}`
+    this.#columns.push({ name, type, formerNames: [] })
+    return `${name} ${type}${this.#dice.oneIn(3) ? ` DEFAULT ${COLUMN_TYPES[type].values[0]}` : ''}`
+  }
+
+  async #alter(): Promise<void> {
+    const dice = this.#dice
+    const column = dice.pick(this.#columns)
+    const alter = (action: string): Promise<unknown> => this.#sql(`ALTER TABLE ${this.#table} ${action}`)
+    const changes = Object.entries(COLUMN_TYPES[column.type].changes ?? {})
+    const choice = dice.below(12)
+    if (choice < 4 && changes.length > 0) {
+      const [type, using] = dice.pick(changes)
+      const { name } = column
+      column.type = type
+      await alter(`ALTER ${name} DROP DEFAULT, ALTER ${name} TYPE ${type} USING ${using.replace('@', name)}`)
+    } else if (choice < 6) {
+      await alter(`ADD ${this.#newColumn()}`)
+    } else if (choice < 8) {
+      column.formerNames.push(column.name)
+      column.name = `c${++this.#count}`
+      await alter(`RENAME ${column.formerNames.at(-1)} TO ${column.name}`)
+    } else if (choice === 8 && this.#columns.length > 1) {
+      this.#columns.splice(this.#columns.indexOf(column), 1)
+      await alter(`DROP ${column.name}`)
+    } else if (choice === 9) {
+      await alter('ALTER id TYPE bigint')
+    } else {
+      await this.#changeKey()
+    }
+  }
+
+  async #changeKey(): Promise<void> {
+    if (this.needsSnapshot) return
+
+    const actions: string[] = []
+    if (this.#dice.oneIn(8)) {
+      actions.push("ADD region text DEFAULT 'eu'")
+      this.#key = ['region', ...this.#key]
+      this.needsSnapshot = true
+    } else if (this.#key.length === 1) {
+      this.#key = ['tenant', 'id']
+    } else {
+      await this.#sql(`DELETE FROM ${this.#table} a USING ${this.#table} b WHERE a.id = b.id AND a.n > b.n`)
+      this.#key = ['id']
+    }
+    const constraint = `CONSTRAINT ${this.#options.name}_key`
+    actions.push(`DROP ${constraint}`, `ADD ${constraint} PRIMARY KEY (${this.#key})`)
+    await this.#sql(`ALTER TABLE ${this.#table} ${actions.join(', ')}`)
+  }
+
+  async #change(): Promise<void> {
+    const dice = this.#dice
+    const numbers = await this.#options.database.sql(`SELECT n FROM ${this.#table} ORDER BY n`)
+    const choice = dice.below(20)
+    if (numbers.length === 0 || choice < 4) return await this.#insert()
+
+    const where = `WHERE n = ${dice.pick(numbers)}`
+    if (choice < 16) {
+      const version = ++this.#count
+      const columns = this.#columns.filter(() => dice.oneIn(3))
+      const changes = [`version = ${version}`, ...columns.map((column) => `${column.name} = ${this.#value(column)}`)]
+      if (choice >= 13) changes.push(dice.oneIn(2) ? `id = ${version}` : `tenant = 't${version}'`)
+      await this.#sql(`UPDATE ${this.#table} SET ${changes.join(', ')} ${where}`)
+      await this.#tell(version, columns)
+    } else {
+      await this.#sql(choice < 19 ? `DELETE FROM ${this.#table} ${where}` : `TRUNCATE ${this.#table}`)
+    }
+  }
+
+  async #insert(): Promise<void> {
+    const version = ++this.#count
+    const sharesId = this.#key.includes('tenant') && this.#dice.oneIn(2)
+    const id = sharesId ? `(SELECT coalesce(min(id), ${version}) FROM ${this.#table})` : version
+    const names = this.#columns.map(({ name }) => name)
+    const values = this.#columns.map((column) => this.#value(column))
+    await this.#sql(
+      `INSERT INTO ${this.#table} (n, version, id, tenant, ${names}) VALUES (${version}, ${version}, ${id}, 't${version}', ${values})`
+    )
+    await this.#tell(version, this.#columns)
+  }
+
+  #value({ type }: Column): string {
+    return this.#dice.oneIn(6) ? 'NULL' : this.#dice.pick(COLUMN_TYPES[type].values)
+  }
+
+  /** Notes what the log has about the row of this write. */
+  async #tell(version: number, written: readonly Column[]): Promise<void> {
+    this.#truth = await readTable(this.#options.database, this.#table)
+    const row = this.#truth.find((found) => found.version === `number ${version}`) ?? assert.fail('no row was written')
+    const isOmitted = ([name, value]: [string, Value]): boolean =>
+      typeof value === 'string' && value.length > LARGE && !written.some((column) => column.name === name)
+    const told = Object.fromEntries(Object.entries(row).filter((cell) => !isOmitted(cell)))
+    this.#told.set(row.n, { ...this.#told.get(row.n), ...told })
+    this.#writes.set(row.version, told)
+  }
+
+  #sql(statement: string): Promise<unknown> {
+    this.#options.note(statement.replaceAll(this.#table, 'T').replace(/\s+/g, ' '))
+    return this.#options.database.sql(statement)
+  }
+
+  async #stopSource(): Promise<void> {
+    this.#options.note('the source stops')
+    this.#offset = (await this.#source?.stop()) ?? this.#offset
+    this.#source = undefined
+  }
+
+  /** Sends the source's records up to that of the last write. */
+  async #deliver(): Promise<void> {
+    this.#source ??= new Reader(this.#settings, this.#offset)
+    const records: RawRecord[] = []
+    for (let isLast = false; !isLast; ) {
+      const [record] = await this.#source.take(1)
+      records.push({
+        key: this.#converter.fromConnect(record.keySchema ?? null, record.key ?? null),
+        value: this.#converter.fromConnect(record.valueSchema ?? null, record.value)
+      })
+      isLast = eventOf(record)?.after?.version === this.#count
+    }
+    await this.topic.send(records)
+  }
+}

@@ -1,0 +1,230 @@
+// The model of records with a schema: shapes, their random evolution, and what a copy must have for a value of a shape.
+import type { Dice } from './dice.ts'
+import { columnsFor, isRow, isSame, parsedJson, type Row, show, type Value } from './meaning.ts'
+
+export interface Field {
+  /** All names that the field has had, the newest last. The versions of a field share this list. */
+  readonly names: string[]
+  readonly name: string
+  readonly number: number
+  readonly shape: Shape
+}
+
+export type Shape =
+  | { readonly kind: 'scalar'; readonly type: string }
+  | { readonly kind: 'list'; readonly item: Shape }
+  | { readonly kind: 'record'; readonly fields: readonly Field[] }
+  /** A union or a oneof. A member may be a record without fields. */
+  | { readonly kind: 'choice'; readonly fields: readonly Field[] }
+
+/** A value of a shape. `given` is what the format writes for a scalar, and `meaning` what a copy must have. */
+export type Datum =
+  | null
+  | { readonly kind: 'scalar'; readonly type: string; readonly given: string; readonly meaning: string }
+  | { readonly kind: 'list'; readonly items: readonly Datum[] }
+  | { readonly kind: 'record' | 'choice'; readonly members: readonly Member[] }
+
+export interface Member {
+  readonly field: Field
+  readonly datum: Datum
+}
+
+export interface Scalar {
+  /** Meanings, or pairs of what is written and its meaning. */
+  readonly values: readonly (string | readonly [given: string, meaning: string])[]
+  /** The types that a user might give such a field. The registry decides which it accepts. */
+  readonly changes?: readonly string[]
+}
+
+export interface Language {
+  readonly scalars: Readonly<Record<string, Scalar>>
+  /** The scalars that a choice may have together. */
+  readonly branches: readonly string[]
+  readonly hasEmptyBranches: boolean
+  readonly hasRenames: boolean
+  /** Whether a scalar may become a choice of its type and another. */
+  readonly hasUnions: boolean
+  /** Whether a field of this shape can be null. */
+  isNullable(shape: Shape): boolean
+}
+
+const scalar = (type: string): Shape => ({ kind: 'scalar', type })
+
+export class Shapes {
+  readonly #dice: Dice
+  readonly #language: Language
+  readonly #types: readonly string[]
+  #count = 1
+
+  constructor(dice: Dice, language: Language, types: readonly string[]) {
+    this.#dice = dice
+    this.#language = language
+    this.#types = types
+  }
+
+  newFields(depth = 0): Field[] {
+    return Array.from({ length: 1 + this.#dice.below(depth === 0 ? 5 : 2) }, () => this.#field(this.#newShape(depth)))
+  }
+
+  /** The next version. `accept` tells the earlier versions of a renamed field its new name. */
+  evolve(fields: readonly Field[], depth = 0): Field[] {
+    const dice = this.#dice
+    const at = dice.below(fields.length)
+    const field = fields[at]
+    const choice = dice.below(10)
+    if (choice < 2) return fields.toSpliced(dice.below(fields.length + 1), 0, this.#field(this.#newShape(depth)))
+    if (choice === 2 && fields.length > 1) return fields.toSpliced(at, 1)
+
+    const canRename = this.#language.hasRenames && field.shape.kind !== 'choice'
+    if (choice < 5 && canRename) return fields.with(at, { ...field, name: `f${++this.#count}` })
+    return fields.with(at, { ...field, shape: this.#evolveShape(field.shape, depth) })
+  }
+
+  accept(fields: readonly Field[]): void {
+    for (const { name, names, shape } of fields) {
+      if (!names.includes(name)) names.push(name)
+      if (shape.kind === 'record') this.accept(shape.fields)
+    }
+  }
+
+  drawMembers(fields: readonly Field[]): Member[] {
+    const isNull = (shape: Shape): boolean => this.#language.isNullable(shape) && this.#dice.oneIn(6)
+    return fields.map((field) => ({ field, datum: isNull(field.shape) ? null : this.#draw(field.shape) }))
+  }
+
+  #draw(shape: Shape): Datum {
+    const dice = this.#dice
+    if (shape.kind === 'scalar') {
+      const value = dice.pick(this.#language.scalars[shape.type].values)
+      const [given, meaning] = typeof value === 'string' ? [value.slice(value.indexOf(' ') + 1), value] : value
+      return { ...shape, given, meaning }
+    }
+    if (shape.kind === 'list')
+      return { kind: 'list', items: Array.from({ length: dice.below(3) }, () => this.#draw(shape.item)) }
+
+    if (shape.kind === 'record') return { kind: 'record', members: this.drawMembers(shape.fields) }
+
+    const field = dice.pick(shape.fields)
+    return { kind: 'choice', members: [{ field, datum: this.#draw(field.shape) }] }
+  }
+
+  #field(shape: Shape): Field {
+    const name = `f${++this.#count}`
+    return { name, names: [name], number: this.#count, shape }
+  }
+
+  #newShape(depth: number): Shape {
+    const dice = this.#dice
+    const choice = depth > 1 ? 9 : dice.below(10)
+    if (choice === 0) return { kind: 'record', fields: this.newFields(depth + 1) }
+    if (choice === 1) return { kind: 'list', item: scalar(dice.pick(this.#types)) }
+    if (choice === 2 && this.#language.branches.length > 0)
+      return this.#withBranch(this.#withBranch({ kind: 'choice', fields: [] }))
+    return scalar(dice.pick(this.#types))
+  }
+
+  #withBranch({ fields }: Shape & { kind: 'choice' }): Shape & { kind: 'choice' } {
+    const { branches, hasEmptyBranches } = this.#language
+    const unused = branches.filter(
+      (type) => !fields.some(({ shape }) => shape.kind === 'scalar' && shape.type === type)
+    )
+    const isEmpty = hasEmptyBranches && (unused.length === 0 || this.#dice.oneIn(2))
+    if (!isEmpty && unused.length === 0) return { kind: 'choice', fields }
+    const shape: Shape = isEmpty ? { kind: 'record', fields: [] } : scalar(this.#dice.pick(unused))
+    return { kind: 'choice', fields: [...fields, this.#field(shape)] }
+  }
+
+  #evolveShape(shape: Shape, depth: number): Shape {
+    const { scalars, branches, hasUnions } = this.#language
+    if (shape.kind === 'record') return { kind: 'record', fields: this.evolve(shape.fields, depth + 1) }
+    if (shape.kind === 'choice') return this.#withBranch(shape)
+
+    const changed = (type: string): Shape => scalar(this.#dice.pick(scalars[type].changes ?? [type]))
+    if (shape.kind === 'list')
+      return shape.item.kind === 'scalar' ? { kind: 'list', item: changed(shape.item.type) } : shape
+    const becomesUnion = hasUnions && branches.includes(shape.type) && this.#dice.oneIn(3)
+    return becomesUnion ? this.#withBranch({ kind: 'choice', fields: [this.#field(shape)] }) : changed(shape.type)
+  }
+}
+
+const isEmptyRecord = (datum: Datum): boolean => datum?.kind === 'record' && datum.members.length === 0
+
+/** Without a schema, a value has no column until it has a scalar somewhere. */
+function hasScalar(datum: Datum): boolean {
+  if (datum === null || datum.kind === 'scalar') return datum !== null
+  return datum.kind === 'list' ? datum.items.some(hasScalar) : datum.members.some((member) => hasScalar(member.datum))
+}
+
+export interface Rules {
+  readonly followsRenames: boolean
+  readonly hasSchema: boolean
+}
+
+/** Describes the first place where `stored` is not the datum. */
+export function findDifference(datum: Datum, stored: Value, rules: Rules): string | undefined {
+  const difference = (): string => ` is ${show(stored)}, not ${show(plainDatum(datum))}`
+  if (stored === null) return datum === null || (!rules.hasSchema && !hasScalar(datum)) ? undefined : difference()
+  if (datum === null) return difference()
+  if (datum.kind === 'scalar') return isSame(datum.meaning, stored) ? undefined : difference()
+
+  const found = parsedJson(stored) ?? stored
+  if (datum.kind === 'list') {
+    if (!Array.isArray(found) || found.length !== datum.items.length) return difference()
+    return datum.items.map((item, i) => findDifference(item, found[i], rules)).find(Boolean)
+  }
+  if (datum.kind === 'record') return isRow(found) ? findInRecord(datum.members, found, rules) : difference()
+
+  // A choice is its value, or a record with that one member. Only a column of JSON or of records may have the record.
+  const [{ field, datum: chosen }] = datum.members
+  if (!isEmptyRecord(chosen) && findDifference(chosen, stored, rules) === undefined) return undefined
+  const isRecord = isRow(found) && !String(stored).startsWith('text ')
+  const members = isRecord ? Object.entries(found).filter(([, value]) => value !== null) : []
+  if (members.length !== 1) return difference()
+  const [[name, value]] = members
+  if (!isEmptyRecord(chosen)) return findDifference(chosen, value, rules)
+  return name.toLowerCase().endsWith(field.name) && ['"boolean true"', '{}'].includes(show(value))
+    ? undefined
+    : difference()
+}
+
+function findInRecord(members: readonly Member[], row: Row, rules: Rules): string | undefined {
+  const others = new Set(Object.keys(row))
+  for (const { field, datum } of members) {
+    // Confluent's converter numbers the oneofs of a message.
+    const numbered = Object.keys(row).filter((column) => new RegExp(`^${field.name}_\\d+$`).test(column))
+    if (rules.followsRenames && numbered.length > 1) return `.${field.name} has the columns ${numbered}`
+    const outdated = field.names.slice(0, -1).find((name) => name in row)
+    if (rules.followsRenames && outdated !== undefined) return `.${outdated} is not renamed to ${field.names.at(-1)}`
+
+    const columns = [...field.names.toReversed(), ...numbered].flatMap((name) => columnsFor(row, name))
+    const filled = columns.filter((column) => row[column] !== null)
+    if (filled.length > 1) return `.${field.name} has values in ${filled}`
+    const difference = findDifference(datum, row[filled[0]] ?? null, rules)
+    if (difference !== undefined) return `.${field.name}${difference}`
+    others.delete(filled[0])
+  }
+
+  const invented = [...others].find((column) => row[column] !== null)
+  return invented && `.${invented} is ${show(row[invented])}, but the record has no such field`
+}
+
+export function plainDatum(datum: Datum): Value {
+  if (datum === null || datum.kind === 'scalar') return datum?.meaning ?? null
+  if (datum.kind === 'list') return datum.items.map(plainDatum)
+  return Object.fromEntries(datum.members.map((member) => [member.field.name, plainDatum(member.datum)]))
+}
+
+/** A language with its schemas and bytes. The test writes both itself. */
+export interface RecordFormat extends Language {
+  readonly name: string
+  readonly converter: string
+  /** The scalar for the field `n`, which numbers the records. */
+  readonly counter: string
+  /** The scalars that take any JSON, which Connect's converters refuse. */
+  readonly freeForm: readonly string[]
+  readonly registry?: {
+    readonly schemaType: 'AVRO' | 'PROTOBUF' | 'JSON'
+    schema(fields: readonly Field[]): string
+  }
+  encode(datum: Datum): Buffer
+}
