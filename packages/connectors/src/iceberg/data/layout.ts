@@ -4,7 +4,7 @@
 // An open file thus needs one buffer however many columns it has. A full block is split into a page for each column,
 // by builders that all files of the layout share.
 
-import { type Compress, type Nesting, type Page, PageBuilder } from './pages.ts'
+import { type Nesting, PageBuilder } from './pages.ts'
 import { Bytes } from './plain.ts'
 import { children, hasAnyId, isStruct } from './schema.ts'
 import type { NestedField, Primitive, Row, StructType, Type, Value } from './types.ts'
@@ -23,9 +23,10 @@ export class Layout {
   /** Parquet's schema, depth first. Readers find the columns by `field_id`. */
   readonly elements: object[] = []
   readonly columns: PageBuilder[] = []
+  /** For the making of pages. */
+  readonly scratch = new Bytes()
   readonly #onlyIds: readonly number[] | undefined
   readonly #nodes: readonly Node[]
-  readonly #scratch = new Bytes()
 
   constructor(schema: StructType, onlyIds?: readonly number[]) {
     this.#onlyIds = onlyIds
@@ -36,11 +37,10 @@ export class Layout {
     appendFields(this.#nodes, block, row)
   }
 
-  /** Empties the block. */
-  takePages(block: Bytes, compress: Compress): Page[] {
+  /** Moves the values of the block into the columns. */
+  split(block: Bytes): void {
     for (let at = 0; at < block.length; ) at = splitFields(this.#nodes, block, at, 0)
     block.length = 0
-    return this.columns.map((column) => column.takePage(compress, this.#scratch))
   }
 
   #group(element: object, type: Type, parent: Nesting): Node[] {

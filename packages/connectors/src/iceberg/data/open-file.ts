@@ -1,12 +1,14 @@
 // A Parquet file in memory that takes rows. It compresses one block at a time, so that no call takes long.
 
+import { Chunk, compressedBytes, PAGE_OVERHEAD_BYTES } from './chunk.ts'
+import type { EncodedPage } from './dictionary.ts'
 import type { Layout } from './layout.ts'
-import { type Page, type PageBuilder, type Statistics, sumStatistics } from './pages.ts'
+import { type PageBuilder, type Statistics, sumStatistics } from './pages.ts'
 import type { FooterWriter, Parquet } from './parquet.ts'
 import { Bytes } from './plain.ts'
 import { lowerBound, upperBound } from './primitives.ts'
 import type { WriteProperties } from './properties.ts'
-import type { FileDescription, Primitive, Row, WrittenFile } from './types.ts'
+import type { FileDescription, Row, WrittenFile } from './types.ts'
 
 export type FileIdentity = Pick<
   FileDescription,
@@ -14,18 +16,19 @@ export type FileIdentity = Pick<
 >
 type Metrics = Omit<FileDescription, keyof FileIdentity | 'recordCount' | 'fileSizeBytes' | 'splitOffsets'>
 
-/** The same rows in a page of each column. */
-interface PageSet {
-  readonly rows: number
-  readonly pages: readonly Page[]
+interface RowGroup {
+  readonly chunks: readonly Chunk[]
+  /** The rows of each page, which are the same in all columns. */
+  readonly pageRows: number[]
+  /** With plain values. */
+  uncompressedBytes: number
 }
 
 /** A little less than a power of two, because the block's buffer doubles. */
 const BLOCK_BYTES = 500_000
 const BLOCK_ROWS = 10_000
-/** Estimates of the objects around the bytes. */
+/** An estimate of the objects around the bytes. */
 const FILE_OVERHEAD_BYTES = 1500
-const PAGE_OVERHEAD_BYTES = 600
 /** Java ignores the bounds of strings unless the writer's name has this form. */
 const CREATED_BY = 'odradek version 1.0.0 (build 0)'
 
@@ -33,12 +36,14 @@ export class OpenFile {
   readonly #identity: FileIdentity
   readonly #layout: Layout
   readonly #properties: WriteProperties
-  readonly #pageSets: PageSet[] = []
+  readonly #groups: RowGroup[] = []
+  #openGroup: RowGroup | undefined
   #block = new Bytes()
   #blockRows = 0
   #rows = 0
+  /** With plain values. */
   #pageBytes = 0
-  #overheadBytes = FILE_OVERHEAD_BYTES
+  #chunkBytes = 0
 
   constructor(identity: FileIdentity, layout: Layout, properties: WriteProperties) {
     this.#identity = identity
@@ -47,7 +52,7 @@ export class OpenFile {
   }
 
   get memoryBytes(): number {
-    return this.blockBytes + this.#pageBytes + this.#overheadBytes
+    return FILE_OVERHEAD_BYTES + this.blockBytes + this.#chunkBytes
   }
 
   get blockBytes(): number {
@@ -72,10 +77,11 @@ export class OpenFile {
   }
 
   close({ ByteWriter, ParquetWriter }: Parquet): WrittenFile {
-    this.#compressBlock()
-    const writer = new ByteWriter(this.#pageBytes + this.#overheadBytes)
+    this.#compressBlock({ isLast: true })
+    this.#finishGroup()
+    const writer = new ByteWriter(FILE_OVERHEAD_BYTES + this.#chunkBytes)
     const file = new ParquetWriter({ writer, schema: this.#layout.elements, createdBy: CREATED_BY })
-    const splitOffsets = this.#rowGroups().map((group) => this.#writeRowGroup(file, group))
+    const splitOffsets = this.#groups.map((group) => this.#writeRowGroup(file, group))
     file.num_rows = BigInt(this.#rows)
     file.finish()
     const sizes = { recordCount: this.#rows, fileSizeBytes: writer.offset, splitOffsets }
@@ -85,64 +91,75 @@ export class OpenFile {
     }
   }
 
-  #compressBlock(): void {
+  #compressBlock({ isLast } = { isLast: false }): void {
     if (this.#blockRows === 0) return
-    const pages = this.#layout.takePages(this.#block, this.#properties.compress)
-    this.#pageSets.push({ rows: this.#blockRows, pages })
-    this.#blockRows = 0
+    const { columns, scratch } = this.#layout
+    this.#openGroup ??= {
+      chunks: columns.map((column) => new Chunk(column, this.#properties)),
+      pageRows: [],
+      uncompressedBytes: 0
+    }
+    const group = this.#openGroup
+
+    this.#layout.split(this.#block)
+    if (group.pageRows.length > 0) this.#chunkBytes -= memoryBytes(group)
+    const pages = group.chunks.map((chunk) => chunk.addPage(scratch, { isLast }))
+    this.#chunkBytes += memoryBytes(group)
     this.#pageBytes += compressedBytes(pages)
-    const length = (bound: Primitive | undefined): number => (typeof bound === 'object' ? bound.length : 0)
-    this.#overheadBytes += sum(pages, (page) => PAGE_OVERHEAD_BYTES + length(page.least) + length(page.greatest))
+    group.uncompressedBytes += uncompressedBytes(pages)
+    group.pageRows.push(this.#blockRows)
+    this.#blockRows = 0
+
+    if (group.uncompressedBytes >= this.#properties.rowGroupBytes) this.#finishGroup()
   }
 
-  #rowGroups(): PageSet[][] {
-    const groups: PageSet[][] = []
-    let room = 0
-    for (const set of this.#pageSets) {
-      if (room <= 0) {
-        groups.push([])
-        room = this.#properties.rowGroupBytes
-      }
-      groups[groups.length - 1].push(set)
-      room -= uncompressedBytes(set.pages)
-    }
-    return groups
+  #finishGroup(): void {
+    const group = this.#openGroup
+    if (group === undefined) return
+    this.#chunkBytes -= memoryBytes(group)
+    for (const chunk of group.chunks) chunk.finish(this.#layout.scratch)
+    this.#chunkBytes += memoryBytes(group)
+    this.#groups.push(group)
+    this.#openGroup = undefined
   }
 
   /** Returns the position of the row group. */
-  #writeRowGroup(file: FooterWriter, group: readonly PageSet[]): number {
+  #writeRowGroup(file: FooterWriter, { chunks, pageRows }: RowGroup): number {
     const start = file.writer.offset
     file.row_groups.push({
-      columns: this.#layout.columns.map((_, position) => this.#writeChunk(file, group, position)),
-      num_rows: BigInt(sum(group, (set) => set.rows)),
+      columns: chunks.map((chunk) => this.#writeChunk(file, chunk, pageRows)),
+      num_rows: BigInt(sum(pageRows, (rows) => rows)),
       file_offset: BigInt(start),
-      total_byte_size: BigInt(sum(group, (set) => uncompressedBytes(set.pages))),
+      total_byte_size: BigInt(sum(chunks, (chunk) => uncompressedBytes(chunk.storedPages))),
       total_compressed_size: BigInt(file.writer.offset - start)
     })
     return start
   }
 
-  #writeChunk({ writer, pendingIndexes }: FooterWriter, group: readonly PageSet[], position: number): object {
-    const column = this.#layout.columns[position]
-    const pages = group.map((set) => set.pages[position])
+  #writeChunk({ writer, pendingIndexes }: FooterWriter, given: Chunk, pageRows: readonly number[]): object {
+    const { column, pages, dictionaryPage, storedPages } = given
+    const start = BigInt(writer.offset)
+    if (dictionaryPage) writer.appendBytes(dictionaryPage.bytes)
     let rows = 0n
     const locations = pages.map(({ bytes }, index) => {
       const location = { offset: BigInt(writer.offset), compressed_page_size: bytes.length, first_row_index: rows }
       writer.appendBytes(bytes)
-      rows += BigInt(group[index].rows)
+      rows += BigInt(pageRows[index])
       return location
     })
+
     const statistics = sumStatistics(pages)
     const chunk = {
       file_offset: 0n,
       meta_data: {
         type: column.plain.element.type,
-        encodings: ['PLAIN', 'RLE'],
+        encodings: [dictionaryPage ? 'PLAIN_DICTIONARY' : 'PLAIN', 'RLE'],
         path_in_schema: column.nesting.path,
         codec: this.#properties.codec,
         num_values: BigInt(statistics.values),
-        total_compressed_size: BigInt(compressedBytes(pages)),
-        total_uncompressed_size: BigInt(uncompressedBytes(pages)),
+        total_compressed_size: BigInt(compressedBytes(storedPages)),
+        total_uncompressed_size: BigInt(uncompressedBytes(storedPages)),
+        dictionary_page_offset: dictionaryPage && start,
         data_page_offset: locations[0].offset,
         statistics: { null_count: BigInt(statistics.nulls), ...footerBounds(column, statistics) }
       }
@@ -163,11 +180,11 @@ export class OpenFile {
     for (const [position, { id, type, nesting, isFloat }] of this.#layout.columns.entries()) {
       const length = this.#properties.boundLength(nesting.name, position)
       if (length === undefined) continue
-      const pages = this.#pageSets.map((set) => set.pages[position])
-      metrics.columnSizes.set(id, compressedBytes(pages))
+      const chunks = this.#groups.map((group) => group.chunks[position])
+      metrics.columnSizes.set(id, compressedBytes(chunks.flatMap((chunk) => chunk.storedPages)))
       // No reader filters by the contents of lists and maps.
       if (nesting.repetition > 0) continue
-      const { values, nulls, nans, least, greatest } = sumStatistics(pages)
+      const { values, nulls, nans, least, greatest } = sumStatistics(chunks.flatMap((chunk) => chunk.pages))
       metrics.valueCounts.set(id, values)
       metrics.nullValueCounts.set(id, nulls)
       if (isFloat) metrics.nanValueCounts.set(id, nans)
@@ -188,5 +205,5 @@ function footerBounds({ isFloat }: PageBuilder, { nans, least, greatest }: Stati
 
 const sum = <T>(items: readonly T[], count: (item: T) => number): number =>
   items.reduce((total, item) => total + count(item), 0)
-const compressedBytes = (pages: readonly Page[]): number => sum(pages, (page) => page.bytes.length)
-const uncompressedBytes = (pages: readonly Page[]): number => sum(pages, (page) => page.uncompressedBytes)
+const uncompressedBytes = (pages: readonly EncodedPage[]): number => sum(pages, (page) => page.uncompressedBytes)
+const memoryBytes = ({ chunks }: RowGroup): number => sum(chunks, (chunk) => chunk.memoryBytes)

@@ -1,7 +1,9 @@
 // One column of a Parquet file, which collects values and turns them into a page.
 //
-// Pages have version 1 and PLAIN values, which every reader takes. Spark refuses booleans in RLE, for example.
+// Pages have version 1 and PLAIN values or indexes into a dictionary, which every reader takes.
+// Spark refuses booleans in RLE, for example.
 
+import type { Dictionary, EncodedPage } from './dictionary.ts'
 import { Bytes, ownCopy, type Plain, plainEncoding } from './plain.ts'
 import { compare } from './primitives.ts'
 import type { Primitive, PrimitiveType } from './types.ts'
@@ -17,11 +19,7 @@ export interface Statistics {
   readonly greatest: Primitive | undefined
 }
 
-export interface Page extends Statistics {
-  /** With the header. */
-  readonly bytes: Buffer
-  readonly uncompressedBytes: number
-}
+export type Page = Statistics & EncodedPage
 
 /** Where a field is in Parquet's tree, with the levels of a value that is not null. */
 export interface Nesting {
@@ -33,9 +31,9 @@ export interface Nesting {
 }
 
 /** The heads of fields in Thrift's compact protocol: the distance from the last field's id, and the type. */
-const THRIFT = { NEXT_INT: 0x15, SECOND_NEXT_STRUCT: 0x2c, STOP: 0 }
-const DATA_PAGE = 0
-const ENCODING = { PLAIN: 0, RLE: 3 }
+const THRIFT = { NEXT_INT: 0x15, SECOND_NEXT_STRUCT: 0x2c, FOURTH_NEXT_STRUCT: 0x4c, STOP: 0 }
+const PAGE_TYPE = { DATA: 0, DICTIONARY: 2 }
+const ENCODING = { PLAIN: 0, PLAIN_DICTIONARY: 2, RLE: 3 }
 
 export class PageBuilder {
   readonly id: number
@@ -46,6 +44,8 @@ export class PageBuilder {
   readonly #repetitions = new Bytes()
   readonly #definitions = new Bytes()
   readonly #values = new Bytes()
+  /** Without nulls. */
+  #valueCount = 0
 
   constructor(id: number, type: PrimitiveType, nesting: Nesting) {
     this.id = id
@@ -65,25 +65,46 @@ export class PageBuilder {
     const width = this.plain.width ?? 4 + from.view.getInt32(at, true)
     this.addLevels(repetition, this.nesting.definition)
     this.#values.append(from.buffer, at, width)
+    this.#valueCount++
     return at + width
+  }
+
+  /** The page with indexes in place of the values, which stay. Undefined when the dictionary gives up. */
+  encodeIndexes(
+    dictionary: Dictionary,
+    compress: Compress,
+    scratch: Bytes,
+    options: { isOnlyPage: boolean }
+  ): EncodedPage | undefined {
+    const indexes = dictionary.index(this.#values, this.#valueCount, options)
+    if (indexes === undefined) return undefined
+
+    this.#writeLevels(scratch)
+    const width = bitWidth(Math.max(1, dictionary.size - 1))
+    scratch.byte(width)
+    if (indexes.length > 0) writeRun(scratch, indexes, width)
+    return this.#encodeDataPage(ENCODING.PLAIN_DICTIONARY, compress, scratch)
   }
 
   takePage(compress: Compress, scratch: Bytes): Page {
     const statistics = this.#statistics()
-    writeLevels(scratch, this.#repetitions.take(), this.nesting.repetition)
-    writeLevels(scratch, this.#definitions.take(), this.nesting.definition)
+    this.#writeLevels(scratch)
     if (this.type === 'boolean') packBits(scratch, this.#values.take(), 1)
     else scratch.append(this.#values.take())
-    const plainBytes = scratch.length
-    const body = compress(scratch.take())
-    writeInts(scratch, [DATA_PAGE, plainBytes, body.length])
-    scratch.byte(THRIFT.SECOND_NEXT_STRUCT)
-    writeInts(scratch, [statistics.values, ENCODING.PLAIN, ENCODING.RLE, ENCODING.RLE])
-    scratch.byte(THRIFT.STOP)
-    scratch.byte(THRIFT.STOP)
-    const uncompressedBytes = scratch.length + plainBytes
-    scratch.append(body)
-    return { ...statistics, bytes: ownCopy(scratch.take()), uncompressedBytes }
+    const page = this.#encodeDataPage(ENCODING.PLAIN, compress, scratch)
+
+    this.#repetitions.length = this.#definitions.length = this.#valueCount = 0
+    return { ...statistics, ...page }
+  }
+
+  #writeLevels(to: Bytes): void {
+    writeLevels(to, this.#repetitions, this.nesting.repetition)
+    writeLevels(to, this.#definitions, this.nesting.definition)
+  }
+
+  #encodeDataPage(encoding: number, compress: Compress, scratch: Bytes): EncodedPage {
+    const details = [this.#definitions.length, encoding, ENCODING.RLE, ENCODING.RLE]
+    return encodePage(PAGE_TYPE.DATA, details, compress, scratch)
   }
 
   #statistics(): Statistics {
@@ -122,32 +143,60 @@ function writeInts(to: Bytes, values: readonly number[]): void {
   }
 }
 
-/** One run if all levels are equal, else packed bits, whose repeats the codec removes. */
-function writeLevels(to: Bytes, levels: Uint8Array, levelMax: number): void {
+export function encodeDictionaryPage({ values, size }: Dictionary, compress: Compress, scratch: Bytes): EncodedPage {
+  scratch.append(values.buffer, 0, values.length)
+  return encodePage(PAGE_TYPE.DICTIONARY, [size, ENCODING.PLAIN_DICTIONARY], compress, scratch)
+}
+
+/** Takes the content from `scratch`. `details` are the fields of the header for this type of page. */
+function encodePage(type: number, details: readonly number[], compress: Compress, scratch: Bytes): EncodedPage {
+  const contentBytes = scratch.length
+  const body = compress(scratch.take())
+  writeInts(scratch, [type, contentBytes, body.length])
+  scratch.byte(type === PAGE_TYPE.DATA ? THRIFT.SECOND_NEXT_STRUCT : THRIFT.FOURTH_NEXT_STRUCT)
+  writeInts(scratch, details)
+  scratch.byte(THRIFT.STOP)
+  scratch.byte(THRIFT.STOP)
+
+  const uncompressedBytes = scratch.length + contentBytes
+  scratch.append(body)
+  return { bytes: ownCopy(scratch.take()), uncompressedBytes }
+}
+
+const bitWidth = (greatest: number): number => 32 - Math.clz32(greatest)
+
+function writeLevels(to: Bytes, levels: Bytes, levelMax: number): void {
   if (levelMax === 0) return
   const start = to.extend(4)
-  let equal = 1
-  while (equal < levels.length && levels[equal] === levels[0]) equal++
-  if (equal === levels.length) {
-    to.varint(2 * equal)
-    to.byte(levels[0])
-  } else {
-    to.varint(2 * Math.ceil(levels.length / 8) + 1)
-    packBits(to, levels, 32 - Math.clz32(levelMax))
-  }
+  writeRun(to, levels.buffer.subarray(0, levels.length), bitWidth(levelMax))
   to.view.setInt32(start, to.length - start - 4, true)
 }
 
-/** Pads the values to groups of eight. */
-function packBits(to: Bytes, values: Uint8Array, width: number): void {
+/** A repeated value if all are equal, else packed bits, whose repeats the codec removes. */
+function writeRun(to: Bytes, values: Uint8Array | Int32Array, width: number): void {
+  let equal = 1
+  while (equal < values.length && values[equal] === values[0]) equal++
+  if (equal === values.length) {
+    to.varint(2 * equal)
+    for (let shift = 0; shift < width; shift += 8) to.byte(values[0] >> shift)
+  } else {
+    to.varint(2 * Math.ceil(values.length / 8) + 1)
+    packBits(to, values, width)
+  }
+}
+
+/** Pads the values to groups of eight. They have at most 24 bits. */
+function packBits(to: Bytes, values: Uint8Array | Int32Array, width: number): void {
+  const groups = Math.ceil(values.length / 8)
+  let at = to.extend(groups * width)
+  const { buffer } = to
   let pending = 0
   let bits = 0
-  for (let index = 0; index < values.length || index % 8 !== 0; index++) {
+  for (let index = 0; index < 8 * groups; index++) {
     if (index < values.length) pending |= values[index] << bits
-    bits += width
-    if (bits < 8) continue
-    to.byte(pending)
-    pending >>= 8
-    bits -= 8
+    for (bits += width; bits >= 8; bits -= 8) {
+      buffer[at++] = pending
+      pending >>= 8
+    }
   }
 }

@@ -10,6 +10,7 @@ export interface WriteProperties {
   readonly compress: Compress
   readonly fileBytes: number
   readonly rowGroupBytes: number
+  readonly dictionaryBytes: number
   /** The length of a column's bounds in manifests: 0 for counts only, undefined for no metrics. */
   boundLength(name: string, position: number): number | undefined
 }
@@ -17,6 +18,8 @@ export interface WriteProperties {
 const CODEC = 'write.parquet.compression-codec'
 const METRICS = 'write.metadata.metrics.'
 const BOUND_LENGTH = 16
+/** Indexes have at most 24 bits. */
+const DICTIONARY_BYTES_MAX = 32 << 20
 
 export function readProperties(parquet: Parquet, properties: Settings): WriteProperties {
   const number = (name: string, otherwise: number): number => {
@@ -35,6 +38,7 @@ export function readProperties(parquet: Parquet, properties: Settings): WritePro
     compress,
     fileBytes: number('write.target-file-size-bytes', 512 << 20),
     rowGroupBytes: number('write.parquet.row-group-size-bytes', 128 << 20),
+    dictionaryBytes: Math.min(number('write.parquet.dict-size-bytes', 2 << 20), DICTIONARY_BYTES_MAX),
     boundLength(name, position) {
       const mode = (properties[`${METRICS}column.${name}`] ?? properties[`${METRICS}default`])?.toLowerCase()
       if (mode === 'none' || (mode === undefined && position >= columnsMax)) return undefined

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng, type Prng } from '@odradek/base'
+import { parquetMetadataAsync } from 'hyparquet'
 import { loadParquet } from '../../../src/iceberg/data/parquet.ts'
 import { parsePartitionSpec } from '../../../src/iceberg/data/partitions.ts'
 import { compare, toBound, upperBound } from '../../../src/iceberg/data/primitives.ts'
@@ -101,6 +102,45 @@ test('files of any schema give back their rows, and have their counts and bounds
         `seed ${seed}`
       )
     }
+  }
+})
+
+/** The encoding of each column in each row group. */
+async function encodings({ bytes }: WrittenFile): Promise<string[][]> {
+  const footer = await parquetMetadataAsync(new Uint8Array(bytes).buffer)
+  return footer.row_groups.map(({ columns }) => columns.map((column) => String(column.meta_data?.encodings[0])))
+}
+
+test('a column has a dictionary in the row groups in which that is smaller and within its limit', async () => {
+  const random = createPrng('dictionaries')
+  const word = () => random.uint32().toString(36) + random.uint32().toString(36)
+  const words = Array.from({ length: 300 }, word)
+  const schema = table({ id: 'long', few: 'string', late: 'string', changing: 'string', number: 'double' })
+  const rows = Array.from({ length: 40_000 }, (_, id): Row => {
+    const late = id < 10_000 ? null : random.pick(words)
+    return [id, random.pick(words), late, id < 25_000 ? random.pick(words) : word(), random.pick(FLOATS)]
+  })
+  const properties = { 'write.parquet.row-group-size-bytes': '900000', 'write.parquet.dict-size-bytes': '10000' }
+  const writer = createWriter(schema, '', { properties })
+  for (const row of rows) writer.add(row)
+  const [file] = writer.finish()
+
+  const [plain, indexed] = ['PLAIN', 'PLAIN_DICTIONARY']
+  const groups = await encodings(file)
+  assert.deepEqual(groups[0], [plain, indexed, indexed, indexed, indexed])
+  assert.deepEqual(groups.at(-1), [plain, indexed, indexed, plain, indexed])
+  assert.deepEqual([await read(file, schema), writer.memoryBytes], [rows, 0])
+})
+
+test('files of any schema give back rows that repeat', async () => {
+  for (let seed = 0; seed < 20; seed++) {
+    const random = createPrng(seed)
+    const schema = drawSchema(random)
+    const rows = Array.from({ length: 300 }, () => drawValue(random, { type: schema, required: true }) as Row)
+    const writer = createWriter(schema, '', { properties: { 'write.parquet.compression-codec': 'uncompressed' } })
+    for (const row of rows) writer.add(row)
+    const [file] = writer.finish()
+    assert.deepEqual(await read(file, schema), rows, `seed ${seed}`)
   }
 })
 
