@@ -182,7 +182,11 @@ async function passWindow(life: Life): Promise<void> {
   const countWaiting = () => jobs.filter(({ finishes }) => finishes === 0).length
   const untilMs = life.nowMs + (life.queue === undefined ? 12_000 : 25_000)
   while (countWaiting() > 0 && life.nowMs < untilMs) await life.sleep(250)
-  if (life.nowMs > life.model.disturbedUntilMs)
+
+  // A job in its last run has its worker to itself for a minute.
+  const { unfinished, faults, disturbedUntilMs } = life.model
+  const mayBeInLastRun = unfinished.some(({ kind, faultsBefore }) => kind === 'long' && faults - faultsBefore >= 3)
+  if (life.nowMs > disturbedUntilMs && !mayBeInLastRun)
     assert.equal(countWaiting(), 0, 'quick jobs wait although handlers are free')
 }
 

@@ -18,6 +18,7 @@ interface MoverOptions {
 interface Situation {
   readonly rules: GroupRules
   readonly passesFinished: boolean
+  readonly isStarved: boolean
   readonly signal: AbortSignal
 }
 
@@ -66,7 +67,7 @@ export class Mover {
   }
 
   /** Now and then sets aside the jobs that keep newer ones from being delivered. Never rejects. */
-  async relieveWindows({ rules, passesFinished, signal }: Situation): Promise<void> {
+  async relieveWindows({ rules, passesFinished, isStarved, signal }: Situation): Promise<void> {
     const { cluster, groupId, jobs } = this.#options
     const { clock } = cluster.world
     const nowMs = clock.monotonicMs()
@@ -74,7 +75,7 @@ export class Mover {
     this.#checkAtMs = Number.POSITIVE_INFINITY
 
     const isOld = (job: Job) => nowMs - job.arrivedAtMs >= CHECK_MS && !isAside(job) && isLocked(job)
-    const query = { groupId, locksMax: rules.locksMax, passesFinished, signal }
+    const query = { groupId, locksMax: rules.locksMax, passesFinished, isStarved, signal }
     const newestOffset = ({ partition }: Job) => jobs.newestOffset(partition)
     const finding = findFullWindows(cluster, { ...query, jobs: jobs.all().filter(isOld), newestOffset })
 

@@ -13,6 +13,8 @@ interface WindowQuery {
   readonly jobs: readonly Job[]
   /** The highest offset that this worker has fetched from the job's partition. */
   readonly newestOffset: (job: Job) => number
+  /** True if the worker has a free handler, and has got no job for a while. */
+  readonly isStarved: boolean
   readonly locksMax: number
   /** True for Odradek, whose window has only the locked records. */
   readonly passesFinished: boolean
@@ -67,6 +69,9 @@ async function countPassed(cluster: Cluster, job: Job, query: WindowQuery): Prom
   const ends = await listOffsets(cluster, [{ topic, partition, spec: 'latest' }], { signal })
   const behind = (ends.get(job.partition.key)?.offset ?? offset) - offset
   if (behind <= locksMax) return 0
+
+  // The rest of the window may be locked by other workers, which Apache Kafka does not report.
+  if (query.isStarved) return locksMax
 
   // A worker without a free handler fetches nothing, so it learns from the lag what the others have finished.
   const groups = await listShareGroupOffsets(cluster, [{ groupId, topicPartitions: [{ topic, partition }] }], {

@@ -66,6 +66,7 @@ const RELEASE_PAUSE_MS = 250
 const RELEASE_PAUSE_MS_MAX = 30_000
 /** How often the group's settings are read again. */
 const REVIEW_MS = 30_000
+const STARVED_MS = 1000
 const COPY_PAUSE_MS = 5000
 const RULES_TIMEOUT_MS = 2000
 
@@ -93,6 +94,7 @@ export class ShareWorker {
   #fetchCount = 0
   #isStepScheduled = false
   #activeAtMs: number
+  #arrivedAtMs = 0
   #renewedAtMs = 0
   #reviewAtMs = 0
   #ticker: TimerHandle | undefined
@@ -224,6 +226,7 @@ export class ShareWorker {
     try {
       for (let arrival = takeArrival(); arrival !== undefined; arrival = takeArrival()) {
         this.#activeAtMs = this.#now()
+        this.#arrivedAtMs = this.#activeAtMs
         if (this.#jobs.size === 0) this.#renewedAtMs = this.#activeAtMs
         for (const record of arrival.records) this.#admit(record, arrival)
         count += arrival.records.length
@@ -489,7 +492,10 @@ export class ShareWorker {
     this.#giveBackSurplus(nowMs)
     this.#renewLocks(nowMs)
     if (nowMs >= this.#reviewAtMs) void this.#review(nowMs)
-    void this.#mover.relieveWindows({ ...this.#context, passesFinished: this.#options.fetcher.hasWorkerExtensions })
+
+    const passesFinished = this.#options.fetcher.hasWorkerExtensions
+    const isStarved = nowMs - this.#arrivedAtMs >= STARVED_MS && this.#room() > 0
+    void this.#mover.relieveWindows({ ...this.#context, passesFinished, isStarved })
 
     // Retries do not wait for a fetch that cannot be sent.
     if (this.#running === 0 && !this.#options.fetcher.isExchanging) this.#retriesSinceFetch = 0
