@@ -237,6 +237,120 @@ scenario('a time is refused when no backup has a record of it', {}, async (site)
   assert.equal(await site.contents('copy'), '0:a1')
 })
 
+for (const hasLaterRecord of [true, false]) {
+  const title = `a time is refused when a new topic lost records before its first backup (later one: ${hasLaterRecord})`
+  scenario(title, {}, async (site) => {
+    await site.backUp()
+    await site.create('orders')
+    await site.write('a', 'b', 'c')
+    const asOfMs = site.pause()
+
+    await site.admin.deleteRecords([{ ...ORDERS, beforeOffset: 2 }])
+    if (hasLaterRecord) await site.write('d')
+    await site.backUp()
+
+    await site.assertRefused({ ...COPY, asOfMs }, /orders-0 lacks the offsets 0 to 1/)
+    await site.restore({ ...COPY, asOfMs, isPartial: true })
+    assert.equal(await site.contents('copy'), '2:c')
+  })
+}
+
+scenario('a time is refused when a topic was both compacted and trimmed between its backups', {}, async (site) => {
+  await site.create('orders', { ...COMPACTED, 'cleanup.policy': 'compact,delete' })
+  await site.write('a', 'b')
+  await site.backUp()
+
+  await site.write('c1', 'c2', 'd')
+  while ((await site.contents()).includes('c1')) await site.nodes.settle()
+  const asOfMs = site.pause()
+  await site.admin.deleteRecords([{ ...ORDERS, beforeOffset: 1 }])
+  await site.backUp()
+
+  await site.assertRefused({ ...COPY, asOfMs }, /orders-0 lacks records from offset 2 on/)
+  await site.restore({ ...COPY, asOfMs, isPartial: true })
+  assert.equal(await site.contents('copy'), '0:a 1:b 3:c2 4:d')
+})
+
+scenario('a time is refused when a group was deleted after it, and its commits are compacted', {}, async (site) => {
+  const configs = { ...COMPACTED, 'delete.retention.ms': '1000' }
+  await site.admin.createTopics([{ name: '__consumer_offsets', replicasAssignments: { 0: [1] }, configs }])
+  await site.create('orders')
+  await site.write('a', 'b')
+  await site.commit(1)
+  await site.backUp()
+
+  await site.commit(2)
+  const asOfMs = site.pause()
+  await site.admin.deleteConsumerGroups([GROUP])
+
+  const hasGroup = async () =>
+    (await site.observe('__consumer_offsets')).partitions[0].some(({ key }) => key?.includes(GROUP))
+  while (await hasGroup()) {
+    site.pause()
+    await site.admin.alterConsumerGroupOffsets('other', [{ ...ORDERS, offset: 0 }])
+    await site.nodes.settle()
+  }
+  await site.backUp()
+
+  const options = { ...COPY, asOfMs, skippedGroups: ['other'] }
+  await site.assertRefused(options, /No backup has the position of group billing/)
+  await site.restore({ ...options, skippedGroups: ['other', GROUP] })
+})
+
+const PRUNED_SHARES = { settings: { ...WITH_SHARES, 'share.coordinator.state.topic.prune.interval.ms': '100' } }
+
+scenario(
+  'a time is refused when a share group was deleted after it, and its state is gone',
+  PRUNED_SHARES,
+  async (site) => {
+    const move = (group: string, offset: number) => site.admin.alterShareGroupOffsets(group, [{ ...ORDERS, offset }])
+    const listOffset = async (spec: 'earliest' | 'latest') => {
+      const [{ offset }] = (
+        await site.admin.listOffsets([{ topic: '__share_group_state', partition: 0, spec }])
+      ).values()
+      return offset
+    }
+    await site.create('orders')
+    await site.write('a', 'b')
+    await move('jobs', 1)
+    await site.backUp()
+
+    await move('jobs', 2)
+    const asOfMs = site.pause()
+    await site.admin.deleteShareGroups(['jobs'])
+
+    const endOffset = await listOffset('latest')
+    while ((await listOffset('earliest')) < endOffset) await move('other', 0)
+    await site.backUp()
+
+    await site.assertRefused({ ...COPY, asOfMs, skippedGroups: ['other'] }, /No backup has the position of group jobs/)
+  }
+)
+
+scenario('a restore that is repeated without --config has the settings of the backup', {}, async (site) => {
+  await site.create('orders')
+  await site.write('a')
+  await site.backUp()
+
+  await site.interruptRestore({ ...COPY, configs: { 'unclean.leader.election.enable': 'true' } })
+  await site.restore(COPY)
+  await site.nodes.settle()
+  assert.deepEqual((await site.observe('copy')).effective, (await site.observe('orders')).effective)
+})
+
+scenario('a new retention does not make a half restored topic pass for a whole one', {}, async (site) => {
+  await site.create('orders')
+  await site.write('a')
+  await site.backUp()
+  await site.interruptRestore(COPY)
+
+  const change = { type: 'TOPIC' as const, name: 'copy', ops: [{ name: 'retention.ms', value: '-1' }] }
+  await assert.rejects(site.admin.incrementalAlterConfigs([change]), /copy is being restored/)
+
+  await site.restore({ ...COPY, skipsExisting: true })
+  assert.equal(await site.contents('copy'), '0:a')
+})
+
 scenario('only the same command continues a restore, also after further backups', {}, async (site) => {
   await site.create('orders')
   await site.write('a')

@@ -176,9 +176,9 @@ scenario(
     await assert.rejects(append(site, { baseOffset: 1 }), /the log continues at 0/)
     await assert.rejects(append(site, { producerId: 1, producerEpoch: 0, baseSequence: 0 }), /no producer/)
     for (let step = 0; step < 9; step++) await append(site, { baseOffset: step * 1e9, lastOffsetDelta: 1e9 - 1 })
-    await site.admin.incrementalAlterConfigs([
-      { type: 'TOPIC', name: 'orders', ops: [{ name: 'retention.ms', value: -1 }] }
-    ])
+    const released = { 'retention.ms': '-1', 'retention.bytes': '-1', 'cleanup.policy': 'delete' }
+    const ops = Object.entries(released).map(([name, value]) => ({ name, value }))
+    await site.admin.incrementalAlterConfigs([{ type: 'TOPIC', name: 'orders', ops }])
     await write(site, 'far')
     await site.admin.deleteRecords([{ ...ORDERS, beforeOffset: 9e9 }])
     await site.backUp()

@@ -223,7 +223,7 @@ scenario('a time whose backups are pruned is refused, except for a topic that ha
   await site.backUp(KEEP_ONE)
   await site.delete('orders', 'whole')
 
-  await assert.rejects(restored(site, { asOfMs }), /are pruned, so orders may lack/)
+  await assert.rejects(restored(site, { asOfMs }), /orders-0 lacks the offsets 0 to/)
   await assert.rejects(site.restore({ asOfMs, skippedTopics: ['orders'] }), /are pruned, so topics/)
   assert.equal(await restored(site, { asOfMs, topics: ['whole'] }), 'a=1 b=2')
   assert.equal(await restored(site, { asOfMs, isPartial: true }), 'b=2')

@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { SHARE_STATE_TOPIC } from '@odradek/base'
 import { decodeRecords } from '@odradek/protocol'
-import { offsetCount, type SavedLog, type SavedTopic, savedLogs } from '../archive/manifest.ts'
+import { COORDINATOR_TOPICS, offsetCount, type SavedLog, type SavedTopic, savedLogs } from '../archive/manifest.ts'
 import type { Job } from '../job.ts'
 import { unlessDamaged } from './pieces.ts'
 import type { LogToRestore } from './selection.ts'
@@ -15,6 +15,8 @@ import { earlierTopic, type Source } from './sources.ts'
 export interface LogAtTime extends LogToRestore {
   /** What the log may have had at the time and no backup has, as the end of a sentence about the partition. */
   readonly loss?: string
+  /** The whole copy from after the time, where the log is joined from two. */
+  readonly later?: SavedLog
   /** Nothing shows that its two pieces are of one history. */
   readonly mayMixHistories?: boolean
   /** The log went on after `endOffset`, and no backup has that part. */
@@ -85,7 +87,7 @@ async function joinCopies(job: Job, copies: Copies): Promise<LogAtTime> {
   }
 
   const added = { ...later, startOffset: Math.max(later.startOffset, earlier.endOffset) }
-  const joined = { ...later, startOffset: earlier.startOffset, certainOffset, pieces: [earlier, added] }
+  const joined = { ...later, startOffset: earlier.startOffset, certainOffset, later, pieces: [earlier, added] }
   if (earlier.endOffset < later.startOffset) return { ...joined, loss: deleted(earlier.endOffset, later) }
 
   // Version 1 has recorded no proof, so its series has to do.
@@ -96,12 +98,11 @@ async function joinCopies(job: Job, copies: Copies): Promise<LogAtTime> {
   // Holes are looked for under every policy, because it may have been another one between the backups.
   const isOneHistory = isProven || (wasCopiedAgain && (await sharesLastRecord(job, { earlier, later })))
   const { firstHole, firstLate } = await inspect(job, added, asOfMs)
+  const needsEarlier = firstLate !== undefined || hasDeletedSince(earlier.startOffset, later)
   if (firstHole === undefined) {
     if (isOneHistory) return joined
-
-    const needsEarlier = firstLate !== undefined || earlier.startOffset < later.startOffset
     if (needsEarlier) return { ...joined, loss: UNPROVEN, mayMixHistories: true }
-  } else if (firstLate !== undefined) {
+  } else if (needsEarlier) {
     return { ...joined, loss: compacted(firstHole), mayMixHistories: !isOneHistory }
   }
 
@@ -109,7 +110,14 @@ async function joinCopies(job: Job, copies: Copies): Promise<LogAtTime> {
   return { ...alone(later), certainOffset }
 }
 
-async function takeLater(job: Job, { later, asOfMs, isCompacted }: Copies): Promise<LogAtTime> {
+/** Nothing tells whether records were deleted before or after the time. A coordinator deletes only replaced ones. */
+function hasDeletedSince(startOffset: number, later: SavedLog): boolean {
+  return startOffset < later.startOffset && !COORDINATOR_TOPICS.includes(later.topic)
+}
+
+async function takeLater(job: Job, { earlier, later, asOfMs, isCompacted }: Copies): Promise<LogAtTime> {
+  const knownStart = earlier?.startOffset ?? 0
+  if (hasDeletedSince(knownStart, later)) return { ...alone(later), loss: deleted(knownStart, later) }
   if (!isCompacted && later.startOffset === 0) return alone(later)
 
   const { firstHole, firstLate } = await inspect(job, later, asOfMs)

@@ -12,6 +12,8 @@ import type { Source } from './sources.ts'
 export interface ExistingTopic extends TopicDescription {
   /** Set while the topic is being restored. */
   readonly mark: number | undefined
+  /** The names of the settings that it does not inherit. */
+  readonly ownSettings: readonly string[]
 }
 
 export function createMark({ manifest, topic, asOfMs }: Source, options: RestoreOptions): number {
@@ -37,7 +39,10 @@ export async function findExisting({ admin }: Job, names: readonly string[]): Pr
   for (const [name, topic] of values) {
     const { entries } = configs.values.get(configResourceKey({ type: 'TOPIC', name }))!
     const retentionMs = Number(entries.get('retention.ms')?.value)
-    existing.set(name, { ...topic, mark: isRestoreMark(retentionMs) ? retentionMs : undefined })
+    const ownSettings = [...entries.values()].flatMap(({ name, source }) =>
+      source === 'DYNAMIC_TOPIC_CONFIG' ? name : []
+    )
+    existing.set(name, { ...topic, ownSettings, mark: isRestoreMark(retentionMs) ? retentionMs : undefined })
   }
   return existing
 }

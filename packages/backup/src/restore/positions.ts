@@ -2,11 +2,11 @@
 // get, so a position that a transaction committed is restored exactly when that transaction's records are.
 import { ZERO_UUID } from '@odradek/base'
 import type { ShareSnapshotValue } from '@odradek/protocol'
-import type { Manifest, Position, SavedTopic } from '../archive/manifest.ts'
+import type { Manifest, Position, SavedLog, SavedTopic } from '../archive/manifest.ts'
 import { type OffsetCommit, offsetCommits } from '../coordinator-logs.ts'
 import type { LogAtTime } from './log-at-time.ts'
 import type { Planning } from './options.ts'
-import { readPieces } from './pieces.ts'
+import { readPieces, unlessDamaged } from './pieces.ts'
 import type { Selection } from './selection.ts'
 import { earlierTopic, type Source } from './sources.ts'
 
@@ -60,9 +60,26 @@ export async function replayPositions(
     }
   }
 
+  // A position that was deleted between the backups leaves no trace of its last commits.
+  const { loss, later } = selection.log
+  if (loss !== undefined && later !== undefined) {
+    const remaining = await unlessDamaged(listPositionNames(planning, later))
+    for (const [name, at] of positions) if (!remaining?.has(name)) reportUnknownPosition(planning, at)
+  }
+
   // A return to older files may have undone any of these commits.
   if (selection.log.mayMixHistories) for (const at of positions.values()) reportUnknownPosition(planning, at)
   return [...positions.values()]
+}
+
+async function listPositionNames({ archive }: Planning, log: SavedLog): Promise<Set<string>> {
+  const names = new Set<string>()
+  for await (const batches of archive.read(log)) {
+    for (const batch of batches) {
+      for (const { key } of offsetCommits(batch)) names.add(positionName(key))
+    }
+  }
+  return names
 }
 
 /** The positions in a manifest, for a backup without the coordinator's log. As of a time, the earlier backup counts. */

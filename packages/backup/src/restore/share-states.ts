@@ -34,6 +34,7 @@ interface Replayed {
   kept?: State
   /** The state at the end of the backup. */
   last?: State
+  lastOffset: number
 }
 
 /** The positions in `topics` that one partition of __share_group_state has. */
@@ -51,9 +52,10 @@ export async function replayShareStates(
     if (topic?.partitions[partition] === undefined) return
 
     const at = { group, topic: topic.name, partition }
-    const state = states.get(positionName(at)) ?? { at }
+    const state = states.get(positionName(at)) ?? { at, lastOffset: -1 }
     states.set(positionName(at), state)
 
+    state.lastOffset = change.offset
     state.last = applyChange(state.last, change)
     if (isKept) state.kept = state.last
   }
@@ -65,15 +67,17 @@ export async function replayShareStates(
   }
 
   // The coordinator deletes old records, so the snapshot that was in force at the time may be gone.
-  const { loss, startOffset: logStartOffset, certainOffset } = selection.log
+  const { loss, later, startOffset: logStartOffset, certainOffset } = selection.log
   const beginsUnseen = planning.options.asOfMs !== undefined && logStartOffset > certainOffset
 
   const positions: GroupPosition[] = []
-  for (const { at, kept, last } of states.values()) {
+  for (const { at, kept, last, lastOffset } of states.values()) {
     const hasMoved =
       kept?.startOffset !== last?.startOffset || kept?.deliveryCompleteCount !== last?.deliveryCompleteCount
     const mayLackChanges = loss !== undefined || (beginsUnseen && kept === undefined)
-    if (hasMoved && mayLackChanges) reportUnknownPosition(planning, at)
+    // The log keeps a record of every state that exists, so this one was deleted at an unknown time.
+    const hasVanished = last !== undefined && lastOffset < (later?.startOffset ?? 0)
+    if ((hasMoved || hasVanished) && mayLackChanges) reportUnknownPosition(planning, at)
 
     if (kept !== undefined && kept.startOffset >= 0)
       positions.push({ ...at, offset: kept.startOffset, deliveries: kept })

@@ -44,7 +44,7 @@ export async function chooseSources(
     if (source !== undefined) sources.push(source)
   }
 
-  reportPruned(planning, { history, backups }, sources)
+  if (topics === undefined) reportPruned(planning, history, backups)
   if (topics === undefined) reportLeftOut(planning, base, sources)
   else await warnOfNamesakes(planning, sources, backups)
   return { sources, base }
@@ -127,12 +127,8 @@ async function findFirstTimestamp({ archive }: Planning, logs: readonly SavedLog
   return firstMs
 }
 
-/** Adds the gaps of a time whose backups are pruned: the next one lacks all that was deleted since that time. */
-function reportPruned(
-  { gaps, options }: Planning,
-  { history, backups }: { history: History; backups: readonly ListedBackup[] },
-  sources: readonly Source[]
-): void {
+/** Adds the gap of a time whose backups are pruned: the next one lacks the topics that were deleted since that time. */
+function reportPruned({ gaps, options }: Planning, history: History, backups: readonly ListedBackup[]): void {
   const { previous, next } = history
   if (next === undefined || previous?.timeMs === options.asOfMs) return
 
@@ -141,15 +137,7 @@ function reportPruned(
   if (between.length >= next.number - firstNumber) return
 
   const where = previous === undefined ? 'before' : `between ${describeBackup(previous)} and`
-  const cause = `The backups ${where} ${describeBackup(next)} are pruned`
-  if (options.topics === undefined) gaps.add(`${cause}, so topics of that time may be missing.`)
-
-  // With an earlier copy of a topic, the missing offsets are found when the two copies are joined.
-  const withoutEarlier = sources.filter((source) => source.asOfMs < Infinity && earlierTopic(source) === undefined)
-  for (const { topic } of withoutEarlier) {
-    const hasDeletedRecords = topic.partitions.some(({ startOffset }) => startOffset > 0)
-    if (hasDeletedRecords) gaps.add(`${cause}, so ${topic.name} may lack its oldest records of that time.`)
-  }
+  gaps.add(`The backups ${where} ${describeBackup(next)} are pruned, so topics of that time may be missing.`)
 }
 
 /** Names each topic of the cluster that `base` lacks. One that its user did not choose to leave out is a gap. */

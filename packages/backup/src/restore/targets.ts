@@ -6,7 +6,7 @@ import { ErrorCode } from '@odradek/protocol'
 import type { Configs } from '../archive/manifest.ts'
 import type { Job } from '../job.ts'
 import { type Brokers, MIN_ISR } from './brokers.ts'
-import { createMark } from './marks.ts'
+import { createMark, findExisting } from './marks.ts'
 import type { Planning } from './options.ts'
 import { earlierTopic, type Source } from './sources.ts'
 import { findValuesToKeep, interimSettings } from './topic-settings.ts'
@@ -87,17 +87,27 @@ export async function createTopics({ admin }: Job, targets: readonly Target[], {
   }
 }
 
-/** Replaces the interim settings, and so the marks, by the final ones. */
-export async function releaseTopics({ admin }: Job, targets: readonly Target[], { validateOnly = false } = {}) {
+/** The cluster gives a topic these settings by itself. */
+const isOfCluster = (name: string): boolean =>
+  name === 'remote.storage.enable' || name.includes('.replication.throttled.')
+
+/** Replaces the interim settings, and so the marks, by the final ones. Those of an interrupted run's --config go too. */
+export async function releaseTopics(job: Job, targets: readonly Target[], { validateOnly = false } = {}) {
+  const existing = await findExisting(
+    job,
+    targets.map(({ name }) => name)
+  )
+  const findPresent = (topic: string) => existing.get(topic)?.ownSettings.filter((name) => !isOfCluster(name)) ?? []
+
   for (const portion of inPortions(targets)) {
     const changes = portion.map(({ name, configs, interim }) => ({
       type: 'TOPIC' as const,
       name,
-      ops: Object.keys({ ...configs, ...interim }).map((name) =>
+      ops: [...new Set([...Object.keys({ ...configs, ...interim }), ...findPresent(name)])].map((name) =>
         name in configs ? { name, value: configs[name] } : { name, op: 'DELETE' as const }
       )
     }))
-    await admin.incrementalAlterConfigs(changes, { validateOnly })
+    await job.admin.incrementalAlterConfigs(changes, { validateOnly })
   }
 }
 

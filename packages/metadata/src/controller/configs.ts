@@ -1,4 +1,5 @@
 // Dynamic configuration of topics, brokers, groups and client metrics.
+import { isRestoreMark } from '@odradek/base'
 import {
   type AlterOp,
   applyAlterOps,
@@ -32,6 +33,8 @@ import { isElrEnabled, partitionsWhere } from './leadership.ts'
 export const MIN_IN_SYNC_REPLICAS = 'min.insync.replicas'
 export const CORDONED_LOG_DIRS = 'cordoned.log.dirs'
 const MAX_VALUE_LENGTH = 32_767
+/** The last step of `odradek restore` replaces these together. */
+const SETTINGS_OF_RESTORE = ['retention.ms', 'retention.bytes', 'cleanup.policy']
 
 const definitions = new Map<number, ReadonlyMap<string, ConfigDefinition>>([
   [CONFIG_RESOURCE_TOPIC, topicConfigDefinitions],
@@ -61,7 +64,7 @@ export function alterConfigs(
     const changes = new Map<string, string | null>()
     for (const name of state.image.configs(resource.type, resource.name).keys()) changes.set(name, null)
     for (const { name, value } of configs) changes.set(name, value)
-    return changes
+    return removedMarkProblem(state.image, resource, changes) ?? changes
   })
 }
 
@@ -145,7 +148,24 @@ function incrementalChanges(
     ops
   )
   if (!result.ok) return apiError(result.refusal.error, result.refusal.message)
-  return new Map(ops.map(({ name }) => [name, result.texts.get(name) ?? null]))
+
+  const changes = new Map(ops.map(({ name }) => [name, result.texts.get(name) ?? null]))
+  const endsRestore = SETTINGS_OF_RESTORE.every((name) => changes.has(name))
+  return endsRestore ? changes : (removedMarkProblem(image, resource, changes) ?? changes)
+}
+
+/** Without its mark, a half restored topic would pass for a whole one. */
+function removedMarkProblem(
+  image: MetadataImage,
+  { type, name }: ConfigResource,
+  changes: ReadonlyMap<string, string | null>
+): ApiError | undefined {
+  const retention = image.configs(type, name).get('retention.ms')
+  const isMarked = type === CONFIG_RESOURCE_TOPIC && isRestoreMark(Number(retention))
+  if (!isMarked || !changes.has('retention.ms') || changes.get('retention.ms') === retention) return undefined
+
+  const advice = 'Finish the restore, where --config sets retention.ms, or delete the topic.'
+  return apiError('INVALID_CONFIG', `${name} is being restored, and keeps all records until then. ${advice}`)
 }
 
 /**
