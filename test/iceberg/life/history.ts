@@ -24,10 +24,10 @@ export interface History extends Partial<AsyncDisposable> {
   readonly isKeyed: boolean
   /** The copies that take such records at all. */
   readonly copies: readonly ('iceberg' | 'jdbc' | 'avro' | 'parquet')[]
-  /** Whether the key has a column that older rows lack, so that a copy may ask for a new snapshot. */
-  readonly needsSnapshot: boolean
   /** Changes the source, and returns when the topic has the records. */
   step(): Promise<void>
+  /** Names the way on of a refusal that only the source can help, if this history has given a cause for it. The copy then ends. */
+  findWayAtSource?(message: string): string | undefined
   checkTable(view: TableView): void
   /** For files that have each record. */
   checkLog(rows: readonly Row[]): void

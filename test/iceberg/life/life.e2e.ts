@@ -84,15 +84,16 @@ class Life {
     }
   }
 
-  /** Returns false for a copy that must start anew. */
+  /** Returns false for a copy that only its source can help. */
   async #runToEnd(kind: string, copy: Copy, history: History): Promise<boolean> {
     for (let refusals = 0; ; refusals++) {
       const message = await copy.run()
       this.steps.push(`${kind} ${message === undefined ? 'runs' : `refuses: ${message.trim()}`}`)
       if (message === undefined) break
 
-      if (history.needsSnapshot && /new (table and a new )?snapshot/.test(message)) {
-        this.#count(`${kind}: new snapshot`)
+      const wayAtSource = history.findWayAtSource?.(message)
+      if (wayAtSource !== undefined) {
+        this.#count(`${kind}: ${wayAtSource}`)
         return false
       }
       const advice = await copy.follow(message)

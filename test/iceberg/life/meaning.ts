@@ -115,7 +115,7 @@ function isSameScalar(expected: string, found: string): boolean {
     case 'text as timestamp':
       return isSameTime([foundKind, foundText], [kind, text])
     case 'text as json':
-      return /^[[{]/.test(text) && isDeepStrictEqual(parsedJson(expected), parsedJson(found))
+      return /^[[{"]/.test(text) && isDeepStrictEqual(parsedJson(expected), parsedJson(found))
     case 'json as json':
     case 'json as text':
       return isDeepStrictEqual(parsedJson(expected), parsedJson(found))

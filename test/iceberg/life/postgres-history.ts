@@ -35,7 +35,6 @@ export class PostgresHistory implements History {
   readonly topic: Topic
   readonly isKeyed = true
   readonly copies = ['iceberg', 'jdbc', 'avro', 'parquet'] as const
-  needsSnapshot = false
   readonly #options: Options
   readonly #dice: Dice
   readonly #table: string
@@ -44,6 +43,10 @@ export class PostgresHistory implements History {
   /** Beside these, `n` names a row for ever, `version` names a write, and `id` and `tenant` are for keys. */
   readonly #columns: Column[] = []
   #key = ['id']
+  /** Whether the key has a column that older rows lack. */
+  #needsSnapshot = false
+  /** The names that RENAME has given. */
+  readonly #newNames = new Set<string>()
   #count = 0
   #truth: Row[] = []
   /** By `n`: the last value that the log has had under each name of a column. */
@@ -83,6 +86,14 @@ export class PostgresHistory implements History {
     for (let left = 1 + dice.below(3); left > 0; left--) await this.#change()
     await this.#insert()
     await this.#deliver()
+  }
+
+  findWayAtSource(message: string): string | undefined {
+    const asksForSnapshot = /new table from a new snapshot|new snapshot to a new topic/.test(message)
+    if (asksForSnapshot && this.#needsSnapshot) return 'new snapshot'
+
+    const omitted = /Field (\w+) is omitted as unchanged, but .* cannot tell .*reselect=true/.exec(message)?.[1]
+    return omitted !== undefined && this.#newNames.has(omitted) ? 'reselect' : undefined
   }
 
   checkTable({ rows, warnings }: TableView): void {
@@ -180,6 +191,7 @@ export class PostgresHistory implements History {
     } else if (choice < 8) {
       column.formerNames.push(column.name)
       column.name = `c${++this.#count}`
+      this.#newNames.add(column.name)
       await alter(`RENAME ${column.formerNames.at(-1)} TO ${column.name}`)
     } else if (choice === 8 && this.#columns.length > 1) {
       this.#columns.splice(this.#columns.indexOf(column), 1)
@@ -192,13 +204,13 @@ export class PostgresHistory implements History {
   }
 
   async #changeKey(): Promise<void> {
-    if (this.needsSnapshot) return
+    if (this.#needsSnapshot) return
 
     const actions: string[] = []
     if (this.#dice.oneIn(8)) {
       actions.push("ADD region text DEFAULT 'eu'")
       this.#key = ['region', ...this.#key]
-      this.needsSnapshot = true
+      this.#needsSnapshot = true
     } else if (this.#key.length === 1) {
       this.#key = ['tenant', 'id']
     } else {

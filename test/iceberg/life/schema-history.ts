@@ -21,7 +21,6 @@ interface Options {
 export class SchemaHistory implements History {
   readonly topic: Topic
   readonly isKeyed = false
-  readonly needsSnapshot = false
   readonly copies: History['copies']
   readonly #options: Options
   readonly #shapes: Shapes
