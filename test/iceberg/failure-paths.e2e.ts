@@ -298,10 +298,7 @@ test('the command keeps undeclared properties, and refuses an integer that would
   for (const registered of [undefined, { schemaType: 'JSON', schema }]) {
     const { rows, warnings, types } = await follow(values, registered)
     assert.deepEqual(rows, [{ id: 0 }, { id: 2n ** 63n - 1n, free: [1], price: 2 }])
-    assert.match(
-      warnings.join('\n'),
-      /^t-0, offset 1: Field id is a number that does not fit the column's type long[^\n]*$/
-    )
+    assert.match(warnings.join('\n'), /^t-0, offset 1: Field id is (no INT64|a number that does not fit)[^\n]*$/)
     assert.equal(types?.[2], 'double')
   }
 })

@@ -29,9 +29,12 @@ const NAMES = Object.keys(TABLES)
 const SIDES = ['ours', 'apache']
 const rowText = (row: JudgedRow) => inspect(row, { sorted: true, depth: null })
 
+/** Apache's sink drops an empty list that has no column yet. Ours has made the column for a later record of the delivery. */
+const withEmptyList = (row: JudgedRow): JudgedRow => (row.list === null ? { ...row, list: [] } : row)
+
 /** A scan has no order, and the copies of a record differ where a column was added between them. */
 const byId = (rows: JudgedRow[]) =>
-  rows.toSorted((a, b) => Number(a.id) - Number(b.id) || rowText(a).localeCompare(rowText(b)))
+  rows.map(withEmptyList).sort((a, b) => Number(a.id) - Number(b.id) || rowText(a).localeCompare(rowText(b)))
 
 async function startLake(stack: AsyncDisposableStack) {
   const dir = stack.use(mkdtempDisposableSync(join(tmpdir(), 'odradek-iceberg-'))).path
@@ -115,7 +118,7 @@ async function compareInJava({ catalog, metadata }: Lake, name: string): Promise
     const rows = byId(await catalog.read(table))
     if (name === 'json') return { rows, schema: unordered(schemas.at(-1)) }
     // Apache's sink ends a file at each change of the schema, and ours plans one change for a whole delivery.
-    if (name === 'evolved') return { rows, schema: schemas.at(-1), specs }
+    if (name === 'evolved') return { rows, schema: { ...schemas.at(-1), 'schema-id': undefined }, specs }
     const files = (await catalog.files(table)).sort((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1))
     return { rows, schema: schemas.at(-1), specs, files }
   })
@@ -144,7 +147,12 @@ async function compareInPython({ catalog }: Lake): Promise<void> {
   for (const [at, scan] of scans.entries()) {
     const [ours, apache] = results
       .slice(2 * at, 2 * at + 2)
-      .map(({ types, rows }) => ({ scan, types, rows: byId(rows) }))
+      // Arrow has another string type for a column that a file lacks.
+      .map(({ types, rows }) => ({
+        scan,
+        types: JSON.parse(JSON.stringify(types).replaceAll('large_', '')),
+        rows: byId(rows)
+      }))
     assert.deepEqual(ours, apache)
     assert.notEqual(ours.rows.length, 0, JSON.stringify(scan))
   }

@@ -7,7 +7,7 @@ export {
 } from '@odradek/config/define'
 export * from './connector.ts'
 export { type RawHeader, type RecordConverter, ServiceError } from './converters/converter.ts'
-export { JsonConverter, toTicks } from './converters/json-converter.ts'
+export { JsonConverter, readField, toTicks, WrongType } from './converters/json-converter.ts'
 export {
   exactValue,
   isJsonObject,

@@ -4,7 +4,7 @@ import { setting } from '@odradek/config/define'
 import { Decimal } from '../data/decimal.ts'
 import { formatFloat, markAt, withoutMark } from '../data/floats.ts'
 import { hasRecursion, recursionError } from '../data/recursion.ts'
-import type { Schema, SchemaAndValue } from '../data/schema.ts'
+import type { Field, Schema, SchemaAndValue } from '../data/schema.ts'
 import { DATE, DataError, DECIMAL, TIME, TIMESTAMP } from '../data/schema.ts'
 import type { ConnectObject, ConnectValue } from '../data/value.ts'
 import { describeKind, isLong, isObject, objectFromEntries, toInteger } from '../data/value.ts'
@@ -43,6 +43,31 @@ const BITS = { INT8: 8, INT16: 16, INT32: 32, INT64: 64 } as const
 const NO_ENVELOPE =
   'JsonConverter with schemas.enable requires "schema" and "payload" fields and may not contain additional fields. ' +
   'If you are trying to deserialize plain JSON data, set schemas.enable=false in your converter configuration.'
+
+/** A value of JSON that has another type than its schema, or is too great for it. */
+export class WrongType extends DataError {
+  readonly #schema: Schema
+  readonly #path: string
+
+  constructor(schema: Schema, path = '') {
+    super(`${path === '' ? 'A JSON value' : `Field ${path}`} is no ${schema.type}, which its schema demands`)
+    this.#schema = schema
+    this.#path = path
+  }
+
+  within({ name }: Field): WrongType {
+    return new WrongType(this.#schema, this.#path === '' ? name : `${name}.${this.#path}`)
+  }
+}
+
+/** Puts the field's name into the error for a wrong type. */
+export function readField(field: Field, read: (field: Field) => ConnectValue): ConnectValue {
+  try {
+    return read(field)
+  } catch (error) {
+    throw error instanceof WrongType ? error.within(field) : error
+  }
+}
 
 export class JsonConverter implements Converter {
   readonly #hasEnvelope: boolean
@@ -226,8 +251,7 @@ export class JsonConverter implements Converter {
     }
     if (schema.name === DECIMAL) return readDecimal(schema, json)
     if (schema.name === DATE || schema.name === TIME || schema.name === TIMESTAMP) return readTemporal(schema, json)
-    if (this.#isExact && !hasType(json, schema))
-      throw new DataError(`A value is no ${schema.type}, which its schema demands`)
+    if (this.#isExact && !hasType(json, schema)) throw new WrongType(schema)
 
     switch (schema.type) {
       case 'BOOLEAN':
@@ -247,12 +271,8 @@ export class JsonConverter implements Converter {
       case 'STRUCT': {
         if (!isJsonObject(json))
           throw new DataError(`Structs should be encoded as JSON objects, but found ${nodeType(json)}`)
-        return objectFromEntries(
-          (schema.fields ?? []).map((field) => [
-            field.name,
-            this.#read(field.schema, own(json, field.name) ?? undefined)
-          ])
-        )
+        const read = ({ name, schema: inner }: Field) => this.#read(inner, own(json, name) ?? undefined)
+        return objectFromEntries((schema.fields ?? []).map((field) => [field.name, readField(field, read)]))
       }
       default:
         return toInteger(toWholeNumber(json), BITS[schema.type])

@@ -16,10 +16,12 @@ import {
   objectFromEntries,
   parseExactly,
   parseJson,
+  readField,
   type Schema,
   type SchemaType,
   type Settings,
   someSchema,
+  WrongType,
   withoutMark
 } from '@odradek/connect'
 import type { ResolvedSchema } from '@odradek/schema-registry'
@@ -365,18 +367,16 @@ class JsonValues {
       )
     }
     // Java reads a value of another type as 0, false or null.
-    if (fit(schema, json) === 0 && !(type === 'STRUCT' && isJsonObject(json)))
-      throw new DataError(`A JSON value is no ${type}, which its schema demands`)
+    if (fit(schema, json) === 0 && !(type === 'STRUCT' && isJsonObject(json))) throw new WrongType(schema)
     if (Array.isArray(json))
       return type === 'ARRAY'
         ? json.map(item)
         : new Map(json.map((entry) => [this.read(itemSchema(schema.keys), entry?.key), item(entry?.value)]))
     if (!isJsonObject(json)) return this.#leaves.readValue(schema, json)
     if (type === 'MAP') return objectFromEntries(Object.entries(json).map(([key, one]) => [key, item(one)]))
-    const declared = fields.map(({ name, schema: inner }): [string, ConnectValue] => [
-      name,
+    const read = ({ name, schema: inner }: Field) =>
       this.read(inner, Object.hasOwn(json, name) ? json[name] : undefined)
-    ])
+    const declared = fields.map((field): [string, ConnectValue] => [field.name, readField(field, read)])
     const struct = objectFromEntries(declared)
     if (!schema.isOpen) return struct
     const others = Object.keys(json).filter((name) => !Object.hasOwn(struct, name))
