@@ -26,7 +26,7 @@ import type { Partition } from '../replica/partition.ts'
 import { isRackAware } from '../replica/replica-selector.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 import type { PARKED, Parking } from '../request/parking.ts'
-import { lastOfEach, type Named } from '../request/repeated-partitions.ts'
+import { lastOfEachInOrder, type Named } from '../request/repeated-partitions.ts'
 
 type FetchRequestFetchTopic = FetchRequest['topics'][number]
 type FetchResponseFetchableTopicResponse = FetchResponse['responses'][number]
@@ -121,7 +121,7 @@ const named: Named<FetchRequestFetchTopic, FetchRequestFetchTopic['partitions'][
 function beginSession(broker: BrokerContext, request: FetchRequest, context: RequestContext): FetchScope {
   const usesTopicIds = context.apiVersion >= TOPIC_IDS_VERSION
   const partitions: FetchPartition[] = []
-  for (const { topic, topicId, partitions: wanted } of lastOfEach(request.topics, named)) {
+  for (const { topic, topicId, partitions: wanted } of lastOfEachInOrder(request.topics, named)) {
     // A topic that was deleted during the wait gets another error than an id that was never known.
     const name = usesTopicIds ? (context.parking?.imageBefore?.topicById(topicId)?.name ?? '') : topic
     for (const entry of wanted) {

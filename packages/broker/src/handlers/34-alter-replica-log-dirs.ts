@@ -47,7 +47,11 @@ async function startMove(broker: BrokerContext, { topic, partition, path }: Move
   if (isCordoned(broker.config, path)) return ErrorCode.INVALID_REPLICA_ASSIGNMENT
   if (directory.isOffline) return ErrorCode.KAFKA_STORAGE_ERROR
   const local = broker.replicas.get(topic, partition)
-  if (local === undefined) return missingTopicCode(broker, topic, partition)
+  if (local === undefined) {
+    // A reassignment may be about to bring the replica (KIP-113).
+    broker.logs.preferDirectory({ topic, partition }, path)
+    return missingTopicCode(broker, topic, partition)
+  }
   if (local.errorCode !== ErrorCode.NONE) return local.errorCode
   try {
     await broker.logs.move({ topic, partition }, path)

@@ -18,6 +18,28 @@ export function lastOfEach<T, P>(topics: readonly T[], named: Named<T, P>): read
   return topics
 }
 
+/** As `lastOfEach`, but the entries of one topic stay apart. A fetch is served in the order of its partitions (KIP-74). */
+export function lastOfEachInOrder<T, P>(topics: readonly T[], named: Named<T, P>): readonly T[] {
+  const distinct = lastOfEach(topics, named)
+  if (distinct === topics) return topics
+
+  const { topicName, topicPartitions, partitionIndex, withPartitions } = named
+  const byIndex = (topic: T) =>
+    new Map(topicPartitions(topic).map((partition) => [partitionIndex(partition), partition]))
+  const unplaced = new Map(distinct.map((topic) => [topicName(topic), byIndex(topic)]))
+
+  return topics.map((topic) => {
+    const entries = unplaced.get(topicName(topic))
+    const partitions: P[] = []
+    for (const index of topicPartitions(topic).map(partitionIndex)) {
+      const last = entries?.get(index)
+      if (last !== undefined) partitions.push(last)
+      entries?.delete(index)
+    }
+    return withPartitions(topic, partitions)
+  })
+}
+
 function merged<T, P>(topics: readonly T[], named: Named<T, P>): T[] {
   const { topicName, topicPartitions, partitionIndex, withPartitions } = named
   const byName = new Map<string, { topic: T; partitions: Map<number, P> }>()

@@ -74,6 +74,19 @@ describe('several log directories', () => {
     assert.deepEqual(await directoryOf(client, 'stays'), ['/data/a'])
   })
 
+  test('put a replica into the directory that was chosen before it came', async () => {
+    await using broker = await startBroker({ overrides })
+    const client = await broker.connect()
+    const names = ['first', 'second', 'third']
+    const dirs = [{ path: '/data/b', topics: names.map((name) => ({ name, partitions: [0] })) }]
+    await client.call(AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse, 2, { dirs })
+
+    for (const name of names) {
+      await createTopic(client, name)
+      assert.deepEqual(await directoryOf(client, name), ['/data/b'])
+    }
+  })
+
   test('exchange a log while it grows, and it is still there after a restart', async () => {
     const disk = createMemoryDisk()
     let target = ''

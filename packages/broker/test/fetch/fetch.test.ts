@@ -121,6 +121,22 @@ describe('Fetch', () => {
     )
   })
 
+  test('serves partitions in the order of the request, also when another topic stands between those of one', async () => {
+    await createTopic(client, 'clicks', { partitions: 2 })
+    await createTopic(client, 'between')
+    const wanted = ['clicks-0', 'between-0', 'clicks-1']
+    const topics = wanted.map((name) => ({
+      topic: name.slice(0, -2),
+      partitions: [{ partition: Number(name.at(-1)), fetchOffset: 0, partitionMaxBytes: 5000 }]
+    }))
+
+    const { responses } = await client.call(FetchRequest, FetchResponse, 12, { maxWaitMs: 0, minBytes: 1, topics })
+    const served = responses.flatMap(({ topic, partitions }) =>
+      partitions.map((each) => `${topic}-${each.partitionIndex}`)
+    )
+    assert.deepEqual(served, wanted)
+  })
+
   test('is empty at the end of the log, and out of range beyond the end or before the start', async () => {
     await createTopic(client, 'ends')
     await produce(client, 'ends', batchOf('a'))

@@ -2,7 +2,7 @@
 // checkpoints, retention, flushing, producer expiry, cleaning. The metadata log is in one of the directories, but its owner opens it
 // through `openMetadataLog`.
 
-import { atMost, OdradekError, type Uuid } from '@odradek/base'
+import { atMost, Lru, OdradekError, type Uuid } from '@odradek/base'
 import { systemErrorCode, type World } from '@odradek/world'
 import type { CleanerStats } from '../cleaner/cleaner.ts'
 import { readCheckedDirectories, removeSegmentNotes, writeCheckedDirectories } from '../damage/segment-notes.ts'
@@ -41,6 +41,9 @@ import { LogScheduler } from './log-scheduler.ts'
 import type { LogManagerSettings } from './log-settings.ts'
 import { defaultLogManagerSettings } from './log-settings.ts'
 import { type FindOwner, findLostRecords, type LostRecords } from './lost-records.ts'
+
+const PREFERRED_PATHS_MAX = 20_000
+const TOPIC_LENGTH_MAX = 249
 
 const LOGGER = 'kafka.log.LogManager'
 
@@ -112,6 +115,8 @@ export class LogManager {
   metadataDirectory: LogDirectory | undefined
   #metadataFolder: string | undefined
   readonly #moves: LogMoves
+  /** The paths that were chosen for logs before their creation, by name. */
+  readonly #preferredPaths = new Lru<string, string>(PREFERRED_PATHS_MAX)
   readonly #foundFutures: FoundFuture[] = []
   /** The settings of topics in the metadata; undefined for other topics, and for all of them until the metadata is loaded. */
   #knownConfigFor: (topic: string) => LogConfig | undefined = () => undefined
@@ -438,7 +443,7 @@ export class LogManager {
     await this.#leaving.get(name)
     const existing = this.#logsByName.get(name)
     if (existing !== undefined) return existing
-    const directory = this.#chooseDirectory(options.directory)
+    const directory = this.#chooseDirectory(options.directory ?? this.#takePreferredPath(name))
     let log: PartitionLog | undefined
     directory.logsInMaking++
     try {
@@ -477,6 +482,18 @@ export class LogManager {
     } finally {
       directory.logsInMaking--
     }
+  }
+
+  /** The log will be created in this directory, if that is usable then. */
+  preferDirectory({ topic, partition }: TopicPartition, path: string): void {
+    if (topic.length <= TOPIC_LENGTH_MAX) this.#preferredPaths.set(partitionName(topic, partition), path)
+  }
+
+  #takePreferredPath(name: string): string | undefined {
+    const path = this.#preferredPaths.get(name)
+    this.#preferredPaths.delete(name)
+    const isUsable = this.liveDirectories.some((directory) => directory.path === path && directory.isWritable)
+    return path !== undefined && isUsable && this.#options.isCordoned?.(path) !== true ? path : undefined
   }
 
   #chooseDirectory(path: string | undefined): LogDirectory {

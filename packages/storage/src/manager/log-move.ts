@@ -3,18 +3,18 @@
 
 import { assertDeletable } from '@odradek/base'
 import { ErrorCode, iterateBatches } from '@odradek/protocol'
-import { Slicer, Stopped } from '../cleaner/slicer.ts'
+import { Stopped } from '../cleaner/slicer.ts'
 import { writeLogStartOffsets } from '../directory/directory-files.ts'
 import { saveEpochs } from '../log/log-flush.ts'
 import { producerSnapshotAt } from '../log/log-tier.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { isOffsetTooFar } from '../log/roll-policy.ts'
+import type { MoveThrottle } from './move-throttle.ts'
 
 const READ_BYTES = 1024 * 1024
 
 export interface LogMoveOptions {
-  /** `replica.alter.log.dirs.io.max.bytes.per.second`. */
-  maxBytesPerSecond: () => number
+  readonly throttle: MoveThrottle
   /** Removes the old folder and gives its name to the new one. Called within a task of the log, while its writer pauses. */
   finish(log: PartitionLog, left: { directory: PartitionLog['directory']; path: string }): Promise<void>
   /** Removes the copy of a move that has failed. Does not reject. */
@@ -51,14 +51,10 @@ export class LogMove {
   async #run(): Promise<void> {
     const { log, future } = this
     const { world } = log.node
-    const slicer = new Slicer(world, {
-      maxBytesPerSecond: this.#options.maxBytesPerSecond,
-      isStopped: () => this.#isOver
-    })
+    const pause = world.scheduler.slices('log rewrites')
     try {
-      while (!(await this.#trySwap())) {
-        const bytes = await this.#copySome()
-        await (slicer.pause(bytes) ?? new Promise<void>((resolve) => world.timers.defer(resolve)))
+      while (!(await this.#step())) {
+        await (pause() ?? new Promise<void>((resolve) => world.timers.defer(resolve)))
       }
     } catch (error) {
       if (this.#isOver || error instanceof Stopped) return
@@ -71,6 +67,33 @@ export class LogMove {
       // The copy would keep a full disk full, and the next start would continue it beside the copy of a repeated request.
       await this.#options.discard()
     }
+  }
+
+  /** Waits for the throttle, or copies some records, or the last ones. Returns true when the log has moved. */
+  async #step(): Promise<boolean> {
+    const { throttle } = this.#options
+    if (this.#isOver) throw new Stopped()
+
+    const lastBytes = this.#bytesOfLastStep()
+    const expectedBytes = lastBytes ?? Math.min(READ_BYTES, this.log.sizeInBytes)
+    const wait = throttle.admit(expectedBytes)
+    if (wait !== undefined) return await wait.then(() => false)
+
+    if (lastBytes !== undefined && (await this.#trySwap())) return true
+    throttle.charge((await this.#copySome()) - expectedBytes)
+    return false
+  }
+
+  /** The bytes that the copy lacks, if they are in memory and the throttle allows them in one step. */
+  #bytesOfLastStep(): number | undefined {
+    const { log, future } = this
+    if (!this.#canCatchUp()) return undefined
+    if (future.logEndOffset === log.logEndOffset) return 0
+
+    const bytesMax = Math.max(READ_BYTES, this.#options.throttle.bytesPerSecond())
+    const { sizeInBytes, nextOffset, release } = log.tail.collect(future.logEndOffset, bytesMax, log.logEndOffset, true)
+    release()
+    return nextOffset >= log.logEndOffset ? sizeInBytes : undefined
   }
 
   /** Copies up to a MiB; resolves when it is in the file of the copy. */

@@ -12,6 +12,7 @@ import { removeInPlace, renameAway } from './log-folders.ts'
 import { openLog } from './log-loader.ts'
 import { LogMove } from './log-move.ts'
 import type { LogScheduler } from './log-scheduler.ts'
+import { MoveThrottle } from './move-throttle.ts'
 
 /** In a complete copy whose original is removed without a rename. It has the topic id and the end offset. */
 const MOVED_FILE = 'odradek-moved'
@@ -19,7 +20,7 @@ const MOVED_FILE = 'odradek-moved'
 export class LogMoves {
   readonly #node: StorageNode
   readonly #scheduler: LogScheduler
-  readonly #maxBytesPerSecond: () => number
+  readonly #throttle: MoveThrottle
   readonly #moves = new Map<string, LogMove>()
   /** By log. Requests of two connections would otherwise make two copies, or remove one copy twice. */
   readonly #changes = new SerialQueue()
@@ -27,7 +28,7 @@ export class LogMoves {
   constructor(node: StorageNode, scheduler: LogScheduler, maxBytesPerSecond: () => number) {
     this.#node = node
     this.#scheduler = scheduler
-    this.#maxBytesPerSecond = maxBytesPerSecond
+    this.#throttle = new MoveThrottle(node.world, maxBytesPerSecond)
   }
 
   /** The future logs of the running moves. */
@@ -104,7 +105,7 @@ export class LogMoves {
       throw error
     }
     const move = new LogMove(log, future, {
-      maxBytesPerSecond: this.#maxBytesPerSecond,
+      throttle: this.#throttle,
       finish: (moved, left) => this.#finish(moved, left),
       discard: () => this.#discard(future)
     })

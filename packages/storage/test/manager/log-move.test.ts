@@ -98,6 +98,34 @@ test('a move back to the current directory cancels the move and deletes the copy
   await manager.shutdown({ clean: true })
 })
 
+test('moves share one throttle, which also holds for records that are still in memory', async () => {
+  const world = memoryWorld()
+  const manager = await openTwo(world)
+  const large = logConfig({ fileDeleteDelayMs: 0 })
+  const logs: PartitionLog[] = []
+  for (const partition of [0, 1, 2]) {
+    const log = await manager.create({ topic: 'topic', partition }, { topicId: TOPIC_ID, config: large, directory: A })
+    for (let count = 0; count < 4; count++) append(log, batchOf(['x'.repeat(500_000)]))
+    await settle(log)
+    logs.push(log)
+  }
+
+  manager.settings.moveMaxBytesPerSecond = 1
+  for (const { topicPartition } of logs) await manager.move(topicPartition, B)
+  for (let turn = 0; turn < 200; turn++) await new Promise(setImmediate)
+  const copiedBytes = manager.futures().reduce((sum, { sizeInBytes }) => sum + sizeInBytes, 0)
+  assert.equal(manager.futures().length, 3, 'no move has ended')
+  assert.ok(copiedBytes <= 1 << 20, `only the first step is made, not ${copiedBytes} bytes`)
+
+  manager.settings.moveMaxBytesPerSecond = Number.MAX_VALUE
+  for (const { topicPartition } of logs) await manager.whenMoved(topicPartition)
+  assert.deepEqual(
+    logs.map(({ directory }) => directory.path),
+    [B, B, B]
+  )
+  await manager.shutdown({ clean: true })
+})
+
 test('a log whose start offset moved is copied from there', async () => {
   const manager = await openTwo(memoryWorld())
   const log = await createLog(manager, config)
