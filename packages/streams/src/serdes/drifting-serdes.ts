@@ -4,14 +4,8 @@ import type { Serde } from '@odradek/client'
 import { isSameValue } from '@odradek/client/world'
 import { isExactForm, readExact, writeExact } from './stored-json.ts'
 
-/** A serde can only be run, not inspected. Its first values are read back, and later a sample, which keeps it cheap. */
-const FIRST_CHECKS = 1000
-const SAMPLE_INTERVAL = 64
-
+/** Every value is read back, because a serde can only be run, not inspected, and may transform only rare values. */
 export function withoutDrift(serde: Serde<unknown>, write: (value: unknown, topic: string) => Buffer): Serde<unknown> {
-  let count = 0
-  let hasDrifted = false
-
   /** False for a serde that only normalizes, as by rounding, and for one that adds a time or a random id. */
   function drifts(value: unknown, bytes: Buffer, topic: string): boolean {
     const read = (written: Buffer) => serde.deserialize(Buffer.from(written), topic)
@@ -32,9 +26,7 @@ export function withoutDrift(serde: Serde<unknown>, write: (value: unknown, topi
       const bytes = write(value, topic)
       if (isExactForm(bytes)) return writeExact(value, topic, { refusesClasses: true })
 
-      const isChecked = hasDrifted || ++count <= FIRST_CHECKS || count % SAMPLE_INTERVAL === 0
-      if (!isChecked || !drifts(value, bytes, topic)) return bytes
-      hasDrifted = true
+      if (!drifts(value, bytes, topic)) return bytes
 
       // Other bytes may be encrypted, which the exact form would undo.
       const isReadable = [value, JSON.stringify(value)].includes(bytes.toString())

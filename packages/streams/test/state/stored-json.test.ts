@@ -158,6 +158,18 @@ test("a program's own serde transforms once, or is refused where its bytes may b
   assert.throws(() => sumWith(encoded), /changes a value each time that it is written and read/)
 })
 
+test('a serde that transforms only rare values does so once', () => {
+  const unescaping: Serde<string> = {
+    serialize: (text) => text,
+    deserialize: (bytes) => decodeURIComponent(`${bytes}`)
+  }
+  const stored = resolveSerde(unescaping, {}, 'value')
+
+  const texts = [...Array.from({ length: 1100 }, (_, at) => `page-${at}`), 'page-%2541']
+  const read = texts.map((text) => stored.deserialize(toBytes(stored, text, 't'), 't'))
+  assert.equal(read.at(-1), texts.at(-1))
+})
+
 test('a serde that rounds or stamps its values keeps its bytes', () => {
   let stamps = 0
   const rounding: Serde<number> = { serialize: (value) => value.toFixed(1), deserialize: (bytes) => Number(bytes) }
