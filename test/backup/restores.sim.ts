@@ -556,6 +556,33 @@ scenario(
   }
 )
 
+scenario("a queue's topics come with the jobs that were set aside", { settings: WITH_SHARES }, async (site) => {
+  const ops = [{ name: 'share.partition.max.record.locks', value: '100' }]
+  await site.admin.incrementalAlterConfigs([{ type: 'GROUP', name: 'mails.jobs', ops }])
+  const queue = site.kafka.queue<number>('mails', { partitions: 1 })
+  await queue.addMany(Array.from({ length: 80 }, (_, value) => ({ value })))
+
+  const working = queue.work(() => Promise.reject(new Error('no database')), { backoff: { initialMs: 60_000 } })
+  while (!(await site.admin.listTopics()).has('mails.jobs.set-aside')) await site.sleep(1000)
+  await site.sleep(3000)
+  await Promise.all([queue.close(), working])
+
+  const topics = ['mails.jobs', 'mails.jobs.failed']
+  await site.backUp({ topics })
+  await site.admin.deleteTopics(topics)
+  await assert.rejects(site.restore({ topics }), /mails.jobs.set-aside/)
+  await assert.rejects(site.restore({ topics, skipsExisting: true }), /would lack the jobs that were set aside/)
+  await site.admin.deleteTopics(['mails.jobs.set-aside'])
+  await site.restore({ topics })
+
+  await using restored = site.kafka.queue<number>('mails')
+  assert.equal((await restored.counts()).waiting, 80)
+  const run = new Set<number>()
+  void restored.work(({ value }) => run.add(value), { concurrency: 20 })
+  await site.sleep(10_000)
+  assert.equal(run.size, 80)
+})
+
 const OPEN = { settings: WITHOUT_SUPER_USER }
 
 scenario('saved ACLs that would stop the restore are refused before anything is written', {}, async (site) => {

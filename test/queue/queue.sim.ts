@@ -18,9 +18,9 @@ const SMALL = {
   'share.coordinator.state.topic.num.partitions': 1
 }
 
-function scenario(name: string, body: (scene: Scene) => Promise<void>, config = {}): void {
+function scenario(name: string, body: (scene: Scene) => Promise<void>, config = {}, brokers = 1): void {
   test(name, () =>
-    simulateKafka({ brokers: 1, config: { ...SMALL, ...config } }, async (cluster) => {
+    simulateKafka({ brokers, config: { ...SMALL, ...config } }, async (cluster) => {
       const { sleep, now, brokers } = cluster
       const warnings: string[] = []
       const connect = () => cluster.kafka({ logger: { warn: (text: string) => warnings.push(text) } })
@@ -273,6 +273,9 @@ scenario(
     await sleep(35_000)
     assert.match(warnings.join(), /stay on the disk.*Delete on the topic mail.jobs/)
 
+    await assert.rejects(queue.counts(), /Read on the topic mail.jobs.set-aside$/)
+    await assert.rejects(queue.listWaiting(), /Read on the topic mail.jobs.set-aside$/)
+    await grant('READ', 'TOPIC', 'mail.jobs.set-aside')
     await assert.rejects(queue.counts(), /Read on the topic mail.jobs.failed$/)
     await grant('READ', 'TOPIC', 'mail.jobs.failed')
     await assert.rejects(queue.retryFailed('all'), /Write on the transactional id mail.jobs$/)
@@ -345,4 +348,78 @@ scenario('jobs that wait for a retry hold up no others, and are counted', async 
   await sleep(30_000)
   assert.deepEqual(done.sort(), values)
   assert.deepEqual(await queue.counts(), EMPTY)
+})
+
+/** Starts a worker that fails `count` new jobs again and again, and waits until it has set them aside. */
+async function setAside({ kafka, connect, queue, sleep }: Scene, count = 80) {
+  await queue.setUp()
+  const ops = [{ name: 'share.partition.max.record.locks', value: '100' }]
+  await kafka.admin().incrementalAlterConfigs([{ type: 'GROUP', name: 'mail.jobs', ops }])
+  await queue.addMany(Array.from({ length: count }, (_, at) => ({ value: `old-${at}` })))
+
+  const worker = connect()
+  const runs: unknown[] = []
+  const fail = ({ value }: { value: unknown }) => runs.push(value) && Promise.reject(new Error('no database'))
+  void worker.queue('mail').work(fail, { attempts: 100, backoff: { initialMs: 10_000, maxMs: 10_000 } })
+  await sleep(8000)
+  return { worker, runs }
+}
+
+scenario('a queue that is deleted and created again has none of the jobs that were set aside', async (scene) => {
+  const { kafka, queue, sleep } = scene
+  const { worker } = await setAside(scene)
+  await worker.close()
+  await kafka.admin().deleteTopics(['mail.jobs', 'mail.jobs.failed'])
+  await sleep(6000)
+
+  await queue.add('new')
+  assert.deepEqual(await queue.counts(), { ...EMPTY, waiting: 1 })
+  const done = collect(queue)
+  await sleep(15_000)
+  assert.deepEqual(done, ['new'])
+})
+
+scenario('a running worker gives up the jobs of a deleted topic that it has set aside', async (scene) => {
+  const { kafka, queue, sleep } = scene
+  const { runs } = await setAside(scene)
+  await kafka.admin().deleteTopics(['mail.jobs'])
+  await queue.setUp()
+  await sleep(15_000)
+
+  runs.length = 0
+  await sleep(15_000)
+  assert.deepEqual(runs, [])
+})
+
+scenario('jobs that are set aside are counted without their group, and listed by their age', async (scene) => {
+  const { kafka, queue, sleep } = scene
+  const { worker } = await setAside(scene)
+  await worker.close()
+  await queue.trim()
+  await kafka.admin().deleteShareGroups(['mail.jobs'])
+  assert.deepEqual(await queue.counts(), { ...EMPTY, waiting: 80 })
+
+  // A job that was added later can have an earlier timestamp.
+  await kafka.producer().send('mail.jobs', { value: '"oldest"', timestamp: 1 })
+  await sleep(6000)
+  await (await setAside(scene)).worker.close()
+  assert.equal((await queue.listWaiting({ limit: 1 }))[0].value, 'oldest')
+})
+
+scenario(
+  'jobs that are set aside have as many replicas as the queue',
+  async (scene) => {
+    await setAside({ ...scene, queue: scene.kafka.queue('mail', { replicationFactor: 3 }) })
+    const [{ partitions }] = (await scene.kafka.admin().describeTopics(['mail.jobs.set-aside'])).values()
+    assert.equal(partitions[0].replicas.length, 3)
+  },
+  { 'default.replication.factor': 1 },
+  3
+)
+
+scenario('a queue with the longest name can be counted', async ({ kafka }) => {
+  const queue = kafka.queue('q'.repeat(234))
+  await queue.add('a')
+  assert.deepEqual(await queue.counts(), { ...EMPTY, waiting: 1 })
+  assert.throws(() => kafka.queue('q'.repeat(235)), /1 to 234/)
 })

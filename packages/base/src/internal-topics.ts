@@ -19,6 +19,11 @@ export function holdsBrokerState(name: string): boolean {
 
 export const SCHEMAS_TOPIC = '_schemas'
 
+/** The topic where the workers of share groups keep unfinished jobs of `topic` that the broker counts as finished. */
+export function setAsideTopic(topic: string): string {
+  return `${topic}.set-aside`
+}
+
 /**
  * The retention.ms with which the built-in registry marks the topic that it creates. Any Kafka accepts it, and compaction
  * ignores it. An ordinary topic may well have the largest safe integer, so other names have a number that nobody chooses.

@@ -5,6 +5,7 @@ import {
   OdradekError,
   SCHEMAS_TOPIC,
   SHARE_STATE_TOPIC,
+  setAsideTopic,
   ZERO_UUID
 } from '@odradek/base'
 import { KafkaError, type TopicDescription } from '@odradek/client'
@@ -40,7 +41,9 @@ export function matchesPattern(name: string, pattern: string): boolean {
 
 export function whyUnwanted(name: string, { topics, excluded = [] }: TopicChoice): LeftOutTopic['reason'] | undefined {
   if (excluded.some((pattern) => matchesPattern(name, pattern))) return 'excluded'
-  return topics === undefined || topics.includes(name) || name === SCHEMAS_TOPIC ? undefined : 'notSelected'
+
+  const isSelected = topics?.some((topic) => name === topic || name === setAsideTopic(topic)) ?? true
+  return isSelected || name === SCHEMAS_TOPIC ? undefined : 'notSelected'
 }
 
 export async function findTopics(job: Job, choice: TopicChoice): Promise<FoundTopics> {

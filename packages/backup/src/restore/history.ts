@@ -2,7 +2,7 @@
 //
 // A backup that lacks a topic shows that the topic was deleted only if the backup has seen the whole cluster, and does
 // not name the topic as left out. Otherwise the search goes on in the older backups.
-import { errorText, OdradekError } from '@odradek/base'
+import { errorText, OdradekError, setAsideTopic } from '@odradek/base'
 import type { ListedBackup } from '../archive/archive.ts'
 import { COORDINATOR_TOPICS, type LeftOutTopic, type Manifest, type SavedTopic } from '../archive/manifest.ts'
 import { hasCode } from '../steps.ts'
@@ -33,6 +33,7 @@ export class History {
   readonly #seen = new Set<string>()
   /** Older backups may have topics of the cluster that the newer ones do not name. */
   #seeksAll: boolean
+  readonly #isOfNamed: boolean
 
   /** Reads the manifests from the newest on, as far as needed. */
   static async read({ archive, gaps, options }: Planning, backups: readonly ListedBackup[]): Promise<History> {
@@ -65,6 +66,7 @@ export class History {
 
   private constructor(names: readonly string[] | undefined) {
     this.#seeksAll = names === undefined
+    this.#isOfNamed = names !== undefined
     for (const name of names ?? []) this.#sought.set(name, undefined)
   }
 
@@ -85,6 +87,14 @@ export class History {
 
   #addEarlier(manifest: Manifest): void {
     this.previous ??= manifest
+
+    // A topic's jobs that were set aside come from the same backup.
+    const names = new Set(manifest.topics.map(({ name }) => name))
+    for (const name of names) {
+      const aside = setAsideTopic(name)
+      const isWanted = this.#isOfNamed && this.#sought.has(name) && names.has(aside)
+      if (isWanted && !this.#seen.has(aside) && !this.#sought.has(aside)) this.#sought.set(aside, undefined)
+    }
 
     for (const topic of manifest.topics.filter(isOfUsers)) {
       const { name, topicId } = topic

@@ -1,5 +1,5 @@
 // Decides all that a restore will write, and makes every check. It changes nothing, so it is the whole of a dry run.
-import { OdradekError } from '@odradek/base'
+import { OdradekError, setAsideTopic } from '@odradek/base'
 import type { Job } from '../job.ts'
 import { checkBrokersRestore } from '../leaders.ts'
 import { Brokers } from './brokers.ts'
@@ -95,6 +95,13 @@ function leaveOutTaken(
   reporter.warn(`These topics exist and stay as they are: ${names(taken).join(', ')}.`)
   for (const { name } of taken.filter(({ mark }) => mark !== undefined)) {
     gaps.add(`${name} is of another, unfinished restore. Finish that one, or delete the topic.`)
+  }
+
+  // Workers take the jobs in an older topic for those of a deleted one.
+  const takenNames = new Set(names(taken))
+  for (const { name } of free.map(({ topic }) => topic)) {
+    const aside = setAsideTopic(name)
+    if (takenNames.has(aside)) gaps.add(`${name} would lack the jobs that were set aside. Delete ${aside} first.`)
   }
   return free
 }

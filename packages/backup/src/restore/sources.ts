@@ -1,6 +1,6 @@
 // Chooses the topics of a restore, the backup that each comes from, and the partitions that it had at the time.
 
-import { GROUP_METADATA_TOPIC, OdradekError } from '@odradek/base'
+import { GROUP_METADATA_TOPIC, OdradekError, setAsideTopic } from '@odradek/base'
 import { decodeRecords } from '@odradek/protocol'
 import type { ListedBackup } from '../archive/archive.ts'
 import { type Manifest, type SavedLog, type SavedTopic, savedLogs } from '../archive/manifest.ts'
@@ -43,6 +43,7 @@ export async function chooseSources(
     const source = skippedTopics.includes(name) ? undefined : await chooseSource(planning, history, name)
     if (source !== undefined) sources.push(source)
   }
+  if (topics !== undefined) sources.push(...(await chooseSetAside(planning, history, sources)))
 
   if (topics === undefined) reportPruned(planning, history, backups)
   if (topics === undefined) reportLeftOut(planning, base, sources)
@@ -53,6 +54,23 @@ export async function chooseSources(
 /** The same topic in the backup before the wanted time. */
 export function earlierTopic({ topic, earlier }: Source): SavedTopic | undefined {
   return earlier?.topics.find(({ topicId }) => topicId === topic.topicId)
+}
+
+/** The topics with the jobs that were set aside from the named ones. The groups' positions count those as finished. */
+async function chooseSetAside(planning: Planning, history: History, named: readonly Source[]): Promise<Source[]> {
+  const { topics = [], skippedTopics = [], newName } = planning.options
+  if (newName !== undefined) return []
+
+  const sources: Source[] = []
+  for (const { topic, manifest } of named) {
+    const name = setAsideTopic(topic.name)
+    const isSaved = manifest.topics.some((saved) => saved.name === name)
+    if (!isSaved || topics.includes(name) || skippedTopics.includes(name)) continue
+
+    const source = await chooseSource(planning, history, name)
+    if (source !== undefined) sources.push(source)
+  }
+  return sources
 }
 
 async function chooseSource(planning: Planning, history: History, name: string): Promise<Source | undefined> {

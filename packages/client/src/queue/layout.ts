@@ -16,14 +16,14 @@ export interface QueueLayout {
 
 const JOBS_SUFFIX = '.jobs'
 const FAILED_SUFFIX = '.jobs.failed'
-/** With the longer suffix, this is the longest name of a topic. */
-const NAME = /^[a-zA-Z0-9._-]{1,237}$/
+/** With the suffix `.jobs.set-aside`, this is the longest name of a topic. */
+const NAME = /^[a-zA-Z0-9._-]{1,234}$/
 
 /** The topics and the group of a queue. Throws INVALID_CONFIG for a name that no queue can have. */
 export function queueLayout(name: string): QueueLayout {
   if (typeof name !== 'string' || !NAME.test(name)) {
     throw invalidConfig(
-      `The name of a queue has 1 to 237 of the characters a-z, A-Z, 0-9, '.', '_' and '-', and cannot be ${quoted(name)}`
+      `The name of a queue has 1 to 234 of the characters a-z, A-Z, 0-9, '.', '_' and '-', and cannot be ${quoted(name)}`
     )
   }
 

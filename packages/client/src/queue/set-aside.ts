@@ -1,12 +1,13 @@
 // The unfinished jobs that workers have set aside. The broker counts their records as finished.
+import { ErrorCode } from '@odradek/protocol'
 import type { UnfinishedRecord } from '../admin/backlog.ts'
 import { AsideLog } from '../share/worker/aside-log.ts'
-import { needing, type QueueContext } from './context.ts'
+import { lacksRight, needing, type QueueContext } from './context.ts'
 
 interface AsideJobs {
   readonly waiting: number
   readonly acquired: number
-  /** Up to `limit` of them. */
+  /** The oldest `limit` of them. */
   readonly records: readonly UnfinishedRecord[]
 }
 
@@ -16,8 +17,12 @@ export async function readAsideJobs(context: QueueContext, limit: number, signal
   const log = new AsideLog({ cluster, jobsTopic, groupId, createReader: (options) => clients.consumer(options) })
 
   try {
-    await needing(context, `Read on the topic ${log.topic}`, log.catchUp(signal))
-    const ids = [...log.entries.keys()]
+    const right = `Read on the topic ${log.topic}`
+    await needing(context, right, log.catchUp(signal))
+    if (log.isHidden) throw lacksRight(context, ErrorCode.TOPIC_AUTHORIZATION_FAILED, right)
+
+    const byAge = [...log.entries].sort(([, a], [, b]) => a.timestamp - b.timestamp)
+    const ids = byAge.map(([id]) => id).filter((id) => !log.isObsolete(id))
     const orphans = await log.findOrphans(ids, signal)
 
     const jobs = await log.read(ids.slice(0, limit), signal)

@@ -2,10 +2,12 @@
 //
 // The newest record of a key is a whole job, with the member that owns it. A tombstone says that the job is finished.
 // Only offsets and owners are held in memory, so the jobs themselves take a second pass.
+//
+// A job ends with its topic. A restore also gives that a new id, but replaces this topic too, and so the two differ.
+import { setAsideTopic } from '@odradek/base'
 import { ErrorCode, type RecordHeader, type TimestampType } from '@odradek/protocol'
-import { describeConfigs } from '../../admin/configs.ts'
 import { describeShareGroups } from '../../admin/share-groups.ts'
-import { createTopics, describeTopics } from '../../admin/topics.ts'
+import { describeTopics } from '../../admin/topics.ts'
 import type { Consumer } from '../../consumer/consumer.ts'
 import type { ConsumerOptions } from '../../consumer/options.ts'
 import type { ConsumerRecord } from '../../consumer/record.ts'
@@ -13,6 +15,7 @@ import { illegalState, toKafkaError } from '../../errors.ts'
 import type { DeadLetter } from '../../failures/copies.ts'
 import type { Cluster } from '../../network/cluster.ts'
 import type { CallOptions } from '../../types.ts'
+import { createCompanion, readSetting } from './companion-topic.ts'
 
 /** Where the job's record was, and who has the job. */
 export interface AsideState {
@@ -20,6 +23,8 @@ export interface AsideState {
   readonly owner: string
   readonly deliveryCount: number
   readonly topicId: string
+  /** The id of the topic that the job was first set aside in. */
+  readonly asideTopicId: string | undefined
   readonly partition: number
   readonly offset: number
   readonly timestamp: number
@@ -43,51 +48,57 @@ export interface AsideLogOptions {
   readonly createReader: (options: ConsumerOptions) => Consumer
 }
 
+interface Entry extends Pick<AsideState, 'owner' | 'timestamp' | 'topicId' | 'asideTopicId'> {
+  /** The offset of the job's newest record. */
+  readonly offset: number
+}
+
 const STATE_HEADER = 'aside.state'
 const KEY_HEADER = 'aside.key'
 const POLL_MS = 100
 const SETTINGS = { 'cleanup.policy': 'compact', 'segment.ms': '3600000', 'segment.bytes': String(128 * 2 ** 20) }
 /** The room that a job needs for its key and state. */
 const STATE_BYTES = 16 * 1024
-const NOT_VISIBLE: readonly number[] = [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.TOPIC_AUTHORIZATION_FAILED]
 
 export class AsideLog {
   readonly topic: string
-  /** The group's unfinished jobs by id, as of the last `catchUp`. The offset is that of the newest record. */
-  readonly entries = new Map<string, { readonly offset: number; readonly owner: string }>()
+  /** The group's unfinished jobs by id, as of the last `catchUp`. */
+  readonly entries = new Map<string, Entry>()
+  /** True once ACLs have kept this client from knowing whether the topic exists. */
+  isHidden = false
   readonly #options: AsideLogOptions
   #topicId: string | undefined
+  #jobsTopicId: string | undefined
   #position = 0
   #reader: Consumer | undefined
 
   constructor(options: AsideLogOptions) {
-    this.topic = `${options.jobsTopic}.set-aside`
+    this.topic = setAsideTopic(options.jobsTopic)
     this.#options = options
   }
 
-  /** Creates the topic. Rejects if it could lose a job, or if this client could not take one out of it. */
-  async prepare(options: CallOptions): Promise<void> {
+  /** Creates the topic, and resolves to its id. Rejects if it could lose a job, or if this client could not read it. */
+  async prepare(options: CallOptions): Promise<string | undefined> {
     const { cluster, jobsTopic } = this.#options
-    const readSetting = async (topic: string, name: string) => {
-      const described = await describeConfigs(cluster, [{ type: 'TOPIC', name: topic }], options)
-      return [...described.values()][0].entries.get(name)?.value
-    }
+    const readValue = async (topic: string, name: string) => (await readSetting(cluster, topic, name, options))?.value
 
-    if ((await this.#findTopic(options)) === undefined) {
-      const jobBytes = Number(await readSetting(jobsTopic, 'max.message.bytes').catch(() => undefined))
+    if ((await this.#findTopic(this.topic, options)) === undefined) {
+      const jobBytes = Number(await readValue(jobsTopic, 'max.message.bytes').catch(() => undefined))
       const size = jobBytes < 2 ** 30 ? { 'max.message.bytes': String(jobBytes + STATE_BYTES) } : undefined
-      const topic = { name: this.topic, numPartitions: 1, configs: { ...SETTINGS, ...size } }
-      await createTopics(cluster, [topic], { ...options, ifNotExists: true })
+      const topic = { name: this.topic, jobsTopic, numPartitions: 1, configs: { ...SETTINGS, ...size } }
+      await createCompanion(cluster, topic, options)
     }
 
-    const isCompacted = (await readSetting(this.topic, 'cleanup.policy')) === 'compact'
-    const isReadable = (await this.#findTopic(options))?.authorizedOperations?.includes('READ') !== false
+    const isCompacted = (await readValue(this.topic, 'cleanup.policy')) === 'compact'
+    const described = await this.#findTopic(this.topic, options)
+    const isReadable = described?.authorizedOperations?.includes('READ') !== false
     if (!isCompacted || !isReadable) throw illegalState(`${this.topic} needs cleanup.policy=compact and the right Read`)
+    return described?.topicId
   }
 
   /** Reads what is new. `onJob` gets each record of the group, with undefined for a tombstone. */
   async catchUp(signal: AbortSignal, onJob?: (id: string, job: AsideJob | undefined) => void): Promise<void> {
-    const topicId = (await this.#findTopic({ signal }))?.topicId
+    const topicId = (await this.#findTopic(this.topic, { signal }))?.topicId
     if (topicId !== this.#topicId) {
       this.#topicId = topicId
       this.#position = 0
@@ -103,9 +114,18 @@ export class AsideLog {
 
       const job = decode(id, record)
       if (job === undefined) this.entries.delete(id)
-      else this.entries.set(id, { offset: record.offset, owner: job.state.owner })
+      else this.entries.set(id, { ...job.state, offset: record.offset })
       onJob?.(id, job)
     }
+
+    // This comes last, so that the id is not older than any entry.
+    if (this.entries.size > 0) this.#jobsTopicId = (await this.#findTopic(this.#options.jobsTopic, { signal }))?.topicId
+  }
+
+  /** True for an entry whose topic was deleted. Its record stays, because a broker's list of topics may be outdated. */
+  isObsolete(id: string): boolean {
+    const entry = this.entries.get(id)
+    return entry !== undefined && entry.asideTopicId === this.#topicId && entry.topicId !== this.#jobsTopicId
   }
 
   /**
@@ -117,7 +137,10 @@ export class AsideLog {
     const orphans = new Map<string, number>()
     if (ids.length === 0) return orphans
 
-    const [{ members }] = (await describeShareGroups(cluster, [groupId], { signal })).values()
+    const members = await describeShareGroups(cluster, [groupId], { signal }).then(
+      (groups) => [...groups.values()][0].members,
+      (error) => (toKafkaError(error).errorCode === ErrorCode.GROUP_ID_NOT_FOUND ? [] : Promise.reject(error))
+    )
     const living = new Set(members.map(({ consumerId }) => consumerId).filter((id) => id !== self))
     for (const id of ids) {
       const entry = this.entries.get(id)
@@ -163,12 +186,15 @@ export class AsideLog {
     return key.slice(0, slash) === this.#options.groupId ? key.slice(slash + 1) : undefined
   }
 
-  async #findTopic(options: CallOptions) {
+  async #findTopic(name: string, options: CallOptions) {
     try {
       const describing = { ...options, includeAuthorizedOperations: true }
-      return [...(await describeTopics(this.#options.cluster, [this.topic], describing)).values()][0]
+      return [...(await describeTopics(this.#options.cluster, [name], describing)).values()][0]
     } catch (error) {
-      if (NOT_VISIBLE.includes(toKafkaError(error).errorCode)) return undefined
+      const { errorCode } = toKafkaError(error)
+      const isHidden = errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED && name === this.topic
+      this.isHidden ||= isHidden
+      if (isHidden || errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return undefined
       throw error
     }
   }

@@ -55,7 +55,7 @@ const WRITE_PAUSE_MS = 1000
 export class Aside {
   readonly #options: AsideOptions
   readonly #logs = new Map<string, AsideLog>()
-  readonly #preparing = new Map<AsideLog, Promise<void>>()
+  readonly #preparing = new Map<AsideLog, Promise<string | undefined>>()
   /** The jobs of this worker by id, until their last record is written. A move in progress has no lock yet. */
   readonly #held = new Map<string, AsideLock | undefined>()
   readonly #writes = new Set<Promise<void>>()
@@ -92,11 +92,11 @@ export class Aside {
     const { topic, topicId } = partition.location
     const { offset, timestamp, timestampType, leaderEpoch = -1, rawKey: key, rawValue: value, headers } = record
     const origin = { topicId, partition: record.partition, offset, timestamp, timestampType, leaderEpoch }
-    const state = { owner: this.#options.memberId, deliveryCount, ...origin }
-    const job = { id: `${this.#idPrefix}-${this.#moveCount++}`, state, key, value, headers }
 
     const log = this.#log(topic)
-    await this.#prepare(log)
+    const asideTopicId = await this.#prepare(log)
+    const state = { owner: this.#options.memberId, deliveryCount, asideTopicId, ...origin }
+    const job = { id: `${this.#idPrefix}-${this.#moveCount++}`, state, key, value, headers }
 
     this.#held.set(job.id, undefined)
     try {
@@ -164,11 +164,22 @@ export class Aside {
     for (const topic of topics()) {
       const log = this.#log(topic)
       await log.catchUp(signal)
-      const ids = [...log.entries.keys()].filter((id) => !this.#held.has(id))
+      this.#dropObsolete(log)
+
+      const ids = [...log.entries.keys()].filter((id) => !this.#held.has(id) && !log.isObsolete(id))
       const offsets = await log.findOrphans(ids, signal, memberId)
       if (offsets.size > 0) found.push({ topic, offsets })
     }
     this.#orphans = found
+  }
+
+  /** Ends the locks of jobs whose topic was deleted, as a broker does. */
+  #dropObsolete(log: AsideLog): void {
+    for (const [id, lock] of this.#held) {
+      if (lock === undefined || !log.isObsolete(id)) continue
+      lock.dropLocks()
+      this.#held.delete(id)
+    }
   }
 
   async #claim({ topic, offsets }: Orphans, room: number, signal: AbortSignal): Promise<void> {
@@ -265,7 +276,7 @@ export class Aside {
   }
 
   /** Moves that begin together share one check. Later ones check again, because somebody may delete the topic. */
-  #prepare(log: AsideLog): Promise<void> {
+  #prepare(log: AsideLog): Promise<string | undefined> {
     let preparing = this.#preparing.get(log)
     if (preparing === undefined) {
       preparing = log.prepare({ signal: this.#closing.signal }).finally(() => this.#preparing.delete(log))

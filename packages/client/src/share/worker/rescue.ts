@@ -1,9 +1,9 @@
 // Keeps the jobs that have no delivery left: those that arrive after their last run, and those that an ending worker
 // cannot give back. They go to the dead letter topic, or without one to `TOPIC.unfinished`.
-import { createTopics } from '../../admin/topics.ts'
 import { describeRecord, type FailedAttempt, type Failures } from '../../failures/failures.ts'
 import type { Cluster } from '../../network/cluster.ts'
 import { unlessAborted } from '../../network/retry.ts'
+import { createCompanion } from './companion-topic.ts'
 import { type Job, LOGGER } from './job.ts'
 
 interface RescueOptions {
@@ -26,7 +26,7 @@ export class Rescue {
     const topic = deadLetterTopic ?? `${job.record.topic}.unfinished`
 
     try {
-      if (deadLetterTopic === undefined) await unlessAborted(this.#create(topic), signal)
+      if (deadLetterTopic === undefined) await unlessAborted(this.#create(topic, job.record.topic), signal)
       await unlessAborted(failures.sendDeadLetter(topic, lastFailure(job)), signal)
       return true
     } catch (error) {
@@ -37,11 +37,12 @@ export class Rescue {
   }
 
   /** Creates a topic that keeps its records until someone looks. A refusal shows when the copy is written. */
-  #create(name: string): Promise<unknown> {
+  #create(name: string, jobsTopic: string): Promise<unknown> {
     let creating = this.#creating.get(name)
     if (creating === undefined) {
       const forget = () => this.#creating.delete(name)
-      creating = createTopics(this.#options.cluster, [{ name, configs: { 'retention.ms': '-1' } }]).then(forget, forget)
+      const companion = { name, jobsTopic, configs: { 'retention.ms': '-1' } }
+      creating = createCompanion(this.#options.cluster, companion).then(forget, forget)
       this.#creating.set(name, creating)
     }
     return creating

@@ -270,7 +270,7 @@ export class ShareWorker {
   /** A job that comes again, as after a broken connection, goes on under one lock and is not run twice. */
   #relock(job: Job, partition: SharePartition, deliveryCount: number): void {
     const { offset } = job.record
-    if (isAside(job)) {
+    if (isAside(job) && isLocked(job)) {
       partition.acknowledge(offset, 'accept')
       return
     }

@@ -1,0 +1,36 @@
+// The topics that a worker creates for jobs which leave their own topic.
+import { describeConfigs } from '../../admin/configs.ts'
+import { createTopics, describeTopics } from '../../admin/topics.ts'
+import type { Cluster } from '../../network/cluster.ts'
+import type { CallOptions } from '../../types.ts'
+
+interface Companion {
+  readonly name: string
+  readonly jobsTopic: string
+  readonly numPartitions?: number
+  readonly configs: Readonly<Record<string, string>>
+}
+
+const MIN_ISR = 'min.insync.replicas'
+
+/** Creates a topic that is as safe as the jobs' own. The brokers' default may be a single replica. */
+export async function createCompanion(
+  cluster: Cluster,
+  companion: Companion,
+  options: CallOptions = {}
+): Promise<void> {
+  const { jobsTopic, configs, ...topic } = companion
+  const [{ partitions }] = (await describeTopics(cluster, [jobsTopic], options)).values()
+  // A partition that moves has its old and its new replicas.
+  const replicationFactor = Math.min(...partitions.map(({ replicas }) => replicas.length))
+
+  const minIsr = await readSetting(cluster, jobsTopic, MIN_ISR, options).catch(() => undefined)
+  const safety = minIsr?.source === 'DYNAMIC_TOPIC_CONFIG' ? { [MIN_ISR]: String(minIsr.value) } : undefined
+  const wanted = { ...topic, replicationFactor, configs: { ...configs, ...safety } }
+  await createTopics(cluster, [wanted], { ...options, ifNotExists: true })
+}
+
+export async function readSetting(cluster: Cluster, topic: string, name: string, options: CallOptions) {
+  const [{ entries }] = (await describeConfigs(cluster, [{ type: 'TOPIC', name: topic }], options)).values()
+  return entries.get(name)
+}
