@@ -327,6 +327,41 @@ scenario(
   }
 )
 
+scenario('a time is refused when a new topic was compacted only before its first backup', {}, async (site) => {
+  await site.create('orders', COMPACTED)
+  await site.write('a1', 'b')
+  const asOfMs = site.pause()
+
+  await site.write('a2', 'c')
+  while ((await site.contents()).includes('a1')) await site.nodes.settle()
+  await site.configure({ type: 'TOPIC', name: 'orders' }, { 'cleanup.policy': 'delete' })
+  await site.nodes.settle()
+  await site.backUp()
+
+  await site.assertRefused({ ...COPY, asOfMs }, /orders-0 lacks records from offset 0 on/)
+})
+
+scenario('a partial restore that goes on after a repair of the backup still names its gap', {}, async (site) => {
+  await site.create('orders')
+  for (const value of ['a', 'b', 'c', 'd', 'e']) {
+    await site.write(value)
+    await site.backUp()
+  }
+  const damaged = (await site.chunks())[1]
+  const options = { ...COPY, isPartial: true }
+  site.operator.storage.flipBit(damaged, 65)
+
+  const progress = (step: string, { done }: { done: number }) =>
+    assert.ok(step !== 'Restoring' || done < 4, 'interrupted')
+  const restoring = site.runJob((job) => restore({ ...job, reporter: { ...job.reporter, progress } }, options), FOLDER)
+  await assert.rejects(restoring, /interrupted/)
+
+  site.operator.storage.flipBit(damaged, 65)
+  const { gaps } = await site.restore(options)
+  assert.equal(await site.contents('copy'), '0:a 2:c 3:d 4:e')
+  assert.match(gaps.join(), /copy may lack what an interrupted run has left out/)
+})
+
 scenario('a restore that is repeated without --config has the settings of the backup', {}, async (site) => {
   await site.create('orders')
   await site.write('a')

@@ -29,7 +29,6 @@ interface Copies {
   /** The number of the backup that has `earlier`. */
   readonly earlierNumber: number
   readonly asOfMs: number
-  readonly isCompacted: boolean
   /** Offsets without a record are no sign of compaction. */
   readonly hasOwnGaps: boolean
 }
@@ -53,7 +52,7 @@ export async function findLogsAtTime(job: Job, source: Source): Promise<LogAtTim
       logs.push(alone(later))
     } else {
       const earlier = earlierLogs.at(later.partition)
-      logs.push(await joinCopies(job, { earlier, later, earlierNumber, asOfMs, isCompacted, hasOwnGaps }))
+      logs.push(await joinCopies(job, { earlier, later, earlierNumber, asOfMs, hasOwnGaps }))
     }
   }
   return logs
@@ -115,14 +114,14 @@ function hasDeletedSince(startOffset: number, later: SavedLog): boolean {
   return startOffset < later.startOffset && !COORDINATOR_TOPICS.includes(later.topic)
 }
 
-async function takeLater(job: Job, { earlier, later, asOfMs, isCompacted }: Copies): Promise<LogAtTime> {
+async function takeLater(job: Job, { earlier, later, asOfMs, hasOwnGaps }: Copies): Promise<LogAtTime> {
   const knownStart = earlier?.startOffset ?? 0
   if (hasDeletedSince(knownStart, later)) return { ...alone(later), loss: deleted(knownStart, later) }
-  if (!isCompacted && later.startOffset === 0) return alone(later)
+  if (hasOwnGaps && later.startOffset === 0) return alone(later)
 
   const { firstHole, firstLate } = await inspect(job, later, asOfMs)
   if (firstLate === undefined) return alone(later)
-  if (isCompacted && firstHole !== undefined) return { ...alone(later), loss: compacted(firstHole) }
+  if (!hasOwnGaps && firstHole !== undefined) return { ...alone(later), loss: compacted(firstHole) }
 
   const beginsAfterTime = later.startOffset > 0 && firstLate <= later.startOffset
   return beginsAfterTime ? { ...alone(later), loss: deleted(0, later) } : alone(later)

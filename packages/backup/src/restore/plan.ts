@@ -53,6 +53,7 @@ export async function planRestore(job: Job, options: RestoreOptions): Promise<Pl
   await checkTargets(job, targets, brokers)
   await checkMayConfigure(job, names(targets))
   await releaseTopics(job, begun, { validateOnly: true })
+  if (options.isPartial) await reportEarlierGaps(planning, begun)
 
   const topics = await readContents(planning, targets)
   const trimmed = topics.filter(({ selections }) => selections.some(({ log }) => log.startOffset > 0))
@@ -104,6 +105,19 @@ function leaveOutTaken(
     if (takenNames.has(aside)) gaps.add(`${name} would lack the jobs that were set aside. Delete ${aside} first.`)
   }
   return free
+}
+
+/** The backup may have been repaired since an interrupted run wrote past its damage, and no offset is written twice. */
+async function reportEarlierGaps({ admin, gaps }: Planning, begun: readonly Target[]): Promise<void> {
+  for (const { name: topic, source } of begun) {
+    const partitions = source.topic.partitions.map((_, partition) => ({ topic, partition, spec: 'latest' as const }))
+    const ends = await admin.listOffsets(partitions)
+    if (![...ends.values()].some(({ offset }) => offset > 0)) continue
+
+    gaps.add(
+      `${topic} may lack what an interrupted run has left out. If the backup was repaired since, delete the topic and restore it again.`
+    )
+  }
 }
 
 async function readContents(planning: Planning, targets: readonly Target[]): Promise<PlannedTopic[]> {
