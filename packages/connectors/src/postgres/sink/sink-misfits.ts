@@ -94,7 +94,7 @@ export function findWiderType(given: Typed, column: Target, format: (item: Typed
   if (CHOICE.test(schema?.name ?? '')) return 'jsonb'
   const type = sqlColumnType(schema, value)
   if (column.category === 'S') return type === 'bytea' ? 'bytea' : undefined
-  if (column.type === 'bool') return /^(?:true|false|0|1)$/.test(format(given)) ? undefined : 'text'
+  if (column.type === 'bool') return /^(?:true|false)$/.test(format(given)) ? undefined : 'text'
   if (column.type === 'uuid') return UUID.test(format(given)) ? undefined : 'text'
   if (column.category === 'D') return widerForTime(type, format(given), column)
   if (!/^(?:int[248]|float[48]|numeric)$/.test(column.type)) return undefined
@@ -152,7 +152,8 @@ export function wideningStatement(table: string, column: string, type: string): 
   const special: Readonly<Record<string, string>> = {
     bytea: `convert_to(${name}::text, 'UTF8')`,
     'bytea[]': `replace(${name}::text, '\\\\', '\\\\\\\\')::bytea[]`,
-    jsonb: `to_jsonb(${name})`
+    jsonb: `to_jsonb(${name})`,
+    'text[]': `${name}::text[]`
   }
   return `ALTER TABLE ${table} ALTER ${name} TYPE ${type} USING ${special[type] ?? `${name}::text::${type}`};`
 }
