@@ -7,17 +7,24 @@ COPY . .
 RUN node scripts/build/build.mjs --out /built --pack
 
 FROM node:24-bookworm-slim
-RUN apt-get update && apt-get install -y --no-install-recommends libgssapi-krb5-2 && rm -r /var/lib/apt/lists/*
+RUN apt-get update && apt-get install -y --no-install-recommends libgssapi-krb5-2 procps && rm -r /var/lib/apt/lists/*
 COPY --from=build /built/packs /tmp/packs
 COPY deploy/image /
 RUN npm install --global --omit=peer /tmp/packs/odradek-[0-9]*.tgz /tmp/packs/odradek-schema-registry-*.tgz && rm -r /tmp/packs \
  && usermod --login appuser --home /home/appuser --move-home node \
- && mkdir -p /opt/kafka /etc/kafka/secrets /var/lib/kafka/data /mnt/shared/config /var/lib/zookeeper /bitnami/kafka /opt/bitnami \
+ && mkdir -p /opt/kafka /etc/kafka/secrets /var/lib/kafka/data /mnt/shared/config /var/lib/zookeeper/data /bitnami/kafka /bitnami/zookeeper \
  && ln -s /usr/local/bin /opt/kafka/bin \
+ && ln -s /usr/local/lib/node_modules/odradek /opt/odradek \
+ && cp -r /opt/odradek/config /opt/kafka/config \
+ && ln -s /usr/local/bin/* /usr/bin/ \
+ && ln -s cub /usr/bin/ub && ln -s cub /usr/bin/dub \
+ && for path in /run.sh /opt/bitnami/scripts/kafka/run.sh; do ln -s /etc/kafka/docker/run $path; done \
+ && for path in /entrypoint.sh /__cacert_entrypoint.sh; do ln -s /opt/bitnami/scripts/kafka/entrypoint.sh $path; done \
+ && ln -s /etc/kafka/docker/configure /opt/bitnami/scripts/kafka/setup.sh \
  && ln -s /opt/kafka /opt/bitnami/kafka \
  && ln -s /etc/kafka /etc/confluent \
- && chown -R 1000:0 /etc/kafka /var/lib/kafka /var/lib/zookeeper /bitnami \
- && chmod -R g=u /etc/kafka /var/lib/kafka /var/lib/zookeeper /bitnami
+ && chown -R 1000:0 /etc/kafka /opt/kafka/config /var/lib/kafka /var/lib/zookeeper /bitnami \
+ && chmod -R g=u /etc/kafka /opt/kafka/config /var/lib/kafka /var/lib/zookeeper /bitnami
 
 ENV PATH=/opt/kafka/bin:/usr/local/bin:/usr/bin:/bin
 ENV LANG=C.UTF-8

@@ -31,10 +31,21 @@ import { buildForImage } from './build.mjs'
 import { imageNames } from './image-names.mjs'
 import { tarOf } from './tar.mjs'
 
-const programs =
-  'awk bash cat chmod chown cp cut date env grep head hostname id ls mkdir mv ps rm sed sleep tail tee touch tr wc'.split(
-    ' '
-  )
+const programs = `[ awk base64 basename bash cat chmod chown cp cut date df dirname du echo env expr false find grep gzip head hostname id
+  kill ln ls mkdir mktemp mv pgrep printenv printf ps readlink realpath rm sed seq sleep sort stat tail tar tee test timeout touch tr true
+  uname uniq wc whoami xargs`.split(/\s+/)
+/** Paths that the commands of other images have, with their targets. deploy/Dockerfile makes the same links. */
+const links = {
+  'opt/bitnami/kafka': '../kafka',
+  'etc/confluent': 'kafka',
+  'opt/bitnami/scripts/kafka/run.sh': '/etc/kafka/docker/run',
+  'opt/bitnami/scripts/kafka/setup.sh': '/etc/kafka/docker/configure',
+  'run.sh': '/etc/kafka/docker/run',
+  'entrypoint.sh': '/opt/bitnami/scripts/kafka/entrypoint.sh',
+  '__cacert_entrypoint.sh': '/opt/bitnami/scripts/kafka/entrypoint.sh',
+  'usr/bin/ub': 'cub',
+  'usr/bin/dub': 'cub'
+}
 /** Files belong to appuser and the group root. They are group-writable, because Kubernetes may choose another user of that group. */
 const owned = { user: 1000, group: 0, mode: 0o775 }
 
@@ -45,7 +56,7 @@ function addTree(entries, from, to) {
     if (entry.isDirectory()) {
       entries.set(path, { folder: true })
       addTree(entries, source, path)
-    } else entries.set(path, { source, mode: /(^|\/)bin\/|\/docker\/[a-z]+$/.test(path) ? 0o755 : 0o644 })
+    } else entries.set(path, { source, mode: /(^|\/)bin\/|\/docker\/[a-z]+$|\.sh$/.test(path) ? 0o755 : 0o644 })
   }
 }
 
@@ -115,18 +126,23 @@ function productLayer(built) {
   addTree(entries, built, 'opt/odradek')
   for (const name of dependenciesOf(built, join(built, 'node_modules/@odradek/schema-registry')))
     addTree(entries, join(root, 'node_modules', name), `opt/odradek/node_modules/${name}`)
-  for (const [name, file] of Object.entries(bin))
-    entries.set(`opt/kafka/bin/${name}`, { link: join('/opt/odradek', file) })
+  for (const [name, file] of Object.entries(bin)) {
+    for (const folder of ['opt/kafka/bin', 'usr/bin']) {
+      entries.set(`${folder}/${name}`, { link: join('/opt/odradek', file) })
+    }
+  }
+  entries.set('opt/kafka/config', { folder: true })
+  addTree(entries, join(built, 'config'), 'opt/kafka/config')
   addTree(entries, join(root, 'deploy/image'), '')
   for (const path of ['etc/kafka', 'etc/kafka/secrets', 'var/lib/kafka', 'var/lib/kafka/data', 'mnt/shared/config'])
     entries.set(path, { folder: true, ...owned })
   // Testcontainers starts a ZooKeeper here, and a new volume at Bitnami's path gets the owner of the folder in the image.
-  for (const path of ['var/lib/zookeeper', 'bitnami', 'bitnami/kafka']) entries.set(path, { folder: true, ...owned })
-  entries.set('opt/bitnami/kafka', { link: '../kafka' })
-  entries.set('etc/confluent', { link: 'kafka' })
+  const volumes = ['var/lib/zookeeper', 'var/lib/zookeeper/data', 'bitnami', 'bitnami/kafka', 'bitnami/zookeeper']
+  for (const path of volumes) entries.set(path, { folder: true, ...owned })
+  for (const [path, link] of Object.entries(links)) entries.set(path, { link })
   const layer = new Map([...entries].map(([path, entry]) => [path.replace(/^\//, ''), entry]))
   for (const [path, entry] of layer)
-    if (path.startsWith('etc/kafka/'))
+    if (path.startsWith('etc/kafka/') || path.startsWith('opt/kafka/config'))
       layer.set(path, { ...entry, ...owned, mode: entry.mode === 0o644 ? 0o664 : 0o775 })
   return withFolders(layer)
 }
