@@ -31,7 +31,8 @@ import { buildForImage } from './build.mjs'
 import { imageNames } from './image-names.mjs'
 import { tarOf } from './tar.mjs'
 
-const programs = `[ awk base64 basename bash cat chmod chown cp cut date df dirname du echo env expr false find grep gzip head hostname id
+const programs =
+  `[ awk base64 basename bash cat chmod chown cp cut date df dirname du echo env expr false find grep gzip head hostname id
   kill ln ls mkdir mktemp mv pgrep printenv printf ps readlink realpath rm sed seq sleep sort stat tail tar tee test timeout touch tr true
   uname uniq wc whoami xargs`.split(/\s+/)
 /** Paths that the commands of other images have, with their targets. deploy/Dockerfile makes the same links. */

@@ -33,7 +33,10 @@ const node = (clients: string) => ({
   KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP: `CLIENT:${clients},CONTROLLER:PLAINTEXT,INNER:PLAINTEXT`
 })
 const users = { KAFKA_CLIENT_USERS: 'ann,bob', KAFKA_CLIENT_PASSWORDS: 'a*=1,b]2' }
-const stores = { '/bitnami/kafka/config/certs/kafka.keystore.jks': '', '/opt/kafka/config/certs/kafka.truststore.jks': '' }
+const stores = {
+  '/bitnami/kafka/config/certs/kafka.keystore.jks': '',
+  '/opt/kafka/config/certs/kafka.truststore.jks': ''
+}
 
 const effects: Record<string, SetUp & { readonly settings: Texts }> = {
   ...Object.fromEntries(
@@ -90,7 +93,10 @@ const effects: Record<string, SetUp & { readonly settings: Texts }> = {
 const refusals: readonly (readonly [cause: RegExp, SetUp])[] = [
   [/server.properties is not a file/, { files: { [`${BITNAMI_FILE}/inside`]: '' } }],
   [/Save it as UTF-8/, { files: { [BITNAMI_FILE]: 'a\0=\0' } }],
-  [/differ, and a node has one file/, { files: { [BITNAMI_FILE]: RETAINING, '/mnt/shared/config/server.properties': '' } }],
+  [
+    /differ, and a node has one file/,
+    { files: { [BITNAMI_FILE]: RETAINING, '/mnt/shared/config/server.properties': '' } }
+  ],
   [
     /KAFKA_CFG_LISTENERS contradicts listeners/,
     { variables: node('PLAINTEXT'), files: { [BITNAMI_FILE]: 'listeners=SASL_SSL://:9092' } }
@@ -99,7 +105,10 @@ const refusals: readonly (readonly [cause: RegExp, SetUp])[] = [
     /KAFKA_LOG_RETENTION_MS contradicts log.retention.hours/,
     { variables: { KAFKA_LOG_RETENTION_MS: '1' }, files: { [BITNAMI_FILE]: RETAINING } }
   ],
-  [/has the data of a node/, { files: { [BITNAMI_FILE]: 'log.dirs=/disk', '/var/lib/kafka/data/meta.properties': '' } }],
+  [
+    /has the data of a node/,
+    { files: { [BITNAMI_FILE]: 'log.dirs=/disk', '/var/lib/kafka/data/meta.properties': '' } }
+  ],
   [/KAFKA_CLIENT_USERS would protect nothing/, { variables: { ...node('PLAINTEXT'), ...users } }],
   [/one password for each/, { variables: { ...node('SASL_PLAINTEXT'), KAFKA_CLIENT_USERS: 'ann' } }],
   [
@@ -151,7 +160,11 @@ describe('files for other images', { skip: missingForHosts() }, () => {
     chmodSync(join(folder, 'bitnami/kafka'), 0o777)
 
     const volumes = Object.fromEntries(VOLUMES.map((path) => [path, join(folder, path)]))
-    const container = new Container(image, host, { variables, volumes, command: command.length > 0 ? command : undefined })
+    const container = new Container(image, host, {
+      variables,
+      volumes,
+      command: command.length > 0 ? command : undefined
+    })
     t.after(() => container.stop('SIGKILL'))
     return container
   }
@@ -215,7 +228,10 @@ describe('files for other images', { skip: missingForHosts() }, () => {
     await container.exec(...topics, '/tmp/plain')
     await assert.rejects(container.exec(...topics, '/tmp/wrong'), /Authentication failed/)
     await container.exec('cub', 'kafka-ready', '-b', 'localhost:9092', '-c', '/tmp/scram', '1', '60')
-    await assert.rejects(container.exec('cub', 'kafka-ready', '-b', 'localhost:9092', '-c', '/tmp/plain', '2', '1'), /not ready/)
+    await assert.rejects(
+      container.exec('cub', 'kafka-ready', '-b', 'localhost:9092', '-c', '/tmp/plain', '2', '1'),
+      /not ready/
+    )
     await container.exec('sh', '-c', 'seq 9092 9094 | timeout 60 xargs -n 1 "$(dirname /usr/bin/nc)/nc" -z localhost')
     await assert.rejects(container.exec('nc', '-zw', '5', 'localhost', '9095'), /Exit code 1:/)
   })
