@@ -99,6 +99,8 @@ function isSameScalar(expected: string, found: string): boolean {
     case 'number as number':
       return isSameNumber(text, foundText)
     case 'number as text':
+      // A boolean column has taken 0 or 1, and has become text since.
+      if (foundText === 'true' || foundText === 'false') return isSameScalar(expected, `boolean ${foundText}`)
       return text === foundText || (!/^-?0\d|E/.test(foundText) && isSameNumber(text, foundText))
     case 'text as number':
       return text === plainNumber(foundText)
@@ -138,6 +140,9 @@ export function isSame(expected: Value, found: Value): boolean {
   const inJson = found.startsWith('json ') ? parsedJson(found) : undefined
   const isBase64 =
     expected.startsWith('bytes ') && inJson === `text ${Buffer.from(split(expected)[1], 'hex').toString('base64')}`
+  // PostgreSQL spells the bytes of a column that has become jsonb in hexadecimal.
+  const hex = typeof inJson === 'string' ? /^text \\x([\da-f]*)$/.exec(inJson)?.[1] : undefined
+  if (hex !== undefined) return isSameScalar(expected, `bytes ${hex}`)
   return isBase64 || isSameScalar(expected, found) || (typeof inJson === 'string' && isSameScalar(expected, inJson))
 }
 

@@ -34,11 +34,17 @@ export function planSchema(
     const fitting = rowsOf(plan, rows)
     if (plan === undefined || fitting[0] !== first) break
     if (fitting.length === rows.length) return plan
-    rows = fitting
+    rows = beforeTypedMisfit(rows, new Set(fitting))
   }
 
   if (least instanceof DataError) throw least
   return least
+}
+
+/** The fitting rows, up to a bad one with another schema. Its renames must not come after those of later schemas. */
+function beforeTypedMisfit(rows: readonly SourceRow[], fitting: ReadonlySet<SourceRow>): SourceRow[] {
+  const end = rows.findIndex((row) => !fitting.has(row) && row.schema !== null && row.schema !== rows[0].schema)
+  return rows.slice(0, end < 0 ? undefined : end).filter((row) => fitting.has(row))
 }
 
 /** The least change for one row, and the options with which it has succeeded. */

@@ -94,7 +94,8 @@ export function findWiderType(given: Typed, column: Target, format: (item: Typed
   if (CHOICE.test(schema?.name ?? '')) return 'jsonb'
   const type = sqlColumnType(schema, value)
   if (column.category === 'S') return type === 'bytea' ? 'bytea' : undefined
-  if (column.type === 'bool') return /^(?:true|false)$/.test(format(given)) ? undefined : 'text'
+  // Databases without booleans send 0 and 1.
+  if (column.type === 'bool') return /^(?:true|false|0|1)$/.test(format(given)) ? undefined : 'text'
   if (column.type === 'uuid') return UUID.test(format(given)) ? undefined : 'text'
   if (column.category === 'D') return widerForTime(type, format(given), column)
   if (!/^(?:int[248]|float[48]|numeric)$/.test(column.type)) return undefined

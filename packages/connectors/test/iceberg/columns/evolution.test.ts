@@ -199,6 +199,24 @@ test('a number of Protobuf follows a rename within its message, also when anothe
   assert.deepEqual(Object.keys(table.columns), ['b', 'a', 'c'])
 })
 
+test('a record that does not fit yet keeps its rename ahead of a later one', () => {
+  const count = (n: number | string) => ({ name: 'n', type: typeof n === 'number' ? 'int' : 'string' })
+  const version = (n: number | string, name: string, aliases: string[], more: object[] = []) =>
+    avro([count(n), { name, type: 'int', aliases }, ...more], { n, [name]: 1 })
+  const table = new MemoryTable()
+  table.write(version(1, 'a', []))
+
+  const records = [
+    version(1, 'a', [], [{ name: 'more', type: 'null' }]),
+    version('x', 'b', ['a']),
+    version(1, 'c', ['a', 'b'])
+  ]
+  assert.throws(() => table.write(...records), /Field n/)
+  table.options = { ...COMMAND, retypes: new Set(['n']) }
+  table.write(...records.slice(1))
+  assert.equal(table.schema?.fields[1].name, 'c')
+})
+
 test("the numbers that a converter gives to a database's columns rename nothing", () => {
   const table = new MemoryTable()
   for (const numbers of [{ dropped: 1 }, { added: 1 }] as Record<string, number>[])
