@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { type BackupOptions, backUp, type RestoreOptions, restore } from '@odradek/backup'
 import type { AclBinding } from '@odradek/client'
+import { coreBrokerId } from '@odradek/placement'
 import { sweepSeeds } from '@odradek/testkit'
 import { Life } from '../cluster/life/life.ts'
 import { DAY_MS, GROUP, type Settings } from '../cluster/life/model.ts'
@@ -689,4 +690,46 @@ scenario('a hidden topic that a backup cannot name is not taken for deleted', {}
   await site.assertRefused({}, /topics that its user could not see/)
   await site.restore({ isPartial: true })
   assert.equal(await site.contents(), '0:a')
+})
+
+scenario('a topic that moves during the backup keeps its replication factor', { brokers: 3 }, async (site) => {
+  await site.admin.createTopics([{ name: 'orders', replicasAssignments: { 0: [1] } }])
+  await site.write('a')
+  await site.commit(1)
+  const leader = site.nodes.image.partition('__consumer_offsets', 0)!.leader
+  const target = site.nodes.brokers.findLast(({ id }) => id !== leader)!
+
+  // The moves cannot end while their target is down.
+  await target.server!.shutdown()
+  target.node.kill()
+  await site.admin.alterPartitionReassignments(
+    ['orders', '__consumer_offsets'].map((topic) => ({ topic, partition: 0, targetReplicas: [target.id] }))
+  )
+  await site.sleep(1000)
+  await site.backUp()
+
+  await site.replaceCluster({ brokers: 2 })
+  await site.restore()
+  await site.create('later')
+  await site.nodes.settle()
+
+  const factors = ['orders', 'later'].map((name) => site.nodes.image.partition(name, 0)!.replicas.length)
+  assert.deepEqual(factors, [1, 1])
+})
+
+scenario('the cores of one machine do not stand in for the machines of a topic', { brokers: 2 }, async (site) => {
+  await site.admin.createTopics([{ name: 'orders', numPartitions: 1, replicationFactor: 2 }])
+  await site.write('a')
+  await site.backUp()
+
+  await site.replaceCluster()
+  await site.nodes.addBroker(coreBrokerId({ nodeId: 1, core: 2 }), { 'broker.rack': 'rack1' })
+  await site.assertRefused({}, /orders had its replicas on 2 machines, and this cluster has 1/)
+  await site.restore({ replicationFactor: 2 })
+  assert.equal(await site.contents(), '0:a')
+
+  // Replicas that have shared a machine may do so again.
+  await site.runJob((job) => backUp(job), '/second')
+  await site.runJob((job) => restore(job, COPY), '/second')
+  assert.equal(await site.contents('copy'), '0:a')
 })

@@ -38,6 +38,8 @@ export interface SavedTopic {
   readonly name: string
   readonly topicId: Uuid
   readonly replicationFactor: number
+  /** Every partition had its replicas on at least so many machines. */
+  readonly machines?: number
   readonly configs: Configs
   /** The values that the topic had from the brokers' settings. Kafka's own defaults are not among them. */
   readonly inherited?: Configs

@@ -14,6 +14,7 @@ import { findTopicGap } from '@odradek/operations/whole-lists'
 import { COORDINATOR_TOPICS, type LeftOut, type LeftOutTopic, type SavedTopic } from '../archive/manifest.ts'
 import type { Job } from '../job.ts'
 import { type ConfigEntries, topicSettings } from './cluster-settings.ts'
+import { countReplicas, type Moves, withMoves } from './replicas.ts'
 import type { LogTraits } from './source-log.ts'
 
 export interface TopicChoice {
@@ -77,9 +78,12 @@ export async function findTopics(job: Job, choice: TopicChoice): Promise<FoundTo
 }
 
 /** A topic that does not exist is in neither list. */
-async function describeWanted({ admin }: Job, names: readonly string[]) {
+async function describeWanted(job: Job, names: readonly string[]) {
+  const { admin } = job
   const resources = names.map((name) => ({ type: 'TOPIC' as const, name }))
-  const described = await admin.describeTopics(names, { includeAuthorizedOperations: true }).outcomes()
+  const { described, moves } = await withMoves(job, () =>
+    admin.describeTopics(names, { includeAuthorizedOperations: true }).outcomes()
+  )
   const configs = await admin.describeConfigs(resources).outcomes()
   for (const [name, { code, errorCode, message }] of [...described.errors, ...configs.errors]) {
     const isExpected = code === 'UNKNOWN_TOPIC_OR_PARTITION' || code === 'TOPIC_AUTHORIZATION_FAILED'
@@ -99,12 +103,13 @@ async function describeWanted({ admin }: Job, names: readonly string[]) {
     if (topic === undefined || entries === undefined || !mayRead) unreadable.push({ name, reason: 'noRight' })
     else if (isRestoreMark(Number(entries.get('retention.ms')?.value)))
       unreadable.push({ name, reason: 'beingRestored' })
-    else topics.push(toSourceTopic(topic, entries))
+    else topics.push(toSourceTopic(topic, entries, moves))
   }
   return { topics, unreadable }
 }
 
-function toSourceTopic({ name, topicId, partitions }: TopicDescription, entries: ConfigEntries): SourceTopic {
+function toSourceTopic(topic: TopicDescription, entries: ConfigEntries, moves: Moves): SourceTopic {
+  const { name, topicId, partitions } = topic
   if (topicId === ZERO_UUID) throw new OdradekError('USAGE', 'A backup needs topic ids, which Kafka has since 2.8.')
 
   const value = (setting: string): string => entries.get(setting)?.value ?? ''
@@ -116,7 +121,5 @@ function toSourceTopic({ name, topicId, partitions }: TopicDescription, entries:
     movesRecords: hasOwnGaps || delays?.source === 'DYNAMIC_TOPIC_CONFIG',
     hasOwnGaps
   }
-  // A partition that moves has its old and its new replicas.
-  const replicationFactor = partitions.reduce((least, { replicas }) => Math.min(least, replicas.length), Infinity)
-  return { saved: { name, topicId, replicationFactor, ...topicSettings(entries) }, traits, partitions }
+  return { saved: { name, topicId, ...countReplicas(topic, moves), ...topicSettings(entries) }, traits, partitions }
 }

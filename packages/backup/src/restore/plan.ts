@@ -1,5 +1,6 @@
 // Decides all that a restore will write, and makes every check. It changes nothing, so it is the whole of a dry run.
-import { OdradekError, setAsideTopic } from '@odradek/base'
+import { GROUP_METADATA_TOPIC, OdradekError, setAsideTopic } from '@odradek/base'
+import { findTopic } from '../archive/manifest.ts'
 import type { Job } from '../job.ts'
 import { checkBrokersRestore } from '../leaders.ts'
 import { Brokers } from './brokers.ts'
@@ -9,7 +10,7 @@ import { checkGroups } from './groups.ts'
 import { createMark, type ExistingTopic, findExisting, takenError } from './marks.ts'
 import type { Planning, RestoreOptions } from './options.ts'
 import { type GroupPosition, NO_DELIVERIES } from './positions.ts'
-import { planReplication, type Replication } from './replication.ts'
+import { checkMachines, planReplication, type Replication } from './replication.ts'
 import { listBackupsToUse } from './resume.ts'
 import { checkMayCommit, checkMayConfigure, checkMayDeleteRecords } from './rights.ts'
 import { checkSavedAcls } from './saved-acls.ts'
@@ -51,6 +52,11 @@ export async function planRestore(job: Job, options: RestoreOptions): Promise<Pl
   const targets = free.map((source) => createTarget(planning, source, brokers))
   const begun = targets.filter(({ name }) => existing.has(name))
   await checkTargets(job, targets, brokers)
+
+  const ofGroups = replication && findTopic(base, GROUP_METADATA_TOPIC)
+  const originals = free.map((source) => earlierTopic(source) ?? source.topic)
+  await checkMachines(planning, ofGroups === undefined ? originals : [...originals, ofGroups])
+
   await checkMayConfigure(job, names(targets))
   await releaseTopics(job, begun, { validateOnly: true })
   if (options.isPartial) await reportEarlierGaps(planning, begun)

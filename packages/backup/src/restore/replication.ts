@@ -1,7 +1,8 @@
 // How a restored cluster replicates its internal and future topics: as the original did, if it has the brokers.
 import { counted, GROUP_METADATA_TOPIC, isInternalTopic, OdradekError, REMOTE_LOG_METADATA_TOPIC } from '@odradek/base'
 import { planReplicationFactor, runTask } from '@odradek/operations/tasks'
-import { type Configs, findTopic, type Manifest } from '../archive/manifest.ts'
+import { countMachines } from '@odradek/placement'
+import { type Configs, findTopic, type Manifest, type SavedTopic } from '../archive/manifest.ts'
 import { type Brokers, DEFAULT_FACTOR, MIN_ISR } from './brokers.ts'
 import type { Planning } from './options.ts'
 import { savedClusterConfigs } from './topic-settings.ts'
@@ -47,6 +48,24 @@ export async function planReplication(planning: Planning, base: Manifest, broker
 
   const factor = brokers.highest(DEFAULT_FACTOR) || Number(configs[DEFAULT_FACTOR] ?? 0) || ofGroups
   return { configs, copyInternalTopics: await planInternalTopics(planning, factor) }
+}
+
+/** A controller accepts the cores of one machine as so many brokers, but replicas on them fail together. */
+export async function checkMachines({ admin, options, reporter }: Planning, topics: readonly SavedTopic[]) {
+  const { nodes } = await admin.describeCluster({ includeFencedBrokers: true })
+  const count = countMachines(nodes)
+
+  const crowded = topics.filter(({ replicationFactor, machines = replicationFactor }) => {
+    return count < Math.min(machines, options.replicationFactor ?? replicationFactor)
+  })
+  if (crowded.length === 0) return
+
+  const spread = crowded.find(({ machines }) => machines !== undefined)
+  if (spread !== undefined && options.replicationFactor === undefined) {
+    const problem = `${spread.name} had its replicas on ${spread.machines} machines, and this cluster has ${count}`
+    throw new OdradekError('BACKUP_REFUSED', `${problem}. Start more nodes, or add --replication-factor.`)
+  }
+  reporter.warn(`Replicas of ${counted(crowded.length, 'topic')} will share a machine, and fail together.`)
 }
 
 async function planInternalTopics({ admin, cluster }: Planning, factor: number): Promise<() => Promise<void>> {
