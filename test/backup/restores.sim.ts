@@ -733,3 +733,43 @@ scenario('the cores of one machine do not stand in for the machines of a topic',
   await site.runJob((job) => restore(job, COPY), '/second')
   assert.equal(await site.contents('copy'), '0:a')
 })
+
+scenario('the offsets that a restore has left unused are not taken for compaction', {}, async (site) => {
+  await site.create('orders')
+  await site.write('a')
+  const firstTime = site.pause()
+  await site.write('b1', 'b2')
+  await site.backUp()
+  await site.replaceCluster()
+  await site.restore({ asOfMs: firstTime })
+
+  await site.write('c')
+  const asOfMs = site.pause()
+  await site.write('d')
+  await site.runJob((job) => backUp(job), '/second')
+  await site.runJob((job) => restore(job, { ...COPY, asOfMs }), '/second')
+  assert.equal(await site.contents('copy'), '0:a 3:c')
+})
+
+scenario("the doctor's passing requests are no settings of a restored cluster", {}, async (site) => {
+  const ops = Object.entries({ 'odradek.lost.records': 'orders-0:0-9', 'odradek.scrub.request': 'now' })
+  await site.create('orders')
+  await site.admin.incrementalAlterConfigs([{ ...CLUSTER, ops: ops.map(([name, value]) => ({ name, value })) }])
+  await site.nodes.settle()
+  await site.backUp()
+
+  await site.replaceCluster()
+  const { added } = await site.restore()
+  assert.equal(added?.settings, 0)
+})
+
+scenario('a cluster without its controller is backed up', {}, async (site) => {
+  await site.create('orders')
+  await site.write('a')
+  site.nodes.controller.node.kill()
+  assert.deepEqual((await site.backUp()).problems, [])
+
+  await site.replaceCluster()
+  await site.restore()
+  assert.equal(await site.contents(), '0:a')
+})

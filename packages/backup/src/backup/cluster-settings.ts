@@ -12,10 +12,11 @@ export type ConfigEntries = ReadonlyMap<string, ConfigEntry>
 const DEFAULTS = ['default.replication.factor', 'offsets.topic.replication.factor', 'odradek.durability']
 const CLUSTER = { type: 'BROKER', name: '' } as const
 const BROKER_TIMEOUT_MS = 5000
+const REQUESTS_OF_DOCTOR = ['odradek.lost.records', 'odradek.scrub.request']
 
-/** Throttles of moves and the time of the last backup mean nothing in another cluster. */
+/** Throttles of moves, the time of the last backup and the doctor's requests do not apply to another cluster. */
 const isOfThisCluster = (name: string): boolean =>
-  name.includes('.replication.throttled.') || name === LAST_BACKUP_SETTING
+  name.includes('.replication.throttled.') || name === LAST_BACKUP_SETTING || REQUESTS_OF_DOCTOR.includes(name)
 
 function pick(entries: ConfigEntries, isWanted: (entry: ConfigEntry) => boolean): Configs {
   const wanted = [...entries.values()].filter((entry) => isWanted(entry) && !isOfThisCluster(entry.name))

@@ -5,7 +5,7 @@
 // election or a return to a copy of the files.
 import { isDeepStrictEqual } from 'node:util'
 import { SHARE_STATE_TOPIC } from '@odradek/base'
-import { decodeRecords } from '@odradek/protocol'
+import { decodeRecords, NO_TIMESTAMP, type RecordBatch } from '@odradek/protocol'
 import { COORDINATOR_TOPICS, offsetCount, type SavedLog, type SavedTopic, savedLogs } from '../archive/manifest.ts'
 import type { Job } from '../job.ts'
 import { unlessDamaged } from './pieces.ts'
@@ -29,6 +29,7 @@ interface Copies {
   /** The number of the backup that has `earlier`. */
   readonly earlierNumber: number
   readonly asOfMs: number
+  readonly isCompacted: boolean
   /** Offsets without a record are no sign of compaction. */
   readonly hasOwnGaps: boolean
 }
@@ -52,7 +53,7 @@ export async function findLogsAtTime(job: Job, source: Source): Promise<LogAtTim
       logs.push(alone(later))
     } else {
       const earlier = earlierLogs.at(later.partition)
-      logs.push(await joinCopies(job, { earlier, later, earlierNumber, asOfMs, hasOwnGaps }))
+      logs.push(await joinCopies(job, { earlier, later, earlierNumber, asOfMs, isCompacted, hasOwnGaps }))
     }
   }
   return logs
@@ -96,7 +97,7 @@ async function joinCopies(job: Job, copies: Copies): Promise<LogAtTime> {
 
   // Holes are looked for under every policy, because it may have been another one between the backups.
   const isOneHistory = isProven || (wasCopiedAgain && (await sharesLastRecord(job, { earlier, later })))
-  const { firstHole, firstLate } = await inspect(job, added, asOfMs)
+  const { firstHole, firstLate } = await inspect(job, added, copies)
   const needsEarlier = firstLate !== undefined || hasDeletedSince(earlier.startOffset, later)
   if (firstHole === undefined) {
     if (isOneHistory) return joined
@@ -114,12 +115,13 @@ function hasDeletedSince(startOffset: number, later: SavedLog): boolean {
   return startOffset < later.startOffset && !COORDINATOR_TOPICS.includes(later.topic)
 }
 
-async function takeLater(job: Job, { earlier, later, asOfMs, hasOwnGaps }: Copies): Promise<LogAtTime> {
+async function takeLater(job: Job, copies: Copies): Promise<LogAtTime> {
+  const { earlier, later, hasOwnGaps } = copies
   const knownStart = earlier?.startOffset ?? 0
   if (hasDeletedSince(knownStart, later)) return { ...alone(later), loss: deleted(knownStart, later) }
   if (hasOwnGaps && later.startOffset === 0) return alone(later)
 
-  const { firstHole, firstLate } = await inspect(job, later, asOfMs)
+  const { firstHole, firstLate } = await inspect(job, later, copies)
   if (firstLate === undefined) return alone(later)
   if (!hasOwnGaps && firstHole !== undefined) return { ...alone(later), loss: compacted(firstHole) }
 
@@ -135,15 +137,19 @@ const deleted = (offset: number, { startOffset }: SavedLog): string =>
 const compacted = (offset: number): string =>
   `lacks records from offset ${offset} on that compaction removed before a backup had them`
 
+/** A restore fills unused offsets with such batches. One that compaction has emptied keeps its timestamp. */
+const isFiller = ({ count, maxTimestamp }: RecordBatch): boolean => count === 0 && maxTimestamp === NO_TIMESTAMP
+
 /** The offset of the first record after the time, and the first offset before it that has no record. */
-async function inspect({ archive }: Job, log: SavedLog, asOfMs: number) {
+async function inspect({ archive }: Job, log: SavedLog, { asOfMs, isCompacted }: Copies) {
   const found: { firstHole?: number; firstLate?: number } = {}
   let expected = log.startOffset
 
   const search = async (): Promise<void> => {
     for await (const batches of archive.read(log)) {
       for (const batch of batches) {
-        const isWhole = batch.baseOffset <= expected && batch.count === batch.nextOffset - batch.baseOffset
+        const lacksNothing = batch.count === batch.nextOffset - batch.baseOffset || (!isCompacted && isFiller(batch))
+        const isWhole = batch.baseOffset <= expected && lacksNothing
         if (isWhole && batch.maxTimestamp <= asOfMs) {
           expected = batch.nextOffset
           continue
