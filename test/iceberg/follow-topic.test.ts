@@ -287,3 +287,20 @@ test("a key's schema is looked for under its own subject, and a missing one is t
   )
   assert.deepEqual(getById.mock.calls[0].arguments, [7, { subject: 't-key' }])
 })
+
+test('a run without new records stores its settings for columns, and says what it cannot do', async () => {
+  const topic = new Topic(['{"id":0,"pin":1}'])
+  await topic.follow()
+  await topic.follow({
+    'iceberg.tables.column.pin': 'omit',
+    'iceberg.tables.default-partition-by': 'id'
+  })
+  topic.logs[0].push('{"id":1,"pin":2}')
+  await topic.follow({ 'iceberg.tables.default-partition-by': '' })
+
+  assert.deepEqual(await topic.lake.rows(), [{ id: 0, pin: 1 }, { id: 1 }])
+  assert.deepEqual(topic.warnings, [
+    'db.t keeps its partitions. Only a new table, with --name, can be partitioned by id',
+    'db.t: The field pin is left out from here on. Earlier rows keep their values'
+  ])
+})

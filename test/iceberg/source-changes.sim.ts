@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ConnectObject, GivenRecord, Schema, Settings } from '@odradek/connect'
+import { TAG } from '../../packages/connectors/src/converters/protobuf-schema.ts'
 import { VirtualLake } from './support/virtual-task.ts'
 
 const UNCHANGED = '__debezium_unavailable_value'
@@ -18,7 +19,7 @@ const struct = (row: ConnectObject): Schema => ({
 })
 
 /** A record of Debezium, whose key has the named fields of the row. */
-function event(op: 'u' | 'd', keyNames: string[], row: ConnectObject): GivenRecord {
+function event(op: 'c' | 'u' | 'd', keyNames: string[], row: ConnectObject): GivenRecord {
   const fields = ['before', 'after'].map((name) => ({ name, schema: struct(row) }))
   return {
     key: keyNames.length === 0 ? null : Object.fromEntries(keyNames.map((name) => [name, row[name]])),
@@ -141,7 +142,7 @@ test("with another key than the primary one, the tombstone after Debezium's dele
   const tombstone = (id: number) => ({ key: { id }, value: null })
   const copy = new Copy()
 
-  await copy.run([put('id', a), put('id', b), event('d', ['id'], a)], settings)
+  await copy.run([event('c', ['id'], a), event('c', ['id'], b), event('d', ['id'], a)], settings)
   assert.deepEqual((await copy.run([tombstone(1)], settings)).rows, [b])
   // Compaction has removed the delete before this one.
   await assert.rejects(copy.run([{ ...tombstone(2), offset: 9 }], settings), /Field login is required/)
@@ -157,4 +158,76 @@ test("a key that only the record's key has becomes a column, and a tombstone tha
   const [copy, settings] = [new Copy(), { 'iceberg.tables.default-id-columns': 'id' }]
   await copy.run([{ key: 'user:7', value: { id: '7' } }], settings)
   await assert.rejects(copy.run([{ key: 'user:7', value: null }], settings), /The tombstone names no row/)
+})
+
+const keyOf = (columns: string) => ({ 'iceberg.tables.default-id-columns': columns })
+const plain = (...values: ConnectObject[]) => values.map((value) => ({ value }))
+
+test('a key that the settings extend is remembered, and a shorter one does not merge rows', async () => {
+  const copy = new Copy()
+  await copy.run(plain({ id: 1, tenant: 1 }), keyOf('id'))
+  await copy.run(plain({ id: 1, tenant: 2 }), keyOf('id,tenant'))
+  assert.equal((await copy.run(plain({ id: 1, tenant: 3 }))).rows.length, 3)
+
+  await assert.rejects(copy.run(plain({ id: 1, tenant: 4 }), { ...keyOf('id'), ...REKEY }), /several rows.* new table/)
+  await assert.rejects(copy.run([], keyOf('tenant')), /has the key \(id, tenant\).* set iceberg.tables.rekey-enabled/)
+  await copy.run([], { ...keyOf('tenant'), ...REKEY })
+  assert.equal((await copy.run(plain({ id: 2, tenant: 4 }))).rows.length, 4)
+})
+
+test('a table of appended rows takes upserts only if it has one row for each key', async () => {
+  const upsertAfter = async (appended: GivenRecord[], next: GivenRecord[], settings: Settings) => {
+    const copy = new Copy()
+    await copy.run(appended, { 'iceberg.tables.upsert-mode-enabled': 'false' })
+    return (await copy.run(next, settings)).rows
+  }
+  const [first, second, other] = plain({ id: 1, n: 1 }, { id: 1, n: 2 }, { id: 2, n: 1 })
+
+  assert.deepEqual(await upsertAfter([first], [second], keyOf('id')), [second.value])
+  await assert.rejects(upsertAfter([first, second], [other], keyOf('id')), /several rows.* new table/)
+  await assert.rejects(upsertAfter([put('id', { id: 1 })], [put('id', { id: 2 })], {}), /no value in id.* new table/)
+})
+
+test('an update without its old row is refused if the key is not the primary one, since it may have changed', async () => {
+  const records = [event('c', ['id'], { id: 1, login: 'a' }), put('id', { id: 1, login: 'b' })]
+  await assert.rejects(new Copy().run(records, keyOf('login')), /REPLICA IDENTITY FULL/)
+})
+
+test('a field that is left out stays out when it or its parent is renamed', async () => {
+  const appends = { 'iceberg.tables.upsert-mode-enabled': 'false' }
+  const omit = (path: string) => ({ ...appends, [`iceberg.tables.column.${path}`]: 'omit' })
+  const record = (name: string, { aliases, tag }: { aliases?: string[]; tag?: string }): GivenRecord => {
+    const schema: Schema = { type: 'STRING', optional: true, parameters: tag ? { [TAG]: tag } : undefined }
+    const fields = [...(struct({ id: 1 }).fields ?? []), { name, aliases, schema }]
+    return { valueSchema: { type: 'STRUCT', name: 'User', fields }, value: { id: 1, [name]: 'x' } }
+  }
+
+  for (const evidence of [{ aliases: ['password'] }, { tag: '2' }]) {
+    const [before, after] = [record('password', { tag: evidence.tag }), record('secret', evidence)]
+    assert.deepEqual((await new Copy().run([before, after], omit('password'))).rows, [{ id: 1 }, { id: 1 }])
+
+    const copy = new Copy()
+    await copy.run([before], omit('password'))
+    const { rows, warnings } = await copy.run([after], appends)
+    assert.deepEqual(rows, [{ id: 1 }, { id: 1 }])
+    assert.equal(warnings, 'db.t: The field secret was password, and keeps the setting omit')
+
+    await copy.run([after], { ...appends, 'iceberg.tables.column.secret': 'auto' })
+    assert.equal((await copy.run([after], appends)).rows.filter(({ secret }) => secret === 'x').length, 2)
+  }
+
+  const copy = new Copy()
+  const customer = plain({ customer: { id: 1, password: 'x' } })
+  await copy.run(plain({ user: { id: 1, password: 'x' } }), omit('user.password'))
+  await copy.run(customer, { ...appends, 'iceberg.tables.rename.user': 'customer' })
+  assert.deepEqual((await copy.run(customer, appends)).rows, Array(3).fill({ customer: [1] }))
+})
+
+test('a field that is left out under its new name stays out when an older producer sends the former one', async () => {
+  const [copy, settings] = [new Copy(), keyOf('id')]
+  await copy.run(plain({ id: 1, pin: 1 }), settings)
+  await copy.run(plain({ id: 1, code: 1 }), { ...settings, 'iceberg.tables.rename.pin': 'code' })
+
+  const { rows } = await copy.run(plain({ id: 2, pin: 2 }), { ...settings, 'iceberg.tables.column.code': 'omit' })
+  assert.deepEqual(rows, [{ id: 1, code: 1 }, { id: 2 }])
 })

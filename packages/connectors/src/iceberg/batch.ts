@@ -78,6 +78,7 @@ export class Batch {
     if (range === undefined) return false
     if (record.offset < range.next || (range.next === 0 && this.#isRestored(source, record))) return true
     if (change.action === 'truncate' || this.hasNewKey(record, change)) return false
+    if (this.#lake.settings.upserts && this.#upserts === undefined && this.#columns.wantsOtherKey) return false
 
     if (change.action === 'delete')
       this.#openUpserts(record).delete(record, change, { followsLast: record.offset === range.next })

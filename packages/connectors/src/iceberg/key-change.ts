@@ -1,10 +1,11 @@
-// Decides what happens when the records of a table of upserts get another key. The table follows only on request, and only
-// if each of its rows can be found by the new key. Otherwise rows would overwrite each other, or stay for ever.
+// Decides what happens when the records or the settings of a table of upserts get another key. The table follows only on
+// request, and only if each of its rows can be found by the new key. Otherwise rows would overwrite each other, or stay for ever.
 
 import { ConfigError, type SinkRecord } from '@odradek/connect'
 import { REKEY_SETTING, RENAME_SETTING } from './columns/rules.ts'
+import { tupleText } from './data/primitives.ts'
 import { columnValue, hasAnyId, requireColumn } from './data/schema.ts'
-import type { TableSchema } from './data/types.ts'
+import type { Primitive, TableSchema } from './data/types.ts'
 import type { Lake } from './lake.ts'
 import { readLiveRows } from './live-rows.ts'
 import { TableOffsets } from './offsets.ts'
@@ -20,6 +21,8 @@ export interface KeyChange {
 }
 
 const ID_COLUMNS = 'iceberg.tables.default-id-columns'
+/** So many keys are held in memory to see whether they differ. */
+const COMPARED_ROWS_MAX = 2_000_000
 const listed = (names: readonly string[]): string => (names.length === 0 ? 'none' : `(${names.join(', ')})`)
 
 /** The ids of the table's new key, or undefined if it keeps its key. `schema` is the one that takes the record. */
@@ -86,6 +89,51 @@ export async function findNewKey(
   return wanted.map((path) => newIds.get(path) as number)
 }
 
+/**
+ * The ids of the key that the settings name, or that a table of appended rows gets with its first upsert. Undefined if it
+ * is the table's own key, under a new name.
+ */
+export async function findGivenKey(
+  lake: Lake,
+  table: Table,
+  { columns, schema }: { columns: TableColumns; schema: TableSchema },
+  record: SinkRecord
+): Promise<readonly number[] | undefined> {
+  const { settings, advise } = lake
+  const { ownKeyIds } = columns
+  const [wanted, ids] = [columns.wantedKey(record), columnIds(schema)]
+  const wantedIds = wanted.map((path) => {
+    const id = ids.get(path)
+    if (id === undefined) throw new ConfigError(`The table ${table.name} has no plain column ${path} for its key`)
+    return id
+  })
+  const extendsOwn = ownKeyIds.length > 0 && ownKeyIds.every((id) => wantedIds.includes(id))
+  if (extendsOwn && wantedIds.length === ownKeyIds.length) return undefined
+
+  const ownNames = [...ids].filter(([, id]) => ownKeyIds.includes(id)).map(([path]) => path)
+  const own = `${table.name} has ${ownNames.length > 0 ? `the key ${listed(ownNames)}` : 'been written without a key'}`
+  const refuse = (reason: string): never => {
+    const newTable = `To read the topic into a new table, ${advise(['iceberg.tables', 'NEW_TABLE'])}`
+    throw new ConfigError(`${own}, and cannot get the key ${listed(wanted)}: ${reason}. ${newTable}`)
+  }
+
+  const lacking = await findLackingColumn(lake, table, schema, wanted)
+  if (lacking !== undefined) refuse(`rows have no value in ${lacking}`)
+  if (extendsOwn) return wantedIds
+
+  const keys = new Set<string>()
+  for await (const values of readKeys(lake, table, schema, wantedIds)) {
+    const text = tupleText(values)
+    if (keys.has(text)) refuse('several rows have the same values there')
+    if (keys.add(text).size > COMPARED_ROWS_MAX) refuse('its rows are too many to check that they differ there')
+  }
+
+  // A command line from before a change of the key would undo it.
+  if (columns.isRekeyed && !settings[REKEY_SETTING])
+    throw new ConfigError(`${own}. To go on with ${listed(wanted)} instead, ${advise([REKEY_SETTING, 'true'])}`)
+  return wantedIds
+}
+
 /** The first of the new key's columns in which a row of the table has no value. */
 async function findLackingColumn(
   lake: Lake,
@@ -98,13 +146,23 @@ async function findLackingColumn(
   if (unknown !== undefined) return unknown
 
   const wantedIds = paths.map((path) => ids.get(path) as number)
+  for await (const values of readKeys(lake, table, schema, wantedIds)) {
+    if (values.includes(null)) return paths[values.indexOf(null)]
+  }
+  return undefined
+}
+
+/** The values that each row of the table has in these columns. */
+async function* readKeys(
+  lake: Lake,
+  table: Table,
+  schema: TableSchema,
+  wantedIds: readonly number[]
+): AsyncGenerator<(Primitive | null)[]> {
   const narrow = { ...schema, fields: schema.fields.filter((field) => hasAnyId(field, wantedIds)) }
   const wanted = wantedIds.map((id) => requireColumn(narrow, id))
   const head = branchHead(table.metadata, lake.settings.forTable(table.name).branch)
 
-  for await (const row of readLiveRows(lake, table, head, narrow)) {
-    const at = wanted.findIndex((column) => columnValue(row, column) === null)
-    if (at >= 0) return paths[at]
-  }
-  return undefined
+  for await (const row of readLiveRows(lake, table, head, narrow))
+    yield wanted.map((column) => columnValue(row, column))
 }

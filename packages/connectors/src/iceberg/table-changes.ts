@@ -8,7 +8,7 @@ import type { Plan } from './columns/plan.ts'
 import { parsePartitionSpec } from './data/partitions.ts'
 import { hasAnyId, mapFields, requireColumn } from './data/schema.ts'
 import type { TableSchema } from './data/types.ts'
-import { findNewKey, type KeyChange } from './key-change.ts'
+import { findGivenKey, findNewKey, type KeyChange } from './key-change.ts'
 import { givenProperties, type Lake } from './lake.ts'
 import { sameNames } from './source-watch.ts'
 import type { NewTable } from './table/metadata.ts'
@@ -47,13 +47,31 @@ export async function changeTable(lake: Lake, table: Table, cause: Cause, keyCha
   await table.update(async () => {
     const columns = new TableColumns(lake, table.name, table.metadata)
     // The record may lack the columns of the old key, which are required.
-    const open = keyChange && planTable(lake, columns, cause, withoutKey(columns.schema as TableSchema))
-    const keyIds = open && (await findNewKey(lake, table, { columns, schema: open.schema }, keyChange))
+    const wantsOtherKey = lake.settings.upserts && columns.wantsOtherKey
+    const mayChangeKey = keyChange !== undefined || wantsOtherKey
+    const open = mayChangeKey && planTable(lake, columns, cause, withoutKey(columns.schema as TableSchema))
+
+    let keyIds: readonly number[] | undefined
+    if (open && keyChange) keyIds = await findNewKey(lake, table, { columns, schema: open.schema }, keyChange)
+    if (open && wantsOtherKey)
+      keyIds ??= await findGivenKey(lake, table, { columns, schema: open.schema }, cause.record)
     const plan = open && keyIds ? open : planTable(lake, columns, cause)
 
     // After a lost response the table has the change already.
     if (plan.notes.length > 0) notes = plan.notes
     return columns.updates(plan.schema, keyIds)
+  })
+  report(lake, table.name, notes)
+}
+
+/** Stores the settings for columns that no record has brought into the table, since later runs need not repeat them. */
+export async function storeRules(lake: Lake, table: Table): Promise<void> {
+  let notes: readonly string[] = []
+  await table.update(() => {
+    const columns = new TableColumns(lake, table.name, table.metadata)
+    if (!columns.hasUnstoredRules) return []
+    notes = columns.ruleNotes
+    return columns.updates(columns.schema as TableSchema)
   })
   report(lake, table.name, notes)
 }
@@ -77,7 +95,8 @@ export function planTable(lake: Lake, columns: TableColumns, cause: Cause, base 
   const isUsed = (path: string) => sources.some((each) => hasField(each.change, path) || hasField(each.row, path))
   const unused = columns.newRules.filter((path) => columns.options.rules?.has(path) && !isUsed(path))
   const warnings = unused.map((path) => `None of the next records has the field ${path}, which a setting names`)
-  return { schema: keyPaths.length > 0 ? withKey(schema, keyPaths) : schema, notes: [...notes, ...warnings] }
+  const allNotes = [...notes, ...columns.ruleNotes, ...warnings]
+  return { schema: keyPaths.length > 0 ? withKey(schema, keyPaths) : schema, notes: allNotes }
 }
 
 /** A delete changes the table only if it is the first record with a renamed column of the key. */

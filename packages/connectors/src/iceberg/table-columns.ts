@@ -3,13 +3,22 @@
 //
 //   odradek.columns = {"version":1,"rules":{"at":"timestamptz"},"origins":{"7":{"source":"long"}},"keyIds":[1,7]}
 
-import { ConfigError, DataError, isObject, type Schema, type Settings, type SinkRecord } from '@odradek/connect'
+import {
+  ConfigError,
+  DataError,
+  isChangeEvent,
+  isObject,
+  type Schema,
+  type Settings,
+  type SinkRecord
+} from '@odradek/connect'
+import { CarriedRules } from './columns/carried-rules.ts'
 import { fieldNames, takesField } from './columns/matching.ts'
 import { type ColumnOptions, childPath, type SourceRow } from './columns/options.ts'
 import { type Plan, planSchema } from './columns/plan.ts'
 import { RowMaker } from './columns/record-columns.ts'
 import { RowConverter } from './columns/rows.ts'
-import { type Advise, NO_RULE, parseRules } from './columns/rules.ts'
+import { type Advise, parseRules } from './columns/rules.ts'
 import { timeSources } from './data/partitions.ts'
 import { children, highestFieldId, isStruct, mapFields } from './data/schema.ts'
 import type { NestedField, Origin, Row, StructType, TableSchema, Type } from './data/types.ts'
@@ -23,6 +32,8 @@ const VERSION = 1
 interface Stored {
   readonly version: number
   readonly rules?: Settings | undefined
+  /** See `CarriedRules.names`. */
+  readonly names?: Settings | undefined
   readonly origins?: Record<number, Origin> | undefined
   /** The key after a change, since Iceberg's identifier fields would have to be required in all files. */
   readonly keyIds?: readonly number[] | undefined
@@ -52,7 +63,7 @@ export function columnIds(struct: StructType, prefix = '', found = new Map<strin
 export class TableColumns {
   /** Undefined before the table is created. */
   readonly schema: TableSchema | undefined
-  readonly options: ColumnOptions
+  options: ColumnOptions
   /** The key that the table itself names. */
   readonly ownKeyIds: readonly number[]
   /** The paths of the rules that the table has not stored yet. */
@@ -61,9 +72,10 @@ export class TableColumns {
   readonly #name: string
   readonly #metadata: TableMetadata | undefined
   readonly #stored: Stored
-  readonly #rules: Settings
+  readonly #carried: CarriedRules
   readonly #idColumns: readonly string[]
-  readonly #maker: RowMaker
+  readonly #keyNames: (record: SinkRecord) => readonly string[]
+  #maker: RowMaker
   /** The schemas of records that need no change of the table. */
   readonly #covered = new WeakSet<Schema>()
   #converter: RowConverter | undefined
@@ -85,9 +97,9 @@ export class TableColumns {
     this.schema = withOrigin
     this.ownKeyIds = stored.keyIds ?? withOrigin?.['identifier-field-ids'] ?? []
 
-    const rules = Object.entries({ ...stored.rules, ...settings.columnRules }).filter(([, text]) => text !== NO_RULE)
-    this.#rules = Object.fromEntries(rules)
-    this.newRules = Object.keys(settings.columnRules).filter((path) => this.#rules[path] !== stored.rules?.[path])
+    const rules = { ...stored.rules, ...settings.columnRules }
+    this.#carried = new CarriedRules(rules, stored.names, settings.columnOptions.formerNames)
+    this.newRules = Object.keys(settings.columnRules).filter((path) => rules[path] !== stored.rules?.[path])
 
     const partitionIds = metadata?.['partition-specs'].flatMap(({ fields }) =>
       fields.map((field) => field['source-id'])
@@ -98,7 +110,7 @@ export class TableColumns {
       ...settings.columnOptions,
       evolves: metadata === undefined || settings.columnOptions.evolves,
       advise,
-      rules: parseRules(this.#rules),
+      rules: parseRules(this.#carried.rules),
       nameMapping: metadata?.properties['schema.name-mapping.default'],
       isHandMade: metadata !== undefined && !metadata.properties[CREATED_PROPERTY],
       fixedIds: [...this.ownKeyIds, ...givenKeyIds, ...(partitionIds ?? [])],
@@ -107,7 +119,26 @@ export class TableColumns {
 
     const keyNames = settings.upserts ? this.#findKeyNames() : []
     const takesRecordKey = settings.upserts && keyNames.length === 0
-    this.#maker = new RowMaker(this.options, takesRecordKey ? recordKeyNames : () => keyNames)
+    this.#keyNames = takesRecordKey ? recordKeyNames : () => keyNames
+    this.#maker = new RowMaker(this.options, this.#keyNames)
+  }
+
+  get hasUnstoredRules(): boolean {
+    return this.newRules.length > 0 || this.#carried.changes > 0
+  }
+
+  /** What a user should know of the rules that the table has not stored yet. */
+  get ruleNotes(): string[] {
+    const paths = this.schema === undefined ? [] : [...columnIds(this.schema).keys()]
+    const hasColumn = (path: string) => paths.some((each) => each === path || each.startsWith(`${path}.`))
+    const late = this.newRules.filter((path) => this.options.rules?.get(path)?.kind === 'omit' && hasColumn(path))
+    const notes = late.map((path) => `The field ${path} is left out from here on. Earlier rows keep their values`)
+    return [...notes, ...this.#carried.notes]
+  }
+
+  /** Whether the table has another key than at its creation. */
+  get isRekeyed(): boolean {
+    return this.#stored.keyIds !== undefined
   }
 
   get converter(): RowConverter {
@@ -134,14 +165,19 @@ export class TableColumns {
   }
 
   makeRow(record: SinkRecord, row: SourceRow): SourceRow {
+    if (this.#carried.see(row.schema, { followsNumbers: !row.isChange && !isChangeEvent(row.value) })) {
+      this.options = { ...this.options, rules: parseRules(this.#carried.rules) }
+      this.#maker = new RowMaker(this.options, this.#keyNames)
+      this.#converter = undefined
+    }
     return this.#maker.make(record, row)
   }
 
   /** Undefined when the table must change first. A record that would not fit after the change either throws a DataError. */
   convert(source: SourceRow): Row | undefined {
     const { schema } = source
-    const isUnchecked = this.newRules.length > 0 || (schema !== null && !this.#covered.has(schema))
-    if (isUnchecked && (this.#needsChange(source) || this.newRules.length > 0)) return undefined
+    const isUnchecked = this.hasUnstoredRules || (schema !== null && !this.#covered.has(schema))
+    if (isUnchecked && (this.#needsChange(source) || this.hasUnstoredRules)) return undefined
     if (isUnchecked && schema !== null) this.#covered.add(schema)
 
     let row: Row
@@ -187,6 +223,17 @@ export class TableColumns {
     })
   }
 
+  /** Whether an upsert would go by another key than the table's own. In a table that a person has made, it may. */
+  get wantsOtherKey(): boolean {
+    if (this.options.isHandMade) return false
+    if (this.ownKeyIds.length === 0) return true
+
+    const ids = columnIds(this.schema as TableSchema)
+    const given = this.#idColumns.map((path) => ids.get(path))
+    const isOwn = given.length === this.ownKeyIds.length && this.ownKeyIds.every((id) => given.includes(id))
+    return given.length > 0 && !isOwn
+  }
+
   /** The key that a new table would get. */
   wantedKey(record: SinkRecord): readonly string[] {
     const names = this.#idColumns.length > 0 ? this.#idColumns : recordKeyNames(record)
@@ -202,7 +249,9 @@ export class TableColumns {
       return field
     })
 
-    const text = JSON.stringify({ version: VERSION, rules: this.#rules, origins, keyIds } satisfies Stored)
+    const { rules } = this.#carried
+    const names = Object.keys(this.#carried.names).length > 0 ? this.#carried.names : undefined
+    const text = JSON.stringify({ version: VERSION, rules, names, origins, keyIds } satisfies Stored)
     const before = this.#metadata?.properties[PROPERTY] ?? JSON.stringify({ version: VERSION, rules: {}, origins: {} })
     return { schema: plain, properties: text === before ? {} : { [PROPERTY]: text } }
   }

@@ -77,6 +77,7 @@ export class Upserts {
 
   write(record: SinkRecord, change: RowChange, given: Row): void {
     const key = this.#keyText(this.#toKey(change))
+    this.#checkOldRow(record, change)
     const gaps = this.#findGaps(record, change.value)
     const earlier = this.pending.get(key)
     if (gaps !== undefined && earlier?.isDelete) throw this.#gapError(gaps)
@@ -95,8 +96,7 @@ export class Upserts {
   delete(record: SinkRecord, change: RowChange, { followsLast }: { followsLast: boolean }): void {
     const isTombstone = record.value === null
     const recordKey = () => toJson({ schema: record.keySchema, value: record.key })
-    const fields = recordKeyNames(record)
-    const lacksKey = fields.length > 0 && !this.#keyNames.every((path) => fields.includes(path.split('.')[0]))
+    const lacksKey = this.#lacksKey(record)
 
     // Debezium sends a delete with the old row, and then a tombstone that has only the primary key.
     if (isTombstone && lacksKey && this.#watch.isRepeatedDelete(record, recordKey(), { followsLast })) return
@@ -143,6 +143,24 @@ export class Upserts {
       await this.#lake.context.reject(gaps.record, failures.get(key) ?? this.#gapError(gaps))
       this.pending.delete(key)
     }
+  }
+
+  /** Whether the record's key has fields, but not all of the table's key. */
+  #lacksKey(record: SinkRecord): boolean {
+    const fields = recordKeyNames(record)
+    return fields.length > 0 && !this.#keyNames.every((path) => fields.includes(path.split('.')[0]))
+  }
+
+  /** An update may have changed a key other than the primary one. Without its old row, that row would stay for ever. */
+  #checkOldRow(record: SinkRecord, { isChange, before }: RowChange): void {
+    const isBareUpdate = isChange && before === undefined && isObject(record.value) && record.value.op === 'u'
+    if (!isBareUpdate || !this.#lacksKey(record)) return
+
+    const primaryKey = this.#lake.advise(['iceberg.tables.default-id-columns', recordKeyNames(record).join()])
+    throw new DataError(
+      `The update lacks its old row, so ${this.#keyNames.join(', ')} may have changed. Such a key needs ` +
+        `REPLICA IDENTITY FULL at the source. To go on with the primary key, ${primaryKey} in place of the present one`
+    )
   }
 
   #deleteRow(change: SchemaAndValue): void {

@@ -196,11 +196,12 @@ export class RowConverter {
     const { type, required } = field
     const convert = field === place.column ? this.#column(place) : this.#byDeclaredType(type, place)
     const keepsNull = !required && !this.#options.usesDefaults
+    // A record may still have an omitted field under its former name.
     const isOmitted = this.#options.rules?.get(place.path)?.kind === 'omit'
 
     return (given, schema) => {
-      const takesDefault = !(schema?.optional && keepsNull) && !isOmitted
-      const value = given ?? (takesDefault ? (schema?.default ?? null) : null)
+      const takesDefault = !(schema?.optional && keepsNull)
+      const value = isOmitted ? null : (given ?? (takesDefault ? (schema?.default ?? null) : null))
       if (value === null) {
         if (required || place.keyIds) throw new DataError(`Field ${place.path} is required, and has no value`)
         return null

@@ -6,9 +6,12 @@ import { sleep, type World } from '@odradek/world'
 import { Retries } from '../../retries.ts'
 import type { Advise } from '../columns/rules.ts'
 import { icebergSink } from '../connector.ts'
-import type { TableContext } from '../lake.ts'
+import { describesSpec } from '../data/partitions.ts'
+import { loadTable, type TableContext } from '../lake.ts'
 import type { IcebergSink } from '../sink.ts'
 import { FolderCatalog } from '../table/folder-catalog.ts'
+import { currentSchema, findSpec } from '../table/metadata.ts'
+import { storeRules } from '../table-changes.ts'
 import { CREATED_PROPERTY, TableColumns } from '../table-columns.ts'
 import { type BadRecordOptions, BadRecords } from './bad-records.ts'
 import { type Preview, previewColumns } from './preview.ts'
@@ -85,6 +88,12 @@ async function checkTable({ sink: { lake }, table }: Run): Promise<void> {
   const hasKey = metadata?.properties[CREATED_PROPERTY] && new TableColumns(lake, table, metadata).ownKeyIds.length > 0
   if (hasKey && !lake.settings.upserts)
     throw new ConfigError(`The table ${table} has one row for each key: add --upsert`)
+
+  const { partitionBy } = lake.settings.forTable(table)
+  if (metadata && partitionBy !== '' && !describesSpec(partitionBy, currentSchema(metadata), findSpec(metadata)))
+    lake.context.log(
+      `${table} keeps its partitions. Only a new table, with --name, can be partitioned by ${partitionBy}`
+    )
 }
 
 async function follow(world: World, run: Run, options: FollowOptions): Promise<void> {
@@ -106,6 +115,7 @@ async function follow(world: World, run: Run, options: FollowOptions): Promise<v
       await sink.flush({ isFinal: true })
       // A conflict rewinds the consumer.
       if (!(await reader.isAtEnd())) continue
+      await rememberRules(run)
       isReadable = await announce(run, options)
       if (stopsAtEnd) break
     } catch (error) {
@@ -126,6 +136,14 @@ async function follow(world: World, run: Run, options: FollowOptions): Promise<v
 
   await sink.flush({ isFinal: true })
   await badRecords.flush()
+}
+
+async function rememberRules({ sink: { lake }, table }: Run): Promise<void> {
+  if (Object.keys(lake.settings.columnRules).length === 0 && !lake.settings.columnOptions.formerNames?.size) return
+
+  const found = await loadTable(lake, table)
+  if (found !== undefined) await storeRules(lake, found)
+  else lake.context.log(`There is no table ${table} yet, so the next run needs the options for its columns again`)
 }
 
 async function announce({ sink: { upkeep, lake }, table }: Run, { onReadable }: FollowOptions): Promise<boolean> {

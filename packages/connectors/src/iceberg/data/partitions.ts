@@ -37,6 +37,14 @@ export function timeSources(text: string): string[] {
   return parsed.filter(({ transform }) => /^(year|month|day|hour)$/.test(transform)).map(({ column }) => column)
 }
 
+/** Whether the list describes this spec. */
+export function describesSpec(text: string, schema: TableSchema, { fields }: PartitionSpec): boolean {
+  const terms = splitTerms(text).map(parseTerm)
+  const isSame = ({ column, transform }: (typeof terms)[number], at: number) =>
+    transform === fields[at].transform && findColumn(schema, column)?.field.id === fields[at]['source-id']
+  return terms.length === fields.length && terms.every(isSame)
+}
+
 function splitTerms(text: string): string[] {
   const terms = text.split(/,(?![^()]*\))/).map((term) => term.trim())
   return terms.filter(Boolean)
