@@ -20,6 +20,7 @@ class Topic {
   readonly announced: number[] = []
   id = 'A'
   startOffset = 0
+  timeOf: (value: string | null) => number | undefined = () => undefined
   onPoll: (position: number) => void = () => undefined
 
   constructor(...logs: (string | null)[][]) {
@@ -48,12 +49,14 @@ class Topic {
   #consumer() {
     let assigned: Partition[] = []
     const positions: number[] = []
+    const paused = new Set<number>()
     const read = ({ topic, partition }: Partition) =>
       this.logs[partition]
         .slice(positions[partition] ?? Infinity)
         .slice(0, 2)
         .map((value) => ({
           ...{ topic, partition, topicId: this.id, offset: positions[partition]++, headers: [] },
+          timestamp: this.timeOf(value),
           rawKey: Buffer.from(value === null ? '{"id":0}' : '{no JSON'),
           rawValue: value === null ? null : Buffer.from(value)
         }))
@@ -61,6 +64,8 @@ class Topic {
       partitionsFor: async () => this.logs.map((_, partition) => ({ partition })),
       assign: (partitions: Partition[]) => (assigned = partitions),
       assignment: () => assigned,
+      pause: (partitions: Partition[]) => partitions.map(({ partition }) => paused.add(partition)),
+      resume: (partitions: Partition[]) => partitions.map(({ partition }) => paused.delete(partition)),
       beginningOffsets: async () => [this.startOffset],
       endOffsets: async () => new Map(this.logs.map((log, partition) => [`t-${partition}`, log.length])),
       position: async ({ partition }: Partition) => positions[partition],
@@ -69,7 +74,7 @@ class Topic {
         partitions.map(({ partition }) => (positions[partition] = this.startOffset)),
       poll: async () => {
         this.onPoll(positions[0])
-        const records = assigned.flatMap(read)
+        const records = assigned.filter(({ partition }) => !paused.has(partition)).flatMap(read)
         if (records.length === 0) await new Promise<void>((resolve) => this.lake.time.timers.schedule(200, resolve))
         return records.values()
       }
@@ -303,4 +308,17 @@ test('a run without new records stores its settings for columns, and says what i
     'db.t keeps its partitions. Only a new table, with --name, can be partitioned by id',
     'db.t: The field pin is left out from here on. Earlier rows keep their values'
   ])
+})
+
+test('the latest record of a key wins after the key has moved to another partition', async () => {
+  // The values are large, so that a partition has to pause while it waits.
+  const record = (id: number, at: number) => JSON.stringify({ id, at, text: 'x'.repeat(700_000) })
+  const later = [0, 1, 2, 3, 4, 5].map((id) => record(id, 10 + id))
+  const earlier = [5, 4, 3, 2, 1, 0].map((id) => record(id, 6 - id))
+
+  const topic = new Topic(later, earlier, [])
+  topic.timeOf = (value) => JSON.parse(value ?? '{}').at
+  assert.equal((await topic.follow(UPSERTS)).read, 12)
+  const times = (await topic.lake.rows()).map(({ at }) => at)
+  assert.deepEqual(times.sort(), [10, 11, 12, 13, 14, 15])
 })

@@ -7,17 +7,24 @@ import { topicPartitionKey } from '@odradek/base'
 import type { Consumer } from '@odradek/client'
 import { isChangeEvent, type SinkRecord } from '@odradek/connect'
 import { recordKeyNames } from '../table-columns.ts'
+import type { TimeOrder } from './time-order.ts'
 
 export class KeyPhases {
   readonly #consumer: Consumer
+  readonly #order: TimeOrder
   /** The first record of each waiting partition. */
   readonly #waiting = new Map<number, SinkRecord>()
   /** The fields of the keys that may pass. Unknown at first, when the earliest record decides. */
   #key: string | undefined
   #ends: Map<string, number> | undefined
 
-  constructor(consumer: Consumer) {
+  constructor(consumer: Consumer, order: TimeOrder) {
     this.#consumer = consumer
+    this.#order = order
+  }
+
+  isWaiting(partition: number): boolean {
+    return this.#waiting.has(partition)
   }
 
   /** False for a record that will be read again later. */
@@ -28,6 +35,7 @@ export class KeyPhases {
     if (this.#consumer.assignment().length === 1) return true
 
     this.#waiting.set(partition, record)
+    this.#order.drop(partition)
     this.#consumer.seek({ topic, partition }, offset)
     this.#consumer.pause([{ topic, partition }])
     return false
@@ -41,7 +49,7 @@ export class KeyPhases {
 
     for (const partition of consumer.assignment()) {
       const end = this.#ends.get(topicPartitionKey(partition)) ?? 0
-      if (!this.#waiting.has(partition.partition) && (await consumer.position(partition)) < end) return
+      if (!this.#waiting.has(partition.partition) && (await this.#order.position(partition)) < end) return
     }
 
     const [earliest] = [...this.#waiting.values()].sort((a, b) => (a.timestamp ?? 0) - (b.timestamp ?? 0))

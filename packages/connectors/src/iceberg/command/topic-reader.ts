@@ -10,6 +10,7 @@ import { TableOffsets } from '../offsets.ts'
 import { TableColumns } from '../table-columns.ts'
 import { Decoder } from './decoder.ts'
 import { KeyPhases } from './key-phases.ts'
+import { TimeOrder } from './time-order.ts'
 
 const POLL_MS = 200
 const NEW_PARTITIONS_MS = 30_000
@@ -40,6 +41,7 @@ export class TopicReader {
   readonly #table: string
   readonly #options: ReaderOptions
   readonly #decoder: Decoder
+  readonly #order: TimeOrder
   readonly #phases: KeyPhases
   /** The topic id for which each partition was set to the table's offset. */
   readonly #placed = new Map<number, string | undefined>()
@@ -55,7 +57,8 @@ export class TopicReader {
     this.#table = table
     this.#options = options
     this.#decoder = new Decoder(options.openRegistry)
-    this.#phases = new KeyPhases(options.consumer)
+    this.#order = new TimeOrder(options.consumer)
+    this.#phases = new KeyPhases(options.consumer, this.#order)
   }
 
   get hasSeenRecords(): boolean {
@@ -89,7 +92,7 @@ export class TopicReader {
     for (const partition of consumer.assignment()) {
       const end = this.#ends?.get(topicPartitionKey(partition)) ?? 0
       state.total += end
-      state.done += Math.min(end, await consumer.position(partition))
+      state.done += Math.min(end, await this.#order.position(partition))
     }
     reporter.progress(topic, state)
     return state.done === state.total
@@ -98,6 +101,7 @@ export class TopicReader {
   /** Goes back to the table's offsets. */
   rewind(): void {
     this.#placed.clear()
+    this.#order.reset()
     this.#phases.reset()
     this.#options.consumer.seekToBeginning()
   }
@@ -123,9 +127,12 @@ export class TopicReader {
     const polled = (await this.#options.consumer.poll({ timeoutMs: POLL_MS })).toArray()
     const moved = await this.#place(polled)
 
+    const placed = polled.filter(({ partition }) => !moved.has(partition))
+    const needsOrder = this.#lake.settings.upserts && this.#options.consumer.assignment().length > 1
+    const due = needsOrder ? await this.#order.merge(placed, (partition) => this.#phases.isWaiting(partition)) : placed
+
     const records: ReadRecord[] = []
-    for (const original of polled) {
-      if (moved.has(original.partition)) continue
+    for (const original of due) {
       const record = await this.#decode(original)
       if (this.#lake.settings.upserts && !this.#phases.admits(record)) continue
       this.#count(original)
@@ -176,6 +183,7 @@ export class TopicReader {
 
       const next =
         table === undefined ? 0 : new TableOffsets(table, this.#lake.settings).next({ topic, partition, topicId })
+      this.#order.drop(partition)
       await this.#seek({ topic, partition }, next)
       this.#placed.set(partition, topicId)
       moved.add(partition)
