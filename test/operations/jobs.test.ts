@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { join, sep } from 'node:path'
 import { after, test } from 'node:test'
 import { assertFields } from '@odradek/testkit/assert-fields'
+import * as columnRules from '../../packages/connectors/src/iceberg/columns/rules.ts'
 import { assertWholeOrStopped, type FakeCluster, type Tolerance } from './fake/cluster.ts'
 import { openCommands } from './fake/commands.ts'
 import { importWith } from './fake/imports.ts'
@@ -82,7 +83,13 @@ await load('support/schema-codecs', {
     jsonDecoder: () => async (text: string) => (text === 'plain' ? assert.fail('no schema') : { text: `<${text}>` })
   }
 })
-await load('table', { '@odradek/connectors/follow-topic': { followTopic: step('follow', { read: 3, skipped: 1 }) } })
+await load('table', {
+  '@odradek/connectors/follow-topic': {
+    ...columnRules,
+    previewTable: step('preview'),
+    followTopic: step('follow', { read: 3, skipped: 1 })
+  }
+})
 await load('migrate', {
   '@odradek/zookeeper/client': { ZooKeeperClient: { connect: step('connect', { close: step('close') }) } },
   '@odradek/zookeeper/migration': {
@@ -119,6 +126,7 @@ const JOBS: [line: string, steps: string, last?: unknown[], more?: Tolerance][] 
         replicationFactor: 3,
         configs: { d: '4' },
         skipsExisting: false,
+        spoolFolder: undefined,
         skippedGroups: ['e'],
         skippedTopics: [],
         isPartial: false,
