@@ -319,6 +319,21 @@ postgresTest('a new table, and one that left the publication for a while, get a 
   await reader.expect('r 1 - 1|unseen')
 })
 
+postgresTest(
+  'a table that is dropped and created again is named, because copies keep its former rows',
+  async (database) => {
+    await database.sql(ITEMS)
+    await using reader = new Reader(database.source)
+    await reader.take(1)
+
+    await database.sql(
+      "DROP TABLE items; CREATE TABLE items (id int PRIMARY KEY, name text); INSERT INTO items VALUES (7, 'new')"
+    )
+    await reader.take(1)
+    assert.match(reader.warnings.join(), /was dropped, or is no longer captured.* if public.items takes its place/)
+  }
+)
+
 postgresTest('a table without a replica identity stays writable, and is named', async (database) => {
   await database.sql(`${ITEMS}; CREATE TABLE loose AS SELECT 1 AS n`)
   await assert.rejects(

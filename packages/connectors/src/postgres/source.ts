@@ -4,7 +4,7 @@
 import { RetriableError, type SourceConnector, type SourceContext, type SourceRecord, sleep } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import { checkInstalled, PG } from '../optional-package.ts'
-import { capturedTables } from './catalog.ts'
+import { capturedTables, type PublishedTable } from './catalog.ts'
 import { Changes } from './changes.ts'
 import { loadDriver, SqlError } from './database.ts'
 import { contextHeaders, heartbeatRecord } from './notices.ts'
@@ -187,8 +187,23 @@ async function needsSnapshot(session: Session, position: Position): Promise<bool
   if (position.tables === undefined) return false
   const copied = copiedMarks(position)
   const captured = await capturedTables(session)
+  reportGoneTables(session, copied, captured)
   return (
     position.partial !== undefined || captured.length !== copied.size || captured.some(({ mark }) => !copied.has(mark))
+  )
+}
+
+/** The log has no deletes for the rows of a dropped table. The offset knows only its id, and so cannot name its topic. */
+function reportGoneTables({ warn }: Session, copied: ReadonlySet<string>, captured: readonly PublishedTable[]): void {
+  const copiedIds = Array.from(copied, (mark) => Number.parseInt(mark, 10))
+  const goneIds = copiedIds.filter((id) => !captured.some((table) => table.id === id))
+  if (goneIds.length === 0) return
+
+  const added = captured.filter(({ id }) => !copiedIds.includes(id)).map(({ schema, name }) => `${schema}.${name}`)
+  const successor = added.length === 0 ? 'another table' : added.join(' or ')
+  warn(
+    `the table with the id ${goneIds.join(', ')} was dropped, or is no longer captured. Copies of its topic keep its rows, ` +
+      `so if ${successor} takes its place, copy that again from a new topic`
   )
 }
 
