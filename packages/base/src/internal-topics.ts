@@ -24,6 +24,14 @@ export function setAsideTopic(topic: string): string {
   return `${topic}.set-aside`
 }
 
+/** The reverse of `setAsideTopic`. Undefined for other names. */
+export function findJobsTopic(name: string): string | undefined {
+  return /^(.+)\.set-aside$/.exec(name)?.[1]
+}
+
+/** The first header of a job that is set aside. It has JSON with the job's origin and owner. */
+export const SET_ASIDE_STATE_HEADER = 'aside.state'
+
 /**
  * The retention.ms with which the built-in registry marks the topic that it creates. Any Kafka accepts it, and compaction
  * ignores it. An ordinary topic may well have the largest safe integer, so other names have a number that nobody chooses.

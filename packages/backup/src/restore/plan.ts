@@ -15,6 +15,7 @@ import { listBackupsToUse } from './resume.ts'
 import { checkMayCommit, checkMayConfigure, checkMayDeleteRecords } from './rights.ts'
 import { checkSavedAcls } from './saved-acls.ts'
 import { type Contents, scanBackup } from './scan-backup.ts'
+import { reportMissingJobs } from './set-aside.ts'
 import { chooseSources, earlierTopic, type Source } from './sources.ts'
 import { checkTargets, createTarget, releaseTopics, type Target } from './targets.ts'
 
@@ -43,6 +44,7 @@ export async function planRestore(job: Job, options: RestoreOptions): Promise<Pl
   const users = await checkBrokersRestore(job.cluster, targetNames)
   const existing = await findExisting(job, targetNames)
   const free = leaveOutTaken(planning, sources, existing)
+  await reportMissingJobs(planning, { restored: free, chosen: sources })
 
   const present = await Brokers.read(job)
   const replication = options.topics === undefined ? await planReplication(planning, base, present) : undefined

@@ -16,6 +16,7 @@ import type { RestoreOptions } from './options.ts'
 import { restorePartition } from './partition-restore.ts'
 import { readPieces } from './pieces.ts'
 import { type Plan, type PlannedTopic, planRestore } from './plan.ts'
+import { renewTopicIds } from './set-aside.ts'
 import { createTopics, releaseTopics } from './targets.ts'
 
 interface RestoreResult {
@@ -61,6 +62,7 @@ async function carryOut(job: Job, { topics, positions, replication, additions }:
 
   const topicIds = new Map(created.map(({ name, topicId }) => [name, topicId]))
   await writeRecords(job, topics, topicIds)
+  await renewTopicIds(job, topics, topicIds)
   await commitPositions(job, positions, topicIds)
 
   // Quotas come after the records, which they would throttle.

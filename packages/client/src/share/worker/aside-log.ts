@@ -3,8 +3,8 @@
 // The newest record of a key is a whole job, with the member that owns it. A tombstone says that the job is finished.
 // Only offsets and owners are held in memory, so the jobs themselves take a second pass.
 //
-// A job ends with its topic. A restore also gives that a new id, but replaces this topic too, and so the two differ.
-import { setAsideTopic } from '@odradek/base'
+// A job ends with its topic. A restore writes it again with the new ids of both topics. A copy has neither of them.
+import { SET_ASIDE_STATE_HEADER, setAsideTopic } from '@odradek/base'
 import { ErrorCode, type RecordHeader, type TimestampType } from '@odradek/protocol'
 import { describeShareGroups } from '../../admin/share-groups.ts'
 import { describeTopics } from '../../admin/topics.ts'
@@ -23,7 +23,7 @@ export interface AsideState {
   readonly owner: string
   readonly deliveryCount: number
   readonly topicId: string
-  /** The id of the topic that the job was first set aside in. */
+  /** The id of the topic that the job was set aside in, or restored to. */
   readonly asideTopicId: string | undefined
   readonly partition: number
   readonly offset: number
@@ -53,7 +53,6 @@ interface Entry extends Pick<AsideState, 'owner' | 'timestamp' | 'topicId' | 'as
   readonly offset: number
 }
 
-const STATE_HEADER = 'aside.state'
 const KEY_HEADER = 'aside.key'
 const POLL_MS = 100
 const SETTINGS = { 'cleanup.policy': 'compact', 'segment.ms': '3600000', 'segment.bytes': String(128 * 2 ** 20) }
@@ -170,7 +169,7 @@ export class AsideLog {
     const address = { topic: this.topic, partition: 0, key: Buffer.from(`${this.#options.groupId}/${id}`) }
     if (job === undefined) return { ...address, value: null, headers: [] }
 
-    const state = { key: STATE_HEADER, value: JSON.stringify({ ...job.state, hasValue: job.value !== null }) }
+    const state = { key: SET_ASIDE_STATE_HEADER, value: JSON.stringify({ ...job.state, hasValue: job.value !== null }) }
     const headers = [state, { key: KEY_HEADER, value: job.key }, ...job.headers]
     return { ...address, value: job.value ?? Buffer.alloc(0), headers }
   }
