@@ -391,6 +391,22 @@ scenario('a running worker gives up the jobs of a deleted topic that it has set 
   assert.deepEqual(runs, [])
 })
 
+for (const stopsAfterMs of [0, 15_000]) {
+  scenario(`a worker that stops ${stopsAfterMs} ms after all topics were deleted leaves no old job`, async (scene) => {
+    const { kafka, queue, sleep } = scene
+    const { worker, runs } = await setAside(scene)
+    await kafka.admin().deleteTopics(['mail.jobs', 'mail.jobs.failed', 'mail.jobs.set-aside'])
+    await queue.setUp()
+    await sleep(stopsAfterMs)
+
+    runs.length = 0
+    await sleep(stopsAfterMs)
+    await worker.close()
+    assert.deepEqual(await queue.counts(), EMPTY)
+    assert.deepEqual(runs, [])
+  })
+}
+
 scenario('jobs that are set aside are counted without their group, and listed by their age', async (scene) => {
   const { kafka, queue, sleep } = scene
   const { worker } = await setAside(scene)

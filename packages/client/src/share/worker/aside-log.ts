@@ -118,7 +118,11 @@ export class AsideLog {
     }
 
     // This comes last, so that the id is not older than any entry.
-    if (this.entries.size > 0) this.#jobsTopicId = (await this.#findTopic(this.#options.jobsTopic, { signal }))?.topicId
+    if (this.entries.size > 0) this.#jobsTopicId = await this.findJobsTopicId(signal)
+  }
+
+  async findJobsTopicId(signal: AbortSignal): Promise<string | undefined> {
+    return (await this.#findTopic(this.#options.jobsTopic, { signal }))?.topicId
   }
 
   /** True for an entry whose topic was deleted. Its record stays, because a broker's list of topics may be outdated. */

@@ -130,6 +130,13 @@ export class Aside {
     if (this.#task?.isClaim) await this.#task.done
   }
 
+  /** Call it before giving jobs back, which would write those of a deleted topic to the aside log of its successor. */
+  async dropDeleted(): Promise<void> {
+    await this.#task?.done
+    this.#begin(false, (signal) => this.#scan(signal))
+    await this.#task?.done
+  }
+
   /** Waits for the last writes, until the signal aborts. A job without one goes to the next worker. */
   async close(signal: AbortSignal): Promise<void> {
     await unlessAborted(Promise.all(this.#writes), signal).catch(() => {})
@@ -164,7 +171,7 @@ export class Aside {
     for (const topic of topics()) {
       const log = this.#log(topic)
       await log.catchUp(signal)
-      this.#dropObsolete(log)
+      await this.#dropObsolete(topic, signal)
 
       const ids = [...log.entries.keys()].filter((id) => !this.#held.has(id) && !log.isObsolete(id))
       const offsets = await log.findOrphans(ids, signal, memberId)
@@ -174,9 +181,16 @@ export class Aside {
   }
 
   /** Ends the locks of jobs whose topic was deleted, as a broker does. */
-  #dropObsolete(log: AsideLog): void {
-    for (const [id, lock] of this.#held) {
-      if (lock === undefined || !log.isObsolete(id)) continue
+  async #dropObsolete(topic: string, signal: AbortSignal): Promise<void> {
+    const log = this.#log(topic)
+    const held = [...this.#held].filter(([, lock]) => lock?.location.topic === topic)
+    if (held.length === 0) return
+
+    // A job has no entry if the aside log was deleted too.
+    const topicId = await log.findJobsTopicId(signal)
+    for (const [id, lock] of held) {
+      const isObsolete = log.entries.has(id) ? log.isObsolete(id) : lock?.location.topicId !== topicId
+      if (lock === undefined || !isObsolete) continue
       lock.dropLocks()
       this.#held.delete(id)
     }

@@ -11,7 +11,7 @@ import { closedError } from '../../errors.ts'
 import { describeRecord } from '../../failures/failures.ts'
 import type { Closing } from '../../network/closing.ts'
 import type { Cluster } from '../../network/cluster.ts'
-import { unlessAborted } from '../../network/retry.ts'
+import { endsWithin, unlessAborted } from '../../network/retry.ts'
 import type { ShareVerdict } from '../options.ts'
 import type { ShareFetcher } from '../share-fetcher.ts'
 import type { AnyRecord, SharePartition } from '../share-partition.ts'
@@ -69,6 +69,7 @@ const REVIEW_MS = 30_000
 const STARVED_MS = 1000
 const COPY_PAUSE_MS = 5000
 const RULES_TIMEOUT_MS = 2000
+const LAST_SCAN_MS = 1000
 
 export class ShareWorker {
   readonly #options: WorkerOptions
@@ -161,7 +162,7 @@ export class ShareWorker {
 
   /** Gives all unfinished jobs back, and copies those that would never run again. `signal` ends the copying. */
   async end(signal: AbortSignal): Promise<void> {
-    const { aside } = this.#options
+    const { aside, cluster } = this.#options
     this.stop()
     this.#receive()
     this.#end.abort(this.#stop.signal.reason)
@@ -171,6 +172,11 @@ export class ShareWorker {
     // Locks that are on their way have to be given back too.
     if (this.#mover.moves !== undefined || aside?.isClaiming) {
       await settlesBefore(Promise.all([this.#mover.moves, aside?.untilClaimed()]), signal)
+      this.#receive()
+    }
+
+    if (aside !== undefined && this.#jobs.all().some(isAside)) {
+      await settlesBefore(endsWithin(cluster.world, aside.dropDeleted(), LAST_SCAN_MS), signal)
       this.#receive()
     }
 
