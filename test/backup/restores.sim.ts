@@ -1,113 +1,16 @@
 // What a restore brings back, and what it refuses before it writes.
 import assert from 'node:assert/strict'
-import { type BackupOptions, backUp, type RestoreOptions, restore } from '@odradek/backup'
+import { backUp, restore } from '@odradek/backup'
 import type { AclBinding } from '@odradek/client'
 import { coreBrokerId } from '@odradek/placement'
-import { sweepSeeds } from '@odradek/testkit'
-import { Life } from '../cluster/life/life.ts'
-import { DAY_MS, GROUP, type Settings } from '../cluster/life/model.ts'
-import { Nodes } from '../cluster/life/nodes.ts'
+import { DAY_MS, GROUP } from '../cluster/life/model.ts'
+import { type Fixture, FOLDER, ORDERS, scenario, WITH_SHARES } from './restore-fixture.ts'
 
-const FOLDER = '/backups'
-const ORDERS = { topic: 'orders', partition: 0 }
 const ONLY = { topics: ['orders'] }
 const COPY = { ...ONLY, newName: 'copy' }
 const CLUSTER = { type: 'BROKER', name: '' } as const
 const COMPACTED = { 'cleanup.policy': 'compact', 'segment.ms': '1', 'min.cleanable.dirty.ratio': '0.01' }
-const ONE_BROKER = { brokers: 1, isTiered: false, settings: {} }
-const WITH_SHARES = {
-  'share.coordinator.state.topic.num.partitions': '1',
-  'share.coordinator.state.topic.replication.factor': '1',
-  'share.coordinator.state.topic.min.isr': '1'
-}
 const WITHOUT_SUPER_USER = { 'super.users': '', 'allow.everyone.if.no.acl.found': 'true' }
-
-type Layout = Partial<Parameters<typeof Nodes.start>[1]>
-
-class Fixture extends Life {
-  async create(name: string, configs: Settings = {}): Promise<void> {
-    await this.admin.createTopics([{ name, numPartitions: 1, configs }])
-  }
-
-  /** Writes to `orders`, a second apart. The first letter of a value is its key. */
-  async write(...values: string[]): Promise<void> {
-    await using producer = this.kafka.producer()
-    for (const value of values) {
-      this.jump(1000)
-      await producer.send('orders', { partition: 0, key: value[0], value })
-    }
-  }
-
-  async commit(offset: number): Promise<void> {
-    await this.admin.alterConsumerGroupOffsets(GROUP, [{ ...ORDERS, offset }])
-  }
-
-  async contents(topic = 'orders'): Promise<string> {
-    const { partitions } = await this.observe(topic)
-    return partitions[0].map(({ offset, value }) => `${offset}:${value}`).join(' ')
-  }
-
-  /** A time after all that has happened, and before all that will. */
-  pause(): number {
-    this.jump(2000)
-    return this.now - 1000
-  }
-
-  backUp(options?: BackupOptions) {
-    return this.runJob((job) => backUp(job, options), FOLDER)
-  }
-
-  restore(options?: RestoreOptions) {
-    return this.runJob((job) => restore(job, options), FOLDER)
-  }
-
-  async interruptRestore(options: RestoreOptions): Promise<void> {
-    const reporter = { warn: () => {}, progress: (step: string) => assert.notEqual(step, 'Restoring', 'interrupted') }
-    const restoring = this.runJob((job) => restore({ ...job, reporter }, options), FOLDER)
-    await assert.rejects(restoring, /interrupted/)
-  }
-
-  /** Fails the last step, which gives the topics their final settings. */
-  async interruptEndOfRestore(options: RestoreOptions): Promise<void> {
-    const restoring = this.runJob(async (job) => {
-      const alter = job.admin.incrementalAlterConfigs.bind(job.admin)
-      job.admin.incrementalAlterConfigs = (changes, call) => {
-        assert.ok(call?.validateOnly || changes[0]?.type !== 'TOPIC', 'interrupted')
-        return alter(changes, call)
-      }
-      return await restore(job, options).finally(() => (job.admin.incrementalAlterConfigs = alter))
-    }, FOLDER)
-    await assert.rejects(restoring, /interrupted/)
-  }
-
-  async assertRefused(options: RestoreOptions, message: RegExp): Promise<void> {
-    await this.nodes.settle()
-    const before = this.nodes.image.provenance.offset
-
-    for (const isDryRun of [true, false]) await assert.rejects(this.restore({ ...options, isDryRun }), message)
-    assert.equal(this.nodes.image.provenance.offset, before, 'the metadata has not changed')
-  }
-
-  async replaceCluster(layout: Layout = {}): Promise<void> {
-    await this.disconnect()
-    for (const { node } of this.nodes.all) node.kill()
-    this.nodes = await Nodes.start(this.operator, { ...ONE_BROKER, ...layout })
-  }
-
-  /** The files of `orders`, by their offsets. */
-  async chunks(): Promise<string[]> {
-    const id = Buffer.from((await this.observe('orders')).id, 'base64url').toString('hex')
-    return this.operator.storage.list().filter((path) => path.includes(id) && path.endsWith('.log'))
-  }
-}
-
-function scenario(title: string, layout: Layout, steps: (site: Fixture) => Promise<void>): void {
-  sweepSeeds(title, { seeds: 1 }, async (sim) => {
-    const operator = sim.node('operator')
-    const nodes = await sim.complete(Nodes.start(operator, { ...ONE_BROKER, ...layout }))
-    await sim.complete(steps(new Fixture(operator, nodes)))
-  })
-}
 
 scenario('a cluster has the topics that its last backup did not select, and not the deleted ones', {}, async (site) => {
   for (const name of ['orders', 'deleted', 'selected']) await site.create(name)
@@ -604,104 +507,6 @@ scenario(
     await Promise.all([restored.close(), workingAgain])
   }
 )
-
-const QUEUE = ['mails.jobs', 'mails.jobs.failed']
-const ASIDE = 'mails.jobs.set-aside'
-
-/** Leaves 80 jobs that are set aside, and no worker. */
-async function setJobsAside(site: Fixture): Promise<void> {
-  const ops = [{ name: 'share.partition.max.record.locks', value: '100' }]
-  await site.admin.incrementalAlterConfigs([{ type: 'GROUP', name: 'mails.jobs', ops }])
-  const queue = site.kafka.queue<number>('mails', { partitions: 1 })
-  await queue.addMany(Array.from({ length: 80 }, (_, value) => ({ value })))
-
-  const working = queue.work(() => Promise.reject(new Error('no database')), { backoff: { initialMs: 60_000 } })
-  while (!(await site.admin.listTopics()).has(ASIDE)) await site.sleep(1000)
-  await site.sleep(3000)
-  await Promise.all([queue.close(), working])
-}
-
-async function countWaiting(site: Fixture): Promise<number> {
-  await using queue = site.kafka.queue('mails')
-  await queue.setUp()
-  return (await queue.counts()).waiting
-}
-
-scenario("a queue's topics come with the jobs that were set aside", { settings: WITH_SHARES }, async (site) => {
-  await setJobsAside(site)
-
-  const topics = QUEUE
-  await site.backUp({ topics })
-  await site.admin.deleteTopics(topics)
-  await assert.rejects(site.restore({ topics }), /mails.jobs.set-aside/)
-  await assert.rejects(site.restore({ topics, skipsExisting: true }), /would lack the jobs that were set aside/)
-  await site.admin.deleteTopics(['mails.jobs.set-aside'])
-  await site.restore({ topics })
-
-  await using restored = site.kafka.queue<number>('mails')
-  assert.equal((await restored.counts()).waiting, 80)
-  const run = new Set<number>()
-  void restored.work(({ value }) => run.add(value), { concurrency: 20 })
-  await site.sleep(10_000)
-  assert.equal(run.size, 80)
-
-  // No job is left, so a copy lacks none.
-  await restored.close()
-  await site.backUp()
-  await site.restore({ topics: ['mails.jobs'], newName: 'copy' })
-})
-
-scenario('a restore without the jobs that were set aside is refused', { settings: WITH_SHARES }, async (site) => {
-  await setJobsAside(site)
-  await site.backUp()
-  await site.admin.deleteTopics([...QUEUE, ASIDE])
-
-  const lack = /would lack 80 unfinished jobs in mails.jobs.set-aside/
-  const copy = { topics: ['mails.jobs'], newName: 'copy' }
-  await site.assertRefused(copy, lack)
-  await site.assertRefused({ skippedTopics: [ASIDE] }, lack)
-  await site.assertRefused({ topics: QUEUE, skippedTopics: [ASIDE] }, lack)
-  assert.match((await site.restore({ ...copy, isPartial: true })).gaps.join(), lack)
-})
-
-scenario('a backup without the jobs that were set aside is no whole one', { settings: WITH_SHARES }, async (site) => {
-  await setJobsAside(site)
-  await site.backUp({ excluded: ['*.set-aside'] })
-  await site.admin.deleteTopics([...QUEUE, ASIDE])
-
-  await site.assertRefused({ topics: QUEUE }, /may lack unfinished jobs: backup 1 left out mails.jobs.set-aside/)
-})
-
-scenario('restored jobs that were set aside end with their topic', { settings: WITH_SHARES }, async (site) => {
-  await setJobsAside(site)
-
-  for (let generation = 0; generation < 2; generation++) {
-    await site.backUp()
-    await site.admin.deleteTopics([...QUEUE, ASIDE])
-    await site.interruptEndOfRestore({ topics: QUEUE })
-    await site.restore({ topics: QUEUE })
-    assert.equal(await countWaiting(site), 80)
-  }
-
-  await site.admin.deleteTopics(QUEUE)
-  assert.equal(await countWaiting(site), 0)
-})
-
-scenario('a restore revives no set-aside job of a deleted queue', { settings: WITH_SHARES }, async (site) => {
-  await setJobsAside(site)
-  await site.admin.deleteTopics(QUEUE)
-  await site.nodes.settle()
-  await site.backUp()
-  await site.admin.deleteTopics([ASIDE])
-  await site.restore()
-  assert.equal(await countWaiting(site), 0)
-
-  // This backup has the new queue beside the old one's jobs.
-  await site.backUp()
-  await site.admin.deleteTopics([...QUEUE, ASIDE])
-  await site.restore({ topics: QUEUE })
-  assert.equal(await countWaiting(site), 0)
-})
 
 const OPEN = { settings: WITHOUT_SUPER_USER }
 

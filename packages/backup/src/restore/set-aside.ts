@@ -11,9 +11,11 @@ import { leftOutTopics } from './history.ts'
 import type { Planning } from './options.ts'
 import { restorePartition } from './partition-restore.ts'
 import { readPieces, unlessDamaged } from './pieces.ts'
-import type { PlannedTopic } from './plan.ts'
+import type { Contents } from './scan-backup.ts'
 import type { Source } from './sources.ts'
+import type { Target } from './targets.ts'
 
+type RestoredTopic = Target & Contents
 type LogRecord = ReturnType<typeof decodeRecords>[number]
 
 /** The part of a job's state that a restore reads. */
@@ -58,7 +60,7 @@ export async function reportMissingJobs(
 /** Appends the unfinished jobs with the `newIds` of their topics. A second run writes the same offsets. */
 export async function renewTopicIds(
   job: Job,
-  topics: readonly PlannedTopic[],
+  topics: readonly RestoredTopic[],
   newIds: ReadonlyMap<string, Uuid>
 ): Promise<void> {
   for (const aside of topics) {
@@ -82,7 +84,7 @@ export async function renewTopicIds(
 
 async function appendJobs(
   job: Job,
-  { aside, asideTopicId }: { aside: PlannedTopic; asideTopicId: Uuid },
+  { aside, asideTopicId }: { aside: RestoredTopic; asideTopicId: Uuid },
   renew: (state: State) => State | undefined
 ): Promise<void> {
   const [selection] = aside.selections

@@ -1,0 +1,101 @@
+// What a restore does with the jobs that workers have set aside.
+import assert from 'node:assert/strict'
+import { type Fixture, scenario, WITH_SHARES } from './restore-fixture.ts'
+
+const QUEUE = ['mails.jobs', 'mails.jobs.failed']
+const ASIDE = 'mails.jobs.set-aside'
+
+/** Leaves 80 jobs that are set aside, and no worker. */
+async function setJobsAside(site: Fixture): Promise<void> {
+  const ops = [{ name: 'share.partition.max.record.locks', value: '100' }]
+  await site.admin.incrementalAlterConfigs([{ type: 'GROUP', name: 'mails.jobs', ops }])
+  const queue = site.kafka.queue<number>('mails', { partitions: 1 })
+  await queue.addMany(Array.from({ length: 80 }, (_, value) => ({ value })))
+
+  const working = queue.work(() => Promise.reject(new Error('no database')), { backoff: { initialMs: 60_000 } })
+  while (!(await site.admin.listTopics()).has(ASIDE)) await site.sleep(1000)
+  await site.sleep(3000)
+  await Promise.all([queue.close(), working])
+}
+
+async function countWaiting(site: Fixture): Promise<number> {
+  await using queue = site.kafka.queue('mails')
+  await queue.setUp()
+  return (await queue.counts()).waiting
+}
+
+scenario("a queue's topics come with the jobs that were set aside", { settings: WITH_SHARES }, async (site) => {
+  await setJobsAside(site)
+
+  const topics = QUEUE
+  await site.backUp({ topics })
+  await site.admin.deleteTopics(topics)
+  await assert.rejects(site.restore({ topics }), /mails.jobs.set-aside/)
+  await assert.rejects(site.restore({ topics, skipsExisting: true }), /would lack the jobs that were set aside/)
+  await site.admin.deleteTopics(['mails.jobs.set-aside'])
+  await site.restore({ topics })
+
+  await using restored = site.kafka.queue<number>('mails')
+  assert.equal((await restored.counts()).waiting, 80)
+  const run = new Set<number>()
+  void restored.work(({ value }) => run.add(value), { concurrency: 20 })
+  await site.sleep(10_000)
+  assert.equal(run.size, 80)
+
+  // No job is left, so a copy lacks none.
+  await restored.close()
+  await site.backUp()
+  await site.restore({ topics: ['mails.jobs'], newName: 'copy' })
+})
+
+scenario('a restore without the jobs that were set aside is refused', { settings: WITH_SHARES }, async (site) => {
+  await setJobsAside(site)
+  await site.backUp()
+  await site.admin.deleteTopics([...QUEUE, ASIDE])
+
+  const lack = /would lack 80 unfinished jobs in mails.jobs.set-aside/
+  const copy = { topics: ['mails.jobs'], newName: 'copy' }
+  await site.assertRefused(copy, lack)
+  await site.assertRefused({ skippedTopics: [ASIDE] }, lack)
+  await site.assertRefused({ topics: QUEUE, skippedTopics: [ASIDE] }, lack)
+  assert.match((await site.restore({ ...copy, isPartial: true })).gaps.join(), lack)
+})
+
+scenario('a backup without the jobs that were set aside is no whole one', { settings: WITH_SHARES }, async (site) => {
+  await setJobsAside(site)
+  await site.backUp({ excluded: ['*.set-aside'] })
+  await site.admin.deleteTopics([...QUEUE, ASIDE])
+
+  await site.assertRefused({ topics: QUEUE }, /may lack unfinished jobs: backup 1 left out mails.jobs.set-aside/)
+})
+
+scenario('restored jobs that were set aside end with their topic', { settings: WITH_SHARES }, async (site) => {
+  await setJobsAside(site)
+
+  for (let generation = 0; generation < 2; generation++) {
+    await site.backUp()
+    await site.admin.deleteTopics([...QUEUE, ASIDE])
+    await site.interruptEndOfRestore({ topics: QUEUE })
+    await site.restore({ topics: QUEUE })
+    assert.equal(await countWaiting(site), 80)
+  }
+
+  await site.admin.deleteTopics(QUEUE)
+  assert.equal(await countWaiting(site), 0)
+})
+
+scenario('a restore revives no set-aside job of a deleted queue', { settings: WITH_SHARES }, async (site) => {
+  await setJobsAside(site)
+  await site.admin.deleteTopics(QUEUE)
+  await site.nodes.settle()
+  await site.backUp()
+  await site.admin.deleteTopics([ASIDE])
+  await site.restore()
+  assert.equal(await countWaiting(site), 0)
+
+  // This backup has the new queue beside the old one's jobs.
+  await site.backUp()
+  await site.admin.deleteTopics([...QUEUE, ASIDE])
+  await site.restore({ topics: QUEUE })
+  assert.equal(await countWaiting(site), 0)
+})
