@@ -6,16 +6,18 @@ const QUEUE = ['mails.jobs', 'mails.jobs.failed']
 const ASIDE = 'mails.jobs.set-aside'
 
 /** Leaves 80 jobs that are set aside, and no worker. */
-async function setJobsAside(site: Fixture): Promise<void> {
+async function setJobsAside(site: Fixture, { workerLeadMs = 0 } = {}): Promise<void> {
   const ops = [{ name: 'share.partition.max.record.locks', value: '100' }]
   await site.admin.incrementalAlterConfigs([{ type: 'GROUP', name: 'mails.jobs', ops }])
   const queue = site.kafka.queue<number>('mails', { partitions: 1 })
   await queue.addMany(Array.from({ length: 80 }, (_, value) => ({ value })))
 
+  site.operator.clockOffsetMs += workerLeadMs
   const working = queue.work(() => Promise.reject(new Error('no database')), { backoff: { initialMs: 60_000 } })
   while (!(await site.admin.listTopics()).has(ASIDE)) await site.sleep(1000)
   await site.sleep(3000)
   await Promise.all([queue.close(), working])
+  site.operator.clockOffsetMs -= workerLeadMs
 }
 
 async function countWaiting(site: Fixture): Promise<number> {
@@ -98,4 +100,17 @@ scenario('a restore revives no set-aside job of a deleted queue', { settings: WI
   await site.admin.deleteTopics([...QUEUE, ASIDE])
   await site.restore({ topics: QUEUE })
   assert.equal(await countWaiting(site), 0)
+})
+
+scenario("the brokers' clock decides which jobs were set aside at a time", { settings: WITH_SHARES }, async (site) => {
+  await site.kafka.queue('mails', { partitions: 1 }).setUp()
+  await site.backUp()
+
+  await setJobsAside(site, { workerLeadMs: 60_000 })
+
+  const asOfMs = site.pause()
+  await site.backUp()
+  await site.admin.deleteTopics([...QUEUE, ASIDE])
+  await site.restore({ topics: QUEUE, asOfMs })
+  assert.equal(await countWaiting(site), 80)
 })

@@ -55,7 +55,13 @@ interface Entry extends Pick<AsideState, 'owner' | 'timestamp' | 'topicId' | 'as
 
 const KEY_HEADER = 'aside.key'
 const POLL_MS = 100
-const SETTINGS = { 'cleanup.policy': 'compact', 'segment.ms': '3600000', 'segment.bytes': String(128 * 2 ** 20) }
+const SETTINGS = {
+  // A restore as of a time compares these records with acknowledgements, which have a broker's time.
+  'message.timestamp.type': 'LogAppendTime',
+  'cleanup.policy': 'compact',
+  'segment.ms': '3600000',
+  'segment.bytes': String(128 * 2 ** 20)
+}
 /** The room that a job needs for its key and state. */
 const STATE_BYTES = 16 * 1024
 
