@@ -322,3 +322,18 @@ test('the latest record of a key wins after the key has moved to another partiti
   const times = (await topic.lake.rows()).map(({ at }) => at)
   assert.deepEqual(times.sort(), [10, 11, 12, 13, 14, 15])
 })
+
+test('a running command that has fallen behind keeps the order of time too', async () => {
+  const record = (id: number, at: number) => JSON.stringify({ id, at })
+  const topic = new Topic([record(0, 0)], [record(1, 1)])
+  topic.timeOf = (value) => JSON.parse(value ?? '{}').at
+  const running = topic.start(UPSERTS, { stopsAtEnd: false })
+  await pass(topic.lake.time, 2000)
+
+  topic.logs[0].push(record(0, 2), record(0, 3), record(0, 4))
+  topic.logs[1].push(record(0, 5))
+  await pass(topic.lake.time, 2000)
+  topic.abort.abort()
+  assert.equal((await topic.lake.complete(running)).read, 6)
+  assert.equal((await topic.lake.rows()).find(({ id }) => id === 0)?.at, 5)
+})

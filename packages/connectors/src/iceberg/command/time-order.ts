@@ -28,7 +28,7 @@ export class TimeOrder {
   readonly #consumer: Consumer
   /** Only for partitions with waiting records. */
   readonly #queues = new Map<number, Queue>()
-  /** Beyond these offsets records are read as they arrive, which is their order. */
+  /** Fetched after each waiting record was written, so no earlier record is beyond them. */
   #ends: Map<string, number> | undefined
 
   constructor(consumer: Consumer) {
@@ -54,8 +54,10 @@ export class TimeOrder {
       queue.records.push(record)
     }
     if (this.#queues.size === 0) return []
-    // The log that is waited for may have become shorter.
-    if (polled.length === 0) this.#ends = undefined
+
+    // After an empty poll, the log that is waited for may have become shorter.
+    const isBeyondEnd = (record: ConsumerRecord) => record.offset >= (this.#ends?.get(topicPartitionKey(record)) ?? 0)
+    if (polled.length === 0 || polled.some(isBeyondEnd)) this.#ends = undefined
 
     const unfinished = (await this.#findUnfinished()).filter((partition) => !isHeld(partition))
     const mustWait = unfinished.some((partition) => !this.#queues.has(partition))
