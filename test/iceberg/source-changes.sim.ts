@@ -231,3 +231,25 @@ test('a field that is left out under its new name stays out when an older produc
   const { rows } = await copy.run(plain({ id: 2, pin: 2 }), { ...settings, 'iceberg.tables.column.code': 'omit' })
   assert.deepEqual(rows, [{ id: 1, code: 1 }, { id: 2 }])
 })
+
+test('a field that is renamed twice keeps its last setting', async () => {
+  const appends = { 'iceberg.tables.upsert-mode-enabled': 'false' }
+  const rule = (name: string, text: string) => ({ ...appends, [`iceberg.tables.column.${name}`]: text })
+
+  for (const hasNumbers of [true, false]) {
+    const record = (name: string, ...aliases: string[]): GivenRecord => {
+      const schema: Schema = { type: 'STRING', optional: true, parameters: hasNumbers ? { [TAG]: '2' } : undefined }
+      const fields = [...(struct({ id: 1 }).fields ?? []), { name, aliases: hasNumbers ? [] : aliases, schema }]
+      return { valueSchema: { type: 'STRUCT', name: 'User', fields }, value: { id: 1, [name]: name } }
+    }
+    const hasLastValue = async (first: string, second: string) => {
+      const copy = new Copy()
+      await copy.run([record('a')], rule('a', first))
+      await copy.run([record('b', 'a')], appends)
+      await copy.run([record('b', 'a'), record('a')], rule('b', second))
+      return (await copy.run([record('c', 'a', 'b')], appends)).rows.some(({ c }) => c === 'c')
+    }
+
+    assert.deepEqual([await hasLastValue('omit', 'auto'), await hasLastValue('string', 'omit')], [true, false])
+  }
+})

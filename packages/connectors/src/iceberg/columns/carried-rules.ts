@@ -8,9 +8,9 @@ import { NO_RULE } from './rules.ts'
 const isWithin = (path: string, parent: string): boolean => path === parent || path.startsWith(`${parent}.`)
 
 export class CarriedRules {
-  /** By path. `auto` stays among them, so that a rule that was taken back is not carried again. */
+  /** By path, the oldest first. `auto` stays among them, so that a rule that was taken back is not carried again. */
   readonly rules: Record<string, string>
-  /** By Protobuf's number, the names of the fields with rules, which may have no column to remember it. */
+  /** By Protobuf's number, all names of a field with rules, with commas. It may have no column to remember them. */
   readonly names: Record<string, string>
   readonly notes: string[] = []
   /** Counts the changes of `rules` and `names`. */
@@ -38,31 +38,38 @@ export class CarriedRules {
   #visit(struct: Schema, parent: string, followsNumbers: boolean): void {
     if (struct.values) this.#visit(struct.values, parent, followsNumbers)
     const fields = struct.fields ?? []
-    const isGone = (name: string | undefined): name is string =>
-      name !== undefined && !fields.some((field) => field.name === name)
+    const isGone = (name: string): boolean => !fields.some((field) => field.name === name)
 
     for (const field of fields) {
       const path = childPath(parent, field.name)
       const number = followsNumbers ? fieldNumber(struct, field) : undefined
-      const formerNames = [...(field.aliases ?? []), number && this.names[number]].filter(isGone)
-      for (const former of formerNames) this.#carry(childPath(parent, former), path)
+      const knownNames = number === undefined ? [] : (this.names[number]?.split(',') ?? [])
+      const formerNames = [...(field.aliases ?? []), ...knownNames].filter(isGone)
+      const formerPaths = formerNames.map((former) => childPath(parent, former))
+      for (const former of this.#latestFirst(formerPaths)) this.#carry(former, path)
       if (!Object.keys(this.rules).some((each) => isWithin(each, path))) continue
 
-      if (number !== undefined && this.names[number] === undefined) {
-        this.names[number] = field.name
+      if (number !== undefined && !knownNames.includes(field.name)) {
+        this.names[number] = [...knownNames, field.name].join()
         this.changes++
       }
       this.#visit(field.schema, path, followsNumbers)
     }
   }
 
+  /** After several renames the last name has the rules that count. Aliases have no order, but the rules have. */
+  #latestFirst(formerPaths: readonly string[]): string[] {
+    const rank = (former: string) => Object.keys(this.rules).findIndex((path) => isWithin(path, former))
+    return formerPaths.toSorted((a, b) => rank(b) - rank(a))
+  }
+
   #carry(from: string, to: string): void {
     for (const [path, text] of Object.entries(this.rules)) {
       const newPath = to + path.slice(from.length)
-      if (!isWithin(path, from) || text === NO_RULE || Object.hasOwn(this.rules, newPath)) continue
+      if (!isWithin(path, from) || Object.hasOwn(this.rules, newPath)) continue
 
       this.rules[newPath] = text
-      this.notes.push(`The field ${newPath} was ${path}, and keeps the setting ${text}`)
+      if (text !== NO_RULE) this.notes.push(`The field ${newPath} was ${path}, and keeps the setting ${text}`)
       this.changes++
     }
   }
