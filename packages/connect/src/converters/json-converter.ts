@@ -16,6 +16,7 @@ import type { Json } from './json-text.ts'
 import {
   exactValue,
   isJsonObject,
+  isLongNumber,
   NumberText,
   parseExactly,
   parseJson,
@@ -263,7 +264,7 @@ export class JsonConverter implements Converter {
       case 'FLOAT32':
         return Math.fround(toFloat(json))
       case 'FLOAT64':
-        return toFloat(json)
+        return this.#isExact && isLongNumber(json) ? exactValue(json) : toFloat(json)
       case 'ARRAY':
         return Array.isArray(json) ? json.map((item: Json) => this.#read(schema.values ?? null, item)) : []
       case 'MAP':

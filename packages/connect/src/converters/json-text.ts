@@ -88,6 +88,18 @@ export function parseExactly(bytes: Uint8Array): Json {
   )
 }
 
+const significantDigits = (text: string): string =>
+  /[1-9](?:\d*[1-9])?/.exec(text.split(/e/i)[0].replace('.', ''))?.[0] ?? ''
+
+/** True for an integer beyond the safe ones, and for a float that a double would print with other digits. */
+export function isLongNumber(json: Json): boolean {
+  if (!(json instanceof NumberText)) return false
+  const number = Number(json.text)
+  return json.isFloat
+    ? significantDigits(json.text) !== significantDigits(String(number))
+    : !Number.isSafeInteger(number)
+}
+
 /** As `untypedValue`, but no number loses a digit, and none needs a mark. */
 export function exactValue(json: Json | undefined): ConnectValue {
   if (json === undefined) return null

@@ -1,7 +1,7 @@
 // How the columns of a table follow JSON, Avro and Protobuf.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { ConnectValue, Schema } from '@odradek/connect'
+import { type ConnectValue, JsonConverter, type Schema } from '@odradek/connect'
 import { AvroModel } from '@odradek/schema-registry/avro-model'
 import { ConnectSchemaBuilder } from '../../../src/converters/avro-to-connect.ts'
 import { parseRules } from '../../../src/iceberg/columns/rules.ts'
@@ -293,4 +293,26 @@ test('a field by whose day the table is partitioned is a time, but seconds are n
   ])
   assert.deepEqual(write(byDay(), '{"at":"1970-01-02"}'), [{ at: 1 }])
   assert.throws(() => write(byDay(), `{"at":${at / 1000}}`), /If it counts seconds/)
+})
+
+test('a number that is declared as a double keeps the digits of its JSON, or is refused', () => {
+  const converter = new JsonConverter({}, { isExact: true })
+  const schema = JSON.stringify({ type: 'struct', fields: [{ field: 'n', type: 'double' }] })
+  const record = (text: string) => converter.toConnect(Buffer.from(`{"schema":${schema},"payload":{"n":${text}}}`))
+
+  const doubles = new MemoryTable()
+  assert.deepEqual(doubles.write(record('2.50'), record('0.10000000000000001')), [{ n: 2.5 }, { n: 0.1 }])
+  assert.throws(
+    () => doubles.write(record('9007199254740993')),
+    /Field n .* does not fit.* set iceberg.tables.retype.n/
+  )
+  doubles.options = { ...COMMAND, retypes: new Set(['n']) }
+  assert.deepEqual(doubles.write(record('9007199254740993')), [{ n: '9007199254740993' }])
+  assert.deepEqual(doubles.write(record('1.7976931348623157E308')), [{ n: '1.7976931348623157e+308' }])
+
+  const decimals = new MemoryTable({ ...COMMAND, rules: parseRules({ n: 'decimal(38,18)' }) })
+  assert.deepEqual(decimals.write(record('1.123456789012345678'), record('9007199254740993')), [
+    { n: 1_123456789012345678n },
+    { n: 9007199254740993n * 10n ** 18n }
+  ])
 })
