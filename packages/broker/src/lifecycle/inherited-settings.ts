@@ -46,6 +46,8 @@ export class InheritedSettings {
   #storedText: string | undefined
   #timer: TimerHandle | undefined
   #retryMs = RETRY_MS.min
+  /** Without founders, a start needs a review: the others may have taken over a value of this node's last run. */
+  #needsFirstReview: boolean
   #isReviewing = false
   #isClosed = false
 
@@ -59,6 +61,7 @@ export class InheritedSettings {
     this.#cluster = cluster
     this.#connections = new BrokerPeers(cluster, nodeClientId(cluster.nodeId, 'settings'))
     this.#inheritance = inheritance
+    this.#needsFirstReview = inheritance.founders.length === 0
     this.#onChange = onChange
   }
 
@@ -82,7 +85,7 @@ export class InheritedSettings {
   }
 
   get #isCurrent(): boolean {
-    return isInheritanceCurrent(this.#inheritance, this.#peers)
+    return !this.#needsFirstReview && isInheritanceCurrent(this.#inheritance, this.#peers)
   }
 
   #apply(): void {
@@ -124,6 +127,7 @@ export class InheritedSettings {
         world.logger.log('INFO', LOGGER, `The cluster's ${name} is now ${after[name] ?? 'unset'}`)
     }
     this.#inheritance = inheritance
+    this.#needsFirstReview = false
     this.#apply()
     await this.#store()
 

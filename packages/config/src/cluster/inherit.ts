@@ -92,11 +92,32 @@ export function inherit(
     candidates,
     kept?.settings ?? (founders.length === 0 ? copies.at(0)?.settings : undefined)
   )
-  const sharing = founders.length > 0 ? [] : copies.map(({ shared }) => shared).filter((one) => one !== undefined)
+  const shared = previous?.shared
+  const sharedByOthers = founders.length > 0 ? undefined : findShared(peers, copies)
+  const sharing = founders.length > 0 ? [] : [...(shared ? [shared] : []), ...Object.values(sharedByOthers ?? {})]
   const settings = sharing.length === 0 ? safest : withShared(safest, sharing)
 
-  const shared = previous?.shared
-  return { inheritance: { settings, founders, epochs, ...(shared && { shared }) }, unknown }
+  const inheritance = {
+    settings,
+    founders,
+    epochs,
+    ...(shared && { shared }),
+    ...(sharedByOthers && { sharedByOthers })
+  }
+  return { inheritance, unknown }
+}
+
+/** What the peers share, if any does. For one that is down the copies tell, best one that was made since its last start. */
+function findShared(peers: readonly SettingsPeer[], copies: readonly Inheritance[]): Inheritance['sharedByOthers'] {
+  const sharedById: Record<number, SettingTexts> = {}
+
+  for (const { id, epoch, report } of peers) {
+    const current = copies.find((copy) => epoch !== undefined && copy.epochs[id] === epoch)
+    const witness = current ?? copies.find((copy) => copy.sharedByOthers?.[id] !== undefined)
+    const shared = report === undefined ? witness?.sharedByOthers?.[id] : report.inheritance?.shared
+    if (shared !== undefined) sharedById[id] = shared
+  }
+  return Object.keys(sharedById).length > 0 ? sharedById : undefined
 }
 
 /** Where several nodes share a setting, the safest of their values counts. */

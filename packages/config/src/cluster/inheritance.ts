@@ -18,6 +18,8 @@ export interface Inheritance {
   readonly epochs: Readonly<Record<number, number>>
   /** The own settings of a node that runs with `--share-settings`. Without founders they count for all nodes. */
   readonly shared?: SettingTexts | undefined
+  /** What other nodes share, by id. It still counts while they are down. */
+  readonly sharedByOthers?: Readonly<Record<number, SettingTexts>> | undefined
 }
 
 const hasOnly = (values: unknown, type: 'string' | 'number'): boolean =>
@@ -26,9 +28,12 @@ const hasOnly = (values: unknown, type: 'string' | 'number'): boolean =>
 /** Throws CONFIG_INVALID. */
 export function parseInheritance(text: string): Inheritance {
   try {
-    const { settings, founders, epochs, shared } = JSON.parse(text)
+    const { settings, founders, epochs, shared, sharedByOthers } = JSON.parse(text)
     const isValid = hasOnly(settings, 'string') && Array.isArray(founders) && hasOnly(epochs, 'number')
-    if (isValid && hasOnly(shared ?? {}, 'string')) return { settings, founders, epochs, ...(shared && { shared }) }
+    const sharing = [shared ?? {}, ...Object.values(sharedByOthers ?? {})]
+    if (isValid && sharing.every((texts) => hasOnly(texts, 'string'))) {
+      return { settings, founders, epochs, ...(shared && { shared }), ...(sharedByOthers && { sharedByOthers }) }
+    }
   } catch {
     // Text that is no JSON gets the same error as JSON of another shape.
   }
