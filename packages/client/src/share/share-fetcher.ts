@@ -314,7 +314,9 @@ export class ShareFetcher {
     if (this.#isClosed) return
     const now = this.#now()
     for (const leader of this.#leaders.values()) {
-      this.#fail(leader.outbox.expired(now), new KafkaError(ErrorCode.REQUEST_TIMED_OUT))
+      // An error costs a stack trace, so none is made in vain.
+      const expired = leader.outbox.expired(now)
+      if (expired.length > 0) this.#fail(expired, new KafkaError(ErrorCode.REQUEST_TIMED_OUT))
       if (leader.isBusy || leader.retryAtMs > now || leader.outbox.isEmpty) continue
       // A renewal must not be sent with a fetch that may wait for records.
       if (!this.#wants || leader.outbox.hasRenewals)
@@ -631,11 +633,11 @@ export class ShareFetcher {
   /** Handles partitions that are missing in the response. */
   #failWithoutResponse(parcels: readonly Parcel[]): void {
     const left = parcels.filter(({ hasResponse }) => !hasResponse)
-    const message = 'The broker did not answer for an acknowledgement'
-    this.#fail(
-      left,
-      new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, { code: 'PROTOCOL_VIOLATION', message, retriable: false })
-    )
+    if (left.length > 0) {
+      const message = 'The broker did not answer for an acknowledgement'
+      const details = { code: 'PROTOCOL_VIOLATION', message, retriable: false } as const
+      this.#fail(left, new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, details))
+    }
     for (const parcel of parcels) parcel.hasResponse = false
   }
 
