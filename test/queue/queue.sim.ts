@@ -407,6 +407,47 @@ for (const stopsAfterMs of [0, 15_000]) {
   })
 }
 
+for (const stopsAfterMs of [0, 15_000]) {
+  scenario(
+    `a worker keeps its jobs if it stops ${stopsAfterMs} ms after the deletion of their copies`,
+    async (scene) => {
+      const { kafka, queue, sleep } = scene
+      const { worker } = await setAside(scene)
+      await kafka.admin().deleteTopics(['mail.jobs.set-aside'])
+      await sleep(stopsAfterMs)
+      if (stopsAfterMs > 0) assert.deepEqual(await queue.counts(), { ...EMPTY, active: 80 })
+
+      await worker.close()
+      assert.equal(await readAsidePolicy(kafka), 'compact')
+      assert.deepEqual(await queue.counts(), { ...EMPTY, waiting: 80 })
+
+      const done = collect(queue)
+      await sleep(15_000)
+      assert.deepEqual([done.length, new Set(done).size], [80, 80])
+      assert.deepEqual(await queue.counts(), EMPTY)
+    }
+  )
+}
+
+scenario('the end of a job does not create the deleted topic of set-aside jobs without compaction', async (scene) => {
+  const { kafka, queue, sleep } = scene
+  await (await setAside(scene)).worker.close()
+  const { promise: mayEnd, resolve: end } = Promise.withResolvers<void>()
+  void queue.work(() => mayEnd, { concurrency: 80 })
+  await sleep(7000)
+
+  await kafka.admin().deleteTopics(['mail.jobs.set-aside'])
+  end()
+  await sleep(15_000)
+  assert.equal(await readAsidePolicy(kafka), 'compact')
+  assert.deepEqual(await queue.counts(), EMPTY)
+})
+
+async function readAsidePolicy(kafka: Kafka) {
+  const [{ entries }] = (await kafka.admin().describeConfigs([{ type: 'TOPIC', name: 'mail.jobs.set-aside' }])).values()
+  return entries.get('cleanup.policy')?.value
+}
+
 scenario('jobs that are set aside are counted without their group, and listed by their age', async (scene) => {
   const { kafka, queue, sleep } = scene
   const { worker } = await setAside(scene)

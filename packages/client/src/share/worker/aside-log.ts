@@ -84,21 +84,26 @@ export class AsideLog {
 
   /** Creates the topic, and resolves to its id. Rejects if it could lose a job, or if this client could not read it. */
   async prepare(options: CallOptions): Promise<string | undefined> {
-    const { cluster, jobsTopic } = this.#options
-    const readValue = async (topic: string, name: string) => (await readSetting(cluster, topic, name, options))?.value
+    await this.create(options)
 
-    if ((await this.#findTopic(this.topic, options)) === undefined) {
-      const jobBytes = Number(await readValue(jobsTopic, 'max.message.bytes').catch(() => undefined))
-      const size = jobBytes < 2 ** 30 ? { 'max.message.bytes': String(jobBytes + STATE_BYTES) } : undefined
-      const topic = { name: this.topic, jobsTopic, numPartitions: 1, configs: { ...SETTINGS, ...size } }
-      await createCompanion(cluster, topic, options)
-    }
-
-    const isCompacted = (await readValue(this.topic, 'cleanup.policy')) === 'compact'
+    const policy = await readSetting(this.#options.cluster, this.topic, 'cleanup.policy', options)
+    const isCompacted = policy?.value === 'compact'
     const described = await this.#findTopic(this.topic, options)
     const isReadable = described?.authorizedOperations?.includes('READ') !== false
     if (!isCompacted || !isReadable) throw illegalState(`${this.topic} needs cleanup.policy=compact and the right Read`)
     return described?.topicId
+  }
+
+  /** Creates the topic if it is missing. A write would have the broker create it, without compaction. */
+  async create(options: CallOptions): Promise<void> {
+    const { cluster, jobsTopic } = this.#options
+    if ((await this.#findTopic(this.topic, options)) !== undefined) return
+
+    const limit = await readSetting(cluster, jobsTopic, 'max.message.bytes', options).catch(() => undefined)
+    const jobBytes = Number(limit?.value)
+    const size = jobBytes < 2 ** 30 ? { 'max.message.bytes': String(jobBytes + STATE_BYTES) } : undefined
+    const topic = { name: this.topic, jobsTopic, numPartitions: 1, configs: { ...SETTINGS, ...size } }
+    await createCompanion(cluster, topic, options)
   }
 
   /** Reads what is new. `onJob` gets each record of the group, with undefined for a tombstone. */

@@ -58,6 +58,9 @@ export class Aside {
   readonly #preparing = new Map<AsideLog, Promise<string | undefined>>()
   /** The jobs of this worker by id, until their last record is written. A move in progress has no lock yet. */
   readonly #held = new Map<string, AsideLock | undefined>()
+  readonly #creating = new Map<AsideLog, Promise<void>>()
+  /** The job of each lock that is not settled. */
+  readonly #unsettled = new WeakMap<AsideLock, AsideJob>()
   readonly #writes = new Set<Promise<void>>()
   readonly #closing = new AbortController()
   readonly #idPrefix: string
@@ -172,6 +175,7 @@ export class Aside {
       const log = this.#log(topic)
       await log.catchUp(signal)
       await this.#dropObsolete(topic, signal)
+      await this.#replaceLost(topic, signal)
 
       const ids = [...log.entries.keys()].filter((id) => !this.#held.has(id) && !log.isObsolete(id))
       const offsets = await log.findOrphans(ids, signal, memberId)
@@ -194,6 +198,24 @@ export class Aside {
       lock.dropLocks()
       this.#held.delete(id)
     }
+  }
+
+  /** Writes this worker's jobs again if somebody has deleted the aside log, which had their only copies. */
+  async #replaceLost(topic: string, signal: AbortSignal): Promise<void> {
+    const log = this.#log(topic)
+    const lost = [...this.#held].filter(([id, lock]) => lock?.location.topic === topic && !log.entries.has(id))
+    if (lost.length === 0) return
+
+    const asideTopicId = await unlessAborted(this.#prepare(log), signal)
+    const writes = lost.map(async ([id, lock]) => {
+      const job = lock && this.#unsettled.get(lock)
+      if (lock === undefined || job === undefined || job.state.asideTopicId === asideTopicId) return
+
+      const renewed = withState(job, { asideTopicId })
+      await this.#send(log, id, renewed)
+      if (this.#unsettled.has(lock)) this.#unsettled.set(lock, renewed)
+    })
+    await unlessAborted(Promise.all(writes), signal)
   }
 
   async #claim({ topic, offsets }: Orphans, room: number, signal: AbortSignal): Promise<void> {
@@ -243,13 +265,17 @@ export class Aside {
     this.#claimed.push({ partition: lock, record })
   }
 
-  #lock(topic: string, job: AsideJob): AsideLock {
-    const lock = new AsideLock(topic, job.state, (type) => {
+  #lock(topic: string, first: AsideJob): AsideLock {
+    const lock: AsideLock = new AsideLock(topic, first.state, (type) => {
+      const job = this.#unsettled.get(lock) ?? first
+      this.#unsettled.delete(lock)
+
       const isFinished = type === 'accept' || type === 'reject'
       const deliveryCount = job.state.deliveryCount - (type === 'refund' ? 1 : 0)
       this.#write(this.#log(topic), job.id, isFinished ? undefined : withState(job, { owner: '', deliveryCount }))
     })
-    this.#held.set(job.id, lock)
+    this.#held.set(first.id, lock)
+    this.#unsettled.set(lock, first)
     return lock
   }
 
@@ -257,13 +283,15 @@ export class Aside {
   #write(log: AsideLog, id: string, job: AsideJob | undefined): void {
     const { signal } = this.#closing
     const tryOnce = () =>
-      this.#send(log, id, job).then(
-        () => true,
-        (error) => {
-          this.#warn(`The state of a job could not be written to ${log.topic}, so the job may run again`, error)
-          return signal.aborted || toKafkaError(error).fatal
-        }
-      )
+      this.#create(log)
+        .then(() => this.#send(log, id, job))
+        .then(
+          () => true,
+          (error) => {
+            this.#warn(`The state of a job could not be written to ${log.topic}, so the job may run again`, error)
+            return signal.aborted || toKafkaError(error).fatal
+          }
+        )
 
     const write = async (): Promise<void> => {
       this.#firstTries++
@@ -297,6 +325,19 @@ export class Aside {
       this.#preparing.set(log, preparing)
     }
     return preparing
+  }
+
+  /** Writes that begin together share one check. They are tried also if it fails, so that no job is lost by it. */
+  #create(log: AsideLog): Promise<void> {
+    let creating = this.#creating.get(log)
+    if (creating === undefined) {
+      creating = log
+        .create({ signal: this.#closing.signal })
+        .catch(() => {})
+        .finally(() => this.#creating.delete(log))
+      this.#creating.set(log, creating)
+    }
+    return creating
   }
 
   #log(jobsTopic: string): AsideLog {
