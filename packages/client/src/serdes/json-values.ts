@@ -67,6 +67,16 @@ export function isSameValue(a: unknown, b: unknown, depth = 0): boolean {
   return fieldCount === 0
 }
 
+/** True when `value` has a Date or bytes that its schema keeps in `wanted`, but for which a reader gets something else. */
+export function isLost(value: unknown, wanted: unknown, read: unknown): boolean {
+  if (isFields(value) || Array.isArray(value)) {
+    return Object.entries(value).some(([name, field]) => isLost(field, Object(wanted)[name], Object(read)[name]))
+  }
+
+  const isKept = /Date|Uint8/.test(builtInKind(value)) && isSameValue(value, wanted)
+  return isKept && JSON.stringify(value) !== JSON.stringify(read)
+}
+
 /** `Date`, `Map`, `Uint8Array` and so on; `Object` also for the classes of programs. */
 export function builtInKind(value: unknown): string {
   return Object.prototype.toString.call(value).slice('[object '.length, -1)

@@ -1,5 +1,5 @@
 // JSON as UTF-8, optionally with a schema that validates sent and received values.
-import { isPlainJson, isSameValue } from './json-values.ts'
+import { isLost, isPlainJson, isSameValue } from './json-values.ts'
 import { readParsed, validate } from './schema-reader.ts'
 import { SchemaWriter } from './schema-writer.ts'
 import { described, type Serde, type Serialized, type Serializer, serializationError } from './serde.ts'
@@ -63,8 +63,12 @@ function withSchema(schema: StandardSchema): Serde<unknown> {
 
       if (!isPlainJson(value)) {
         const text = printed(value, topic)
+        const wanted = output
         input = JSON.parse(text)
         output = requireValid(readParsed(schema, JSON.parse(text)), 'Once it is JSON, a value for', topic)
+        if (isLost(value, wanted, output)) {
+          throw serializationError(`The schema of ${topic} would lose a Date or Buffer: let it accept their JSON`)
+        }
       }
 
       const isUnchanged = !isWritingValue || isSameValue(input, output)

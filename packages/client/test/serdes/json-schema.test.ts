@@ -27,6 +27,18 @@ test('a value that the schema could not read again is refused', () => {
   assert.throws(() => sent(z.object({ tags: z.set(z.string()) }), { tags: new Set(['a']) }), /Once it is JSON.*tags/)
 })
 
+test('a date is refused where a fallback of the schema would replace it, and is text where text is allowed', () => {
+  const at = new Date(5)
+  const withFallback = z.object({ at: z.date().catch(new Date(0)) })
+  const withOptional = z.union([z.object({ at: z.date() }), z.object({ note: z.string().optional() })])
+  assert.throws(() => sent(z.array(withFallback), [{ at }]), /would lose a Date/)
+  assert.throws(() => sent(withOptional, { at }), /would lose a Date/)
+
+  for (const field of [z.unknown(), z.coerce.date().catch(new Date(0)), z.date().transform(Number)]) {
+    assert.equal(sent(z.object({ at: field }), { at }), JSON.stringify({ at }))
+  }
+})
+
 test('stripped fields are not sent, and generated defaults are, also beside transformations', () => {
   let lastId = 0
   const cents = z
