@@ -253,3 +253,32 @@ test('a field that is renamed twice keeps its last setting', async () => {
     assert.deepEqual([await hasLastValue('omit', 'auto'), await hasLastValue('string', 'omit')], [true, false])
   }
 })
+
+test('a primary key that is dropped, and added again with more columns, stops the copy at both steps', async () => {
+  for (const settings of [{}, keyOf('id')]) {
+    const copy = new Copy()
+    await copy.run([put('id', { id: 1, tenant: 1 })])
+    await assert.rejects(copy.run([put('', { id: 2, tenant: 1 })]), /changed from \(id\) to none/)
+    await copy.run([], { ...keyOf('id'), ...REKEY })
+
+    const grown = put('tenant,id', { id: 1, tenant: 2 })
+    await assert.rejects(copy.run([grown], settings), /changed from \(id\) to \(tenant, id\)/)
+    assert.equal((await copy.run([], keyOf('tenant,id'))).rows.length, 3)
+  }
+})
+
+test('a primary key that comes back as it was, or beside a key of the settings, does not stop the copy', async () => {
+  const [keyed, keyless] = ['id', ''].map((key) => put(key, { id: 1, login: 'a' }))
+  const copy = new Copy()
+  await copy.run([keyed, keyless], { ...keyOf('id'), ...REKEY })
+  assert.equal((await copy.run([keyed])).rows.length, 1)
+
+  const inserts = ['id', '', 'id'].map((key, id) => event('c', key ? [key] : [], { id, login: `user ${id}` }))
+  assert.equal((await new Copy().run(inserts, keyOf('login'))).rows.length, 3)
+})
+
+test('no snapshot is advised after a change of a column of the key, since it would leave rows under their old keys', async () => {
+  const { warnings } = await new Copy().run([put('id', { id: 'a', n: 1 }), put('id', { id: 1, n: 1 })])
+  assert.match(warnings, /changed its column id from string to int.* new table from a new snapshot in a new topic$/)
+  assert.doesNotMatch(warnings, /brings them up to date/)
+})

@@ -15,6 +15,10 @@ import { recordKeyNames, type TableColumns } from './table-columns.ts'
 
 const PROPERTY = 'odradek.sources'
 const VERSION = 1
+const NEW_SNAPSHOT = 'A new snapshot of the source brings them up to date'
+/** A snapshot has no deletes for the former keys. */
+const NEW_TABLE =
+  'This column is in the key. If its values have changed, rows stay under their old keys too; then write a new table from a new snapshot in a new topic'
 
 /** The type is empty for JSON without a schema. */
 type SourceColumn = readonly [name: string, type: string]
@@ -22,6 +26,8 @@ type SourceColumn = readonly [name: string, type: string]
 interface TopicState {
   /** The fields of the records' keys. */
   key?: readonly string[]
+  /** While the records have no keys: the fields that they had before. */
+  lostKey?: readonly string[] | undefined
   /** Only for Debezium's envelopes. */
   columns?: readonly SourceColumn[]
   /** The time of the first record with these columns. */
@@ -77,8 +83,15 @@ export class SourceWatch {
     return key === undefined || !sameNames(key, names)
   }
 
+  /** The fields of the last key. A database may be without a primary key for a while, and then get another. */
+  lastKey(record: SinkRecord): readonly string[] | undefined {
+    const { key, lostKey } = this.state(record)
+    return lostKey ?? key
+  }
+
   acceptKey(record: SinkRecord): void {
-    this.#set(record, { key: recordKeyNames(record) })
+    const key = recordKeyNames(record)
+    this.#set(record, { key, lostKey: key.length === 0 ? this.lastKey(record) : undefined })
   }
 
   setHasOtherKeys(record: SinkRecord, hasOtherKeys: boolean): void {
@@ -123,7 +136,8 @@ export class SourceWatch {
     if (before === undefined) return
     const [from, to] = (isEarlier ? [after, before] : [before, after]).map(renamed)
     if (!isEarlier) this.#said.clear()
-    for (const notice of describeChanges(from, to, { isOrdered: stored !== undefined })) {
+    const keyNames = columns.keyNames(record)
+    for (const notice of describeChanges(from, to, { isOrdered: stored !== undefined, keyNames })) {
       if (!this.#said.has(notice)) this.#warn(`${this.#table}: ${notice}`)
       this.#said.add(notice)
     }
@@ -165,14 +179,15 @@ function describeType(schema: Schema): string {
 function describeChanges(
   before: readonly SourceColumn[],
   after: readonly SourceColumn[],
-  { isOrdered = false }
+  { isOrdered, keyNames }: { isOrdered: boolean; keyNames: readonly string[] }
 ): string[] {
   const [oldTypes, newTypes] = [new Map(before), new Map(after)]
   const gone = [...oldTypes.keys()].filter((name) => !newTypes.has(name))
   const untouched = 'Rows that have not changed since'
-  const notices = gone.map(
-    (name) => `the source has dropped or renamed its column ${name}. ${untouched} keep their values there`
-  )
+  const notices: string[] = []
+  const say = (notice: string, advice = NEW_SNAPSHOT) => notices.push(`${notice}. ${advice}`)
+  for (const name of gone)
+    say(`the source has dropped or renamed its column ${name}. ${untouched} keep their values there`)
 
   // PostgreSQL puts a new column last. One that has overtaken others was dropped and added again.
   const oldPlaces = new Map(before.map(([name], at) => [name, at]))
@@ -182,18 +197,19 @@ function describeChanges(
     const [oldType, place] = [oldTypes.get(name), oldPlaces.get(name) ?? Number.POSITIVE_INFINITY]
     if (oldType === undefined) {
       const source = gone.length > 0 ? `a default, or the values of ${gone.join(' or ')}` : 'a default'
-      notices.push(
-        `the source has the new column ${name}. ${untouched} lack its values, also if the source gave them ${source}`
-      )
+      say(`the source has the new column ${name}. ${untouched} lack its values, also if the source gave them ${source}`)
       continue
     }
+
+    const advice = keyNames.includes(name) ? NEW_TABLE : NEW_SNAPSHOT
     if (oldType !== type && oldType !== '' && type !== '')
-      notices.push(
-        `the source has changed its column ${name} from ${oldType} to ${type}. ${untouched} keep their old values`
+      say(
+        `the source has changed its column ${name} from ${oldType} to ${type}. ${untouched} keep their old values`,
+        advice
       )
     else if (isOrdered && place < lastPlace)
-      notices.push(`the source has moved its column ${name}, or made it anew. ${untouched} keep their old values`)
+      say(`the source has moved its column ${name}, or made it anew. ${untouched} keep their old values`, advice)
     lastPlace = Math.max(lastPlace, place)
   }
-  return notices.map((notice) => `${notice}. A new snapshot of the source brings them up to date`)
+  return notices
 }

@@ -212,6 +212,11 @@ export class TableColumns {
     return [...columnIds(this.schema)].filter(([, id]) => this.ownKeyIds.includes(id)).map(([path]) => path)
   }
 
+  /** The paths of the fields by which an upsert finds its row. */
+  keyNames(record: SinkRecord): readonly string[] {
+    return this.#keyNames(record)
+  }
+
   /** The key of upserts: that of the settings, or else of the table, or else of the record. */
   keyIds(record: SinkRecord): readonly number[] {
     if (this.#idColumns.length === 0 && this.ownKeyIds.length > 0) return this.ownKeyIds
