@@ -282,3 +282,19 @@ test('no snapshot is advised after a change of a column of the key, since it wou
   assert.match(warnings, /changed its column id from string to int.* new table from a new snapshot in a new topic$/)
   assert.doesNotMatch(warnings, /brings them up to date/)
 })
+
+test('the consent to go on without a primary key does not cover the next one that the same run reads', async () => {
+  const records = [
+    put('id', { id: 1, tenant: 1 }),
+    put('', { id: 2, tenant: 1 }),
+    put('tenant,id', { id: 1, tenant: 2 })
+  ]
+  const consent = { ...keyOf('id'), ...REKEY }
+  const rowsAfter = async (settings: Settings) => {
+    const copy = new Copy()
+    await assert.rejects(copy.run(records, consent), /to \(tenant, id\).*columns=tenant,id in place of.* start again/)
+    return (await copy.run([], settings)).rows.length
+  }
+
+  assert.deepEqual([await rowsAfter(keyOf('tenant,id')), await rowsAfter(consent)], [3, 2])
+})

@@ -9,16 +9,10 @@ import type { Primitive, TableSchema } from './data/types.ts'
 import type { Lake } from './lake.ts'
 import { readLiveRows } from './live-rows.ts'
 import { TableOffsets } from './offsets.ts'
-import { sameNames } from './source-watch.ts'
+import { type KeyChange, sameNames } from './source-watch.ts'
 import { branchHead } from './table/metadata.ts'
 import type { Table } from './table/table.ts'
 import { columnIds, recordKeyNames, type TableColumns } from './table-columns.ts'
-
-export interface KeyChange {
-  readonly record: SinkRecord
-  /** The fields of the keys of the earlier records; undefined before the first one with fields. */
-  readonly before: readonly string[] | undefined
-}
 
 const ID_COLUMNS = 'iceberg.tables.default-id-columns'
 /** So many keys are held in memory to see whether they differ. */
@@ -30,7 +24,7 @@ export async function findNewKey(
   lake: Lake,
   table: Table,
   { columns, schema }: { columns: TableColumns; schema: TableSchema },
-  { record, before }: KeyChange
+  { record, before, followsLoss }: KeyChange
 ): Promise<readonly number[] | undefined> {
   const { settings, advise } = lake
   const { idColumns } = settings.forTable(table.name)
@@ -58,12 +52,12 @@ export async function findNewKey(
       `${change}. If ${listed(tableKey)} still tells the rows apart, ${advise(rekey, [ID_COLUMNS, tableKey.join()])}`
     )
   if (sameNames(wanted, tableKey)) {
-    if (isAllowed) return undefined
+    // The consent of this run was for the loss of the key, and not for its successor.
+    if (isAllowed && !followsLoss) return undefined
+    const keep = isAllowed ? 'start again with the same settings' : advise(rekey)
     const follow =
       after.length === 0 ? '' : `To follow it, ${advise([ID_COLUMNS, after.join()])} in place of the present one. `
-    throw new ConfigError(
-      `${change}. ${follow}Only if ${listed(tableKey)} still tells the rows apart, ${advise(rekey)}`
-    )
+    throw new ConfigError(`${change}. ${follow}Only if ${listed(tableKey)} still tells the rows apart, ${keep}`)
   }
 
   const lacking = await findLackingColumn(lake, table, schema, wanted)

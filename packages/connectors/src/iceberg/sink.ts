@@ -249,7 +249,7 @@ export class IcebergSink implements Sink {
     if (hasChanged) throw new RetriableError(`another writer has changed the schema of ${name} back`)
 
     const watch = this.#watches.get(name) as SourceWatch
-    const keyChange = batch.hasNewKey(record, change) ? { record, before: watch.lastKey(record) } : undefined
+    const keyChange = batch.hasNewKey(record, change) ? watch.keyChange(record) : undefined
     await changeTable(this.lake, batch.table, cause, keyChange)
     if (keyChange !== undefined) watch.acceptKey(record)
     await this.#addTo(name, source, cause, true)

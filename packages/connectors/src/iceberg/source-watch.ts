@@ -23,6 +23,14 @@ const NEW_TABLE =
 /** The type is empty for JSON without a schema. */
 type SourceColumn = readonly [name: string, type: string]
 
+export interface KeyChange {
+  readonly record: SinkRecord
+  /** The fields of the keys of the earlier records; undefined before the first one with fields. */
+  readonly before: readonly string[] | undefined
+  /** Whether this task has seen the records lose that key. */
+  readonly followsLoss: boolean
+}
+
 interface TopicState {
   /** The fields of the records' keys. */
   key?: readonly string[]
@@ -58,6 +66,8 @@ export class SourceWatch {
   /** The notices since the last change. */
   readonly #said = new Set<string>()
   readonly #lastDeletes = new Map<string, string>()
+  /** The topics whose records have lost their keys while this task ran. */
+  readonly #losingKeys = new Set<string>()
   #lastSchema: Schema | null = null
   #lastTopic = ''
 
@@ -83,15 +93,18 @@ export class SourceWatch {
     return key === undefined || !sameNames(key, names)
   }
 
-  /** The fields of the last key. A database may be without a primary key for a while, and then get another. */
-  lastKey(record: SinkRecord): readonly string[] | undefined {
+  /** A database may be without a primary key for a while, and then get another. */
+  keyChange(record: SinkRecord): KeyChange {
     const { key, lostKey } = this.state(record)
-    return lostKey ?? key
+    return { record, before: lostKey ?? key, followsLoss: this.#losingKeys.has(topicOf(record)) }
   }
 
   acceptKey(record: SinkRecord): void {
     const key = recordKeyNames(record)
-    this.#set(record, { key, lostKey: key.length === 0 ? this.lastKey(record) : undefined })
+    const lostKey = key.length === 0 ? this.keyChange(record).before : undefined
+    this.#set(record, { key, lostKey })
+    if (lostKey === undefined) this.#losingKeys.delete(topicOf(record))
+    else this.#losingKeys.add(topicOf(record))
   }
 
   setHasOtherKeys(record: SinkRecord, hasOtherKeys: boolean): void {
