@@ -480,3 +480,78 @@ scenario('a queue with the longest name can be counted', async ({ kafka }) => {
   assert.deepEqual(await queue.counts(), { ...EMPTY, waiting: 1 })
   assert.throws(() => kafka.queue('q'.repeat(235)), /1 to 234/)
 })
+
+const SHORT_RETENTION = {
+  'log.retention.ms': 5000,
+  'log.retention.check.interval.ms': 1000,
+  'log.initial.task.delay.ms': 0
+}
+
+scenario(
+  'a job that is retried after the deletion of its topic waits beyond retention',
+  async (scene) => {
+    const { kafka, queue, sleep } = scene
+    await queue.add('a')
+    await failAll(scene, 1)
+    await kafka.admin().deleteTopics(['mail.jobs'])
+
+    assert.equal(await queue.retryFailed('all'), 1)
+    await sleep(10_000)
+    assert.deepEqual(await queue.counts(), { ...EMPTY, waiting: 1 })
+  },
+  SHORT_RETENTION
+)
+
+scenario(
+  'a job that fails after the deletion of the failed ones is kept beyond retention',
+  async ({ kafka, queue, connect, sleep }) => {
+    const worker = connect()
+    void worker.queue('mail').work(() => Promise.reject(new Error('no database')), { attempts: 1 })
+    await sleep(2000)
+    await kafka.admin().deleteTopics(['mail.jobs.failed'])
+
+    await queue.add('a')
+    await sleep(2000)
+    await worker.close()
+    await sleep(10_000)
+    assert.deepEqual(await queue.counts(), { ...EMPTY, failed: 1 })
+  },
+  SHORT_RETENTION
+)
+
+scenario('a job has the bytes that it had at the call of add', async ({ kafka }) => {
+  const queue = kafka.queue('mail', { value: buffer() })
+  const bytes = Buffer.from('a')
+  const adding = queue.add(bytes, { headers: { trace: bytes } })
+  bytes.fill('b')
+  await adding
+
+  const [{ value, headers }] = await queue.listWaiting()
+  assert.deepEqual([String(value), String(headers[0].value)], ['a', 'a'])
+})
+
+scenario('a handler that changes its bytes changes no later attempt and no failed job', async ({ kafka, sleep }) => {
+  const queue = kafka.queue('mail', { value: buffer() })
+  const seen: string[] = []
+  await queue.add(Buffer.from('abc'))
+  void queue.work(
+    ({ value }) => {
+      seen.push(String(value))
+      value.fill('x')
+      throw new Error('no database')
+    },
+    { attempts: 2 }
+  )
+  await sleep(4000)
+
+  assert.deepEqual(seen, ['abc', 'abc'])
+  assert.equal(String((await queue.listFailed())[0].value), 'abc')
+})
+
+scenario('a failed job with the headers of a report is listed', async ({ queue, sleep }) => {
+  await queue.add('a', { headers: { 'dlq.report.only': 'true' } })
+  void queue.work(() => Promise.reject(new PermanentError('no such address')))
+  await sleep(3000)
+
+  assert.deepEqual(await queue.counts(), { ...EMPTY, failed: 1 })
+})

@@ -127,15 +127,18 @@ export function estimateSize(key: Bytes, value: Bytes, headers: RecordInput['hea
 
 /** Copies the bytes of a record that has to wait, because the caller may fill its buffers again as soon as `send` returns. */
 export function withOwnBytes(record: PreparedRecord): PreparedRecord {
-  const own = (bytes: Bytes): Bytes => (bytes === null || typeof bytes === 'string' ? bytes : Buffer.from(bytes))
-  const key = own(record.key)
-  const value = own(record.value)
-  const headers = record.headers?.map((header) => ({ key: header.key, value: own(header.value as Bytes) }))
+  const key = copyBytes(record.key)
+  const value = copyBytes(record.value)
+  const headers = record.headers?.map((header) => ({ key: header.key, value: copyBytes(header.value as Bytes) }))
   const given = {
     key: record.given.key === record.key ? key : record.given.key,
     value: record.given.value === record.value ? value : record.given.value
   }
   return { ...record, key, value, headers, given }
+}
+
+export function copyBytes(bytes: Serialized | null): Bytes {
+  return bytes === null || typeof bytes === 'string' ? bytes : Buffer.from(bytes)
 }
 
 function byteLength(bytes: Bytes): number {

@@ -100,7 +100,9 @@ async function* readRecords(
         )
 
         // A report that did not fit into its dead letter is a record of its own, and no job.
-        yield* [...records].filter((record) => record.offset < endOffset && !record.header('dlq.report.only'))
+        yield* [...records].filter(
+          (record) => record.offset < endOffset && record.headers.at(-1)?.key !== 'dlq.report.only'
+        )
       }
     }
   } finally {

@@ -30,19 +30,33 @@ export function toRunOptions<V>(options: WorkOptions, failedTopic: string): Shar
   }
 }
 
+interface Hooks {
+  readonly attempts: number | undefined
+  readonly onJob: () => void
+  readonly markResolved: (id: string) => Promise<void>
+  /** Checks the topic of failed jobs, which the dead letter would otherwise create with a retention. */
+  readonly prepareFailing: () => Promise<unknown>
+}
+
 /** The result of `handler` is dropped, because `run` would take the text 'reject' for a verdict. */
 export function toShareHandler<V>(
   handler: JobHandler<V>,
-  { onJob, markResolved }: { onJob: () => void; markResolved: (id: string) => Promise<void> }
+  { attempts = DEFAULT_ATTEMPTS, onJob, markResolved, prepareFailing }: Hooks
 ): ShareHandler<string, V> {
   return async (record, context) => {
     onJob()
-    const job = readJob(record)
     const wasDeliveredBefore = (record.deliveryCount ?? 1) > context.attempt
-    await handler(job, context)
+    try {
+      await handler(readJob(record), context)
+    } catch (error) {
+      // The worker's upkeep repeats a check that fails here, and reports it.
+      const isFinal = error instanceof PermanentError || context.attempt >= attempts
+      if (isFinal) await prepareFailing().catch(() => {})
+      throw error
+    }
 
     // The earlier worker may have written a dead letter just before it died, which must not be retried now.
-    if (wasDeliveredBefore) await markResolved(job.id)
+    if (wasDeliveredBefore) await markResolved(jobId(record))
   }
 }
 
@@ -75,7 +89,10 @@ function readJob<V>(record: ConsumerRecord<string, V>): Job<V> {
   try {
     const { key, value, headers, timestamp } = record
     if (value === null) throw new Error('its value is null')
-    return { id: jobId(record), value, key, headers, timestamp }
+
+    // Bytes are copied, because the next attempt and the dead letter read the same ones.
+    const ownValue = Buffer.isBuffer(value) ? (Buffer.from(value) as V) : value
+    return { id: jobId(record), value: ownValue, key, headers, timestamp }
   } catch (cause) {
     throw new PermanentError(`The job cannot be read: ${errorText(cause)}`, { cause })
   }

@@ -1,7 +1,7 @@
 // Turns the jobs that a program adds into records. This happens before any is sent, so an invalid job adds none.
 import { DELIVER_AT_HEADER, parseDeliverAt } from '@odradek/protocol'
 import { invalidConfig, quoted } from '../options.ts'
-import { toHeaders } from '../producer/prepared-record.ts'
+import { copyBytes, toHeaders } from '../producer/prepared-record.ts'
 import type { Header } from '../producer/types.ts'
 import { serializeValue } from '../serdes/json.ts'
 import type { Serialized, Serializer } from '../serdes/serde.ts'
@@ -9,7 +9,7 @@ import type { JobOptions, NewJob } from './options.ts'
 
 export interface JobRecord {
   readonly key: string | undefined
-  readonly value: Serialized
+  readonly value: Serialized | null
   readonly headers: readonly Header[] | undefined
 }
 
@@ -24,7 +24,9 @@ export function toRecord<In>(job: NewJob<In>, serde: Serializer<In>, topic: stri
   if (value === undefined || value === null) throw invalidConfig(`A job needs a value, not ${value}`)
   if (key !== undefined && typeof key !== 'string') throw invalidConfig(`The key of a job is text, not ${quoted(key)}`)
 
-  const record = { key, value: serializeValue(serde, value, topic), headers: toHeaders(job.headers) }
+  // The bytes are copied, because the caller or the serde may fill its buffer again before the job is sent.
+  const headers = toHeaders(job.headers)?.map((header) => ({ key: header.key, value: copyBytes(header.value) }))
+  const record = { key, value: copyBytes(serializeValue(serde, value, topic)), headers }
   if (isDelayed(record)) throw invalidConfig(`Delay a job with delayMs or at, not with the header ${DELIVER_AT_HEADER}`)
   return record
 }

@@ -103,8 +103,10 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     const limited = withTimeLimit(context.cluster.world, handler, checked.timeoutMs)
     const firstJob = Promise.withResolvers<void>()
     const shareHandler = toShareHandler(limited, {
+      attempts: checked.attempts,
       onJob: firstJob.resolve,
-      markResolved: (id) => this.#markResolved(id)
+      markResolved: (id) => this.#markResolved(id),
+      prepareFailing: () => unlessAborted(this.#setup.prepareAdding('failed'), controller.signal)
     })
     this.#stop.signal.throwIfAborted()
 
@@ -273,7 +275,8 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     const what = `${action}Failed()`
     return this.#within(what, options, (signal) => {
       checkSelection(what, selection)
-      return resolveFailedJobs(this.#context, { action, selection, signal })
+      const prepareRetrying = () => unlessAborted(this.#setup.prepareAdding('retried'), signal)
+      return resolveFailedJobs(this.#context, { action, selection, signal, prepareRetrying })
     })
   }
 

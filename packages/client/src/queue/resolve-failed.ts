@@ -17,6 +17,8 @@ export interface Resolution {
   readonly action: 'retry' | 'remove'
   readonly selection: FailedJobSelection
   readonly signal: AbortSignal
+  /** Checks the topic of the jobs, which somebody may have altered or deleted since they failed. */
+  readonly prepareRetrying: () => Promise<unknown>
 }
 
 interface Progress {
@@ -94,6 +96,8 @@ async function takeTurn(
 
     progress.wanted ??= [...failed]
     const ids = progress.wanted.filter((id) => failed.has(id))
+    if (resolution.action === 'retry' && ids.length > 0) await resolution.prepareRetrying()
+
     for await (const letters of inChunks(readLetters(context, { ranges, ids }, signal))) await commitWhatFits(letters)
   } finally {
     await producer.close({ timeoutMs: CLOSE_TIMEOUT_MS })

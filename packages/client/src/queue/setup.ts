@@ -18,7 +18,7 @@ import type { QueueOptions } from './options.ts'
 
 type Settings = Readonly<Record<string, string>>
 type Entries = ReadonlyMap<string, ConfigEntry>
-type JobKind = 'immediate' | 'delayed'
+type JobKind = 'immediate' | 'delayed' | 'retried' | 'failed'
 type Shape = Pick<QueueOptions, 'partitions' | 'replicationFactor'>
 
 interface Check {
@@ -42,8 +42,9 @@ const ERROR_BYTES = 16 * 1024
 /**
  * How long `add` relies on a check of the topic, which somebody may alter or delete. A delayed job relies on no earlier
  * check: it would run at once in a topic that its producer creates, and a later correction would come too late.
+ * Nor do retried and failed jobs, after which no further check may come.
  */
-const CHECK_VALID_MS = { immediate: 5000, delayed: 0 }
+const CHECK_VALID_MS = { immediate: 5000, delayed: 0, retried: 0, failed: 0 }
 
 const GROUP: Wanted = {
   required: { 'share.auto.offset.reset': 'earliest', 'share.isolation.level': 'read_committed' },
@@ -55,6 +56,7 @@ export class Setup {
   readonly #context: QueueContext
   readonly #shape: Shape
   readonly #jobs: ConfigResource
+  readonly #failed: ConfigResource
   readonly #checks = new Map<JobKind, { readonly done: Promise<Check>; readonly untilMs: number }>()
   #hasComparedShape = false
 
@@ -62,6 +64,7 @@ export class Setup {
     this.#context = context
     this.#shape = shape
     this.#jobs = { type: 'TOPIC', name: context.layout.topic }
+    this.#failed = { type: 'TOPIC', name: context.layout.failedTopic }
   }
 
   /** Simultaneous calls share one check, whose success is remembered for a while. */
@@ -80,12 +83,12 @@ export class Setup {
     return done
   }
 
-  /** Looks at the topic of the jobs alone while that is in order, so that adding needs no right on the other parts. */
+  /** Looks at the job's own topic alone while that is in order, so that adding needs no right on the other parts. */
   async #checkForAdding(kind: JobKind): Promise<void> {
-    let entries = await this.#read(this.#jobs)
+    let entries = await this.#read(kind === 'failed' ? this.#failed : this.#jobs)
     if (entries === undefined || !isEmpty(findDifferences(entries, KEEP_RECORDS))) entries = await this.prepareAll()
     await this.#compareShape()
-    if (kind === 'immediate') return
+    if (kind !== 'delayed') return
 
     await this.#correct(this.#jobs, entries, { required: DELAYS, preferred: {} }).catch((cause) => {
       if (!hasErrorCode(cause, ErrorCode.INVALID_CONFIG)) throw cause
@@ -120,7 +123,7 @@ export class Setup {
   async prepareAll(): Promise<Entries> {
     const { layout } = this.#context
     const group: ConfigResource = { type: 'GROUP', name: layout.groupId }
-    const failed: ConfigResource = { type: 'TOPIC', name: layout.failedTopic }
+    const failed = this.#failed
     const [jobsBefore, groupBefore, failedBefore] = await Promise.all(
       [this.#jobs, group, failed].map((resource) => this.#read(resource))
     )
