@@ -72,6 +72,25 @@ simulated(
 )
 
 simulated(
+  'a late claim does not bring back a job that its winner finishes at once',
+  async (place) => {
+    await place.create(1, { 'share.partition.max.record.locks': 100 })
+    await place.add([...numbered(90, 'long'), ...numbered(200)])
+    const dying = place.work((value) => value.startsWith('long') && new Promise(() => {}), { concurrency: 100 })
+    await place.untilDone(numbered(200))
+    await place.env.sleep(1000)
+    dying.kill()
+    await place.env.sleep(60_000)
+
+    for (let worker = 0; worker < 6; worker++) place.work(() => {}, { concurrency: 2 })
+    await place.untilDone(numbered(90, 'long'))
+    await place.env.sleep(40_000)
+    assert.equal(place.done.length, 290)
+  },
+  true
+)
+
+simulated(
   'a worker that cannot set a long job aside says why its partition stands still',
   async (place) => {
     await place.create(1, { 'share.partition.max.record.locks': 100 })

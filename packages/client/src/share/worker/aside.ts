@@ -243,13 +243,24 @@ export class Aside {
     const newer = new Map<string, (AsideJob | undefined)[]>(claims.map(({ id }) => [id, []]))
     await log.catchUp(signal, (id, job) => newer.get(id)?.push(job))
 
+    const winners = new Map<string, AsideJob | undefined>()
     for (const claim of claims) {
       const records = newer.get(claim.id) ?? []
       const isOwn = (job: AsideJob | undefined) => job?.state.owner === memberId
       if (isOwn(records[0])) this.#deliver(topic, claim)
-      // A late claim is undone, because compaction would keep it in place of the record that counts.
-      else if (isOwn(records.at(-1))) this.#write(log, claim.id, records.includes(undefined) ? undefined : records[0])
+      else if (isOwn(records.at(-1))) winners.set(claim.id, records.includes(undefined) ? undefined : records[0])
     }
+    if (winners.size > 0) await this.#undoClaims(log, winners, signal)
+  }
+
+  /** Writes the records that count again, because compaction would keep this worker's late claims in their place. */
+  async #undoClaims(log: AsideLog, winners: Map<string, AsideJob | undefined>, signal: AbortSignal): Promise<void> {
+    await unlessAborted(Promise.all(Array.from(winners, ([id, job]) => this.#send(log, id, job))), signal)
+
+    // If the winner has finished a job meanwhile, that record has brought it back.
+    await log.catchUp(signal, (id, job) => {
+      if (job === undefined && winners.get(id) !== undefined) this.#write(log, id, undefined)
+    })
   }
 
   #deliver(topic: string, job: AsideJob): void {
