@@ -46,6 +46,19 @@ postgresTest(
   }
 )
 
+postgresTest('the source warns of a deferrable key, and of no other', async (database) => {
+  await database.sql(`${ITEMS}; CREATE TABLE ranks (id int PRIMARY KEY DEFERRABLE); INSERT INTO ranks VALUES (1);
+    CREATE TABLE named (id int PRIMARY KEY DEFERRABLE, name text NOT NULL); INSERT INTO named VALUES (1, 'a');
+    ALTER TABLE ranks REPLICA IDENTITY FULL; ALTER TABLE named REPLICA IDENTITY FULL;
+    ALTER TABLE items ADD UNIQUE (name) DEFERRABLE`)
+  await using reader = new Reader({ ...database.source, 'message.key.columns': 'public.named:name' })
+  await reader.take(3)
+
+  const warnings = reader.warnings.filter((text) => text.includes('deferrable'))
+  assert.equal(warnings.length, 1)
+  assert.match(warnings[0], /public.ranks has the deferrable key id/)
+})
+
 postgresTest(
   'changes have the columns of their time, also when the table was altered and dropped since',
   async (database) => {

@@ -24,6 +24,7 @@ export interface CatalogTable extends Relation, TableName {
   readonly columns: readonly CatalogColumn[]
   /** The key of Debezium's records: the primary key, or else the first unique index by name. */
   readonly uniqueKey: readonly string[]
+  readonly hasDeferrablePrimaryKey?: boolean
 }
 
 export interface PublishedTable extends TableName {
@@ -69,6 +70,7 @@ export async function describeTable({ database }: Session, id: number): Promise<
              FROM pg_attribute JOIN pg_type t ON t.oid = atttypid LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
              WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum) AS columns,
        false AS "isKeyPrimary",
+       EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND NOT indimmediate) AS "hasDeferrablePrimaryKey",
        ARRAY(SELECT attname FROM (SELECT indkey, indnkeyatts FROM pg_index JOIN pg_class i ON i.oid = indexrelid
                                   WHERE indrelid = c.oid AND indisunique AND indexprs IS NULL
                                   ORDER BY NOT indisprimary, i.relname LIMIT 1) chosen,

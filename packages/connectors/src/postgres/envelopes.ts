@@ -56,6 +56,7 @@ export class Envelopes {
     }
     this.#topic = settings.tableTopic(relation)
     this.keyColumns = recordKey(relation, catalog.table, settings)
+    this.#reportDeferrableKey(catalog.table)
     this.valueColumns = [...columns.keys()].filter(
       (i) => i in this.#fields && settings.hasColumn(`${schema}.${name}.${columns[i].name}`)
     )
@@ -156,6 +157,17 @@ export class Envelopes {
         // A hashed or truncated placeholder would overwrite the value downstream.
         return [name, mask === undefined || row[i] === undefined ? value : mask.apply(value)]
       })
+    )
+  }
+
+  #reportDeferrableKey(table: CatalogTable | undefined): void {
+    if (!table?.hasDeferrablePrimaryKey) return
+
+    const hasOtherKey = this.keyColumns.some((i) => !table.uniqueKey.includes(this.relation.columns[i].name))
+    if (hasOtherKey) return
+    this.#source.warn(
+      `${table.schema}.${table.name} has the deferrable key ${table.uniqueKey.join(', ')}. If two rows share it within a ` +
+        'transaction, a compacted topic or a copy by upserts loses one. Name a unique column in message.key.columns'
     )
   }
 
