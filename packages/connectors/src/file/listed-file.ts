@@ -1,4 +1,5 @@
 // A file of a log, as one look at its folder has found it.
+import { compareText } from '@odradek/base'
 import type { Disk, FileStat } from '@odradek/world'
 import { COMPRESSION_SUFFIX, Content, isForbidden, isMissing, type Readable } from './content.ts'
 import { SAMPLE_BYTES } from './cursor.ts'
@@ -91,11 +92,14 @@ export class ListedFile implements Readable {
   }
 }
 
+/** Numbers get one length, so that `2024-05-01.10` follows `2024-05-01.9`. */
+const sortableDate = ({ date = '' }: ListedFile): string => date.replace(/\d+/g, (digits) => digits.padStart(20, '0'))
+
 /** Names decide where they can, because a compression or a late line changes the time of a file. */
 function sortByAge(files: ListedFile[]): ListedFile[] {
   const byTime = (a: ListedFile, b: ListedFile): number => a.stat.mtimeMs - b.stat.mtimeMs
   if (files.every(({ date }) => date !== undefined))
-    return files.sort((a, b) => (a.date ?? '').localeCompare(b.date ?? '', 'en', { numeric: true }) || byTime(a, b))
+    return files.sort((a, b) => compareText(sortableDate(a), sortableDate(b)) || byTime(a, b))
   if (files.some(({ number }) => number === undefined)) return files.sort(byTime)
 
   // logrotate gives the highest number to the oldest file, and Log4j to the newest.
