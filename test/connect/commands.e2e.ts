@@ -61,7 +61,7 @@ describe('commands', { concurrency: 2 }, () => {
       'localhost:8443': `127.0.0.1:${securePort}`
     }
     const snippets = snippetsOf('connect.md', places)
-    const [standalone, source, , https, secureRequest, distributed, clock, upper, harness, ...others] = snippets
+    const [standalone, source, , , https, secureRequest, distributed, clock, upper, harness, ...others] = snippets
     assert.deepEqual(others, [])
     const sinks = snippetsOf('connectors.md', places).filter((text) => /^connector\.class=/m.test(text))
     assert.ok(sinks.length >= 2)
