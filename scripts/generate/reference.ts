@@ -8,10 +8,10 @@ import { connectorSettingsPage } from '../reference/connector-settings-page.ts'
 import { errorsPage } from '../reference/errors-page.ts'
 
 const pages = {
-  'docs/errors.md': errorsPage(),
-  'docs/methods.md': methodsPage(),
-  'docs/options.md': optionsPage(),
-  'docs/connector-settings.md': connectorSettingsPage()
+  'docs/reference/errors.md': errorsPage(),
+  'docs/reference/methods.md': methodsPage(),
+  'docs/reference/options.md': optionsPage(),
+  'docs/reference/connector-settings.md': connectorSettingsPage()
 }
 
 for (const [file, text] of Object.entries(pages)) {

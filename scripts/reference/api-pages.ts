@@ -19,7 +19,7 @@ const options = (...sources: string[]): string => section('option', ...sources)
 export const methodsPage = (): string =>
   page(
     'Methods',
-    'The [client reference](guides/client-reference.md) and the guide to [Streams](guides/streams.md) have examples. Your editor shows these texts with their types. See also the [options](options.md).',
+    'The [client reference](client.md) and the guide to [Streams](../guides/streams.md) have examples. Your editor shows these texts with their types. See also the [options](options.md).',
     {
       Kafka: methods('client/src/kafka.ts Kafka'),
       'Every client': methods('client/src/metrics/measured-client.ts MeasuredClient'),

@@ -31,7 +31,7 @@ export function connectorSettingsPage(): string {
   })
   return page(
     'Settings of connectors',
-    'The guides to the [sinks](guides/connectors.md) and to [PostgreSQL](guides/connect-postgres.md) have examples. Under the class name of a Java connector some settings and defaults differ: `GET /connector-plugins/CLASS/config` lists them.',
+    'The guides to the [sinks](../guides/connectors.md) and to [PostgreSQL](../guides/connect-postgres.md) have examples. Under the class name of a Java connector some settings and defaults differ: `GET /connector-plugins/CLASS/config` lists them.',
     Object.fromEntries(sections)
   )
 }

@@ -7,7 +7,7 @@ import { serviceSettings } from '../../packages/zookeeper/src/settings.ts'
 
 const guides = {
   'reference/zookeeper.md': serviceSettings,
-  'schema-registry-reference.md': registrySettings
+  'reference/schema-registry.md': registrySettings
 }
 
 for (const [guide, { names }] of Object.entries(guides))

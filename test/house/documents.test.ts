@@ -66,9 +66,9 @@ test('the runbook has an entry for each check of odradek doctor, and no other', 
   assert.deepEqual(entries.sort(), [...new Set(checks.map(([, name]) => name))].sort())
 })
 
-test('docs/methods.md has every method of the clients', async () => {
+test('docs/reference/methods.md has every method of the clients', async () => {
   const sections = new Map(
-    read('docs/methods.md')
+    read('docs/reference/methods.md')
       .split('\n## ')
       .map((text) => [text.split('\n')[0], text])
   )

@@ -18,10 +18,10 @@ function thrown(): { file: string; argument: string }[] {
 
 const literals = thrown().filter(({ argument }) => /^'[A-Z][A-Z0-9_]*'$/.test(argument))
 const codes = [...new Set(literals.map(({ argument }) => argument.slice(1, -1)))].sort()
-const [listed] = readFileSync(join(root, 'docs/errors.md'), 'utf8').split('## Only in clients')
+const [listed] = readFileSync(join(root, 'docs/reference/errors.md'), 'utf8').split('## Only in clients')
 const rows = Array.from(listed.matchAll(/^\| `([A-Z0-9_]+)` \|/gm), ([, code]) => code)
 
-test('every error code of the sources is in docs/errors.md, once and in order, and no other is', () => {
+test('every error code of the sources is in docs/reference/errors.md, once and in order, and no other is', () => {
   assert.deepEqual(rows, codes, 'edit packages/base/src/error-codes.ts, and run node scripts/generate/reference.ts')
 })
 

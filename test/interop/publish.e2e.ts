@@ -311,7 +311,8 @@ describe('the package odradek', () => {
   test('compiles with the programs of the guides under `tsc --init`', async () => {
     const pages = [
       'README.md',
-      ...['client', 'client-reference', 'from-kafkajs', 'testing'].map((name) => `docs/guides/${name}.md`)
+      'docs/reference/client.md',
+      ...['client', 'from-kafkajs', 'testing'].map((name) => `docs/guides/${name}.md`)
     ]
     const programs = pages
       .flatMap((page) => [...readFileSync(join(repositoryRoot, page), 'utf8').matchAll(/^```ts\n([\s\S]*?)^```$/gm)])

@@ -1,5 +1,5 @@
 // The budgets of a node: the time of its event loop, its memory and its descriptors. They depend on each other, and
-// test/budgets.test.ts says how. docs/limits.md describes what a client sees of them.
+// test/budgets.test.ts says how. docs/reference/limits.md describes what a client sees of them.
 
 const KIB = 1024
 const MIB = 1024 * KIB

@@ -1,4 +1,4 @@
-// The codes of errors. Editors complete them, and docs/errors.md is generated from their comments.
+// The codes of errors. Editors complete them, and docs/reference/errors.md is generated from their comments.
 
 /** In alphabetical order, each with its cause and its remedy. */
 interface OperationalCodes {

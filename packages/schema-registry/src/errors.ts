@@ -1,4 +1,4 @@
-// All errors of this package (see docs/errors.md).
+// All errors of this package (see docs/reference/errors.md).
 import { errorText, OdradekError } from '@odradek/base'
 
 /** An error response of the registry: `status` is the HTTP status, `errorCode` the registry's own code (40401: no such subject). */

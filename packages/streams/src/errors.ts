@@ -1,4 +1,4 @@
-// The errors of this package for invalid topologies and failing user functions. Codes are in docs/errors.md.
+// The errors of this package for invalid topologies and failing user functions. Codes are in docs/reference/errors.md.
 import { errorText, OdradekError } from '@odradek/base'
 
 /** The topology contradicts itself: TopologyException of the Java library. */

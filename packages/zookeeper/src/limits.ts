@@ -1,4 +1,4 @@
-// Limits that Apache ZooKeeper does not have, far above the needs of Kafka and Curator. docs/limits.md lists their refusals.
+// Limits that Apache ZooKeeper does not have, far above the needs of Kafka and Curator. docs/reference/limits.md lists their refusals.
 import { DecodeError } from '@odradek/base'
 
 export const ACL_ENTRIES_MAX = 256

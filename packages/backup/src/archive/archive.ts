@@ -1,4 +1,4 @@
-// The manifests and chunks of all backups in one location (docs/backup-format.md).
+// The manifests and chunks of all backups in one location (docs/reference/backup-format.md).
 //
 // Neither is ever changed, and each has its checksum in its name. A write that a crash tears therefore harms nothing:
 // a manifest counts once its empty `.done` object exists, and a reader takes any whole chunk that has its offset.

@@ -1,4 +1,4 @@
-// The description of one backup, as it is stored (docs/backup-format.md). Every later release reads it.
+// The description of one backup, as it is stored (docs/reference/backup-format.md). Every later release reads it.
 // Optional fields are absent in version 1, unless their comment says otherwise.
 import { GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC, type Uuid } from '@odradek/base'
 import type { AclBinding, ClientQuota, ConfigResource } from '@odradek/client'

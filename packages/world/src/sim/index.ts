@@ -1,4 +1,4 @@
-// The simulated world: see docs/SIMULATION.md.
+// The simulated world: see docs/internals/simulation.md.
 
 export type { DiskImage } from './disk-image.ts'
 export type { NetworkConditions, SimCertificate, SimNetwork } from './network.ts'
