@@ -182,6 +182,8 @@ export async function table(argv: readonly string[], io: CommandIo): Promise<num
 
   return await withKafka(args, io, async (kafka, client) => {
     const consumer = kafka.consumer({
+      // Requests for offsets queue behind a fetch that waits for records, and a run to the end needs no later ones.
+      ...(args.has('exit-at-end') && { 'fetch.max.wait.ms': 20 }),
       ...Object.fromEntries(Object.entries(client).filter(([name]) => consumerConfigDefinitions.has(name))),
       'allow.auto.create.topics': false,
       'auto.offset.reset': 'earliest',
