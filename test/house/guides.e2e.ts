@@ -16,7 +16,6 @@ const WAIT_MS = 120_000
 const withBroker = [
   'groups-and-transactions',
   'queues',
-  'records-with-schemas',
   'schema-registry',
   'connect',
   'connectors',
