@@ -2,6 +2,7 @@
 //
 // Node's compile cache is taken before a module runs, so it lacks nearly all functions. The cache of this file is taken after a node has
 // started. It is in the folder of Node's cache, whose settings apply. A missing or unusable cache only makes the start slower.
+// A startup snapshot of Node is no alternative: it needs more CPU time and more memory.
 import { closeSync, fstatSync, openSync, readFileSync, readSync, statSync } from 'node:fs'
 import module from 'node:module'
 import { basename, join } from 'node:path'

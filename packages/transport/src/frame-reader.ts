@@ -48,7 +48,8 @@ export class FrameReader {
 
   /**
    * The buffer that receives the next bytes without a copy; undefined while no large frame is being read. A buffer for a single read reaches
-   * beyond the frame, so that the read also brings enough of a similar frame to allocate all its room.
+   * beyond the frame, so that the read also brings enough of a similar frame to allocate all its room. TLS must not get such a buffer: it fills
+   * one buffer in several reads, and would write into it after its reuse.
    */
   target(isForOneRead = false): Buffer | undefined {
     const frame = this.#frame

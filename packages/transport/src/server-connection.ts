@@ -5,6 +5,9 @@
 // its release, never before. Nothing is dropped and memory is bounded: while the peer does not read, no request is
 // handled, and while none is handled, the socket is soon paused. An error while decoding or handling closes only this
 // connection; an AssertionError stops the node.
+//
+// Sockets stay on the event loop: threads for them cost more CPU than a second broker, and limiting the bytes read in one turn costs a
+// quarter of the throughput.
 import { AssertionError, assert, type BufferPool, CONNECTION, DecodeError } from '@odradek/base'
 import type { Identity } from '@odradek/security'
 import type { Socket, World } from '@odradek/world'

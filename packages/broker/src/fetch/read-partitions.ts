@@ -1,5 +1,6 @@
 // Reads the partitions of one fetch in order, within one size limit but at least one batch in all. The result is a plain value while the
 // tail caches have the data, and a promise from the first read that needs a file.
+// The only limit is the request's own, because a smaller one would starve the later partitions of a client without a fetch session.
 
 import { BatchLayout, ErrorCode, readBatchHeader } from '@odradek/protocol'
 import { mayHaveDelayedRecords, type ReadResult, type RemoteLoad } from '@odradek/storage'

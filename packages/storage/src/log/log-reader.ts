@@ -2,6 +2,7 @@
 // the file: one positional read of the whole range into a pooled buffer, cut to whole batches. A reader that continues where its last read
 // ended needs no index lookup, and its next range is already being read. A large batch is read with just the header of the next one, and a
 // range that turns out too short is extended, so that such batches are read once.
+// Segments are not read through mmap, because a failing disk would then end the process.
 
 import { ErrorCode, iterateBatches } from '@odradek/protocol'
 import type { FileRegion } from '@odradek/world'

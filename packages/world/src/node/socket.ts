@@ -55,7 +55,10 @@ export class ReadBuffers implements ReadHook {
   readonly onData = (chunk: Buffer): void => this.handlers?.onData(chunk)
 }
 
-/** Moves the connection of an accepted, paused socket to a new one that reads with `hook`, because servers have no option for that. */
+/**
+ * Moves the connection of an accepted, paused socket to a new one that reads with `hook`, because servers have no option for that. The
+ * handle is a private field, so test/node/network.test.ts fails when a release of Node changes it.
+ */
 export function adopt(accepted: net.Socket, options: net.SocketConstructorOpts, hook: ReadBuffers): net.Socket {
   // Bun's handle stays bound to its first socket.
   if (process.versions.bun !== undefined)
