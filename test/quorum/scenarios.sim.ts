@@ -261,9 +261,25 @@ scenario('recoveries on nodes that have not met give out no id or epoch twice', 
   const third = await recoverAlone(site, 1, { isAgain: true })
 
   for (const name of ['nextProducerId', 'leaderEpoch', 'quorumEpoch', 'brokerEpoch'] as const) {
-    assert.ok(Math.abs(first[name] - second[name]) > 1_000_000, `the ranges of ${name} are apart`)
+    assert.ok(Math.abs(first[name] - second[name]) > 500_000, `the ranges of ${name} are apart`)
     assert.ok(third[name] > Math.max(first[name], second[name]), `--again gives the highest ${name}`)
   }
+})
+
+scenario('a node that is recovered twice from the same files gives out no producer id twice', async (site) => {
+  await site.server(3).server?.shutdown()
+  const before = await site.files(3, METADATA)
+  const first = await recoverAlone(site, 3)
+  await site.pass(60_000)
+
+  const { disk } = site.shell(3)
+  await disk.removeTree(METADATA)
+  await disk.mkdir(METADATA)
+  await disk.syncDir(DATA)
+  for (const [name, bytes] of before) await disk.writeFileAtomic(`${METADATA}/${name}`, bytes)
+
+  const second = await recoverAlone(site, 3)
+  assert.ok(second.nextProducerId > first.nextProducerId + 50_000)
 })
 
 scenario('a recovered node that another recovery has ended can be recovered above it', async (site) => {

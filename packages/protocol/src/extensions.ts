@@ -31,7 +31,7 @@ export const ExtensionTag = {
   TOPIC_ID: 20_314,
   /** DescribeConfigs request, empty: a joined node reads a broker's settings, for which ClusterAction is enough. */
   SETTINGS_FOR_NODE: 20_320,
-  /** Requests and responses between members of the quorum, one byte: how often the quorum was recovered. */
+  /** Requests and responses between members of the quorum, a uint16: the generation of a recovered quorum. */
   QUORUM_GENERATION: 20_330
 } as const
 

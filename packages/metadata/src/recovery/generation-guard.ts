@@ -30,6 +30,7 @@ export interface GenerationGuardOptions {
 }
 
 const REFUSAL = { errorCode: ErrorCode.INCONSISTENT_VOTER_SET }
+const GENERATION_BYTES = 2
 const ANNOUNCE_MS = 2000
 const GUARDED_APIS: readonly number[] = [ApiKey.FETCH, ApiKey.VOTE, ApiKey.BEGIN_QUORUM_EPOCH, ApiKey.END_QUORUM_EPOCH]
 
@@ -128,9 +129,13 @@ export class GenerationGuard {
 
 function stamped<T>(message: T, generation: number): T {
   if (generation === 0) return message
-  return { ...message, unknownTaggedFields: [extensionField(ExtensionTag.QUORUM_GENERATION, Buffer.of(generation))] }
+
+  const data = Buffer.alloc(GENERATION_BYTES)
+  data.writeUInt16BE(generation)
+  return { ...message, unknownTaggedFields: [extensionField(ExtensionTag.QUORUM_GENERATION, data)] }
 }
 
 function readGeneration(message: unknown): number {
-  return readExtension(message as object, ExtensionTag.QUORUM_GENERATION)?.at(0) ?? 0
+  const data = readExtension(message as object, ExtensionTag.QUORUM_GENERATION)
+  return data?.length === GENERATION_BYTES ? data.readUInt16BE() : 0
 }

@@ -8,16 +8,27 @@ import type { Uuid } from '@odradek/base'
 import type { MetadataImage } from '../image/metadata-image.ts'
 
 const IDS_PER_GENERATION = 1e12
-const EPOCHS_PER_GENERATION = 1e7
+const EPOCHS_PER_GENERATION = 1e6
 
 /** A prime, so that ids such as 100, 200 and 300 get different turns. */
-export const GENERATIONS_PER_ROUND = 11
+export const GENERATIONS_PER_ROUND = 101
 
 /** Epochs are int32. */
-export const GENERATION_MAX = 200
+export const GENERATION_MAX = 2100
 
-/** The first offset of the metadata log, which bounds the broker epochs, and the first producer id. */
+/** The first offset of the metadata log, which bounds the broker epochs and the producer ids. */
 export const firstId = (generation: number): number => generation * IDS_PER_GENERATION
+
+const CLOCK_START_MS = Date.UTC(2026, 0, 1)
+
+/**
+ * The first producer id of a recovery at that time: one more for each millisecond, for 28 years. The same files may be
+ * recovered twice, and a broker would drop the records of a producer whose id another one has.
+ */
+export function firstProducerId(generation: number, nowMs: number): number {
+  const elapsedMs = Math.max(Math.floor(nowMs) - CLOCK_START_MS, 0)
+  return firstId(generation) + (elapsedMs % (0.9 * IDS_PER_GENERATION))
+}
 
 /** The first epoch of the quorum, and the first leader epoch and partition epoch of every partition. */
 export const firstEpoch = (generation: number): number => generation * EPOCHS_PER_GENERATION
@@ -32,9 +43,26 @@ export const imageGeneration = (image: MetadataImage): number => generationAt(im
 export const generationAbove = (epoch: number): number => Math.round(epoch / EPOCHS_PER_GENERATION) + 1
 
 /** The first generation from `lowest` on that belongs to this node. */
-export function ownGeneration({ nodeId, lowest }: { nodeId: number; lowest: number }): number {
-  const turn = nodeId % GENERATIONS_PER_ROUND
-  return turn + Math.ceil((lowest - turn) / GENERATIONS_PER_ROUND) * GENERATIONS_PER_ROUND
+export function ownGeneration(node: { nodeId: number; nodeIds: Iterable<number>; lowest: number }): number {
+  const turn = findTurn(node.nodeId, node.nodeIds)
+  return turn + Math.ceil((node.lowest - turn) / GENERATIONS_PER_ROUND) * GENERATIONS_PER_ROUND
+}
+
+/**
+ * A node's turn is the remainder of its id, which holds also where two nodes know different members. Of several nodes
+ * with one remainder, the lowest keeps it, and the others take the turns that nobody has, from the last one down.
+ */
+function findTurn(nodeId: number, nodeIds: Iterable<number>): number {
+  const remainder = (id: number): number => id % GENERATIONS_PER_ROUND
+  const sorted = [...new Set([nodeId, ...nodeIds])].sort((a, b) => a - b)
+  const byRemainder = Map.groupBy(sorted, remainder)
+
+  const displaced = sorted.filter((id) => byRemainder.get(remainder(id))?.[0] !== id)
+  if (!displaced.includes(nodeId)) return remainder(nodeId)
+
+  const turns = Array.from({ length: GENERATIONS_PER_ROUND }, (_, turn) => turn)
+  const freeTurns = turns.filter((turn) => !byRemainder.has(turn)).reverse()
+  return freeTurns.at(displaced.indexOf(nodeId)) ?? remainder(nodeId)
 }
 
 /** True for records of a leader before the last recovery. The metadata may have lost their topic or replica. */

@@ -47,8 +47,9 @@ export function recoverQuorum(world: World, request: RecoveryRequest): Promise<R
     await checkRecovery(world, request, plan)
 
     const { generation, voter, copies, lost } = plan
-    const image = recoveredImage(copies[0].image, lost, generation)
-    const bytes = Buffer.concat([...encodeSnapshot(image, { kraftVersion: 1, voters: [voter] }, world.clock.now())])
+    const nowMs = world.clock.now()
+    const image = recoveredImage(copies[0].image, { lost, generation, nowMs })
+    const bytes = Buffer.concat([...encodeSnapshot(image, { kraftVersion: 1, voters: [voter] }, nowMs)])
 
     if (!isDryRun) {
       if (await disk.mkdir(folders[0])) await disk.syncDir(directories[0])

@@ -12,6 +12,7 @@ import { metadataRecord } from '../records.ts'
 import {
   firstEpoch,
   firstId,
+  firstProducerId,
   GIVEN_UP_INCARNATION,
   generationAbove,
   generationAt,
@@ -34,7 +35,10 @@ export function nextGeneration(image: MetadataImage): number {
   return Math.max(imageGeneration(image) + 1, generationAt(image.nextProducerId) + 1, generationAbove(epoch))
 }
 
-export function recoveredImage(image: MetadataImage, lost: readonly number[], generation: number): MetadataImage {
+export function recoveredImage(
+  image: MetadataImage,
+  { lost, generation, nowMs }: { lost: readonly number[]; generation: number; nowMs: number }
+): MetadataImage {
   const { metadataVersion } = image
   const delta = new MetadataDelta(image)
   const offset = firstId(generation) - 1
@@ -59,7 +63,7 @@ export function recoveredImage(image: MetadataImage, lost: readonly number[], ge
     delta.replay(partitionToRecord(leaderless, topic.id, partitionId, metadataVersion))
   }
 
-  const nextProducerId = firstId(generation)
+  const nextProducerId = firstProducerId(generation, nowMs)
   delta.replay(metadataRecord('ProducerIdsRecord', 0, { brokerId: -1, brokerEpoch: -1, nextProducerId }))
 
   return delta.apply({ offset, epoch, timestampMs: image.provenance.timestampMs })

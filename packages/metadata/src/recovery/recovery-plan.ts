@@ -78,7 +78,7 @@ export async function planRecovery({ disk }: World, request: RecoveryRequest): P
   const lowest = Math.max(nextGeneration(image), superseded + 1) + (request.isAgain ? GENERATIONS_PER_ROUND : 0)
 
   return {
-    generation: ownGeneration({ nodeId, lowest }),
+    generation: ownGeneration({ nodeId, nodeIds: nodes, lowest }),
     isSuperseded: superseded > 0,
     voter: { id: nodeId, directoryId, endpoints, minSupportedVersion: 0, maxSupportedVersion: 1 },
     copies,
