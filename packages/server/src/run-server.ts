@@ -21,6 +21,7 @@ import {
   atNextSignal,
   createNodeLogger,
   createNodeProviderSources,
+  createNodeWorld,
   createRuntimeMetrics,
   makeFolder,
   nextSignal,
@@ -30,7 +31,7 @@ import { type ConsoleAddress, type ConsolePlan, type NodeConsole, planConsole } 
 import type { CoreNode } from './cores/core-node.ts'
 import { markedCores } from './cores/markers.ts'
 import { watchSaturation } from './cores/saturation.ts'
-import { JOINED_FILE, readJoined } from './join/joined-files.ts'
+import { copyInheritedUntil, JOINED_FILE, readJoined } from './join/joined-files.ts'
 import { type NodeServices, serveNodeServices } from './node-services.ts'
 import { type Audit, writeAudit } from './registry/audit.ts'
 import { createBatchChecker } from './registry/batch-checker.ts'
@@ -79,7 +80,7 @@ const LOGGER = 'kafka.server.KafkaConfig'
 export async function runServer(options: RunServerOptions): Promise<number> {
   const { config, warnings } = loadConfig(options)
   const hasJoined = options.disk === undefined && existsSync(resolve(config.metadataLogDir, JOINED_FILE))
-  if (hasJoined && config.inheritance === undefined) return runServer(await withJoinedSettings(options, config))
+  if (hasJoined && config.inheritance === undefined) return runWithJoinedSettings(options, config)
 
   const logged = logLevelsFrom(process.env)
   const logger = createNodeLogger({
@@ -132,17 +133,23 @@ export async function runServer(options: RunServerOptions): Promise<number> {
 }
 
 /** For a joined node that is started without --join. It would otherwise delete records by the default retention. */
-async function withJoinedSettings(options: RunServerOptions, config: BrokerConfig): Promise<RunServerOptions> {
+async function runWithJoinedSettings(options: RunServerOptions, config: BrokerConfig): Promise<number> {
   const joined = await readJoined(nodeDisk, config.metadataLogDir)
   assert(joined !== undefined, 'the node has joined')
 
   // Such a command names its quorum itself.
   const takenOver = Object.entries(joined.properties).filter(([name]) => !name.startsWith('controller.quorum.'))
   const own = options.properties instanceof Map ? options.properties : Object.entries(options.properties)
-  return {
-    ...options,
-    properties: new Map([...takenOver, ...own]),
-    overrides: new Map(options.overrides).set(INHERITED_SETTING, JSON.stringify(joined.inheritance))
+  const properties = new Map([...takenOver, ...own])
+  const overrides = new Map(options.overrides).set(INHERITED_SETTING, JSON.stringify(joined.inheritance))
+
+  const stopped = new AbortController()
+  const copying = copyInheritedUntil(createNodeWorld({ logLevel: 'OFF' }), config.metadataLogDir, stopped.signal)
+  try {
+    return await runServer({ ...options, properties, overrides })
+  } finally {
+    stopped.abort()
+    await copying
   }
 }
 

@@ -209,12 +209,6 @@ async function settle(command: JoinCommand, clients: TaskClients, config: Broker
   await remember(command, metadataLogDir, await withCurrentVoters(clients, { ...joined, ...role }))
 }
 
-/** Copies the renewed settings into joined.json when the node has stopped, because an earlier release reads only that. */
-export async function rememberAtStop(command: JoinCommand, directory: string): Promise<void> {
-  const joined = await readJoined(command.world.disk, directory).catch(() => undefined)
-  if (joined !== undefined) await remember(command, directory, joined)
-}
-
 async function withCluster<T>(
   { world, join }: JoinCommand,
   { brokers = join.address, timeoutMs = CALL_MS }: { readonly brokers?: string; readonly timeoutMs?: number },

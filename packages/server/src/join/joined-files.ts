@@ -2,7 +2,7 @@
 // The command writes joined.json. The broker renews inherited.json while it runs.
 import { errorText, METADATA_TOPIC, OdradekError } from '@odradek/base'
 import { INHERITED_FILE, type Inheritance, parseInheritance, type SettingTexts, settingScope } from '@odradek/config'
-import type { Disk } from '@odradek/world'
+import { type Disk, sleep, type World } from '@odradek/world'
 
 export interface Joined {
   readonly id: number
@@ -18,6 +18,7 @@ export interface Joined {
 export const JOINED_FILE = 'joined.json'
 /** The id that `odradek start` gives the first node of a cluster. */
 const FIRST_NODE_ID = 1
+const COPY_INTERVAL_MS = 1000
 
 /** Undefined for a node that has not joined. */
 export async function readJoined(disk: Disk, directory: string): Promise<Joined | undefined> {
@@ -68,4 +69,27 @@ export async function writeJoined(disk: Disk, directory: string, { inheritance, 
   const properties = { ...inheritance.settings, ...joined.properties }
   const text = JSON.stringify({ ...joined, founders: inheritance.founders, properties }, undefined, 2)
   await disk.writeFileAtomic(`${directory}/${JOINED_FILE}`, Buffer.from(`${text}\n`))
+}
+
+/**
+ * Copies each change of inherited.json into joined.json, for the last time when `stopped` aborts. An earlier release
+ * reads only that file, and would delete by an outdated retention after a crash. Nothing else may write it meanwhile.
+ */
+export async function copyInheritedUntil(world: World, directory: string, stopped: AbortSignal): Promise<void> {
+  const { disk } = world
+  let copiedText: string | undefined
+
+  const copy = async (): Promise<void> => {
+    const text = String(await disk.readFile(`${directory}/${INHERITED_FILE}`))
+    const joined = text === copiedText ? undefined : await readJoined(disk, directory)
+    if (joined !== undefined) await writeJoined(disk, directory, joined)
+    copiedText = text
+  }
+
+  // The broker may not have written its file yet, and it reports a disk that fails.
+  while (!stopped.aborted) {
+    await copy().catch(() => {})
+    await sleep(world, COPY_INTERVAL_MS, stopped).catch(() => {})
+  }
+  await copy().catch(() => {})
 }

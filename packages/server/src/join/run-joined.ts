@@ -2,7 +2,8 @@
 import { createNodeWorld } from '@odradek/world/node'
 import { type RunServerOptions, runServer } from '../run-server.ts'
 import type { JoinOptions, StartOptions } from '../start-options.ts'
-import { finishJoin, prepareJoin, rememberAtStop } from './join.ts'
+import { finishJoin, prepareJoin } from './join.ts'
+import { copyInheritedUntil } from './joined-files.ts'
 
 /** The start is reported when the node has its vote. */
 export async function runJoined(
@@ -15,16 +16,17 @@ export async function runJoined(
   if (settings === undefined) return 0
 
   const ended = new AbortController()
-  let directory: string | undefined
+  let copying: Promise<void> | undefined
   const onServing: RunServerOptions['onServing'] = async (node) => {
-    directory = node.config.metadataLogDir
     await finishJoin(command, node.config, ended.signal)
+    copying = copyInheritedUntil(command.world, node.config.metadataLogDir, ended.signal)
     if (!ended.signal.aborted) server.onServing?.(node)
   }
 
-  const exitCode = await runServer({ ...server, ...settings, prepare: undefined, onServing }).finally(() =>
+  try {
+    return await runServer({ ...server, ...settings, prepare: undefined, onServing })
+  } finally {
     ended.abort()
-  )
-  if (directory !== undefined) await rememberAtStop(command, directory)
-  return exitCode
+    await copying
+  }
 }

@@ -132,6 +132,19 @@ scenario('a node with the first form of joined.json removes nothing before it ha
   assert.equal(await operator.hasFirstRecord('balances'), false)
 })
 
+scenario('an earlier release finds the present retention in joined.json after a crash', async (operator) => {
+  const [first, second] = operator.machines
+  await first.start({ settings: SHORT })
+  await second.start({ join: first })
+  await first.restart({ settings: LONG })
+  await operator.pass(5000)
+  second.crash()
+
+  const { properties } = JSON.parse(String(await second.node.world.disk.readFile('/data/joined.json')))
+  assert.equal(properties['log.retention.hours'], '720')
+  assert.equal(properties['log.retention.ms'], undefined)
+})
+
 scenario('nodes need only ClusterAction to follow the settings', async (operator) => {
   const [first, second] = operator.machines
   await first.start({ settings: AUTHORIZER })
