@@ -299,6 +299,15 @@ scenario('a new retention does not make a half restored topic pass for a whole o
   const change = { type: 'TOPIC' as const, name: 'copy', ops: [{ name: 'retention.ms', value: '-1' }] }
   await assert.rejects(site.admin.incrementalAlterConfigs([change]), /copy is being restored/)
 
+  // A program that manages the topic deletes every setting that it does not know.
+  const ops = ['cleanup.policy', 'retention.bytes', 'retention.ms'].map((name) => ({ name, op: 'DELETE' as const }))
+  await assert.rejects(site.admin.incrementalAlterConfigs([{ ...change, ops }]), /copy is being restored/)
+
+  // The broker refuses by itself, so the controller may be one of Apache Kafka.
+  site.nodes.controller.node.suspend()
+  await assert.rejects(site.admin.incrementalAlterConfigs([change]), /copy is being restored/)
+  site.nodes.controller.node.resume()
+
   await site.restore({ ...COPY, skipsExisting: true })
   assert.equal(await site.contents('copy'), '0:a')
 })

@@ -114,3 +114,32 @@ scenario("the brokers' clock decides which jobs were set aside at a time", { set
   await site.restore({ topics: QUEUE, asOfMs })
   assert.equal(await countWaiting(site), 80)
 })
+
+const WITH_ACLS = {
+  ...WITH_SHARES,
+  'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+  'allow.everyone.if.no.acl.found': 'true',
+  'super.users': 'User:nobody'
+}
+
+scenario('no backup of a queue is whole while ACLs hide its set-aside topic', { settings: WITH_ACLS }, async (site) => {
+  await setJobsAside(site)
+  const denied = { principal: 'User:*', permission: 'DENY' } as const
+  await site.admin.createAcls([{ ...denied, resourceType: 'TOPIC', resourceName: ASIDE, operation: 'ALL' }])
+  await site.nodes.settle()
+
+  const { problems } = await site.backUp({ topics: QUEUE })
+  assert.match(problems.join(), /^mails.jobs.set-aside is not backed up/)
+
+  // This right lets a broker name the hidden topics, and no backup begins without it.
+  const cluster = { resourceType: 'CLUSTER', resourceName: 'kafka-cluster' } as const
+  await site.admin.createAcls([
+    { ...cluster, principal: 'User:*', operation: 'ALL' },
+    { ...cluster, ...denied, operation: 'DESCRIBE_CONFIGS' }
+  ])
+  await site.nodes.settle()
+  await assert.rejects(site.backUp({ topics: QUEUE }), { code: 'CLUSTER_AUTHORIZATION_FAILED' })
+
+  await site.replaceCluster({ settings: WITH_SHARES })
+  await site.assertRefused({ topics: QUEUE }, /may lack unfinished jobs: backup 1 left out mails.jobs.set-aside/)
+})

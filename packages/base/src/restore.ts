@@ -23,3 +23,6 @@ export const restoreMark = (hash: number): number => FIRST_MARK + hash
 
 export const isRestoreMark = (retentionMs: number): boolean =>
   retentionMs >= FIRST_MARK && retentionMs < FIRST_MARK + 2 ** 32
+
+/** The last request of a restore begins with these settings, in this order. Only such a request may remove the mark. */
+export const RELEASED_SETTINGS: readonly string[] = ['retention.ms', 'retention.bytes', 'cleanup.policy']

@@ -18,6 +18,7 @@ export {
   SHEDDING_MS
 } from './controller/healing/load-reports.ts'
 export { encodeLogEnds, LOG_END_PENDING, type LogEnd } from './controller/log-ends.ts'
+export { type Alteration, findRemovedMark } from './controller/restore-mark.ts'
 export { encodeUsedDirectories } from './controller/used-directories.ts'
 export type { ForwardedClient } from './controller-port.ts'
 export { isNotController } from './controller-port.ts'

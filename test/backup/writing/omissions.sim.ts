@@ -246,3 +246,21 @@ scenario(
   },
   WITH_ACLS
 )
+
+scenario('a restore fails if one of its topics is replaced meanwhile, and leaves the new one alone', async (site) => {
+  await create(site)
+  await create(site, {}, 'empty')
+  await write(site, 'a=1')
+  await site.backUp()
+  await site.delete('orders', 'empty')
+
+  const meanwhile = async (): Promise<void> => {
+    await site.delete('empty')
+    await create(site, { 'retention.ms': '-1' }, 'empty')
+  }
+  const restoring = paused(site, () => site.restore(), { step: 'Restoring', meanwhile })
+  await assert.rejects(restoring, /replaced or got another retention.ms during their restore: empty/)
+
+  const [{ entries }] = (await site.admin.describeConfigs([{ type: 'TOPIC', name: 'empty' }])).values()
+  assert.equal(entries.get('retention.ms')?.value, '-1')
+})

@@ -1,6 +1,6 @@
 // A restore into a running cluster: a plan with all checks, then settings, topics, records, positions and quotas.
 // Every step can be repeated, so the same command continues after an interruption.
-import type { Uuid } from '@odradek/base'
+import { OdradekError, type Uuid } from '@odradek/base'
 import { KafkaError } from '@odradek/client'
 import { partitionKey } from '@odradek/client/admin'
 import { ErrorCode } from '@odradek/protocol'
@@ -68,8 +68,22 @@ async function carryOut(job: Job, { topics, positions, replication, additions }:
   // Quotas come after the records, which they would throttle.
   if (additions !== undefined) await addQuotas(job, additions)
 
+  await checkUntouched(job, topics, topicIds)
   await releaseTopics(job, topics)
   await awaitTopics(job, topics, ({ mark }) => mark === undefined)
+}
+
+/** A topic may have been replaced since its records were written, or have lost its mark at a controller of Apache Kafka. */
+async function checkUntouched(job: Job, topics: readonly PlannedTopic[], topicIds: ReadonlyMap<string, Uuid>) {
+  const present = await awaitTopics(job, topics)
+  const isUntouched = ({ name, mark, topicId }: ExistingTopic, index: number): boolean =>
+    mark === topics[index].mark && topicId === topicIds.get(name)
+
+  const changed = present.filter((topic, index) => !isUntouched(topic, index)).map(({ name }) => name)
+  if (changed.length === 0) return
+
+  const problem = `These topics were replaced or got another retention.ms during their restore: ${changed.join(', ')}`
+  throw new OdradekError('BACKUP_REFUSED', `${problem}.\nThey may lack records: delete them, and repeat the command.`)
 }
 
 /** Describes the topics in their order, and retries until the broker that responds knows of a change. */

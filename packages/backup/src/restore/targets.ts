@@ -1,6 +1,6 @@
 // The topics that a restore creates.
 import { isDeepStrictEqual } from 'node:util'
-import { counted, OdradekError } from '@odradek/base'
+import { counted, OdradekError, RELEASED_SETTINGS } from '@odradek/base'
 import { KafkaError } from '@odradek/client'
 import { ErrorCode } from '@odradek/protocol'
 import type { Configs } from '../archive/manifest.ts'
@@ -103,8 +103,8 @@ export async function releaseTopics(job: Job, targets: readonly Target[], { vali
     const changes = portion.map(({ name, configs, interim }) => ({
       type: 'TOPIC' as const,
       name,
-      ops: [...new Set([...Object.keys({ ...configs, ...interim }), ...findPresent(name)])].map((name) =>
-        name in configs ? { name, value: configs[name] } : { name, op: 'DELETE' as const }
+      ops: [...new Set([...RELEASED_SETTINGS, ...Object.keys({ ...configs, ...interim }), ...findPresent(name)])].map(
+        (name) => (name in configs ? { name, value: configs[name] } : { name, op: 'DELETE' as const })
       )
     }))
     await job.admin.incrementalAlterConfigs(changes, { validateOnly })

@@ -4,12 +4,13 @@
 import { OdradekError } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import { type AlterOp, applyAlterOps, brokerConfigDefinitions, validateDynamicBrokerConfigs } from '@odradek/config'
-import type { MetadataImage } from '@odradek/metadata'
+import type { Alteration, MetadataImage } from '@odradek/metadata'
 import {
   CONFIG_RESOURCE_BROKER,
   CONFIG_RESOURCE_CLIENT_METRICS,
   CONFIG_RESOURCE_GROUP,
-  CONFIG_RESOURCE_TOPIC
+  CONFIG_RESOURCE_TOPIC,
+  findRemovedMark
 } from '@odradek/metadata'
 import { ErrorCode } from '@odradek/protocol'
 import type { Authentication } from '../authentication/authentication.ts'
@@ -70,13 +71,17 @@ const ALTERED_TYPES: readonly number[] = [
 export async function refuseAlteration(
   broker: ConfiguredNode,
   resource: Resource,
-  ops: readonly AlterOp[]
+  alteration: Alteration
 ): Promise<ConfigRefusal | undefined> {
   const { resourceType, resourceName } = resource
+  const { ops } = alteration
   if (!ALTERED_TYPES.includes(resourceType)) return unknownResourceType(resource)
   const nulls = refuseNulls(ops)
+  if (nulls !== undefined) return nulls
+
+  if (resourceType === CONFIG_RESOURCE_TOPIC) return refuseRemovedMark(broker, resourceName, alteration)
   // a controller accepts the settings of any broker, because that broker has checked them
-  if (nulls !== undefined || resourceType !== CONFIG_RESOURCE_BROKER || broker.isController === true) return nulls
+  if (resourceType !== CONFIG_RESOURCE_BROKER || broker.isController === true) return undefined
   if (isCordonOfOther(broker, resourceName, ops)) return undefined
 
   const otherNode =
@@ -84,6 +89,20 @@ export async function refuseAlteration(
       ? undefined
       : refuseOtherNode(broker, resourceName, `Unexpected broker id, expected ${broker.nodeId}, but received`)
   return otherNode ?? refuseBrokerConfigs(broker, resourceName, ops)
+}
+
+async function refuseRemovedMark(
+  broker: ConfiguredNode,
+  name: string,
+  alteration: Alteration
+): Promise<ConfigRefusal | undefined> {
+  const find = () => findRemovedMark(broker.image, { type: CONFIG_RESOURCE_TOPIC, name }, alteration)
+  if (find() === undefined) return undefined
+
+  // The restore may have ended a moment ago.
+  await broker.whenMetadataApplied()
+  const problem = find()
+  return problem && { errorCode: problem.errorCode, errorMessage: problem.errorMessage ?? '' }
 }
 
 /** A cordon of all directories needs no check by its broker, which may be down. Apache Kafka refuses this. */

@@ -55,5 +55,7 @@ async function respond(
     if (op === undefined) return invalidRequest(`Unknown operation type ${configOperation}.`)
     ops.push({ name, op, value })
   }
-  return isLogger ? alterBrokerLoggers(node, resource, ops, validateOnly) : refuseAlteration(node, resource, ops)
+
+  if (isLogger) return alterBrokerLoggers(node, resource, ops, validateOnly)
+  return refuseAlteration(node, resource, { ops, deletesOthers: false })
 }

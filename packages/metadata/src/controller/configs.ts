@@ -1,5 +1,4 @@
 // Dynamic configuration of topics, brokers, groups and client metrics.
-import { isRestoreMark } from '@odradek/base'
 import {
   type AlterOp,
   applyAlterOps,
@@ -29,12 +28,11 @@ import { type MetadataRecord, metadataRecord } from '../records.ts'
 import { type ApiError, apiError, NO_ERROR } from './api-error.ts'
 import { type ControllerOutcome, type ControllerState, MAX_RECORDS_PER_OPERATION } from './controller-state.ts'
 import { isElrEnabled, partitionsWhere } from './leadership.ts'
+import { findRemovedMark } from './restore-mark.ts'
 
 export const MIN_IN_SYNC_REPLICAS = 'min.insync.replicas'
 export const CORDONED_LOG_DIRS = 'cordoned.log.dirs'
 const MAX_VALUE_LENGTH = 32_767
-/** The last step of `odradek restore` replaces these together. */
-const SETTINGS_OF_RESTORE = ['retention.ms', 'retention.bytes', 'cleanup.policy']
 
 const definitions = new Map<number, ReadonlyMap<string, ConfigDefinition>>([
   [CONFIG_RESOURCE_TOPIC, topicConfigDefinitions],
@@ -64,7 +62,9 @@ export function alterConfigs(
     const changes = new Map<string, string | null>()
     for (const name of state.image.configs(resource.type, resource.name).keys()) changes.set(name, null)
     for (const { name, value } of configs) changes.set(name, value)
-    return removedMarkProblem(state.image, resource, changes) ?? changes
+
+    const ops = configs.map(({ name, value }) => ({ name, op: 'SET' as const, value }))
+    return findRemovedMark(state.image, resource, { ops, deletesOthers: true }) ?? changes
   })
 }
 
@@ -150,22 +150,7 @@ function incrementalChanges(
   if (!result.ok) return apiError(result.refusal.error, result.refusal.message)
 
   const changes = new Map(ops.map(({ name }) => [name, result.texts.get(name) ?? null]))
-  const endsRestore = SETTINGS_OF_RESTORE.every((name) => changes.has(name))
-  return endsRestore ? changes : (removedMarkProblem(image, resource, changes) ?? changes)
-}
-
-/** Without its mark, a half restored topic would pass for a whole one. */
-function removedMarkProblem(
-  image: MetadataImage,
-  { type, name }: ConfigResource,
-  changes: ReadonlyMap<string, string | null>
-): ApiError | undefined {
-  const retention = image.configs(type, name).get('retention.ms')
-  const isMarked = type === CONFIG_RESOURCE_TOPIC && isRestoreMark(Number(retention))
-  if (!isMarked || !changes.has('retention.ms') || changes.get('retention.ms') === retention) return undefined
-
-  const advice = 'Finish the restore, where --config sets retention.ms, or delete the topic.'
-  return apiError('INVALID_CONFIG', `${name} is being restored, and keeps all records until then. ${advice}`)
+  return findRemovedMark(image, resource, { ops, deletesOthers: false }) ?? changes
 }
 
 /**
