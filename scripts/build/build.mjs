@@ -140,8 +140,7 @@ async function writeLib(emitted, to, modules, folders) {
   ])
   // Clients start this program too.
   if (parts.has('transport')) writeModules(emitted, lib, ['world/node/kerberos/program.js'])
-  const { version } = readJson(root, 'package.json')
-  writeFileSync(join(lib, 'package.json'), `${JSON.stringify({ type: 'module', version })}\n`)
+  writeFileSync(join(lib, 'package.json'), '{ "type": "module" }\n')
   linkDeclarations(lib, modules)
   await writeCommonJs(lib, modules)
   if (hasServer) await bundleServers(lib)

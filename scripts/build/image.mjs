@@ -203,15 +203,19 @@ function imageOf(layers, name) {
     json({ schemaVersion: 2, mediaType: type('manifest.v1+json'), config: described, layers: packed }),
     type('manifest.v1+json')
   )
-  const { tagged, qualified, tag } = imageNames(name)
-  const annotations = { 'io.containerd.image.name': qualified, 'org.opencontainers.image.ref.name': tag }
+  const names = imageNames(name, version)
+  const manifests = names.map(({ qualified, tag }) => ({
+    ...manifest,
+    annotations: { 'io.containerd.image.name': qualified, 'org.opencontainers.image.ref.name': tag }
+  }))
+  const RepoTags = names.map(({ tagged }) => tagged)
   const pathOf = ({ digest }) => `blobs/sha256/${digest.replace('sha256:', '')}`
-  const index = { schemaVersion: 2, mediaType: type('index.v1+json'), manifests: [{ ...manifest, annotations }] }
+  const index = { schemaVersion: 2, mediaType: type('index.v1+json'), manifests }
   return new Map([
     ...withFolders(blobs),
     ['oci-layout', { text: JSON.stringify({ imageLayoutVersion: '1.0.0' }) }],
     ['index.json', { bytes: json(index) }],
-    ['manifest.json', { bytes: json([{ Config: pathOf(described), RepoTags: [tagged], Layers: packed.map(pathOf) }]) }]
+    ['manifest.json', { bytes: json([{ Config: pathOf(described), RepoTags, Layers: packed.map(pathOf) }]) }]
   ])
 }
 

@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process'
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { VERSION } from '@odradek/base'
 import { brokerConfigDefinitions, settingsFromEnvironment } from '@odradek/config'
 
 const deploy = join(import.meta.dirname, '../../deploy')
@@ -50,6 +51,7 @@ test('the chart is valid for one node and for several', { skip: !isThere('helm',
   )
   assert.match(three, /name: KAFKA_LOG_RETENTION_HOURS\n +value: "24"/)
   assertKnownSettings(three)
+  assert.deepEqual(new Set(three.match(/(?<=image: "?)[^\s"]+/g)), new Set([`odradek:${VERSION}`]))
   // The port of a node is open before it serves clients, so only a request tells that it has started.
   assert.match(three, /startupProbe:\s+exec: \{ command: \[odradek, cluster, info,/)
   // JSON has the same numbers as a file of values.
@@ -87,10 +89,14 @@ test('the pods of the chart are restricted, and take TLS, SASL, pull secrets and
 
 test('the name of an image may have a registry, a port and a tag', async () => {
   const { imageNames } = await import(join(deploy, '../scripts/build/image-names.mjs'))
-  assert.deepEqual(
-    ['odradek', 'team/odradek:1.0', 'registry.example:5000/odradek'].map((name) => imageNames(name).qualified),
-    ['docker.io/library/odradek:latest', 'docker.io/team/odradek:1.0', 'registry.example:5000/odradek:latest']
-  )
+  const qualify = (name: string) => imageNames(name, '2.0.0').map(({ qualified }: { qualified: string }) => qualified)
+
+  assert.deepEqual(qualify('odradek'), ['docker.io/library/odradek:2.0.0', 'docker.io/library/odradek:latest'])
+  assert.deepEqual(qualify('team/odradek:1.0'), ['docker.io/team/odradek:1.0'])
+  assert.deepEqual(qualify('registry.example:5000/odradek'), [
+    'registry.example:5000/odradek:2.0.0',
+    'registry.example:5000/odradek:latest'
+  ])
 })
 
 test('the systemd unit is valid', { skip: !isThere('systemd-analyze', '--version') && 'no systemd' }, () => {

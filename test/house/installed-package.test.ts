@@ -1,6 +1,6 @@
 // The package.json of the repository is that of the package `odradek`: it names what the packages of the sources offer.
 import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 
 interface Manifest {
+  readonly version: string
   readonly dependencies?: Readonly<Record<string, string>>
   readonly optionalDependencies?: Readonly<Record<string, string>>
   readonly exports: Readonly<Record<string, string | { readonly default: string }>>
@@ -52,5 +53,12 @@ test('npm creates Windows commands that run Node', async () => {
     }
   // The shell script for Git Bash and Cygwin runs everywhere.
   const env = { ...process.env, PATH: `${join(process.execPath, '..')}:${process.env.PATH}` }
-  assert.match(execFileSync('sh', [join(folder, 'odradek'), '--version'], { encoding: 'utf8', env }), /^odradek \d/)
+  const printed = execFileSync('sh', [join(folder, 'odradek'), '--version'], { encoding: 'utf8', env })
+  assert.equal(printed, `odradek ${readManifest('.').version} (Kafka 4.3)\n`)
+})
+
+test('the packages, the chart, the image and the manual have the version of package.json', () => {
+  const script = join(root, 'scripts/generate/version.ts')
+  const { status, stderr } = spawnSync(process.execPath, [script, '--check'], { encoding: 'utf8' })
+  assert.equal(status, 0, stderr)
 })

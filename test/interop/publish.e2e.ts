@@ -18,6 +18,7 @@ import {
 import { delimiter, dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { before, describe, test } from 'node:test'
+import { VERSION } from '@odradek/base'
 import { Kafka } from '@odradek/client'
 import { eventually } from '@odradek/testkit'
 import { testShop } from '../queue/shop.ts'
@@ -230,7 +231,7 @@ describe('the package odradek', () => {
       { timeoutMs: 600_000 }
     )
     assert.equal(built.exitCode, 0, built.stdout + built.stderr)
-    assert.ok(built.stdout.includes(`npm install ${join(packs, 'odradek-0.1.0.tgz')}\n`), built.stdout)
+    assert.ok(built.stdout.includes(`npm install ${join(packs, `odradek-${VERSION}.tgz`)}\n`), built.stdout)
     // A registry has the dependencies of the package; here they come from the checkout, without a network.
     const { dependencies } = JSON.parse(readFileSync(join(project, 'dist/odradek/package.json'), 'utf8')) as Manifest
     const all = new Set(Object.keys(dependencies))
@@ -250,7 +251,7 @@ describe('the package odradek', () => {
     assert.equal(exitCode, 0, stderr)
     const others = stdout.trim().split('\n')
     folder = await installed('tarball', [
-      join(packs, 'odradek-0.1.0.tgz'),
+      join(packs, `odradek-${VERSION}.tgz`),
       ...others.map((name) => join(project, name))
     ])
     writeFileSync(file('module.mjs'), `import { Kafka, startKafka, string, topic } from 'odradek'\n${roundTrip}`)
@@ -559,14 +560,14 @@ describe('the package odradek', () => {
 describe('applications, with the default settings of their tools', { concurrency: 2 }, () => {
   testApplications(packs, () => {
     cpSync(join(import.meta.dirname, 'fixtures/applications'), join(project, 'applications'), { recursive: true })
-    const wanted = [join(packs, 'odradek-0.1.0.tgz'), `kafkajs@file:${join(packs, 'odradek-kafkajs-2.2.4.tgz')}`]
+    const wanted = [join(packs, `odradek-${VERSION}.tgz`), `kafkajs@file:${join(packs, 'odradek-kafkajs-2.2.4.tgz')}`]
     return installed('applications', wanted, ['--prefer-offline', '--ignore-scripts'])
   })
 })
 
 describe('the other packages', () => {
   test('@odradek/client is the client alone, on Node, Bun and Deno', async (t) => {
-    const folder = await installed('client', [join(packs, 'odradek-client-0.1.0.tgz')])
+    const folder = await installed('client', [join(packs, `odradek-client-${VERSION}.tgz`)])
     assert.equal(existsSync(join(folder, 'node_modules/@odradek/client/lib/broker')), false)
     const program = join(folder, 'client.mjs')
     writeFileSync(program, clientOnly)

@@ -1,5 +1,5 @@
 // The odradek command: starts a broker, and works with topics, records, groups and settings. Each part is loaded on first use.
-import { closest, OdradekError } from '@odradek/base'
+import { closest, OdradekError, VERSION } from '@odradek/base'
 import { type CommandIo, processIo } from './commands/support/io.ts'
 
 interface Part {
@@ -118,7 +118,7 @@ export async function main(argv: readonly string[], io: CommandIo = processIo): 
     return 0
   }
   if (first === '--version' || first === 'version') {
-    io.out(`${(await import('./commands/version.ts')).version()}\n`)
+    io.out(`odradek ${VERSION} (Kafka 4.3)\n`)
     return 0
   }
   const [name, ...args] = await withCommandFirst(argv)

@@ -6,7 +6,7 @@
 // WAITING_MAX wait behind them. Nothing is sent while the kernel's buffer is full or the broker throttles the client (KIP-219). Requests
 // of one turn of the event loop are sent as one vectored write. Each connection has one timer. Buffers of a request body are written
 // without a copy: the connection owns them until the promise of the request settles.
-import { assert, type BufferPool, errorText, OdradekError } from '@odradek/base'
+import { assert, type BufferPool, errorText, OdradekError, VERSION } from '@odradek/base'
 import {
   ApiKey,
   ApiVersionsRequest,
@@ -111,7 +111,7 @@ interface Pending extends SentRequest {
 const WAITING_MAX = 10_000
 /** How long the peer may take to close the connection after this side. */
 const LINGER_MS = 1_000
-const DEFAULT_SOFTWARE = { name: 'odradek', version: '0.1.0' }
+const DEFAULT_SOFTWARE = { name: 'odradek', version: VERSION }
 
 export class ClientConnection {
   readonly host: string

@@ -6,6 +6,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { promisify } from 'node:util'
+import { VERSION } from '@odradek/base'
 import { eventually } from '@odradek/testkit'
 import { type BrokerProcess, startBroker, temporaryDir } from '../support/brokers.ts'
 import { otherRuntimes, repositoryRoot, toolchain, unsupportedNodes } from '../support/toolchains.ts'
@@ -133,7 +134,7 @@ const applications: Record<string, (project: Project) => Promise<unknown>> = {
   },
 
   async 'publint and arethetypeswrong find nothing'(project) {
-    const tarball = join(project.packs, 'odradek-0.1.0.tgz')
+    const tarball = join(project.packs, `odradek-${VERSION}.tgz`)
     await run(project, 'publint', '--strict', tarball)
     await run(project, 'attw', '--no-definitely-typed', tarball)
   }

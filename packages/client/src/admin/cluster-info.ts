@@ -1,7 +1,7 @@
 // The cluster: brokers, the metadata quorum with its voters, features.
 
 import type { Uuid } from '@odradek/base'
-import { METADATA_TOPIC } from '@odradek/base'
+import { METADATA_TOPIC, VERSION } from '@odradek/base'
 import {
   AddRaftVoterRequest,
   AddRaftVoterResponse,
@@ -234,7 +234,7 @@ export interface FeatureMetadata {
   readonly supportedFeatures: ReadonlyMap<string, { readonly minVersion: number; readonly maxVersion: number }>
 }
 
-const clientSoftware = { clientSoftwareName: 'odradek', clientSoftwareVersion: '0.1.0' }
+const clientSoftware = { clientSoftwareName: 'odradek', clientSoftwareVersion: VERSION }
 
 export interface SupportedApiVersions {
   readonly apiKey: number

@@ -1,0 +1,35 @@
+// Copies the version of package.json, its one source, to the packages, the lock file, the chart, the image and the manual.
+//
+//   node scripts/generate/version.ts [--check]
+import { globSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+
+const root = join(import.meta.dirname, '../..')
+const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { version: string }
+
+/** For each pattern of files, the text that stands before a copy of the version. */
+const prefixes: Readonly<Record<string, string>> = {
+  'packages/*/package.json': '^  "version": "',
+  'package-lock.json': '(?:"name": "(?:odradek|@odradek/[a-z-]+)",|"packages/odradek": \\{)\\s+"version": "',
+  'packages/base/src/version.ts': "VERSION = '",
+  'deploy/helm/odradek/Chart.yaml': '^(?:version: |appVersion: ")',
+  'deploy/Dockerfile': 'image\\.version=',
+  'docs/**/*.md': '\\bodradek(?:-[a-z-]+)?[-:](?=0\\.)'
+}
+
+for (const [pattern, prefix] of Object.entries(prefixes)) {
+  const copies = new RegExp(`(?<=${prefix})\\d+\\.\\d+\\.\\d+`, 'gm')
+
+  for (const file of globSync(pattern, { cwd: root })) {
+    const text = readFileSync(join(root, file), 'utf8')
+    const wanted = text.replace(copies, version)
+    if (wanted === text) continue
+
+    if (process.argv.includes('--check')) {
+      console.error(`${file} has another version than ${version}: run npm run generate`)
+      process.exitCode = 1
+    } else {
+      writeFileSync(join(root, file), wanted)
+    }
+  }
+}
