@@ -1,11 +1,11 @@
 // A console for a Kafka cluster, of Odradek or of Apache Kafka: pages for people, and an HTTP interface for programs. It answers requests
 // that an HTTP server passes to it. All data comes from the cluster, with the permissions of its clients.
 
-import { OdradekError } from '@odradek/base'
 import { Router } from '@odradek/http'
-import { type Clients, firstCause, type LiveEvent, Refusal, type RefusalCode } from '@odradek/operations'
+import type { Clients, LiveEvent } from '@odradek/operations'
 import { apiRoutes } from './api/api.ts'
 import { readFields, refuseMisspelt, successStatus } from './api/openapi.ts'
+import { describeFailure, failurePage } from './failures.ts'
 import { ICON, SCRIPT, STYLE } from './generated/assets.ts'
 import {
   type ConsoleRequest,
@@ -16,7 +16,6 @@ import {
   requireOwnPage
 } from './http.ts'
 import { type Frame, framed } from './pages/frame.ts'
-import { html, ROOT } from './pages/html.ts'
 import type { Page, Redirect } from './pages/page-parts.ts'
 import { pageRoutes } from './pages/pages.ts'
 import { type Call, findRoute } from './router.ts'
@@ -100,14 +99,11 @@ export class Console {
         isApi ? serveApi(call, path) : servePage(call, { ...this.#options, path, clients })
       )
     } catch (thrown) {
-      const error = thrown instanceof Refusal ? new HttpError(refusalStatus[thrown.code], thrown.message) : thrown
-      const { status, code, message } = describeFailure(error)
-      const title = status === 404 ? 'Not found' : 'That did not work'
-      const main = html`<h1>${title}</h1><p class="note error" data-failure>${message}${!(error instanceof HttpError) && html`<br><small>${code}</small>`}</p>
-<p><a href="${ROOT}/" data-back>Go back</a></p>`
+      const failure = describeFailure(thrown)
+      const { status, code, message } = failure
       const response = isApi
         ? json(status, { code, message })
-        : pageResponse(status, { title, main }, { ...this.#options, path, clients })
+        : pageResponse(status, failurePage(failure), { ...this.#options, path, clients })
       return status === 401
         ? { ...response, headers: { ...response.headers, 'www-authenticate': 'Basic realm="Kafka", charset="UTF-8"' } }
         : response
@@ -204,26 +200,4 @@ function pageResponse(status: number, page: Page, frame: Frame): ConsoleResponse
     headers: page.reloadSeconds === undefined ? headers : { ...headers, refresh: String(page.reloadSeconds) },
     body: framed(page, frame).render(frame.basePath)
   }
-}
-
-const refusalStatus: Readonly<Record<RefusalCode, number>> = {
-  USAGE: 400,
-  PROTECTED: 403,
-  NOT_FOUND: 404,
-  CONFLICT: 409,
-  TIMED_OUT: 504
-}
-const notThere = /^(UNKNOWN_TOPIC_OR_PARTITION|GROUP_ID_NOT_FOUND|RESOURCE_NOT_FOUND|TRANSACTIONAL_ID_NOT_FOUND)$/
-const inTheWay = /^(TOPIC_ALREADY_EXISTS|NON_EMPTY_GROUP|UNKNOWN_MEMBER_ID)$/
-
-function describeFailure(error: unknown): { readonly status: number; readonly code: string; readonly message: string } {
-  if (error instanceof HttpError) return { status: error.status, code: error.code, message: error.message }
-  const cause = firstCause(error)
-  if (!(cause instanceof OdradekError)) return { status: 500, code: 'UNEXPECTED', message: String(error) }
-  const { code, message } = cause
-  if (code === 'REQUEST_TIMED_OUT') return { status: 504, code, message: `The cluster does not answer: ${message}` }
-  if (notThere.test(code)) return { status: 404, code, message }
-  if (inTheWay.test(code)) return { status: 409, code, message }
-  if (code.endsWith('AUTHORIZATION_FAILED')) return { status: 403, code, message }
-  return { status: cause.retriable ? 503 : 400, code, message }
 }

@@ -5,11 +5,14 @@ import { errorText, OdradekError } from '@odradek/base'
 export class RegistryError extends OdradekError {
   readonly status: number
   readonly errorCode: number
+  /** What the registry said, without the request and the status. */
+  readonly reason: string
 
-  constructor(message: string, { status, errorCode }: { status: number; errorCode: number }) {
+  constructor(message: string, { status, errorCode, reason }: { status: number; errorCode: number; reason?: string }) {
     super('REGISTRY_REFUSED', message, { retriable: isPassing(status) })
     this.status = status
     this.errorCode = errorCode
+    this.reason = reason ?? message
   }
 }
 

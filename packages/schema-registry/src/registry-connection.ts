@@ -161,7 +161,8 @@ export class RegistryConnection {
       `The schema registry at ${url} answered ${method} ${path} with ${response.status} ${reason}${hint}`,
       {
         status: response.status,
-        errorCode: typeof errorCode === 'number' ? errorCode : response.status
+        errorCode: typeof errorCode === 'number' ? errorCode : response.status,
+        reason: `${reason}${hint}`
       }
     )
   }

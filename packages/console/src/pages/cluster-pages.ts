@@ -112,7 +112,7 @@ ${listedAt(listedAtMs, query)}
 <div class="pair">${leaders(lags, busiest)}</div>
 ${records && rangeLinks(query)}<div class="charts">${chart('Records written a second', records, { query })}${chart('Lag of all groups', lag, { query })}${chart(latencyTitle, latency, { query })}
 ${chart('Bytes in a second', bytesIn, { query, isBytes: true })}${chart('Bytes out a second', bytesOut, { query, isBytes: true })}</div>
-<h2 id="brokers">Brokers <small><a href="${ROOT}/nodes">Nodes and replicas</a> · <a href="${ROOT}/reassignments">Reassignments and balance</a></small></h2>
+<h2 id="brokers">Brokers <small><a href="${ROOT}/reassignments">Reassignments and balance</a></small></h2>
 ${table(['Broker', 'Address', '#Leader of', '#Replicas'], rows)}
 ${quorum && quorumPart(quorum)}`
   }

@@ -18,6 +18,7 @@ export interface Frame {
 
 const menu = [
   ['/', 'Cluster'],
+  ['/nodes', 'Nodes'],
   ['/topics', 'Topics'],
   ['/groups', 'Groups'],
   ['/queues', 'Queues'],
@@ -29,7 +30,8 @@ const menu = [
 
 const menuEntry = (path: string): string =>
   `/${path.split('/')[1]}`
-    .replace(/^\/(checkup|brokers|nodes|reassignments|balance)$/, '/')
+    .replace(/^\/(checkup|brokers)$/, '/')
+    .replace(/^\/(reassignments|balance)$/, '/nodes')
     .replace(/^\/new-(connector|schema)$/, '/$1s')
 
 function decoded(step: string): string {

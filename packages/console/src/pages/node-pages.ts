@@ -21,13 +21,27 @@ type Planner = (clients: Clients, fields: URLSearchParams) => Promise<readonly [
 
 const ROWS_MAX = 500
 export const MEASURE_MS = 1000
-export const THROTTLE_FIELD = html`<label>Bytes that a broker may copy a second<input name="throttle" inputmode="numeric" placeholder="no limit"></label>`
 
-const optional = (fields: URLSearchParams, name: string) => wholeNumber(fields.get(name) ?? '', name)
+/** Errors name a field by its label. */
+const LABELS = {
+  factor: 'Replicas',
+  minIsr: 'Minimum ISR',
+  node: 'Old node',
+  successor: 'New node',
+  throttle: 'Bytes that a broker may copy a second'
+}
+type NumberField = keyof typeof LABELS
 
-function required(fields: URLSearchParams, name: string): number {
+export const THROTTLE_FIELD = html`<label>${LABELS.throttle}<input name="throttle" inputmode="numeric" placeholder="no limit"></label>`
+
+const numberField = (name: NumberField, { isRequired = true } = {}) =>
+  html`<label>${LABELS[name]}<input name="${name}" inputmode="numeric" size="5"${isRequired && html` required`}></label>`
+
+const optional = (fields: URLSearchParams, name: NumberField) => wholeNumber(fields.get(name), LABELS[name])
+
+function required(fields: URLSearchParams, name: NumberField): number {
   const value = optional(fields, name)
-  if (value === undefined) throw new HttpError(400, `Name the ${name}`)
+  if (value === undefined) throw new HttpError(400, `Fill in ${LABELS[name]}`)
   return value
 }
 
@@ -97,8 +111,13 @@ async function nodesPage({ clients }: Call): Promise<Page> {
     node.isRunning ? 'running' : html`<span class="bad">down</span>`,
     html`${node.isRunning && html`<a class="button" href="${ROOT}/nodes/may-stop?node=${node.id}">May it stop?</a> `}<a class="button changing" href="${ROOT}/nodes/remove?node=${node.id}">Remove…</a>`
   ])
-  const replicas = html`<form action="${ROOT}/nodes/replicas"><label>Topic<input name="topic" placeholder="all topics"></label><label>Replicas<input name="factor" inputmode="numeric" size="5" required></label><label>Minimum ISR<input name="minIsr" inputmode="numeric" size="5"></label><button class="main">Show the plan</button></form>`
-  const replace = html`<form action="${ROOT}/nodes/remove"><label>Old node<input name="node" inputmode="numeric" size="5" required></label><label>New node<input name="successor" inputmode="numeric" size="5" required></label><button class="main">Show the plan</button></form>`
+  const replicas = html`<form action="${ROOT}/nodes/replicas">
+<label>Topic<input name="topic" placeholder="all topics"></label>
+${numberField('factor')}${numberField('minIsr', { isRequired: false })}
+<button class="main">Show the plan</button></form>`
+  const replace = html`<form action="${ROOT}/nodes/remove">
+${numberField('node')}${numberField('successor')}
+<button class="main">Show the plan</button></form>`
   const broker = nodes.find(({ isRunning, brokers }) => isRunning && brokers.length > 0)
   const joining =
     broker === undefined || isLocalOnly(splitAddress(broker.address).host)
@@ -108,7 +127,8 @@ async function nodesPage({ clients }: Call): Promise<Page> {
     title: 'Nodes',
     main: html`<h1>Nodes</h1>
 ${clients.task.isRunning && html`<p class="note">A task is running: <a href="${ROOT}/nodes/task">${clients.task.state?.title}</a></p>`}
-<div class="buttons">${action('Change the replication factor', replicas)}${action('Replace a node', replace)}</div>
+<div class="buttons">${action('Change the replication factor', replicas)}${action('Replace a node', replace)}
+<a class="button" href="${ROOT}/reassignments">Reassignments and balance</a></div>
 ${table(['Node', 'Address', 'Roles', 'State', ''], rows)}
 <p class="hint">${joining}</p>`
   }

@@ -22,7 +22,7 @@ async function withRegistry(
   render: (registry: SchemaSource, call: Call) => Promise<Page | Redirect>
 ): Promise<Page | Redirect> {
   const { schemaRegistry, isRegistryShared }: Clients = call.clients
-  if (schemaRegistry === undefined) throw new HttpError(404, 'This console runs without --schema-registry')
+  if (schemaRegistry === undefined) throw new HttpError(404, 'This console was started without a schema registry')
   if (isRegistryShared && call.request.method === 'POST')
     throw new HttpError(
       403,
@@ -31,11 +31,17 @@ async function withRegistry(
   try {
     return await render(await schemaRegistry(), call)
   } catch (error) {
-    const { status, message } = error as { status?: number; message: string }
-    // A 401 would make the browser ask for the console's own password.
-    if (status === 401 || status === 403 || status === 404) throw new HttpError(status === 404 ? 404 : 403, message)
-    throw error
+    const { status, reason } = error as { status?: number; reason?: string }
+    if (status === undefined || reason === undefined) throw error
+    throw new HttpError(toPageStatus(status), `The schema registry says: ${reason}`)
   }
+}
+
+/** A 401 of the registry becomes 403, or the browser would ask for the console's own password. */
+function toPageStatus(registryStatus: number): number {
+  if (registryStatus === 401 || registryStatus === 403) return 403
+  if (registryStatus === 404) return 404
+  return registryStatus === 429 || registryStatus >= 500 ? 503 : 400
 }
 
 async function listPage(registry: SchemaSource, { query }: Call): Promise<Page> {

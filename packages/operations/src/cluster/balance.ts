@@ -1,6 +1,6 @@
 // Reads the replicas of a cluster, and plans the moves that balance them. It needs only Kafka's own requests, which
 // have no traffic by partition: the growth of the logs between two readings stands for it.
-import { OdradekError, topicPartitionKey } from '@odradek/base'
+import { topicPartitionKey } from '@odradek/base'
 import type { Admin, LogDirDescription } from '@odradek/client'
 import {
   type BalancedBroker,
@@ -12,6 +12,7 @@ import {
   runInSlices
 } from '@odradek/placement'
 import { sleep, type World } from '@odradek/world'
+import { Refusal } from '../refusal.ts'
 import { listAllTopics } from './whole-lists.ts'
 
 export interface BalancePlan {
@@ -33,8 +34,6 @@ interface Cluster {
   readonly admin: Admin
   readonly world: Pick<World, 'clock' | 'timers' | 'scheduler'>
 }
-
-const usageError = (message: string) => new OdradekError('USAGE', message)
 
 export const isEmptied = ({ without }: BalanceOptions, brokerId: number): boolean =>
   without !== undefined && (without.has(brokerId) || without.has(machineId(brokerId)))
@@ -60,9 +59,10 @@ export async function planMoves(cluster: Cluster, options: BalanceOptions): Prom
   for (const id of without) if (!alive.has(id) && !holders.has(id)) await checkRegistered(admin, id)
   const away = [...holders].find((id) => !alive.has(id) && !isEmptied(options, id))
   if (away !== undefined)
-    throw usageError(
-      `Broker ${away} is down and has replicas: start it, or move them to the others with --without ${away}`
-    )
+    throw new Refusal('USAGE', `Broker ${away} is down and has replicas`, {
+      command: `start it, or move them to the others with --without ${away}`,
+      page: 'start it, or remove its node on the page Nodes'
+    })
 
   const staying = nodes.filter(({ id }) => !isEmptied(options, id))
   const brokers = staying.map(({ id, rack }) => ({ id, rack: rack ?? undefined, ...describeRoom(directories(id)) }))
@@ -108,7 +108,8 @@ async function checkRegistered(admin: Admin, id: number): Promise<void> {
   const ids = (await admin.describeCluster({ includeFencedBrokers: true })).nodes
     .map((node) => node.id)
     .sort((a, b) => a - b)
-  if (!ids.includes(id)) throw usageError(`--without ${id}: the cluster has no such broker, only ${ids.join(', ')}`)
+  if (!ids.includes(id))
+    throw new Refusal('USAGE', `--without ${id}: the cluster has no such broker, only ${ids.join(', ')}`)
 }
 
 async function measure({ admin, world }: Cluster, brokers: readonly number[], { measureMs, signal }: BalanceOptions) {

@@ -127,10 +127,10 @@ async function planEmptying({ admin }: TaskClients, { id, successor }: Removal):
     brokers.filter((broker) => !replicas.includes(broker.id)).length >= replicas.filter(isLeaving).length
   const crowded = held.filter(({ replicas }) => !fits(replicas, staying))
   if (crowded.length > 0)
-    throw new Refusal(
-      'CONFLICT',
-      `No other broker can take the replicas of ${namePartitions(crowded)}: add a node with odradek start --join HOST:PORT, or keep fewer replicas with odradek cluster replicas`
-    )
+    throw new Refusal('CONFLICT', `No other broker can take the replicas of ${namePartitions(crowded)}`, {
+      command: 'add a node with odradek start --join HOST:PORT, or keep fewer replicas with odradek cluster replicas',
+      page: 'add a node or change the replication factor, on the page Nodes'
+    })
   const leaving = [...new Set(held.flatMap(({ holders }) => holders.filter(isLeaving)))]
   const heirs = staying.filter((broker) => machineId(broker.id) === successor)
   const { inherited = [], spread = [] } = Object.groupBy(partitions, ({ replicas }) =>

@@ -57,12 +57,16 @@ async function planCopies(clients: TaskClients, change: ReplicationChange) {
   if (usable.length < factor)
     throw new Refusal(
       'CONFLICT',
-      `${factor} replicas need ${factor} brokers that run and accept replicas, and the cluster has ${usable.length}: add one with odradek start --join`
+      `${factor} replicas need ${factor} brokers that run and accept replicas, and the cluster has ${usable.length}`,
+      { command: 'add one with odradek start --join', page: 'add a node, as the page Nodes shows' }
     )
   const chosen = partitions.filter(({ topic }) => topics.has(topic))
   const offline = chosen.filter(({ leader, replicas }) => leader === undefined && replicas.length !== factor)
   if (offline.length > 0)
-    throw new Refusal('CONFLICT', `There is no leader for ${namePartitions(offline)}: odradek doctor names the remedy`)
+    throw new Refusal('CONFLICT', `There is no leader for ${namePartitions(offline)}`, {
+      command: 'odradek doctor names the remedy',
+      page: 'the checkup on the page Cluster names the remedy'
+    })
   const moves = withRunningMoves(planReplicaCount({ partitions, topics, count: factor, brokers }), chosen)
   return { moves, chosen, topics, brokers, usable }
 }

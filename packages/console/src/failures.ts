@@ -1,0 +1,57 @@
+// Turns an error into a status with a message for programs, and into a page for people.
+import { OdradekError } from '@odradek/base'
+import { firstCause, Refusal, type RefusalCode } from '@odradek/operations'
+import { HttpError } from './http.ts'
+import { html, ROOT } from './pages/html.ts'
+import type { Page } from './pages/page-parts.ts'
+
+export interface Failure {
+  readonly status: number
+  readonly code: string
+  readonly message: string
+  /** Replaces the message and the code on a page. Kafka's errors have none, because people search for their codes. */
+  readonly pageMessage?: string
+}
+
+const refusalStatus: Readonly<Record<RefusalCode, number>> = {
+  USAGE: 400,
+  PROTECTED: 403,
+  NOT_FOUND: 404,
+  CONFLICT: 409,
+  TIMED_OUT: 504
+}
+const notThere = /^(UNKNOWN_TOPIC_OR_PARTITION|GROUP_ID_NOT_FOUND|RESOURCE_NOT_FOUND|TRANSACTIONAL_ID_NOT_FOUND)$/
+const inTheWay = /^(TOPIC_ALREADY_EXISTS|NON_EMPTY_GROUP|UNKNOWN_MEMBER_ID)$/
+
+export function describeFailure(error: unknown): Failure {
+  if (error instanceof Refusal) {
+    return {
+      ...describeFailure(new HttpError(refusalStatus[error.code], error.message)),
+      pageMessage: error.pageMessage
+    }
+  }
+  if (error instanceof HttpError) {
+    return { status: error.status, code: error.code, message: error.message, pageMessage: error.message }
+  }
+
+  const cause = firstCause(error)
+  if (!(cause instanceof OdradekError)) return { status: 500, code: 'UNEXPECTED', message: String(error) }
+
+  const { code, message } = cause
+  if (code === 'REQUEST_TIMED_OUT') return { status: 504, code, message: `The cluster does not answer: ${message}` }
+  if (notThere.test(code)) return { status: 404, code, message }
+  if (inTheWay.test(code)) return { status: 409, code, message }
+  if (code.endsWith('AUTHORIZATION_FAILED')) return { status: 403, code, message }
+  return { status: cause.retriable ? 503 : 400, code, message }
+}
+
+export function failurePage({ status, code, message, pageMessage }: Failure): Page {
+  const title = status === 404 ? 'Not found' : 'That did not work'
+  const text = pageMessage ?? html`${message}<br><small>${code}</small>`
+  return {
+    title,
+    main: html`<h1>${title}</h1>
+<p class="note error" data-failure>${text}</p>
+<p><a href="${ROOT}/" data-back>Go back</a></p>`
+  }
+}
