@@ -33,7 +33,7 @@ function requireText(output, wanted, what) {
 }
 
 /** Runs the shell lines `setUp` in new namespaces, and then the round trip behind the words of `prefix`. */
-function tryRoundTrip(what, { folder, setUp = [], prefix, start }) {
+function tryRoundTrip(what, { folder, setUp, prefix, start }) {
   const script = ['ip link set lo up', ...setUp, 'exec "$@"'].join('\n')
   const roundTrip = [...prefix, 'bash', '-c', ROUND_TRIP, 'bash', ...start]
   const output = run('unshare', [...NAMESPACES, 'sh', '-ec', script, 'sh', ...roundTrip], folder)

@@ -31,8 +31,9 @@ async function withRegistry(
   try {
     return await render(await schemaRegistry(), call)
   } catch (error) {
-    const { status, reason } = error as { status?: number; reason?: string }
-    if (status === undefined || reason === undefined) throw error
+    // The registry's client is an optional package, whose older versions give no reason.
+    const { status, message, reason = message } = error as { status?: number; message: string; reason?: string }
+    if (status === undefined || error instanceof HttpError) throw error
     throw new HttpError(toPageStatus(status), `The schema registry says: ${reason}`)
   }
 }
