@@ -2,7 +2,17 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { test } from 'node:test'
-import { buffer, findQueues, type Kafka, PermanentError, type Queue, type SimulatedKafka, simulateKafka } from 'odradek'
+import {
+  buffer,
+  findQueues,
+  type Job,
+  type Kafka,
+  PermanentError,
+  type Queue,
+  type Serde,
+  type SimulatedKafka,
+  simulateKafka
+} from 'odradek'
 
 interface Scene extends Pick<SimulatedKafka, 'sleep' | 'now' | 'brokers'> {
   readonly kafka: Kafka
@@ -216,6 +226,8 @@ scenario(
   async ({ kafka, queue, now }) => {
     const ofBullMq = { key: 'k', delay: 5 }
     await assert.rejects(queue.add('a', ofBullMq), /no "delay": did you mean delayMs/)
+    await assert.rejects(kafka.queue('mail').add(Number.NaN), /JSON of the job NaN is null/)
+    await assert.rejects(kafka.queue('mail').add(Promise.resolve('a')), /await it/)
     await assert.rejects(queue.add('a', { at: now() / 1000 }), /milliseconds since 1970/)
     await assert.rejects(queue.add('a', { at: now(), delayMs: 1 }), /not both/)
     await assert.rejects(queue.addMany([{ value: 'a' }, { value: 'b', delayMs: Number.NaN }]), /delayMs must be/)
@@ -531,21 +543,23 @@ scenario('a job has the bytes that it had at the call of add', async ({ kafka })
 })
 
 scenario('a handler that changes its bytes changes no later attempt and no failed job', async ({ kafka, sleep }) => {
-  const queue = kafka.queue('mail', { value: buffer() })
+  const value: Serde<{ bytes: Buffer }> = { serialize: ({ bytes }) => bytes, deserialize: (bytes) => ({ bytes }) }
+  const queue = kafka.queue('mail', { value })
   const seen: string[] = []
-  await queue.add(Buffer.from('abc'))
+  await queue.add({ bytes: Buffer.from('abc') }, { headers: { trace: 't' } })
   void queue.work(
-    ({ value }) => {
-      seen.push(String(value))
-      value.fill('x')
+    ({ value, headers }) => {
+      seen.push(`${value.bytes} ${headers[0].value}`)
+      value.bytes.fill('x')
+      headers[0].value?.fill('x')
       throw new Error('no database')
     },
     { attempts: 2 }
   )
   await sleep(4000)
 
-  assert.deepEqual(seen, ['abc', 'abc'])
-  assert.equal(String((await queue.listFailed())[0].value), 'abc')
+  const [{ rawValue, headers }] = await queue.listFailed()
+  assert.deepEqual([...seen, `${rawValue} ${headers[0].value}`], Array(3).fill('abc t'))
 })
 
 scenario('a failed job with the headers of a report is listed', async ({ queue, sleep }) => {
@@ -554,4 +568,108 @@ scenario('a failed job with the headers of a report is listed', async ({ queue, 
   await sleep(3000)
 
   assert.deepEqual(await queue.counts(), { ...EMPTY, failed: 1 })
+})
+
+for (const isTransactional of [false, true]) {
+  scenario(
+    `a job that is added ${isTransactional ? 'in a transaction ' : ''}right after the deletion of its topic waits beyond retention`,
+    async ({ kafka, queue, sleep }) => {
+      await queue.add('deleted')
+      await queue.add('deleted too')
+      await kafka.admin().deleteTopics(['mail.jobs'])
+
+      const producer = kafka.producer({ transactionalId: 'shop' })
+      await (isTransactional ? producer.transaction((transaction) => queue.add('a', { transaction })) : queue.add('a'))
+      await sleep(15_000)
+      assert.deepEqual(await queue.counts(), { ...EMPTY, waiting: 1 })
+    },
+    SHORT_RETENTION
+  )
+}
+
+scenario(
+  'a job that has no delivery left is kept beyond retention after the deletion of the failed ones',
+  async ({ kafka, queue, connect, sleep }) => {
+    await queue.add('a', { delayMs: 5000 })
+    const ops = [{ name: 'share.delivery.count.limit', value: '2' }]
+    await kafka.admin().incrementalAlterConfigs([{ type: 'GROUP', name: 'mail.jobs', ops }])
+
+    // This consumer holds the job in its only run, as a worker does that is about to crash.
+    const dying = kafka.shareConsumer({ groupId: 'mail.jobs', shareAcknowledgementMode: 'explicit' })
+    dying.subscribe('mail.jobs')
+    await dying.poll(20_000)
+    const worker = connect()
+    collect(worker.queue('mail'))
+    await sleep(2000)
+
+    await kafka.admin().deleteTopics(['mail.jobs.failed'])
+    await dying.close()
+    await sleep(2000)
+    await worker.close()
+    await sleep(10_000)
+    assert.deepEqual(await queue.counts(), { ...EMPTY, failed: 1 })
+  },
+  SHORT_RETENTION
+)
+
+scenario('a transaction waits for the jobs that were not awaited, and fails with them', async (scene) => {
+  const { kafka, queue, sleep } = scene
+  const producer = kafka.producer({ transactionalId: 'shop' })
+  await producer.transaction(async (transaction) => void queue.add('late', { transaction, delayMs: 1000 }))
+
+  const withInvalidJob = producer.transaction((transaction) =>
+    Promise.allSettled([
+      queue.add('valid', { transaction }),
+      queue.add('invalid', { transaction, delayMs: Number.NaN })
+    ])
+  )
+  await assert.rejects(withInvalidJob, /delayMs must be/)
+
+  producer.beginTransaction()
+  void queue.add('aborted', { transaction: producer, delayMs: 1 })
+  await producer.abortTransaction()
+  producer.beginTransaction()
+  void queue.add('by hand', { transaction: producer })
+  await sleep(1000)
+  await producer.commitTransaction()
+
+  const done = collect(queue)
+  await sleep(3000)
+  assert.deepEqual(done.sort(), ['by hand', 'late'])
+})
+
+scenario('a job waits through an outage of the source of its schema', async ({ kafka, sleep, now }) => {
+  const backAtMs = now() + 4000
+  let hasSchema = false
+  const value: Serde<string> = {
+    serialize: (text) => text,
+    load: async () => {
+      assert.ok(now() >= backAtMs, 'the registry is away')
+      hasSchema = true
+    },
+    deserialize: (bytes) => (hasSchema ? String(bytes) : assert.fail('no schema'))
+  }
+
+  const queue = kafka.queue('mail', { value })
+  await queue.add('a')
+  const done = collect(queue)
+  await sleep(15_000)
+  assert.deepEqual(done, ['a'])
+})
+
+scenario('a key that is no text is given as bytes, also after a retry', async (scene) => {
+  const { kafka, queue, sleep } = scene
+  const bytes = Buffer.from([0xff, 0x01])
+  await queue.setUp()
+  await kafka.producer().send('mail.jobs', { key: bytes, value: '"a"' })
+  await failAll(scene, 1)
+  const seen: Pick<Job<string>, 'key' | 'rawKey'>[] = await queue.listFailed()
+
+  await queue.retryFailed('all')
+  void queue.work((job) => seen.push(job))
+  await sleep(3000)
+  assert.deepEqual(
+    seen.map(({ key, rawKey }) => ({ key, rawKey })),
+    Array(2).fill({ key: null, rawKey: bytes })
+  )
 })

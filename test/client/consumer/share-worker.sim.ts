@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng } from '@odradek/base'
-import { backoff, Kafka, retryTopics } from '@odradek/client'
+import { backoff, type ConsumerRecord, Kafka, retryTopics } from '@odradek/client'
 import { simulate, testSeeds } from '@odradek/testkit'
 import type { Logger } from '@odradek/world'
 import type { Simulation } from '@odradek/world/sim'
@@ -179,12 +179,35 @@ simulated('a job that kills its workers spares neighbours that wait for their re
           supervise()
         } else if (attempt === 1) throw new Error('not yet')
       },
-      { retry: backoff(3, { initialMs: 2000 }), deadLetter: place.deadLetter }
+      { retry: backoff(3, { initialMs: 70_000 }), deadLetter: place.deadLetter }
     )
   }
   supervise()
 
   await place.untilDone(numbered(3))
+})
+
+simulated('a handler of a plain run that changes its bytes changes no retry and no dead letter', async (place) => {
+  await place.create(1)
+  await place.kafka.producer().send(place.name, { key: 'k', value: 'v', headers: { trace: 't' } })
+
+  const seen: string[] = []
+  const records = new Set<ConsumerRecord>()
+  const describe = (record: ConsumerRecord) => `${record.key} ${record.value} ${record.header('trace')}`
+  void place.kafka.consumer({ groupId: 'plain', autoOffsetReset: 'earliest' }).run(
+    place.name,
+    (record) => {
+      seen.push(describe(record))
+      records.add(record)
+      for (const bytes of [record.key, record.value, record.header('trace')]) bytes?.fill('x')
+      throw new Error('no database')
+    },
+    { retry: backoff(1), deadLetter: place.deadLetter }
+  )
+
+  const [letter] = await place.letters(1)
+  assert.deepEqual([...seen, describe(letter)], Array(3).fill('k v t'))
+  assert.equal(records.size, 1, 'each attempt gets the same object')
 })
 
 simulated('a kill costs slow jobs no more deliveries than the worker has handlers', async (place) => {

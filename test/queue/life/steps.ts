@@ -183,9 +183,12 @@ async function passWindow(life: Life): Promise<void> {
   const untilMs = life.nowMs + (life.queue === undefined ? 12_000 : 25_000)
   while (countWaiting() > 0 && life.nowMs < untilMs) await life.sleep(250)
 
-  // A job in its last run has its worker to itself for a minute.
+  // A job in its last run has its worker to itself for a minute. That is its eighth delivery in a queue, else its fourth.
   const { unfinished, faults, disturbedUntilMs } = life.model
-  const mayBeInLastRun = unfinished.some(({ kind, faultsBefore }) => kind === 'long' && faults - faultsBefore >= 3)
+  const lostMin = life.queue === undefined ? 3 : 7
+  const mayBeInLastRun = unfinished.some(
+    ({ kind, faultsBefore }) => kind === 'long' && faults - faultsBefore >= lostMin
+  )
   if (life.nowMs > disturbedUntilMs && !mayBeInLastRun)
     assert.equal(countWaiting(), 0, 'quick jobs wait although handlers are free')
 }

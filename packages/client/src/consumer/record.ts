@@ -19,6 +19,7 @@ export interface RecordSource<K, V> {
 }
 
 const noHeaders: readonly RecordHeader[] = Object.freeze([])
+const noBytes = Buffer.alloc(0)
 
 export class ConsumerRecord<K = Buffer, V = Buffer> {
   // `declare` spares each record a first initialization of its fields with undefined.
@@ -163,6 +164,20 @@ export function overrideFields<K, V>(
   return Object.create(ConsumerRecord.prototype, Object.getOwnPropertyDescriptors({ ...record, ...fields }))
 }
 
+/** The same record with bytes of its own. A handler may write to its bytes, and must not change a retry by that. */
+export function copyRecord<K, V>(record: ConsumerRecord<K, V>): ConsumerRecord<K, V> {
+  const { rawKey: key, rawValue: value, offset, timestamp } = record
+  const headers = record.headers.map((header) => ({
+    key: header.key,
+    value: header.value && Buffer.from(header.value)
+  }))
+  return legacyRecord(readSource(record), { key, value, offset, timestamp, headers })
+}
+
+export function readSource<K, V>(record: ConsumerRecord<K, V>): RecordSource<K, V> {
+  return Reflect.get(record, 'source')
+}
+
 function readHeaders(buffer: Buffer, start: number, count: number): RecordHeader[] {
   const reader = new RecordReader(buffer, start, buffer.length)
   const headers: RecordHeader[] = []
@@ -181,7 +196,7 @@ function readHeaders(buffer: Buffer, start: number, count: number): RecordHeader
 /** A record of an older format, whose reader creates objects. */
 export function legacyRecord<K, V>(source: RecordSource<K, V>, record: KafkaRecord): ConsumerRecord<K, V> {
   const { key, value, offset, timestamp, headers } = record
-  const buffer = Buffer.concat([key ?? Buffer.alloc(0), value ?? Buffer.alloc(0)])
+  const buffer = Buffer.concat([key ?? noBytes, value ?? noBytes])
   const keyLength = key === null ? -1 : key.length
   const valueStart = Math.max(0, keyLength)
   const at = {

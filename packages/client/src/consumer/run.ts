@@ -6,14 +6,15 @@ import { closedError, timedOut } from '../errors.ts'
 import type { DeadLetterSender } from '../failures/copies.ts'
 import { Failures } from '../failures/failures.ts'
 import { END_TIMEOUT_MS } from '../network/ending.ts'
-import { sleep } from '../network/retry.ts'
+import { sleep, unlessAborted } from '../network/retry.ts'
 import { Chain } from './chain.ts'
 import { type ConsumerEngine, Turn } from './engine.ts'
 import { HandlerBacklog } from './handler-backlog.ts'
 import type { PartitionState } from './partition-state.ts'
-import type { ConsumerRecord } from './record.ts'
+import { type ConsumerRecord, copyRecord } from './record.ts'
 import type { RetryTopicsRun } from './retry-topics.ts'
 import type { RetryPolicy, RunOptions } from './run-options.ts'
+import { loadAgain } from './warm-up.ts'
 
 export interface HandlerContext {
   /** Aborts when the run ends or the partition was lost to another member. */
@@ -76,6 +77,7 @@ class Runner<K, V> {
   readonly #handler: Handler<K, V>
   readonly #options: RunOptions
   readonly #max: number
+  readonly #usesRecordsAgain: boolean
   readonly #failures: Failures
   readonly #retries: RetryTopicsRun | undefined
   readonly #stop = new AbortController()
@@ -104,6 +106,7 @@ class Runner<K, V> {
     this.#handler = handler
     this.#options = options
     this.#max = max
+    this.#usesRecordsAgain = options.retry !== undefined || options.deadLetter !== undefined
     this.#backlog = new HandlerBacklog(Math.max(max, engine.maxPollRecords))
     this.#turn = new Turn(engine.world, () => this.#endRest?.())
     this.#failures = new Failures({
@@ -285,11 +288,12 @@ class Runner<K, V> {
     do {
       const { state, version, record } = worker.work
       const signal = this.#partitionSignal(state)
+      const original = this.#usesRecordsAgain ? copyRecord(record) : record
       try {
         try {
           await this.#call(record, signal, 1)
         } catch (error) {
-          await this.#retry(record, signal, error)
+          await this.#retry({ record, original }, signal, error)
         }
         if (state.version === version) state.unfinished.finish(record.offset)
       } catch (error) {
@@ -334,16 +338,23 @@ class Runner<K, V> {
     this.#forgetQueued((other) => other.lane === lane && other.state === state)
   }
 
-  async #retry(record: ConsumerRecord<K, V>, signal: AbortSignal, error: unknown): Promise<void> {
+  /** The program gets the same `record` in each attempt, but always with the bytes of `original`. */
+  async #retry(
+    { record, original }: Record<'record' | 'original', ConsumerRecord<K, V>>,
+    signal: AbortSignal,
+    error: unknown
+  ): Promise<void> {
+    const restore = () => Object.assign(record, copyRecord(original))
     const before = this.#retries?.attemptsBefore(record) ?? 0
     for (let attempt = 1; !signal.aborted; attempt++) {
-      const step = await this.#failures.handle({ record, error, attempt: before + attempt })
+      const step = await this.#failures.handle({ record: restore(), error, attempt: before + attempt })
       if (step.kind === 'copied') return
       if (step.kind === 'endRun') break
 
       await sleep(this.#engine.world, step.delayMs, signal)
+      await unlessAborted(loadAgain(this.#engine.world, original), signal)
       try {
-        await this.#call(record, signal, attempt + 1)
+        await this.#call(restore(), signal, attempt + 1)
         return
       } catch (next) {
         error = next

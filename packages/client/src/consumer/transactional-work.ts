@@ -100,8 +100,8 @@ export class TransactionalWork<K, V> {
       let isCommitting = false
       try {
         await this.#producer.transaction(
-          async ({ send, sendBatch, sendOffsets }) => {
-            await body({ records, send, sendBatch })
+          async ({ sendOffsets, ...sending }) => {
+            await body({ records, ...sending })
             await sendOffsets(this.#offsetsToCommit(records), this.#consumer.groupMetadata(), { signal })
             isCommitting = true
           },

@@ -2,9 +2,11 @@
 // When it fails or takes too long, the records are delivered anyway and `deserialize` reports the error.
 import type { RecordHeader } from '@odradek/protocol'
 import type { World } from '@odradek/world'
+import { endsWithin } from '../network/retry.ts'
 import { keepRecords, type Taken } from './consumer-records.ts'
 import type { Deserializers } from './fetched-records.ts'
 import type { PollWait } from './poll-wait.ts'
+import { type ConsumerRecord, readSource } from './record.ts'
 
 interface RawRecord {
   readonly rawKey: Buffer | null
@@ -16,6 +18,7 @@ type Any = Deserializers<unknown, unknown>
 
 /** Records may need any number of schemas, so parallel loads are limited. */
 const AT_ONCE = 16
+const RELOAD_MS_MAX = 30_000
 
 /** undefined when nothing has to be loaded. The promise never rejects. */
 export function warmUp(
@@ -26,6 +29,13 @@ export function warmUp(
   const loads = missing(records, taken, deserializersOf)
   const { value: first } = loads.next()
   return first === undefined ? undefined : settleAll(first, loads)
+}
+
+/** Loads for a retry what an earlier load has failed to get. Never rejects. */
+export async function loadAgain(world: World, record: ConsumerRecord<unknown, unknown>): Promise<void> {
+  const { key, value, topic } = readSource(record)
+  const loads = [loadOne(key, record, 'key', topic), loadOne(value, record, 'value', topic)]
+  if (loads.some((load) => load !== undefined)) await endsWithin(world, Promise.all(loads), RELOAD_MS_MAX)
 }
 
 function* missing(

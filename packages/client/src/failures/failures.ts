@@ -17,7 +17,14 @@ export class PermanentError extends Error {
   override name = 'PermanentError'
 }
 
-export interface FailuresOptions extends Pick<RunOptions, 'retry' | 'deadLetter' | 'onFailure'> {
+export const BEFORE_DEAD_LETTER = Symbol('beforeDeadLetter')
+
+/** An option of a run that is not public. A queue checks its topic of failed jobs with it. */
+export interface DeadLetterHook {
+  readonly [BEFORE_DEAD_LETTER]?: () => Promise<unknown>
+}
+
+export interface FailuresOptions extends Pick<RunOptions, 'retry' | 'deadLetter' | 'onFailure'>, DeadLetterHook {
   readonly world: World
   readonly groupId: string
   readonly loggerName: string
@@ -89,6 +96,7 @@ export class Failures {
       { key: 'dlq.attempts', value: String(attempt) }
     ]
 
+    await this.#options[BEFORE_DEAD_LETTER]?.()
     const hasFitted = await this.#sendIfItFits({ ...copy, headers: [...ownHeaders, ...report] })
     if (!hasFitted) await this.#sendInTwo(record, copy, report)
     this.#report(failed, { next: 'deadLetter', topic })

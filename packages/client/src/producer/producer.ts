@@ -25,6 +25,7 @@ import { DelayChecks } from './delay-checks.ts'
 import { Delivery, report } from './delivery.ts'
 import { IdentityKeeper } from './identity.ts'
 import { Interceptors } from './interceptors.ts'
+import { JOIN, type JoinedWork } from './joining.ts'
 import { ListSender } from './list-sender.ts'
 import type { PartitionQueue } from './partition-queue.ts'
 import { partitionOfKey } from './partitioner.ts'
@@ -120,6 +121,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   #turns: TransactionTurns | undefined
   /** True during a call through `tx`, which belongs to its transaction whoever makes it. */
   #isCallOfTx = false
+  /** The unfinished work that has joined the open transaction. An abort replaces the set. */
+  #joined = new Set<Promise<unknown>>()
   #isIdentifying = false
   #fatal: KafkaError | undefined
   #closing: Promise<void> | undefined
@@ -332,6 +335,15 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   async commitTransaction(options: CallOptions = {}): Promise<void> {
     const transactions = this.#transactional()
     if (this.#isForeignCall) throw stateError(FOREIGN_CALL)
+
+    const joined = this.#joined
+    while (joined.size > 0) {
+      await this.#cluster.within('Committing the transaction', options, (own) =>
+        unlessAborted(Promise.all(joined), own)
+      )
+      if (joined !== this.#joined) throw stateError('The transaction was aborted before its commit')
+    }
+
     this.#lists.drain()
     transactions.beginCommit()
     const committing = this.#flushAndCommit(transactions, options)
@@ -360,6 +372,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     this.#lists.drain()
     transactions.beginAbort()
     this.#owesAbort = false
+    this.#joined = new Set()
     const message = 'The transaction was aborted before this record was sent'
     const aborted = new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, {
       code: 'TRANSACTION_ABORTED',
@@ -405,7 +418,42 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     return this.#turns.take(() => this.#runTransaction(body, options), options)
   }
 
+  /** @internal */
+  [JOIN](work: JoinedWork): Promise<void> {
+    if (this.#isForeignCall) return refuseCall(FOREIGN_CALL)
+    const transactions = this.#transactions
+    const joined = this.#joined
+    const hasEnded = () => joined !== this.#joined
+
+    const begin = async (): Promise<void> => {
+      transactions?.checkSend()
+      const sendBatch = this.#callOfTx(this.sendBatch, hasEnded) as Producer['sendBatch']
+      await work({ sendBatch, topicId: (name) => this.#cluster.topicId(name) })
+    }
+    const working = begin()
+    if (!transactions?.reportsFailures) return working
+
+    const settled = working
+      .catch((error) => hasEnded() || transactions.batchFailed(toKafkaError(error)))
+      .finally(() => joined.delete(settled))
+    joined.add(settled)
+    return working
+  }
+
   // ---- internals
+
+  /** Wraps a method so that it belongs to a transaction whoever calls it, and is refused after that has ended. */
+  #callOfTx<A extends unknown[], R>(call: (...args: A) => Promise<R>, hasEnded: () => boolean) {
+    return (...args: A): Promise<R> => {
+      if (hasEnded()) return refuseCall(LATE_CALL, args.at(-1))
+      this.#isCallOfTx = true
+      try {
+        return call.apply(this, args)
+      } finally {
+        this.#isCallOfTx = false
+      }
+    }
+  }
 
   get #isForeignCall(): boolean {
     return this.#turns !== undefined && !this.#isCallOfTx && this.#turns.isForeignCall
@@ -418,24 +466,16 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
 
     // Work of `body` can outlive it (a branch of a failed Promise.all), and must not become part of the next transaction.
     let hasEnded = false
-    const whileOpen =
-      <A extends unknown[], R>(call: (...args: A) => Promise<R>) =>
-      (...args: A): Promise<R> => {
-        if (hasEnded) return refuseCall(LATE_CALL, args.at(-1))
-        this.#isCallOfTx = true
-        try {
-          return call.apply(this, args)
-        } finally {
-          this.#isCallOfTx = false
-        }
-      }
+    const isOver = () => hasEnded
+    const tx = {
+      send: this.#callOfTx(this.send, isOver) as Producer['send'],
+      sendBatch: this.#callOfTx(this.sendBatch, isOver) as Producer['sendBatch'],
+      sendOffsets: this.#callOfTx(this.sendOffsetsToTransaction, isOver),
+      [JOIN]: this.#callOfTx(this[JOIN], isOver)
+    }
 
     try {
-      const result = await body({
-        send: whileOpen(this.send) as Producer['send'],
-        sendBatch: whileOpen(this.sendBatch) as Producer['sendBatch'],
-        sendOffsets: whileOpen(this.sendOffsetsToTransaction)
-      })
+      const result = await body(tx)
       await this.commitTransaction(options)
       return result
     } catch (error) {

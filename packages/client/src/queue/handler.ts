@@ -3,16 +3,21 @@ import { errorText } from '@odradek/base'
 import type { World } from '@odradek/world'
 import type { ConsumerRecord } from '../consumer/record.ts'
 import { backoff } from '../consumer/run.ts'
-import { PermanentError } from '../failures/failures.ts'
+import { BEFORE_DEAD_LETTER, type DeadLetterHook, PermanentError } from '../failures/failures.ts'
 import { linked } from '../network/retry.ts'
 import type { ShareHandler, ShareRunOptions } from '../share/options.ts'
-import { type Job, jobId } from './jobs.ts'
+import { type Job, jobId, toKeyText } from './jobs.ts'
 import type { JobHandler, WorkOptions } from './options.ts'
 
 const DEFAULT_ATTEMPTS = 5
 const DEFAULT_BACKOFF = { initialMs: 1000, maxMs: 60_000 }
 
-export function toRunOptions<V>(options: WorkOptions, failedTopic: string): ShareRunOptions<string, V> {
+/** `prepareFailing` checks the topic of failed jobs, which a dead letter would otherwise create with a retention. */
+export function toRunOptions<V>(
+  options: WorkOptions,
+  failedTopic: string,
+  prepareFailing: () => Promise<unknown>
+): ShareRunOptions<string, V> & DeadLetterHook {
   const { concurrency, signal, endTimeoutMs, attempts = DEFAULT_ATTEMPTS, onFailure } = options
   const { initialMs = DEFAULT_BACKOFF.initialMs, maxMs = Math.max(DEFAULT_BACKOFF.maxMs, initialMs) } =
     options.backoff ?? {}
@@ -23,37 +28,31 @@ export function toRunOptions<V>(options: WorkOptions, failedTopic: string): Shar
     endTimeoutMs,
     retry: backoff(attempts - 1, { initialMs, maxMs }),
     deadLetter: failedTopic,
+    // The worker's upkeep repeats a check that fails here, and reports it.
+    [BEFORE_DEAD_LETTER]: () => prepareFailing().catch(() => {}),
     onFailure(error, record, { attempt, next }) {
-      const key = record.rawKey?.toString() ?? null
+      const key = toKeyText(record.rawKey)
       return onFailure?.(error, { id: jobId(record), key, attempt, isFinal: next === 'deadLetter' })
     }
   }
 }
 
 interface Hooks {
-  readonly attempts: number | undefined
+  /** False for a serde that loads schemas. It may read at the next attempt what it cannot read now. */
+  readonly isReadingPure: boolean
   readonly onJob: () => void
   readonly markResolved: (id: string) => Promise<void>
-  /** Checks the topic of failed jobs, which the dead letter would otherwise create with a retention. */
-  readonly prepareFailing: () => Promise<unknown>
 }
 
 /** The result of `handler` is dropped, because `run` would take the text 'reject' for a verdict. */
 export function toShareHandler<V>(
   handler: JobHandler<V>,
-  { attempts = DEFAULT_ATTEMPTS, onJob, markResolved, prepareFailing }: Hooks
+  { isReadingPure, onJob, markResolved }: Hooks
 ): ShareHandler<string, V> {
   return async (record, context) => {
     onJob()
     const wasDeliveredBefore = (record.deliveryCount ?? 1) > context.attempt
-    try {
-      await handler(readJob(record), context)
-    } catch (error) {
-      // The worker's upkeep repeats a check that fails here, and reports it.
-      const isFinal = error instanceof PermanentError || context.attempt >= attempts
-      if (isFinal) await prepareFailing().catch(() => {})
-      throw error
-    }
+    await handler(readJob(record, isReadingPure), context)
 
     // The earlier worker may have written a dead letter just before it died, which must not be retried now.
     if (wasDeliveredBefore) await markResolved(jobId(record))
@@ -85,15 +84,13 @@ export function withTimeLimit<V>(world: World, handler: JobHandler<V>, timeoutMs
 }
 
 /** Throws a PermanentError for a record that is no job of this queue. */
-function readJob<V>(record: ConsumerRecord<string, V>): Job<V> {
+function readJob<V>(record: ConsumerRecord<string, V>, isReadingPure: boolean): Job<V> {
   try {
-    const { key, value, headers, timestamp } = record
+    const { rawKey, value, headers, timestamp } = record
     if (value === null) throw new Error('its value is null')
-
-    // Bytes are copied, because the next attempt and the dead letter read the same ones.
-    const ownValue = Buffer.isBuffer(value) ? (Buffer.from(value) as V) : value
-    return { id: jobId(record), value: ownValue, key, headers, timestamp }
+    return { id: jobId(record), value, key: toKeyText(rawKey), rawKey, headers, timestamp }
   } catch (cause) {
+    if (!isReadingPure && record.rawValue !== null) throw cause
     throw new PermanentError(`The job cannot be read: ${errorText(cause)}`, { cause })
   }
 }

@@ -1,4 +1,5 @@
 // Jobs as programs see them.
+import { isUtf8 } from 'node:buffer'
 import type { RecordHeader } from '@odradek/protocol'
 import type { Deserializer } from '../serdes/serde.ts'
 
@@ -6,13 +7,15 @@ export interface Job<V> {
   /** The same in every attempt and worker. `retryFailed` adds a job with a new id. */
   readonly id: string
   readonly value: V
+  /** null also for a key that is not UTF-8, which only another producer can write. */
   readonly key: string | null
+  readonly rawKey: Buffer | null
   readonly headers: readonly RecordHeader[]
   /** The timestamp of the job's record, ms. */
   readonly timestamp: number
 }
 
-export interface ListedJob<V> extends Pick<Job<V>, 'key' | 'headers' | 'timestamp'> {
+export interface ListedJob<V> extends Pick<Job<V>, 'key' | 'rawKey' | 'headers' | 'timestamp'> {
   /** Undefined if the queue's serde cannot read it. */
   readonly value: V | undefined
   readonly rawValue: Buffer | null
@@ -58,10 +61,14 @@ export function jobId({ partition, offset, timestamp }: Record<'partition' | 'of
   return `${partition}-${offset}-${timestamp}`
 }
 
+export function toKeyText(key: Buffer | null): string | null {
+  return key !== null && isUtf8(key) ? key.toString() : null
+}
+
 export async function toListedJob<V>(raw: RawJob, serde: Deserializer<V>, topic: string): Promise<ListedJob<V>> {
   const { key, value: rawValue, headers, timestamp } = raw
   const value = await readValue(raw, serde, topic).catch(() => undefined)
-  return { key: key?.toString() ?? null, value, rawValue, headers, timestamp }
+  return { key: toKeyText(key), rawKey: key, value, rawValue, headers, timestamp }
 }
 
 async function readValue<V>({ value, headers }: RawJob, serde: Deserializer<V>, topic: string): Promise<V | undefined> {

@@ -3,7 +3,8 @@ import { DELIVER_AT_HEADER, parseDeliverAt } from '@odradek/protocol'
 import { invalidConfig, quoted } from '../options.ts'
 import { copyBytes, toHeaders } from '../producer/prepared-record.ts'
 import type { Header } from '../producer/types.ts'
-import { serializeValue } from '../serdes/json.ts'
+import { jsonDetails, serializeValue } from '../serdes/json.ts'
+import { builtInKind } from '../serdes/json-values.ts'
 import type { Serialized, Serializer } from '../serdes/serde.ts'
 import type { JobOptions, NewJob } from './options.ts'
 
@@ -22,11 +23,13 @@ export interface DueTime {
 export function toRecord<In>(job: NewJob<In>, serde: Serializer<In>, topic: string): JobRecord {
   const { key, value } = job
   if (value === undefined || value === null) throw invalidConfig(`A job needs a value, not ${value}`)
+  if (builtInKind(value) === 'Promise') throw invalidConfig('A job needs a value, not a promise: await it')
   if (key !== undefined && typeof key !== 'string') throw invalidConfig(`The key of a job is text, not ${quoted(key)}`)
 
   // The bytes are copied, because the caller or the serde may fill its buffer again before the job is sent.
   const headers = toHeaders(job.headers)?.map((header) => ({ key: header.key, value: copyBytes(header.value) }))
   const record = { key, value: copyBytes(serializeValue(serde, value, topic)), headers }
+  if (record.value === 'null' && jsonDetails(serde)) throw invalidConfig(`The JSON of the job ${value} is null`)
   if (isDelayed(record)) throw invalidConfig(`Delay a job with delayMs or at, not with the header ${DELIVER_AT_HEADER}`)
   return record
 }

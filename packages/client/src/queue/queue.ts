@@ -8,6 +8,7 @@ import { closedError, KafkaError, toKafkaError } from '../errors.ts'
 import { END_TIMEOUT_MS } from '../network/ending.ts'
 import { endsWithin, linked, unlessAborted } from '../network/retry.ts'
 import { aKind, invalidConfig } from '../options.ts'
+import { JOIN, type Joinable, type JoinedProducer } from '../producer/joining.ts'
 import type { Producer } from '../producer/producer.ts'
 import { json } from '../serdes/json.ts'
 import { type Serde, string } from '../serdes/serde.ts'
@@ -27,7 +28,7 @@ import {
   toListedJob,
   type WaitingJob
 } from './jobs.ts'
-import { type DueTime, type JobRecord, toDueTime, toRecord, withDueTime } from './new-jobs.ts'
+import { toDueTime, toRecord, withDueTime } from './new-jobs.ts'
 import {
   type AddManyOptions,
   type AddOptions,
@@ -80,17 +81,21 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
   }
 
   /** Adds a job, and resolves when the brokers have it. */
-  async add(value: In, options: AddOptions = {}): Promise<void> {
-    requireNames('add()', options, addNames, jobHints)
-    await this.#add([{ ...options, value }], options)
+  add(value: In, options: AddOptions = {}): Promise<void> {
+    return this.#add(options, () => {
+      requireNames('add()', options, addNames, jobHints)
+      return [{ ...options, value }]
+    })
   }
 
   /** Adds jobs: `[{ value, key, delayMs }]`. If the brokers refuse some, others may be added, except in a transaction. */
-  async addMany(jobs: readonly NewJob<In>[], options: AddManyOptions = {}): Promise<void> {
-    if (!Array.isArray(jobs)) throw invalidConfig(`addMany() takes a list of { value }, not ${aKind(jobs)}`)
-    requireNames('addMany()', options, addManyNames)
-    for (const job of jobs) requireNames('A job of addMany()', job, newJobNames, jobHints)
-    await this.#add(jobs, options)
+  addMany(jobs: readonly NewJob<In>[], options: AddManyOptions = {}): Promise<void> {
+    return this.#add(options, () => {
+      if (!Array.isArray(jobs)) throw invalidConfig(`addMany() takes a list of { value }, not ${aKind(jobs)}`)
+      requireNames('addMany()', options, addManyNames)
+      for (const job of jobs) requireNames('A job of addMany()', job, newJobNames, jobHints)
+      return jobs
+    })
   }
 
   /** Runs `handler` for each job, at least once. Resolves when the signal aborts or the queue is closed. */
@@ -99,14 +104,14 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     const context = this.#context
     const { groupId, failedTopic } = context.layout
     const checked = checkWorkOptions(options)
-    const runOptions = toRunOptions<V>(checked, failedTopic)
+    const prepareFailing = () => unlessAborted(this.#setup.prepareAdding('failed'), controller.signal)
+    const runOptions = toRunOptions<V>(checked, failedTopic, prepareFailing)
     const limited = withTimeLimit(context.cluster.world, handler, checked.timeoutMs)
     const firstJob = Promise.withResolvers<void>()
     const shareHandler = toShareHandler(limited, {
-      attempts: checked.attempts,
+      isReadingPure: this.#topic.value.load === undefined,
       onJob: firstJob.resolve,
-      markResolved: (id) => this.#markResolved(id),
-      prepareFailing: () => unlessAborted(this.#setup.prepareAdding('failed'), controller.signal)
+      markResolved: (id) => this.#markResolved(id)
     })
     this.#stop.signal.throwIfAborted()
 
@@ -236,31 +241,36 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     return this.#ownProducer
   }
 
-  async #add(jobs: readonly NewJob<In>[], options: AddManyOptions): Promise<void> {
-    const { transaction } = options
-    if (transaction !== undefined && typeof transaction?.sendBatch !== 'function') {
-      throw invalidConfig(`transaction takes the tx of producer.transaction(tx => …), not ${aKind(transaction)}`)
-    }
+  /** A transaction learns of the call before anything can fail or wait, so that it never commits without the jobs. */
+  #add(options: AddManyOptions, readJobs: () => readonly NewJob<In>[]): Promise<void> {
+    try {
+      const { transaction = this.#producer }: { transaction?: object & Joinable } = options ?? {}
+      if (transaction?.[JOIN] === undefined) {
+        throw invalidConfig(`transaction takes the tx of producer.transaction(tx => …), not ${aKind(transaction)}`)
+      }
 
-    const nowMs = this.#context.cluster.world.clock.now()
-    const records = jobs.map((job) => toRecord(job, this.#topic.value, this.#topic.name))
-    const dueTimes = jobs.map((job) => toDueTime(job, nowMs))
-    const sending = this.#send(records, dueTimes, options)
-    this.#adding.add(sending)
-    await sending.finally(() => this.#adding.delete(sending))
+      return transaction[JOIN]((producer) => {
+        const sending = this.#send(producer, readJobs(), options.signal)
+        this.#adding.add(sending)
+        return sending.finally(() => this.#adding.delete(sending))
+      })
+    } catch (error) {
+      return Promise.reject(error)
+    }
   }
 
-  async #send(
-    jobs: readonly JobRecord[],
-    dueTimes: readonly (DueTime | undefined)[],
-    { transaction, signal }: AddManyOptions
-  ): Promise<void> {
+  async #send(producer: JoinedProducer, jobs: readonly NewJob<In>[], signal: AbortSignal | undefined): Promise<void> {
+    const { name, value: serde } = this.#topic
+    const nowMs = this.#context.cluster.world.clock.now()
+    const serialized = jobs.map((job) => toRecord(job, serde, name))
+    const dueTimes = jobs.map((job) => toDueTime(job, nowMs))
+
     const kind = dueTimes.some((due) => due !== undefined) ? 'delayed' : 'immediate'
     const { clockLeadMs } = await unlessAborted(this.#setup.prepareAdding(kind), signal)
-    const records = jobs.map((job, at) => withDueTime(job, dueTimes[at], clockLeadMs))
+    const records = serialized.map((record, at) => withDueTime(record, dueTimes[at], clockLeadMs))
 
-    const sending = (transaction ?? this.#producer).sendBatch(this.#rawTopic, records, { signal })
-    await needing(this.#context, `Write on the topic ${this.#topic.name}`, sending)
+    await needing(this.#context, `Write on the topic ${name}`, producer.sendBatch(this.#rawTopic, records, { signal }))
+    await unlessAborted(this.#setup.confirmTopic(producer.topicId(name)), signal)
   }
 
   async #markResolved(id: string): Promise<void> {

@@ -58,6 +58,7 @@ export class Setup {
   readonly #jobs: ConfigResource
   readonly #failed: ConfigResource
   readonly #checks = new Map<JobKind, { readonly done: Promise<Check>; readonly untilMs: number }>()
+  #confirmed: { readonly topicId: string | undefined; readonly done: Promise<void> } | undefined
   #hasComparedShape = false
 
   constructor(context: QueueContext, shape: Shape) {
@@ -81,6 +82,20 @@ export class Setup {
       () => this.#checks.delete(kind)
     )
     return done
+  }
+
+  /**
+   * Checks the jobs' topic after the first write to it. If it was deleted since the check before that write, the
+   * producer has had it created with the broker's retention.
+   */
+  confirmTopic(topicId: string | undefined): Promise<void> {
+    if (this.#confirmed === undefined || this.#confirmed.topicId !== topicId) {
+      this.#confirmed = { topicId, done: this.#checkForAdding('immediate') }
+      this.#confirmed.done.catch(() => {
+        this.#confirmed = undefined
+      })
+    }
+    return this.#confirmed.done
   }
 
   /** Looks at the job's own topic alone while that is in order, so that adding needs no right on the other parts. */

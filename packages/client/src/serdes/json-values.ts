@@ -67,11 +67,14 @@ export function isSameValue(a: unknown, b: unknown, depth = 0): boolean {
   return fieldCount === 0
 }
 
-/** True when `value` has a Date or bytes that its schema keeps in `wanted`, but for which a reader gets something else. */
+/** True when `value` has a Date, bytes, a Map or a Set that its schema keeps in `wanted`, but for which a reader gets something else. */
 export function isLost(value: unknown, wanted: unknown, read: unknown): boolean {
   if (isFields(value) || Array.isArray(value)) {
     return Object.entries(value).some(([name, field]) => isLost(field, Object(wanted)[name], Object(read)[name]))
   }
+
+  // JSON writes every Map and Set as {}, so their texts would be equal.
+  if (/^(Map|Set)$/.test(builtInKind(value))) return isSameValue(value, wanted) && !isSameValue(value, read)
 
   const isKept = /Date|Uint8/.test(builtInKind(value)) && isSameValue(value, wanted)
   return isKept && JSON.stringify(value) !== JSON.stringify(read)

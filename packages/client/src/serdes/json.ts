@@ -67,7 +67,9 @@ function withSchema(schema: StandardSchema): Serde<unknown> {
         input = JSON.parse(text)
         output = requireValid(readParsed(schema, JSON.parse(text)), 'Once it is JSON, a value for', topic)
         if (isLost(value, wanted, output)) {
-          throw serializationError(`The schema of ${topic} would lose a Date or Buffer: let it accept their JSON`)
+          throw serializationError(
+            `The schema of ${topic} would lose a Date, Buffer, Map or Set: let it accept their JSON`
+          )
         }
       }
 

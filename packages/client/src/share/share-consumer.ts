@@ -330,7 +330,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     const deadlineMs = this.#deadline(endTimeoutMs)
     const workMs = workBudgetMs(endTimeoutMs)
     const isInTime = await closing.awaitHandlers(worker.drained, workMs)
-    if (!isInTime && worker.hasRunningJobs && this.#closed === undefined) {
+    if (!isInTime && worker.hasOverdueHandlers && this.#closed === undefined) {
       worker.fail(timedOut('Ending handlers that still run', workMs))
     }
 

@@ -25,6 +25,7 @@ test('dates and bytes come back where the schema asks for them, and text stays t
 
 test('a value that the schema could not read again is refused', () => {
   assert.throws(() => sent(z.object({ tags: z.set(z.string()) }), { tags: new Set(['a']) }), /Once it is JSON.*tags/)
+  assert.throws(() => sent(z.set(z.string()).catch(new Set()), new Set(['a'])), /would lose .* Set/)
 })
 
 test('a date is refused where a fallback of the schema would replace it, and is text where text is allowed', () => {

@@ -1,5 +1,5 @@
 // The side of `run`: calls the program's handler for a job, and turns its result or its error into an outcome.
-import { overrideFields } from '../../consumer/record.ts'
+import { copyRecord, overrideFields } from '../../consumer/record.ts'
 import type { RetryTopicsRun } from '../../consumer/retry-topics.ts'
 import { backoff } from '../../consumer/run.ts'
 import { type RunOptions, valid } from '../../consumer/run-options.ts'
@@ -67,7 +67,8 @@ export class HandlerRunner implements JobRunner {
 
   /** The record as the handler sees it. A retry in place counts as a delivery, for handlers that give up by that count. */
   #present({ record, attempts, deliveryCount }: Job): AnyRecord {
-    const original = this.#init.retries?.withOriginalTimestamp(record) ?? record
+    const own = copyRecord(record)
+    const original = this.#init.retries?.withOriginalTimestamp(own) ?? own
     return attempts === 1 ? original : overrideFields(original, { deliveryCount: deliveryCount + attempts - 1 })
   }
 
@@ -103,7 +104,7 @@ export class HandlerRunner implements JobRunner {
       return isPermanent ? 'reject' : 'release'
     }
 
-    const next = await this.#keepTrying(job, signal, () => failures.handle(failed))
+    const next = await this.#keepTrying(job, signal, () => failures.handle({ ...failed, record: this.#present(job) }))
     if (next === 'stopped') return 'keep'
     if (next.kind === 'endRun') throw error
     return next.kind === 'retry' ? { retryInMs: next.delayMs } : 'accept'

@@ -52,10 +52,13 @@ export class Mover {
     return this.#moves.size === 0 ? undefined : Promise.allSettled(this.#moves.values())
   }
 
-  /** Sets a job aside before its handler begins, because Apache Kafka is about to drop it. */
-  guard(job: Job): void {
+  /**
+   * Sets a job aside that cannot afford a crash, and lets no handler begin meanwhile. The next worker counts on from
+   * `deliveryCount`.
+   */
+  guard(job: Job, deliveryCount = job.deliveryCount): void {
     const { cluster, wake } = this.#options
-    const moved = this.#move(job).catch((error) => {
+    const moved = this.#move(job, deliveryCount).catch((error) => {
       this.#warn(`The job ${describeRecord(job.record)} has few deliveries left, and could not be set aside`, error)
     })
 
@@ -85,7 +88,7 @@ export class Mover {
         // The broker could not write the dead letter of a job that it counts as accepted.
         if (rules.hasBrokerDeadLetters)
           throw new Error('Jobs stay in a group that has a dead letter topic on the broker')
-        if (!signal.aborted) await Promise.all(window.jobs.map((job) => this.#move(job)))
+        if (!signal.aborted) await Promise.all(window.jobs.map((job) => this.#move(job, job.deliveryCount)))
       } catch (error) {
         pauseMs = PAUSE_AFTER_FAILURE_MS
         this.#warn(window.warning, error)
@@ -94,22 +97,23 @@ export class Mover {
     this.#checkAtMs = clock.monotonicMs() + pauseMs
   }
 
-  #move(job: Job): Promise<void> {
-    let move = this.#moves.get(job)
-    if (move === undefined) {
-      move = this.#exchangeLock(job).finally(() => this.#moves.delete(job))
-      this.#moves.set(job, move)
-    }
+  /** The moves of one job take turns. */
+  #move(job: Job, deliveryCount: number): Promise<void> {
+    const exchange = () => this.#exchangeLock(job, deliveryCount)
+    const move = (this.#moves.get(job)?.then(exchange, exchange) ?? exchange()).finally(() => {
+      if (this.#moves.get(job) === move) this.#moves.delete(job)
+    })
+    this.#moves.set(job, move)
     return move
   }
 
-  async #exchangeLock(job: Job): Promise<void> {
+  async #exchangeLock(job: Job, deliveryCount: number): Promise<void> {
     const { aside, wake } = this.#options
-    const isWanted = () => job.state !== 'finished' && !isAside(job)
+    const isWanted = () => job.state !== 'finished' && (!isAside(job) || deliveryCount < job.deliveryCount)
     if (aside === undefined) throw new Error('Only a consumer of a Kafka object can set jobs aside')
     if (!isWanted()) return
 
-    const lock = await aside.put(job)
+    const lock = await aside.put({ ...job, deliveryCount })
     const { offset } = job.record
     if (!isWanted()) {
       lock.acknowledge(offset, 'accept')

@@ -1,4 +1,5 @@
 // The side of `stream`: the body of the program's loop is the worker's one handler.
+import { copyRecord } from '../../consumer/record.ts'
 import { illegalState } from '../../errors.ts'
 import type { AnyRecord } from '../share-partition.ts'
 import type { Job, Outcome } from './job.ts'
@@ -54,7 +55,7 @@ export class StreamRunner implements JobRunner {
     if (this.#current === undefined) return undefined
 
     this.#current.job.attempts++
-    return this.#current.job.record
+    return copyRecord(this.#current.job.record)
   }
 
   /** Throws for a loop that forgets to acknowledge, which would otherwise lock the whole topic. */

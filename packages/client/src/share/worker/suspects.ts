@@ -6,16 +6,22 @@ import type { Job } from './job.ts'
 /** How long a suspect has the worker to itself. It is limited, because an innocent job may take an hour. */
 const ALONE_MS = 1000
 const LAST_RUN_ALONE_MS = 60_000
-/** Suspects wait for the retries of others for one minute in this time, so that many failing jobs stop no worker. */
-const PATIENCE_PERIOD_MS = 600_000
+/** A job that has lost two deliveries may be a killer, although it is no suspect yet. */
+const FIRST_DOUBTFUL = 3
 const EXCUSES_MAX = 10_000
+
+interface Trial {
+  readonly job: Job
+  readonly untilMs: number
+}
 
 export class Suspects {
   #waiting: Job[] = []
-  #trial: { readonly job: Job; readonly untilMs: number } | undefined
-  /** The last suspect that began its last run, and the time from which others have waited for such retries. */
-  #inLastRun: Job | undefined
-  #patientSinceMs = Number.NEGATIVE_INFINITY
+  #trial: Trial | undefined
+  /** The last job that began in a doubtful delivery. */
+  #doubtful: Trial | undefined
+  /** The jobs that have begun their last run, and have not been spared. */
+  #inLastRun: Job[] = []
   /** Deliveries that follow a release by this worker, and thus no crash. */
   readonly #excused = new Set<string>()
 
@@ -24,17 +30,25 @@ export class Suspects {
   }
 
   isOneRunningAlone(nowMs: number): boolean {
-    return this.#trial?.job.state === 'running' && nowMs < this.#trial.untilMs
+    return isUnderWay(this.#trial, nowMs)
   }
 
-  /** True while the next suspect has to wait, because its crash would take the last run of a job that is retried. */
-  awaitsRetry(nowMs: number): boolean {
-    const job = this.#inLastRun
-    const isRetried = job !== undefined && job.state !== 'finished' && job.error !== undefined
-    if (!isRetried) return false
+  /** True while no further job should be locked: it might be one that has no delivery to lose in a crash. */
+  holdsUpFetches(nowMs: number): boolean {
+    return this.hasWaiting || isUnderWay(this.#trial, nowMs) || isUnderWay(this.#doubtful, nowMs)
+  }
 
-    if (nowMs - this.#patientSinceMs > PATIENCE_PERIOD_MS) this.#patientSinceMs = nowMs
-    return nowMs - this.#patientSinceMs < LAST_RUN_ALONE_MS
+  onBegin(job: Job, nowMs: number): void {
+    const isDoubtful = job.deliveryCount >= FIRST_DOUBTFUL && job.attempts === 0
+    if (isDoubtful && !this.#isExcused(job)) this.#doubtful = { job, untilMs: nowMs + ALONE_MS }
+  }
+
+  /** Returns once each job that waits for a retry in its last run. A crash by the next suspect would end that run. */
+  takeEndangered(): Job[] {
+    const isRetried = ({ state, error }: Job) => error !== undefined && (state === 'waiting' || state === 'ready')
+    const endangered = this.#inLastRun.filter(isRetried)
+    this.#inLastRun = this.#inLastRun.filter((job) => job.state !== 'finished' && !isRetried(job))
+    return endangered
   }
 
   excuseNextDelivery(job: Job): void {
@@ -43,7 +57,7 @@ export class Suspects {
   }
 
   isSuspect(job: Job, { firstSuspect }: DeliveryBudget): boolean {
-    return job.deliveryCount >= firstSuspect && !this.#excused.has(deliveryKey(job, job.deliveryCount))
+    return job.deliveryCount >= firstSuspect && !this.#isExcused(job)
   }
 
   add(job: Job): void {
@@ -61,14 +75,22 @@ export class Suspects {
     const job = this.#waiting.shift()
     if (job === undefined) return undefined
 
-    if (job.deliveryCount === lastRun) this.#inLastRun = job
+    if (job.deliveryCount === lastRun) this.#inLastRun.push(job)
     this.#trial = { job, untilMs: nowMs + (job.deliveryCount >= lastRun ? LAST_RUN_ALONE_MS : ALONE_MS) }
     return job
+  }
+
+  #isExcused(job: Job): boolean {
+    return this.#excused.has(deliveryKey(job, job.deliveryCount))
   }
 
   #sort(): void {
     this.#waiting = this.#waiting.filter(({ state }) => state === 'ready').sort(compareSuspects)
   }
+}
+
+function isUnderWay(trial: Trial | undefined, nowMs: number): boolean {
+  return trial?.job.state === 'running' && nowMs < trial.untilMs
 }
 
 /**

@@ -7,6 +7,7 @@
 // All decisions are taken in `#step`, once in a turn of the event loop, so that one request serves many jobs.
 import { setMaxListeners } from 'node:events'
 import type { TimerHandle } from '@odradek/world'
+import { loadAgain } from '../../consumer/warm-up.ts'
 import { closedError } from '../../errors.ts'
 import { describeRecord } from '../../failures/failures.ts'
 import type { Closing } from '../../network/closing.ts'
@@ -86,6 +87,8 @@ export class ShareWorker {
   /** Jobs whose backoff is over. */
   #due: Job[] = []
   #running = 0
+  /** The number of running jobs that began after the stop. */
+  #workingOff = 0
   #context: AttemptContext
   /** False until the first attempt to read the group's settings is over. */
   #canFetch = false
@@ -128,8 +131,9 @@ export class ShareWorker {
     return this.#failure
   }
 
-  get hasRunningJobs(): boolean {
-    return this.#running > 0
+  /** True if a handler still runs although its signal has aborted. */
+  get hasOverdueHandlers(): boolean {
+    return this.#running > this.#workingOff
   }
 
   /** Schedules a step, because something has changed. */
@@ -301,7 +305,7 @@ export class ShareWorker {
 
   /** The number of further jobs to lock. */
   #room(): number {
-    const isTrial = this.#mover.isGuarding || this.#suspects.hasWaiting || this.#suspects.isOneRunningAlone(this.#now())
+    const isTrial = this.#mover.isGuarding || this.#suspects.holdsUpFetches(this.#now())
     if (!this.#canFetch || this.#stop.signal.aborted || this.#jobs.isFull || isTrial) return 0
 
     const freeHandlers = this.#options.runner.concurrency - this.#running - this.#fresh.length
@@ -330,16 +334,22 @@ export class ShareWorker {
 
     for (let job: Job | undefined = first; job !== undefined; job = this.#takeRunnable(beganAtMs)) {
       job.state = 'running'
+      this.#suspects.onBegin(job, beganAtMs)
       // A job that is worked off after the stop gets a signal that has not aborted yet.
-      const context = this.#stop.signal.aborted ? { ...this.#context, signal: this.#end.signal } : this.#context
+      const isWorkedOff = this.#stop.signal.aborted
+      const context = isWorkedOff ? { ...this.#context, signal: this.#end.signal } : this.#context
+      if (isWorkedOff) this.#workingOff++
 
       let outcome: Outcome = 'keep'
       try {
-        const isLoaded = job.loading === undefined || (await settlesBefore(job.loading, context.signal))
+        const loading =
+          job.loading && job.attempts > 0 ? loadAgain(this.#options.cluster.world, job.record) : job.loading
+        const isLoaded = loading === undefined || (await settlesBefore(loading, context.signal))
         if (isLoaded) outcome = await this.#attempt(job, context)
       } catch (error) {
         this.fail(error)
       }
+      if (isWorkedOff) this.#workingOff--
       if (job.state === 'running') this.#apply(job, outcome)
 
       this.#activeAtMs = this.#now()
@@ -392,10 +402,12 @@ export class ShareWorker {
         if (this.#isGivenBackForFree(job)) this.#giveBack(job)
       }
 
-      if (this.#suspects.awaitsRetry(nowMs)) return this.#due.shift()
-      return fetcher.isExchanging || aside?.isExchanging
-        ? undefined
-        : this.#suspects.takeNext(nowMs, this.#context.budget)
+      for (const job of this.#suspects.takeEndangered()) {
+        if (!this.#context.rules.hasBrokerDeadLetters) this.#mover.guard(job, job.deliveryCount - 1)
+      }
+
+      const isBusy = fetcher.isExchanging || aside?.isExchanging || this.#mover.isGuarding
+      return isBusy ? undefined : this.#suspects.takeNext(nowMs, this.#context.budget)
     }
 
     const isTurnOfRetry = this.#retriesSinceFetch < runner.concurrency || this.#jobs.isFull

@@ -1,0 +1,17 @@
+// How work that sends its records later, such as `add` of a queue, becomes a part of the open transaction at once.
+import type { Producer } from './producer.ts'
+
+/** A method of producers and of their `tx`. It is no part of their public types. */
+export const JOIN = Symbol.for('odradek.join')
+
+export interface JoinedProducer extends Pick<Producer, 'sendBatch'> {
+  /** The id of the topic that the producer writes to under this name. */
+  topicId(name: string): string | undefined
+}
+
+export type JoinedWork = (producer: JoinedProducer) => Promise<void>
+
+export interface Joinable {
+  /** Begins `work`. The commit of an open transaction waits for it and fails with it, so the result can be ignored. */
+  readonly [JOIN]?: (work: JoinedWork) => Promise<void>
+}
