@@ -227,6 +227,21 @@ for (const kind of ['odradek', 'apache'] as const satisfies BrokerKind[]) {
           await old.close()
         })
 
+        test('transaction() of a replaced producer rejects with PRODUCER_FENCED, also if its function ignores the failed send', async () => {
+          for (const ignoresFailure of [false, true]) {
+            await using old = own.kafka.producer({ transactionalId: 'replaced' })
+            await old.transaction((tx) => tx.send('tx', { value: 'old' }))
+            await using young = own.kafka.producer({ transactionalId: 'replaced' })
+            await young.initTransactions()
+
+            const late = old.transaction(async (tx) => {
+              const sent = tx.send('tx', { value: 'zombie' })
+              await (ignoresFailure ? sent.catch(() => {}) : sent)
+            })
+            await assert.rejects(late, { code: 'PRODUCER_FENCED', fatal: true })
+          }
+        })
+
         test('continues after a failed record: abort, then the next transaction', async () => {
           await using producer = own.kafka.producer({ transactionalId: 'c', maxRequestSize: 3_000_000 })
           const failing = producer.transaction(async (tx) => {

@@ -483,7 +483,10 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       // The error of the function explains more than one of the abort. The signal ends the function, but not the abort.
       const { timeoutMs } = options
       if (fatalError === undefined && isInTransaction) await this.#abortOrOwe({ timeoutMs }).catch(() => {})
-      throw error
+
+      // A leader reports only an old epoch. The abort has shown whether another producer has taken over.
+      const hasOldEpoch = error instanceof KafkaError && error.errorCode === ErrorCode.INVALID_PRODUCER_EPOCH
+      throw hasOldEpoch ? (this.#transactional().fatalError ?? error) : error
     } finally {
       hasEnded = true
     }
