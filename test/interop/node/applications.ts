@@ -1,4 +1,4 @@
-// Builds and runs the small applications of fixtures/applications, and that of the guide for Next.js, in one installation.
+// Builds and runs the small applications of fixtures/applications, and those of the guides for Next.js and NestJS, in one installation.
 import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -7,7 +7,9 @@ import { delimiter, dirname, join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { promisify } from 'node:util'
 import { VERSION } from '@odradek/base'
+import { Kafka } from '@odradek/client'
 import { eventually } from '@odradek/testkit'
+import { saveFiles } from '../../house/transcript.ts'
 import { type BrokerProcess, startBroker, temporaryDir } from '../support/brokers.ts'
 import { otherRuntimes, repositoryRoot, toolchain, unsupportedNodes } from '../support/toolchains.ts'
 
@@ -32,6 +34,32 @@ async function run({ folder, env }: Project, program: string, ...args: string[])
 
 async function sends(project: Project, file: string, topic: string): Promise<void> {
   assert.equal(await run(project, 'node', file, project.brokers, topic), '0 1')
+}
+
+/** The service of the guide for NestJS handles an order, and has committed it and left its group after SIGTERM. */
+async function mailsForAnOrder({ folder, env, brokers }: Project, file: string): Promise<void> {
+  await using kafka = new Kafka({ brokers })
+  const admin = kafka.admin()
+  await admin.createTopics([{ name: 'new-orders', numPartitions: 1 }])
+  await kafka.producer().send('new-orders', { value: '{"email":"ann@example.com"}' })
+
+  const service = spawn('node', [file], { cwd: folder, env: { ...env, KAFKA_BROKERS: brokers } })
+  const closed = once(service, 'close')
+  let output = ''
+  for (const stream of [service.stdout, service.stderr]) stream.on('data', (chunk) => (output += chunk))
+  try {
+    await eventually(() => assert.match(output, /^Sent to ann@example\.com$/m), 120_000)
+  } finally {
+    service.kill('SIGTERM')
+    await closed
+  }
+
+  const groups = await admin.describeConsumerGroups(['orders-server'])
+  assert.equal(groups.get('orders-server')?.groupState, 'Empty', output)
+  const committed = await kafka
+    .consumer({ groupId: 'orders-server' })
+    .committed([{ topic: 'new-orders', partition: 0 }])
+  assert.equal(committed.get('new-orders-0')?.offset, 1, output)
 }
 
 const esbuild = (project: Project, ...args: string[]) => run(project, 'esbuild', '--bundle', '--platform=node', ...args)
@@ -69,11 +97,13 @@ const applications: Record<string, (project: Project) => Promise<unknown>> = {
     await sends(project, join(out, 'main.js'), 'webpack')
   },
 
-  async 'TypeScript 5 compiles CommonJS for node16, and NestJS responds to a request'(project) {
+  async 'TypeScript 5 compiles CommonJS for node16, NestJS responds to a request, and its guide runs'(project) {
+    saveFiles(readFileSync(join(repositoryRoot, 'docs/guides/nestjs.md'), 'utf8'), project.folder)
     const settings = '--module node16 --strict --skipLibCheck --types node --experimentalDecorators'.split(' ')
-    await run(project, 'tsc', ...settings, '--outDir', 'out/node16', 'main.ts', 'nest.mts')
+    await run(project, 'tsc', ...settings, '--outDir', 'out/node16', 'main.ts', 'nest.mts', 'orders.mts')
     await sends(project, 'out/node16/main.js', 'node16')
     assert.equal(await run(project, 'node', 'out/node16/nest.mjs'), '{ sum: 6 }')
+    await mailsForAnOrder(project, 'out/node16/orders.mjs')
   },
 
   async "TypeScript 5 compiles for a bundler, and Vite's server build sends"(project) {
