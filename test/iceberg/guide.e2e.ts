@@ -121,6 +121,7 @@ postgresTest('the copy of a PostgreSQL table does what the guide says', async (d
     source: {
       ...settings(postgresGuide, 'connector.class=PostgresSource'),
       ...database.source,
+      'table.poll.interval.ms': '100',
       'table.include.list': 'public.customers'
     }
   }
@@ -158,15 +159,15 @@ postgresTest('the copy of a PostgreSQL table does what the guide says', async (d
 
   await change(
     "ALTER TABLE customers RENAME body TO content; ALTER TABLE customers ADD land text DEFAULT 'de'; UPDATE customers SET zip = 5 WHERE id = 1",
-    1
+    3
   )
   assert.match(await copy('--rename body=content'), /the source has the new column land/)
   assert.deepEqual(await rows('id, length(content), land'), [
     [1, 9600, 'de'],
-    [2, 1, null]
+    [2, 1, 'de']
   ])
 
-  await change("ALTER TABLE customers ALTER zip TYPE text; UPDATE customers SET zip = '01067' WHERE id = 2", 1)
+  await change("ALTER TABLE customers ALTER zip TYPE text; UPDATE customers SET zip = '01067' WHERE id = 2", 3)
   await assert.rejects(copy(), /changed its column zip from int to string.*add --retype zip/s)
   await copy('--retype zip')
 
@@ -177,7 +178,7 @@ postgresTest('the copy of a PostgreSQL table does what the guide says', async (d
   await assert.rejects(copy(), /add --rekey/)
   await copy('--rekey')
   assert.deepEqual(await rows('id, tenant, zip_v1, zip'), [
-    [1, 1, 5, null],
+    [1, 1, null, '5'],
     [2, 1, null, '01067'],
     [2, 2, null, null]
   ])

@@ -65,6 +65,7 @@ async function stream(
     database: { objects, query: async () => [] },
     context: {},
     headers: [],
+    topicOwners: new Map(),
     warn: () => undefined
   } as unknown as Session
   const changes = new Changes(session, start, undefined)

@@ -46,19 +46,6 @@ postgresTest(
   }
 )
 
-postgresTest('the source warns of a deferrable key, and of no other', async (database) => {
-  await database.sql(`${ITEMS}; CREATE TABLE ranks (id int PRIMARY KEY DEFERRABLE); INSERT INTO ranks VALUES (1);
-    CREATE TABLE named (id int PRIMARY KEY DEFERRABLE, name text NOT NULL); INSERT INTO named VALUES (1, 'a');
-    ALTER TABLE ranks REPLICA IDENTITY FULL; ALTER TABLE named REPLICA IDENTITY FULL;
-    ALTER TABLE items ADD UNIQUE (name) DEFERRABLE`)
-  await using reader = new Reader({ ...database.source, 'message.key.columns': 'public.named:name' })
-  await reader.take(3)
-
-  const warnings = reader.warnings.filter((text) => text.includes('deferrable'))
-  assert.equal(warnings.length, 1)
-  assert.match(warnings[0], /public.ranks has the deferrable key id/)
-})
-
 postgresTest(
   'changes have the columns of their time, also when the table was altered and dropped since',
   async (database) => {
@@ -331,21 +318,6 @@ postgresTest('a new table, and one that left the publication for a while, get a 
   await database.sql("ALTER PUBLICATION dbz_publication DROP TABLE items; UPDATE items SET name = 'unseen'")
   await reader.expect('r 1 - 1|unseen')
 })
-
-postgresTest(
-  'a table that is dropped and created again is named, because copies keep its former rows',
-  async (database) => {
-    await database.sql(ITEMS)
-    await using reader = new Reader(database.source)
-    await reader.take(1)
-
-    await database.sql(
-      "DROP TABLE items; CREATE TABLE items (id int PRIMARY KEY, name text); INSERT INTO items VALUES (7, 'new')"
-    )
-    await reader.take(1)
-    assert.match(reader.warnings.join(), /was dropped, or is no longer captured.* if public.items takes its place/)
-  }
-)
 
 postgresTest('a table without a replica identity stays writable, and is named', async (database) => {
   await database.sql(`${ITEMS}; CREATE TABLE loose AS SELECT 1 AS n`)

@@ -1,9 +1,9 @@
 // Random DML and DDL on a table that the PostgreSQL source reads with the settings of its guide.
 //
-// The truth is the table itself. The model only adds what the log has told about each row: a copy cannot know more, so where the two
-// differ it may have the older value, once it has warned about that column.
+// The truth is the table itself. Under Debezium's class an ALTER TABLE gives no records, so the model adds what the log has told about
+// each row: where the two differ a copy may have the older value, once it has warned about that column.
 import assert from 'node:assert/strict'
-import { type ConnectObject, JsonConverter, withPrefix } from '@odradek/connect'
+import { type ConnectObject, JsonConverter, type SourceRecord, withPrefix } from '@odradek/connect'
 import type { Kafka } from 'odradek'
 import { eventOf, Reader } from '../../connect/postgres/reader.ts'
 import type { TestDatabase } from '../../connect/postgres/server.ts'
@@ -40,6 +40,9 @@ export class PostgresHistory implements History {
   readonly #table: string
   readonly #settings: Record<string, string>
   readonly #converter: JsonConverter
+  readonly #isDebezium: boolean
+  /** Whether two rows may share the key within a transaction. */
+  readonly #isDeferrable: boolean
   /** Beside these, `n` names a row for ever, `version` names a write, and `id` and `tenant` are for keys. */
   readonly #columns: Column[] = []
   #key = ['id']
@@ -47,12 +50,16 @@ export class PostgresHistory implements History {
   #needsSnapshot = false
   /** The names that RENAME has given. */
   readonly #newNames = new Set<string>()
+  /** Whether the table is a new one, whose first writes may be only in its snapshot. */
+  #isReplaced = true
   #count = 0
   #truth: Row[] = []
   /** By `n`: the last value that the log has had under each name of a column. */
   readonly #told = new Map<Value, Row>()
-  /** By `version`: the row after that write, without the values that the log may omit. */
+  /** By `version`, until the topic has it: the row after that write, without the values that the log may omit. */
   readonly #writes = new Map<Value, Row>()
+  /** The rows that the topic's records must have, in their order. */
+  readonly #log: Row[] = []
   #source: Reader | undefined
   #offset: ConnectObject | undefined
 
@@ -63,11 +70,14 @@ export class PostgresHistory implements History {
     this.#table = `public.${name}`
 
     const isDebezium = dice.oneIn(3)
+    this.#isDebezium = isDebezium
+    this.#isDeferrable = dice.oneIn(4)
     note(isDebezium ? "Debezium's class" : 'PostgresSource')
     this.#settings = {
       ...guideSettings('connector.class=PostgresSource'),
       ...(isDebezium ? database.debezium : database.source),
       'table.include.list': this.#table,
+      'table.poll.interval.ms': '1',
       'slot.name': name,
       'publication.name': name
     }
@@ -82,10 +92,15 @@ export class PostgresHistory implements History {
     if (this.#count === 0) return await this.#create()
 
     if (dice.oneIn(6)) await this.#stopSource()
-    if (!dice.oneIn(3)) await this.#alter()
+    const isAltered = !dice.oneIn(3)
+    if (isAltered) await (dice.oneIn(7) ? this.#changeUnlogged() : this.#alter())
     for (let left = 1 + dice.below(3); left > 0; left--) await this.#change()
-    await this.#insert()
-    await this.#deliver()
+
+    // The source has looked at the catalog between two deliveries.
+    for (let left = isAltered ? 2 : 1; left > 0; left--) {
+      await this.#insert()
+      await this.#deliver()
+    }
   }
 
   findWayAtSource(message: string): string | undefined {
@@ -127,15 +142,12 @@ export class PostgresHistory implements History {
 
   checkLog(envelopes: readonly Row[]): void {
     const rows = envelopes.map(({ after }) => after).filter(isRow)
-    assert.deepEqual(
-      rows.map(({ version }) => version).sort(),
-      [...this.#writes.keys()].sort(),
-      'the files have other writes'
-    )
+    const versions = (some: readonly Row[]): Value[] => some.map(({ version }) => version)
+    assert.deepEqual(versions(rows), versions(this.#log), 'the files have other writes')
     assert.equal(envelopes.length, this.topic.records.filter(({ value }) => value !== null).length)
 
-    for (const row of rows) {
-      for (const [name, expected] of Object.entries(this.#writes.get(row.version) ?? {}))
+    for (const [at, row] of rows.entries()) {
+      for (const [name, expected] of Object.entries(this.#log[at]))
         assert.ok(
           isSame(expected, row[name] ?? null),
           `write ${row.version} has ${show(row[name])} in ${name}, not ${show(expected)}`
@@ -159,12 +171,17 @@ export class PostgresHistory implements History {
     if (dice.oneIn(4)) this.#key = ['tenant', 'id']
     await this.#sql(
       `CREATE TABLE ${this.#table} (n int, version int, id int NOT NULL, tenant text NOT NULL, ${columns.join(', ')},
-       CONSTRAINT ${this.#options.name}_key PRIMARY KEY (${this.#key}))`
+       ${this.#keyConstraint})`
     )
-    if (dice.oneIn(5)) await this.#sql(`ALTER TABLE ${this.#table} REPLICA IDENTITY FULL`)
+    if (this.#isDeferrable || dice.oneIn(5)) await this.#sql(`ALTER TABLE ${this.#table} REPLICA IDENTITY FULL`)
 
     for (let left = 1 + dice.below(4); left > 0; left--) await this.#insert()
     await this.#deliver()
+  }
+
+  get #keyConstraint(): string {
+    const timing = this.#isDeferrable ? 'DEFERRABLE INITIALLY DEFERRED' : ''
+    return `CONSTRAINT ${this.#options.name}_key PRIMARY KEY (${this.#key}) ${timing}`
   }
 
   /** Returns its definition. */
@@ -188,11 +205,13 @@ export class PostgresHistory implements History {
       await alter(`ALTER ${name} DROP DEFAULT, ALTER ${name} TYPE ${type} USING ${using.replace('@', name)}`)
     } else if (choice < 6) {
       await alter(`ADD ${this.#newColumn()}`)
+      await this.#expectCopy()
     } else if (choice < 8) {
       column.formerNames.push(column.name)
       column.name = `c${++this.#count}`
       this.#newNames.add(column.name)
       await alter(`RENAME ${column.formerNames.at(-1)} TO ${column.name}`)
+      await this.#expectCopy()
     } else if (choice === 8 && this.#columns.length > 1) {
       this.#columns.splice(this.#columns.indexOf(column), 1)
       await alter(`DROP ${column.name}`)
@@ -201,6 +220,38 @@ export class PostgresHistory implements History {
     } else {
       await this.#changeKey()
     }
+  }
+
+  /** Changes rows so that neither the log nor the columns of later records show it. */
+  async #changeUnlogged(): Promise<void> {
+    const table = this.#table
+    const { name } = this.#options
+    const column = this.#dice.pick(this.#columns)
+    const choice = this.#dice.below(this.#isDebezium ? 3 : 5)
+    if (choice === 0) {
+      await this.#sql(`ALTER TABLE ${table} ALTER id TYPE bigint USING -1 - abs(id)`)
+    } else if (choice === 1) {
+      await this.#sql(
+        `CREATE TABLE next (LIKE ${table} INCLUDING DEFAULTS); INSERT INTO next SELECT * FROM ${table} WHERE n % 2 = 0;
+         DROP TABLE ${table}; ALTER TABLE next ADD ${this.#keyConstraint}, REPLICA IDENTITY FULL; ALTER TABLE next RENAME TO ${name}`
+      )
+      this.#isReplaced = true
+    } else if (choice === 2) {
+      await this.#sql(
+        `ALTER TABLE ${table} RENAME TO away; DELETE FROM away WHERE n % 2 = 0; ALTER TABLE away RENAME TO ${name}`
+      )
+    } else if (choice === 3) {
+      await this.#sql(`ALTER TABLE ${table} ALTER ${column.name} TYPE ${column.type} USING NULL`)
+    } else {
+      await this.#sql(`ALTER TABLE ${table} DROP ${column.name}, ADD ${column.name} ${column.type}`)
+    }
+    await this.#expectCopy()
+  }
+
+  /** PostgresSource copies the table again, so an older value is no longer excused. */
+  async #expectCopy(): Promise<void> {
+    if (this.#isDebezium) return
+    for (const row of await readTable(this.#options.database, this.#table)) this.#told.set(row.n, row)
   }
 
   async #changeKey(): Promise<void> {
@@ -217,8 +268,7 @@ export class PostgresHistory implements History {
       await this.#sql(`DELETE FROM ${this.#table} a USING ${this.#table} b WHERE a.id = b.id AND a.n > b.n`)
       this.#key = ['id']
     }
-    const constraint = `CONSTRAINT ${this.#options.name}_key`
-    actions.push(`DROP ${constraint}`, `ADD ${constraint} PRIMARY KEY (${this.#key})`)
+    actions.push(`DROP CONSTRAINT ${this.#options.name}_key`, `ADD ${this.#keyConstraint}`)
     await this.#sql(`ALTER TABLE ${this.#table} ${actions.join(', ')}`)
   }
 
@@ -227,6 +277,7 @@ export class PostgresHistory implements History {
     const numbers = await this.#options.database.sql(`SELECT n FROM ${this.#table} ORDER BY n`)
     const choice = dice.below(20)
     if (numbers.length === 0 || choice < 4) return await this.#insert()
+    if (this.#isDeferrable && choice < 12) return await this.#shareKeys(numbers)
 
     const where = `WHERE n = ${dice.pick(numbers)}`
     if (choice < 16) {
@@ -239,6 +290,25 @@ export class PostgresHistory implements History {
     } else {
       await this.#sql(choice < 19 ? `DELETE FROM ${this.#table} ${where}` : `TRUNCATE ${this.#table}`)
     }
+  }
+
+  /** In one transaction, rows take the key of the next row. Either all do, or one does and then moves on. */
+  async #shareKeys(numbers: readonly string[]): Promise<void> {
+    const table = this.#table
+    const first = this.#count + 1
+    const nextKey = `(id, tenant) = (SELECT id, tenant FROM ${table} b ORDER BY b.n <= a.n, b.n LIMIT 1)`
+    if (this.#dice.oneIn(2)) {
+      const version = `${first} + (SELECT count(*) FROM ${table} b WHERE b.n < a.n)`
+      await this.#sql(`UPDATE ${table} a SET ${nextKey}, version = ${version}`)
+      for (const _ of numbers) await this.#tell(++this.#count, this.#columns)
+      return
+    }
+
+    const where = `WHERE n = ${this.#dice.pick(numbers)}`
+    await this.#sql(`BEGIN; UPDATE ${table} a SET ${nextKey}, version = ${first} ${where}`)
+    await this.#tell(++this.#count, this.#columns)
+    await this.#sql(`UPDATE ${table} SET id = ${first + 1}, version = ${first + 1} ${where}; COMMIT`)
+    await this.#tell(++this.#count, this.#columns)
   }
 
   async #insert(): Promise<void> {
@@ -279,18 +349,38 @@ export class PostgresHistory implements History {
     this.#source = undefined
   }
 
-  /** Sends the source's records up to that of the last write. */
+  /** Sends the source's records up to that of the last write, and to the end of the snapshots that have been asked for. */
   async #deliver(): Promise<void> {
     this.#source ??= new Reader(this.#settings, this.#offset)
     const records: RawRecord[] = []
-    for (let isLast = false; !isLast; ) {
+    for (let hasLast = false; !hasLast || this.#source.offset?.requests || this.#source.offset?.partial; ) {
       const [record] = await this.#source.take(1)
       records.push({
         key: this.#converter.fromConnect(record.keySchema ?? null, record.key ?? null),
         value: this.#converter.fromConnect(record.valueSchema ?? null, record.value)
       })
-      isLast = eventOf(record)?.after?.version === this.#count
+      hasLast ||= eventOf(record)?.after?.version === this.#count
+      this.#expectInLog(record)
     }
+
+    if (!this.#isReplaced) assert.deepEqual([...this.#writes.keys()], [], 'the topic lacks writes')
+    this.#isReplaced = false
+    this.#writes.clear()
     await this.topic.send(records)
+  }
+
+  /** A record has a write, or a row that was read from the table. */
+  #expectInLog(record: SourceRecord): void {
+    if (record.value === null) return
+    const { op, before, after } = eventOf(record)
+    if (after === null) return
+
+    const version = `number ${after.version}`
+    const isRead = op === 'r' || before?.version === after.version
+    const row = isRead ? this.#truth.find((found) => found.version === version) : this.#writes.get(version)
+    assert.ok(row !== undefined, `the record ${op} of the version ${after.version} is made up, or doubled`)
+    this.#log.push(row)
+    if (isRead) this.#told.set(row.n, { ...this.#told.get(row.n), ...row })
+    else this.#writes.delete(version)
   }
 }

@@ -25,6 +25,8 @@ export interface CatalogTable extends Relation, TableName {
   /** The key of Debezium's records: the primary key, or else the first unique index by name. */
   readonly uniqueKey: readonly string[]
   readonly hasDeferrablePrimaryKey?: boolean
+  /** The columns of its deferrable primary and unique keys. */
+  readonly deferrableKeys?: readonly (readonly string[])[]
 }
 
 export interface PublishedTable extends TableName {
@@ -71,6 +73,8 @@ export async function describeTable({ database }: Session, id: number): Promise<
              WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum) AS columns,
        false AS "isKeyPrimary",
        EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND NOT indimmediate) AS "hasDeferrablePrimaryKey",
+       ARRAY(SELECT (SELECT json_agg(attname ORDER BY attnum) FROM pg_attribute WHERE attrelid = c.oid AND attnum = ANY (conkey))
+             FROM pg_constraint WHERE conrelid = c.oid AND condeferrable AND contype IN ('p', 'u')) AS "deferrableKeys",
        ARRAY(SELECT attname FROM (SELECT indkey, indnkeyatts FROM pg_index JOIN pg_class i ON i.oid = indexrelid
                                   WHERE indrelid = c.oid AND indisunique AND indexprs IS NULL
                                   ORDER BY NOT indisprimary, i.relname LIMIT 1) chosen,

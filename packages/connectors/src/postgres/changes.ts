@@ -2,17 +2,19 @@
 // left out during the first snapshot, which contains their effect. Later all changes are delivered: an outbox has events, but no rows.
 
 import { RetriableError, type SourceRecord, sleep } from '@odradek/connect'
-import { type CatalogTable, describeTable, sqlName } from './catalog.ts'
+import { type CatalogTable, capturedTables, describeTable, sqlName } from './catalog.ts'
 import { renamedKey } from './columns/record-key.ts'
-import { parameters, quoteNames, SqlError } from './database.ts'
+import { parameters, quoteName, quoteNames, SqlError, type Text } from './database.ts'
+import { DeferredKeys, type DoubtedKey, deferrableKeys } from './deferred-keys.ts'
 import { type Change, Envelopes } from './envelopes.ts'
 import { messageRecord, TransactionRecords } from './notices.ts'
 import type { Begin, LogicalMessage, Message, Relation, RowChange, Tuple } from './pgoutput.ts'
-import { copiedMarks, endingAt, type Position, toOffset } from './position.ts'
+import { copiedMarks, endingAt, type Position, toOffset, withRequest } from './position.ts'
 import type { Origin } from './record-source.ts'
 import type { Session } from './session.ts'
 import { followSignal } from './signals.ts'
 import type { Snapshot } from './snapshot.ts'
+import { isUnderOtherName, withOwedRows } from './unlogged/table-watch.ts'
 
 const VISIBILITY_CHECKS_MAX = 100
 const VISIBILITY_CHECK_MS = 50
@@ -27,6 +29,8 @@ interface Table {
   readonly known: CatalogTable | undefined
   /** The columns of old rows; none for whole rows. */
   readonly identity: readonly string[]
+  /** The indexes of the columns of each key that two rows may share within a transaction. */
+  readonly sharedKeys: readonly (readonly number[])[]
   readonly hasSignals: boolean
 }
 
@@ -40,6 +44,10 @@ function presentName({ columns }: Relation, index: number, present: CatalogTable
   return found?.typeId === typeId && found.modifier === modifier ? found.name : undefined
 }
 
+/** The row after a change, with the unchanged large values that its old row has. */
+const newRow = ({ before, after }: RowChange): Tuple | undefined =>
+  after?.map((value, i) => (value === undefined ? (before?.[i] ?? undefined) : value))
+
 export class Changes {
   position: Position
   /** The size of the values that were read from tables; the queue of the stream does not limit them. */
@@ -48,6 +56,8 @@ export class Changes {
   readonly #snapshot: Snapshot | undefined
   readonly #copied: ReadonlySet<number>
   readonly #tables = new Map<number, Table>()
+  /** By the id of each table that has deferrable keys and changes in this transaction. */
+  readonly #deferred = new Map<number, DeferredKeys>()
   #transaction: Begin | undefined
   #visible: Begin | undefined
   #bounds: TransactionRecords | undefined
@@ -90,6 +100,7 @@ export class Changes {
         if (!message.isTransactional) return this.#onLoneMessage(message)
     }
     if (this.#transaction === undefined) throw new Error('pgoutput sent a change outside of a transaction')
+    if (message.kind === 'row') this.#watchKeys(message)
     const isDelivered = ++this.#count <= this.position.changes
     // The orders and counts of a transaction include its delivered changes.
     if (isDelivered && this.#bounds === undefined) return []
@@ -126,14 +137,63 @@ export class Changes {
     }
   }
 
-  #onCommit(lsn: bigint): SourceRecord[] {
-    const records = this.#bounds?.end(this.#origin(lsn)) ?? []
+  async #onCommit(lsn: bigint): Promise<SourceRecord[]> {
+    const records: SourceRecord[] = []
+    for (const [tableId, { doubts }] of this.#deferred) records.push(...(await this.#repeatRows(tableId, doubts, lsn)))
+    this.#deferred.clear()
+
+    records.push(...(this.#bounds?.end(this.#origin(lsn)) ?? []))
     this.#transaction = undefined
     this.#bounds = undefined
     this.#replicationOrigin = undefined
     this.#lastCommitLsn = lsn
     this.#advance(lsn)
     return endingAt(records, this.position)
+  }
+
+  #watchKeys(change: RowChange): void {
+    const sharedKeys = this.#tables.get(change.tableId)?.sharedKeys ?? []
+    if (sharedKeys.length === 0) return
+
+    const keys = this.#deferred.get(change.tableId) ?? new DeferredKeys(sharedKeys)
+    this.#deferred.set(change.tableId, keys)
+    keys.see({ ...change, after: newRow(change) })
+  }
+
+  /**
+   * Gives each row that has one of the keys an update that changes nothing. The row may be newer than this transaction, but then the
+   * stream has its later changes too. Where that is impossible, the table is copied again.
+   */
+  async #repeatRows(tableId: number, doubts: readonly DoubtedKey[] | undefined, lsn: bigint): Promise<SourceRecord[]> {
+    const table = this.#tables.get(tableId)
+    if (table?.present === undefined || doubts?.length === 0 || this.#session.settings.skipped.has('u')) return []
+
+    const { envelopes, present } = table
+    const { relation } = envelopes
+    const names = relation.columns.map((_, i) => presentName(relation, i, present))
+    if (doubts === undefined || !names.every((name) => name !== undefined)) {
+      this.position = withRequest(this.position, { tableId, truncates: false })
+      return []
+    }
+
+    await this.#awaitVisibility()
+    const published = (await capturedTables(this.#session)).find(({ id }) => id === tableId)
+    let used = 0
+    const conditions = doubts.map(({ columns }) => {
+      used += columns.length
+      return `(${columns.map((i) => quoteName(names[i])).join()}) = (${parameters(columns.length, used - columns.length)})`
+    })
+    const rows = await this.#select(
+      `SELECT ${quoteNames(names)} FROM ${sqlName(present)} WHERE (${published?.rowFilter ?? 'true'}) AND (${conditions.join(' OR ')})`,
+      doubts.flatMap(({ values }) => values)
+    )
+
+    const records: SourceRecord[] = []
+    for (const row of rows) {
+      if (await this.#isCopied(relation, row))
+        records.push(...envelopes.toRecords({ op: 'u', before: row, after: row }, this.#origin(lsn)))
+    }
+    return records
   }
 
   /** Its `lsn` is its end. The stream after a snapshot delivers the messages beyond that snapshot. */
@@ -151,6 +211,11 @@ export class Changes {
   async #onRelation(relation: Relation): Promise<void> {
     const earlier = this.#tables.get(relation.id)
     this.#tables.delete(relation.id)
+    this.#reportOtherName(relation)
+    // The keys in doubt have the columns of the earlier description.
+    const hasOtherColumns = JSON.stringify(earlier?.envelopes.relation.columns) !== JSON.stringify(relation.columns)
+    if (hasOtherColumns && this.#deferred.delete(relation.id))
+      this.position = withRequest(this.position, { tableId: relation.id, truncates: false })
     if (!this.#session.settings.isCaptured(relation)) return
     await this.#awaitDefinition(relation)
     const present = await describeTable(this.#session, relation.id)
@@ -159,7 +224,21 @@ export class Changes {
     const key = relation.key.length > 0 ? relation.key : renamedKey(relation, stored ?? earlier?.envelopes.relation)
     const envelopes = await Envelopes.create(this.#session, { ...relation, key }, known)
     const hasSignals = this.#session.settings.isSignalTable(relation)
-    this.#tables.set(relation.id, { present, known, identity: relation.key, envelopes, hasSignals })
+    const isInOldRow = (i: number): boolean =>
+      relation.key.length === 0 || relation.key.includes(relation.columns[i].name)
+    const sharedKeys = deferrableKeys(envelopes, stored, this.#session.settings.format).filter((columns) =>
+      columns.every(isInOldRow)
+    )
+    this.#tables.set(relation.id, { present, known, identity: relation.key, envelopes, sharedKeys, hasSignals })
+  }
+
+  #reportOtherName(relation: Relation): void {
+    if (!isUnderOtherName(this.#session.settings, this.position, relation)) return
+
+    this.#session.warn(
+      `a captured table has changes under its other name ${relation.schema}.${relation.name}, which its topic lacks: see unlogged.changes`
+    )
+    this.position = withOwedRows(this.position, relation.id)
   }
 
   #isWhollyCopied(relation: Relation): boolean {
@@ -185,8 +264,12 @@ export class Changes {
 
   #truncation({ envelopes: { relation } }: Table): Change[] {
     const { settings, warn } = this.#session
-    if (settings.skipped.has('t'))
-      warn(`${relation.schema}.${relation.name} was truncated; skipped.operations=none would report that in its topic`)
+    if (settings.skipped.has('t')) {
+      warn(
+        `${relation.schema}.${relation.name} was truncated, but copies keep its rows. With skipped.operations=none the source sends the truncate, and copies the table again`
+      )
+      this.position = withOwedRows(this.position, relation.id)
+    }
     return this.#isWhollyCopied(relation) || this.position.partial?.tableId === relation.id || this.#hasStrayRows
       ? [{ op: 't' }]
       : []
@@ -196,7 +279,7 @@ export class Changes {
   async #rowChanges(table: Table, change: RowChange): Promise<Change[]> {
     const { relation, keyColumns, valueColumns } = table.envelopes
     const { op, before } = change
-    const after = change.after?.map((value, i) => (value === undefined ? (before?.[i] ?? undefined) : value))
+    const after = newRow(change)
     const isCopied = after !== undefined && (await this.#isCopied(relation, after))
     const wasCopied = before === undefined ? isCopied : await this.#isCopied(relation, before)
     const isInOldRow = (i: number): boolean =>
@@ -221,7 +304,7 @@ export class Changes {
     // A key of message.key.columns need not be unique.
     const keyColumns = [...relation.columns.keys()].filter((i) => relation.key.includes(relation.columns[i].name))
     if (!row.includes(undefined) || present === undefined || keyColumns.length === 0) return row
-    const { database, settings } = this.#session
+    const { settings } = this.#session
     const presentNames = relation.columns.map((_, i) => presentName(relation, i, present))
     const exists = (i: number): boolean => presentNames[i] !== undefined
     const isWanted = (i: number): boolean => isNewKey || settings.isReselecting || !envelopes.canHoldPlaceholder(i)
@@ -238,14 +321,18 @@ export class Changes {
     const names = (places: readonly number[]): string => quoteNames(places.map((i) => String(presentNames[i])))
     const statement = `SELECT ${names(missing)} FROM ${sqlName(present)} WHERE (${names(keyColumns)}) = (${parameters(keyColumns.length)})`
     const key = keyColumns.map((i) => row[i] ?? null)
-    const [found = []] = await database.query(statement, key).catch((error) => {
+    const [found = []] = await this.#select(statement, key)
+    for (const value of found) this.reselectedBytes += value?.length ?? 0
+    return row.map((value, i) => (missing.includes(i) ? found[missing.indexOf(i)] : value))
+  }
+
+  #select(statement: string, values: readonly Text[]): Promise<Text[][]> {
+    return this.#session.database.query(statement, values).catch((error) => {
       // The next session reads the catalog again, and finds the table or the column gone.
       throw error instanceof SqlError && ['42P01', '42703'].includes(error.state)
         ? new RetriableError(error.message)
         : error
     })
-    for (const value of found) this.reselectedBytes += value?.length ?? 0
-    return row.map((value, i) => (missing.includes(i) ? found[missing.indexOf(i)] : value))
   }
 
   /** A commit reaches the stream before other connections see it; with a synchronous standby it does so long before. */

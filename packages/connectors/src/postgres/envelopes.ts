@@ -16,6 +16,7 @@ import { recordKey } from './columns/record-key.ts'
 import type { Relation, Tuple } from './pgoutput.ts'
 import { field, type Origin, SOURCE_SCHEMAS, sourceValue, TRANSACTION } from './record-source.ts'
 import type { Session, Source } from './session.ts'
+import { claimTopic } from './topics.ts'
 
 export interface Change {
   readonly op: 'r' | 'c' | 'u' | 'd' | 't'
@@ -54,9 +55,8 @@ export class Envelopes {
       const found = columnField(source, relation, column, catalog)
       if (found !== undefined) this.#fields[i] = found
     }
-    this.#topic = settings.tableTopic(relation)
+    this.#topic = claimTopic(source, relation)
     this.keyColumns = recordKey(relation, catalog.table, settings)
-    this.#reportDeferrableKey(catalog.table)
     this.valueColumns = [...columns.keys()].filter(
       (i) => i in this.#fields && settings.hasColumn(`${schema}.${name}.${columns[i].name}`)
     )
@@ -157,17 +157,6 @@ export class Envelopes {
         // A hashed or truncated placeholder would overwrite the value downstream.
         return [name, mask === undefined || row[i] === undefined ? value : mask.apply(value)]
       })
-    )
-  }
-
-  #reportDeferrableKey(table: CatalogTable | undefined): void {
-    if (!table?.hasDeferrablePrimaryKey) return
-
-    const hasOtherKey = this.keyColumns.some((i) => !table.uniqueKey.includes(this.relation.columns[i].name))
-    if (hasOtherKey) return
-    this.#source.warn(
-      `${table.schema}.${table.name} has the deferrable key ${table.uniqueKey.join(', ')}. If two rows share it within a ` +
-        'transaction, a compacted topic or a copy by upserts loses one. Name a unique column in message.key.columns'
     )
   }
 

@@ -20,10 +20,12 @@ export interface Position {
   readonly partial: PartialCopy | undefined
   /** The publication and the filters of the last complete snapshot. Undefined until the first is complete. */
   readonly scope: string | undefined
-  /** The snapshots that signals have asked for, and that are not complete. */
+  /** The snapshots that signals or changes outside of the log have asked for, and that are not complete. */
   readonly requests: readonly SnapshotRequest[]
   /** The next record in the topic of signals, as TOPIC:OFFSET. */
   readonly nextSignal?: string
+  /** The tables as the source has last seen them in the catalog (unlogged/table-versions.ts). */
+  readonly versions?: string
 }
 
 export interface SnapshotRequest {
@@ -31,6 +33,8 @@ export interface SnapshotRequest {
   readonly isIncremental: boolean
   /** A condition in SQL. */
   readonly filter: string | undefined
+  /** Whether a truncate comes before the rows. */
+  readonly truncates?: boolean
 }
 
 /** The end of the `order` of a copy that a signal has asked for. */
@@ -59,9 +63,20 @@ export const formatLsn = (lsn: bigint): string =>
 
 export const copiedMarks = ({ tables }: Position): Set<string> => new Set(tables ? tables.split(',') : [])
 
+/** Asks for all rows of a table, unless a request that has not begun does so already. */
+export function withRequest(position: Position, wanted: { tableId: number; truncates: boolean }): Position {
+  const { requests, partial } = position
+  const isEnough = ({ tableId, filter, truncates }: SnapshotRequest): boolean =>
+    tableId === wanted.tableId && filter === undefined && (truncates === true || !wanted.truncates)
+  const waiting = requests.filter(isEnough).length - (partial?.tableId === wanted.tableId ? 1 : 0)
+  if (waiting > 0) return position
+
+  return { ...position, requests: [...requests, { ...wanted, isIncremental: false, filter: undefined }] }
+}
+
 /** The entries are flat, because Java workers accept no other offsets. */
 export function toOffset(position: Position): ConnectObject {
-  const { format, system, timeline, lsn, changes, tables, partial, scope, requests, nextSignal } = position
+  const { format, system, timeline, lsn, changes, tables, partial, scope, requests, nextSignal, versions } = position
   return {
     format,
     system,
@@ -72,7 +87,8 @@ export function toOffset(position: Position): ConnectObject {
     tables: tables ?? null,
     partial: partial === undefined ? null : JSON.stringify(partial),
     ...(requests.length > 0 && { requests: JSON.stringify(requests) }),
-    ...(nextSignal !== undefined && { nextSignal })
+    ...(nextSignal !== undefined && { nextSignal }),
+    ...(versions && { versions })
   }
 }
 
@@ -81,7 +97,7 @@ export const isDebeziumOffset = ({ system, lsn }: ConnectObject): boolean =>
   system === undefined && (typeof lsn === 'number' || typeof lsn === 'bigint')
 
 export function fromOffset(offset: ConnectObject): Position {
-  const { format, system, timeline, lsn, changes = 0, tables, partial, scope, requests, nextSignal } = offset
+  const { format, system, timeline, lsn, changes = 0, tables, partial, scope, requests, nextSignal, versions } = offset
   const isValid =
     typeof system === 'string' &&
     /^[0-9A-F]{1,8}\/[0-9A-F]{1,8}$/i.test(String(lsn)) &&
@@ -103,7 +119,8 @@ export function fromOffset(offset: ConnectObject): Position {
     tables: tables?.toString(),
     partial: typeof partial === 'string' ? JSON.parse(partial) : undefined,
     requests: typeof requests === 'string' ? JSON.parse(requests) : [],
-    ...(typeof nextSignal === 'string' && /^[\w.-]+:\d+$/.test(nextSignal) && { nextSignal })
+    ...(typeof nextSignal === 'string' && /^[\w.-]+:\d+$/.test(nextSignal) && { nextSignal }),
+    ...(typeof versions === 'string' && { versions })
   }
 }
 

@@ -11,6 +11,8 @@ export interface Source extends Access {
   readonly partition: ConnectObject
   /** The headers of each change. */
   readonly headers: readonly ConnectHeader[]
+  /** By topic: the name that it was made from. */
+  readonly topicOwners: Map<string, string>
   /** The last position that the worker has stored, or 0. */
   storedLsn(): bigint
   /** Logs each text once. */

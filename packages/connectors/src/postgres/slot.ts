@@ -6,6 +6,7 @@ import { quoteName } from './database.ts'
 import { formatLsn, fromOffset, isDebeziumOffset, type Position, parseLsn } from './position.ts'
 import { createPublication, hasPublication, publishTables } from './publication.ts'
 import { connect, type Session, type Source, withReplication } from './session.ts'
+import { withOwedRows } from './unlogged/table-watch.ts'
 
 const RELEASE_CHECKS_MAX = 30
 const RELEASE_CHECK_MS = 100
@@ -74,12 +75,14 @@ export async function findStart(session: Session, reached: Position | undefined)
     scope: undefined,
     requests: [],
     ...(known?.nextSignal !== undefined && { nextSignal: known.nextSignal }),
+    ...(known?.versions !== undefined && { versions: known.versions }),
     lsn,
     changes: 0,
     tables: settings.hasSnapshots ? '' : undefined,
     partial: undefined
   }
-  return { position, hasPast: slot !== undefined && isPublished }
+  // The gap may have had deletes.
+  return { position: withOwedRows(position), hasPast: slot !== undefined && isPublished }
 }
 
 /** Debezium advances its slot beyond its offsets, so only the slot counts. Undefined when its snapshot was interrupted. */

@@ -30,7 +30,7 @@ interface SortedTable extends CatalogTable, PublishedTable {
   readonly sortColumns: readonly string[]
   /** Differs after a change of the table or the publication that gives the copied part another meaning. */
   readonly order: string
-  /** The signal that asks for the rows again. */
+  /** What asks for the rows again. */
   readonly request: SnapshotRequest | undefined
 }
 
@@ -66,7 +66,10 @@ export class Snapshot {
     const tables: SortedTable[] = []
     for (const published of captured) {
       const { id, mark, columnNames } = published
-      const request = copied.has(mark) ? position.requests.find(({ tableId }) => tableId === id) : undefined
+      // A request with a truncate also serves as the first copy of its table.
+      const request = position.requests.find(
+        ({ tableId, truncates }) => tableId === id && (copied.has(mark) || truncates)
+      )
       const table = copied.has(mark) && request === undefined ? undefined : await describeTable(session, id)
       if (table === undefined) continue
       const stored = table.columns.filter(({ isGenerated }) => !isGenerated)
@@ -138,7 +141,7 @@ export class Snapshot {
       if (!request?.isIncremental)
         markSnapshot(this.#session, records.at(-1), table === lastTable ? 'last' : 'last_in_data_collection')
       isFirst &&= records.length === 0
-      if (request === undefined) marks.push(table.mark)
+      if (!this.#keptMarks.includes(table.mark)) marks.push(table.mark)
       const waiting = position.requests.filter((other) => other !== request)
       position = { ...position, tables: copied(), partial: undefined, requests: waiting }
     }
@@ -186,6 +189,9 @@ export class Snapshot {
     let position = start
     let origin = { lsn: this.lsn, timeUs: this.#timeUs, transactionId: null, offset: toOffset(position) }
     let last: Text[] | undefined
+    if (table.request?.truncates && start.partial === undefined)
+      yield { records: envelopes.toRecords({ op: 't' }, origin), position }
+
     let records: SourceRecord[] = []
     for (let count = Math.min(16, settings.batchSize); ; ) {
       const rows = await database.query(`FETCH ${count} FROM copied`)

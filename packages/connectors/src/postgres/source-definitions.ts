@@ -119,7 +119,15 @@ export const sourceSettings = defineSettings(
     },
     'table.poll.interval.ms': {
       ...setting.int(10000, { min: 1, max: INT_MAX }),
-      doc: 'The time between searches for new tables.'
+      doc: 'The time between searches for new tables, and for changes outside of the log.'
+    },
+    'unlogged.changes': {
+      ...setting.oneOf(['auto', 'snapshot', 'warn'], 'auto'),
+      doc: 'Whether a table is copied again when its rows change outside of the log, as by ALTER TABLE. auto does so with skipped.operations=none.'
+    },
+    'topic.escape.enabled': {
+      ...setting.boolean(false),
+      doc: 'Whether a character that no topic can have becomes its code, such as _u00e4, and not _.'
     },
     'snapshot.mode': {
       ...setting.oneOf(['initial', 'always', 'when_needed', 'no_data', 'never', 'exported'], 'initial'),

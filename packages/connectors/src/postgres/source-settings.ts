@@ -18,6 +18,7 @@ import { DEBEZIUM_DEFAULTS, DEBEZIUM_FORMAT_ONLY, SOURCE_VOCABULARY, sourceSetti
 import { GivenSettings } from './vocabulary.ts'
 
 const HEARTBEAT_MS = 10_000
+const JOINING_TRANSFORMS = /ByLogicalTableRouter|ToLogicalTopicRouter/
 
 type Reader = GivenSettings<typeof sourceSettings.defaults>
 type Table = { readonly schema: string; readonly name: string }
@@ -60,6 +61,8 @@ export function readSourceSettings(settings: Settings, begun?: Format, mayHaveRu
     snapshotsAtEachStart: snapshotMode === 'always',
     canStartAnew: snapshotMode === 'when_needed' || snapshotMode === 'always' || read.get('slot.drop.on.stop'),
     skipped: new Set(list(skipped)),
+    unloggedChanges: read.get('unlogged.changes'),
+    joinsTopics: Object.values(settings).some((value) => JOINING_TRANSFORMS.test(value ?? '')),
     skipsUnchanged: read.get('skip.messages.without.change'),
     hasTombstones: read.get('tombstones.on.delete'),
     hasTransactions: read.get('provide.transaction.metadata'),
@@ -147,10 +150,14 @@ function readNames(read: Reader, format: Format) {
     const mode = format === 'debezium' ? read.get(`${kind}.name.adjustment.mode`) : 'none'
     return (name: string) => adjustName(name, mode, kind)
   }
+  const plainTopic = ({ schema, name }: Table) => (hasSchema ? [prefix, schema, name] : [prefix, name]).join(delimiter)
+  const isEscaping = read.get('topic.escape.enabled')
+  const replaceCharacter = (character: string): string =>
+    isEscaping ? `_u${character.codePointAt(0)?.toString(16).padStart(4, '0')}` : '_'
   return {
     prefix,
-    tableTopic: ({ schema, name }: Table) =>
-      (hasSchema ? [prefix, schema, name] : [prefix, name]).join(delimiter).replace(/[^\w.-]/gu, '_'),
+    plainTopic,
+    tableTopic: (table: Table) => plainTopic(table).replace(/[^\w.-]/gu, replaceCharacter),
     transactionTopic: prefix + delimiter + read.get('topic.transaction'),
     heartbeatTopic: read.get('topic.heartbeat.name') || read.get('topic.heartbeat.prefix') + delimiter + prefix,
     schemaName: adjuster('schema'),

@@ -25,6 +25,8 @@ import { dropSlot, findStart, verifySlot } from './slot.ts'
 import { Snapshot } from './snapshot.ts'
 import { SOURCE_DEFINITIONS } from './source-definitions.ts'
 import { checkSourceSettings, readSourceSettings } from './source-settings.ts'
+import { claimTopic } from './topics.ts'
+import { watchTables } from './unlogged/table-watch.ts'
 import { reportUnmatched } from './unmatched.ts'
 
 const RETRY_MS = 250
@@ -77,6 +79,7 @@ async function* read(world: World, version: string, context: SourceContext): Asy
     context,
     version,
     partition,
+    topicOwners: new Map<string, string>(),
     warn
   }
   try {
@@ -129,6 +132,7 @@ async function* readSession(source: Source, reached: Position | undefined): Asyn
     await setIdentities(session)
     let { position, hasPast } = await findStart(session, reached)
     const captured = await capturedTables(session)
+    for (const table of captured) claimTopic(session, table)
     if (reached === undefined) await reportUnmatched(session, captured)
     if (settings.signalTable !== '' && !captured.some(settings.isSignalTable))
       session.warn(
@@ -148,8 +152,10 @@ async function* readSession(source: Source, reached: Position | undefined): Asyn
     if (hasPast || !settings.hasSnapshots) yield { records: [], position }
     signals = SignalTopic.open(session, position)
     for (; !session.signal.aborted; hasPast = true) {
-      if (hasPast) position = await withStreamedTables(session, position)
-      if ((settings.hasSnapshots && !hasPast) || (await needsSnapshot(session, position))) {
+      const tables = await capturedTables(session)
+      position = await watchTables(session, position, tables)
+      if (hasPast) position = await withStreamedTables(session, position, tables)
+      if ((settings.hasSnapshots && !hasPast) || needsSnapshot(session, position, tables)) {
         const snapshot = await Snapshot.begin(session, position)
         if (hasPast) position = yield* follow(session, position, { snapshot })
         position = yield* snapshot.copy(position)
@@ -162,12 +168,16 @@ async function* readSession(source: Source, reached: Position | undefined): Asyn
 }
 
 /** As in Debezium, a new table gets no snapshot when the stream has all its rows: a snapshot would repeat the events of an outbox. */
-async function withStreamedTables(session: Session, position: Position): Promise<Position> {
+async function withStreamedTables(
+  session: Session,
+  position: Position,
+  captured: readonly PublishedTable[]
+): Promise<Position> {
   if (position.tables === undefined || position.partial !== undefined) return position
   const scope = await captureScope(session)
-  if (!(await needsSnapshot(session, position))) return { ...position, scope }
+  if (!needsSnapshot(session, position, captured)) return { ...position, scope }
   if (session.settings.format !== 'debezium' || scope === '' || scope !== position.scope) return position
-  return { ...position, tables: (await capturedTables(session)).map(({ mark }) => mark).join() }
+  return { ...position, tables: captured.map(({ mark }) => mark).join() }
 }
 
 async function heartbeat(session: Session, position: Position): Promise<SourceRecord[]> {
@@ -182,11 +192,10 @@ async function heartbeat(session: Session, position: Position): Promise<SourceRe
 }
 
 /** A table that is no longer captured counts too: the offset forgets it at the place of the snapshot, after its last changes. */
-async function needsSnapshot(session: Session, position: Position): Promise<boolean> {
+function needsSnapshot(session: Session, position: Position, captured: readonly PublishedTable[]): boolean {
   if (position.requests.length > 0) return true
   if (position.tables === undefined) return false
   const copied = copiedMarks(position)
-  const captured = await capturedTables(session)
   reportGoneTables(session, copied, captured)
   return (
     position.partial !== undefined || captured.length !== copied.size || captured.some(({ mark }) => !copied.has(mark))
@@ -197,14 +206,8 @@ async function needsSnapshot(session: Session, position: Position): Promise<bool
 function reportGoneTables({ warn }: Session, copied: ReadonlySet<string>, captured: readonly PublishedTable[]): void {
   const copiedIds = Array.from(copied, (mark) => Number.parseInt(mark, 10))
   const goneIds = copiedIds.filter((id) => !captured.some((table) => table.id === id))
-  if (goneIds.length === 0) return
-
-  const added = captured.filter(({ id }) => !copiedIds.includes(id)).map(({ schema, name }) => `${schema}.${name}`)
-  const successor = added.length === 0 ? 'another table' : added.join(' or ')
-  warn(
-    `the table with the id ${goneIds.join(', ')} was dropped, or is no longer captured. Copies of its topic keep its rows, ` +
-      `so if ${successor} takes its place, copy that again from a new topic`
-  )
+  if (goneIds.length > 0)
+    warn(`the table with the id ${goneIds.join(', ')} was dropped, or is no longer captured. Its topic keeps its rows`)
 }
 
 /** Streams up to the place of `snapshot`, or without one until a table needs a snapshot. */
@@ -260,7 +263,9 @@ async function* follow(
       const isPollDue = nowMs - polledMs >= settings.tablePollMs || changes.position.requests.length > 0
       if (snapshot !== undefined || !isPollDue) continue
       await publishTables(session, false)
-      isDone = await needsSnapshot(session, changes.position)
+      const captured = await capturedTables(session)
+      changes.position = await watchTables(session, changes.position, captured)
+      isDone = needsSnapshot(session, changes.position, captured)
       polledMs = world.clock.monotonicMs()
     }
     yield takeBatch()

@@ -48,6 +48,7 @@ async function open(given = {}, position: Partial<Position> = {}, { isExactlyOnc
     signal: new AbortController().signal,
     context: { isExactlyOnce },
     headers: [],
+    topicOwners: new Map(),
     warn: (message: string) => warnings.push(message)
   } as unknown as Session
   const changes = new Changes(

@@ -119,7 +119,7 @@ test('a snapshot reads no row or column that the publication or a filter hides',
 test('a table that is dropped or rewritten at the start of a snapshot is copied by a later one', async (t) => {
   for (const [statement, response] of [
     [/LIMIT 0/, refusal('42P01')],
-    [/relfilenode/, [['1']]]
+    [/pg_relation_filenode/, [['1']]]
   ] as const) {
     const server = new FakePrimary(t).create('a', [1])
     server.once(statement, () => response)

@@ -13,8 +13,15 @@ export function recordKey(relation: Relation, known: CatalogTable | undefined, s
   )
   if (custom.length > 0) return [...new Set(custom)]
   const inTableOrder = indexes.filter((i) => relation.key.includes(names[i]))
-  if (settings.format === 'odradek' || known === undefined) return inTableOrder
+  if (known === undefined) return inTableOrder
+
   const unique = renamedKey(relation, { ...known, key: known.uniqueKey })
+  if (settings.format === 'odradek') {
+    // PostgreSQL takes no deferrable key as the replica identity.
+    const hasOnlyDeferrableKey = inTableOrder.length === 0 && known.hasDeferrablePrimaryKey
+    return hasOnlyDeferrableKey ? indexes.filter((i) => unique.includes(names[i])) : inTableOrder
+  }
+
   // The log names the primary key of its time, but not its order.
   const isOutdated =
     relation.isKeyPrimary &&

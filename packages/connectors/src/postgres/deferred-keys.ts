@@ -1,0 +1,72 @@
+// Finds the keys whose row a transaction has hidden from keyed consumers. Under a deferrable constraint two rows can share a key for a
+// while, as in SET id = id + 1. When one of them leaves, its delete removes the other one downstream too.
+//
+// The log does not tell whether a row has stayed. So each key that a row has left after one has arrived is read again at the commit.
+
+import type { CatalogTable } from './catalog.ts'
+import { renamedKey } from './columns/record-key.ts'
+import type { Text } from './database.ts'
+import type { Envelopes } from './envelopes.ts'
+import type { RowChange, Tuple } from './pgoutput.ts'
+import type { Format } from './position.ts'
+
+const ARRIVALS_MAX = 100_000
+const DOUBTS_MAX = 1000
+
+export interface DoubtedKey {
+  /** The indexes of its columns. */
+  readonly columns: readonly number[]
+  readonly values: readonly Text[]
+}
+
+/**
+ * The indexes of the columns of each deferrable constraint that a consumer may use as its key. In Debezium's format that is only the key
+ * of the records, so that tables with another key keep Debezium's records.
+ */
+export function deferrableKeys(envelopes: Envelopes, table: CatalogTable | undefined, format: Format): number[][] {
+  const { relation, keyColumns } = envelopes
+  const names = relation.columns.map(({ name }) => name)
+  const constraints = (table?.deferrableKeys ?? [])
+    .map((key) => renamedKey(relation, table && { ...table, key }).map((name) => names.indexOf(name)))
+    .filter((columns) => columns.length > 0)
+
+  const isKeyDeferrable = constraints.some((columns) => columns.every((i) => keyColumns.includes(i)))
+  const others = constraints.filter((columns) => format === 'odradek' && String(columns) !== String(keyColumns))
+  return isKeyDeferrable ? [[...keyColumns], ...others] : others
+}
+
+/** One for each table of a transaction. */
+export class DeferredKeys {
+  readonly #keys: readonly (readonly number[])[]
+  readonly #arrivals = new Set<string>()
+  readonly #doubts = new Map<string, DoubtedKey>()
+  #hasTooMany = false
+
+  constructor(keys: readonly (readonly number[])[]) {
+    this.#keys = keys
+  }
+
+  /** Undefined if they are too many to read one by one. */
+  get doubts(): DoubtedKey[] | undefined {
+    return this.#hasTooMany ? undefined : [...this.#doubts.values()]
+  }
+
+  /** `after` has the large values of `before` that the update did not change. */
+  see({ op, before, after }: Pick<RowChange, 'op' | 'before' | 'after'>): void {
+    if (this.#hasTooMany || (op === 'u' && before === undefined)) return
+
+    for (const columns of this.#keys) {
+      const values = (row: Tuple): Text[] => columns.map((i) => row[i] ?? null)
+      const [from, to] = [before, after].map((row) => row && JSON.stringify([columns, values(row)]))
+      const mayHaveArrival = from !== undefined && (this.#arrivals.has(from) || this.#arrivals.size >= ARRIVALS_MAX)
+      // Nulls are never equal, so they share nothing.
+      if (before !== undefined && mayHaveArrival && !values(before).includes(null))
+        this.#doubts.set(from, { columns, values: values(before) })
+
+      // The last row that is written to a key either stays or leaves later.
+      if (to !== undefined) this.#doubts.delete(to)
+      if (to !== undefined && to !== from && this.#arrivals.size < ARRIVALS_MAX) this.#arrivals.add(to)
+    }
+    this.#hasTooMany = this.#doubts.size > DOUBTS_MAX
+  }
+}

@@ -1,0 +1,20 @@
+// Refuses two tables whose different names give one topic, because their rows would overwrite each other under equal keys.
+
+import type { Relation } from './pgoutput.ts'
+import type { Source } from './session.ts'
+
+const TOPICS_MAX = 100_000
+
+/** Returns the topic of the table. */
+export function claimTopic({ settings, topicOwners }: Source, table: Pick<Relation, 'schema' | 'name'>): string {
+  const topic = settings.tableTopic(table)
+  const name = settings.plainTopic(table)
+  const owner = topicOwners.get(topic) ?? name
+  if (owner !== name)
+    throw new Error(
+      `the tables of ${owner} and ${name} would share the topic ${topic}. Set topic.escape.enabled=true, which gives other topics to all tables with such characters, or capture only one of them`
+    )
+
+  if (topicOwners.size < TOPICS_MAX) topicOwners.set(topic, name)
+  return topic
+}

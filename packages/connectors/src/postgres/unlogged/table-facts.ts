@@ -1,0 +1,70 @@
+// Reads the traces that statements leave in PostgreSQL's catalog when they change rows without logging them.
+
+import type { PublishedTable } from '../catalog.ts'
+import type { Session } from '../session.ts'
+
+export interface ColumnFacts {
+  readonly number: number
+  readonly name: string
+  /** The transaction that has last altered the column. */
+  readonly alteredBy: string
+  readonly isUnique: boolean
+  /** Whether ADD COLUMN has given the existing rows a default. */
+  readonly hasFilledRows: boolean
+  /** The labels of its enum, with their ids. */
+  readonly labels: readonly (readonly [id: number, label: string])[]
+}
+
+export interface PartitionFacts {
+  readonly id: number
+  /** Equal to `id` until the partition is truncated or rewritten. */
+  readonly file: number
+  /** Whether it became a partition after the transaction that created it, and so may have brought rows. */
+  readonly isAttached: boolean
+}
+
+export interface TableFacts extends PublishedTable {
+  /** Changes with TRUNCATE, VACUUM FULL and each ALTER TABLE that rewrites the rows. */
+  readonly file: number
+  readonly hasDroppedColumns: boolean
+  /** Only the columns whose values records have. */
+  readonly columns: readonly ColumnFacts[]
+  /** Only the partitions whose changes the log gives to this table. */
+  readonly partitions: readonly PartitionFacts[]
+}
+
+const FACTS = `
+  SELECT c.oid::int8 AS id, c.relfilenode::int8 AS file,
+    EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attisdropped) AS "hasDroppedColumns",
+    ARRAY(SELECT json_build_object('number', attnum, 'name', attname, 'alteredBy', a.xmin::text, 'hasFilledRows', atthasmissing,
+            'isUnique', EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisunique AND attnum = ANY (indkey)),
+            'labels', ARRAY(SELECT json_build_array(e.oid::int8, enumlabel) FROM pg_enum e
+                            WHERE enumtypid IN (t.oid, t.typelem, t.typbasetype) ORDER BY e.oid))
+          FROM pg_attribute a JOIN pg_type t ON t.oid = atttypid
+          WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped AND attgenerated = '' ORDER BY attnum) AS columns,
+    ARRAY(WITH RECURSIVE tree AS (
+            SELECT inhrelid, xmin::text AS attacher FROM pg_inherits
+              WHERE inhparent = c.oid AND c.relkind = 'p' AND (SELECT pubviaroot FROM pg_publication WHERE pubname = $2)
+            UNION ALL SELECT i.inhrelid, i.xmin::text FROM pg_inherits i JOIN tree ON inhparent = tree.inhrelid)
+          SELECT json_build_object('id', p.oid::int8, 'file', coalesce(nullif(p.relfilenode, 0), p.oid)::int8,
+            'isAttached', attacher <> t.xmin::text)
+          FROM tree JOIN pg_class p ON p.oid = inhrelid JOIN pg_type t ON t.oid = p.reltype ORDER BY p.oid) AS partitions
+  FROM pg_class c WHERE c.oid = ANY ($1::oid[])`
+
+/** A table that was dropped meanwhile is left out. */
+export async function readFacts(session: Session, tables: readonly PublishedTable[]): Promise<TableFacts[]> {
+  const { database, settings } = session
+  const ids = `{${tables.map(({ id }) => id).join()}}`
+  const found = await database.objects<TableFacts>(FACTS, [ids, settings.publication])
+  const byId = new Map(found.map((facts) => [facts.id, facts]))
+
+  return tables.flatMap((table) => {
+    const facts = byId.get(table.id)
+    if (facts === undefined) return []
+
+    const isPublished = (name: string): boolean => table.columnNames?.includes(name) ?? true
+    const isInRecords = ({ name, isUnique }: ColumnFacts): boolean =>
+      isPublished(name) && (isUnique || settings.hasColumn(`${table.schema}.${table.name}.${name}`))
+    return [{ ...table, ...facts, columns: facts.columns.filter(isInRecords) }]
+  })
+}

@@ -1,0 +1,118 @@
+// What the offset remembers of each table, so that a later look at the catalog shows whether rows have changed outside of the log.
+// It is in each offset, so it has only numbers and short hashes:
+//
+//   NAME:ID:ROWS:FILE:COLUMNS:KEY:NAMES:LAST_COLUMN:NEWEST_ID:OWED,…
+
+import { hash } from 'node:crypto'
+import type { ColumnFacts, TableFacts } from './table-facts.ts'
+
+/** How a topic differs from its table: not at all, in the values of rows, or also by rows that the table no longer has. */
+export const Drift = { NONE: 0, VALUES: 1, ROWS: 2 } as const
+export type Drift = (typeof Drift)[keyof typeof Drift]
+
+export interface TableVersion {
+  readonly id: number
+  /** The table's entry in the publication, and its partitions with their files. */
+  readonly rows: string
+  readonly file: number
+  /** The transactions that have last altered the columns, and those of the columns that identify a row. */
+  readonly columns: string
+  readonly key: string
+  /** The names of the columns and the labels of their enums. */
+  readonly names: string
+  /** Later columns, partitions and labels have higher numbers and ids. */
+  readonly lastColumn: number
+  readonly newestId: number
+  /** What no snapshot has made up for yet. */
+  readonly owed: Drift
+}
+
+/** By the digest of the table's name and topic. */
+export type TableVersions = Map<string, TableVersion>
+
+export const digest = (...parts: unknown[]): string => hash('sha256', JSON.stringify(parts), 'base64url').slice(0, 5)
+
+export function parseVersions(text: string | undefined): TableVersions {
+  const versions: TableVersions = new Map()
+  for (const entry of text ? text.split(',') : []) {
+    const [name, id, rows, file, columns, key, names, lastColumn, newestId, owed] = entry.split(':')
+    const numbers = { id: Number(id), file: Number(file), lastColumn: Number(lastColumn), newestId: Number(newestId) }
+    versions.set(name, { ...numbers, rows, columns, key, names, owed: Number(owed) as Drift })
+  }
+  return versions
+}
+
+export function formatVersions(versions: TableVersions): string {
+  return Array.from(versions, ([name, { id, rows, file, columns, key, names, lastColumn, newestId, owed }]) =>
+    [name, id, rows, file, columns, key, names, lastColumn, newestId, owed].join(':')
+  ).join()
+}
+
+/** Without a unique index, or with a key of message.key.columns, any column may identify a row. */
+function keyColumns({ columns }: TableFacts, hasCustomKey: boolean): readonly ColumnFacts[] {
+  const unique = columns.filter(({ isUnique }) => isUnique)
+  return unique.length === 0 || hasCustomKey ? columns : unique
+}
+
+/** With `earlier` the hashes leave out the columns, partitions and labels that were added since. */
+export function toVersion(table: TableFacts, hasCustomKey: boolean, earlier?: TableVersion): TableVersion {
+  const ids = [
+    ...table.partitions.map(({ id }) => id),
+    ...table.columns.flatMap(({ labels }) => labels.map(([id]) => id))
+  ]
+  const newestId = earlier?.newestId ?? ids.reduce((a, b) => Math.max(a, b), 0)
+  const lastColumn = earlier?.lastColumn ?? table.columns.at(-1)?.number ?? 0
+
+  const partitions = table.partitions.filter(({ id }) => id <= newestId).map(({ id, file }) => [id, file])
+  const names = table.columns
+    .filter(({ number }) => number <= lastColumn)
+    .map(({ number, name, labels }) => [number, name, labels.filter(([id]) => id <= newestId)])
+  const alterations = (columns: readonly ColumnFacts[]) => columns.map(({ number, alteredBy }) => [number, alteredBy])
+  return {
+    id: table.id,
+    rows: digest(table.mark, partitions),
+    file: table.file,
+    columns: digest(alterations(table.columns)),
+    key: digest(alterations(keyColumns(table, hasCustomKey))),
+    names: digest(names),
+    lastColumn,
+    newestId,
+    owed: Drift.NONE
+  }
+}
+
+/** What has happened to the table since `earlier`. In doubt rows have changed: a snapshot too many only costs time. */
+export function findDrift(
+  table: TableFacts,
+  hasCustomKey: boolean,
+  earlier: TableVersion
+): { drift: Drift; cause: string } | undefined {
+  const present = toVersion(table, hasCustomKey, earlier)
+  const newPartitions = table.partitions.filter(({ id }) => id > earlier.newestId)
+  if (present.id !== earlier.id) return { drift: Drift.ROWS, cause: 'was replaced by another table' }
+  if (present.rows !== earlier.rows || newPartitions.some(({ id, file }) => file !== id)) {
+    const cause = table.isPartitioned
+      ? 'has a partition that was truncated, rewritten or removed, or was out of the publication'
+      : 'was out of the publication'
+    return { drift: Drift.ROWS, cause }
+  }
+
+  // A new column may have the name of a dropped one, whose values the copies still have.
+  const isFilled = ({ number, hasFilledRows }: ColumnFacts): boolean =>
+    number > earlier.lastColumn && (hasFilledRows || table.hasDroppedColumns)
+  let cause: string
+  if (present.file !== earlier.file && present.columns !== earlier.columns) cause = 'was rewritten by ALTER TABLE'
+  else if (present.names !== earlier.names) cause = 'has a dropped or renamed column, or a renamed label of an enum'
+  else if (table.columns.some(isFilled)) cause = 'has a new column'
+  else if (newPartitions.some(({ isAttached }) => isAttached)) cause = 'has an attached partition'
+  else return undefined
+
+  const hasRenamedLabel =
+    present.names !== earlier.names &&
+    present.columns === earlier.columns &&
+    keyColumns(table, hasCustomKey).some(({ labels }) => labels.length > 0)
+  const mayHaveOtherKeys = present.key !== earlier.key || hasRenamedLabel
+  return mayHaveOtherKeys
+    ? { drift: Drift.ROWS, cause: `${cause}, which may have changed its keys` }
+    : { drift: Drift.VALUES, cause }
+}

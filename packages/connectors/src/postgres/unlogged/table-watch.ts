@@ -1,0 +1,114 @@
+// Keeps topics true when rows change outside of the log: by ALTER TABLE, with a partition, or because another table takes a name. Such a
+// table is copied again, after a truncate if its topic may have rows that are gone. Where the settings forbid that, the offset
+// remembers what is owed, and the table is copied when they allow it.
+
+import type { PublishedTable } from '../catalog.ts'
+import type { Relation } from '../pgoutput.ts'
+import { type Position, withRequest } from '../position.ts'
+import type { Session } from '../session.ts'
+import type { SourceSettings } from '../source-settings.ts'
+import { readFacts, type TableFacts } from './table-facts.ts'
+import { Drift, digest, findDrift, formatVersions, parseVersions, toVersion } from './table-versions.ts'
+
+/** An offset must fit into a record. */
+const VERSIONS_MAX = 2000
+
+type Name = Pick<Relation, 'schema' | 'name'>
+
+const versionName = (settings: SourceSettings, table: Name): string =>
+  digest(table.schema, table.name, settings.tableTopic(table))
+
+/** Compares the catalog with the position. Returns the same position if nothing has changed. */
+export async function watchTables(
+  session: Session,
+  start: Position,
+  captured: readonly PublishedTable[]
+): Promise<Position> {
+  const { settings, warn } = session
+  if (captured.length > VERSIONS_MAX)
+    warn(`only ${VERSIONS_MAX} of the ${captured.length} tables are watched for changes outside of the log`)
+  const tables = await readFacts(session, captured.slice(0, VERSIONS_MAX))
+  const earlier = parseVersions(start.versions)
+  const earlierIds = new Set(earlier.values().map(({ id }) => id))
+  const topics = Map.groupBy(captured, settings.tableTopic)
+
+  // The topic of a table that is gone keeps its rows, until a table has its name again.
+  const names = new Set(tables.map((table) => versionName(settings, table)))
+  const gone = [...earlier].filter(([name]) => !names.has(name))
+  const kept = gone.slice(Math.max(0, gone.length + tables.length - VERSIONS_MAX))
+  const versions = new Map(kept.map(([name, version]) => [name, { ...version, owed: Drift.ROWS as Drift }]))
+
+  let position = start
+  for (const table of tables) {
+    const name = versionName(settings, table)
+    const version = earlier.get(name)
+    const hasCustomKey = hasCustomKeyIn(settings, table)
+    const isMoved = version === undefined && earlierIds.has(table.id)
+    const found = isMoved
+      ? { drift: Drift.ROWS, cause: 'has another name or topic' }
+      : version && findDrift(table, hasCustomKey, version)
+    const drift = Math.max(found?.drift ?? Drift.NONE, version?.owed ?? Drift.NONE) as Drift
+
+    const isTopicShared = settings.joinsTopics || topics.get(settings.tableTopic(table))?.length !== 1
+    const obstacle = drift === Drift.NONE ? undefined : findObstacle(settings, table, drift, isTopicShared)
+    const event = `the table ${table.schema}.${table.name} ${found?.cause ?? 'has changes that its topic lacks'}`
+    if (obstacle !== undefined && found !== undefined) {
+      const effect = found.drift === Drift.ROWS ? 'keep rows that are gone' : 'keep old values or lack rows'
+      session.context.log(`${event}. The log has no records for that, so copies may ${effect}. ${obstacle}`, 'WARN')
+    } else if (obstacle === undefined && drift !== Drift.NONE) {
+      session.context.log(`${event}, so it is copied again`)
+      position = withRequest(position, { tableId: table.id, truncates: drift === Drift.ROWS })
+    }
+    versions.set(name, { ...toVersion(table, hasCustomKey), owed: obstacle === undefined ? Drift.NONE : drift })
+  }
+
+  const text = formatVersions(versions)
+  return text === (position.versions ?? '') ? position : { ...position, versions: text }
+}
+
+/** Notes that the topic of a table lacks deletes, for the next look at the catalog. Without an id that holds for all tables. */
+export function withOwedRows(position: Position, tableId?: number): Position {
+  if (position.versions === undefined) return position
+
+  const versions = parseVersions(position.versions)
+  for (const [name, version] of versions) {
+    if (version.id === (tableId ?? version.id)) versions.set(name, { ...version, owed: Drift.ROWS })
+  }
+  return { ...position, versions: formatVersions(versions) }
+}
+
+/** Whether the log has changes of a watched table under another name, which it may have lost again before the next look at the catalog. */
+export function isUnderOtherName(settings: SourceSettings, position: Position, relation: Relation): boolean {
+  const { versions = '', requests, partial } = position
+  if (!versions.includes(`:${relation.id}:`)) return false
+
+  const isCopyWaiting =
+    partial?.tableId !== relation.id && requests.some(({ tableId, truncates }) => tableId === relation.id && truncates)
+  const known = parseVersions(versions)
+  const current = known.get(versionName(settings, relation))
+  const isCurrent = current?.id === relation.id && current.owed !== Drift.ROWS
+  const hasCurrentName = known.values().some(({ id, owed }) => id === relation.id && owed !== Drift.ROWS)
+  return hasCurrentName && !isCurrent && !isCopyWaiting
+}
+
+const hasCustomKeyIn = ({ customKeys }: SourceSettings, { schema, name, columns }: TableFacts): boolean =>
+  customKeys.some(({ matches }) => columns.some((column) => matches(`${schema}.${name}.${column.name}`)))
+
+/** Why the table is not copied again, as the way to have it copied. */
+function findObstacle(settings: SourceSettings, table: Name, drift: Drift, isTopicShared: boolean): string | undefined {
+  if (drift === Drift.ROWS && isTopicShared)
+    return 'A truncate would empty the copy of all tables that share its topic, so write a new snapshot to a new topic'
+
+  const hasTruncates = !settings.skipped.has('t')
+  const isCopiedByDefault =
+    hasTruncates &&
+    settings.hasSnapshots &&
+    settings.isSnapshotted(table) &&
+    (settings.format === 'odradek' || drift === Drift.ROWS)
+  const isCopied = settings.unloggedChanges === 'auto' ? isCopiedByDefault : settings.unloggedChanges === 'snapshot'
+  const lacksTruncates = drift === Drift.ROWS && !hasTruncates
+  if (isCopied && !lacksTruncates) return undefined
+
+  const needed = lacksTruncates ? 'unlogged.changes=snapshot and skipped.operations=none' : 'unlogged.changes=snapshot'
+  return `To copy the table again, restart the source with ${needed}`
+}

@@ -1,0 +1,105 @@
+// Changes of rows that PostgreSQL does not log. The life of a table (test/iceberg/life) has those of plain tables.
+import assert from 'node:assert/strict'
+import { Reader, summary } from './reader.ts'
+import { postgresTest, type TestDatabase } from './server.ts'
+
+const COPIES = { 'skipped.operations': 'none', 'tombstones.on.delete': 'false' }
+
+/** Each call runs a statement while the source is stopped, and returns the records and warnings that follow it. */
+async function follow(database: TestDatabase, settings: Record<string, string>) {
+  await database.sql('CREATE TABLE zz (id serial PRIMARY KEY)')
+  let offset: Reader['offset']
+  return async (statement: string, changed: Record<string, string> = {}) => {
+    await database.sql(statement)
+    await using reader = new Reader({ ...database.source, ...settings, ...changed }, offset)
+    const records: string[] = []
+    const take = async (): Promise<string | undefined> => {
+      const record = await reader.next()
+      if (record.topic !== undefined && !record.topic.endsWith('zz')) records.push(summary(record))
+      return record.topic
+    }
+
+    // A row of the table zz shows that the stream has passed the statement.
+    await database.sql('INSERT INTO zz DEFAULT VALUES')
+    while (!(await take())?.endsWith('zz'));
+    while (reader.offset?.requests !== undefined) await take()
+    offset = reader.offset
+    return { records, warnings: reader.warnings.filter((text) => !text.includes('schema.exclude.list')).join() }
+  }
+}
+
+postgresTest('a table is copied again when partitions take rows away or bring some', async (database) => {
+  const after = await follow(database, COPIES)
+  const partition = (id: number) => `CREATE TABLE p${id} PARTITION OF t FOR VALUES IN (${id})`
+  await after(`CREATE TABLE t (id int PRIMARY KEY) PARTITION BY LIST (id);
+    ${[1, 2, 3].map(partition).join(';')}; INSERT INTO t VALUES (1), (2), (3)`)
+
+  assert.deepEqual(await after(`${partition(4)}; ANALYZE t`), { records: [], warnings: '' })
+  assert.deepEqual((await after('TRUNCATE p1')).records, ['t - - -', 'r 2 - 2', 'r 3 - 3'])
+  assert.deepEqual((await after('DROP TABLE p2')).records, ['t - - -', 'r 3 - 3'])
+  await database.sql('CREATE TABLE p5 (LIKE t); INSERT INTO p5 VALUES (5)')
+  assert.deepEqual((await after('ALTER TABLE t ATTACH PARTITION p5 FOR VALUES IN (5)')).records, ['r 3 - 3', 'r 5 - 5'])
+})
+
+postgresTest('only a statement that changes rows has a table copied again', async (database) => {
+  const after = await follow(database, COPIES)
+  await after(`CREATE TYPE state AS ENUM ('payed');
+    CREATE TABLE t (id int PRIMARY KEY, state state, note varchar(5)); INSERT INTO t VALUES (1, 'payed', 'a')`)
+
+  for (const harmless of [
+    'VACUUM FULL t',
+    "ALTER TYPE state ADD VALUE 'open'",
+    'ALTER TABLE t ALTER note TYPE text, ALTER note SET NOT NULL, ADD UNIQUE (note), ADD more int'
+  ])
+    assert.deepEqual(await after(harmless), { records: [], warnings: '' }, harmless)
+  assert.deepEqual((await after("ALTER TYPE state RENAME VALUE 'payed' TO 'paid'")).records, ['r 1 - 1|paid|a|'])
+  assert.deepEqual((await after('ALTER TABLE t ALTER id TYPE int USING id + 1')).records, [
+    't - - -',
+    'r 2 - 2|paid|a|'
+  ])
+})
+
+postgresTest('a source that skips truncates warns, and makes up for them when it may', async (database) => {
+  const after = await follow(database, {})
+  const create = 'CREATE TABLE t (id int PRIMARY KEY)'
+  await after(`${create}; INSERT INTO t VALUES (1)`)
+
+  assert.match((await after('TRUNCATE t; INSERT INTO t VALUES (2)')).warnings, /t was truncated.*operations=none/)
+  assert.deepEqual(await after('SELECT'), { records: [], warnings: '' })
+  assert.deepEqual((await after('SELECT', COPIES)).records, ['t - - -', 'r 2 - 2'])
+
+  assert.match((await after('DROP TABLE t')).warnings, /was dropped/)
+  assert.match((await after(`${create}; INSERT INTO t VALUES (3)`)).warnings, /t was replaced.*operations=none/)
+  assert.deepEqual((await after('SELECT', COPIES)).records, ['t - - -', 'r 3 - 3'])
+})
+
+postgresTest('tables whose names give one topic are refused, and get no common truncate', async (database) => {
+  const after = await follow(database, COPIES)
+  await after('CREATE TABLE "ü" (id int PRIMARY KEY); INSERT INTO "ü" VALUES (1)')
+
+  const second = 'CREATE TABLE "ö" (id int PRIMARY KEY); INSERT INTO "ö" VALUES (2)'
+  await assert.rejects(after(second), /would share the topic shop.public._\. Set topic.escape.enabled=true/)
+  const escaped = { 'topic.escape.enabled': 'true' }
+  assert.deepEqual((await after('SELECT', escaped)).records, ['r 2 - 2', 't - - -', 'r 1 - 1'])
+
+  const joined = { ...escaped, 'transforms.join.type': 'io.debezium.transforms.ByLogicalTableRouter' }
+  const { records, warnings } = await after('ALTER TABLE "ü" ALTER id TYPE bigint', joined)
+  assert.deepEqual(records, [])
+  assert.match(warnings, /A truncate would empty the copy of all tables/)
+})
+
+postgresTest(
+  'rows that shared a deferrable key are sent again, or with their table if they are many',
+  async (database) => {
+    const after = await follow(database, COPIES)
+    await after(`CREATE TABLE t (id int PRIMARY KEY DEFERRABLE); ALTER TABLE t REPLICA IDENTITY FULL;
+    INSERT INTO t VALUES (1), (2)`)
+
+    const shifted = ['d 1 1 -', 'c 2 - 2', 'd 2 2 -', 'c 3 - 3', 'u 2 2 2']
+    assert.deepEqual((await after('UPDATE t SET id = id + 1')).records, shifted)
+
+    const many = await after('INSERT INTO t SELECT generate_series(4, 1100); UPDATE t SET id = id + 1')
+    const rest = await after('SELECT')
+    assert.equal([...many.records, ...rest.records].filter((record) => record.startsWith('r')).length, 1099)
+  }
+)
