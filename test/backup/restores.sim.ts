@@ -312,6 +312,33 @@ scenario('a new retention does not make a half restored topic pass for a whole o
   assert.equal(await site.contents('copy'), '0:a')
 })
 
+scenario('a restore names a topic that has another id than its last copy', {}, async (site) => {
+  for (const name of ['orders', 'payments']) await site.create(name)
+  await site.backUp()
+  await site.admin.deleteTopics(['payments'])
+  await site.restore({ topics: ['payments'] })
+  await site.backUp({ topics: ['orders'] })
+
+  await site.replaceCluster()
+  await site.assertRefused({}, /payments was restored or created again after backup 1/)
+  await site.restore({ skippedTopics: ['payments'] })
+  await site.restore({ topics: ['payments'] })
+  assert.deepEqual(await site.listTopics(), ['orders', 'payments'])
+})
+
+scenario('a cluster without an authorizer gets no records whose ACLs it would drop', {}, async (site) => {
+  await site.create('orders')
+  await site.admin.createAcls([
+    { resourceType: 'TOPIC', resourceName: 'orders', principal: 'User:ann', operation: 'READ' }
+  ])
+  await site.backUp()
+
+  await site.replaceCluster({ settings: { 'authorizer.class.name': '' } })
+  await site.assertRefused({}, /no authorizer for the ACLs/)
+  await site.restore({ isPartial: true })
+  assert.deepEqual(await site.listTopics(), ['orders'])
+})
+
 scenario('only the same command continues a restore, also after further backups', {}, async (site) => {
   await site.create('orders')
   await site.write('a')

@@ -17,5 +17,5 @@ test('a scenario follows the remedy of every finding', () => {
   const finding = /(?:(?<!function )createFinding\(\s*|\bcheck: (?='))'?([^',]+)/g
   const findings = findNames('packages/{operations,odradek,console}/src/**/*.ts', finding)
   assert.ok(findings.length > 30)
-  assert.deepEqual(findNames('test/operations/*remedies.sim.ts', /await follow\(\s*\w+,\s*'([\w-]+)'/g), findings)
+  assert.deepEqual(findNames('test/operations/**/*remedies.sim.ts', /await follow\(\s*\w+,\s*'([\w-]+)'/g), findings)
 })

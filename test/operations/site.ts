@@ -61,6 +61,7 @@ export class Site {
       catalog: new Catalog({ metadata, world }),
       lags: new LagWatch(),
       task: new TaskSlot(),
+      openAdmin: (address) => kafka.admin({ 'bootstrap.servers': address }),
       openQueue: (name) => kafka.queue(name),
       openConsumer: (settings) => kafka.consumer({ ...settings })
     }

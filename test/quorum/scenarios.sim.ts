@@ -1,6 +1,8 @@
 // Single situations around a lost quorum: its diagnosis, refusals, crashes, and a second loss.
 
 import assert from 'node:assert/strict'
+import { type BackupOptions, backUp, openArchive } from '@odradek/backup'
+import { Admin, Cluster } from '@odradek/client/admin'
 import { recoverQuorum } from '@odradek/metadata/recovery'
 import { examineCluster } from '@odradek/operations/checkup'
 import { planJoin, planReplicationFactor } from '@odradek/operations/tasks'
@@ -290,6 +292,35 @@ scenario('a recovered node that another recovery has ended can be recovered abov
 
   await recoverAlone(site, 2)
   assert.match(await site.startInVain(3), /recovered without/)
+})
+
+async function backUpFrom(site: Disaster, id: number, options?: BackupOptions) {
+  const cluster = new Cluster({ world: site.world, brokers: [`broker${id}:9092`] })
+  await using admin = new Admin(cluster)
+  const archive = openArchive(site.world, '/backups', new AbortController().signal)
+  return await backUp({ cluster, admin, archive, reporter: { warn: () => {}, progress: () => {} } }, options)
+}
+
+scenario('old voters that run as a second cluster do not get into the backups', async (site) => {
+  await recoverAlone(site, 3)
+  await backUpFrom(site, 3)
+  site.cluster.sim.network.partition(['broker1', 'broker2'], ['broker3'])
+  await site.start(...lost)
+
+  await assert.rejects(backUpFrom(site, 1), /Backup 1 is from after a recovery of the quorum/)
+})
+
+scenario('no pruning takes the last backup of a topic that a recovery has lost', async (site) => {
+  await site.server(3).server?.shutdown()
+  await using kafka = site.connect(1)
+  await kafka.admin().createTopics([{ name: 'late', replicasAssignments: { 0: lost } }])
+  for (let count = 0; count < 2; count++) await backUpFrom(site, 1)
+  await recoverAlone(site, 3)
+
+  const keep = { count: 1 }
+  assert.deepEqual((await backUpFrom(site, 3, { keep, isDryRun: true })).pruned, [1])
+  assert.deepEqual((await backUpFrom(site, 3, { keep })).pruned, [1])
+  assert.deepEqual((await backUpFrom(site, 3, { keep })).pruned, [3])
 })
 
 async function fillStore(site: Disaster): Promise<void> {

@@ -275,8 +275,10 @@ export class MetadataNode {
   }
 
   /** What this node knows of the quorum without asking its leader. */
-  get quorumContact(): { readonly leaderlessMs: number; readonly voters: readonly number[] } {
-    return { leaderlessMs: Math.round(this.#quorum.leaderlessMs), voters: this.membership.voters.map(({ id }) => id) }
+  get quorumContact(): Readonly<{ leaderlessMs: number; voters: readonly number[]; generation: number }> {
+    const voters = this.membership.voters.map(({ id }) => id)
+    const generation = generationAt(this.#log.logEndOffset)
+    return { leaderlessMs: Math.round(this.#quorum.leaderlessMs), voters, generation }
   }
 
   get quorumMetrics(): Pick<

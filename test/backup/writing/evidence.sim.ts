@@ -459,3 +459,83 @@ scenario(
   },
   ONE_NODE
 )
+
+scenario('a restore as of a time names the records that may have been deleted by then', async (site) => {
+  await create(site)
+  await write(site, 'a=1 b=2')
+  await site.backUp()
+  await site.admin.deleteRecords([{ ...ORDERS, beforeOffset: 1 }])
+  await site.sleep(1000)
+  const asOfMs = site.now
+  await site.sleep(1000)
+  await site.backUp()
+
+  assert.equal(await restored(site, { asOfMs }), 'a=1 b=2')
+  assert.match(site.warnings.join(), /orders gets records that were deleted .*: below offset 1 of partition 0/)
+})
+
+for (const isFull of [false, true]) {
+  scenario(`the last backup of lost records stays until it is given up (full: ${isFull})`, async (site) => {
+    const keep = { count: 1 }
+    await create(site)
+    await write(site, 'a=1')
+    const goBack = await copyFiles(site)
+    await write(site, 'b=2')
+    await site.backUp()
+    await goBack()
+    await write(site, 'c=3 d=4')
+
+    assert.deepEqual((await site.backUp({ keep, isFull })).pruned, [])
+    assert.deepEqual((await site.backUp({ keep, isFull })).pruned, [2])
+    assert.equal(await restored(site, { backup: 1 }), 'a=1 b=2')
+
+    const [done] = /backups\/\S+\.done/.exec(site.warnings.join(' ')) ?? assert.fail('a warning names the object')
+    await site.run(({ archive }) => archive.objects.delete(done))
+    await site.backUp({ keep })
+    const names = await site.run(({ archive }) => archive.objects.list('backups'))
+    assert.deepEqual(
+      names.map((name) => name.replace(/-\w+/, '')),
+      ['00000004.done', '00000004.json']
+    )
+  })
+}
+
+scenario(
+  'the last backup of a topic stays when the cluster returns to files without it',
+  async (site) => {
+    const goBack = await copyFiles(site)
+    await create(site)
+    await write(site, 'a=1')
+    await site.backUp()
+    await goBack()
+
+    assert.deepEqual((await site.backUp({ keep: { count: 1 } })).pruned, [])
+    assert.equal(await restored(site), 'a=1')
+  },
+  ONE_NODE
+)
+
+scenario('a topic whose first records are compacted away is not taken for its deleted namesake', async (site) => {
+  const pause = async (): Promise<number> => {
+    await site.sleep(1000)
+    return site.now - 500
+  }
+  await create(site, COMPACTED)
+  await write(site, 'old=1')
+  await site.backUp()
+  await site.delete('orders')
+  await pause()
+  await create(site, COMPACTED)
+  await write(site, 'ann=1')
+  const uncertainMs = await pause()
+  await write(site, 'ann=2')
+  const asOfMs = await pause()
+  await compactUntil(site, 'ann=2')
+  await site.backUp()
+
+  assert.equal(await restored(site, { asOfMs, isPartial: true }), 'ann=2')
+  await assert.rejects(
+    restored(site, { asOfMs: uncertainMs }),
+    /orders was deleted and created again, and nothing shows when/
+  )
+})

@@ -71,8 +71,10 @@ scenario('the manifest names the topics that it leaves out, and has no throttles
   await assert.rejects(site.backUp({ topics: ['ordres'] }), /There is no topic ordres/)
   await assert.rejects(site.backUp({ topics: ['logs'], excluded: ['l*'] }), /both --topic and --exclude/)
 
-  assert.deepEqual(names(await site.backUp({ excluded: ['log.*', 'typo'] })), ['logs', 'orders'])
-  assert.match(site.warnings.join(), /half is left out.*--exclude typo matches no topic/)
+  const backup = await site.backUp({ excluded: ['log.*', 'typo'] })
+  assert.deepEqual(names(backup), ['logs', 'orders'])
+  assert.match(backup.problems.join(), /^half is not backed up, because its restore has not finished/)
+  assert.match(site.warnings.join(), /--exclude typo matches no topic/)
   const { leftOut, topics } = await newestManifest(site)
   assert.deepEqual(
     leftOut?.topics.map(({ name, reason }) => `${name} ${reason}`),

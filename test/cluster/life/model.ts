@@ -43,6 +43,8 @@ export interface Backup extends Moment {
   readonly excluded: readonly string[]
   /** A file that it may need was damaged after it had finished. */
   mayBeDamaged: boolean
+  /** It has the last copy of records that the cluster has lost. */
+  hasLostRecords?: boolean
 }
 
 export const GROUP = 'billing'

@@ -28,6 +28,8 @@ type Series = Pick<SavedLog, 'topicId' | 'partition' | 'series'>
 export interface ListedBackup {
   readonly number: number
   readonly sha256: string
+  /** It has what the cluster has lost, and is not pruned. */
+  readonly isHeld?: boolean
 }
 
 const digits = (value: number, count: number): string => String(value).padStart(count, '0')
@@ -87,9 +89,12 @@ export class Archive {
   /** The finished backups, oldest first, and the number of a later one that has only begun. */
   async list(): Promise<{ finished: ListedBackup[]; unfinished: number | undefined }> {
     const names = await this.objects.list('backups')
+    const holds = new Set(names.filter((name) => name.endsWith('.hold')))
     const finished = names.flatMap((name) => {
       const [, number, sha256] = /^(\d{8})-([0-9a-f]{64})\.done$/.exec(name) ?? []
-      return number === undefined ? [] : [{ number: Number(number), sha256 }]
+      return number === undefined
+        ? []
+        : [{ number: Number(number), sha256, isHeld: holds.has(`${number}-${sha256}.hold`) }]
     })
     const newest = Number(names.findLast((name) => /^\d{8}[-.]/.test(name))?.slice(0, 8))
     return { finished, unfinished: newest > (finished.at(-1)?.number ?? 0) ? newest : undefined }
@@ -119,6 +124,10 @@ export class Archive {
 
   async begin(number: number): Promise<void> {
     await this.objects.put(`backups/${digits(number, 8)}.begun`)
+  }
+
+  async hold(listed: ListedBackup): Promise<void> {
+    await this.objects.put(`${manifestName(listed)}.hold`)
   }
 
   async finish(manifest: Manifest): Promise<void> {

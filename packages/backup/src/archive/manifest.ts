@@ -89,6 +89,8 @@ export interface Manifest {
   readonly version: number
   readonly number: number
   readonly clusterId: string
+  /** Rises with each recovery of the quorum. Absent before the first. */
+  readonly generation?: number | undefined
   readonly timeMs: number
   readonly topics: readonly SavedTopic[]
   readonly sharePositions: readonly Position[]

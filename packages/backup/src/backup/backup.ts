@@ -1,5 +1,6 @@
 // A backup of a running cluster, through requests that any Kafka answers: the lease, the copy, the manifest, pruning.
-import { BufferPool, errorText, OdradekError } from '@odradek/base'
+import { BufferPool, errorText, formatAddress, OdradekError } from '@odradek/base'
+import { readGeneration } from '@odradek/operations/generation'
 import { recordBackup } from '@odradek/operations/last-backup'
 import { Lease } from '../archive/leases.ts'
 import { COORDINATOR_TOPICS, FORMAT_VERSION, type Manifest } from '../archive/manifest.ts'
@@ -8,7 +9,8 @@ import { hasCode } from '../steps.ts'
 import { ClusterCopy, type TopicSummary } from './cluster-copy.ts'
 import { readSettings } from './cluster-settings.ts'
 import { EarlierBackups } from './earlier-backups.ts'
-import { listProblems, listWarnings } from './omissions.ts'
+import { findLosses } from './losses.ts'
+import { isGood, listProblems, listWarnings } from './omissions.ts'
 import { checkKeep, type Keep, planPruning, prune } from './prune.ts'
 import type { TopicChoice } from './topics.ts'
 
@@ -42,37 +44,62 @@ export async function backUp(given: Job, options: BackupOptions = {}): Promise<B
   await using lease = isDryRun ? undefined : await Lease.take(cluster.world, archive.objects, 'write')
   const earlier = new EarlierBackups(given, (await archive.list()).finished)
   const number = earlier.nextNumber
-  const clusterId = await checkCluster(given, earlier)
+  const identity = await checkCluster(given, earlier)
   const { settings, lastBackupMs } = await readSettings(given)
 
   const job: BackupJob = { ...given, number, lastBackupMs, lease, isFull, buffers: new BufferPool(POOL_BYTES) }
   const copy = new ClusterCopy(job, options, earlier)
   const content = isDryRun ? await copy.plan() : await copy.run()
-  const manifest: Manifest = { version: FORMAT_VERSION, number, clusterId, ...content, settings }
+  const manifest: Manifest = { version: FORMAT_VERSION, number, ...identity, ...content, settings }
   for (const warning of listWarnings(content.leftOut)) reporter.warn(warning)
   const problems = listProblems(manifest)
   const topics = copy.summary.filter(({ topic }) => !COORDINATOR_TOPICS.includes(topic))
   const result = { number, topics, bytes: copy.bytes, problems }
 
+  const losses = await findLosses(job, earlier, { manifest, divergedIds: copy.divergedIds })
+  for (const { backup, topics: lost } of losses) {
+    reporter.warn(
+      `The cluster may have lost records of ${lost.join(', ')}. Backup ${backup.number} has them, and is held.`
+    )
+  }
+
   if (lease === undefined) {
-    const plan = keep && (await planPruning(job, manifest, keep))
+    const plan =
+      keep && (await planPruning(job, manifest, { ...keep, held: losses.map(({ backup }) => backup.number) }))
     return { ...result, pruned: plan?.removed.map((listed) => listed.number) ?? [] }
   }
 
   await lease.renew()
+  // The holds come first, because the next run compares the cluster with this backup, and sees no loss.
+  for (const { backup } of losses) await archive.hold(backup)
   await archive.finish(manifest)
-  if (problems.length === 0 && options.topics === undefined) await tellCluster(job, manifest)
+  if (isGood(manifest)) await tellCluster(job, manifest)
   return { ...result, pruned: keep === undefined ? [] : await prune({ ...job, lease }, manifest, keep) }
 }
 
-/** Returns the cluster's id, unless the location belongs to another cluster. */
-async function checkCluster({ admin, archive }: Job, earlier: EarlierBackups): Promise<string> {
-  const { clusterId } = await admin.describeCluster()
-  const ownerId = (await earlier.readNewest())?.clusterId ?? clusterId
-  if (ownerId === clusterId) return clusterId
+/** Returns who the cluster is, unless the location belongs to another one. */
+async function checkCluster({ admin, archive }: Job, earlier: EarlierBackups) {
+  const { clusterId, nodes } = await admin.describeCluster()
+  const newest = await earlier.readNewest()
+  if (newest !== undefined && newest.clusterId !== clusterId) {
+    const owner = `${archive.location} has the backups of cluster ${newest.clusterId}, and this is ${clusterId}`
+    throw new OdradekError('BACKUP_REFUSED', `${owner}. Give each cluster its own location.`)
+  }
 
-  const owner = `${archive.location} has the backups of cluster ${ownerId}, and this is ${clusterId}`
-  throw new OdradekError('BACKUP_REFUSED', `${owner}. Give each cluster its own location.`)
+  const generation =
+    (await readGeneration(
+      admin,
+      nodes.map(({ id }) => id)
+    )) ??
+    newest?.generation ??
+    0
+  if (generation < (newest?.generation ?? 0)) {
+    const problem = `Backup ${newest?.number} is from after a recovery of the quorum that ${nodes.map(formatAddress).join(', ')} have missed`
+    const advice =
+      'If they are old nodes that have returned, stop them. If they are all that is left, use a new location'
+    throw new OdradekError('BACKUP_REFUSED', `${problem}.\n${advice}.`)
+  }
+  return { clusterId, generation: generation > 0 ? generation : undefined }
 }
 
 /** A failure is only a warning: the backup is good, and the cluster takes its last one for older than it is. */

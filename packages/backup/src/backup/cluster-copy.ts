@@ -50,6 +50,10 @@ export class ClusterCopy {
     }))
   }
 
+  get divergedIds(): Set<string> {
+    return new Set(this.#all.filter(({ hasDiverged }) => hasDiverged).map(({ source }) => source.name.topicId))
+  }
+
   /** Finds what a backup would have and lack, without reading records. */
   async plan(): Promise<Content> {
     const found = await this.#prepare()

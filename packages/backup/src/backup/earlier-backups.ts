@@ -28,14 +28,14 @@ export class EarlierBackups {
   }
 
   async readNewest(): Promise<Manifest | undefined> {
-    return (await this.#newestFirst().next()).value
+    return (await this.newestFirst().next()).value?.manifest
   }
 
   /** By topic id and partition. The search for a topic goes on past the backups that have left it out. */
   async findBases(topics: readonly TopicName[]): Promise<Map<string, (Base | undefined)[]>> {
     const bases = new Map<string, (Base | undefined)[]>()
     let sought = topics
-    for await (const manifest of this.#newestFirst()) {
+    for await (const { manifest } of this.newestFirst()) {
       const toBase = ({ failure, ...saved }: SavedPartition): Base | undefined => {
         const timeMs = failure === undefined ? manifest.timeMs : failure.lastGoodMs
         return timeMs === undefined ? undefined : { saved: { provenSince: manifest.number, ...saved }, timeMs }
@@ -51,11 +51,11 @@ export class EarlierBackups {
   }
 
   /** A damaged manifest is passed over, so that it does not stop all further backups. */
-  async *#newestFirst(): AsyncGenerator<Manifest, undefined> {
+  async *newestFirst(): AsyncGenerator<{ listed: ListedBackup; manifest: Manifest }, undefined> {
     for (const listed of this.#listed.toReversed()) {
       if (this.#damaged.has(listed)) continue
       try {
-        yield await this.#job.archive.readManifest(listed)
+        yield { listed, manifest: await this.#job.archive.readManifest(listed) }
       } catch (error) {
         if (!hasCode(error, 'BACKUP_DAMAGED')) throw error
         this.#damaged.add(listed)

@@ -13,6 +13,12 @@ const COSTS = new Map([
   [SHARE_STATE_TOPIC, 'share groups get all records after their first unfinished one again after a restore']
 ])
 
+/** Neither partial, nor made with --topic. */
+export function isGood(manifest: Manifest): boolean {
+  const wantedAll = manifest.leftOut !== undefined && manifest.leftOut.selection === undefined
+  return wantedAll && listProblems(manifest).length === 0
+}
+
 export function listProblems({ topics, leftOut }: Manifest): string[] {
   const problems: string[] = []
   for (const { topic, partition, failure } of topics.flatMap(savedLogs)) {
@@ -21,6 +27,9 @@ export function listProblems({ topics, leftOut }: Manifest): string[] {
   if (leftOut === undefined) return problems
 
   for (const { name, reason } of leftOut.topics) {
+    if (reason === 'beingRestored') {
+      problems.push(`${name} is not backed up, because its restore has not finished. Finish it, or delete the topic.`)
+    }
     if (reason !== 'noRight' || COSTS.has(name)) continue
     problems.push(`${name} is not backed up. Grant Read and DescribeConfigs on it, or leave it out with --exclude.`)
   }
@@ -35,8 +44,7 @@ export function listProblems({ topics, leftOut }: Manifest): string[] {
 
 export function listWarnings({ topics, exclusions }: LeftOut): string[] {
   const warnings: string[] = []
-  for (const { name, reason } of topics) {
-    if (reason === 'beingRestored') warnings.push(`${name} is left out, because its restore has not finished.`)
+  for (const { name } of topics) {
     if (COSTS.has(name)) warnings.push(`Without Read and DescribeConfigs on ${name}, ${COSTS.get(name)}.`)
   }
 

@@ -47,6 +47,11 @@ export class PartitionCopy {
     return saved?.series === this.#series.number && !this.#job.isFull ? saved : undefined
   }
 
+  /** The log has other records than an earlier copy. */
+  get hasDiverged(): boolean {
+    return this.#hasDiverged
+  }
+
   get newOffsets(): number {
     return this.failure === undefined ? this.#offsetsFrom(this.continued?.endOffset ?? 0) : 0
   }

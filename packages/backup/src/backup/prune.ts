@@ -84,8 +84,12 @@ async function findHalfRestored({ admin }: Job, { leftOut }: Manifest): Promise<
   })
 }
 
-/** Undefined when nothing may be pruned now. `newest` is the backup of this run. */
-export async function planPruning(job: Job, newest: Manifest, keep: Keep): Promise<Plan | undefined> {
+/** Undefined when nothing may be pruned now. `newest` is the backup of this run. A dry run names what it would hold. */
+export async function planPruning(
+  job: Job,
+  newest: Manifest,
+  keep: Keep & { held?: readonly number[] }
+): Promise<Plan | undefined> {
   const { archive, reporter } = job
   const restoring = await findHalfRestored(job, newest)
   if (restoring !== undefined) {
@@ -110,11 +114,18 @@ export async function planPruning(job: Job, newest: Manifest, keep: Keep): Promi
     // A job with --topic often runs beside one for the whole cluster, whose backups have their own --keep.
     const isOfOtherJob = newest.leftOut?.selection !== undefined && !replaces(kept[0], manifest)
     const isDue = !isOfOtherJob && kept.length >= count && newest.timeMs - manifest.timeMs > ageMs
-    if (isDue && kept.filter((later) => replaces(later, manifest)).length >= count) {
+    const isHeld = listed.isHeld || keep.held?.includes(listed.number)
+    if (isDue && !isHeld && kept.filter((later) => replaces(later, manifest)).length >= count) {
       removed.unshift(listed)
       continue
     }
-    if (isDue) overdue.unshift(listed.number)
+
+    if (isDue && isHeld) {
+      const advice = `When you have restored that, or do not need it, delete ${manifestName(listed)}.done`
+      reporter.warn(`Backup ${listed.number} stays, because it has what the cluster has lost. ${advice}.`)
+    } else if (isDue) {
+      overdue.unshift(listed.number)
+    }
     retain(manifest)
   }
 
@@ -168,10 +179,10 @@ async function removeManifests(job: PruningJob, newest: Manifest): Promise<void>
   const latest = finished.filter(({ number }) => number >= newest.number)
   assert(latest.length === 1, 'the location lists this backup as its newest, so the plan knows all that are kept')
 
-  const manifests = new Set(finished.map((listed) => `${manifestName(listed)}.json`))
+  const inUse = new Set(finished.map(manifestName).flatMap((name) => [`${name}.json`, `${name}.hold`]))
   for (const name of await job.archive.objects.list('backups')) {
     const key = `backups/${name}`
-    if (/^\d{8}(\.begun|-[0-9a-f]{64}\.json)$/.test(name) && !manifests.has(key)) await remove(job, key)
+    if (/^\d{8}(\.begun|-[0-9a-f]{64}\.(json|hold))$/.test(name) && !inUse.has(key)) await remove(job, key)
   }
 }
 

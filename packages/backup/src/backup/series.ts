@@ -118,7 +118,11 @@ export class Series {
     if (this.#isOpen) return undefined
 
     const chunks = await this.#job.archive.listChunks(this.#log)
-    if (this.#job.isFull && (chunks.length > 0 || !this.#isEmpty)) return 'unproven'
+    if (this.#job.isFull && (chunks.length > 0 || !this.#isEmpty)) {
+      // A full copy needs no base, but the base may be the last copy of lost records.
+      const flaw = await this.#checkHistory()
+      return flaw === 'diverged' ? flaw : 'unproven'
+    }
 
     const holes = findHoles(chunks, this.#log)
     const flaw = (await this.#checkHistory()) ?? (await this.#refill(holes)) ?? (await this.#adopt(chunks))

@@ -6,13 +6,14 @@ import { toConfigs } from '../inheritance.ts'
 import type { Job } from '../job.ts'
 import { hasCode } from '../steps.ts'
 import { MIN_ISR } from './brokers.ts'
+import type { Planning } from './options.ts'
 
 export type Additions = Pick<SavedSettings, 'configs' | 'acls' | 'quotas'>
 
 type Values<V> = Readonly<Record<string, V>>
 
 /** Finds what the cluster lacks, and lets it validate that. `ofCluster` replaces the saved settings of all brokers. */
-export async function planAdditions(job: Job, saved: SavedSettings, ofCluster: Configs): Promise<Additions> {
+export async function planAdditions(job: Planning, saved: SavedSettings, ofCluster: Configs): Promise<Additions> {
   const others = saved.configs.filter(({ type }) => type !== 'BROKER')
   const additions = {
     configs: await findLackingConfigs(job, [{ type: 'BROKER', name: '', configs: ofCluster }, ...others]),
@@ -82,7 +83,7 @@ async function findLackingQuotas(job: Job, entities: Additions['quotas']): Promi
   })
 }
 
-async function findLackingAcls({ admin, reporter }: Job, saved: readonly AclBinding[]): Promise<AclBinding[]> {
+async function findLackingAcls({ admin, gaps }: Planning, saved: readonly AclBinding[]): Promise<AclBinding[]> {
   if (saved.length === 0) return []
 
   try {
@@ -90,7 +91,7 @@ async function findLackingAcls({ admin, reporter }: Job, saved: readonly AclBind
     return saved.filter((acl) => !present.has(aclKey(acl)))
   } catch (error) {
     if (!hasCode(error, 'SECURITY_DISABLED')) throw error
-    reporter.warn('The ACLs are not restored, because this cluster has no authorizer: everybody may read its topics.')
+    gaps.add('This cluster has no authorizer for the ACLs, so everybody could read its topics. Start it with --secure.')
     return []
   }
 }

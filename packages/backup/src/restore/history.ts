@@ -28,6 +28,8 @@ export class History {
   next: Manifest | undefined
   readonly before = new Map<string, Copy>()
   readonly after = new Map<string, Copy>()
+  /** Copies of an earlier topic with the name of one that a later backup has left out. */
+  readonly namesakes = new Map<string, Copy>()
   /** The names that older backups are searched for. With an id, a namesake does not count. */
   readonly #sought = new Map<string, string | undefined>()
   readonly #seen = new Set<string>()
@@ -100,7 +102,9 @@ export class History {
       const { name, topicId } = topic
       if (!this.#sought.has(name) && !this.#isNew(name)) continue
 
-      if ((this.#sought.get(name) ?? topicId) === topicId) this.before.set(name, { topic, manifest })
+      const isSameTopic = (this.#sought.get(name) ?? topicId) === topicId
+      const copies = isSameTopic ? this.before : this.namesakes
+      copies.set(name, { topic, manifest })
       this.#sought.delete(name)
       this.#seen.add(name)
     }

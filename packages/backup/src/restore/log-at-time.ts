@@ -56,6 +56,15 @@ export async function findLogsAtTime(job: Job, source: Source): Promise<LogAtTim
       logs.push(await joinCopies(job, { earlier, later, earlierNumber, asOfMs, isCompacted, hasOwnGaps }))
     }
   }
+
+  const returning = logs.filter(({ startOffset, later }) => later !== undefined && hasDeletedSince(startOffset, later))
+  if (returning.length > 0) {
+    const ranges = returning.map(
+      ({ partition, later }) => `below offset ${later?.startOffset} of partition ${partition}`
+    )
+    const doubt = `${topic.name} gets records that were deleted between two backups, perhaps before that time`
+    job.reporter.warn(`${doubt}: ${ranges.join(', ')}.`)
+  }
   return logs
 }
 

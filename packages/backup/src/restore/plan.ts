@@ -48,7 +48,7 @@ export async function planRestore(job: Job, options: RestoreOptions): Promise<Pl
 
   const present = await Brokers.read(job)
   const replication = options.topics === undefined ? await planReplication(planning, base, present) : undefined
-  const additions = replication && (await planAdditions(job, base.settings, replication.configs))
+  const additions = replication && (await planAdditions(planning, base.settings, replication.configs))
   const brokers = present.with(additions?.configs.find(({ type }) => type === 'BROKER')?.configs ?? {})
 
   const targets = free.map((source) => createTarget(planning, source, brokers))

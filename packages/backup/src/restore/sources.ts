@@ -46,7 +46,7 @@ export async function chooseSources(
   if (topics !== undefined) sources.push(...(await chooseSetAside(planning, history, sources)))
 
   if (topics === undefined) reportPruned(planning, history, backups)
-  if (topics === undefined) reportLeftOut(planning, base, sources)
+  if (topics === undefined) reportLeftOut(planning, { base, sources, namesakes: history.namesakes })
   else await warnOfNamesakes(planning, sources, backups)
   return { sources, base }
 }
@@ -86,13 +86,22 @@ async function chooseSource(planning: Planning, history: History, name: string):
     return await withPartitionsOfTime(planning, { ...after, earlier: before.manifest, asOfMs })
   }
 
-  // Kafka does not record when a topic was created, so its first record stands for that. A record that is older than
-  // the backup of a namesake was restored or copied, and proves nothing.
-  const firstMs = await findFirstTimestamp(planning, savedLogs(after.topic))
+  const ofAfter = { ...after, earlier: previous, asOfMs }
   const wasListed = previous?.leftOut?.topics.some(({ topicId }) => topicId === after.topic.topicId)
-  const existed = wasListed || (firstMs <= asOfMs && (before === undefined || firstMs > before.manifest.timeMs))
-  if (!existed && before !== undefined) return ofBefore
-  if (existed || topics !== undefined) return { ...after, earlier: previous, asOfMs }
+  if (wasListed) return ofAfter
+
+  // Kafka does not record when a topic was created, so its first record stands for that.
+  const beginning = await findBeginning(planning, savedLogs(after.topic))
+  if (before !== undefined) {
+    // A record that is older than the backup of a namesake was restored or copied, and proves nothing.
+    if (beginning.firstMs <= before.manifest.timeMs || !mayBeginBy(beginning, asOfMs)) return ofBefore
+    if (beginning.firstMs <= asOfMs) return ofAfter
+
+    const advice = `For the earlier topic, use --backup ${before.manifest.number}`
+    planning.gaps.add(`${name} was deleted and created again, and nothing shows when. ${advice}.`)
+    return ofAfter
+  }
+  if (mayBeginBy(beginning, asOfMs) || topics !== undefined) return ofAfter
 
   planning.reporter.warn(`${name} is left out: no record or backup shows that it existed at that time.`)
   return undefined
@@ -112,7 +121,7 @@ async function withPartitionsOfTime(planning: Planning, source: Source): Promise
   const { topic, asOfMs } = source
   const count = earlierTopic(source)!.partitions.length
   const added = savedLogs(topic).slice(count)
-  if (added.length === 0 || (await findFirstTimestamp(planning, added)) <= asOfMs) return source
+  if (added.length === 0 || mayBeginBy(await findBeginning(planning, added), asOfMs)) return source
   if (await unlessDamaged(hadPosition(planning, source, count))) return source
 
   planning.reporter.warn(`${topic.name} gets ${count} of its partitions: the others were not in use at that time.`)
@@ -132,17 +141,31 @@ async function hadPosition({ archive }: Planning, { topic, manifest, asOfMs }: S
   return false
 }
 
-/** The lowest timestamp at offset 0. It is -Infinity when the backup lacks such a record, which may have been old. */
-async function findFirstTimestamp({ archive }: Planning, logs: readonly SavedLog[]): Promise<number> {
-  let firstMs = Infinity
-  for (const log of logs) {
-    if (log.endOffset === 0 && log.failure === undefined) continue
+interface Beginning {
+  /** The lowest timestamp of the logs' first records, or Infinity. */
+  readonly firstMs: number
+  /** The backup lacks the record at offset 0 of a log, which may have been older. */
+  readonly lacksStart: boolean
+}
 
-    const batch = (await unlessDamaged(archive.read(log).next()))?.value?.at(0)
-    const record = batch && decodeRecords(batch).at(0)
-    firstMs = Math.min(firstMs, record?.offset === 0 ? record.timestamp : -Infinity)
+const mayBeginBy = ({ firstMs, lacksStart }: Beginning, timeMs: number): boolean => lacksStart || firstMs <= timeMs
+
+async function findBeginning({ archive }: Planning, logs: readonly SavedLog[]): Promise<Beginning> {
+  const readFirst = async (log: SavedLog) => {
+    for await (const batches of archive.read(log)) {
+      const batch = batches.find(({ count }) => count > 0)
+      if (batch !== undefined) return decodeRecords(batch)[0]
+    }
+    return undefined
   }
-  return firstMs
+
+  const beginning = { firstMs: Infinity, lacksStart: false }
+  for (const log of logs.filter(({ endOffset, failure }) => endOffset > 0 || failure !== undefined)) {
+    const record = await unlessDamaged(readFirst(log))
+    beginning.firstMs = Math.min(beginning.firstMs, record?.timestamp ?? Infinity)
+    beginning.lacksStart ||= record?.offset !== 0
+  }
+  return beginning
 }
 
 /** Adds the gap of a time whose backups are pruned: the next one lacks the topics that were deleted since that time. */
@@ -159,7 +182,10 @@ function reportPruned({ gaps, options }: Planning, history: History, backups: re
 }
 
 /** Names each topic of the cluster that `base` lacks. One that its user did not choose to leave out is a gap. */
-function reportLeftOut({ gaps, options, reporter }: Planning, base: Manifest, sources: readonly Source[]): void {
+function reportLeftOut(
+  { gaps, options, reporter }: Planning,
+  { base, sources, namesakes }: { base: Manifest; sources: readonly Source[]; namesakes: History['namesakes'] }
+): void {
   const backup = `Backup ${base.number}`
   const leftOut = new Map(leftOutTopics(base).map(({ name, reason }) => [name, reason]))
   const numbers = new Map(sources.map(({ topic, manifest }) => [topic.name, manifest.number]))
@@ -174,7 +200,19 @@ function reportLeftOut({ gaps, options, reporter }: Planning, base: Manifest, so
     if (options.skippedTopics?.includes(name) || (numbers.get(name) ?? 0) > base.number) continue
 
     if (reason === 'noRight') gaps.add(`${backup} had no right to read ${name}.`)
-    else if (!numbers.has(name)) unwanted.push(name)
+    if (reason === 'noRight' || numbers.has(name)) continue
+
+    const namesake = namesakes.get(name)?.manifest
+    if (namesake !== undefined) {
+      const advice = `Add --skip-topic ${name}, and then restore that one with --topic ${name}`
+      gaps.add(
+        `${name} was restored or created again after backup ${namesake.number}, which has the earlier one. ${advice}.`
+      )
+    } else if (reason === 'beingRestored') {
+      gaps.add(`${backup} lacks ${name}, whose restore from another location had not finished.`)
+    } else {
+      unwanted.push(name)
+    }
   }
   if (unwanted.length > 0)
     reporter.warn(`${backup} left out these topics, so they are not restored: ${unwanted.join(', ')}.`)

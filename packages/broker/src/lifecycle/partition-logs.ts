@@ -213,7 +213,7 @@ export class PartitionLogs {
       'STORAGE_NO_DIRECTORY',
       hasOthers
         ? `${missing}, or wait until another replica leads: the log is then copied from it. kafka-leader-election --election-type unclean elects one that is not in sync`
-        : `${missing}. No other replica has the records: if the disk is lost, restart with odradek.lost.directory.ids=${assigned}, and the log starts again empty`
+        : `${missing}. No other replica has the records: if the disk is lost, delete the topic and restore it from a backup, or restart with odradek.lost.directory.ids=${assigned}, and the log starts again empty`
     )
   }
 

@@ -56,7 +56,7 @@ async function examineTheCluster(args: Arguments, io: CommandIo): Promise<Checku
     '@odradek/operations/checkup'
   )
   let found: Checkup = { findings: [], unknown: [] }
-  await withKafka(args, io, async (kafka, settings) => {
+  await withKafka(args, io, async (kafka, settings, brokers) => {
     const admin = kafka.admin(await adminSettings(settings))
     await admin.describeCluster()
     const pause = () => sleep(POLL_MS)
@@ -66,7 +66,10 @@ async function examineTheCluster(args: Arguments, io: CommandIo): Promise<Checku
     for (const id of repaired) io.err(`Broker ${id} has repaired damage, which its log names. Check its disk.\n`)
     const clients = clientsOf(kafka, settings)
     await untilRejoined(clients, repaired, pause)
-    found = await examineCluster(clients)
+    found = await examineCluster(
+      clients,
+      brokers.split(',').map((address) => address.trim())
+    )
     found = { ...found, unknown: [...unchecked, ...found.unknown] }
 
     // The checkup has reported it if the setting cannot be read.

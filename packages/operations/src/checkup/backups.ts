@@ -1,8 +1,8 @@
-// Tells the age of the last good backup, and warns when it is too old.
-import { counted } from '@odradek/base'
+// Tells the age of the last good backup, and warns when it is too old, and finds restores that have not finished.
+import { counted, isRestoreMark } from '@odradek/base'
 import type { Clients } from '../cluster/clients.ts'
 import { LAST_BACKUP_SETTING } from '../cluster/last-backup.ts'
-import type { Finding } from './finding.ts'
+import { createFinding, type Finding } from './finding.ts'
 
 const AGE_SETTING = 'odradek.backup.max.age.ms'
 const HOUR_MS = 3_600_000
@@ -45,4 +45,18 @@ export async function backupFindings(clients: Clients, reachable: readonly numbe
   const what = ageMs === undefined ? 'The cluster knows of no good backup' : describeAge(ageMs)
   const advice = `Run odradek backup LOCATION, and read what it reports. Partial backups and those with --topic do not count. ${AGE_SETTING} sets the limit, and -1 ends this warning.`
   return [{ check: 'backup-overdue', severity: 'warning', what, advice, examples: [] }]
+}
+
+export async function restoreFindings({ admin }: Clients, topics: Iterable<string>): Promise<Finding[]> {
+  const resources = Array.from(new Set(topics), (name) => ({ type: 'TOPIC' as const, name }))
+  const { values, errors } = await admin.describeConfigs(resources, { names: ['retention.ms'] }).outcomes()
+
+  const marked = [...values.values()].filter(({ entries }) => isRestoreMark(Number(entries.get('retention.ms')?.value)))
+  const failure = [...errors.values()].find(({ code }) => code !== 'UNKNOWN_TOPIC_OR_PARTITION')
+  if (marked.length === 0 && failure !== undefined) throw failure
+
+  return createFinding('restore-unfinished', 'error', marked.map(({ name }) => name).sort(), () => ({
+    what: `The restore of ${counted(marked.length, 'topic')} has not finished: records may be missing, and producers are refused`,
+    advice: 'If no odradek restore runs, repeat its command, which continues, or delete these topics.'
+  }))
 }

@@ -5,7 +5,7 @@ import type { Clients } from '../cluster/clients.ts'
 import { describeGroup, firstCause } from '../cluster/groups.ts'
 import { findGroupGap, findTopicGap, type ListGap } from '../cluster/whole-lists.ts'
 import { addressFindings } from './addresses.ts'
-import { backupFindings } from './backups.ts'
+import { backupFindings, restoreFindings } from './backups.ts'
 import { brokerFindings, silentFindings, unreachableBrokers } from './brokers.ts'
 import { damageFindings } from './damage.ts'
 import type { Finding } from './finding.ts'
@@ -13,6 +13,7 @@ import { groupFindings } from './groups.ts'
 import { majorityFindings } from './majority.ts'
 import { partitionFindings, silentLeaderFindings } from './partitions.ts'
 import { quorumFindings } from './quorum.ts'
+import { secondClusterFindings } from './second-cluster.ts'
 import { settingFindings } from './settings.ts'
 import { spreadFindings } from './spread.ts'
 import { tierFindings } from './tiers.ts'
@@ -26,12 +27,20 @@ export interface Checkup {
   readonly unknown: readonly { readonly part: string; readonly why: string }[]
 }
 
-export async function examineCluster(clients: Clients): Promise<Checkup> {
+export async function examineCluster(clients: Clients, bootstrapAddresses: readonly string[] = []): Promise<Checkup> {
   const { admin } = clients
-  const { nodes } = await admin.describeCluster({ includeFencedBrokers: true }).catch(() => admin.describeCluster())
+  const { clusterId, nodes } = await admin
+    .describeCluster({ includeFencedBrokers: true })
+    .catch(() => admin.describeCluster())
   const serving = nodes.filter(({ isFenced }) => !isFenced)
   const unreachable = await unreachableBrokers(clients, serving)
   const reachable = nodes.filter(({ id, isFenced }) => !isFenced && !unreachable.includes(id)).map(({ id }) => id)
+
+  // Each further request could reach either cluster.
+  const secondCluster = await secondClusterFindings(clients, { clusterId, nodes, reachable, bootstrapAddresses })
+  if (secondCluster.length > 0) {
+    return { findings: secondCluster, unknown: [{ part: 'everything else', why: 'two clusters respond' }] }
+  }
 
   // Without a controller the metadata is frozen, and every other finding would be a consequence or outdated.
   const lostMajority = await majorityFindings(clients, reachable)
@@ -65,6 +74,11 @@ export async function examineCluster(clients: Clients): Promise<Checkup> {
     'damaged records': (onUnchecked) => damageFindings(clients, reachable, onUnchecked),
     'tiered storage': (onUnchecked) => tierFindings(clients, reachable, onUnchecked),
     backups: () => backupFindings(clients, reachable),
+    restores: () =>
+      restoreFindings(
+        clients,
+        partitions.map(({ topic }) => topic)
+      ),
     transactions: (onUnchecked) =>
       transactionFindings(clients, partitions.filter(isServed), { ...survey, onUnchecked }),
     'some groups': reportGap(() => findGroupGap(admin)),

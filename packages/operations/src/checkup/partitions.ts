@@ -67,7 +67,7 @@ function leaderAdvice(offline: readonly PartitionInfo[]): string {
   if (down.length > 0) return `Start a broker that has the replicas: broker ${listed(down)}.${lastResort}`
   const withoutLog = offline.flatMap(({ offlineReplicas }) => offlineReplicas.map(({ id }) => id))
   if (withoutLog.length > 0)
-    return `Their brokers run, but broker ${listed(withoutLog)} cannot use its logs: a disk is missing, full or has failed, or the topic is tiered. Mount or repair the disk; the broker's log has an ERROR with the remedy.`
+    return `Their brokers run, but broker ${listed(withoutLog)} cannot use its logs: a disk is missing, full or has failed, or the topic is tiered. Mount or repair the disk; the broker's log has an ERROR with the remedy. If the disk is lost, delete the topic and restore it from a backup.`
   return `Their brokers run, and the controller waits until it knows the most complete log; its log says for which broker.${lastResort}`
 }
 

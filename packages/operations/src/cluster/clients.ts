@@ -17,6 +17,8 @@ export interface Clients {
   readonly task: TaskSlot
   /** A new consumer for each read operation, which closes it. */
   openConsumer(settings?: ConsumerOptions): Consumer
+  /** Likewise. It begins at this address, and so may reach another cluster. */
+  openAdmin(address: string): Admin
   /** Likewise. It creates nothing in the cluster. */
   openQueue(name: string): Queue
   readonly producer: Producer

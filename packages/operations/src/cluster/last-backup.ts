@@ -4,13 +4,18 @@ import { readClusterMetric } from './broker-metrics.ts'
 
 export const LAST_BACKUP_SETTING = 'odradek.backup.last.ms'
 
-/** Leaves a cluster of Apache Kafka unchanged: it would store the setting, and never show its value. */
-export async function recordBackup(admin: Admin, timeMs: number, options: { timeoutMs: number }): Promise<void> {
-  const brokerIds = (await admin.describeCluster(options)).nodes.map(({ id }) => id)
+/** False for a cluster of Apache Kafka, which stays unchanged: it would store the setting, and never show its value. */
+export async function recordBackup(
+  admin: Admin,
+  timeMs: number,
+  options: { timeoutMs: number; validateOnly?: boolean }
+): Promise<boolean> {
+  const brokerIds = (await admin.describeCluster({ timeoutMs: options.timeoutMs })).nodes.map(({ id }) => id)
   const metrics = [...(await readClusterMetric(admin, brokerIds, 'store')).values()]
-  if (metrics.length > 0 && metrics.every((metric) => metric === undefined)) return
+  if (metrics.length > 0 && metrics.every((metric) => metric === undefined)) return false
 
   const ops = [{ name: LAST_BACKUP_SETTING, value: String(timeMs) }]
   const { errors } = await admin.incrementalAlterConfigs([{ type: 'BROKER', name: '', ops }], options).outcomes()
   for (const error of errors.values()) throw error
+  return true
 }

@@ -1,6 +1,6 @@
 // What a new node learns from the cluster before its first start, and what it asks for when it runs.
 
-import { formatAddress, type Uuid } from '@odradek/base'
+import { formatAddress, topicPartitionKey, type Uuid } from '@odradek/base'
 import type { ConfigEntry, RaftVoterEndpoint } from '@odradek/client'
 import { type Inheritance, inherit, toSettingsReport } from '@odradek/config'
 import { coreNumber, machineId } from '@odradek/placement'
@@ -30,6 +30,8 @@ export interface Admission {
   readonly properties: Readonly<Record<string, string>>
   readonly inheritance: Inheritance
   readonly replaced: { readonly rack: string | undefined; readonly cores: number } | undefined
+  /** The partitions whose replicas were all on the replaced node. */
+  readonly withoutReplica: readonly string[]
   readonly activeController: { readonly name: string; readonly host: string; readonly port: number }
   readonly brokerSettings: ReadonlyMap<string, ConfigEntry>
 }
@@ -50,7 +52,8 @@ export async function planJoin(clients: TaskClients, request: JoinRequest): Prom
   }
 
   const { clusterId, nodes, quorum, isStatic } = membership
-  const taken = await readTakenIds(clients, membership)
+  const partitions = await readStates(clients.admin, await listVisibleTopics(clients.admin))
+  const taken = new Set([...nodes.map(({ id }) => id), ...partitions.flatMap(({ holders }) => holders.map(machineId))])
   // Controllers without a broker often have a range of their own.
   let next = nodes.findLast(({ brokers }) => brokers.length > 0)?.id ?? 1
   while (taken.has(next)) next++
@@ -78,6 +81,9 @@ export async function planJoin(clients: TaskClients, request: JoinRequest): Prom
     properties: quorumProperties(membership),
     inheritance,
     replaced: replaced && { rack, cores: Math.max(1, ...replaced.brokers.map(coreNumber)) },
+    withoutReplica: partitions
+      .filter(({ holders }) => holders.every((holder) => machineId(holder) === id))
+      .map(topicPartitionKey),
     activeController,
     brokerSettings
   }
@@ -114,11 +120,6 @@ export async function readInheritance(
     return { id, report: entries && toSettingsReport<string>(entries, 'STATIC_BROKER_CONFIG') }
   })
   return { ...inherit(node.inheritance, peers), brokerSettings: first.entries }
-}
-
-async function readTakenIds({ admin }: TaskClients, { nodes }: Membership): Promise<Set<number>> {
-  const holders = (await readStates(admin, await listVisibleTopics(admin))).flatMap((one) => one.holders.map(machineId))
-  return new Set([...nodes.map(({ id }) => id), ...holders])
 }
 
 /**

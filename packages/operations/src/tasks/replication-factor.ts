@@ -103,7 +103,10 @@ async function planSettings(clients: TaskClients, change: ReplicationChange, top
         'CONFLICT',
         `${topic || 'The cluster'} has ${MIN_ISR}=${current}, which is more than ${counted(factor, 'replica')}: give a lower minimum ISR too (--min-isr)`
       )
-    if (wanted !== current) (wanted < current ? before : after).push(set(topic, MIN_ISR, wanted))
+
+    const step = set(topic, MIN_ISR, wanted)
+    if (wanted < current) before.push({ ...step, text: `${step.text} (it was ${current})` })
+    if (wanted > current) after.push(step)
   }
 
   const minimums = new Map<string, number>()

@@ -35,6 +35,7 @@ export function clientsOf(kafka: Kafka, settings: Settings): Clients {
     lags: new LagWatch(),
     task: new TaskSlot(),
     openConsumer,
+    openAdmin: (address) => kafka.admin({ ...ofAdmin(settings), 'bootstrap.servers': address }),
     openQueue: (name) => kafka.queue(name),
     producer: kafka.producer({
       ...known(settings, producerConfigDefinitions),

@@ -1,6 +1,6 @@
 // Makes this machine a node of a running cluster. The first start asks the cluster, checks that the node fits, and
 // formats. A later start renews what it has stored if the cluster responds, and does without if it is down.
-import { errorText, formatAddress, ZERO_UUID } from '@odradek/base'
+import { counted, errorText, formatAddress, samplePartitions, ZERO_UUID } from '@odradek/base'
 import { Kafka } from '@odradek/client'
 import {
   adminConfigDefinitions,
@@ -41,6 +41,7 @@ const CALL_MS = 15_000
 const RENEWAL_MS = 2000
 const ATTEMPTS_MAX = 30
 const RETRY_MS = 1000
+const NAMED_MAX = 20
 
 const configFor = (command: JoinCommand, joined: Omit<Joined, 'hadVote'>): BrokerConfig =>
   loadConfig(nodeSettings(command, joined)).config
@@ -111,6 +112,7 @@ async function joinFirst(command: JoinCommand, clients: TaskClients, draft: Brok
   const role = isVoter ? 'with a vote' : 'without a vote'
   print(`This machine ${isDryRun ? 'would join' : 'joins'} cluster ${clusterId} as node ${id}, ${role}.`)
   for (const [name, text] of takenOver) print(`It takes over ${name}=${text}.`)
+  if (isEmpty) warnOfLostPartitions(command, admission)
   if (isDryRun) return undefined
 
   const joined = { id, isVoter, hadVote: false, properties, inheritance }
@@ -119,6 +121,14 @@ async function joinFirst(command: JoinCommand, clients: TaskClients, draft: Brok
   await formatStorage(world, { config, clusterId, noInitialControllers, ignoreFormatted: true })
   await writeJoined(world.disk, config.metadataLogDir, joined)
   return joined
+}
+
+function warnOfLostPartitions({ print }: JoinCommand, { id, withoutReplica }: Admission): void {
+  if (withoutReplica.length === 0) return
+
+  const named = samplePartitions(withoutReplica, NAMED_MAX).join(', ')
+  const problem = `Only node ${id} had ${counted(withoutReplica.length, 'partition')}, which will have no leader: ${named}`
+  print(`WARNING: ${problem}. If its disk is lost, delete those topics and restore them from a backup.`)
 }
 
 /** The rack and the cores of the replaced node, unless the user has set them. */

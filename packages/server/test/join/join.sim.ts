@@ -145,6 +145,18 @@ scenario('an earlier release finds the present retention in joined.json after a 
   assert.equal(properties['log.retention.ms'], undefined)
 })
 
+scenario('a replacement names the partitions that only the dead node had', async (operator) => {
+  const [first, second, third] = operator.machines
+  await first.start()
+  await second.start({ join: first })
+  await operator.write('lonely', { brokerId: 2, ageMs: 0 })
+  await operator.admin.createTopics([{ name: 'copied', replicasAssignments: { 0: [2, 1] } }])
+  second.crash()
+
+  await third.start({ join: first, replaced: 2, isDryRun: true })
+  assert.match(third.printed.join(), /Only node 2 had 1 partition, which will have no leader: lonely-0\. /)
+})
+
 scenario('nodes need only ClusterAction to follow the settings', async (operator) => {
   const [first, second] = operator.machines
   await first.start({ settings: AUTHORIZER })

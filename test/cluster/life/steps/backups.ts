@@ -23,6 +23,7 @@ function forgetPruned(life: Life, pruned: readonly number[], { keep, topics }: B
   const { count = 1, ageMs = 0 } = keep ?? { count: Infinity }
   const promised = [...life.backups.slice(-count), ...life.backups.filter(({ timeMs }) => life.now - timeMs < ageMs)]
   if (topics !== undefined) promised.push(...life.backups.filter(({ isSelection }) => !isSelection))
+  promised.push(...life.backups.filter(({ hasLostRecords }) => hasLostRecords))
   for (const { number } of promised) assert.ok(!pruned.includes(number), `backup ${number} is kept`)
 
   life.backups = life.backups.filter(({ number }) => !pruned.includes(number))

@@ -89,6 +89,7 @@ const loseEvidence: Step = {
     await write(life, name, 'tea')
     await backUpWith(life, {})
     if (goBack !== undefined) {
+      life.backups[life.backups.length - 1].hasLostRecords = true
       await goBack()
       await write(life, name, 'tea')
     }
@@ -100,6 +101,7 @@ const loseEvidence: Step = {
     await backUpWith(life, { isFull: life.random.chance(0.3) })
 
     const isRestored = await restoresMoment(life, name, moment)
+    if (goBack !== undefined) await backUpWith(life, { keep: { count: 1 } })
     return isRestored || goBack !== undefined ? 'done' : 'refused'
   }
 }

@@ -56,6 +56,16 @@ function expectedTopics(life: Life, wish: Wish): string[] {
   return expected.map(([name]) => name)
 }
 
+/** Whether the backups have only an earlier topic with the name of a wanted one. It may be that one's original. */
+function lacksNamesake(life: Life, wish: Wish): boolean {
+  const earlier = life.backups.filter(({ timeMs }) => timeMs <= wish.moment.timeMs)
+  if (wish.options.topics !== undefined || wish.options.asOfMs !== undefined) return false
+
+  const isOnlyNamesakeSaved = (name: string): boolean =>
+    findBackupBefore(life, wish, name) === undefined && earlier.some(({ copied }) => copied.includes(name))
+  return [...wish.moment.state.topics.keys()].some(isOnlyNamesakeSaved)
+}
+
 /** Some restores are interrupted while they write records, and are then repeated. */
 async function runRestore(life: Life, options: RestoreOptions, location: string): Promise<Result> {
   if (life.random.chance(0.2)) {
@@ -78,7 +88,8 @@ async function runRestore(life: Life, options: RestoreOptions, location: string)
 }
 
 /** Undefined after a refusal, which needs a cause. */
-async function attempt(life: Life, { options, location }: Wish, isDryRun: boolean): Promise<Result | undefined> {
+async function attempt(life: Life, wish: Wish, isDryRun: boolean): Promise<Result | undefined> {
+  const { options, location } = wish
   try {
     return await runRestore(life, { ...options, isDryRun }, location)
   } catch (error) {
@@ -87,7 +98,8 @@ async function attempt(life: Life, { options, location }: Wish, isDryRun: boolea
     const isOfDamage = error.code === 'BACKUP_DAMAGED' && life.backups.some(({ mayBeDamaged }) => mayBeDamaged)
     const isIncomplete = error.code === 'BACKUP_REFUSED' && error.message.startsWith('The restore would be incomplete')
     const isOfTime = isIncomplete && options.asOfMs !== undefined
-    if (!isOfDamage && !isOfTime) throw error
+    const isOfNamesake = isIncomplete && lacksNamesake(life, wish)
+    if (!isOfDamage && !isOfTime && !isOfNamesake) throw error
 
     life.note(error.message)
     return undefined
@@ -115,7 +127,7 @@ async function carryOut(life: Life, wish: Wish): Promise<Result | undefined> {
 }
 
 function assertGapsHaveCause(life: Life, wish: Wish): void {
-  if (wish.options.asOfMs !== undefined) return
+  if (wish.options.asOfMs !== undefined || lacksNamesake(life, wish)) return
 
   const names = wish.options.topics ?? expectedTopics(life, wish)
   const isDamaged = names.some((name) => findBackupBefore(life, wish, name)?.mayBeDamaged)

@@ -1,0 +1,68 @@
+// Finds the nodes of this cluster that run in another generation of it. The two halves do not reach each other, or the
+// older one would end, but this machine may reach both. Each half has the other's nodes as brokers that are down.
+import { formatAddress, splitAddress } from '@odradek/base'
+import type { Node } from '@odradek/client'
+import type { Clients } from '../cluster/clients.ts'
+import { readGeneration } from '../cluster/generation.ts'
+import { createFinding, type Finding } from './finding.ts'
+
+interface Half {
+  readonly generation: number
+  readonly addresses: readonly string[]
+}
+
+export interface Suspects {
+  readonly clusterId: string
+  /** All brokers, also the fenced ones. */
+  readonly nodes: readonly (Node & { readonly isFenced?: boolean })[]
+  readonly reachable: readonly number[]
+  /** The addresses that the user has named. One of a replaced node is in no metadata. */
+  readonly bootstrapAddresses: readonly string[]
+}
+
+const TIMEOUT_MS = 2000
+const ADDRESSES_MAX = 32
+
+export async function secondClusterFindings(clients: Clients, suspects: Suspects): Promise<Finding[]> {
+  const { clusterId, nodes, reachable, bootstrapAddresses } = suspects
+  const serving = nodes.filter(({ isFenced }) => !isFenced).map(formatAddress)
+  // A single address has led to this half.
+  const named = bootstrapAddresses.length > 1 ? bootstrapAddresses : []
+  const others = [...new Set([...named, ...nodes.map(formatAddress)])].filter((address) => !serving.includes(address))
+
+  const asked = others.slice(0, ADDRESSES_MAX).map((address) => askAt(clients, { address, clusterId }).catch(() => []))
+  const halves = (await Promise.all(asked)).flat()
+  const generation = halves.length === 0 ? undefined : await readGeneration(clients.admin, reachable)
+  const other = halves.find((half) => half.generation !== generation)
+  if (generation === undefined || other === undefined) return []
+
+  const [older, recovered] = [{ generation, addresses: serving }, other].sort((a, b) => a.generation - b.generation)
+  return createFinding('second-cluster', 'error', older.addresses, () => ({
+    what:
+      `The quorum was recovered at ${recovered.addresses.join(', ')}, and nodes from before that run as a second ` +
+      'cluster, whose new records the recovered one lacks',
+    advice:
+      'Stop these nodes. Start them where they reach the recovered cluster, and when they have ended, run odradek node ' +
+      'rejoin. Then odradek topic salvage sends those records from their stray folders.'
+  }))
+}
+
+/** Empty for another cluster. Rejects when nothing responds there. */
+async function askAt(
+  clients: Clients,
+  { address, clusterId }: { address: string; clusterId: string }
+): Promise<Half[]> {
+  // Try a connection first, because the client would retry a broker that is down until its time is over.
+  const socket = await clients.world.network.connect({ ...splitAddress(address), timeoutMs: TIMEOUT_MS })
+  socket.destroy()
+
+  await using admin = clients.openAdmin(address)
+  const theirs = await admin.describeCluster({ timeoutMs: TIMEOUT_MS })
+  if (theirs.clusterId !== clusterId) return []
+
+  const generation = await readGeneration(
+    admin,
+    theirs.nodes.map(({ id }) => id)
+  )
+  return generation === undefined ? [] : [{ generation, addresses: theirs.nodes.map(formatAddress) }]
+}

@@ -1,0 +1,39 @@
+// The doctor's remedies for a backup that is missing or too old, and for an unfinished restore.
+import assert from 'node:assert/strict'
+import { backUp, type Job, openArchive, restore } from '@odradek/backup'
+import { Admin, Cluster } from '@odradek/client/admin'
+import { hostOf, PORT, TOPIC } from '../../cluster/sim-cluster.ts'
+import { follow } from '../follow.ts'
+import { type Site, scenario } from '../site.ts'
+
+const settings = { 'odradek.backup.max.age.ms': '20000' }
+
+function openJob(site: Site): Job & AsyncDisposable {
+  const { world } = site.cluster.sim.node('backup')
+  const cluster = new Cluster({ world, brokers: [`${hostOf(1)}:${PORT}`] })
+  const admin = new Admin(cluster)
+  const archive = openArchive(world, '/backups', new AbortController().signal)
+  const reporter = { warn: () => {}, progress: () => {} }
+  return { cluster, admin, archive, reporter, [Symbol.asyncDispose]: () => admin.close() }
+}
+
+scenario('the remedies for an overdue backup', { brokers: 1, isCombined: true, settings }, async (site) => {
+  await using job = openJob(site)
+
+  await follow(site, 'backup-overdue', /Run odradek backup/, () => backUp(job))
+  await follow(site, 'backup-overdue', /(\S+) sets the limit, and (-1) ends/, (name, value) =>
+    job.admin.incrementalAlterConfigs([{ type: 'BROKER', name: '', ops: [{ name, value }] }])
+  )
+})
+
+scenario('the remedy for a restore that was interrupted', { brokers: 1, isCombined: true }, async (site) => {
+  await using job = openJob(site)
+  await site.fill(5)
+  await backUp(job)
+
+  const copy = { topics: [TOPIC], newName: 'copy' }
+  const progress = (step: string) => assert.notEqual(step, 'Restoring', 'interrupted')
+  await assert.rejects(restore({ ...job, reporter: { ...job.reporter, progress } }, copy), /interrupted/)
+
+  await follow(site, 'restore-unfinished', /repeat its command.*\ncopy$/, () => restore(job, copy))
+})
