@@ -197,7 +197,8 @@ test('an integer beyond 64 bits is a bad record also in an envelope or a choice 
   const object = { type: 'object', properties: { n: { type: 'integer' } } }
   const root = { properties: { id: { oneOf: [{ type: 'string' }, { type: 'integer' }, object] } } }
   const schema = { schemaType: 'JSON', schema: JSON.stringify(root), imports: [] }
-  const decoder = new Decoder(async () => ({ getById: async () => schema, resolve: async () => schema }) as never)
+  const registry = { getById: async () => schema, lookup: async () => schema, resolve: async () => schema }
+  const decoder = new Decoder(async () => registry as never)
   const decode = async (text: string) =>
     decoder.decodeValue({ topic: 't', rawKey: null, rawValue: Buffer.from(text), headers: [] })
   for (const text of [

@@ -6,6 +6,7 @@ import { gunzipSync } from 'node:zlib'
 import { AwsCredentialsSource } from '@odradek/aws'
 import {
   decimalSchema,
+  type Field,
   type GivenRecord,
   RetriableError,
   type Schema,
@@ -17,7 +18,7 @@ import {
 import type { HttpRequest, HttpResponse } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
 import { ownConnectors } from '../src/index.ts'
-import { isConverted } from '../src/s3/compatibility.ts'
+import { findConversion } from '../src/s3/compatibility.ts'
 import { Credentials, readCredentialsOptions } from '../src/s3/credentials.ts'
 import { openSink, type Response } from './sinks.ts'
 
@@ -621,8 +622,32 @@ test('a record is converted to the schema of its file only if each of its values
     [{ type: 'ARRAY', values: long }, { type: 'ARRAY', values: int }, false],
     [{ type: 'STRUCT', fields: [] }, { type: 'STRUCT', fields: [{ name: 'a', schema: int }] }, false]
   ]
-  for (const [from, to, expected] of cases)
-    assert.equal(isConverted('BACKWARD', { from: { version: 1, ...from }, to: { version: 2, ...to } }), expected)
+  for (const [from, to, expected] of cases) {
+    const conversion = findConversion('BACKWARD', { from: { version: 1, ...from }, to: { version: 2, ...to } })
+    assert.equal(conversion !== undefined, expected)
+  }
+})
+
+test('a conversion follows an alias, and starts a new file where a name or a number may mean two fields', () => {
+  const text = { type: 'STRING', optional: true } as const
+  const numbered = (name: string) => ({
+    name,
+    schema: { ...text, parameters: { 'io.confluent.connect.protobuf.Tag': '2' } }
+  })
+  const version = (number: number, ...fields: Field[]): Schema => ({ type: 'STRUCT', version: number, fields })
+  const [name, login] = [
+    { name: 'name', schema: text },
+    { name: 'login', schema: text, aliases: ['name'] }
+  ]
+  const backward = (from: Schema, to: Schema) => findConversion('BACKWARD', { from, to })
+
+  assert.deepEqual(backward(version(1, name), version(2, login))?.convert({ name: 'a' }), { login: 'a' })
+  const forward = findConversion('FORWARD', { from: version(2, login), to: version(1, name) })
+  assert.deepEqual(forward?.convert({ login: 'a' }), { name: 'a' })
+
+  assert.equal(backward(version(1, name), version(3, login, name)), undefined)
+  assert.equal(backward(version(1, numbered('email')), version(3, numbered('phone'))), undefined)
+  assert.deepEqual(backward(version(1, name), version(2))?.leftOut, ['name'])
 })
 
 test('a file without its last offset does not count as stored, and a busy store is given the time that it asks for', async () => {

@@ -29,8 +29,8 @@ export interface History extends Partial<AsyncDisposable> {
   /** Names the way on of a refusal that only the source can help, if this history has given a cause for it. The copy then ends. */
   findWayAtSource?(message: string): string | undefined
   checkTable(view: TableView): void
-  /** For files that have each record. */
-  checkLog(rows: readonly Row[]): void
+  /** For files that have each record. `leftOut` are the names of the fields that a setting of the copy has dropped. */
+  checkLog(rows: readonly Row[], leftOut: readonly string[]): void
 }
 
 export interface Copy extends Partial<AsyncDisposable> {

@@ -92,6 +92,7 @@ export const protobuf: RecordFormat = {
   branches: ['string', 'int64', 'bool'],
   hasEmptyBranches: true,
   hasRenames: true,
+  hasNumbers: true,
   hasUnions: false,
   isNullable: ({ kind }) => kind === 'record' || kind === 'choice',
   registry: { schemaType: 'PROTOBUF', schema },

@@ -46,6 +46,7 @@ export function s3Copy(history: History, { format, folder, dice, reader }: Optio
     'format.class': format,
     'schema.compatibility': dice.pick(['NONE', 'BACKWARD'])
   }
+  const leftOut: string[] = []
   let committed = 0
 
   return {
@@ -55,7 +56,7 @@ export function s3Copy(history: History, { format, folder, dice, reader }: Optio
         settings,
         signal: new AbortController().signal,
         reject: (_, error) => Promise.reject(error),
-        log: () => undefined
+        log: (text) => leftOut.push(...(/leaves out the field \S*?(\w+),/.exec(text)?.slice(1) ?? []))
       })
       try {
         await task.write(records)
@@ -74,6 +75,6 @@ export function s3Copy(history: History, { format, folder, dice, reader }: Optio
       return name
     },
 
-    check: async () => history.checkLog(await reader.read({ files: [...files.keys()] }))
+    check: async () => history.checkLog(await reader.read({ files: [...files.keys()] }), leftOut)
   }
 }

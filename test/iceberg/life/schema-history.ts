@@ -5,7 +5,16 @@ import type { Kafka } from 'odradek'
 import type { Dice } from './dice.ts'
 import { type History, type RawRecord, type TableView, Topic } from './history.ts'
 import { type Row, show } from './meaning.ts'
-import { type Datum, type Field, findDifference, plainDatum, type RecordFormat, Shapes } from './shapes.ts'
+import {
+  allFields,
+  type Datum,
+  type Field,
+  findDifference,
+  hasField,
+  plainDatum,
+  type RecordFormat,
+  Shapes
+} from './shapes.ts'
 
 const INCOMPATIBLE = 409
 
@@ -18,6 +27,12 @@ interface Options {
   readonly note: (step: string) => void
 }
 
+interface Version {
+  readonly fields: readonly Field[]
+  /** The first bytes of a record, with the id of its schema. */
+  readonly head: Buffer
+}
+
 export class SchemaHistory implements History {
   readonly topic: Topic
   readonly isKeyed = false
@@ -27,9 +42,8 @@ export class SchemaHistory implements History {
   readonly #registry: SchemaRegistry
   readonly #counter: Field
   readonly #sent: Datum[] = []
-  #fields: readonly Field[] = []
-  /** The first bytes of a record, with the id of its schema. */
-  #head = Buffer.alloc(0)
+  /** The newest is the last. */
+  readonly #versions: Version[] = []
 
   constructor(options: Options) {
     const { name, dice, format, registryUrl, producer } = options
@@ -50,41 +64,50 @@ export class SchemaHistory implements History {
 
   async step(): Promise<void> {
     const { dice, format, note } = this.#options
-    await this.#offer(this.#sent.length === 0 ? this.#shapes.newFields() : this.#shapes.evolve(this.#fields))
+    const last = this.#versions.at(-1)
+    await this.#offer(last === undefined ? this.#shapes.newFields() : this.#shapes.evolve(last.fields))
+
+    // A producer that was not updated may still write an earlier version.
+    const versions = Array.from({ length: 1 + dice.below(3) }, () => this.#versions[this.#versions.length - 1])
+    if (dice.oneIn(3)) versions.push(dice.pick(this.#versions))
 
     const records: RawRecord[] = []
-    for (let left = 1 + dice.below(3); left > 0; left--) {
+    for (const { fields, head } of versions) {
       const given = String(this.#sent.length)
       const n = {
         field: this.#counter,
         datum: { kind: 'scalar', type: format.counter, given, meaning: `number ${given}` }
       } as const
-      const datum: Datum = { kind: 'record', members: [n, ...this.#shapes.drawMembers(this.#fields)] }
+      const datum: Datum = { kind: 'record', members: [n, ...this.#shapes.drawMembers(fields)] }
       note(show(plainDatum(datum)))
       this.#sent.push(datum)
-      records.push({ key: null, value: Buffer.concat([this.#head, format.encode(datum)]) })
+      records.push({ key: null, value: Buffer.concat([head, format.encode(datum)]) })
     }
     await this.topic.send(records)
   }
 
-  checkTable({ rows, followsRenames }: Omit<TableView, 'warnings'>): void {
+  checkTable({ rows, followsRenames }: Omit<TableView, 'warnings'>, leftOut: readonly string[] = []): void {
     const numbers = this.#sent.map((_, n) => `number ${n}`)
     assert.deepEqual(rows.map(({ n }) => n).sort(), numbers.toSorted(), 'the copy has other records than the topic')
 
-    const rules = { followsRenames, hasSchema: this.#options.format.registry !== undefined }
+    // A sink may drop only the fields that a later version has removed.
+    const mayBeLeftOut = (field: Field): boolean =>
+      leftOut.includes(field.name) && !hasField(this.#versions[this.#versions.length - 1].fields, field)
+    const rules = { followsRenames, mayBeLeftOut, hasSchema: this.#options.format.registry !== undefined }
     for (const row of rows) {
       const difference = findDifference(this.#sent[numbers.indexOf(String(row.n))], row, rules)
       assert.ok(difference === undefined, `in the record with the ${row.n}, ${difference}`)
     }
   }
 
-  checkLog(rows: readonly Row[]): void {
-    this.checkTable({ rows, followsRenames: false })
+  checkLog(rows: readonly Row[], leftOut: readonly string[]): void {
+    this.checkTable({ rows, followsRenames: false }, leftOut)
   }
 
   /** Makes the fields those of the next records, unless the registry refuses them. */
   async #offer(fields: readonly Field[]): Promise<void> {
     const { format, name, note } = this.#options
+    const head = Buffer.alloc(format.registry === undefined ? 0 : 5)
     if (format.registry !== undefined) {
       const { schemaType } = format.registry
       const schema = format.registry.schema([this.#counter, ...fields])
@@ -93,11 +116,13 @@ export class SchemaHistory implements History {
       })
       if (id === undefined) return
 
+      // A new field may happen to give the text of an earlier version. No record could tell the two apart.
+      head.writeInt32BE(id, 1)
+      const earlier = this.#versions.find((version) => version.head.equals(head))
+      if (earlier && !allFields(fields).every((field) => hasField(earlier.fields, field))) return
       note(schema)
-      this.#head = Buffer.alloc(5)
-      this.#head.writeInt32BE(id, 1)
     }
     this.#shapes.accept(fields)
-    this.#fields = fields
+    this.#versions.push({ fields, head })
   }
 }

@@ -42,6 +42,8 @@ export interface Language {
   readonly branches: readonly string[]
   readonly hasEmptyBranches: boolean
   readonly hasRenames: boolean
+  /** Whether the bytes of a record have the numbers of its fields. */
+  readonly hasNumbers?: boolean
   /** Whether a scalar may become a choice of its type and another. */
   readonly hasUnions: boolean
   /** Whether a field of this shape can be null. */
@@ -50,11 +52,23 @@ export interface Language {
 
 const scalar = (type: string): Shape => ({ kind: 'scalar', type })
 
+function rememberNames(fields: readonly Field[]): void {
+  for (const { name, names, shape } of fields) {
+    if (!names.includes(name)) names.push(name)
+    if (shape.kind === 'record') rememberNames(shape.fields)
+  }
+}
+
 export class Shapes {
   readonly #dice: Dice
   readonly #language: Language
   readonly #types: readonly string[]
   #count = 1
+  /** The numbers of the record's own fields in the last accepted version, and those that an accepted version has removed. */
+  #usedNumbers: readonly number[] = []
+  #freeNumbers: number[] = []
+  /** The former names of fields that a new field has got. */
+  readonly #reusedNames = new Set<string>()
 
   constructor(dice: Dice, language: Language, types: readonly string[]) {
     this.#dice = dice
@@ -72,19 +86,38 @@ export class Shapes {
     const at = dice.below(fields.length)
     const field = fields[at]
     const choice = dice.below(10)
-    if (choice < 2) return fields.toSpliced(dice.below(fields.length + 1), 0, this.#field(this.#newShape(depth)))
+    const withNew = (others: readonly Field[], given: Partial<Field> = {}): Field[] => {
+      const added = { ...this.#field(this.#newShape(depth)), ...given }
+      return others.toSpliced(dice.below(others.length + 1), 0, { ...added, names: [added.name] })
+    }
+
+    const mayReuseNumber = this.#language.hasNumbers && depth === 0 && this.#freeNumbers.length > 0
+    if (mayReuseNumber && dice.oneIn(2)) return withNew(fields, { number: dice.pick(this.#freeNumbers) })
+    const freeName = field.names.find((name) => !this.#reusedNames.has(name) && name !== field.name)
+    if (freeName !== undefined && dice.oneIn(2)) {
+      this.#reusedNames.add(freeName)
+      return withNew(fields, { name: freeName, shape: this.#sameScalar(field.shape) })
+    }
+
+    if (choice < 2) return withNew(fields)
     if (choice === 2 && fields.length > 1) return fields.toSpliced(at, 1)
 
     const canRename = this.#language.hasRenames && field.shape.kind !== 'choice'
-    if (choice < 5 && canRename) return fields.with(at, { ...field, name: `f${++this.#count}` })
+    if (choice < 5 && canRename) {
+      const renamed = fields.with(at, { ...field, name: `f${++this.#count}` })
+      if (!dice.oneIn(4)) return renamed
+
+      this.#reusedNames.add(field.name)
+      return withNew(renamed, { name: field.name, shape: this.#sameScalar(field.shape) })
+    }
     return fields.with(at, { ...field, shape: this.#evolveShape(field.shape, depth) })
   }
 
   accept(fields: readonly Field[]): void {
-    for (const { name, names, shape } of fields) {
-      if (!names.includes(name)) names.push(name)
-      if (shape.kind === 'record') this.accept(shape.fields)
-    }
+    const numbers = fields.map(({ number }) => number)
+    this.#freeNumbers = [...this.#freeNumbers, ...this.#usedNumbers].filter((number) => !numbers.includes(number))
+    this.#usedNumbers = numbers
+    rememberNames(fields)
   }
 
   drawMembers(fields: readonly Field[]): Member[] {
@@ -111,6 +144,11 @@ export class Shapes {
   #field(shape: Shape): Field {
     const name = `f${++this.#count}`
     return { name, names: [name], number: this.#count, shape }
+  }
+
+  /** The registry compares the types of two fields with one name. */
+  #sameScalar(shape: Shape): Shape {
+    return shape.kind === 'scalar' ? shape : scalar(this.#dice.pick(this.#types))
   }
 
   #newShape(depth: number): Shape {
@@ -158,6 +196,17 @@ function hasScalar(datum: Datum): boolean {
 export interface Rules {
   readonly followsRenames: boolean
   readonly hasSchema: boolean
+  mayBeLeftOut(field: Field): boolean
+}
+
+/** Also those within others. */
+export function allFields(fields: readonly Field[]): Field[] {
+  return fields.flatMap((field) => [field, ...('fields' in field.shape ? allFields(field.shape.fields) : [])])
+}
+
+/** Whether a version of this field is among the fields, or within them. */
+export function hasField(fields: readonly Field[], wanted: Field): boolean {
+  return allFields(fields).some(({ names }) => names === wanted.names)
 }
 
 /** Describes the first place where `stored` is not the datum. */
@@ -193,15 +242,15 @@ function findInRecord(members: readonly Member[], row: Row, rules: Rules): strin
     // Confluent's converter numbers the oneofs of a message.
     const numbered = Object.keys(row).filter((column) => new RegExp(`^${field.name}_\\d+$`).test(column))
     if (rules.followsRenames && numbered.length > 1) return `.${field.name} has the columns ${numbered}`
-    const outdated = field.names.slice(0, -1).find((name) => name in row)
-    if (rules.followsRenames && outdated !== undefined) return `.${outdated} is not renamed to ${field.names.at(-1)}`
 
+    // A former name may be that of another field now. Only the columns that `--retype` has retired keep it.
+    const isOutdated = (column: string): boolean => rules.followsRenames && field.names.slice(0, -1).includes(column)
     const columns = [...field.names.toReversed(), ...numbered].flatMap((name) => columnsFor(row, name))
-    const filled = columns.filter((column) => row[column] !== null)
-    if (filled.length > 1) return `.${field.name} has values in ${filled}`
-    const difference = findDifference(datum, row[filled[0]] ?? null, rules)
-    if (difference !== undefined) return `.${field.name}${difference}`
-    others.delete(filled[0])
+    const filled = columns.filter((column) => others.has(column) && row[column] !== null && !isOutdated(column))
+    const found = filled.find((column) => findDifference(datum, row[column], rules) === undefined)
+    others.delete(found ?? '')
+    if (found !== undefined || findDifference(datum, null, rules) === undefined || rules.mayBeLeftOut(field)) continue
+    return `.${field.name}${findDifference(datum, row[filled[0]] ?? null, rules)}`
   }
 
   const invented = [...others].find((column) => row[column] !== null)

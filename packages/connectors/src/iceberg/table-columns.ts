@@ -13,7 +13,8 @@ import {
   type SinkRecord
 } from '@odradek/connect'
 import { CarriedRules } from './columns/carried-rules.ts'
-import { fieldNames, takesField } from './columns/matching.ts'
+import { fieldNames } from './columns/field-history.ts'
+import { takesField } from './columns/matching.ts'
 import { type ColumnOptions, childPath, type SourceRow } from './columns/options.ts'
 import { type Plan, planSchema } from './columns/plan.ts'
 import { RowMaker } from './columns/record-columns.ts'

@@ -17,7 +17,7 @@ import { defineSink, type SinkClass } from '../sink-class.ts'
 import { aivenClass, fieldsFormat, templateLayout, translateAiven } from './aiven.ts'
 import { type Bucket, openBucket } from './bucket.ts'
 import { withCompanions } from './companions.ts'
-import { convert, isConverted } from './compatibility.ts'
+import { type Conversion, findConversion } from './compatibility.ts'
 import { readCredentialsOptions } from './credentials.ts'
 import { type FileType, PartitionFiles } from './partition-files.ts'
 import { type Layout, partitionerLayout, RELATIVE_FOLDER } from './partitioner.ts'
@@ -111,6 +111,8 @@ class S3Sink implements Sink {
   #bytesBound = 0
   /** Whether the format drops the units of times, until that is reported. */
   #hasBareTimes: boolean
+  /** The paths of the fields that conversions have left out, which are reported once. */
+  readonly #leftOut = new Set<string>()
 
   constructor(options: Options) {
     const { settings, sinkClass, clock } = options
@@ -216,12 +218,24 @@ class S3Sink implements Sink {
     const open = files.openFile(folder)
     if (open === undefined) checkKey(files.objectKey(folder, Number.MAX_SAFE_INTEGER))
     const [from, to] = [record.valueSchema, open?.schema]
-    const converts = this.#compatibility !== 'NONE' && from && to && isConverted(this.#compatibility, { from, to })
-    const schema = converts ? to : from
+    const conversion = findConversion(this.#compatibility, { from, to })
+    const schema = conversion && to ? to : from
     const encoder = format.encoderFor(schema, record)
-    const row = encoder.row(converts ? convert(record.value, to) : record.value, schema, record)
+    const row = encoder.row(conversion ? conversion.convert(record.value) : record.value, schema, record)
+    if (conversion) this.#reportLeftOut(conversion)
     if (schema && encoder !== open?.encoder) this.#reportBareTimes(schema)
     return { folder, timeMs, schema, encoder, row }
+  }
+
+  #reportLeftOut({ leftOut }: Conversion): void {
+    for (const path of leftOut) {
+      if (this.#leftOut.has(path)) continue
+      this.#leftOut.add(path)
+      this.#options.log(
+        `schema.compatibility=${this.#compatibility} leaves out the field ${path}, which the schema of the open file lacks; NONE keeps all fields`,
+        'WARN'
+      )
+    }
   }
 
   #reportBareTimes(schema: Schema): void {

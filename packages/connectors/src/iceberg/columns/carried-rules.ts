@@ -1,7 +1,7 @@
 // Carries the rules of a renamed field to its new name. Otherwise a field that was left out would be written from then on.
 
 import type { Schema, Settings } from '@odradek/connect'
-import { fieldNumber } from './matching.ts'
+import { fieldNumber } from './field-history.ts'
 import { childPath } from './options.ts'
 import { NO_RULE } from './rules.ts'
 

@@ -3,12 +3,13 @@
 //
 // Each method returns the type or column that it was given if nothing changes. New fields have the id NEW.
 
-import { ConfigError, DataError, isObject, type Schema, type SchemaAndValue } from '@odradek/connect'
+import { ConfigError, DataError, type Field, isObject, type Schema, type SchemaAndValue } from '@odradek/connect'
 import { children, hasAnyId, isStruct, typeText } from '../data/schema.ts'
 import type { ListType, MapType, NestedField, Origin, StructType, TableSchema, Type } from '../data/types.ts'
 import { ColumnPaths } from './column-paths.ts'
 import { findConversion } from './conversions.ts'
-import { ColumnMatcher, fieldNames, fieldNumber, isOneof } from './matching.ts'
+import { fieldNames, fieldNumber, isNewestName, withAliases, withNewName, withNumber } from './field-history.ts'
+import { ColumnMatcher, isOneof } from './matching.ts'
 import { entriesOf, isBlank } from './members.ts'
 import { candidateTypes, holdsAll, jsonType } from './new-columns.ts'
 import { type ColumnOptions, childPath, mayRetype } from './options.ts'
@@ -89,6 +90,7 @@ export class Evolution {
       .filter((member) => this.#rule(member)?.kind !== 'omit')
       .sort((a, b) => isAboutRecord(a) - isAboutRecord(b))
     const positions = this.#findPositions(draft, members)
+    if (this.#options.evolves) this.#followRenames(draft, members, positions)
 
     // With caseless names, two new members may share a column.
     const added = new Map<string, number | undefined>()
@@ -100,12 +102,11 @@ export class Evolution {
     }
 
     const declaresAll = part.schema?.fields !== undefined && !part.schema.isOpen
-    if (declaresAll && this.#options.evolves) {
-      const used = new Set(positions)
-      for (const [position, column] of (type?.fields ?? []).entries()) {
-        const isDropped = !used.has(position) && column.required && !this.#isIdentifier(column)
-        if (isDropped) columns[position] = { ...column, required: false }
-      }
+    const used = new Set(positions)
+    for (const [position, column] of (type?.fields ?? []).entries()) {
+      if (used.has(position)) continue
+      const isDropped = declaresAll && this.#options.evolves && column.required && !this.#isIdentifier(column)
+      columns[position] = this.#withNumber(isDropped ? { ...column, required: false } : column, part, undefined)
     }
 
     const isUnchanged = columns.every((column, position) => column === type?.fields[position])
@@ -114,7 +115,8 @@ export class Evolution {
 
   #findPositions({ columns, part }: Draft, members: readonly MemberPart[]): (number | undefined)[] {
     const byName = this.#matcher.positions(columns)
-    const declared = part.schema?.fields ? this.#matcher.match(columns, part.schema) : []
+    const { schema, path, version } = part
+    const declared = schema?.fields ? this.#matcher.match(columns, { schema, path, version }) : []
     const find = (name: string | undefined) => (name === undefined ? name : byName.get(this.#matcher.normalize(name)))
 
     const positions = members.map(({ name, index }) => (index === undefined ? find(name) : declared[index]))
@@ -196,7 +198,7 @@ export class Evolution {
 
   #updateColumn(draft: Draft, position: number, member: MemberPart): void {
     const { columns, part } = draft
-    const column = this.#withName(columns[position], part, member)
+    const column = columns[position]
     if (this.#mustBeReplaced(column, member)) {
       this.#replaceColumn(draft, position, column, member)
       return
@@ -209,30 +211,60 @@ export class Evolution {
     columns[position] = this.#withSource(isUnchanged ? column : { ...column, type, required }, part, member)
   }
 
-  /** Follows a rename. A record with a former name changes nothing, since old and new producers may take turns. */
-  #withName(column: NestedField, parent: Part, { name: wanted, schema }: MemberPart): NestedField {
-    const keepsName = !this.#options.evolves || (schema !== null && isOneof(schema))
-    if (keepsName || this.#matcher.knows(column, wanted)) return column
+  /** All old names are given up first, because one field may take that of another. */
+  #followRenames(
+    { columns, part }: Draft,
+    members: readonly MemberPart[],
+    positions: readonly (number | undefined)[]
+  ): void {
+    const renames: { position: number; wanted: string }[] = []
+    for (const [at, member] of members.entries()) {
+      const position = positions[at]
+      if (position === undefined || (member.schema !== null && isOneof(member.schema))) continue
 
-    this.#paths.delete(parent.columnPath, column)
-    const name = this.#paths.take(parent.columnPath, wanted)
-    const renamed = { ...column, name, origin: { ...column.origin, names: [wanted, ...fieldNames(column)] } }
-    this.#paths.add(parent.columnPath, renamed)
-    this.notes.push(`The column ${childPath(parent.path, column.name)} is renamed to ${name}`)
-    return renamed
+      const column = columns[position]
+      const { name } = member
+      if (this.#matcher.normalize(name) === this.#matcher.normalize(fieldNames(column)[0])) continue
+
+      // A record with a former name renames nothing, since old and new producers may take turns.
+      const isKnown = this.#matcher.knows(column, name)
+      const isNewest = isNewestName(column, { name, number: this.#number(part, member), version: part.version })
+      const isMapped = isKnown && !fieldNames(column).includes(name)
+      if (!isMapped && (isNewest ?? !isKnown)) renames.push({ position, wanted: name })
+      else if (!isKnown)
+        columns[position] = { ...column, origin: { ...column.origin, names: [...fieldNames(column), name] } }
+    }
+
+    for (const { position } of renames) this.#paths.delete(part.columnPath, columns[position])
+    for (const { position, wanted } of renames) {
+      const column = columns[position]
+      const name = this.#paths.take(part.columnPath, wanted)
+      columns[position] = { ...column, name, origin: withNewName(column, wanted) }
+      this.#paths.add(part.columnPath, columns[position])
+      this.notes.push(`The column ${childPath(part.path, column.name)} is renamed to ${name}`)
+    }
   }
 
-  /** Remembers the first declared type of the column's field, and each of its numbers. */
-  #withSource(column: NestedField, { schema: struct }: Part, { schema, index }: MemberPart): NestedField {
-    const leaf = leafSchema(schema)
-    const field = index === undefined ? undefined : struct?.fields?.[index]
-    const number = struct && field && this.#options.followsNumbers ? fieldNumber(struct, field) : undefined
+  /** Remembers the first declared type of the column's field, its aliases and its numbers. */
+  #withSource(given: NestedField, parent: Part, member: MemberPart): NestedField {
+    const leaf = leafSchema(member.schema)
+    const field = declaredField(parent, member)
 
-    let { origin } = column
-    if (leaf !== null && origin?.source === undefined) origin = { ...origin, source: sourceName(leaf) }
-    if (number !== undefined && !origin?.numbers?.includes(number))
-      origin = { ...origin, numbers: [...(origin?.numbers ?? []), number] }
+    let column = field && this.#options.evolves ? withAliases(given, field, parent.version) : given
+    if (leaf !== null && column.origin?.source === undefined)
+      column = { ...column, origin: { ...column.origin, source: sourceName(leaf) } }
+    return this.#withNumber(column, parent, this.#number(parent, member))
+  }
+
+  #withNumber(column: NestedField, { schema: struct, version }: Part, number: string | undefined): NestedField {
+    if (struct === null || !this.#options.followsNumbers) return column
+    const origin = withNumber(column.origin, { struct, number, version })
     return origin === column.origin ? column : { ...column, origin }
+  }
+
+  #number(parent: Part, member: MemberPart): string | undefined {
+    const field = declaredField(parent, member)
+    return field && parent.schema && this.#options.followsNumbers ? fieldNumber(parent.schema, field) : undefined
   }
 
   #mustBeReplaced(column: NestedField, member: MemberPart): boolean {
@@ -253,17 +285,19 @@ export class Evolution {
   /** The old column keeps its values under another name, and takes the values that the new one refuses. */
   #replaceColumn(draft: Draft, position: number, old: NestedField, member: MemberPart): void {
     const { columns, part } = draft
-    const { names, numbers, earlierIds = [], source, role } = old.origin ?? {}
+    const { names, renamedIn, numbers, earlierIds = [], source, role } = old.origin ?? {}
     this.#paths.delete(part.columnPath, old)
     const column = this.#newColumn(draft, { ...member, fallsBackToText: true }, old.name)
     if (column === undefined) {
       this.#paths.add(part.columnPath, old)
       return
     }
-    const origin = { ...column.origin, ...(names && { names }), ...(numbers && { numbers }) }
+    const history = { ...(names && { names }), ...(renamedIn && { renamedIn }), ...(numbers && { numbers }) }
+    const { origin } = this.#withSource({ ...column, origin: { ...column.origin, ...history } }, part, member)
 
     const isStored = old.id !== NEW && old.id <= this.#options.lastColumnId
-    const staysAsItIs = role === 'placeholder' && origin.role !== 'json' && typeText(column.type) === typeText(old.type)
+    const staysAsItIs =
+      role === 'placeholder' && origin?.role !== 'json' && typeText(column.type) === typeText(old.type)
     if (!isStored || staysAsItIs) {
       const kept = staysAsItIs ? old : column
       columns[position] = { ...kept, origin: { ...origin, ...(earlierIds.length > 0 && { earlierIds }) } }
@@ -405,6 +439,9 @@ export class Evolution {
     return hasAnyId(column, this.#table?.['identifier-field-ids'] ?? [])
   }
 }
+
+const declaredField = ({ schema }: Part, { index }: MemberPart): Field | undefined =>
+  index === undefined ? undefined : schema?.fields?.[index]
 
 const isOverflow = (column: NestedField): boolean => column.origin?.role === 'overflow'
 

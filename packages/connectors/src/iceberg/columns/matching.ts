@@ -1,9 +1,11 @@
 // Decides which column of a struct takes a field of a record: by its name, its number in Protobuf, or its aliases in Avro.
 
-import { ConfigError, type Field, type Schema } from '@odradek/connect'
-import { UNION as ONEOF, TAG } from '../../converters/protobuf-schema.ts'
+import { ConfigError, DataError, type Field, type Schema } from '@odradek/connect'
+import { UNION as ONEOF } from '../../converters/protobuf-schema.ts'
 import type { NestedField } from '../data/types.ts'
-import type { ColumnOptions } from './options.ts'
+import { fieldNames, fieldNumber, findRename, isWithinSpan, renamedIn } from './field-history.ts'
+import { type ColumnOptions, childPath } from './options.ts'
+import { adviseSettings, RENAME_SETTING } from './rules.ts'
 
 interface MappedField {
   readonly 'field-id'?: number
@@ -11,27 +13,32 @@ interface MappedField {
   readonly fields?: readonly MappedField[]
 }
 
-/** The names that the column's field has had in records, the latest first. */
-export const fieldNames = ({ name, origin }: NestedField): readonly string[] => origin?.names ?? [name]
-
 /** Retired columns and that for further fields are reached only through other columns. */
 export const takesField = ({ origin }: NestedField): boolean => !origin?.isRetired && origin?.role !== 'overflow'
-
-/** Such as `Order#3`. The message is a part of it, because one topic may have several. */
-export function fieldNumber(struct: Schema, { schema }: Field): string | undefined {
-  const tag = schema.parameters?.[TAG]
-  return tag === undefined ? undefined : `${struct.name}#${tag}`
-}
 
 /** The field of a oneof is named after it and after its place among the oneofs, as in `payment_0`. */
 export const isOneof = ({ name }: Schema): boolean => name?.startsWith(ONEOF) === true
 const withoutPlace = (name: string): string => name.replace(/_\d+$/, '')
 
+/** A struct of a record. */
+export interface DeclaredStruct {
+  readonly schema: Schema
+  readonly path: string
+  /** The version of the record's schema. */
+  readonly version: number
+}
+
+/** The positions of the columns that some evidence names for a field, the best first. */
+type Evidence = (field: Field) => readonly (number | undefined)[]
+
 export class ColumnMatcher {
   readonly #mappedNames = new Map<number | undefined, readonly string[]>()
   readonly #isCaseless: boolean
+  readonly #options: ColumnOptions
 
-  constructor({ caseInsensitive = false, nameMapping = '[]' }: ColumnOptions) {
+  constructor(options: ColumnOptions) {
+    const { caseInsensitive = false, nameMapping = '[]' } = options
+    this.#options = options
     this.#isCaseless = caseInsensitive
     try {
       const fields: MappedField[] = JSON.parse(nameMapping)
@@ -71,39 +78,176 @@ export class ColumnMatcher {
   }
 
   /** The position of the column for each field that the struct declares. The surer evidence chooses first. */
-  match(columns: readonly NestedField[], struct: Schema): (number | undefined)[] {
-    const { fields = [] } = struct
-    const [byName, byAnyName] = [false, true].map((withFormer) => this.positions(columns, { withFormer }))
-    const byNumber = new Map<string | undefined, number[]>()
-    for (const [position, column] of columns.entries()) {
-      const numbers = takesField(column) ? (column.origin?.numbers ?? []) : []
-      for (const number of numbers) byNumber.set(number, [...(byNumber.get(number) ?? []), position])
-    }
-
-    const numbered = (field: Field): number[] => byNumber.get(fieldNumber(struct, field)) ?? []
-    const isNewName = ({ name }: Field): boolean => !byAnyName.has(this.normalize(name))
-    /** The field has a new name and its old number, while a field with a new number has taken its old name. */
-    const hasPassedOnItsName = (field: Field, position: number): boolean =>
-      isNewName(field) &&
-      fields.some((other) => numbered(other).length === 0 && this.knows(columns[position], other.name))
-    const oneofs = (field: Field): number[] =>
-      [...byName].flatMap(([name, position]) => (withoutPlace(name) === withoutPlace(field.name) ? [position] : []))
+  match(columns: readonly NestedField[], struct: DeclaredStruct): (number | undefined)[] {
+    const { fields = [] } = struct.schema
+    const names = this.#names(columns)
+    const numbers = this.#numberEvidence(columns, struct, names)
+    const aliases = this.#aliasEvidence(columns, struct, names)
 
     const found: (number | undefined)[] = fields.map(() => undefined)
-    const choose = (candidates: (field: Field) => readonly (number | undefined)[]): void => {
+    const choose = (evidence: Evidence): void => {
       const taken = new Set(found)
       for (const [at, field] of fields.entries()) {
-        found[at] ??= candidates(field).find((position) => position !== undefined && !taken.has(position))
+        found[at] ??= evidence(field).find((position) => position !== undefined && !taken.has(position))
+        taken.add(found[at])
       }
     }
+    /** A setting that renames a field to its own name says that it has had no other. */
+    const unlessNew =
+      (evidence: Evidence): Evidence =>
+      (field) =>
+        this.#givenFormerName(struct, field.name) === field.name ? [] : evidence(field)
 
-    choose((field) => numbered(field).filter((position) => this.knows(columns[position], field.name)))
-    choose((field) => numbered(field).filter((position) => hasPassedOnItsName(field, position)))
-    choose(({ name }) => [byName.get(this.normalize(name))])
-    choose(numbered)
-    choose(({ aliases = [] }) => aliases.map((alias) => byAnyName.get(this.normalize(alias))))
-    choose(({ name }) => [byAnyName.get(this.normalize(name))])
-    choose((field) => (isOneof(field.schema) ? oneofs(field) : []))
+    choose(numbers.withName)
+    choose(unlessNew(numbers.withNamePassedOn))
+    choose(unlessNew(aliases.beforeRename))
+    choose(unlessNew(aliases.ofPresentName))
+    choose(({ name }) => [names.present(name)])
+    choose(unlessNew(numbers.alone))
+    choose(unlessNew(aliases.ofAnyName))
+    choose(unlessNew((field) => names.all(field.name).filter((at) => !isOtherField(columns[at], field, struct))))
+    choose(({ name, schema }) => (isOneof(schema) ? names.oneofs(name) : []))
+
+    this.#refuseAmbiguous(columns, struct, found)
     return found
   }
+
+  #names(columns: readonly NestedField[]): Names {
+    const present = this.positions(columns, { withFormer: false })
+    const all = new Map<string, number[]>()
+    for (const [position, column] of columns.entries()) {
+      const known = takesField(column) ? [...fieldNames(column), ...(this.#mappedNames.get(column.id) ?? [])] : []
+      for (const name of known.map((each) => this.normalize(each))) all.set(name, [...(all.get(name) ?? []), position])
+    }
+
+    return {
+      present: (name) => present.get(this.normalize(name)),
+      all: (name) => all.get(this.normalize(name)) ?? [],
+      oneofs: (name) => [...present].flatMap(([other, at]) => (withoutPlace(other) === withoutPlace(name) ? [at] : []))
+    }
+  }
+
+  #numberEvidence(columns: readonly NestedField[], { schema, version }: DeclaredStruct, names: Names) {
+    const byNumber = new Map<string | undefined, { position: number; isSameField: boolean }[]>()
+    for (const [position, column] of columns.entries()) {
+      for (const [number, span] of Object.entries(takesField(column) ? (column.origin?.numbers ?? {}) : {}))
+        byNumber.set(number, [...(byNumber.get(number) ?? []), { position, isSameField: isWithinSpan(span, version) }])
+    }
+
+    const holders = (field: Field) => byNumber.get(fieldNumber(schema, field)) ?? []
+    const alone = (field: Field): number[] => holders(field).flatMap((one) => (one.isSameField ? [one.position] : []))
+    const withName: Evidence = (field) =>
+      [...alone(field), ...holders(field).map(({ position }) => position)].filter((position) =>
+        this.knows(columns[position], field.name)
+      )
+
+    /** The field has a new name and its old number, while a field with a new number has taken its old name. */
+    const withNamePassedOn: Evidence = (field) =>
+      alone(field).filter(
+        (position) =>
+          names.all(field.name).length === 0 &&
+          schema.fields?.some((other) => alone(other).length === 0 && this.knows(columns[position], other.name))
+      )
+    return { withName, withNamePassedOn, alone }
+  }
+
+  #aliasEvidence(columns: readonly NestedField[], struct: DeclaredStruct, names: Names) {
+    const { fields = [] } = struct.schema
+    const declared = new Map(fields.map((field) => [field.name, field]))
+    const aliased = Map.groupBy(
+      fields.flatMap((field) => (field.aliases ?? []).map((alias) => ({ alias, field }))),
+      ({ alias }) => alias
+    )
+
+    /** The columns that have given up the name after this version, the next one first. */
+    const laterRenamed = (name: string): number[] =>
+      names
+        .all(name)
+        .filter((position) => this.#isRenamedLater(columns[position], name, struct))
+        .sort((a, b) => Number(renamedIn(columns[a], name)) - Number(renamedIn(columns[b], name)))
+
+    /** The record is older than a rename. It is not if it has the renamed field too, or the name as an alias. */
+    const beforeRename: Evidence = ({ name }) => {
+      const hasRenamedField = (position: number): boolean =>
+        fieldNames(columns[position]).some(
+          (other) => other !== name && declared.has(other) && laterRenamed(other).every((each) => each === position)
+        )
+      return aliased.has(name) ? [] : laterRenamed(name).filter((position) => !hasRenamedField(position))
+    }
+
+    /** Of several columns the best has had most of the aliases, and a name that no field of the record has. */
+    const ofAnyName = ({ aliases = [] }: Field): number[] => {
+      const rank = (position: number): number => {
+        const [name] = fieldNames(columns[position])
+        const known = aliases.filter((alias) => this.knows(columns[position], alias))
+        return 4 * Number(aliases.includes(name)) + known.length + (declared.has(name) ? 0 : 0.5)
+      }
+      return aliases.flatMap(names.all).sort((a, b) => rank(b) - rank(a))
+    }
+
+    const isNewAlias = (field: Field, alias: string): boolean =>
+      names.all(field.name).every((position) => !this.knows(columns[position], alias))
+
+    /** As in Avro's resolution, a new alias takes its column even from a field that has the column's name. */
+    const ofPresentName: Evidence = (field) => {
+      const [best] = ofAnyName(field)
+      if (best === undefined || !this.#options.evolves) return []
+
+      const [name] = fieldNames(columns[best])
+      const passesOnItsName = aliased.get(field.name)?.some((other) => isNewAlias(other.field, other.alias))
+      const needsColumn = names.all(field.name).length === 0 || passesOnItsName
+      return needsColumn && field.aliases?.includes(name) && isNewAlias(field, name) ? [best] : []
+    }
+    return { beforeRename, ofPresentName, ofAnyName }
+  }
+
+  /** Where versions do not tell, a setting can. */
+  #isRenamedLater(column: NestedField, name: string, struct: DeclaredStruct): boolean {
+    const rename = findRename(column, name, struct.version)
+    return (
+      rename === 'later' || (rename === 'unordered' && this.#givenFormerName(struct, fieldNames(column)[0]) === name)
+    )
+  }
+
+  #givenFormerName({ path }: DeclaredStruct, name: string): string | undefined {
+    return this.#options.formerNames?.get(childPath(path, name))
+  }
+
+  /** Throws for a name that two fields have had, in a record that has only one of them and no version that tells which. */
+  #refuseAmbiguous(
+    columns: readonly NestedField[],
+    struct: DeclaredStruct,
+    found: readonly (number | undefined)[]
+  ): void {
+    const taken = new Set(found)
+    const renamed = columns.filter((column, position) => column.origin?.renamedIn && !taken.has(position))
+
+    for (const [at, { name, aliases = [] }] of (struct.schema.fields ?? []).entries()) {
+      const other = renamed.find((column) => findRename(column, name, struct.version) === 'unordered')
+      const isDecided = aliases.length > 0 || this.#givenFormerName(struct, name) === name
+      if (other === undefined || found[at] === undefined || isDecided) continue
+
+      const { advise = adviseSettings } = this.#options
+      const [path, newName] = [childPath(struct.path, name), fieldNames(other)[0]]
+      const rename = (to: string): string => advise([RENAME_SETTING + path, to])
+      throw new DataError(
+        `Field ${path} may be the field that is ${newName} now, or the new field of its name, and the version of its schema does not tell. For the first, ${rename(newName)}; for the second, ${rename(name)}`
+      )
+    }
+  }
+}
+
+/** Finds the positions of columns by the names of their fields. */
+interface Names {
+  present(name: string): number | undefined
+  /** Also by former names. */
+  all(name: string): readonly number[]
+  /** Also by the name for another place among the oneofs. */
+  oneofs(name: string): readonly number[]
+}
+
+/** Whether a field that has a former name of the column is known to be another one. */
+function isOtherField(column: NestedField, field: Field, { schema, version }: DeclaredStruct): boolean {
+  const hasOtherNumber = fieldNumber(schema, field) !== undefined && column.origin?.numbers !== undefined
+  return hasOtherNumber || findRename(column, field.name, version) === 'earlier'
 }

@@ -1,6 +1,7 @@
 // One place in a group of records, such as a field, with the values that the records have there.
 
 import { type Schema, type SchemaAndValue, withoutMark } from '@odradek/connect'
+import { NO_VERSION } from './field-history.ts'
 import { entriesOf, itemsOf, membersOf } from './members.ts'
 import { childPath, type SourceRow } from './options.ts'
 
@@ -16,6 +17,8 @@ export interface Part {
   readonly ancestors: readonly Schema['fields'][]
   readonly fallsBackToText: boolean
   readonly isChange: boolean
+  /** The version of the records' schema. */
+  readonly version: number
 }
 
 export interface MemberPart extends Part {
@@ -26,7 +29,17 @@ export interface MemberPart extends Part {
 
 export function rootPart(schema: Schema | null, samples: readonly SourceRow[], fallsBackToText: boolean): Part {
   const isChange = samples[0]?.isChange === true
-  return { path: '', columnPath: '', schema: withoutMark(schema), samples, ancestors: [], fallsBackToText, isChange }
+  const version = schema?.version ?? NO_VERSION
+  return {
+    path: '',
+    columnPath: '',
+    schema: withoutMark(schema),
+    samples,
+    ancestors: [],
+    fallsBackToText,
+    isChange,
+    version
+  }
 }
 
 /** The declared fields, and then those that only the values have. */

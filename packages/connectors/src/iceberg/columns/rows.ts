@@ -17,7 +17,8 @@ import { children, hasAnyId, requireColumn } from '../data/schema.ts'
 import type { MapType, NestedField, Primitive, Row, StructType, TableSchema, Type, Value } from '../data/types.ts'
 import { createCast } from './casts.ts'
 import { findConversion } from './conversions.ts'
-import { ColumnMatcher, fieldNames } from './matching.ts'
+import { fieldNames, NO_VERSION } from './field-history.ts'
+import { ColumnMatcher } from './matching.ts'
 import { chosenBranch, entriesOf, isBlank, type Member, membersOf, undeclaredMembers } from './members.ts'
 import { type ColumnOptions, childPath } from './options.ts'
 import { isByRule } from './rules.ts'
@@ -47,6 +48,8 @@ export class RowConverter {
   readonly #convertRow: Convert
   readonly #keyConverters = new Map<string, Convert>()
   #wantedChanges = 0
+  /** The version of the schema of the record that is being converted. */
+  #version = NO_VERSION
 
   constructor(schema: TableSchema, options: ColumnOptions = {}) {
     this.#schema = schema
@@ -62,6 +65,7 @@ export class RowConverter {
 
   convert({ schema, value }: SchemaAndValue): Row {
     this.#wantedChanges = 0
+    this.#version = schema?.version ?? NO_VERSION
     const row = this.#convertRow(value, schema)
     if (row === undefined) throw new DataError(`A row needs a value with fields, not ${describeKind(value)}`)
     return row as Row
@@ -72,6 +76,8 @@ export class RowConverter {
     const convert = this.#keyConverters.get(keyIds.join()) ?? this.#struct(this.#schema, '', keyIds)
     this.#keyConverters.set(keyIds.join(), convert)
 
+    // The versions of keys are those of another subject.
+    this.#version = NO_VERSION
     let row = convert(value, schema)
     if (row === undefined && keyIds.length === 1) {
       const [name] = fieldNames(requireColumn(this.#schema, keyIds[0]).field)
@@ -102,7 +108,8 @@ export class RowConverter {
       struct: Schema,
       fields: NonNullable<Schema['fields']>
     ) => {
-      const matched = matches.get(fields) ?? this.#matcher.match(columns, struct)
+      const matched =
+        matches.get(fields) ?? this.#matcher.match(columns, { schema: struct, path, version: this.#version })
       matches.set(fields, matched)
       for (let at = 0; at < fields.length; at++) {
         const { name, schema } = fields[at]

@@ -28,11 +28,11 @@ export type EncodedRecord = Pick<ConsumerRecord, 'topic' | 'rawKey' | 'rawValue'
 
 const plain = new JsonConverter({ 'schemas.enable': 'false' }, { isExact: true })
 
-async function loadReader(registered: ResolvedSchema, type: string): Promise<Reader> {
+async function loadReader(registered: ResolvedSchema, type: string, version: number | undefined): Promise<Reader> {
   const settings = { 'ignore.default.for.nullables': 'true' }
   const exact = { isExact: true }
   if (type === 'AVRO')
-    return (await import('../../converters/avro.ts')).avroFormat(settings, exact).reader(registered, undefined)
+    return (await import('../../converters/avro.ts')).avroFormat(settings, exact).reader(registered, version)
 
   if (type === 'JSON') {
     const { jsonSchemaFormat } = await import('../../converters/json-schema.ts')
@@ -47,7 +47,7 @@ async function loadReader(registered: ResolvedSchema, type: string): Promise<Rea
 
   const { protobufFormat, protobufOptions } = await import('../../converters/protobuf.ts')
   const { parseProtobufFile } = await import('@odradek/schema-registry')
-  return protobufFormat({ ...protobufOptions(settings), ...exact }, parseProtobufFile).reader(registered, undefined)
+  return protobufFormat({ ...protobufOptions(settings), ...exact }, parseProtobufFile).reader(registered, version)
 }
 
 /** Whether the JSON is that of the JsonConverter with `schemas.enable`. */
@@ -129,7 +129,13 @@ export class Decoder {
       throw asRetriable(error)
     })
 
-    const reader = blamingRecord(await loadReader(await this.#registry.resolve(schema), schema.schemaType))
+    // The version tells the fields apart that have had one name or number. A schema of another subject has none here.
+    const found = await this.#registry.lookup(subject, schema, { deleted: true }).catch((error) => {
+      if (error.retriable) throw asRetriable(error)
+    })
+
+    const resolved = await this.#registry.resolve(schema)
+    const reader = blamingRecord(await loadReader(resolved, schema.schemaType, found?.version))
     this.#readers.set(id, reader)
     return reader
   }

@@ -28,14 +28,24 @@ export interface NestedField {
   readonly origin?: Origin | undefined
 }
 
+/** The versions of a schema in which a number of Protobuf means one field. */
+export interface NumberSpan {
+  /** The newest known version with the field. */
+  readonly newest: number
+  /** The nearest known versions without it, before and after that. */
+  readonly gaps?: readonly number[]
+}
+
 /** What the sink remembers about the field of the records that a column is for. */
 export interface Origin {
   /** The first declared type of the field, or of the items in it, such as `time in microseconds`. */
   readonly source?: string | undefined
   /** Its names, the latest first, if they are not just the name of the column. */
   readonly names?: readonly string[]
-  /** Its numbers in Protobuf, such as `Order#3`. */
-  readonly numbers?: readonly string[]
+  /** By each of its aliases in Avro, the first known version of the schema with that alias. */
+  readonly renamedIn?: Readonly<Record<string, number>>
+  /** By its numbers in Protobuf, such as `Order#3`. */
+  readonly numbers?: Readonly<Record<string, NumberSpan>>
   /**
    * `placeholder`: it has had only values that tell no type. `json`: it has each value as JSON, also a string.
    * `overflow`: it has the further fields of its struct, as one object of JSON.

@@ -78,7 +78,7 @@ export function findWiderType(given: Typed, column: Target, format: (item: Typed
   const { schema, value } = given
   if (value === null) return undefined
   if (column.isArray) {
-    if (!Array.isArray(value)) return typeof value === 'string' && value.startsWith('{') ? undefined : 'text'
+    if (!Array.isArray(value)) return typeof value === 'string' && value.startsWith('{') ? undefined : 'jsonb'
     for (const item of value.flat(Number.POSITIVE_INFINITY)) {
       const wider = findWiderType(
         { schema: schema?.values ?? null, value: item },

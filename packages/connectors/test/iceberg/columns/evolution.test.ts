@@ -199,6 +199,105 @@ test('a number of Protobuf follows a rename within its message, also when anothe
   assert.deepEqual(Object.keys(table.columns), ['b', 'a', 'c'])
 })
 
+const inVersion = (version: number, record: { schema: Schema; value: ConnectValue }) => ({
+  ...record,
+  schema: { ...record.schema, version }
+})
+
+/** Each field is a text with its aliases, and has its own name as its value. */
+function aliased(fields: Record<string, string[]>) {
+  const declared = Object.entries(fields).map(([name, aliases]) => ({ name, type: 'string', aliases }))
+  return avro(declared, Object.fromEntries(Object.keys(fields).map((name) => [name, name])))
+}
+
+test('a name that an alias has freed gets a new column, and the version of a record tells which field it means', () => {
+  const [first, renamed, reused, dropped] = [
+    inVersion(1, aliased({ name: [] })),
+    inVersion(2, aliased({ login: ['name'] })),
+    inVersion(3, aliased({ name: [], login: [] })),
+    inVersion(4, aliased({ name: [] }))
+  ]
+  const expected = new Map([
+    [first, { login: 'name' }],
+    [renamed, { login: 'login' }],
+    [reused, { login: 'login', name: 'name' }],
+    [dropped, { name: 'name' }]
+  ])
+
+  for (const order of [
+    [first, renamed, reused, first, dropped],
+    [renamed, first, dropped, reused]
+  ]) {
+    const table = new MemoryTable()
+    assert.deepEqual(
+      table.write(...order),
+      order.map((record) => expected.get(record))
+    )
+  }
+})
+
+test('an alias takes its column from a field of the same version, also when two fields swap their names', () => {
+  const before = inVersion(1, aliased({ a: [], b: [] }))
+  const cases: [Record<string, string[]>, names: string[]][] = [
+    [{ a: [], c: ['a'], b: [] }, ['c', 'b', 'a']],
+    [{ a: ['b'], c: ['a'] }, ['c', 'a']],
+    [{ a: ['b'], b: ['a'] }, ['b', 'a']]
+  ]
+  for (const [fields, names] of cases) {
+    const table = new MemoryTable()
+    table.write(before)
+    table.write(inVersion(2, aliased(fields)))
+    assert.deepEqual(Object.keys(table.columns), names)
+    assert.deepEqual(table.write(before), [{ [names[0]]: 'a', [names[1]]: 'b' }])
+  }
+})
+
+test('a later version renames a field back', () => {
+  const avroVersions = [aliased({ a: [] }), aliased({ b: ['a'] }), aliased({ a: ['b'] })]
+  for (const versions of [avroVersions, [protobuf({ a: 1 }), protobuf({ b: 1 }), protobuf({ a: 1 })]]) {
+    const table = new MemoryTable()
+    for (const at of [0, 1, 2, 1]) table.write(inVersion(at + 1, versions[at]))
+    assert.deepEqual(Object.keys(table.columns), ['a'])
+  }
+})
+
+test('without versions, a name of two fields is refused until a setting says which it means', () => {
+  const table = new MemoryTable()
+  table.write(aliased({ login: ['name'], name: [] }))
+  assert.throws(
+    () => table.write(aliased({ name: [] })),
+    /first, set iceberg.tables.rename.name=login; for the second, set iceberg.tables.rename.name=name/
+  )
+
+  for (const column of ['login', 'name']) {
+    table.options = { ...COMMAND, formerNames: new Map([[column, 'name']]) }
+    assert.deepEqual(table.write(aliased({ name: [] })), [{ [column]: 'name' }])
+  }
+})
+
+test('a number that a version in between has lacked means a new field, in whatever order the records come', () => {
+  const bare = [protobuf({ id: 1, email: 2 }), protobuf({ id: 1 }), protobuf({ id: 1, phone: 2 })]
+  const versioned = bare.map((record, at) => inVersion(at + 1, record))
+  for (const records of [versioned, versioned.toReversed(), bare]) {
+    const table = new MemoryTable()
+    const rows = [...records, ...records].flatMap((record) => table.write(record))
+    assert.deepEqual(
+      rows,
+      [...records, ...records].map(({ value }) => value)
+    )
+    assert.deepEqual(table.notes, [])
+  }
+
+  const unseen = new MemoryTable({ ...COMMAND, formerNames: new Map([['phone', 'phone']]) })
+  assert.deepEqual(unseen.write(versioned[0], versioned[2]), [bare[0].value, bare[2].value])
+})
+
+test('an older version of a message finds the column by its number, and does not rename it', () => {
+  const table = new MemoryTable()
+  table.write(inVersion(2, protobuf({ content: 1 })))
+  assert.deepEqual(table.write(inVersion(1, protobuf({ body: 1 }))), [{ content: 'body' }])
+})
+
 test('a record that does not fit yet keeps its rename ahead of a later one', () => {
   const count = (n: number | string) => ({ name: 'n', type: typeof n === 'number' ? 'int' : 'string' })
   const version = (n: number | string, name: string, aliases: string[], more: object[] = []) =>
