@@ -173,8 +173,17 @@ export interface Sink {
   close?(): void | Promise<void>
 }
 
+/** A sink that keeps one row for each key. It gets the records of a topic in the order of time, and stops when some are lost. */
+export interface KeyedCopy {
+  readonly appliesTombstones: boolean
+  /** How a user gets an empty copy, for messages: `empty its table`. */
+  readonly emptying: string
+}
+
 export interface SinkConnector extends Plugin {
   readonly type: 'sink'
+  /** Undefined if these settings keep no row for each key. */
+  keyedCopy?(settings: Settings): KeyedCopy | undefined
   open(context: SinkContext): Sink | Promise<Sink>
 }
 

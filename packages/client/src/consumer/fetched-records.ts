@@ -215,6 +215,7 @@ export class FetchedRecords {
       partition,
       leaderEpoch,
       timestampType,
+      isTransactional: batch.isTransactional,
       key,
       value,
       ...hooks

@@ -12,6 +12,7 @@ export interface RecordSource<K, V> {
   readonly partition: number
   readonly leaderEpoch: number
   readonly timestampType: TimestampType
+  readonly isTransactional?: boolean
   readonly key: Deserializer<K> | undefined
   readonly value: Deserializer<V> | undefined
   readonly onAck: ((offset: number) => void) | undefined
@@ -86,6 +87,11 @@ export class ConsumerRecord<K = Buffer, V = Buffer> {
 
   get timestampType(): TimestampType {
     return this.source.timestampType
+  }
+
+  /** Whether the record was written in a transaction, whose marker takes an offset of its own. */
+  get isTransactional(): boolean {
+    return this.source.isTransactional === true
   }
 
   /** A view into the response of the broker. */

@@ -6,6 +6,7 @@ import type { Consumer, ConsumerRecord, TopicPartition } from '@odradek/client'
 import type { Sink, SinkConnector, SinkRecord } from '../connector.ts'
 import { RetriableError } from '../connector.ts'
 import type { SchemaAndValue } from '../data/schema.ts'
+import { KeyedReading, withWholeTopics } from '../keyed/keyed-reading.ts'
 import type { Settings } from '../settings.ts'
 import { ConfigError, list, wholePattern } from '../settings.ts'
 import { workerNumber } from '../worker-settings.ts'
@@ -54,6 +55,8 @@ export class SinkTask implements RunningTask {
   readonly #stages: readonly Stage[]
   readonly #failures: Failures
   readonly #consumer: Consumer
+  /** Only for a sink that keeps one row for each key. */
+  readonly #keyed: KeyedReading | undefined
   readonly #gate = new Gate()
   readonly #abort = new AbortController()
   readonly #flushMs: number
@@ -85,13 +88,28 @@ export class SinkTask implements RunningTask {
     this.#failures = new Failures(host.world, taskName(id), settings, this.#deadLetters)
     this.#flushBackoff = this.#failures.connectorBackoff()
     this.#flushMs = workerNumber(host.worker, 'offset.flush.interval.ms')
+
+    const copy = connector.keyedCopy?.(settings)
+    const given = clientSettings(host.worker, settings, 'consumer')
     this.#consumer = host.kafka.consumer({
       'client.id': `connector-consumer-${taskName(id)}`,
       'group.id': `connect-${id.connector}`,
       'auto.offset.reset': 'earliest',
-      ...clientSettings(host.worker, settings, 'consumer'),
-      'enable.auto.commit': false
+      ...(copy === undefined ? given : withWholeTopics(given, settings)),
+      'enable.auto.commit': false,
+      onOffsetReset: (position) => this.#keyed?.losses.onReset(position)
     })
+    this.#keyed =
+      copy &&
+      new KeyedReading({
+        host,
+        settings,
+        copy,
+        consumer: this.#consumer,
+        asker: this.#createConsumer({}),
+        signal: this.#abort.signal,
+        warn: (message) => this.#warn(message)
+      })
     this.ended = this.#run()
   }
 
@@ -108,6 +126,7 @@ export class SinkTask implements RunningTask {
     this.#abort.abort()
     this.#delivered.clear()
     void this.#consumer.close({ timeoutMs: 0 })
+    void this.#keyed?.close()
     void this.#deadLetters.close({ timeoutMs: 0 })
   }
 
@@ -145,7 +164,7 @@ export class SinkTask implements RunningTask {
     await this.#flush({ isFinal: true }).catch(noteFailure)
     // The consumer flushes when it leaves its group, and a closed sink may report records as flushed that it has dropped.
     this.#delivered.clear()
-    for (const part of [this.#sink, this.#consumer, this.#deadLetters]) {
+    for (const part of [this.#sink, this.#consumer, this.#keyed, this.#deadLetters]) {
       try {
         await part?.close?.()
       } catch (error) {
@@ -173,8 +192,8 @@ export class SinkTask implements RunningTask {
         if (this.#isRetrying || !this.#gate.isOpen) this.#consumer.pause(partitions)
       },
       onRevoked: (partitions: readonly TopicPartition[]) =>
-        this.#flush({ isFinal: true }).finally(() => this.#release(partitions)),
-      onLost: (partitions: readonly TopicPartition[]) => this.#release(partitions)
+        this.#flush({ isFinal: true }).finally(() => this.#revoke(partitions)),
+      onLost: (partitions: readonly TopicPartition[]) => this.#revoke(partitions)
     }
     const names = list(topics)
     if (names.length > 0) this.#consumer.subscribe(names, listener)
@@ -187,11 +206,26 @@ export class SinkTask implements RunningTask {
     const assigned = this.#consumer.assignment()
     if (this.#gate.isOpen) this.#consumer.resume(this.#consumer.paused())
     else this.#consumer.pause(assigned)
-    const records = this.#checkSought(await this.#poll())
-    if (records.length > 0) await this.#deliver(records)
+    this.#keyed?.pauseFull()
+
+    const polled = this.#checkSought(await this.#poll())
+    if (this.#keyed !== undefined) await this.#deliverInOrder(this.#keyed, polled)
+    else if (polled.length > 0) await this.#deliver(polled)
+
     this.#deadLetters.throwIfLost()
     if (this.#sink?.tick !== undefined && this.#gate.isOpen) await this.#retried(() => this.#sink?.tick?.())
     if (this.#host.world.clock.monotonicMs() >= this.#nextFlushMs) await this.#flush()
+  }
+
+  async #deliverInOrder(keyed: KeyedReading, polled: readonly ConsumerRecord[]): Promise<void> {
+    // The waiting records of a paused task keep waiting.
+    if (polled.length === 0 && !this.#gate.isOpen) return
+
+    const records = await keyed.admit(polled)
+    if (records.length > 0) await this.#deliver(records)
+    if (this.#abort.signal.aborted) return
+
+    for (const position of keyed.settledPositions()) this.#delivered.set(topicPartitionKey(position), position)
   }
 
   #checkSought(records: readonly ConsumerRecord[]): readonly ConsumerRecord[] {
@@ -254,6 +288,8 @@ export class SinkTask implements RunningTask {
       }
       if (found !== undefined) converted.push(found)
     }
+    this.#keyed?.losses.checkSnapshots()
+
     // A sink that holds records may finish a file in the middle of these records, so the offset before them is no longer a safe start.
     if (this.#sink?.heldFrom !== undefined) for (const end of ends) this.#delivered.delete(topicPartitionKey(end))
     if (!(await this.#retried(() => this.#write(converted)))) return
@@ -333,6 +369,7 @@ export class SinkTask implements RunningTask {
       .filter((next) => next.offset <= (positions.get(topicPartitionKey(next)) ?? -1))
       .filter((next) => this.#delivered.has(topicPartitionKey(next)))
       .map((next) => ({ ...next, offset: this.#sink?.heldFrom?.(next) ?? next.offset }))
+      .map((next) => this.#keyed?.withMetadata(next) ?? next)
     for (const { offset } of offsets) assert(Number.isSafeInteger(offset) && offset >= 0, 'heldFrom returns an offset')
     try {
       await this.#consumer.commitSync(offsets)
@@ -342,6 +379,7 @@ export class SinkTask implements RunningTask {
     }
     for (const next of offsets) {
       const key = topicPartitionKey(next)
+      this.#keyed?.onCommitted(next)
       if (this.#starts.has(key)) this.#starts.set(key, { ...this.#starts.get(key), ...next })
       if (this.#delivered.get(key)?.offset === next.offset) this.#delivered.delete(key)
     }
@@ -357,11 +395,17 @@ export class SinkTask implements RunningTask {
   #rewind(): void {
     const starts = [...this.#starts.values()]
     this.#release(starts)
+    this.#keyed?.rewind(starts)
     const assigned = new Set(this.#consumer.assignment().map(topicPartitionKey))
     for (const start of starts.filter((each) => assigned.has(topicPartitionKey(each)))) {
       this.#consumer.seek(start, start.offset)
       this.#sought.set(topicPartitionKey(start), start)
     }
+  }
+
+  #revoke(partitions: readonly TopicPartition[]): void {
+    this.#keyed?.revoke(partitions)
+    this.#release(partitions)
   }
 
   #release(partitions: readonly TopicPartition[]): void {
@@ -398,6 +442,7 @@ export class SinkTask implements RunningTask {
   ): SinkRecord | undefined {
     const { topic, topicId, partition, offset, timestamp } = raw
     const { header } = this.#converters
+    this.#keyed?.losses.see(topic, key, { schema: valueSchema, value })
     enter(step, 'HEADER_CONVERTER', header)
     const headers = raw.headers.map((item) => ({ name: item.key, ...header.converter.toConnect(item.value) }))
     const record = {

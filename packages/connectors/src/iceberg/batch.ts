@@ -126,6 +126,7 @@ export class Batch {
   async commit(): Promise<boolean> {
     const { settings, context } = this.#lake
     const { branch } = settings.forTable(this.table.name)
+    for (const [source, range] of this.#ranges) range.checkpoint = context.checkpoint?.(source, range.next)
     const check = () => ({ ...this.#offsets.advance(this.#ranges), ...this.#watch.properties(this.table.metadata) })
     await this.#upserts?.fillGaps(branch, check)
     const pause = this.table.slices()

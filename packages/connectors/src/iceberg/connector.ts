@@ -1,13 +1,13 @@
 // The Iceberg sink as a plug-in. Its code is loaded with its first task.
 
-import type { SinkConnector } from '@odradek/connect'
+import { flag, type SinkConnector } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import { checkInstalled, PARQUET_READER, PARQUET_WRITER } from '../optional-package.ts'
 import { defineSink } from '../sink-class.ts'
 import { icebergClass, readSettings } from './settings.ts'
 
 export function icebergSink(world: World, version: string): SinkConnector {
-  return defineSink(icebergClass, version, {
+  const connector = defineSink(icebergClass, version, {
     check: (settings, origin) => {
       readSettings(settings)
       checkInstalled({ ...PARQUET_WRITER, neededBy: 'The Iceberg sink' }, origin)
@@ -15,4 +15,10 @@ export function icebergSink(world: World, version: string): SinkConnector {
     },
     open: async (context) => (await import('./sink.ts')).openSink(world, context)
   })
+
+  const copy = { appliesTombstones: true, emptying: 'give it a new table in iceberg.tables' }
+  return {
+    ...connector,
+    keyedCopy: (settings) => (flag(settings, 'iceberg.tables.upsert-mode-enabled', false) ? copy : undefined)
+  }
 }

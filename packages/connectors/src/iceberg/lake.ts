@@ -1,6 +1,6 @@
 // What the parts of a task share: its settings, its catalog, and the writing of files.
 
-import { type SinkContext, withPrefix } from '@odradek/connect'
+import { type Checkpoint, type SinkContext, type SinkPartition, withPrefix } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import type { Advise } from './columns/rules.ts'
 import type { Parquet } from './data/parquet.ts'
@@ -22,6 +22,8 @@ export interface TableContext extends SinkContext {
   readonly hasOneTable?: boolean
   /** Whether the table's offsets pass a rejected record even when no row follows it. In Connect the group's offsets do. */
   readonly passesRejected?: boolean
+  /** What is stored with a partition's offset, so that the next run notices lost records. */
+  checkpoint?(partition: SinkPartition, offset: number): Checkpoint | undefined
 }
 
 export interface Lake {

@@ -4,7 +4,7 @@
 //   odradek.offsets.BRANCH.CONNECTOR = {"version":1,"commits":7,"topics":[{"name":"t","id":"…","offsets":{"0":42}}]}
 
 import { topicPartitionKey } from '@odradek/base'
-import type { Settings, SinkPartition } from '@odradek/connect'
+import type { Checkpoint, Settings, SinkPartition } from '@odradek/connect'
 import type { IcebergSettings } from './settings.ts'
 import { ConflictError, type Table } from './table/table.ts'
 
@@ -21,6 +21,7 @@ export interface Range {
   next: number
   /** The largest timestamp of the records. */
   latestMs?: number
+  checkpoint?: Checkpoint | undefined
 }
 
 /** How far the table has a partition of an earlier topic with the same name. */
@@ -37,6 +38,8 @@ interface Stored {
     readonly id?: string | undefined
     readonly offsets: Record<number, number>
     latestMs?: Record<number, number>
+    /** Of the command's upserts. */
+    checkpoints?: Record<number, Checkpoint>
   }[]
 }
 
@@ -65,6 +68,35 @@ export class TableOffsets {
     return findTopic(this.read(), source)?.offsets[source.partition] ?? 0
   }
 
+  /** What is known of the table's position in a partition. Undefined if the table has never read it. */
+  checkpoint(source: Source): Checkpoint | undefined {
+    const { offsets, latestMs, checkpoints } = findTopic(this.read(), source) ?? {}
+    const [next, stored] = [offsets?.[source.partition], checkpoints?.[source.partition]]
+    if (next === undefined) return stored
+
+    const safeMs = Math.max(stored?.safeMs ?? 0, latestMs?.[source.partition] ?? 0) || undefined
+    return { offset: Math.max(next, stored?.offset ?? 0), safeMs, isTransactional: stored?.isTransactional }
+  }
+
+  /** The property with these checkpoints. Undefined if they tell nothing new. */
+  withCheckpoints(checkpoints: ReadonlyMap<Source, Checkpoint>): Settings | undefined {
+    const stored = this.read()
+    let isChanged = false
+
+    for (const [source, checkpoint] of checkpoints) {
+      const known = this.checkpoint(source)
+      const isKnown = known?.offset === checkpoint.offset && known.isTransactional === checkpoint.isTransactional
+      const isUnread = known === undefined && checkpoint.offset === 0
+      if (isUnread || (isKnown && checkpoint.safeMs === undefined)) continue
+
+      const topic = findTopic(stored, source) ?? { name: source.topic, id: source.topicId, offsets: {} }
+      if (!stored.topics.includes(topic)) stored.topics.push(topic)
+      topic.checkpoints = { ...topic.checkpoints, [source.partition]: checkpoint }
+      isChanged = true
+    }
+    return isChanged ? { [this.property]: JSON.stringify(stored) } : undefined
+  }
+
   earlierEnds({ topic, topicId, partition }: Source): EarlierEnd[] {
     return this.read().topics.flatMap(({ name, id, offsets, latestMs }) =>
       name === topic && id !== topicId && latestMs?.[partition]
@@ -89,6 +121,7 @@ export class TableOffsets {
         throw new ConflictError(`another writer has committed ${topicPartitionKey(source)} to ${this.#table.name}`)
       if (!stored.topics.includes(topic)) stored.topics.push(topic)
       topic.offsets[source.partition] = range.next
+      if (range.checkpoint) topic.checkpoints = { ...topic.checkpoints, [source.partition]: range.checkpoint }
       if (!range.latestMs) continue
       topic.latestMs ??= {}
       topic.latestMs[source.partition] = Math.max(range.latestMs, topic.latestMs[source.partition] ?? 0)

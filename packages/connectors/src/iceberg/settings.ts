@@ -3,6 +3,7 @@
 import {
   definePluginSettings,
   flag as isSet,
+  keyedCopySettings,
   list,
   required,
   type Settings,
@@ -84,6 +85,7 @@ const definitions = definePluginSettings({
     "Keeps the last row of each key, and applies tombstones and Debezium's envelopes."
   ),
   'unavailable.value.placeholder': PLACEHOLDER,
+  ...keyedCopySettings,
   'iceberg.catalog.type': {
     ...text('`rest`, or `hadoop` for a folder or bucket without a server.'),
     importance: 'HIGH'

@@ -3,7 +3,8 @@ import { randomUUID } from 'node:crypto'
 import { tmpdir } from 'node:os'
 import { join, resolve, sep } from 'node:path'
 import { counted, errorText, OdradekError } from '@odradek/base'
-import { consumerConfigDefinitions } from '@odradek/config'
+import type { TopicPartitionOffset } from '@odradek/client'
+import { adminConfigDefinitions, consumerConfigDefinitions } from '@odradek/config'
 import {
   type Advise,
   COLUMN_SETTING,
@@ -58,6 +59,7 @@ export const spec: CommandSpec = {
     },
     rename: { value: 'OLD=NEW', isMany: true, help: 'rename a column when its field has the new name' },
     rekey: { help: "with --upsert: follow when the records' keys get other fields" },
+    'accept-loss': { help: 'with --upsert: go on although the topic has lost records that the table needs' },
     interval: { value: 'SECONDS', help: 'the time between commits (default: 60)' },
     'exit-at-end': { short: 'e', help: 'stop at the current end of the partitions' },
     'skip-bad': { help: 'report and skip records that do not fit (default: stop at the first)' },
@@ -73,7 +75,7 @@ function sinkSettings(args: Arguments, io: CommandIo): Record<string, string> {
   const to =
     args.text('to') ?? (args.has('preview') && !catalog ? join(tmpdir(), `odradek-${randomUUID()}`) : undefined)
   if (!to && !catalog) throw usageError('Name the place of the table with --to or --catalog')
-  for (const name of ['key', 'rekey'])
+  for (const name of ['key', 'rekey', 'accept-loss'])
     if (args.has(name) && !args.has('upsert')) throw usageError(`--${name} needs --upsert`)
   if (args.text('dead-letters') === args.rest[0])
     throw usageError('--dead-letters needs another topic than the one that is read')
@@ -181,14 +183,18 @@ export async function table(argv: readonly string[], io: CommandIo): Promise<num
   const reporter = createReporter(io)
 
   return await withKafka(args, io, async (kafka, client) => {
+    const known = (definitions: { has(name: string): boolean }) =>
+      Object.fromEntries(Object.entries(client).filter(([name]) => definitions.has(name)))
+    const resets: TopicPartitionOffset[] = []
     const consumer = kafka.consumer({
       // Requests for offsets queue behind a fetch that waits for records, and a run to the end needs no later ones.
       ...(args.has('exit-at-end') && { 'fetch.max.wait.ms': 20 }),
-      ...Object.fromEntries(Object.entries(client).filter(([name]) => consumerConfigDefinitions.has(name))),
+      ...known(consumerConfigDefinitions),
       'allow.auto.create.topics': false,
       'auto.offset.reset': 'earliest',
       'enable.auto.commit': false,
-      'isolation.level': 'read_committed'
+      'isolation.level': 'read_committed',
+      ...(args.has('upsert') && { onOffsetReset: (position) => resets.push(position) })
     })
     if ((await consumer.partitionsFor(topic)).length === 0)
       throw usageError(noSuchTopic(topic, [...(await consumer.listTopics()).keys()]))
@@ -202,6 +208,13 @@ export async function table(argv: readonly string[], io: CommandIo): Promise<num
       advise,
       signal: io.signal,
       stopsAtEnd: args.has('exit-at-end'),
+      losses: args.has('upsert')
+        ? {
+            admin: kafka.admin(known(adminConfigDefinitions)),
+            isAccepted: args.has('accept-loss'),
+            takeResets: () => resets.splice(0)
+          }
+        : undefined,
       skipsMisfits: skipsBad(args),
       // The broker decides how large a letter may be.
       deadLetters:

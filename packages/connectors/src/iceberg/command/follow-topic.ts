@@ -72,6 +72,7 @@ async function open(world: World, options: FollowOptions): Promise<Run> {
     countPartitions: async () => consumer.assignment().length,
     endOffset: async (partition) =>
       (await consumer.endOffsets([partition])).get(topicPartitionKey(partition)) ?? Infinity,
+    checkpoint: (partition, offset) => reader.losses?.watch.earlierCheckpoint(partition, offset),
     rewind: () => reader.rewind()
   }
   const sink = (await connector.open(context)) as IcebergSink
@@ -116,6 +117,7 @@ async function follow(world: World, run: Run, options: FollowOptions): Promise<v
       // A conflict rewinds the consumer.
       if (!(await reader.isAtEnd())) continue
       await rememberRules(run)
+      await reader.storeCheckpoints()
       isReadable = await announce(run, options)
       if (stopsAtEnd) break
     } catch (error) {
@@ -136,6 +138,7 @@ async function follow(world: World, run: Run, options: FollowOptions): Promise<v
 
   await sink.flush({ isFinal: true })
   await badRecords.flush()
+  if (!stopsAtEnd) await reader.storeCheckpoints()
 }
 
 async function rememberRules({ sink: { lake }, table }: Run): Promise<void> {

@@ -2,15 +2,14 @@
 
 import { topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord } from '@odradek/client'
-import { DataError, type SchemaAndValue, type SinkPartition } from '@odradek/connect'
+import { DataError, type SchemaAndValue, type SinkPartition, TimeOrder } from '@odradek/connect'
 import type { SchemaRegistry } from '@odradek/schema-registry'
 import type { TableRecord } from '../changes.ts'
 import { type Lake, loadTable } from '../lake.ts'
 import { TableOffsets } from '../offsets.ts'
 import { TableColumns } from '../table-columns.ts'
 import { Decoder } from './decoder.ts'
-import { KeyPhases } from './key-phases.ts'
-import { TimeOrder } from './time-order.ts'
+import { type LossOptions, TableLosses } from './table-losses.ts'
 
 const POLL_MS = 200
 const NEW_PARTITIONS_MS = 30_000
@@ -23,6 +22,8 @@ export interface ReaderOptions {
   readonly topic: string
   readonly consumer: Consumer
   readonly signal: AbortSignal
+  /** Lets a table of upserts notice that its topic has lost records. */
+  readonly losses?: LossOptions | undefined
   readonly reporter: {
     warn(message: string): void
     progress(step: string, state: { done: number; total: number }): void
@@ -37,12 +38,12 @@ export interface ReadRecord extends TableRecord {
 export class TopicReader {
   /** The number of different records that were read. */
   count = 0
+  readonly losses: TableLosses | undefined
   readonly #lake: Lake
   readonly #table: string
   readonly #options: ReaderOptions
   readonly #decoder: Decoder
   readonly #order: TimeOrder
-  readonly #phases: KeyPhases
   /** The topic id for which each partition was set to the table's offset. */
   readonly #placed = new Map<number, string | undefined>()
   /** The last offsets that were counted, because records come again after a failure. */
@@ -51,6 +52,8 @@ export class TopicReader {
   #assignAtMs = 0
   #isTableMissing = true
   #needsKeys = false
+  /** Set while the table may lack records that the loss watch has seen. */
+  #isRewound = false
 
   constructor(lake: Lake, table: string, options: ReaderOptions) {
     this.#lake = lake
@@ -58,7 +61,8 @@ export class TopicReader {
     this.#options = options
     this.#decoder = new Decoder(options.openRegistry)
     this.#order = new TimeOrder(options.consumer)
-    this.#phases = new KeyPhases(options.consumer, this.#order)
+    if (lake.settings.upserts && options.losses !== undefined)
+      this.losses = new TableLosses(lake, table, { ...options, ...options.losses })
   }
 
   get hasSeenRecords(): boolean {
@@ -92,17 +96,23 @@ export class TopicReader {
     for (const partition of consumer.assignment()) {
       const end = this.#ends?.get(topicPartitionKey(partition)) ?? 0
       state.total += end
-      state.done += Math.min(end, await this.#order.position(partition))
+      state.done += Math.min(end, this.#order.waitingFrom(partition) ?? (await consumer.position(partition)))
     }
     reporter.progress(topic, state)
     return state.done === state.total
   }
 
+  /** After the commit of all records that were read. */
+  async storeCheckpoints(): Promise<void> {
+    const isWaiting = (partition: SinkPartition) => this.#order.waitingFrom(partition) !== undefined
+    if (!this.#isRewound) await this.losses?.store(isWaiting)
+  }
+
   /** Goes back to the table's offsets. */
   rewind(): void {
     this.#placed.clear()
-    this.#order.reset()
-    this.#phases.reset()
+    this.#isRewound = true
+    this.#order.drop(this.#options.consumer.assignment())
     this.#options.consumer.seekToBeginning()
   }
 
@@ -115,6 +125,7 @@ export class TopicReader {
     const known = new Set(consumer.assignment().map(({ partition }) => partition))
     const added = partitions.filter(({ partition }) => !known.has(partition))
     if (added.length > 0) {
+      await this.losses?.begin(added)
       consumer.assign(partitions)
       consumer.seekToBeginning(added)
     }
@@ -123,21 +134,27 @@ export class TopicReader {
   }
 
   async #poll(): Promise<ReadRecord[]> {
-    await this.#phases.advance()
-    const polled = (await this.#options.consumer.poll({ timeoutMs: POLL_MS })).toArray()
+    const { consumer } = this.#options
+    if (this.#isRewound) await this.losses?.begin(consumer.assignment())
+    this.#isRewound = false
+
+    if (this.#lake.settings.upserts) {
+      consumer.resume(consumer.assignment())
+      consumer.pause(this.#order.fullPartitions())
+    }
+    const polled = (await consumer.poll({ timeoutMs: POLL_MS })).toArray()
     const moved = await this.#place(polled)
 
     const placed = polled.filter(({ partition }) => !moved.has(partition))
-    const needsOrder = this.#lake.settings.upserts && this.#options.consumer.assignment().length > 1
-    const due = needsOrder ? await this.#order.merge(placed, (partition) => this.#phases.isWaiting(partition)) : placed
+    await this.losses?.check(placed)
+    const due = this.#lake.settings.upserts ? await this.#order.merge(placed) : placed
 
     const records: ReadRecord[] = []
     for (const original of due) {
-      const record = await this.#decode(original)
-      if (this.#lake.settings.upserts && !this.#phases.admits(record)) continue
+      records.push(await this.#decode(original))
       this.#count(original)
-      records.push(record)
     }
+    this.losses?.watch.checkSnapshots()
     return records
   }
 
@@ -152,6 +169,8 @@ export class TopicReader {
       if (!(error instanceof DataError)) throw error
       failure = error
     }
+
+    this.losses?.watch.see(topic, key, value)
 
     const headers = original.headers.map((header) => ({ name: header.key, schema: null, value: header.value }))
     const content = { keySchema: key.schema, key: key.value, valueSchema: value.schema, value: value.value, headers }
@@ -183,7 +202,8 @@ export class TopicReader {
 
       const next =
         table === undefined ? 0 : new TableOffsets(table, this.#lake.settings).next({ topic, partition, topicId })
-      this.#order.drop(partition)
+      this.#order.drop([{ topic, partition }])
+      await this.losses?.place({ topic, partition, topicId })
       await this.#seek({ topic, partition }, next)
       this.#placed.set(partition, topicId)
       moved.add(partition)
@@ -194,7 +214,7 @@ export class TopicReader {
   async #seek(source: SinkPartition, next: number): Promise<void> {
     const { consumer, reporter } = this.#options
     const [start] = (await consumer.beginningOffsets([source])).values()
-    if (next > 0 && next < start)
+    if (next > 0 && next < start && this.losses === undefined)
       reporter.warn(`${topicPartitionKey(source)} has lost the offsets ${next} to ${start - 1} before they were read`)
 
     // From the start, the sink finds out that the log is shorter than the table.

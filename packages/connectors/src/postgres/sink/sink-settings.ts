@@ -5,6 +5,7 @@ import {
   caseless,
   defineSettings,
   flag,
+  keyedCopySettings,
   list,
   localTime,
   missingSetting,
@@ -108,7 +109,8 @@ const sinkSettings = defineSettings(
     },
     'date.timezone': { ...setting.oneOf(['DB_TIMEZONE', 'UTC'], 'DB_TIMEZONE'), doc: 'The zone for dates.' },
     'batch.size': { ...setting.int(500, { min: 0, max: INT_MAX }), doc: 'Maximum number of rows in a statement.' },
-    'unavailable.value.placeholder': PLACEHOLDER
+    'unavailable.value.placeholder': PLACEHOLDER,
+    ...keyedCopySettings
   },
   invalidSetting
 )

@@ -34,6 +34,11 @@ export function postgresSink(world: World, version: string): SinkConnector {
       checkInstalled(PG, origin)
     },
     tasks: equalTasks,
+    keyedCopy(settings) {
+      const { mode, keyMode, canDelete } = readSinkSettings(settings, { isStored: true })
+      const isKeyed = keyMode !== 'kafka' && (mode !== 'insert' || canDelete)
+      return isKeyed ? { appliesTombstones: canDelete, emptying: 'empty its table' } : undefined
+    },
     open: async (context) => new TableSink({ world, driver: await loadDriver() }, context)
   }
 }

@@ -1,0 +1,16 @@
+// What the bytes of a key have apart from its values. Keys of one form have the same fields and types.
+
+const OPEN_BRACE = 0x7b
+/** A zero, and the id of a registered schema. */
+const REGISTRY_HEAD_BYTES = 5
+const PAYLOAD = Buffer.from(',"payload":')
+const FIELD_NAME = /[{,]\s*"[^"]*"\s*:/g
+
+export function keyForm(key: Buffer | null): string {
+  if (key === null) return 'none'
+  if (key[0] === 0) return key.toString('latin1', 0, REGISTRY_HEAD_BYTES)
+  if (key[0] !== OPEN_BRACE) return ''
+
+  const schemaEnd = key.indexOf(PAYLOAD)
+  return schemaEnd < 0 ? String(key.toString('latin1').match(FIELD_NAME)) : key.toString('latin1', 0, schemaEnd)
+}

@@ -1,0 +1,221 @@
+// How a task reads for a sink that keeps one row for each key: whole topics, in the order of time, and without unnoticed losses.
+// The checkpoints of the loss watch are the metadata of the group's offsets.
+
+import { topicPartitionKey } from '@odradek/base'
+import {
+  type Consumer,
+  type ConsumerOptions,
+  type ConsumerRecord,
+  KafkaError,
+  type OffsetAndMetadata,
+  type TopicPartition,
+  type TopicPartitionOffset
+} from '@odradek/client'
+import type { KeyedCopy } from '../connector.ts'
+import { list, type Settings } from '../settings.ts'
+import { CLIENTS, clientSettings, type TaskHost } from '../worker/task.ts'
+import { type Checkpoint, type Loss, LossWatch, readTombstoneMs } from './loss-watch.ts'
+import { acceptsLoss, LOSS_SETTING, sharesTopics } from './settings.ts'
+import { TimeOrder } from './time-order.ts'
+import { wholeTopicsAssignor } from './whole-topics.ts'
+
+const DAY_MS = 86_400_000
+const NEW_PARTITIONS_MS = 30_000
+const CHECKPOINTS_MAX = 1000
+const WARNINGS_MAX = 1000
+const METADATA = 'odradek:'
+
+interface Options {
+  readonly host: TaskHost
+  readonly settings: Settings
+  readonly copy: KeyedCopy
+  readonly consumer: Consumer
+  /** A second one, because requests for offsets would queue behind the fetches of the first. */
+  readonly asker: Consumer
+  readonly signal: AbortSignal
+  warn(message: string): void
+}
+
+/** The settings of the task's consumer, with an assignor that keeps each topic in one task. */
+export function withWholeTopics(consumer: Settings, connector: Settings): ConsumerOptions {
+  if (Number(connector['tasks.max'] ?? 1) <= 1 || sharesTopics(connector)) return consumer
+
+  // The other assignors serve while the group has members of another release.
+  const { 'group.remote.assignor': _, 'partition.assignment.strategy': others = 'range', ...rest } = consumer
+  return {
+    'metadata.max.age.ms': NEW_PARTITIONS_MS,
+    ...rest,
+    'group.protocol': 'classic',
+    'partition.assignment.strategy': [wholeTopicsAssignor, ...list(others)]
+  }
+}
+
+export class KeyedReading {
+  readonly losses: LossWatch
+  readonly #options: Options
+  readonly #order: TimeOrder
+  /** By partition, from the oldest that a commit may need. */
+  readonly #checkpoints = new Map<string, Checkpoint[]>()
+  readonly #committed = new Map<string, OffsetAndMetadata>()
+  readonly #warnings = new Set<string>()
+  #positions = new Map<string, number>()
+
+  constructor(options: Options) {
+    const { host, consumer, asker, signal } = options
+    this.#options = options
+    this.#order = new TimeOrder({
+      assignment: () => consumer.assignment(),
+      position: (partition) => this.#positions.get(topicPartitionKey(partition)) ?? 0,
+      endOffsets: (partitions) => asker.endOffsets(partitions, { signal })
+    })
+    this.losses = new LossWatch({
+      clock: host.world.clock,
+      consumer,
+      beginningOffsets: (partitions) => asker.beginningOffsets(partitions, { signal }),
+      readTombstoneMs: (topic) => this.#readTombstoneMs(topic),
+      onLoss: (loss) => this.#onLoss(loss),
+      warn: (message) => this.#warnOnce(message)
+    })
+  }
+
+  /** Before a poll. */
+  pauseFull(): void {
+    this.#options.consumer.pause(this.#order.fullPartitions())
+  }
+
+  /** Takes the records of a poll, and returns those whose turn it is. Brokers that are away only delay them. */
+  async admit(polled: readonly ConsumerRecord[]): Promise<readonly ConsumerRecord[]> {
+    const { consumer } = this.#options
+    try {
+      await this.#beginNewPartitions()
+      await this.losses.check(polled)
+    } catch (error) {
+      for (const record of polled.toReversed()) consumer.seek(record, record.offset)
+      return this.#waitAfter(error)
+    }
+
+    this.#positions = new Map(consumer.consumedOffsets().map((each) => [topicPartitionKey(each), each.offset]))
+    return await this.#order.merge(polled).catch((error) => this.#waitAfter(error))
+  }
+
+  /**
+   * After the sink has got the admitted records: the positions that are worth a commit without a new record. They are beyond
+   * the markers of transactions, or have a newer checkpoint.
+   */
+  settledPositions(): TopicPartitionOffset[] {
+    return this.#options.consumer.consumedOffsets().flatMap(({ topic, partition, offset }) => {
+      const source = { topic, partition }
+      const checkpoint = this.losses.checkpoint(source)
+      if (checkpoint?.offset !== offset || this.#order.waitingFrom(source) !== undefined) return []
+
+      const committed = this.#committed.get(topicPartitionKey(source))
+      const isStored = committed?.offset === offset && committed.metadata === formatMetadata(checkpoint)
+      const isUnread = committed === undefined && offset === 0
+      return isStored || isUnread ? [] : [{ ...source, offset }]
+    })
+  }
+
+  /** Adds the latest checkpoint that holds for the offset. A sink that collects records commits behind the consumer. */
+  withMetadata<T extends TopicPartitionOffset>(position: T): T {
+    const key = topicPartitionKey(position)
+    const present = this.losses.checkpoint(position)
+    const all = [...(this.#checkpoints.get(key) ?? []).slice(0, CHECKPOINTS_MAX), ...(present ? [present] : [])]
+    const at = all.findLastIndex(({ offset }) => offset <= position.offset)
+    this.#checkpoints.set(key, all.slice(Math.max(0, at)))
+
+    const checkpoint = all[at] ?? this.losses.earlierCheckpoint(position, position.offset)
+    return { ...position, metadata: formatMetadata(checkpoint) }
+  }
+
+  onCommitted(position: TopicPartitionOffset): void {
+    this.#committed.set(topicPartitionKey(position), position)
+  }
+
+  /** The partitions are read again from their last commits. */
+  rewind(partitions: readonly TopicPartition[]): void {
+    this.#order.drop(partitions)
+  }
+
+  /** The task no longer has the partitions. */
+  revoke(partitions: readonly TopicPartition[]): void {
+    this.#order.drop(partitions)
+    this.losses.forget(partitions)
+    for (const key of partitions.map(topicPartitionKey)) {
+      this.#checkpoints.delete(key)
+      this.#committed.delete(key)
+    }
+  }
+
+  close(): Promise<void> {
+    return this.#options.asker.close()
+  }
+
+  async #beginNewPartitions(): Promise<void> {
+    const { consumer, signal } = this.#options
+    const added = consumer.assignment().filter((partition) => !this.losses.has(partition))
+    if (added.length === 0) return
+
+    const offsets = await consumer.committed(added, { signal })
+    const partitions = added.map((partition) => {
+      const key = topicPartitionKey(partition)
+      const committed = offsets.get(key)
+      if (committed !== undefined) this.#committed.set(key, committed)
+      return { ...partition, stored: committed && parseCheckpoint(committed) }
+    })
+    await this.losses.begin(partitions)
+  }
+
+  async #readTombstoneMs(topic: string): Promise<number> {
+    const { host, settings, copy, signal } = this.#options
+    if (!copy.appliesTombstones) return Number.POSITIVE_INFINITY
+
+    // A worker may have a login only for its consumers.
+    const login = Object.entries(clientSettings(host.worker, settings, 'consumer'))
+    const admin = host.kafka.admin(Object.fromEntries(login.filter(([name]) => CLIENTS.admin.has(name))))
+    const warn = (message: string): void => this.#warnOnce(message)
+    return await readTombstoneMs(admin, topic, { warn, signal }).finally(() => admin.close())
+  }
+
+  #onLoss({ kind, cause }: Loss): void {
+    const { host, settings, copy } = this.#options
+    const nowMs = host.world.clock.now()
+    const reset = clientSettings(host.worker, settings, 'consumer')['auto.offset.reset'] ?? 'earliest'
+    const startsLater = kind === 'snapshot' && reset.trim().toLowerCase() !== 'earliest'
+    if (startsLater || acceptsLoss(settings, nowMs)) {
+      this.#warnOnce(cause)
+      return
+    }
+
+    const consent = `${LOSS_SETTING}=${new Date(nowMs + DAY_MS).toISOString().slice(0, 16)}Z`
+    const wayOn = {
+      changes: `${copy.emptying}, set ${consent}, and have the source send all rows again`,
+      tombstones: `stop the connector, ${copy.emptying}, and delete the connector's offsets`,
+      snapshot: `set ${consent}, and have the source send all rows again`
+    }
+    const asItIs =
+      kind === 'tombstones' ? `If no row was deleted, set ${consent}` : 'The setting alone accepts the loss'
+    throw new Error(`${cause}. For a true copy, ${wayOn[kind]}. ${asItIs}`)
+  }
+
+  #waitAfter(error: unknown): never[] {
+    const { signal, warn } = this.#options
+    if (signal.aborted) return []
+    if (!(error instanceof KafkaError && error.retriable)) throw error
+    warn(`the records wait, because the offsets of their topics are unknown: ${error.message}`)
+    return []
+  }
+
+  #warnOnce(message: string): void {
+    if (this.#warnings.has(message) || this.#warnings.size === WARNINGS_MAX) return
+    this.#warnings.add(message)
+    this.#options.warn(message)
+  }
+}
+
+const formatMetadata = ({ safeMs, isTransactional }: Checkpoint): string =>
+  METADATA + JSON.stringify({ safeMs, isTransactional })
+
+/** The offsets of other releases, of Java's connectors and of an operator have no such metadata. */
+function parseCheckpoint({ offset, metadata = '' }: OffsetAndMetadata): Checkpoint {
+  return metadata.startsWith(METADATA) ? { ...JSON.parse(metadata.slice(METADATA.length)), offset } : { offset }
+}

@@ -1,0 +1,245 @@
+// Notices that a topic has lost records which a copy with one row for each key needs. There are three kinds of loss:
+//
+//   changes     Retention or DeleteRecords has removed records after the copy's position.
+//   tombstones  Compaction has left a gap there, and the copy was behind for longer than delete.retention.ms.
+//   snapshot    A new copy reads the changes of a database, whose first records are gone. For other topics that is ordinary.
+//
+// The watch sees each record before the copy does. What it knows of a position is a checkpoint, which the copy stores.
+
+import { topicPartitionKey } from '@odradek/base'
+import { type Admin, type ConsumerRecord, KafkaError, type TopicPartition } from '@odradek/client'
+import { isChangeEvent } from '../data/change-event.ts'
+import type { SchemaAndValue } from '../data/schema.ts'
+
+/** A new copy has this long for its first reading, however soon tombstones go. */
+const FIRST_READING_MS = 600_000
+/** A topic's settings are read again after this time. */
+const SETTINGS_MS = 300_000
+
+export interface Checkpoint {
+  /** The copy lacks nothing before this offset. */
+  readonly offset: number
+  /** No tombstone that the copy still needs is older than this. */
+  readonly safeMs?: number | undefined
+  /** Whether the last record was in a transaction, so that a marker may follow it. Undefined if that is unknown. */
+  readonly isTransactional?: boolean | undefined
+}
+
+export interface Loss {
+  readonly kind: 'changes' | 'tombstones' | 'snapshot'
+  readonly cause: string
+}
+
+export interface LossWatchOptions {
+  readonly clock: { now(): number }
+  readonly consumer: {
+    consumedOffsets(): readonly (TopicPartition & { readonly offset: number })[]
+    caughtUpAgoMs(partition: TopicPartition): number
+  }
+  beginningOffsets(partitions: readonly TopicPartition[]): Promise<ReadonlyMap<string, number>>
+  /** How long the topic keeps the tombstones that the copy needs. Infinity without compaction. */
+  readTombstoneMs(topic: string): Promise<number>
+  /** Throws, unless the user accepts the loss. */
+  onLoss(loss: Loss): void
+  warn(message: string): void
+}
+
+interface Progress extends TopicPartition {
+  /** The offset after all that was checked. */
+  next: number
+  safeMs: number
+  isTransactional: boolean | undefined
+  /** The log's start, while that is beyond `next`. */
+  start: number | undefined
+  /** Whether the consumer may have jumped to the log's start. */
+  mayHaveJumped: boolean
+  /** For a new copy: the log's start, until a record shows whether the topic is a database's. */
+  missedBefore: number
+  readonly firstSafeMs: number
+  readonly trustedUntilMs: number
+}
+
+export class LossWatch {
+  readonly #options: LossWatchOptions
+  readonly #partitions = new Map<string, Progress>()
+  readonly #tombstones = new Map<string, { readonly keptMs: number; readonly readAtMs: number }>()
+  /** By topic: whether its records are the changes of a database. */
+  readonly #isDatabase = new Map<string, boolean>()
+
+  constructor(options: LossWatchOptions) {
+    this.#options = options
+  }
+
+  has(partition: TopicPartition): boolean {
+    return this.#partitions.has(topicPartitionKey(partition))
+  }
+
+  /** A partition without a checkpoint is new to the copy. */
+  async begin(partitions: readonly (TopicPartition & { readonly stored: Checkpoint | undefined })[]): Promise<void> {
+    const starts = await this.#options.beginningOffsets(partitions)
+    const nowMs = this.#options.clock.now()
+
+    for (const { topic, partition, stored } of partitions) {
+      const key = topicPartitionKey({ topic, partition })
+      const start = starts.get(key) ?? 0
+      const next = stored?.offset ?? start
+      this.#partitions.set(key, {
+        topic,
+        partition,
+        next,
+        safeMs: stored?.safeMs ?? nowMs,
+        firstSafeMs: stored?.safeMs ?? nowMs,
+        isTransactional: stored === undefined ? false : stored.isTransactional,
+        start: start > next ? start : undefined,
+        mayHaveJumped: false,
+        missedBefore: stored === undefined ? start : 0,
+        trustedUntilMs: stored === undefined ? nowMs + FIRST_READING_MS : 0
+      })
+    }
+  }
+
+  forget(partitions: readonly TopicPartition[]): void {
+    for (const partition of partitions) this.#partitions.delete(topicPartitionKey(partition))
+  }
+
+  /** The consumer has asked for an offset that the log does not have. */
+  onReset(position: TopicPartition & { readonly offset: number }): void {
+    const progress = this.#partitions.get(topicPartitionKey(position))
+    if (progress === undefined) return
+    progress.next = position.offset
+    progress.mayHaveJumped = true
+  }
+
+  /** Looks at the gaps before, between and after the records of a poll. */
+  async check(records: readonly ConsumerRecord[]): Promise<void> {
+    const { clock, consumer } = this.#options
+    await this.#refresh()
+    const nowMs = clock.now()
+
+    let progress: Progress | undefined
+    for (const record of records) {
+      if (progress?.partition !== record.partition || progress.topic !== record.topic)
+        progress = this.#partitions.get(topicPartitionKey(record))
+      if (progress === undefined) continue
+
+      if (record.offset > progress.next) this.#checkGap(progress, record.offset, record.isTransactional)
+      progress.next = record.offset + 1
+      if (progress.start !== undefined && progress.start <= progress.next) progress.start = undefined
+      progress.isTransactional = record.isTransactional
+      progress.safeMs = Math.max(progress.safeMs, Math.min(record.timestamp, nowMs))
+    }
+
+    for (const position of consumer.consumedOffsets()) {
+      progress = this.#partitions.get(topicPartitionKey(position))
+      if (progress === undefined) continue
+
+      if (position.offset > progress.next) this.#checkGap(progress, position.offset, undefined)
+      if (position.offset === progress.next)
+        progress.safeMs = Math.max(progress.safeMs, nowMs - Math.ceil(consumer.caughtUpAgoMs(position)))
+    }
+  }
+
+  /** Learns from a decoded record whether its topic is a database's: it has an envelope, or the schemas of a flattened one. */
+  see(topic: string, key: SchemaAndValue, { schema, value }: SchemaAndValue): void {
+    if (value === null || this.#isDatabase.has(topic)) return
+    const isFlattened = key.schema?.name?.endsWith('.Key') === true && schema?.name?.endsWith('.Value') === true
+    this.#isDatabase.set(topic, isFlattened || isChangeEvent(value))
+  }
+
+  /** After `see`, and before the copy gets those records. */
+  checkSnapshots(): void {
+    for (const [key, progress] of this.#partitions) {
+      const isDatabase = progress.missedBefore > 0 ? this.#isDatabase.get(progress.topic) : undefined
+      if (isDatabase === undefined) continue
+
+      const cause = `${key} has the changes of a database, but none before offset ${progress.missedBefore}, so a new copy lacks the rows that have not changed since`
+      if (isDatabase) this.#options.onLoss({ kind: 'snapshot', cause })
+      progress.missedBefore = 0
+    }
+  }
+
+  /** The state after all checked records. Undefined while a loss is undecided. */
+  checkpoint(partition: TopicPartition): Checkpoint | undefined {
+    const progress = this.#partitions.get(topicPartitionKey(partition))
+    if (progress === undefined || progress.missedBefore > 0 || progress.start !== undefined) return undefined
+
+    const { next: offset, safeMs, isTransactional, topic } = progress
+    const isCompacted = Number.isFinite(this.#tombstones.get(topic)?.keptMs)
+    return { offset, isTransactional, ...(isCompacted && { safeMs }) }
+  }
+
+  /** What holds for any offset that the copy has reached since `begin`. */
+  earlierCheckpoint(partition: TopicPartition, offset: number): Checkpoint {
+    const progress = this.#partitions.get(topicPartitionKey(partition))
+    return { offset, isTransactional: progress?.isTransactional, safeMs: progress?.firstSafeMs }
+  }
+
+  async #refresh(): Promise<void> {
+    const { clock, beginningOffsets, readTombstoneMs } = this.#options
+    const all = [...this.#partitions.values()]
+
+    for (const { topic } of all) {
+      const readAtMs = clock.now()
+      const isFresh = readAtMs - (this.#tombstones.get(topic)?.readAtMs ?? Number.NEGATIVE_INFINITY) < SETTINGS_MS
+      if (!isFresh) this.#tombstones.set(topic, { keptMs: await readTombstoneMs(topic), readAtMs })
+    }
+
+    const jumped = all.filter(({ mayHaveJumped }) => mayHaveJumped)
+    if (jumped.length === 0) return
+    const starts = await beginningOffsets(jumped)
+    for (const progress of jumped) {
+      const start = starts.get(topicPartitionKey(progress)) ?? 0
+      progress.start = start > progress.next ? start : undefined
+      progress.mayHaveJumped = false
+    }
+  }
+
+  /** `isTransactional` is that of the record at `end`, if there is one. */
+  #checkGap(progress: Progress, end: number, isTransactional: boolean | undefined): void {
+    const { clock, onLoss, warn } = this.#options
+    const { next, start, safeMs, topic } = progress
+    const key = topicPartitionKey(progress)
+
+    // A transaction ends with a marker, which takes one offset and is no record.
+    const isMarker = end === next + 1 && (progress.isTransactional ?? isTransactional)
+    if (isMarker === undefined) {
+      if (start !== undefined)
+        warn(
+          `${key} has lost the offset ${next}. The next record will show whether that was only the end of a transaction`
+        )
+      return
+    }
+
+    const keptMs = this.#tombstones.get(topic)?.keptMs ?? Number.POSITIVE_INFINITY
+    const mayLackTombstones = clock.now() > Math.max(safeMs + keptMs, progress.trustedUntilMs)
+    if (!isMarker && start !== undefined) {
+      onLoss({ kind: 'changes', cause: `${key} has lost the offsets ${next} to ${start - 1} before they were read` })
+    } else if (!isMarker && mayLackTombstones) {
+      const since = new Date(safeMs).toISOString()
+      const cause = `${key} was compacted ahead of the copy, which was last up to date at ${since}. The topic keeps tombstones for ${keptMs} ms (delete.retention.ms), so the copy may keep rows that were deleted`
+      onLoss({ kind: 'tombstones', cause })
+    }
+
+    progress.next = end
+    progress.start = undefined
+  }
+}
+
+/** A client that may not read the topic's settings assumes no compaction, and says so. */
+export async function readTombstoneMs(
+  admin: Pick<Admin, 'describeConfigs'>,
+  topic: string,
+  { warn, signal }: { warn(message: string): void; signal?: AbortSignal }
+): Promise<number> {
+  try {
+    const names = ['cleanup.policy', 'delete.retention.ms']
+    const [{ entries }] = (await admin.describeConfigs([{ type: 'TOPIC', name: topic }], { names, signal })).values()
+    const [policy, keptMs] = names.map((name) => entries.get(name)?.value)
+    return policy?.includes('compact') ? Number(keptMs) : Number.POSITIVE_INFINITY
+  } catch (error) {
+    const isRefused = error instanceof KafkaError && (!error.retriable || error.code === 'UNKNOWN_TOPIC_OR_PARTITION')
+    if (!isRefused || signal?.aborted) throw error
+    warn(`the settings of ${topic} cannot be read (${error.code}), so tombstones that compaction removes go unnoticed`)
+    return Number.POSITIVE_INFINITY
+  }
+}

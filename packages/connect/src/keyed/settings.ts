@@ -1,0 +1,27 @@
+// The settings of the worker for a sink that keeps one row for each key. Such a sink lists them among its own.
+
+import { setting } from '@odradek/config/define'
+import { flag, type Settings } from '../settings.ts'
+
+export const LOSS_SETTING = 'errors.lost.records.until'
+const SHARE_SETTING = 'tasks.share.topics'
+
+export const keyedCopySettings = {
+  [SHARE_SETTING]: {
+    ...setting.boolean(false),
+    doc: 'With upserts or deletes, whether several tasks may read one topic. Only for keys that never move to another partition.'
+  },
+  [LOSS_SETTING]: {
+    ...setting.matching(
+      setting.stringOrEmpty(),
+      /^(?:\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01])T(?:[01]\d|2[0-3])(?::[0-5]\d){1,2}Z)?$/,
+      'a time such as 2030-01-31T12:00Z'
+    ),
+    doc: 'With upserts or deletes, the sink goes on until this time although a topic has lost records that it needs.'
+  }
+}
+
+export const sharesTopics = (settings: Settings): boolean => flag(settings, SHARE_SETTING, false)
+
+export const acceptsLoss = (settings: Settings, nowMs: number): boolean =>
+  nowMs < Date.parse(settings[LOSS_SETTING]?.trim() ?? '')

@@ -1,0 +1,162 @@
+// Merges the partitions of each topic by the times of their records. A key moves to another partition when its topic gets more, or
+// when its bytes change with its type or its name. A record that is read late would then overwrite a newer row.
+//
+// Each partition keeps its own order. A record waits until every other partition of its topic has a later one, or has reached its end.
+
+import { topicPartitionKey } from '@odradek/base'
+import type { ConsumerRecord, TopicPartition } from '@odradek/client'
+import { keyForm } from './key-form.ts'
+
+/** A partition pauses while this much of it waits, or its share of the limit for all. */
+const PARTITION_BYTES_MAX = 2 << 20
+const ALL_BYTES_MAX = 64 << 20
+const RECORD_BYTES = 200
+
+/** What the merge asks of the consumer. */
+export interface OrderedLog {
+  assignment(): readonly TopicPartition[]
+  position(partition: TopicPartition): number | Promise<number>
+  endOffsets(partitions: readonly TopicPartition[]): Promise<ReadonlyMap<string, number>>
+}
+
+const sizeOf = ({ rawKey, rawValue }: ConsumerRecord): number =>
+  RECORD_BYTES + (rawKey?.length ?? 0) + (rawValue?.length ?? 0)
+
+/** The waiting records of a partition. */
+class Queue {
+  readonly source: TopicPartition
+  bytes = 0
+  #records: ConsumerRecord[] = []
+  #taken = 0
+  #keyForm: string | undefined
+
+  constructor({ topic, partition }: TopicPartition) {
+    this.source = { topic, partition }
+  }
+
+  get first(): ConsumerRecord | undefined {
+    return this.#records[this.#taken]
+  }
+
+  get firstMs(): number {
+    return this.first?.timestamp ?? 0
+  }
+
+  get firstKeyForm(): string {
+    this.#keyForm ??= keyForm(this.first?.rawKey ?? null)
+    return this.#keyForm
+  }
+
+  push(record: ConsumerRecord): void {
+    if (this.#taken > 0) this.#records = this.#records.slice(this.#taken)
+    this.#taken = 0
+    this.#records.push(record)
+    this.bytes += sizeOf(record)
+  }
+
+  take(): ConsumerRecord {
+    const record = this.#records[this.#taken++]
+    this.bytes -= sizeOf(record)
+    this.#keyForm = undefined
+    return record
+  }
+}
+
+export class TimeOrder {
+  readonly #log: OrderedLog
+  /** Only for partitions with waiting records. */
+  readonly #queues = new Map<string, Queue>()
+  /** Fetched after each waiting record was written, so no earlier record is beyond them. */
+  #ends: ReadonlyMap<string, number> = new Map()
+  /** By topic: the form of the last key that has passed. */
+  readonly #keyForms = new Map<string, string>()
+
+  constructor(log: OrderedLog) {
+    this.#log = log
+  }
+
+  /** The offset of the partition's first waiting record. */
+  waitingFrom(partition: TopicPartition): number | undefined {
+    return this.#queues.get(topicPartitionKey(partition))?.first?.offset
+  }
+
+  /** The partitions that the next poll must leave out. */
+  fullPartitions(): TopicPartition[] {
+    const bytesMax = Math.min(PARTITION_BYTES_MAX, ALL_BYTES_MAX / this.#queues.size)
+    return [...this.#queues.values()].filter(({ bytes }) => bytes >= bytesMax).map(({ source }) => source)
+  }
+
+  /** Returns the records whose turn it is. After an error all polled records wait. */
+  async merge(polled: readonly ConsumerRecord[]): Promise<readonly ConsumerRecord[]> {
+    const assigned = Map.groupBy(this.#log.assignment(), ({ topic }) => topic)
+    const isAlone = ({ topic }: TopicPartition): boolean => assigned.get(topic)?.length === 1
+    if (this.#queues.size === 0 && polled.every(isAlone)) return polled
+
+    for (const record of polled) this.#enqueue(record)
+    // After an empty poll, the log that is waited for may have become shorter.
+    if (polled.length === 0) this.#ends = new Map()
+
+    const waiting = Map.groupBy(this.#queues.values(), ({ source }) => source.topic)
+    const unfinished = await this.#findUnfinished([...waiting.keys()].flatMap((topic) => assigned.get(topic) ?? []))
+    const isAwaited = (key: string): boolean => unfinished.has(key) && !this.#queues.has(key)
+
+    return [...waiting].flatMap(([topic, queues]) =>
+      assigned.get(topic)?.map(topicPartitionKey).some(isAwaited) ? [] : this.#takeEarliest(topic, queues, unfinished)
+    )
+  }
+
+  /** Forgets the waiting records of partitions that are read again from another offset. */
+  drop(partitions: readonly TopicPartition[]): void {
+    for (const partition of partitions) {
+      this.#queues.delete(topicPartitionKey(partition))
+      this.#keyForms.delete(partition.topic)
+    }
+    this.#ends = new Map()
+  }
+
+  #enqueue(record: ConsumerRecord): void {
+    const key = topicPartitionKey(record)
+    const queue = this.#queues.get(key) ?? new Queue(record)
+    this.#queues.set(key, queue)
+    queue.push(record)
+
+    const isBeyondEnds = this.#ends.size > 0 && record.offset >= (this.#ends.get(key) ?? 0)
+    if (isBeyondEnds) this.#ends = new Map()
+  }
+
+  async #findUnfinished(partitions: readonly TopicPartition[]): Promise<Set<string>> {
+    const hasAllEnds = partitions.every((partition) => this.#ends.has(topicPartitionKey(partition)))
+    if (!hasAllEnds) this.#ends = await this.#log.endOffsets(partitions)
+
+    const unfinished = new Set<string>()
+    for (const partition of partitions) {
+      const key = topicPartitionKey(partition)
+      if ((await this.#log.position(partition)) < (this.#ends.get(key) ?? 0)) unfinished.add(key)
+    }
+    return unfinished
+  }
+
+  /** Ends when an unfinished partition has no record left, since its next one may be the earliest. */
+  #takeEarliest(topic: string, queues: readonly Queue[], unfinished: ReadonlySet<string>): ConsumerRecord[] {
+    const passed: ConsumerRecord[] = []
+    const open = [...queues]
+
+    while (open.length > 0) {
+      // Within one millisecond, the keys of the former form are the earlier ones.
+      const form = this.#keyForms.get(topic)
+      const precedes = (a: Queue, b: Queue): boolean =>
+        a.firstMs === b.firstMs ? b.firstKeyForm !== form && a.firstKeyForm === form : a.firstMs < b.firstMs
+      const queue = open.reduce((earliest, each) => (precedes(each, earliest) ? each : earliest))
+
+      this.#keyForms.set(topic, queue.firstKeyForm)
+      passed.push(queue.take())
+      if (queue.first !== undefined) continue
+
+      const key = topicPartitionKey(queue.source)
+      this.#queues.delete(key)
+      if (unfinished.has(key)) break
+      open.splice(open.indexOf(queue), 1)
+    }
+    return passed
+  }
+}

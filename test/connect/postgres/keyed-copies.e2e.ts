@@ -1,0 +1,268 @@
+// What a copy with one row for each key can trust of its topic: the PostgreSQL sink and the Iceberg sink in a worker, and `odradek table`.
+import assert from 'node:assert/strict'
+import { Readable } from 'node:stream'
+import type { TestContext } from 'node:test'
+import { type ConnectObject, JsonConverter, type Schema } from '@odradek/connect'
+import { createNodeWorld } from '@odradek/world/node'
+import { startKafka } from 'odradek'
+import { main } from '../../../packages/odradek/src/main.ts'
+import { findTable, readTable } from '../../iceberg/support/fake-lake.ts'
+import { eventually, TestWorker } from '../worker.ts'
+import { postgresTest, type TestDatabase } from './server.ts'
+
+const TOPIC = 'items'
+const SINKS = ['jdbc', 'lake'] as const
+const PATIENCE_MS = 30_000
+const converter = new JsonConverter({})
+const world = createNodeWorld()
+
+type Row = { readonly id: number; readonly n: number }
+type KeyType = 'INT32' | 'INT64'
+
+function toRecord(id: number, n: number | undefined, { keyType = 'INT32' as KeyType, isChange = false } = {}) {
+  const struct = (...fields: [string, Schema][]): Schema => ({
+    type: 'STRUCT',
+    optional: true,
+    fields: fields.map(([name, schema]) => ({ name, schema }))
+  })
+  const row = struct(['id', { type: keyType }], ['n', { type: 'INT32' }])
+  const envelope = struct(['after', row], ['source', struct()], ['op', { type: 'STRING' }])
+  const encode = (after: ConnectObject) =>
+    isChange ? converter.fromConnect(envelope, { after, source: {}, op: 'u' }) : converter.fromConnect(row, after)
+
+  const key = converter.fromConnect(struct(['id', { type: keyType }]), { id })
+  return { topic: TOPIC, key, value: n === undefined ? null : encode({ id, n }) }
+}
+
+/** A topic and its three copies. The connectors are stopped between their runs. */
+async function setUp(database: TestDatabase, context: TestContext, topic: object = {}) {
+  const config = { 'group.initial.rebalance.delay.ms': 0, 'log.cleaner.backoff.ms': 20 }
+  const broker = await startKafka({ config })
+  const worker = await TestWorker.start({
+    bootstrapServers: broker.bootstrapServers,
+    worker: { 'consumer.fetch.max.wait.ms': '20', 'consumer.heartbeat.interval.ms': '50' }
+  })
+  context.after(() => worker[Symbol.asyncDispose]().then(() => broker.close()))
+  const admin = worker.kafka.admin()
+  const producer = worker.kafka.producer()
+  await admin.createTopics([{ name: TOPIC, ...topic }])
+
+  const lake = { 'iceberg.catalog.type': 'hadoop', 'iceberg.catalog.warehouse': worker.folder }
+  const settings = {
+    jdbc: {
+      ...database.sink,
+      'insert.mode': 'upsert',
+      'pk.mode': 'record_key',
+      'delete.enabled': 'true',
+      'auto.create': 'true'
+    },
+    lake: {
+      ...lake,
+      'connector.class': 'IcebergSink',
+      'iceberg.tables': 'lake',
+      'iceberg.tables.auto-create-enabled': 'true',
+      'iceberg.tables.evolve-schema-enabled': 'true',
+      'iceberg.tables.upsert-mode-enabled': 'true',
+      'iceberg.control.commit.interval-ms': '0'
+    }
+  }
+  const get = async (path: string) => JSON.stringify((await worker.request('GET', `/connectors/${path}`)).body)
+  const readLake = async (name: string): Promise<string[]> =>
+    (await findTable(world, { ...lake, name, 'iceberg.tables': name }, name).then(readTable)).map(
+      ({ id, n }) => `${id}|${n}`
+    )
+  const lines = (rows: readonly Row[]): string[] => rows.map(({ id, n }) => `${id}|${n}`).sort()
+
+  const copies = {
+    worker,
+    admin,
+    send: (...records: (ReturnType<typeof toRecord> & { timestamp?: number })[]) =>
+      Promise.all(records.map((record) => producer.send(record))),
+    expire: (offset: number) => admin.deleteRecords([{ topic: TOPIC, partition: 0, beforeOffset: offset }]),
+
+    async start(more: Record<string, string> = {}) {
+      for (const name of SINKS) {
+        await worker.request('PUT', `/connectors/${name}/config`, { ...settings[name], topics: TOPIC, ...more })
+        await worker.request('PUT', `/connectors/${name}/resume`)
+      }
+    },
+
+    async stop() {
+      for (const name of SINKS) await worker.request('PUT', `/connectors/${name}/stop`)
+    },
+
+    async command(...flags: string[]) {
+      let errors = ''
+      const code = await main(
+        ['table', TOPIC, '--to', worker.folder, '--name', 'command', '--upsert', '-e', ...flags],
+        {
+          out: () => undefined,
+          err: (text) => (errors += text),
+          drained: async () => true,
+          input: Readable.from([]),
+          signal: AbortSignal.timeout(PATIENCE_MS),
+          cwd: worker.folder,
+          env: { ODRADEK_BROKERS: broker.bootstrapServers },
+          isOutputTerminal: false,
+          isErrorTerminal: false,
+          isInputTerminal: false
+        }
+      )
+      return { code, errors }
+    },
+
+    /** Runs all copies to the end of the topic. */
+    async reach(rows: readonly Row[], { flags = [] as string[], more = {} } = {}) {
+      await copies.start(more)
+      const { code, errors } = await copies.command(...flags)
+      assert.equal(code, 0, errors)
+      assert.deepEqual((await readLake('command')).sort(), lines(rows))
+
+      await using consumer = worker.kafka.consumer()
+      const partitions = await consumer.partitionsFor(TOPIC)
+      const end = [...(await consumer.endOffsets(partitions)).values()].reduce((sum, offset) => sum + offset)
+      for (const name of SINKS) {
+        await eventually(async () => {
+          const offsets = (await get(`${name}/offsets`)).matchAll(/"kafka_offset":(\d+)/g)
+          assert.equal(
+            offsets.reduce((sum, [, offset]) => sum + Number(offset), 0),
+            end,
+            await get(`${name}/status`)
+          )
+        }, PATIENCE_MS)
+      }
+      assert.deepEqual((await database.sql(`SELECT id, n FROM ${TOPIC}`)).sort(), lines(rows))
+      assert.deepEqual((await readLake('lake')).sort(), lines(rows))
+      await copies.stop()
+    },
+
+    /** Returns the setting that the sinks advise. */
+    async refuse(cause: RegExp): Promise<Record<string, string>> {
+      await copies.start()
+      const { code, errors } = await copies.command()
+      assert.match(errors, cause)
+      assert.match(errors, /--accept-loss/)
+      assert.equal(code, 1)
+
+      for (const name of SINKS)
+        await eventually(async () => assert.match(await get(`${name}/status`), cause), PATIENCE_MS)
+      const [, name, value] = /set (errors\S+)=(\S+Z)/.exec(await get('jdbc/status')) ?? assert.fail('no way on')
+      await copies.stop()
+      return { [name]: value }
+    }
+  }
+  return copies
+}
+
+const ids = (count: number): number[] => Array.from({ length: count }, (_, id) => id)
+
+postgresTest(
+  'the last record of a key wins after a new type and more partitions have moved it',
+  async (database, context) => {
+    const copies = await setUp(database, context, { numPartitions: 3 })
+    const timestamp = Date.now()
+    await copies.send(...ids(60).map((id) => ({ ...toRecord(id, 0), timestamp: timestamp - (id < 3 ? 1 : 0) })))
+    await copies.send(
+      ...ids(60).map((id) => ({ ...toRecord(id, id < 40 ? 1 : undefined, { keyType: 'INT64' }), timestamp }))
+    )
+
+    await copies.admin.createPartitions({ [TOPIC]: { totalCount: 5 } })
+    await using producer = copies.worker.kafka.producer()
+    await eventually(async () => assert.equal((await producer.partitionsFor(TOPIC)).length, 5))
+    await Promise.all(
+      ids(20).map((id) => producer.send({ ...toRecord(id, 2, { keyType: 'INT64' }), timestamp: timestamp + 1 }))
+    )
+
+    await copies.reach(
+      ids(40).map((id) => ({ id, n: id < 20 ? 2 : 1 })),
+      { more: { 'tasks.max': '3' } }
+    )
+  }
+)
+
+postgresTest(
+  'a copy stops at records that have expired unread, and accepts only that loss',
+  async (database, context) => {
+    const copies = await setUp(database, context)
+    await copies.send(toRecord(0, 0), toRecord(1, 0), toRecord(2, 0))
+    await copies.expire(1)
+    const rows = [
+      { id: 1, n: 0 },
+      { id: 2, n: 0 }
+    ]
+    await copies.reach(rows)
+
+    await copies.send(toRecord(1, undefined))
+    await copies.expire(4)
+    const more = await copies.refuse(/items-0 has lost the offsets 3 to 3/)
+    await copies.reach(rows, { more, flags: ['--accept-loss'] })
+    await copies.reach(rows)
+
+    await copies.send(toRecord(2, undefined), toRecord(3, 0))
+    await copies.expire(5)
+    await copies.refuse(/items-0 has lost the offsets 4 to 4/)
+  }
+)
+
+postgresTest('the end of a transaction is no lost record', async (database, context) => {
+  const copies = await setUp(database, context)
+  await using producer = copies.worker.kafka.producer({ 'transactional.id': 'source' })
+  const send = (n: number) => producer.transaction(async () => void (await producer.send(toRecord(0, n))))
+  await send(0)
+  await copies.reach([{ id: 0, n: 0 }])
+
+  // An earlier release has committed the offset after the last record.
+  const offsets = [{ partition: { kafka_topic: TOPIC, kafka_partition: 0 }, offset: { kafka_offset: 1 } }]
+  for (const name of SINKS) await copies.worker.request('PATCH', `/connectors/${name}/offsets`, { offsets })
+  await copies.expire(2)
+  await send(1)
+  await copies.reach([{ id: 0, n: 1 }])
+})
+
+postgresTest("a new copy of a database's changes stops if their beginning has expired", async (database, context) => {
+  const copies = await setUp(database, context)
+  const change = (id: number, n: number) => toRecord(id, n, { isChange: true })
+  await copies.send(change(0, 0), change(1, 0), change(1, 1))
+  await copies.expire(2)
+  const more = await copies.refuse(/items-0 has the changes of a database, but none before offset 2/)
+
+  await copies.send(change(0, 0), change(1, 1))
+  const rows = [
+    { id: 0, n: 0 },
+    { id: 1, n: 1 }
+  ]
+  await copies.reach(rows, { more, flags: ['--accept-loss'] })
+  await copies.reach(rows)
+})
+
+postgresTest('a copy stops if compaction may have removed a tombstone ahead of it', async (database, context) => {
+  const configs = {
+    'cleanup.policy': 'compact',
+    'segment.ms': '1',
+    'delete.retention.ms': '1',
+    'min.cleanable.dirty.ratio': '0'
+  }
+  const copies = await setUp(database, context, { configs })
+  /** Writes to the key 0 until the topic has no record of the other one. */
+  const compactAway = (id: number) =>
+    eventually(async () => {
+      await copies.send(toRecord(0, 0))
+      await using consumer = copies.worker.kafka.consumer({ 'auto.offset.reset': 'earliest' })
+      consumer.assign([{ topic: TOPIC, partition: 0 }])
+      const keys: string[] = []
+      do keys.push(...(await consumer.poll(100)).toArray().map(({ rawKey }) => String(rawKey)))
+      while (consumer.lag()[0].lag !== 0)
+      assert.ok(!keys.includes(String(toRecord(id, 0).key)))
+    })
+
+  await copies.send(toRecord(1, 0), toRecord(2, 0), toRecord(2, undefined))
+  await compactAway(2)
+  await copies.reach([
+    { id: 0, n: 0 },
+    { id: 1, n: 0 }
+  ])
+
+  await copies.send(toRecord(1, undefined))
+  await compactAway(1)
+  await copies.refuse(/items-0 was compacted ahead of the copy.*delete.retention.ms/)
+})
