@@ -118,6 +118,18 @@ test('the jobs of a queue are shown, and a failed one runs again once, whichever
   )
 })
 
+test('a queue whose topic of failed jobs was deleted is listed with that problem', async () => {
+  await kafka.queue('halved').add('a')
+  await kafka.admin().createTopics(['foreign.jobs'])
+  await kafka.admin().deleteTopics(['halved.jobs.failed'])
+
+  const { text, isSuccess } = await bench.run('odradek queue ls -o table', '')
+  assert.equal(isSuccess, false)
+  assert.match(text, /halved.*setUp\(\) create/s)
+  assert.doesNotMatch(text, /foreign/)
+  await kafka.admin().deleteTopics(['halved.jobs'])
+})
+
 test('the pages of a topic count and show its delayed records', async () => {
   await kafka.admin().createTopics([{ name: 'reminders', configs: { 'odradek.deliver.at.enable': true } }])
   const later = { value: 'tea', headers: { deliverAt: String(Date.now() + 86_400_000) } }

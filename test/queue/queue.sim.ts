@@ -673,3 +673,41 @@ scenario('a key that is no text is given as bytes, also after a retry', async (s
     Array(2).fill({ key: null, rawKey: bytes })
   )
 })
+
+for (const leadMs of [0, 2, 4, 6, 8, 12]) {
+  scenario(
+    `a job that fails ${leadMs} ms before a crash of the broker is finished or failed, and not both`,
+    async ({ queue, connect, brokers, sleep }) => {
+      const { promise: gatewayTimeout, reject } = Promise.withResolvers<void>()
+      const done: unknown[] = []
+      await queue.add('a')
+      void queue.work(() => gatewayTimeout, { attempts: 1 })
+      await sleep(2000)
+
+      reject(new Error('the gateway hangs'))
+      await sleep(leadMs)
+      brokers[0].kill()
+      brokers[0].start()
+      void connect()
+        .queue('mail')
+        .work(({ value }) => done.push(value))
+      await sleep(30_000)
+      assert.deepEqual(await queue.counts(), { ...EMPTY, failed: 1 - done.length })
+    }
+  )
+}
+
+scenario('a close lets a running transaction finish, and warns of nothing', async (scene) => {
+  const { queue, sleep, warnings } = scene
+  const { worker } = await setAside(scene)
+  await sleep(15_000)
+  const committing = worker.producer({ transactionalId: 'shop' }).transaction(async (transaction) => {
+    await sleep(3000)
+    await worker.queue('mail').add('last', { transaction })
+  })
+
+  warnings.length = 0
+  await Promise.all([committing, worker.close({ timeoutMs: 25_000 })])
+  assert.deepEqual(warnings, [])
+  assert.deepEqual(await queue.counts(), { ...EMPTY, waiting: 81 })
+})

@@ -28,7 +28,7 @@ import type { LogMethods } from './logging.ts'
 import type { FindBrokers } from './network/bootstrap.ts'
 import { Cluster } from './network/cluster.ts'
 import { type ClusterIdentity, clusterOptions, type NetworkSettings } from './network/cluster-options.ts'
-import { END_TIMEOUT_MS } from './network/ending.ts'
+import { END_TIMEOUT_MS, workBudgetMs } from './network/ending.ts'
 import { worldOf } from './open-world.ts'
 import {
   type ClientOptions,
@@ -40,6 +40,7 @@ import {
   resolveOptions
 } from './options.ts'
 import { Producer, type ProducerOptions } from './producer/producer.ts'
+import { UNTIL_IDLE } from './producer/transaction-turns.ts'
 import { queueLayout } from './queue/layout.ts'
 import type { QueueOptions } from './queue/options.ts'
 import { Queue } from './queue/queue.ts'
@@ -161,7 +162,7 @@ export class Kafka implements AsyncDisposable {
         settings,
         decompressedBytesMax: options.decompressedBytesMax,
         deadLetters: () => this.#deadLetters(),
-        createReader: (readerOptions) => this.consumer(readerOptions)
+        createReader: (readerOptions) => this.#disown(this.consumer(readerOptions))
       })
     )
   }
@@ -209,6 +210,12 @@ export class Kafka implements AsyncDisposable {
     return work.run(body, withTimeouts('transaction()', options))
   }
 
+  /** Leaves the closing of a client to the one that uses it, which needs it until its own end. */
+  #disown<C extends Closeable>(client: C): C {
+    this.#clients.delete(client)
+    return client
+  }
+
   #deadLetters(): DeadLetterSender {
     return createDeadLetterSender((options) => this.producer(options))
   }
@@ -223,6 +230,7 @@ export class Kafka implements AsyncDisposable {
     const { timeoutMs } = withTimeouts('close()', options)
     const { clock } = this.#world
     const deadlineMs = clock.monotonicMs() + (timeoutMs ?? END_TIMEOUT_MS)
+    const workDeadlineMs = clock.monotonicMs() + workBudgetMs(timeoutMs ?? END_TIMEOUT_MS)
 
     // Lingering records leave now, because a consumer whose coordinator hangs can use up the whole time.
     for (const client of this.#clients) {
@@ -230,6 +238,11 @@ export class Kafka implements AsyncDisposable {
     }
     const readers = [...this.#clients].filter((client) => client instanceof Consumer || client instanceof ShareConsumer)
     await Promise.all(readers.map((reader) => reader.close({ timeoutMs })))
+
+    // A function that runs in a transaction gets the same time as a handler.
+    const workMs = Math.max(0, workDeadlineMs - clock.monotonicMs())
+    const producers = [...this.#clients].filter((client) => client instanceof Producer)
+    await Promise.all(producers.map((producer) => producer[UNTIL_IDLE](workMs)))
 
     // Queues close before the producers, because an `add` may still be waiting for its queue's setup.
     const queues = [...this.#clients].filter((client) => client instanceof Queue)

@@ -16,7 +16,10 @@ export const ExtensionTag = {
   LOAD_REPORT: 20_302,
   /** BrokerHeartbeat request: what the broker has decided about its own disks. */
   DISK_DECISIONS: 20_303,
-  /** ShareGroupHeartbeat and ShareFetch requests: the member runs jobs. A ShareFetch response repeats it. */
+  /**
+   * ShareGroupHeartbeat and ShareFetch requests: the member runs jobs. A ShareFetch response repeats it. On a batch of
+   * renewals: their delivery is stored, so that it counts under the next leader too.
+   */
   SHARE_WORKER: 20_310,
   /**
    * An acknowledgement batch, empty: no handler has seen the records that it releases, so their delivery does not

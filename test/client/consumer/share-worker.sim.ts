@@ -210,6 +210,49 @@ simulated('a handler of a plain run that changes its bytes changes no retry and 
   assert.equal(records.size, 1, 'each attempt gets the same object')
 })
 
+simulated('a handler that blocks its process for longer than a lock lasts runs once', async (place, { sim }) => {
+  await place.create(1)
+  await place.add(['blocking', 'next'])
+  const block = () => {
+    const node = sim.node('client-2')
+    node.suspend()
+    sim.at(40_000, 'the handler returns', () => node.resume())
+  }
+
+  place.work((value) => value === 'blocking' && block(), { deadLetter: place.deadLetter })
+  await place.env.sleep(130_000)
+  assert.deepEqual(place.done, ['blocking', 'next'])
+})
+
+simulated('a deployment with fewer retry topics finishes the records that wait in the others', async (place) => {
+  await place.create(1)
+  await place.add(['job'])
+  const withDelays = (...delaysMs: number[]) => ({ retry: retryTopics({ delaysMs, create: true }) })
+  const failing = place.work(() => Promise.reject(new Error('a bug')), withDelays(50, 4000))
+  await place.until('it waits', () => place.warnings.some((line) => line.includes('is in jobs.retry.2 now')))
+  await failing.stop()
+
+  place.work(() => {}, withDelays(50))
+  await place.untilDone(['job'])
+})
+
+simulated('a retry topic keeps a record for longer than its delay, or the run ends', async (place) => {
+  const DAY_MS = 86_400_000
+  await place.create(1)
+  await place.add(['job'])
+  const withDelay = (days: number) => ({ retry: retryTopics({ delaysMs: [days * DAY_MS], create: true }) })
+  const fail = () => Promise.reject(new Error('a bug'))
+
+  const first = place.work(fail, withDelay(10))
+  await place.until('it waits', () => place.warnings.some((line) => line.includes('is in jobs.retry.1 now')))
+  await first.stop()
+  const [{ entries }] = (await place.kafka.admin().describeConfigs([{ type: 'TOPIC', name: 'jobs.retry.1' }])).values()
+  assert.equal(Number(entries.get('retention.ms')?.value), 17 * DAY_MS)
+
+  await place.add(['other'])
+  await assert.rejects(place.work(fail, withDelay(20)).ended, /raise retention.ms of jobs.retry.1/)
+})
+
 simulated('a kill costs slow jobs no more deliveries than the worker has handlers', async (place) => {
   await place.create(6)
   await place.add(numbered(60))

@@ -60,7 +60,8 @@ export async function acknowledge(
             firstOffset: batch.firstOffset,
             lastOffset: batch.lastOffset,
             types: batch.acknowledgeTypes,
-            isUnseen: hasExtension(batch, ExtensionTag.SHARE_UNSEEN)
+            isUnseen: hasExtension(batch, ExtensionTag.SHARE_UNSEEN),
+            isStored: hasExtension(batch, ExtensionTag.SHARE_WORKER)
           })
         )
         const errorCode = await acknowledgeOne(broker, member, { topicId, partition }, batches)

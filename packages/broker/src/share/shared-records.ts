@@ -89,6 +89,8 @@ export interface Acknowledgement extends OffsetRange {
   readonly types: readonly number[]
   /** True when no handler has seen the released records, so that their delivery does not count. */
   readonly isUnseen?: boolean
+  /** True when a worker wants the first delivery of the renewed records to count under the next leader too. */
+  readonly isStored?: boolean
 }
 
 const NOBODY = { memberId: '', lockEndMs: 0, spareDeliveries: 0, change: undefined, nextState: 0 }
@@ -344,7 +346,7 @@ export class SharedRecords {
 
   // ---- acknowledgement
 
-  /** Acknowledges all records or none. Returns an error code, or the change to write; renewed locks need no write. */
+  /** Acknowledges all records or none. Returns an error code, or the change to write; renewed locks need none, unless `isStored`. */
   beginAcknowledge(
     memberId: string,
     acknowledgements: readonly Acknowledgement[],
@@ -371,7 +373,20 @@ export class SharedRecords {
       else if (part.type === AcknowledgeType.RELEASE && part.isUnseen) this.#eachWithin(part, undelivered)
       else held.push(part)
     }
-    return this.#begin(held, (span, type) => stateAfter(span, type, deliveriesMax))
+    const stored = acknowledgements.filter(({ isStored }) => isStored).flatMap((range) => this.#firstDeliveries(range))
+    return this.#begin(held, (span, type) => stateAfter(span, type, deliveriesMax), stored)
+  }
+
+  /** The state to store for records in their first delivery: that which the end of their locks would leave. */
+  #firstDeliveries(range: OffsetRange): StateBatch[] {
+    const batches: StateBatch[] = []
+    this.#eachWithin(range, (span) => {
+      const { firstOffset, lastOffset, deliveryCount, state } = span
+      const isFirst = state === RecordState.ACQUIRED && deliveryCount === 1
+      if (isFirst) batches.push({ firstOffset, lastOffset, deliveryState: RecordState.AVAILABLE, deliveryCount })
+      return span
+    })
+    return batches
   }
 
   /** Releases all records that the member holds, without counting their delivery. */
@@ -410,9 +425,9 @@ export class SharedRecords {
 
   #begin(
     parts: readonly (OffsetRange & { readonly type: number })[],
-    stateOf: (span: Span, type: number) => number
+    stateOf: (span: Span, type: number) => number,
+    batches: StateBatch[] = []
   ): Change {
-    const batches: StateBatch[] = []
     const deadLetters: DeadLetter[] = []
     const change: Change = { batches, deadLetters }
     for (const part of parts) {
@@ -556,7 +571,7 @@ function suspiciousFrom({ deliveriesMax }: Pick<Limits, 'deliveriesMax'>): numbe
   return Math.max(SUSPICIOUS_DELIVERIES_MIN, Math.ceil(deliveriesMax / 2))
 }
 
-/** The span as it was before its acquisition. That needs no write, because an acquisition is never stored. */
+/** The span as it was before its acquisition. That needs no write, because an acquisition is stored only before a dead letter. */
 function undelivered(span: Span): Span {
   return { ...span, ...NOBODY, state: RecordState.AVAILABLE, deliveryCount: span.deliveryCount - 1 }
 }

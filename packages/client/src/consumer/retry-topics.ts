@@ -4,6 +4,7 @@
 // producer can write, only contain the origin and the due time, and no record waits longer than the delay of its topic.
 import { ErrorCode } from '@odradek/protocol'
 import { type TimerHandle, warnOfNames } from '@odradek/world'
+import { type ConfigEntry, describeConfigs } from '../admin/configs.ts'
 import { createTopics } from '../admin/topics.ts'
 import { type DeadLetter, describeFailure } from '../failures/copies.ts'
 import type { Cluster } from '../network/cluster.ts'
@@ -19,6 +20,9 @@ type Origin = Pick<AnyRecord, 'topic' | 'partition' | 'offset' | 'timestamp'>
 const TOPICS_MAX = 100
 /** The longest delay that timers support. */
 const DELAY_MAX_MS = 2 ** 31 - 1
+/** A new retry topic keeps a record at least this long after it is due. It is Kafka's default retention. */
+const RETENTION_MS_MIN = 7 * 86_400_000
+const INHERITED_SETTINGS = ['min.insync.replicas', 'max.message.bytes']
 
 const header = {
   topic: 'retry.original.topic',
@@ -73,6 +77,8 @@ export class RetryTopicsRun {
   readonly #topics: RetryTopics
   readonly #origins = new Map<string, { readonly origin: string; readonly attempt: number }>()
   readonly #created = new Map<string, Promise<void>>()
+  /** Retry topics whose retention outlasts their delay. */
+  readonly #checked = new Set<string>()
   readonly #waiting = new Map<PartitionState, TimerHandle>()
   /** The due times of records that had to wait. */
   readonly #dueMs = new WeakMap<AnyRecord, number>()
@@ -94,11 +100,43 @@ export class RetryTopicsRun {
     if (to instanceof RegExp) return
     const names = topicNames(to)
     this.expand(names)
-    if (!this.#topics.create) return
     try {
-      await Promise.all(names.map((name) => this.#create(name, signal)))
+      if (this.#topics.create) await Promise.all(names.map((name) => this.#create(name, signal)))
+      await Promise.all(names.map((name) => this.#loadFormerTopics(name, signal)))
     } catch (error) {
       if (!signal?.aborted) throw error
+    }
+  }
+
+  /** Loads the metadata by which `#withFormerTopics` finds them. It waits through an outage, as the run would. */
+  async #loadFormerTopics(origin: string, signal: AbortSignal | undefined): Promise<void> {
+    for (let count = 0; count < this.#withFormerTopics(origin).length; ) {
+      const names = this.#withFormerTopics(origin)
+      const next = this.#nextName(origin, names)
+      count = names.length
+      if (next !== undefined)
+        await this.#cluster.metadata([next], { signal, timeoutMs: Infinity, allowAutoTopicCreation: false })
+    }
+  }
+
+  /** The retry topics, and the further ones of an earlier run with more delays, in which records may still wait. */
+  #withFormerTopics(origin: string): string[] {
+    const names = this.namesFor(origin)
+    for (;;) {
+      const next = this.#nextName(origin, names)
+      if (next === undefined || this.#cluster.current.topics.get(next)?.errorCode !== ErrorCode.NONE) return names
+      names.push(next)
+    }
+  }
+
+  /** Undefined if the program's function has no further name. */
+  #nextName(origin: string, names: readonly string[]): string | undefined {
+    try {
+      const name = this.#topics.topic(origin, names.length + 1)
+      const isNew = typeof name === 'string' && name !== origin && !names.includes(name)
+      return isNew && names.length < TOPICS_MAX ? name : undefined
+    } catch {
+      return undefined
     }
   }
 
@@ -113,12 +151,12 @@ export class RetryTopicsRun {
 
   /** Adds the retry topics. A pattern may match both: retry topics of another topic get none of their own. */
   expand(names: readonly string[]): string[] {
-    const retries = new Set(names.flatMap((name) => this.namesFor(name)))
+    const retries = new Set(names.flatMap((name) => this.#withFormerTopics(name)))
     const origins = names.filter((name) => !retries.has(name))
     if (origins.length === 0 && names.length > 0) throw invalidConfig('A retry topic needs another name than its topic')
     const all = new Set(origins)
     for (const origin of origins) {
-      this.namesFor(origin).forEach((name, at) => {
+      this.#withFormerTopics(origin).forEach((name, at) => {
         if (all.has(name))
           throw invalidConfig(`"${name}" would be the retry topic of two topics or attempts: each needs its own`)
         all.add(name)
@@ -135,9 +173,12 @@ export class RetryTopicsRun {
 
   /** True for a retry of another group that shares the retry topics. This group skips it. */
   isForeign(record: AnyRecord): boolean {
-    if (!this.#origins.has(record.topic)) return false
+    const known = this.#origins.get(record.topic)
+    if (known === undefined) return false
+
+    // A former topic is only known by its name, so its records have to name this group.
     const groupId = record.header(header.groupId)
-    return groupId !== undefined && String(groupId) !== this.#groupId
+    return groupId === undefined ? known.attempt > this.#topics.delaysMs.length : String(groupId) !== this.#groupId
   }
 
   /** The original topic, partition, offset and timestamp of the record. */
@@ -164,7 +205,7 @@ export class RetryTopicsRun {
     if (known === undefined) return 0
 
     const now = this.#cluster.world.clock.now()
-    return this.#dueTime(record, now + this.#topics.delaysMs[known.attempt - 1]) - now
+    return this.#dueTime(record, now + (this.#topics.delaysMs[known.attempt - 1] ?? DELAY_MAX_MS)) - now
   }
 
   retryHeaders(record: AnyRecord): AnyRecord['headers'] {
@@ -192,6 +233,9 @@ export class RetryTopicsRun {
     const first = this.#origins.get(record.topic)?.origin ?? record.topic
     if (attempt > this.#topics.delaysMs.length) return undefined
     if (this.#topics.create) await this.#create(first)
+    const topic = this.#topics.topic(first, attempt)
+    await this.#checkRetention(topic, this.#topics.delaysMs[attempt - 1])
+
     const reason = describeFailure(error)
     const headers = [
       ...this.retryHeaders(record),
@@ -205,8 +249,28 @@ export class RetryTopicsRun {
       { key: header.errorMessage, value: reason.message },
       { key: header.timestamp, value: String(origin.timestamp) }
     ]
-    const topic = this.#topics.topic(first, attempt)
     return { topic, key: record.rawKey, value: record.rawValue, headers }
+  }
+
+  /** Refuses a topic that would delete a copy before it is due. */
+  async #checkRetention(topic: string, delayMs: number): Promise<void> {
+    if (this.#checked.has(topic)) return
+
+    const settings = await this.#readSettings(topic)
+    const retentionMs = Number(settings?.get('retention.ms')?.value)
+    const isDeleting = settings?.get('cleanup.policy')?.value?.includes('delete') && retentionMs >= 0
+    if (isDeleting && retentionMs <= delayMs) {
+      throw invalidConfig(
+        `A retry would be deleted before its delay of ${delayMs} ms is over: raise retention.ms of ${topic}`
+      )
+    }
+    this.#checked.add(topic)
+  }
+
+  /** Undefined if they cannot be read, as without the right DescribeConfigs. */
+  async #readSettings(name: string, signal?: AbortSignal): Promise<ReadonlyMap<string, ConfigEntry> | undefined> {
+    const { values } = await describeConfigs(this.#cluster, [{ type: 'TOPIC', name }], { signal }).outcomes()
+    return [...values.values()][0]?.entries
   }
 
   close(): void {
@@ -244,7 +308,17 @@ export class RetryTopicsRun {
     if (partitions.length === 0) return false
     const shape = { numPartitions: partitions.length, replicationFactor: partitions[0].replicas.length || undefined }
     const names = this.namesFor(origin)
-    const wanted = names.map((name) => ({ name, ...shape }))
+
+    const settings = await this.#readSettings(origin, signal)
+    const own = INHERITED_SETTINGS.filter((name) => settings?.get(name)?.source === 'DYNAMIC_TOPIC_CONFIG')
+    const inherited = Object.fromEntries(own.map((name) => [name, String(settings?.get(name)?.value)]))
+    const keptMs = Number(settings?.get('retention.ms')?.value ?? 0)
+    const wanted = names.map((name, at) => {
+      const isEndless = keptMs < 0 || keptMs > Number.MAX_SAFE_INTEGER
+      const retentionMs = isEndless ? -1 : Math.max(keptMs, RETENTION_MS_MIN) + this.#topics.delaysMs[at]
+      return { name, ...shape, configs: { ...inherited, 'retention.ms': String(retentionMs) } }
+    })
+
     const { errors } = await createTopics(this.#cluster, wanted, { signal }).outcomes()
     for (const error of errors.values()) if (error.errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS) throw error
     // Lets consumers with a pattern subscription find the new topics immediately.

@@ -12,6 +12,8 @@ import { type DeadLetter, type DeadLetterSender, describeFailure, isTooLarge } f
 
 type AnyRecord = ConsumerRecord<unknown, unknown>
 
+const LOST_LOCK_PAUSE_MS = 1000
+
 /** A handler throws it when another attempt cannot help: the record skips its retries. */
 export class PermanentError extends Error {
   override name = 'PermanentError'
@@ -37,6 +39,8 @@ export interface FailedAttempt {
   readonly error: unknown
   /** From 1, and counted across retry topics. */
   readonly attempt: number
+  /** In a share group: resolves to false if the record has lost its lock. */
+  readonly confirmLock?: () => Promise<boolean>
 }
 
 export type NextStep =
@@ -67,6 +71,9 @@ export class Failures {
       this.#warn(`${describeAttempt(failed)}: the run ends, and the next one gets this record again`)
       return { kind: 'endRun' }
     }
+
+    // A record without its lock is delivered again. If it then succeeded, it would be both finished and failed.
+    if ((await failed.confirmLock?.()) === false) return this.#retryInPlace(failed, LOST_LOCK_PAUSE_MS)
 
     await this.sendDeadLetter(toTopicName(deadLetter), failed)
     return { kind: 'copied' }

@@ -35,7 +35,7 @@ import { ProducerMetrics } from './producer-metrics.ts'
 import { Sender } from './sender.ts'
 import { checkInterceptors, checkPartitioner, defaultBatching, producerConfig, stickyPartitioning } from './settings.ts'
 import { type TopicState, TopicTable } from './topic-table.ts'
-import { TransactionTurns } from './transaction-turns.ts'
+import { TransactionTurns, UNTIL_IDLE } from './transaction-turns.ts'
 import { stateError, TransactionManager } from './transactions.ts'
 import type {
   Fitting,
@@ -416,6 +416,11 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   async transaction<T>(body: (transaction: Transaction) => Promise<T>, options: CallOptions = {}): Promise<T> {
     this.#turns ??= new TransactionTurns(this.#cluster)
     return this.#turns.take(() => this.#runTransaction(body, options), options)
+  }
+
+  /** @internal Waits for the calls of `transaction` so far, unless the caller is inside one. */
+  async [UNTIL_IDLE](timeoutMs: number): Promise<void> {
+    await this.#turns?.take(async () => {}, { timeoutMs }).catch(() => {})
   }
 
   /** @internal */

@@ -6,6 +6,9 @@ import { unlessAborted } from '../network/retry.ts'
 import type { CallOptions } from '../types.ts'
 import { stateError } from './transactions.ts'
 
+/** A method of producers that is no part of their public type. */
+export const UNTIL_IDLE = Symbol('untilIdle')
+
 export class TransactionTurns {
   readonly #cluster: Cluster
   readonly #caller = new AsyncLocalStorage<symbol>()

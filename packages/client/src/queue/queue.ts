@@ -311,7 +311,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
       return await this.#context.cluster.within(what, checkCallOptions(what, options), work)
     } catch (cause) {
       if (!hasErrorCode(cause, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)) throw cause
-      const message = `There is no queue ${this.name} yet: add(), work() or setUp() create it (${cause.message})`
+      const message = `There is no queue ${this.name} yet, or it lacks a topic: work() or setUp() create it (${cause.message})`
       throw new KafkaError(cause.errorCode, { message, cause })
     }
   }

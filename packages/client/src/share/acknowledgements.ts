@@ -19,6 +19,8 @@ export interface AcknowledgementRun {
   readonly type: number
   /** Acquired, but never delivered. */
   readonly isUnseen: boolean
+  /** For a renewal: Odradek stores the delivery, so that it counts under the next leader too. */
+  readonly isStored?: boolean
 }
 
 export function acknowledgementRun(
@@ -40,8 +42,8 @@ export function mergeRuns(runs: readonly AcknowledgementRun[]): AcknowledgementR
   const merged: AcknowledgementRun[] = []
   for (const run of runs.toSorted((a, b) => a.firstOffset - b.firstOffset)) {
     const last = merged.at(-1)
-    const continues =
-      last?.type === run.type && last.isUnseen === run.isUnseen && last.lastOffset + 1 === run.firstOffset
+    const isAlike = last?.type === run.type && last.isUnseen === run.isUnseen && last.isStored === run.isStored
+    const continues = isAlike && last.lastOffset + 1 === run.firstOffset
     if (last !== undefined && continues) merged[merged.length - 1] = { ...last, lastOffset: run.lastOffset }
     else merged.push(run)
   }

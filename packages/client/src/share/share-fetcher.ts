@@ -89,6 +89,7 @@ const OVERDUE_MS = 1000
 /** How long a worker leaves out a partition that is not assigned to it, after an error. */
 const AVOID_MS = 5000
 const UNSEEN_FIELDS = [extensionField(ExtensionTag.SHARE_UNSEEN)]
+const STORED_FIELDS = [extensionField(ExtensionTag.SHARE_WORKER)]
 
 const noSuchLeader: ReadonlySet<number> = new Set([
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
@@ -725,11 +726,12 @@ function byTopic(
     topicId,
     partitions: list.map(({ partition, runs }) => ({
       partitionIndex: partition,
-      acknowledgementBatches: runs.map(({ firstOffset, lastOffset, type, isUnseen }) => ({
+      acknowledgementBatches: runs.map(({ firstOffset, lastOffset, type, isUnseen, isStored }) => ({
         firstOffset,
         lastOffset,
         acknowledgeTypes: [type],
-        ...(asksRefunds && isUnseen && type === AcknowledgeType.RELEASE && { unknownTaggedFields: UNSEEN_FIELDS })
+        ...(asksRefunds && isUnseen && type === AcknowledgeType.RELEASE && { unknownTaggedFields: UNSEEN_FIELDS }),
+        ...(isStored && { unknownTaggedFields: STORED_FIELDS })
       }))
     }))
   }))

@@ -25,6 +25,7 @@ interface Renewal {
   /** True if the next poll returns the record again. */
   readonly isReturned: boolean
   next: Settlement | undefined
+  onEnd?: () => void
 }
 
 export interface PartitionLocation {
@@ -93,13 +94,22 @@ export class SharePartition {
   }
 
   /** Renews the lock of a worker's job, unless a renewal is under way. */
-  renew(offset: number): void {
+  renew(offset: number, { isStored = false } = {}): void {
     const record = this.#held.get(offset)
     if (record === undefined) return
 
     this.#held.delete(offset)
-    this.#pending.push(acknowledgementRun(offset, offset, 'renew'))
+    this.#pending.push({ ...acknowledgementRun(offset, offset, 'renew'), isStored })
     this.#renewing.set(offset, { record, isReturned: false, next: undefined })
+  }
+
+  /** Resolves when the record's renewal has succeeded or failed. For one caller at a time. */
+  untilRenewed(offset: number): Promise<void> {
+    const renewal = this.#renewing.get(offset)
+    return new Promise((resolve) => {
+      if (renewal === undefined) resolve()
+      else renewal.onEnd = resolve
+    })
   }
 
   /** Forgets the held records, whose locks have ended. One of them would make the broker refuse a whole request. */
@@ -155,6 +165,7 @@ export class SharePartition {
   #onRenewal(offset: number, isDone: boolean): void {
     const renewal = this.#renewing.get(offset)
     this.#renewing.delete(offset)
+    renewal?.onEnd?.()
     if (renewal === undefined || !isDone) return
     this.#held.set(offset, renewal.record)
     if (renewal.next !== undefined) this.acknowledge(offset, renewal.next)

@@ -2,7 +2,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type ConsumerSettings, consumerConfigDefinitions } from '@odradek/config'
-import { ApiKey, type CreateTopicsRequest, ErrorCode, encodeBatch, type FetchRequest } from '@odradek/protocol'
+import {
+  ApiKey,
+  type CreateTopicsRequest,
+  type DescribeConfigsRequest,
+  ErrorCode,
+  encodeBatch,
+  type FetchRequest
+} from '@odradek/protocol'
 import { Consumer } from '../../src/consumer/consumer.ts'
 import { retryTopics } from '../../src/consumer/retry-topics.ts'
 import type { Handler } from '../../src/consumer/run.ts'
@@ -85,6 +92,7 @@ class Scene {
       return { topics: topics.map(({ name, topicId }) => ({ name, topicId, partitions: [{ partitionIndex: 0 }] })) }
     })
     fake.handlers.set(ApiKey.CONSUMER_GROUP_HEARTBEAT, ({ body }) => this.#heartbeat(body))
+    fake.handlers.set(ApiKey.DESCRIBE_CONFIGS, ({ body }) => ({ results: (body as DescribeConfigsRequest).resources }))
     fake.handlers.set(ApiKey.CREATE_TOPICS, ({ body }) => {
       const { topics } = body as CreateTopicsRequest
       const isThere = (name: string): boolean => this.logs.has(name)

@@ -1,6 +1,11 @@
 // A consumer of the group `g` on scripted brokers. The group has committed the offset 0, and accepts further commits.
 import type { TestContext } from 'node:test'
-import { encodeBatch, type FetchRequest, type OffsetCommitRequest } from '@odradek/protocol'
+import {
+  type DescribeConfigsRequest,
+  encodeBatch,
+  type FetchRequest,
+  type OffsetCommitRequest
+} from '@odradek/protocol'
 import type { ConsumerOptions } from '../../src/index.ts'
 import { A0, ScriptedBrokers, TOPIC_ID } from './scripted-brokers.ts'
 
@@ -34,6 +39,7 @@ export function scriptedConsumer(t: TestContext, options: ConsumerOptions = {}) 
   const brokers = new ScriptedBrokers(t)
   brokers.handlers.OffsetFetch = () => committed({ committedOffset: 0 }, { committedOffset: 0 })
   brokers.handlers.OffsetCommit = () => ({})
+  brokers.handlers.DescribeConfigs = ({ resources }: DescribeConfigsRequest) => ({ results: resources })
   const kafka = brokers.kafka()
   const consumer = kafka.consumer({ groupId: 'g', ...options })
   return {

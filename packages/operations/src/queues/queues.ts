@@ -55,8 +55,20 @@ const COUNTED_AT_ONCE = 8
 const COUNT_TIMEOUT_MS = 15_000
 const JOBS_MAX = 10_000
 
+/** A queue whose topic of failed jobs is deleted or hidden is known by the settings of its group. */
 export async function listQueueNames(admin: Admin): Promise<string[]> {
-  return findQueues((await admin.listTopics()).keys())
+  const topics = [...(await admin.listTopics()).keys()]
+  const whole = findQueues(topics)
+  const halves = topics
+    .flatMap((topic) => /^(.+)\.jobs$/.exec(topic)?.[1] ?? [])
+    .filter((name) => !whole.includes(name))
+  if (halves.length === 0) return whole
+
+  const groups = halves.map((name) => ({ type: 'GROUP' as const, name: `${name}.jobs` }))
+  const { values } = await admin.describeConfigs(groups).outcomes()
+  const hasQueueGroup = (name: string) =>
+    values.get(`GROUP:${name}.jobs`)?.entries.get('share.isolation.level')?.source === 'DYNAMIC_GROUP_CONFIG'
+  return [...whole, ...halves.filter(hasQueueGroup)].sort()
 }
 
 /** The queue that has a group or a topic of this name. */

@@ -55,6 +55,7 @@ interface Entry extends Pick<AsideState, 'owner' | 'timestamp' | 'topicId' | 'as
 
 const KEY_HEADER = 'aside.key'
 const POLL_MS = 100
+const CLOSE_MS = 100
 const SETTINGS = {
   // A restore as of a time compares these records with acknowledgements, which have a broker's time.
   'message.timestamp.type': 'LogAppendTime',
@@ -190,7 +191,7 @@ export class AsideLog {
   }
 
   async close(): Promise<void> {
-    await this.#reader?.close({ timeoutMs: 0 })
+    await this.#reader?.close({ timeoutMs: CLOSE_MS })
   }
 
   /** Undefined for the records of other groups. An id has no slash. */

@@ -82,7 +82,7 @@ export class HandlerRunner implements JobRunner {
     }
   }
 
-  async #onError(job: Job, failed: FailedAttempt, { signal, rules }: AttemptContext): Promise<Outcome> {
+  async #onError(job: Job, failed: FailedAttempt, { signal, rules, confirmLock }: AttemptContext): Promise<Outcome> {
     const { options, failures } = this.#init
     const { record, error } = failed
 
@@ -104,7 +104,8 @@ export class HandlerRunner implements JobRunner {
       return isPermanent ? 'reject' : 'release'
     }
 
-    const next = await this.#keepTrying(job, signal, () => failures.handle({ ...failed, record: this.#present(job) }))
+    const unchanged = { ...failed, record: this.#present(job), confirmLock: () => confirmLock(job) }
+    const next = await this.#keepTrying(job, signal, () => failures.handle(unchanged))
     if (next === 'stopped') return 'keep'
     if (next.kind === 'endRun') throw error
     return next.kind === 'retry' ? { retryInMs: next.delayMs } : 'accept'

@@ -16,6 +16,7 @@ import { endsWithin, unlessAborted } from '../../network/retry.ts'
 import type { ShareVerdict } from '../options.ts'
 import type { ShareFetcher } from '../share-fetcher.ts'
 import type { AnyRecord, SharePartition } from '../share-partition.ts'
+import { AcceptedJobs } from './accepted.ts'
 import type { Aside } from './aside.ts'
 import { DEFAULT_RULES, type DeliveryBudget, deliveryBudget, type GroupRules, readGroupRules } from './group-rules.ts'
 import { isLocked, type Job, Jobs, LOGGER, type Outcome } from './job.ts'
@@ -34,6 +35,8 @@ export interface AttemptContext {
   readonly signal: AbortSignal
   readonly rules: GroupRules
   readonly budget: DeliveryBudget
+  /** Resolves to false if the job has lost its lock, and so will be delivered again. */
+  readonly confirmLock: (job: Job) => Promise<boolean>
 }
 
 /** The side of the program: a run or a stream. */
@@ -75,6 +78,7 @@ const LAST_SCAN_MS = 1000
 export class ShareWorker {
   readonly #options: WorkerOptions
   readonly #jobs = new Jobs()
+  readonly #accepted = new AcceptedJobs()
   readonly #prefetch: Prefetch
   readonly #mover: Mover
   readonly #suspects = new Suspects()
@@ -251,11 +255,18 @@ export class ShareWorker {
     const deliveryCount = record.deliveryCount ?? 1
     if (deliveryCount > 1) this.#prefetch.reset()
 
+    if (this.#accepted.has({ partition, record })) {
+      partition.acknowledge(record.offset, 'accept')
+      return
+    }
+
+    // Another timestamp means another job: the broker has lost the end of its log, and has used the offset again.
     const known = this.#jobs.find(partition, record.offset)
-    if (known !== undefined) {
+    if (known?.record.timestamp === record.timestamp) {
       this.#relock(known, partition, deliveryCount)
       return
     }
+    if (known !== undefined) this.#jobs.finish(known)
 
     const job: Job = {
       record,
@@ -456,6 +467,18 @@ export class ShareWorker {
     })
   }
 
+  /** Also has Odradek store the delivery, so that a next worker knows that the job may have a dead letter. */
+  async #confirmLock(job: Job): Promise<boolean> {
+    const { partition, record } = job
+    if (this.#context.rules.canRenew) {
+      await settlesBefore(partition.untilRenewed(record.offset), this.#end.signal)
+      partition.renew(record.offset, { isStored: true })
+      this.wake()
+      await settlesBefore(partition.untilRenewed(record.offset), this.#end.signal)
+    }
+    return job.state === 'running' && isLocked(job)
+  }
+
   #wait(job: Job, delayMs: number, onEnd: () => void): void {
     job.state = 'waiting'
     job.timer?.cancel()
@@ -466,6 +489,7 @@ export class ShareWorker {
   }
 
   #finish(job: Job, type: ShareVerdict | 'refund'): void {
+    if (type === 'accept') this.#accepted.add(job)
     if (isLocked(job)) job.partition.acknowledge(job.record.offset, type)
     this.#jobs.finish(job)
   }
@@ -556,7 +580,8 @@ export class ShareWorker {
   }
 
   #createContext(rules: GroupRules): AttemptContext {
-    return { signal: this.#stop.signal, rules, budget: deliveryBudget(rules, this.#options.runner.hasDeadLetterTopic) }
+    const budget = deliveryBudget(rules, this.#options.runner.hasDeadLetterTopic)
+    return { signal: this.#stop.signal, rules, budget, confirmLock: (job) => this.#confirmLock(job) }
   }
 
   #warn(message: string): void {
