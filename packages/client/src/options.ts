@@ -145,9 +145,10 @@ const owners: readonly (readonly [definitions: Definitions, plural: string, meth
 ]
 
 function unknownSetting(what: string, name: string, known: readonly string[]): KafkaError {
+  const unknown = `${/^[aeiou]/.test(what) ? 'An' : 'A'} ${what} has no setting "${name}"`
   if (what === 'share consumer' && ['autoOffsetReset', 'auto.offset.reset', 'fromBeginning'].includes(name))
     return invalidConfig(
-      `A ${what} has no setting "${name}": set share.auto.offset.reset of its group with admin.incrementalAlterConfigs() or kafka-configs`
+      `${unknown}: set share.auto.offset.reset of its group with admin.incrementalAlterConfigs() or kafka-configs`
     )
   const found = owners.filter(([definitions]) =>
     [...definitions.values()].some((each) => optionNames(each).includes(name))
@@ -158,7 +159,7 @@ function unknownSetting(what: string, name: string, known: readonly string[]): K
     return invalidConfig(`${name} is a setting of ${whose}: give it to ${list(found.map(([, , method]) => method))}`)
   }
   const other = hints.get(name)
-  if (other !== undefined) return invalidConfig(`A ${what} has no setting "${name}": did you mean ${other}?`)
+  if (other !== undefined) return invalidConfig(`${unknown}: did you mean ${other}?`)
   const isDotted = name.includes('.')
   // Names in the same style are considered more similar.
   const distanceTo = (each: string): number =>
@@ -166,7 +167,7 @@ function unknownSetting(what: string, name: string, known: readonly string[]): K
   const close = known.map((each) => ({ each, distance: distanceTo(each) })).sort((a, b) => a.distance - b.distance)
   const [best] = close
   const hint = best !== undefined && best.distance <= Math.max(2, name.length / 3) ? `: did you mean ${best.each}?` : ''
-  return invalidConfig(`A ${what} has no setting "${name}"${hint}`)
+  return invalidConfig(`${unknown}${hint}`)
 }
 
 /** Describes an unexpected value for messages. */
