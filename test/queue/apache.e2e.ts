@@ -24,6 +24,7 @@ test('a queue works on Apache Kafka, where Java adds and takes jobs', { timeout:
   const target = ['--bootstrap-server', broker.bootstrapServers, '--topic', 'mail.jobs']
 
   await eventually(() => queue.setUp(), WAIT_MS)
+  await raisesLowLimit(kafka)
   await queue.add('from Node', { key: 'fails' })
   await javaTool('consoleProducer', target, { stdin: '"from Java"\n', timeoutMs: WAIT_MS })
   await assert.rejects(queue.add('later', { delayMs: 60_000 }), /delayMs and at need brokers of Odradek/)
@@ -65,6 +66,18 @@ test('a queue works on Apache Kafka, where Java adds and takes jobs', { timeout:
 
   await passLongJob(kafka)
 })
+
+async function raisesLowLimit(kafka: Kafka): Promise<void> {
+  const admin = kafka.admin()
+  const group = { type: 'GROUP', name: 'mail.jobs' } as const
+  const name = 'share.delivery.count.limit'
+  const readLimit = async () => (await admin.describeConfigs([group])).get('GROUP:mail.jobs')?.entries.get(name)?.value
+
+  await admin.incrementalAlterConfigs([{ ...group, ops: [{ name, value: '2' }] }])
+  await eventually(async () => assert.equal(await readLimit(), '2'), WAIT_MS)
+  await kafka.queue('mail').setUp()
+  assert.equal(await readLimit(), '10')
+}
 
 /** More jobs pass a long one than the window has room for. It outlives a trim and a stop, and is counted meanwhile. */
 async function passLongJob(kafka: Kafka): Promise<void> {

@@ -253,6 +253,42 @@ simulated('a retry topic keeps a record for longer than its delay, or the run en
   await assert.rejects(place.work(fail, withDelay(20)).ended, /raise retention.ms of jobs.retry.1/)
 })
 
+for (const isApache of [false, true]) {
+  const limitMs = isApache ? 48_000 : 14_000
+  simulated(
+    `jobs that are set aside wait ${limitMs} ms at most after a crash${isApache ? ' on Apache Kafka' : ''}`,
+    async (place) => {
+      await place.create(1, { 'share.partition.max.record.locks': 100 })
+      await place.add(numbered(80))
+      const retry = backoff(1, { initialMs: 3_600_000 })
+      if (isApache) await place.add(numbered(100, 'good'))
+      const dying = place.work((value) => value.startsWith('job') && Promise.reject(new Error('a bug')), { retry })
+      await place.env.sleep(14_000)
+      place.work(() => {}, { concurrency: 80 })
+      await place.env.sleep(1000)
+
+      const killedMs = place.env.now()
+      dying.kill()
+      await place.untilDone(numbered(80))
+      const waitedMs = place.env.now() - killedMs
+      assert.ok(waitedMs > 5000 && waitedMs < limitMs, `${waitedMs} ms`)
+    },
+    isApache
+  )
+}
+
+simulated('a worker whose connections are reset keeps the jobs that it has set aside', async (place, cluster) => {
+  await place.create(1, { 'share.partition.max.record.locks': 100 })
+  await place.add(numbered(80))
+  place.work(() => Promise.reject(new Error('a bug')), { retry: backoff(1, { initialMs: 3_600_000 }) })
+  await place.env.sleep(8000)
+  place.work(() => {})
+
+  for (const { node } of cluster.brokers) cluster.sim.network.resetConnections(node.name, 'client-2')
+  await place.env.sleep(30_000)
+  assert.deepEqual(place.done, [])
+})
+
 simulated('a kill costs slow jobs no more deliveries than the worker has handlers', async (place) => {
   await place.create(6)
   await place.add(numbered(60))

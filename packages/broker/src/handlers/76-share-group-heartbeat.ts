@@ -1,11 +1,19 @@
 // ShareGroupHeartbeat (KIP-932), where the cluster has share.version 1 or later.
 
-import { ErrorCode, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse } from '@odradek/protocol'
+import {
+  ErrorCode,
+  ExtensionTag,
+  hasExtension,
+  ShareGroupHeartbeatRequest,
+  ShareGroupHeartbeatResponse
+} from '@odradek/protocol'
 import { describesTopics, GROUP, inOrder, needs, READ } from '../access/access.ts'
 import { groupContext } from '../groups/group-context.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
-import { defineHandler } from '../request/handler.ts'
+import { defineHandler, type RequestContext } from '../request/handler.ts'
 import { hasShareGroups, NO_SHARE_GROUPS } from '../share/share-version.ts'
+
+const LEAVE_EPOCH = -1
 
 export const shareGroupHeartbeatHandler = defineHandler<
   BrokerContext,
@@ -16,7 +24,7 @@ export const shareGroupHeartbeatHandler = defineHandler<
   ShareGroupHeartbeatResponse,
   (broker, request, context) =>
     hasShareGroups(broker)
-      ? broker.groups.share.heartbeat(groupContext(context), request)
+      ? heartbeat(broker, request, context)
       : { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: NO_SHARE_GROUPS },
   {
     access: inOrder(
@@ -25,3 +33,24 @@ export const shareGroupHeartbeatHandler = defineHandler<
     )
   }
 )
+
+async function heartbeat(
+  broker: BrokerContext,
+  request: ShareGroupHeartbeatRequest,
+  context: RequestContext
+): Promise<ShareGroupHeartbeatResponse> {
+  const client = groupContext(context)
+  const response = await broker.groups.share.heartbeat(client, request)
+
+  const { groupId, memberId } = request
+  const { errorCode, memberEpoch, heartbeatIntervalMs } = response
+  const isWorker = errorCode === ErrorCode.NONE && memberEpoch > 0 && hasExtension(request, ExtensionTag.SHARE_WORKER)
+  const remove = () =>
+    broker.groups.share.heartbeat(
+      client,
+      ShareGroupHeartbeatRequest.create({ groupId, memberId, memberEpoch: LEAVE_EPOCH })
+    )
+  const worker = { connectionId: context.connectionId, heartbeatIntervalMs, remove }
+  broker.sharing.lostWorkers.onHeartbeat(request, isWorker ? worker : undefined)
+  return response
+}

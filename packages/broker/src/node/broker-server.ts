@@ -326,7 +326,7 @@ export class BrokerServer implements BrokerContext {
         handlers: brokerHandlers(),
         metrics: metrics?.requests,
         interceptor,
-        onDisconnected: (connectionId) => this.sharing.partitions.onDisconnected(connectionId)
+        onDisconnected: (connectionId) => this.sharing.onDisconnected(connectionId)
       })
     )
     // The client listeners close before the parts that they use. Controllers are informed about this node until the metadata is closed.

@@ -13,6 +13,7 @@ import type { TopicCreation } from '../cluster/topic-creation.ts'
 import { ReplicatedLog } from '../groups/replicated-log.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import { DeadLetters } from './dead-letters.ts'
+import { LostWorkers } from './lost-workers.ts'
 import { shareConfigFrom } from './share-config.ts'
 import { SharePartitions } from './share-partitions.ts'
 import { ShareStateClient } from './share-state-client.ts'
@@ -32,6 +33,7 @@ export class Sharing {
   readonly partitions: SharePartitions
   readonly deadLetters: DeadLetters
   readonly backlogs: Backlogs
+  readonly lostWorkers: LostWorkers
   readonly #cluster: ClusterView
   readonly #replicas: ReplicaManager
   readonly #peers: BrokerPeers
@@ -63,6 +65,12 @@ export class Sharing {
     this.deadLetters = new DeadLetters(cluster, this.#peers, topicCreation)
     this.partitions = new SharePartitions({ cluster, replicas, store: this.state, deadLetters: this.deadLetters })
     this.backlogs = new Backlogs({ cluster, partitions: this.partitions, store: this.state })
+    this.lostWorkers = new LostWorkers(world)
+  }
+
+  onDisconnected(connectionId: string): void {
+    this.partitions.onDisconnected(connectionId)
+    this.lostWorkers.onDisconnected(connectionId)
   }
 
   /** The end of the readable records. */
@@ -85,6 +93,7 @@ export class Sharing {
   }
 
   close(): void {
+    this.lostWorkers.close()
     this.partitions.close()
     this.coordinator.close()
     this.#peers.close()

@@ -46,10 +46,13 @@ const ERROR_BYTES = 16 * 1024
  */
 const CHECK_VALID_MS = { immediate: 5000, delayed: 0, retried: 0, failed: 0 }
 
+const LIMIT_SETTING = 'share.delivery.count.limit'
+const DELIVERIES = 10
+
 const GROUP: Wanted = {
   required: { 'share.auto.offset.reset': 'earliest', 'share.isolation.level': 'read_committed' },
   // These are the highest values that a broker allows by default.
-  preferred: { 'share.delivery.count.limit': '10', 'share.partition.max.record.locks': '4000' }
+  preferred: { [LIMIT_SETTING]: String(DELIVERIES), 'share.partition.max.record.locks': '4000' }
 }
 
 export class Setup {
@@ -154,12 +157,28 @@ export class Setup {
     const ofJobs = { required: KEEP_RECORDS, preferred: DELAYS }
     const jobsEntries = await this.#prepareTopic(this.#jobs, jobsBefore, ofJobs, this.#shape.partitions)
 
+    const isApache = !jobsEntries.has(DELAY_SETTING)
+    if (isApache) await this.#raiseDeliveryLimit(group)
+
     const bytesMin = Math.min(Number(jobsEntries.get(SIZE_SETTING)?.value) + ERROR_BYTES, REQUEST_BYTES_MAX)
     if (Number(failedEntries.get(SIZE_SETTING)?.value) < bytesMin) {
       await this.#correct(failed, failedEntries, { required: { [SIZE_SETTING]: String(bytesMin) }, preferred: {} })
     }
     await this.#compareShape()
     return jobsEntries
+  }
+
+  /** Apache Kafka drops a job at the limit. With the highest one, a worker has three deliveries to copy it in. */
+  async #raiseDeliveryLimit(group: ConfigResource): Promise<void> {
+    const entries = await this.#read(group)
+    if (entries === undefined || !(Number(entries.get(LIMIT_SETTING)?.value) < DELIVERIES)) return
+
+    // A broker that allows no such limit keeps its own.
+    await this.#correct(group, entries, { required: { [LIMIT_SETTING]: String(DELIVERIES) }, preferred: {} }).catch(
+      (error) => {
+        if (!hasErrorCode(error, ErrorCode.INVALID_CONFIG, ErrorCode.POLICY_VIOLATION)) throw error
+      }
+    )
   }
 
   async #prepareTopic(

@@ -47,6 +47,8 @@ interface Orphans {
 }
 
 const SCAN_INTERVAL_MS = 10_000
+/** The interval while other workers have jobs, which their stop or crash would leave. */
+const WATCH_INTERVAL_MS = 2000
 const SCAN_TIMEOUT_MS = 60_000
 /** A worker fetches nothing during a claim. */
 const CLAIM_TIMEOUT_MS = 5000
@@ -178,6 +180,7 @@ export class Aside {
       await this.#replaceLost(topic, signal)
 
       const ids = [...log.entries.keys()].filter((id) => !this.#held.has(id) && !log.isObsolete(id))
+      if (ids.length > 0) this.#scanAtMs = Math.min(this.#scanAtMs, this.#now() + WATCH_INTERVAL_MS)
       const offsets = await log.findOrphans(ids, signal, memberId)
       if (offsets.size > 0) found.push({ topic, offsets })
     }

@@ -33,9 +33,11 @@ export async function readGroupRules(cluster: Cluster, groupId: string, options:
     const [{ entries }] = described.values()
     const setting = (name: string) => entries.get(name)?.value
 
+    const limit = setting('share.delivery.count.limit') || (await readBrokerLimit(cluster, options))
+
     return {
-      deliveriesMax: Number(setting('share.delivery.count.limit')) || DEFAULT_RULES.deliveriesMax,
-      isAssumed: !setting('share.delivery.count.limit'),
+      deliveriesMax: Number(limit) || DEFAULT_RULES.deliveriesMax,
+      isAssumed: !limit,
       locksMax: Number(setting('share.partition.max.record.locks')) || DEFAULT_RULES.locksMax,
       hasBrokerDeadLetters: Boolean(setting('errors.deadletterqueue.topic.name')),
       canRenew: setting('share.renew.acknowledge.enable')?.toLowerCase() !== 'false',
@@ -45,6 +47,15 @@ export async function readGroupRules(cluster: Cluster, groupId: string, options:
     if (options.signal?.aborted || toKafkaError(error).retriable) throw error
     return DEFAULT_RULES
   }
+}
+
+/** Apache Kafka 4.2 has the limit only as a setting of its brokers. Undefined without the right to read those. */
+async function readBrokerLimit(cluster: Cluster, options: CallOptions): Promise<string | null | undefined> {
+  const name = 'group.share.delivery.count.limit'
+  const [brokerId] = (await cluster.metadata([], options)).nodes.keys()
+  const broker = { type: 'BROKER', name: String(brokerId) } as const
+  const { values } = await describeConfigs(cluster, [broker], { ...options, names: [name] }).outcomes()
+  return [...values.values()][0]?.entries.get(name)?.value
 }
 
 /** How the deliveries of a job are spent. */
