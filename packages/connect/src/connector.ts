@@ -146,6 +146,8 @@ export interface SinkContext {
   endOffset?(partition: SinkPartition): Promise<number>
   /** The number of partitions that a topic has now. Absent in `writeTo`. */
   countPartitions?(topic: string): Promise<number>
+  /** For a keyed copy: whether the record comes after all earlier ones of its topic's other partitions, and before all later ones. */
+  isInOrder?(record: SinkRecord): Promise<boolean>
   /** Resolves when the dead letters of all rejected records are stored. For a sink that keeps its offsets itself. */
   flushRejected?(): Promise<void>
   /** Releases all partitions, and delivers their records again from the committed offsets. Absent in `writeTo`. */

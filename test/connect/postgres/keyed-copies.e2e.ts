@@ -80,6 +80,15 @@ async function setUp(database: TestDatabase, context: TestContext, topic: object
       Promise.all(records.map((record) => producer.send(record))),
     expire: (offset: number) => admin.deleteRecords([{ topic: TOPIC, partition: 0, beforeOffset: offset }]),
 
+    failsWith: (name: string, cause: RegExp) =>
+      eventually(async () => assert.match(await get(`${name}/status`), cause), PATIENCE_MS),
+
+    async countOffsets(): Promise<number> {
+      await using consumer = worker.kafka.consumer()
+      const ends = await consumer.endOffsets(await consumer.partitionsFor(TOPIC))
+      return ends.values().reduce((sum, offset) => sum + offset, 0)
+    },
+
     async start(more: Record<string, string> = {}) {
       for (const name of SINKS) {
         await worker.request('PUT', `/connectors/${name}/config`, { ...settings[name], topics: TOPIC, ...more })
@@ -118,9 +127,7 @@ async function setUp(database: TestDatabase, context: TestContext, topic: object
       assert.equal(code, 0, errors)
       assert.deepEqual((await readLake('command')).sort(), lines(rows))
 
-      await using consumer = worker.kafka.consumer()
-      const partitions = await consumer.partitionsFor(TOPIC)
-      const end = [...(await consumer.endOffsets(partitions)).values()].reduce((sum, offset) => sum + offset)
+      const end = await copies.countOffsets()
       for (const name of SINKS) {
         await eventually(async () => {
           const offsets = (await get(`${name}/offsets`)).matchAll(/"kafka_offset":(\d+)/g)
@@ -144,8 +151,7 @@ async function setUp(database: TestDatabase, context: TestContext, topic: object
       assert.match(errors, /--accept-loss/)
       assert.equal(code, 1)
 
-      for (const name of SINKS)
-        await eventually(async () => assert.match(await get(`${name}/status`), cause), PATIENCE_MS)
+      for (const name of SINKS) await copies.failsWith(name, cause)
       const [, name, value] = /set (errors\S+)=(\S+Z)/.exec(await get('jdbc/status')) ?? assert.fail('no way on')
       await copies.stop()
       return { [name]: value }
@@ -265,4 +271,43 @@ postgresTest('a copy stops if compaction may have removed a tombstone ahead of i
   await copies.send(toRecord(1, undefined))
   await compactAway(1)
   await copies.refuse(/items-0 was compacted ahead of the copy.*delete.retention.ms/)
+})
+
+postgresTest('a truncate takes its place among the records of several partitions', async (database, context) => {
+  const copies = await setUp(database, context, { numPartitions: 3 })
+  await database.sql(`CREATE SCHEMA shop; CREATE TABLE shop.stock (id int PRIMARY KEY, n int)`)
+  const source = {
+    ...database.source,
+    'table.include.list': 'shop.stock',
+    'skipped.operations': 'none',
+    transforms: 'route',
+    'transforms.route.type': 'org.apache.kafka.connect.transforms.RegexRouter',
+    'transforms.route.regex': '.*',
+    'transforms.route.replacement': TOPIC
+  }
+  const fill = (n: number, count: number) => `INSERT INTO shop.stock SELECT generate_series(0, ${count - 1}), ${n}`
+  const hasRecords = (count: number) => eventually(async () => assert.equal(await copies.countOffsets(), count))
+
+  await database.sql(fill(0, 30))
+  await copies.worker.request('PUT', '/connectors/source/config', source)
+  await hasRecords(30)
+  await database.sql(`UPDATE shop.stock SET n = 1; TRUNCATE shop.stock; ${fill(2, 10)}`)
+  await hasRecords(71)
+
+  const more = { 'truncate.enabled': 'true' }
+  await copies.reach(
+    ids(10).map((id) => ({ id, n: 2 })),
+    { more }
+  )
+
+  // Another source gives the records around its truncate the same time.
+  const timestamp = Date.now()
+  const truncate = converter.fromConnect(null, { op: 't', source: {}, after: null })
+  await copies.send(
+    { topic: TOPIC, key: null, value: truncate, timestamp },
+    ...ids(10).map((id) => ({ ...toRecord(id, 3), timestamp }))
+  )
+  assert.match((await copies.command()).errors, /is a truncate, which has no order/)
+  await copies.start(more)
+  for (const name of SINKS) await copies.failsWith(name, /truncate.*order|order.*truncate/)
 })

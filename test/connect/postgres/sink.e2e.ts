@@ -306,3 +306,41 @@ postgresTest(
     }
   }
 )
+
+postgresTest(
+  'an upsert clears the fields that its record lacks, and no column that others maintain',
+  async (database) => {
+    const settings = { ...database.sink, ...MIRROR, ...AUTO, 'pk.fields': 'id' }
+    const write = (value: ConnectValue, more = {}) => writeAll({ ...settings, ...more }, [{ key: 1, value }])
+    const read = () => database.sql('SELECT coupon, n, remark FROM topic')
+    await write({ coupon: 'X', n: 1 })
+    await database.sql("ALTER TABLE topic ADD remark text; UPDATE topic SET remark = 'mine'")
+
+    await write({ n: 2 }, { 'absent.fields': 'keep' })
+    assert.deepEqual(await read(), ['X|2|mine'])
+    await write({ n: 3 })
+    assert.deepEqual(await read(), ['|3|mine'])
+    await write({ coupon: 'Y' }, { 'absent.fields': 'clear' })
+    assert.deepEqual(await read(), ['Y||'])
+  }
+)
+
+postgresTest(
+  'an update that omits a value and finds no row is refused, unless its row is replaced',
+  async (database) => {
+    await database.sql('CREATE TABLE topic (id int PRIMARY KEY, n int, body text)')
+    const update = (key: number) => ({ key, value: { n: 1, body: '__debezium_unavailable_value' } })
+    const rejected = await writeTo(sink, { ...database.sink, ...MIRROR, 'pk.fields': 'id' }, [
+      ...[1, 2, 3].map(update),
+      { key: 1, value: null },
+      { key: 2, value: { n: 2, body: 'whole' } }
+    ])
+
+    assert.deepEqual(
+      rejected.map(({ record }) => record.key),
+      [3]
+    )
+    assert.match(rejected[0].error.message, /omits "body".*reselect=true/)
+    assert.deepEqual(await database.sql('SELECT * FROM topic'), ['2|2|whole'])
+  }
+)

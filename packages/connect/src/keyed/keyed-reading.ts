@@ -11,12 +11,13 @@ import {
   type TopicPartition,
   type TopicPartitionOffset
 } from '@odradek/client'
-import type { KeyedCopy } from '../connector.ts'
+import { type KeyedCopy, RetriableError } from '../connector.ts'
 import { list, type Settings } from '../settings.ts'
 import { CLIENTS, clientSettings, type TaskHost } from '../worker/task.ts'
 import { type Checkpoint, type Loss, LossWatch, readTombstoneMs } from './loss-watch.ts'
 import { acceptsLoss, LOSS_SETTING, sharesTopics } from './settings.ts'
 import { TimeOrder } from './time-order.ts'
+import { hasOwnTimestamp } from './truncates.ts'
 import { wholeTopicsAssignor } from './whole-topics.ts'
 
 const DAY_MS = 86_400_000
@@ -63,7 +64,7 @@ export class KeyedReading {
   constructor(options: Options) {
     const { host, consumer, asker, signal } = options
     this.#options = options
-    this.#order = new TimeOrder({
+    this.#order = new TimeOrder(host.world.clock, {
       assignment: () => consumer.assignment(),
       position: (partition) => this.#positions.get(topicPartitionKey(partition)) ?? 0,
       endOffsets: (partitions) => asker.endOffsets(partitions, { signal })
@@ -125,6 +126,16 @@ export class KeyedReading {
 
     const checkpoint = all[at] ?? this.losses.earlierCheckpoint(position, position.offset)
     return { ...position, metadata: formatMetadata(checkpoint) }
+  }
+
+  async isInOrder(record: TopicPartition & { readonly timestamp: number | null }): Promise<boolean> {
+    const { consumer, asker } = this.#options
+    const owned = consumer.assignment().filter(({ topic }) => topic === record.topic)
+    try {
+      return owned.length === (await asker.partitionsFor(record.topic)).length && (await hasOwnTimestamp(asker, record))
+    } catch (error) {
+      throw isTemporary(error) ? new RetriableError(error.message, { cause: error }) : error
+    }
   }
 
   onCommitted(position: TopicPartitionOffset): void {
@@ -200,7 +211,7 @@ export class KeyedReading {
   #waitAfter(error: unknown): never[] {
     const { signal, warn } = this.#options
     if (signal.aborted) return []
-    if (!(error instanceof KafkaError && error.retriable)) throw error
+    if (!isTemporary(error)) throw error
     warn(`the records wait, because the offsets of their topics are unknown: ${error.message}`)
     return []
   }
@@ -211,6 +222,8 @@ export class KeyedReading {
     this.#options.warn(message)
   }
 }
+
+const isTemporary = (error: unknown): error is KafkaError => error instanceof KafkaError && error.retriable
 
 const formatMetadata = ({ safeMs, isTransactional }: Checkpoint): string =>
   METADATA + JSON.stringify({ safeMs, isTransactional })

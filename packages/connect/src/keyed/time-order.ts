@@ -11,6 +11,8 @@ import { keyForm } from './key-form.ts'
 const PARTITION_BYTES_MAX = 2 << 20
 const ALL_BYTES_MAX = 64 << 20
 const RECORD_BYTES = 200
+/** Where keys get another form, earlier records have this long to appear. A transaction ends in one partition after the other. */
+const SETTLE_MS = 500
 
 /** What the merge asks of the consumer. */
 export interface OrderedLog {
@@ -63,6 +65,7 @@ class Queue {
 }
 
 export class TimeOrder {
+  readonly #clock: { monotonicMs(): number }
   readonly #log: OrderedLog
   /** Only for partitions with waiting records. */
   readonly #queues = new Map<string, Queue>()
@@ -70,8 +73,12 @@ export class TimeOrder {
   #ends: ReadonlyMap<string, number> = new Map()
   /** By topic: the form of the last key that has passed. */
   readonly #keyForms = new Map<string, string>()
+  /** The ends of `SETTLE_MS` ago, and those that become so. */
+  #settled: ReadonlyMap<string, number> = new Map()
+  #settling: { readonly ends: ReadonlyMap<string, number>; readonly atMs: number } | undefined
 
-  constructor(log: OrderedLog) {
+  constructor(clock: { monotonicMs(): number }, log: OrderedLog) {
+    this.#clock = clock
     this.#log = log
   }
 
@@ -95,6 +102,11 @@ export class TimeOrder {
     for (const record of polled) this.#enqueue(record)
     // After an empty poll, the log that is waited for may have become shorter.
     if (polled.length === 0) this.#ends = new Map()
+    if (this.#settling !== undefined && this.#clock.monotonicMs() >= this.#settling.atMs) {
+      this.#settled = this.#settling.ends
+      this.#settling = undefined
+      this.#ends = new Map()
+    }
 
     const waiting = Map.groupBy(this.#queues.values(), ({ source }) => source.topic)
     const unfinished = await this.#findUnfinished([...waiting.keys()].flatMap((topic) => assigned.get(topic) ?? []))
@@ -148,11 +160,17 @@ export class TimeOrder {
         a.firstMs === b.firstMs ? b.firstKeyForm !== form && a.firstKeyForm === form : a.firstMs < b.firstMs
       const queue = open.reduce((earliest, each) => (precedes(each, earliest) ? each : earliest))
 
+      const key = topicPartitionKey(queue.source)
+      const hasNewForm = form !== undefined && form !== queue.firstKeyForm
+      if (hasNewForm && (queue.first?.offset ?? 0) >= (this.#settled.get(key) ?? 0)) {
+        this.#settling ??= { ends: this.#ends, atMs: this.#clock.monotonicMs() + SETTLE_MS }
+        break
+      }
+
       this.#keyForms.set(topic, queue.firstKeyForm)
       passed.push(queue.take())
       if (queue.first !== undefined) continue
 
-      const key = topicPartitionKey(queue.source)
       this.#queues.delete(key)
       if (unfinished.has(key)) break
       open.splice(open.indexOf(queue), 1)

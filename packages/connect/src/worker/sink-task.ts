@@ -149,6 +149,7 @@ export class SinkTask implements RunningTask {
           return ends.get(`${topic}-${partition}`) ?? Number.POSITIVE_INFINITY
         },
         countPartitions: async (topic) => (await this.#consumer.partitionsFor(topic)).length,
+        isInOrder: async (record) => (await this.#keyed?.isInOrder(Origin.of(record) ?? record)) === true,
         flushRejected: () => this.#deadLetters.flush(),
         rewind: () => this.#rewind(),
         createConsumer: (settings) => this.#createConsumer(settings),

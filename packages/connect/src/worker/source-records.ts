@@ -15,6 +15,7 @@ import type { Stage } from './chain.ts'
 import { enter, runChain, type Step, transformChain } from './chain.ts'
 import { andThen, type ConverterSet, taskConverters } from './converters.ts'
 import { Failures } from './failures.ts'
+import { KeyBarrier } from './key-barrier.ts'
 import { stableKey } from './source-keys.ts'
 import { type TaskHost, type TaskId, taskName } from './task.ts'
 
@@ -70,12 +71,14 @@ function asInJava({ converter }: ConverterSet['key'], schema: Schema | null, val
 
 export class SourceRecords {
   readonly failures: Failures
+  readonly barrier: KeyBarrier
   readonly #settings: Settings
   readonly #converters: ConverterSet
   readonly #stages: readonly Stage[]
 
   constructor(host: TaskHost, id: TaskId, settings: Settings) {
     this.#settings = settings
+    this.barrier = new KeyBarrier(host.world)
     this.#converters = taskConverters(host, settings)
     this.#stages = transformChain(host, settings)
     this.failures = new Failures(host.world, taskName(id), settings)

@@ -188,6 +188,7 @@ export class SourceTask implements RunningTask {
       const converted = this.#records.convert(record, this.#abort.signal)
       const outgoing = converted instanceof Promise ? await converted : converted
       if (outgoing === undefined) continue
+      if (this.#records.barrier.isBefore(record, outgoing.key)) await this.#records.barrier.wait(this.#producer)
       const { topic } = outgoing
       if (topic !== lastTopic) {
         if (this.#topics.isMissing(topic)) await this.#topics.ensure(topic)

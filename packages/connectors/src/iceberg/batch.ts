@@ -101,15 +101,21 @@ export class Batch {
     this.#hasPassedRejected = true
   }
 
-  /** Records of other partitions have no order with a truncate, which could then remove rows that came after it. */
-  async truncate(source: Source, { offset, timestamp }: SinkRecord): Promise<void> {
-    const partitions = (await this.#lake.context.countPartitions?.(source.topic)) ?? 1
+  /** Refuses a truncate that has no order with the table's other records, since it could remove rows that came after it. */
+  async truncate(source: Source, record: SinkRecord): Promise<void> {
+    const { offset, timestamp } = record
+    const { context } = this.#lake
+    const partitions = (await context.countPartitions?.(source.topic)) ?? 1
+    const isInOrder = partitions === 1 || (await context.isInOrder?.(record))
     const topics = [
       ...this.#offsets.read().topics.map(({ name }) => name),
       ...this.#ranges.keys().map(({ topic }) => topic)
     ]
-    if (partitions > 1 || topics.some((topic) => topic !== source.topic))
-      throw new DataError(`Field op is a truncate, which needs all records of ${this.table.name} in one partition`)
+    if (!isInOrder || topics.some((topic) => topic !== source.topic))
+      throw new DataError(
+        `Field op is a truncate, which has no order with the records that ${this.table.name} gets from other partitions. Write a new table from a new snapshot in a new topic`
+      )
+
     const latestMs = Math.max(this.#ranges.get(source)?.latestMs ?? 0, timestamp ?? 0)
     this.#ranges.set(source, { stored: this.#offsets.next(source), next: offset + 1, latestMs })
     this.#upserts = undefined

@@ -198,12 +198,12 @@ test('of the names for a topic, an existing table comes first, and then an exist
   }
 })
 
-test('a row with an omitted value is updated if it exists, and only an upsert inserts it otherwise', async (t) => {
+test('a row with an omitted value is updated if it exists, and is never inserted', async (t) => {
   const update = 'UPDATE "t" SET "note" = $2 WHERE ("id") = ($1) RETURNING 1'
   const insert = 'INSERT INTO "t" AS target ("id") OVERRIDING SYSTEM VALUE VALUES ($1) ON CONFLICT ("id") DO NOTHING'
   const cases: [mode: string, ConnectValue, exists: boolean, string[]][] = [
     ['upsert', { note: 'a', generated: 1, large: PLACEHOLDER }, true, [update]],
-    ['upsert', { note: PLACEHOLDER }, false, ['SELECT 1 FROM "t" WHERE ("id") = ($1)', insert]],
+    ['upsert', { note: PLACEHOLDER }, false, ['SELECT 1 FROM "t" WHERE ("id") = ($1)']],
     ['upsert', {}, true, [insert]],
     ['update', { note: null, large: PLACEHOLDER }, false, [update]],
     ['upsert', null, true, ['DELETE FROM "t" WHERE ("id") IN (($1))']],
@@ -337,4 +337,20 @@ test('a truncate is applied only from a topic of one partition, and is never ign
     )
     assert.equal(server.matching(/^DELETE/).length, deletes)
   }
+})
+
+test('no offset advances while an update waits for its row, and a quiet topic ends the wait', async (t) => {
+  const server = new FakeTarget(t)
+  const { sink, write, rejected } = await server.openSink({ ...UPSERTS, ...TOLERANT })
+  const heldFrom = () => [0, 1].map((partition) => sink.heldFrom?.({ topic: 't', partition }))
+  await write([{ key: 1, value: { note: PLACEHOLDER }, offset: 5 }])
+  await write([{ key: 2, value: { note: 'a' }, partition: 1, offset: 7 }])
+  await sink.tick?.()
+  assert.deepEqual(heldFrom(), [5, 7])
+  assert.deepEqual(rejected, [])
+
+  await pass(server.world, 10_000)
+  await sink.tick?.()
+  assert.deepEqual(rejected, [5])
+  assert.deepEqual(heldFrom(), [undefined, undefined])
 })

@@ -1,7 +1,7 @@
 // Runs the sink for one topic and one table without a worker, or shows the columns that the table would get.
 
 import { topicPartitionKey } from '@odradek/base'
-import { ConfigError, RetriableError, type Settings } from '@odradek/connect'
+import { ConfigError, hasOwnTimestamp, RetriableError, type Settings } from '@odradek/connect'
 import { sleep, type World } from '@odradek/world'
 import { Retries } from '../../retries.ts'
 import type { Advise } from '../columns/rules.ts'
@@ -70,6 +70,7 @@ async function open(world: World, options: FollowOptions): Promise<Run> {
     reject: (record, error) => badRecords.reject((record as ReadRecord).original, error.message),
     flushRejected: () => badRecords.flush(),
     countPartitions: async () => consumer.assignment().length,
+    isInOrder: (record) => hasOwnTimestamp(consumer, record),
     endOffset: async (partition) =>
       (await consumer.endOffsets([partition])).get(topicPartitionKey(partition)) ?? Infinity,
     checkpoint: (partition, offset) => reader.losses?.watch.earlierCheckpoint(partition, offset),

@@ -60,7 +60,7 @@ export class TopicReader {
     this.#table = table
     this.#options = options
     this.#decoder = new Decoder(options.openRegistry)
-    this.#order = new TimeOrder(options.consumer)
+    this.#order = new TimeOrder(lake.world.clock, options.consumer)
     if (lake.settings.upserts && options.losses !== undefined)
       this.losses = new TableLosses(lake, table, { ...options, ...options.losses })
   }

@@ -90,6 +90,10 @@ const sinkSettings = defineSettings(
       doc: 'The time between them; by default it grows.'
     },
     'delete.enabled': { ...setting.boolean(false), doc: 'Whether tombstones and deletes remove rows.' },
+    'absent.fields': {
+      ...setting.oneOf(['auto', 'clear', 'keep'], 'auto'),
+      doc: 'What an upsert does to a column that its record has no field for. auto clears those that the topic has written before.'
+    },
     'truncate.enabled': { ...setting.boolean(false), doc: 'Whether truncates empty the table.' },
     'auto.create': {
       ...setting.boolean(false),
@@ -201,6 +205,7 @@ export function readSinkSettings(given: Settings, { isStored = false }: Settings
     prefersLowerCase:
       dialect === 'debezium' && !read.isGiven('quote.sql.identifiers') && !flag(given, 'quote.identifiers', false),
     canDelete,
+    absentFields: read.get('absent.fields'),
     canTruncate: read.get('truncate.enabled'),
     canCreate: read.get('auto.create'),
     canEvolve: read.get('auto.evolve'),

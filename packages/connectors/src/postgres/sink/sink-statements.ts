@@ -14,8 +14,8 @@ export function groupIntoRuns(rows: readonly FittedRow[], rowsMax: number): Fitt
   const keys = new Set<string>()
   let lastShape = ''
   for (const row of rows) {
-    const { action, table, key, others, values } = row
-    const shape = [action, table, key.length, ...key, ...others].join('\0')
+    const { action, table, key, others, cleared = [], values } = row
+    const shape = [action, table, key.length, cleared.length, ...key, ...others, ...cleared].join('\0')
     const id = values.slice(0, key.length).join('\0')
     const run = runs.at(-1) ?? []
     const canShare =
@@ -32,20 +32,22 @@ export function groupIntoRuns(rows: readonly FittedRow[], rowsMax: number): Fitt
   return runs
 }
 
-export async function execute(database: Database, run: readonly FittedRow[]): Promise<void> {
-  const [{ action, table, key, others, widerKey }] = run
+/** False for a patch that omits a value and finds no row. It writes nothing. */
+export async function execute(database: Database, run: readonly FittedRow[]): Promise<boolean> {
+  const [{ action, table, key, others, cleared = [], omitted, widerKey }] = run
   const values = run.flatMap((row) => row.values)
   if (action === 'patch' && widerKey !== undefined) await keepOneRow(database, run[0], widerKey)
 
   // An upsert checks NOT NULL before it finds the existing row, so a patch begins as an update.
   if (action === 'update' || action === 'patch') {
     const where = `WHERE (${quoteNames(key)}) = (${parameters(key.length)})`
-    const changes = others.map((name, i) => `${quoteName(name)} = $${key.length + i + 1}`)
+    const changes = others.map((name, i) => `${quoteName(name)} = $${key.length + i + 1}`).concat(toDefaults(cleared))
     const statement =
-      others.length === 0
+      changes.length === 0
         ? `SELECT 1 FROM ${table} ${where}`
         : `UPDATE ${table} SET ${changes.join()} ${where} RETURNING 1`
-    if ((await database.query(statement, values)).length > 0 || action === 'update') return
+    if ((await database.query(statement, values)).length > 0 || action === 'update') return true
+    if (omitted !== undefined) return false
   }
   await database.query(buildStatement(run), values).catch((error) => {
     if (!(error instanceof SqlError) || error.state !== NO_UNIQUE_INDEX) throw error
@@ -54,7 +56,10 @@ export async function execute(database: Database, run: readonly FittedRow[]): Pr
       error.state
     )
   })
+  return true
 }
+
+const toDefaults = (columns: readonly string[]): string[] => columns.map((name) => `${quoteName(name)} = DEFAULT`)
 
 /** A record from before the key has grown may be delivered again, and then finds rows that the later records will write again. */
 async function keepOneRow(database: Database, row: FittedRow, widerKey: readonly string[]): Promise<void> {
@@ -70,13 +75,16 @@ async function keepOneRow(database: Database, row: FittedRow, widerKey: readonly
 }
 
 function buildStatement(run: readonly FittedRow[]): string {
-  const [{ action, table, key, others, values, widerKey = key }] = run
+  const [{ action, table, key, others, cleared = [], values, widerKey = key }] = run
   // TRUNCATE would be refused for a table that a foreign key refers to.
   if (action === 'truncate') return `DELETE FROM ${table}`
   const tuples = run.map((_, i) => `(${parameters(values.length, i * values.length)})`).join()
   if (action === 'delete') return `DELETE FROM ${table} WHERE (${quoteNames(key)}) IN (${tuples})`
   const insert = `INSERT INTO ${table} AS target (${quoteNames([...key, ...others])}) OVERRIDING SYSTEM VALUE VALUES ${tuples}`
   if (action === 'insert') return insert
-  const changes = others.map(quoteName).map((name) => `${name} = EXCLUDED.${name}`)
-  return `${insert} ON CONFLICT (${quoteNames(widerKey)}) DO ${others.length === 0 ? 'NOTHING' : `UPDATE SET ${changes.join()}`}`
+  const changes = others
+    .map(quoteName)
+    .map((name) => `${name} = EXCLUDED.${name}`)
+    .concat(toDefaults(cleared))
+  return `${insert} ON CONFLICT (${quoteNames(widerKey)}) DO ${changes.length === 0 ? 'NOTHING' : `UPDATE SET ${changes.join()}`}`
 }

@@ -4,6 +4,7 @@
 import type { Schema, SinkRecord } from '@odradek/connect'
 import { DataError } from '@odradek/connect'
 import { type Database, quoteName, quoteNames, type Text } from '../database.ts'
+import type { AbsentFields, NotedColumn } from './sink-absent.ts'
 import { debeziumColumnType, type TableNames } from './sink-dialect.ts'
 import { findWiderKey, UNIQUE_INDEXES, type UniqueIndex } from './sink-keys.ts'
 import { adapt, findWiderType, hasType, type Typed, wideningStatement } from './sink-misfits.ts'
@@ -11,9 +12,7 @@ import type { Cell, Row } from './sink-rows.ts'
 import type { SinkSettings } from './sink-settings.ts'
 import { inZone, sqlColumnType, type Target, toSqlText } from './sink-types.ts'
 
-interface TargetColumn extends Target {
-  readonly name: string
-  readonly isGenerated: boolean
+interface TargetColumn extends Target, NotedColumn {
   /** The type as SQL spells it. */
   readonly declared: string
   /** Those of the table, with its first column. */
@@ -32,6 +31,10 @@ export interface FittedRow extends Pick<Row, 'action'> {
   readonly others: readonly string[]
   /** The values of `key`, then those of `others`. */
   readonly values: readonly Text[]
+  /** The columns that get their defaults in an existing row. */
+  readonly cleared?: readonly string[]
+  /** A column whose value only an existing row can give. */
+  readonly omitted?: string | undefined
   /** The table's primary key, where `key` is only a part of it. */
   readonly widerKey?: readonly string[] | undefined
 }
@@ -58,8 +61,14 @@ export class SinkTables {
   readonly #compared = new Map<string, Schema>()
   readonly #chosen = new Map<string, string>()
   readonly #warn: (message: string) => void
+  readonly #absent: AbsentFields
 
-  constructor(database: Database, settings: SinkSettings, warn: (message: string) => void) {
+  constructor(
+    database: Database,
+    settings: SinkSettings,
+    { warn, absent }: { warn(message: string): void; absent: AbsentFields }
+  ) {
+    this.#absent = absent
     this.#warn = warn
     this.#database = database
     this.#settings = settings
@@ -98,8 +107,12 @@ export class SinkTables {
       return this.#toText(cell, row, { table, column })
     })
     if (values.length === 0 && action !== 'truncate') throw new DataError('the record has no field to write')
+
+    const write = columns && { topic: record.topic, hasSchema: record.valueSchema !== null, row, table, columns }
     return {
       record,
+      cleared: write === undefined ? [] : await this.#absent.findCleared(this.#database, write),
+      omitted: row.omitted?.find(({ name }) => !columns?.get(name)?.isGenerated)?.name,
       action: action === 'upsert' && widerKey !== undefined ? 'patch' : action,
       table,
       key,
@@ -206,6 +219,7 @@ export class SinkTables {
     const found = await this.#database.objects<TargetColumn>(
       `SELECT attname AS name, attgenerated <> '' AS "isGenerated", t.typcategory = 'A' AS "isArray", t.typdelim AS delimiter,
          e.typcategory AS category, greatest(atttypmod, t.typtypmod) AS modifier, format_type(atttypid, atttypmod) AS declared,
+         atthasdef OR attidentity <> '' AS "hasDefault", col_description(attrelid, attnum) AS comment,
          CASE WHEN row_number() OVER () = 1 THEN ${UNIQUE_INDEXES} END AS indexes,
          (WITH RECURSIVE bases AS (SELECT e.typname, e.typbasetype UNION ALL SELECT b.typname, b.typbasetype FROM pg_type b, bases
            WHERE b.oid = bases.typbasetype) SELECT typname FROM bases WHERE typbasetype = 0) AS type

@@ -1,16 +1,18 @@
 // The PostgreSQL sink. The records of one delivery are one transaction, so a delivery that is repeated after an error doubles no rows.
 // Only faults of a row reject its record; a database that is down is awaited, and any other error ends the task.
 
-import type { Sink, SinkConnector, SinkContext, SinkRecord } from '@odradek/connect'
+import type { Sink, SinkConnector, SinkContext, SinkPartition, SinkRecord } from '@odradek/connect'
 import { DataError, equalTasks, isChangeEvent, RetriableError } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import { checkInstalled, PG } from '../../optional-package.ts'
-import { type Access, Database, loadDriver, SqlError } from '../database.ts'
+import { type Access, Database, loadDriver, quoteName, SqlError } from '../database.ts'
+import { AbsentFields } from './sink-absent.ts'
 import { SINK_CLASSES } from './sink-dialect.ts'
 import { toRow } from './sink-rows.ts'
 import { readSinkSettings, SINK_DEFINITIONS, type SinkSettings } from './sink-settings.ts'
 import { execute, groupIntoRuns } from './sink-statements.ts'
 import { type FittedRow, inTransaction, SinkTables } from './sink-tables.ts'
+import { UnfilledRows } from './sink-unfilled.ts'
 
 /** SQLSTATEs: one key in two spellings, bad values, constraints, check options, size limits, RAISE in a trigger, and a reserved column name. */
 const ROW_FAULTS = /^(?:21|22|23|44|54|P0001|42701)/
@@ -48,6 +50,8 @@ class TableSink implements Sink {
   readonly #settings: SinkSettings
   readonly #access: Access
   readonly #abort = new AbortController()
+  readonly #absent: AbsentFields
+  readonly #unfilled: UnfilledRows
   #database: Database | undefined
   #stopTimer: { cancel(): void } | undefined
   #retries = 0
@@ -65,6 +69,8 @@ class TableSink implements Sink {
     this.#context = context
     this.#settings = readSinkSettings(context.settings, { isStored: true })
     this.#access = { ...access, address: this.#settings.address, signal: this.#abort.signal }
+    this.#absent = new AbsentFields(this.#settings, this.#warn)
+    this.#unfilled = new UnfilledRows(access.world.clock)
     context.signal.addEventListener('abort', this.#onStop)
     for (const name of this.#settings.unknown)
       this.#warn(`the setting ${name} is unknown or not supported, and has no effect`)
@@ -85,10 +91,35 @@ class TableSink implements Sink {
     }
   }
 
+  async tick(): Promise<void> {
+    if (this.#unfilled.isOverdue) await this.#rejectUnfilled()
+  }
+
+  /** Only a worker delivers held records again. */
+  async flush({ isFinal = false } = {}): Promise<void> {
+    if (isFinal && this.#context.rewind === undefined) await this.#rejectUnfilled()
+  }
+
+  heldFrom(partition: SinkPartition): number | undefined {
+    return this.#unfilled.heldFrom(partition)
+  }
+
+  release(partitions: readonly SinkPartition[]): void {
+    this.#unfilled.release(partitions)
+  }
+
   async close(): Promise<void> {
     this.#context.signal.removeEventListener('abort', this.#onStop)
     this.#stopTimer?.cancel()
     await this.#database?.close()
+  }
+
+  #rejectUnfilled(): Promise<void> {
+    return this.#unfilled.rejectAll(({ record, table, omitted = '' }) => {
+      const problem = `an update omits ${quoteName(omitted)} as unchanged, but ${table} has no row with its key`
+      const remedy = 'set unavailable.value.reselect=true at the source, update the row there, and restart the task'
+      return this.#context.reject(record, new DataError(`${problem}: ${remedy}`))
+    })
   }
 
   async #connect(): Promise<Database> {
@@ -98,20 +129,22 @@ class TableSink implements Sink {
     return this.#database
   }
 
-  /** A truncate is in one partition, and has no order with the records of the others. */
-  async #checkTruncate({ topic, originalTopic = topic }: SinkRecord): Promise<void> {
+  /** A truncate is in one partition, and needs an order with the records of the others. */
+  async #checkTruncate(record: SinkRecord): Promise<void> {
+    const { topic, originalTopic = topic } = record
     const { canTruncate, dialect } = this.#settings
     if (!canTruncate)
       return this.#warn(`the topic ${topic} has a truncate, which empties no table without truncate.enabled=true`)
     if (((await this.#context.countPartitions?.(originalTopic)) ?? 1) === 1) return
+    if (await this.#context.isInOrder?.(record)) return
 
-    const problem = `the topic ${topic} has several partitions, so its truncate could remove later rows and leave earlier ones`
+    const problem = `the topic ${topic} has several partitions whose times give no order to its truncate, which could remove later rows and leave earlier ones`
     if (dialect !== 'odradek') return this.#warn(problem)
     throw new DataError(`${problem}: write a new snapshot to a new topic and table`)
   }
 
   async #write(database: Database, records: readonly SinkRecord[]): Promise<void> {
-    const tables = new SinkTables(database, this.#settings, this.#warn)
+    const tables = new SinkTables(database, this.#settings, { warn: this.#warn, absent: this.#absent })
     const faults = new Map<SinkRecord, Error>()
     const rows: FittedRow[] = []
     for (const record of records) {
@@ -127,9 +160,29 @@ class TableSink implements Sink {
         faults.set(record, error)
       }
     }
+
+    const unfilled = new Set<FittedRow>()
+    await this.#commit(database, records, { rows, faults, unfilled })
+    this.#unfilled.onWritten(
+      records,
+      faults.size === 0 ? rows : rows.filter(({ record }) => !faults.has(record)),
+      unfilled
+    )
+  }
+
+  /** Adds to `faults` and `unfilled`. */
+  async #commit(
+    database: Database,
+    records: readonly SinkRecord[],
+    { rows, faults, unfilled }: { rows: FittedRow[]; faults: Map<SinkRecord, Error>; unfilled: Set<FittedRow> }
+  ): Promise<void> {
     const executeAll = async (some: readonly FittedRow[]): Promise<void> => {
-      for (const run of groupIntoRuns(some, this.#settings.batchSize)) await execute(database, run)
+      for (const run of groupIntoRuns(some, this.#settings.batchSize)) {
+        if (await execute(database, run)) unfilled.delete(run[0])
+        else unfilled.add(run[0])
+      }
     }
+
     try {
       if (faults.size === 0) return await inTransaction(database, () => executeAll(rows))
     } catch (error) {
