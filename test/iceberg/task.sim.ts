@@ -224,6 +224,14 @@ test('an omitted value is the newest of its key, in the batch or in the table, a
   assert.deepEqual(rejected, [11, 10])
 })
 
+test('an update with an omitted value may be repeated after the delete of its row', async () => {
+  const task = await open(UPSERTS, { reject: (_, error) => Promise.reject(error) })
+  const [update, deletion] = [{ id: 1, a: UNCHANGED }, change('d', null, { id: 1 })]
+  await task.commit({ id: 1, a: 'old' }, { id: 2, a: 'old' })
+  await task.commit(update, deletion, update, update, deletion)
+  assert.deepEqual(await task.lake.rows(), [{ id: 2, a: 'old' }])
+})
+
 test('an omitted value without a row stops the commit, unless another task has taken the partition', async () => {
   const task = await open(UPSERTS, { reject: (_, error) => Promise.reject(error) })
   const { lake } = task

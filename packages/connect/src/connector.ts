@@ -55,6 +55,8 @@ export interface SourceRecord {
   readonly offset: ConnectObject
   /** Nothing is sent, but the offset is stored after those of earlier records: the source has advanced without data. */
   readonly isOffsetOnly?: boolean
+  /** On the last record of a batch: the offsets are stored before the source is read again, unless it has its own transactions. */
+  readonly storesOffsets?: boolean | undefined
   /** The StringConverter writes its key and value as Java does, `Struct{id=1}`, and not as JSON. */
   readonly hasJavaText?: boolean
 }

@@ -161,7 +161,8 @@ export class ExactlyOnceTask implements RunningTask {
       read: () => this.#connector.read(context),
       take: async (records) => {
         await this.#inTurn(() => this.#send(records))
-        if (this.#boundary === 'poll')
+        const storesOffsets = this.#boundary === 'interval' && records.at(-1)?.storesOffsets
+        if (this.#boundary === 'poll' || storesOffsets)
           await this.#inTurn(() => this.#commitNow().catch((error) => this.#passRefusals(error)))
         if (this.#failure !== undefined) throw this.#failure
       },

@@ -100,14 +100,7 @@ export class SourceTask implements RunningTask {
     const { world, worker } = this.#host
     const intervalMs = workerNumber(worker, 'offset.flush.interval.ms')
     const commit = (): void => {
-      this.#commit().catch((error) =>
-        world.logger.log(
-          'ERROR',
-          LOGGER,
-          `${taskName(this.#id)}: offsets could not be written; they are written with the next ones`,
-          error
-        )
-      )
+      this.#commit().catch((error) => this.#reportUnwritten(error))
       timer = world.timers.schedule(intervalMs, commit)
     }
     let timer = world.timers.schedule(intervalMs, commit)
@@ -204,7 +197,10 @@ export class SourceTask implements RunningTask {
     this.#sent.push(group)
     this.#sentSize += group.size
     finish()
-    await this.#settle(RECORDS_MAX)
+    if (!records.at(-1)?.storesOffsets) return await this.#settle(RECORDS_MAX)
+
+    await this.#settle(0)
+    await this.#commit().catch((error) => this.#reportUnwritten(error))
   }
 
   /** Rejects unless the record is skipped, or its source will read it again. */
@@ -231,6 +227,11 @@ export class SourceTask implements RunningTask {
         this.#fail(error as Error)
       }
     }
+  }
+
+  #reportUnwritten(error: unknown): void {
+    const message = `${taskName(this.#id)}: offsets could not be written; they are written with the next ones`
+    this.#host.world.logger.log('ERROR', LOGGER, message, error)
   }
 
   #fail(error: Error): void {

@@ -187,6 +187,12 @@ for (const isExactlyOnce of [false, true]) {
     assert.deepEqual([calls.args('stored'), calls.count(store), calls.count('send out')], [[1, 2], 2, 1])
   })
 
+  test(`${kind} stores offsets before the interval when its source asks for that`, async () => {
+    const { calls } = start(isExactlyOnce, [{ ...record(1), storesOffsets: true }, record(2), 9000], INTERVAL)
+    await calls.pass(100)
+    assert.deepEqual(calls.args('stored'), [1])
+  })
+
   test(`${kind} sends nothing while it is paused, and loses nothing by that`, async () => {
     const { calls, task, outcome } = start(isExactlyOnce, [1000, record(1), 1000, record(2)])
     for (const [isPaused, ms, sent] of [

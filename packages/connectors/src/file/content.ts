@@ -2,11 +2,28 @@
 import { pipeline, type Transform } from 'node:stream'
 import { createGunzip, createZstdDecompress } from 'node:zlib'
 import { type Disk, type DiskFile, type FileStat, systemErrorCode } from '@odradek/world'
+import { readBzip2 } from './archives/bzip2.ts'
+import { ArchiveError } from './archives/input.ts'
+import { readXz } from './archives/xz.ts'
 
 const CHUNK_BYTES = 256 * 1024
 const COMPRESSED_CHUNK_BYTES = 16 * 1024
 export const COMPRESSION_SUFFIX = /\.(?:gz|zst|xz|bz2|lz4|lzma|lzo|lz|zip|Z)$/
-const DECOMPRESSORS: Readonly<Record<string, () => Transform>> = { '.gz': createGunzip, '.zst': createZstdDecompress }
+
+type Decompress = (chunks: AsyncIterable<Buffer>) => AsyncIterable<Buffer>
+
+/** An error of either side ends the iteration. */
+const through =
+  (create: () => Transform): Decompress =>
+  (chunks) =>
+    pipeline(chunks, create(), () => {})
+
+const DECOMPRESSORS: Readonly<Record<string, Decompress>> = {
+  '.gz': through(createGunzip),
+  '.zst': through(createZstdDecompress),
+  '.xz': readXz,
+  '.bz2': readBzip2
+}
 
 export const isMissing = (error: unknown): boolean => ['ENOENT', 'ENOTDIR'].includes(systemErrorCode(error) ?? '')
 export const isForbidden = (error: unknown): boolean => ['EACCES', 'EPERM'].includes(systemErrorCode(error) ?? '')
@@ -72,16 +89,15 @@ export class Content implements Readable {
 
   async *#decompress(): AsyncGenerator<Buffer> {
     const suffix = COMPRESSION_SUFFIX.exec(this.#file.path)?.[0] ?? ''
-    const decompressor = DECOMPRESSORS[suffix]?.()
-    if (decompressor === undefined) {
-      this.damage = `of the compressed files, only ${Object.keys(DECOMPRESSORS).join(' and ')} are read`
+    const decompress = DECOMPRESSORS[suffix]
+    if (decompress === undefined) {
+      this.damage = `of the compressed files, only ${Object.keys(DECOMPRESSORS).join(', ')} are read`
       return
     }
     try {
-      // An error of either side ends the iteration.
-      yield* pipeline(this.#storedChunks(0, Infinity, COMPRESSED_CHUNK_BYTES), decompressor, () => {})
+      yield* decompress(this.#storedChunks(0, Infinity, COMPRESSED_CHUNK_BYTES))
     } catch (error) {
-      if (!systemErrorCode(error)?.startsWith('Z')) throw error
+      if (!(error instanceof ArchiveError) && !systemErrorCode(error)?.startsWith('Z')) throw error
       this.damage = (error as Error).message
     }
   }

@@ -8,6 +8,16 @@ const SUFFIX = new RegExp(String.raw`(?<=.)(?:${DATE}|\.\d+|\.old)$`)
 /** `app.1.log`, `app-2026-01-31.0.log` */
 const INFIX = new RegExp(String.raw`(?<=.)(?:${DATE}|\.\d+)(?=\.[a-zA-Z]+$)`)
 
+/** rsyslog names logs after their hosts. */
+const ADDRESS = /(?<![\d.])\d{1,3}(?:\.\d{1,3}){3}$/
+
+export interface NameSettings {
+  readonly file: string
+  readonly rotatedFolder: string
+  /** Whether `app.1.log` beside `app.log` is its rotated file, and not a log of its own. */
+  readonly hasInfixes: boolean
+}
+
 export interface FileName {
   readonly path: string
   readonly isLive: boolean
@@ -15,6 +25,10 @@ export interface FileName {
 }
 
 export const isPattern = (file: string): boolean => file.includes('*')
+
+/** Whether a file of the pattern may be a log of its own, although it has the name of a rotated one. */
+export const mayBeOwnLog = ({ path, isLive, isWanted }: FileName): boolean =>
+  isWanted && !isLive && INFIX.test(splitPath(path).name)
 
 /** What rotation has added to the name of a file. */
 export function parseRotation(path: string): { number?: number; date?: string } {
@@ -28,12 +42,14 @@ export class FileNames {
   readonly #disk: Disk
   readonly #file: string
   readonly #rotatedFolder: string
+  readonly #hasInfixes: boolean
   readonly #warn: (message: string) => void
 
-  constructor(disk: Disk, names: { file: string; rotatedFolder: string }, warn: (message: string) => void) {
+  constructor(disk: Disk, names: NameSettings, warn: (message: string) => void) {
     this.#disk = disk
     this.#file = names.file
     this.#rotatedFolder = names.rotatedFolder
+    this.#hasInfixes = names.hasInfixes
     this.#warn = warn
   }
 
@@ -46,13 +62,16 @@ export class FileNames {
     for (const folder of only === undefined ? await this.#expand(folderPattern) : [splitPath(only).folder]) {
       const names = await this.#readdir(folder)
       const present = new Set(names)
+      const isHere = (name: string): boolean => present.has(name) || known.has(folder + name)
       const findLog = (name: string): string | undefined => {
         const plain = name.replace(COMPRESSION_SUFFIX, '')
         // Logs of their own have names such as `node.1.log` too.
         const stem = plain.replace(INFIX, '')
-        const stems = stem !== plain && (present.has(stem) || known.has(folder + stem)) ? [stem] : []
+        const stems = this.#hasInfixes && stem !== plain && isHere(stem) ? [stem] : []
+        const isAddress = ADDRESS.test(plain) && !isHere(plain.replace(SUFFIX, ''))
+        const withoutSuffix = isAddress ? plain : plain.replace(SUFFIX, '')
         const own = [name, plain].filter((candidate) => known.has(folder + candidate))
-        return [...own, ...stems, plain.replace(SUFFIX, ''), plain, name].find((candidate) => pattern.test(candidate))
+        return [...own, ...stems, withoutSuffix, plain, name].find((candidate) => pattern.test(candidate))
       }
       const add = (name: string, path: string, isWanted: boolean): void => {
         const log = findLog(name)
@@ -65,7 +84,11 @@ export class FileNames {
       for (const name of names) add(name, folder + name, pattern.test(name))
       const other = this.#otherFolder(folder)
       if (other === undefined) continue
-      for (const name of await this.#readdir(other)) add(name, other + name, false)
+      // One folder may have the rotated files of many.
+      const isShared = isPattern(folderPattern) && !other.startsWith(folder)
+      for (const name of await this.#readdir(other)) {
+        if (!isShared || isHere(findLog(name) ?? '')) add(name, other + name, false)
+      }
     }
     return logs
   }

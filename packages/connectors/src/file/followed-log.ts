@@ -313,9 +313,12 @@ async function release(track: Track): Promise<void> {
 /** Files may have grown, but must have kept their names and their text. */
 async function haveMoved(before: readonly ListedFile[], after: readonly ListedFile[]): Promise<boolean> {
   const stats = new Map(after.map(({ path, stat }) => [path, stat]))
-  const isKept = ({ path, stat }: ListedFile): boolean => {
+  const isKept = ({ path, stat, isLive }: ListedFile): boolean => {
     const later = stats.get(path)
-    return later !== undefined && later.inode === stat.inode && later.size >= stat.size
+    if (later === undefined || later.inode !== stat.inode) return false
+
+    // An empty copy has got no cursor, and the live file may have been truncated after it was filled.
+    return !isLive && stat.size === 0 ? later.size === 0 : later.size >= stat.size
   }
   if (before.length !== after.length || !before.every(isKept)) return true
   return (await before.find(({ isLive }) => isLive)?.hasAnotherHead()) ?? false

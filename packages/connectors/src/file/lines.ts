@@ -5,6 +5,8 @@ const LINE_BYTES_MAX = 64 * 1024 * 1024
 const NEWLINE = 10
 const RETURN = 13
 
+export type Encoding = 'utf-8' | 'latin1'
+
 export interface Line {
   readonly text: string
   /** The position after the line's end. */
@@ -15,12 +17,14 @@ export const isLineEnd = (byte: number | undefined): boolean => byte === NEWLINE
 
 export class LineSplitter {
   readonly #source: string
+  readonly #encoding: Encoding
   #position: number
   #rest: Buffer[]
   #restBytes: number
 
   /** The first chunk begins at `position`. It continues the line that `begun` has begun. */
-  constructor(source: string, position = 0, begun: Buffer = Buffer.alloc(0)) {
+  constructor(source: string, encoding: Encoding, position = 0, begun: Buffer = Buffer.alloc(0)) {
+    this.#encoding = encoding
     this.#source = source
     this.#position = position - begun.length
     this.#rest = [begun]
@@ -42,7 +46,7 @@ export class LineSplitter {
     if (!hasEnd) return []
 
     const bytes = this.rest
-    const lines = split(bytes, this.#position)
+    const lines = split(bytes, this.#position, this.#encoding)
     const used = (lines.at(-1)?.end ?? this.#position) - this.#position
     this.#position += used
     this.#rest = [bytes.subarray(used)]
@@ -52,15 +56,15 @@ export class LineSplitter {
 }
 
 /** The text of a line that will get no end. */
-export function unfinishedText(rest: Buffer): string {
-  return rest.toString('utf8', 0, rest.at(-1) === RETURN ? rest.length - 1 : rest.length)
+export function unfinishedText(rest: Buffer, encoding: Encoding): string {
+  return rest.toString(encoding, 0, rest.at(-1) === RETURN ? rest.length - 1 : rest.length)
 }
 
 export function* inBatches(lines: readonly Line[], linesMax: number): Generator<Line[]> {
   for (let at = 0; at < lines.length; at += linesMax) yield lines.slice(at, at + linesMax)
 }
 
-function split(bytes: Buffer, position: number): Line[] {
+function split(bytes: Buffer, position: number, encoding: Encoding): Line[] {
   const lines: Line[] = []
   const find = (byte: number, from: number): number => {
     const at = bytes.indexOf(byte, from)
@@ -74,7 +78,7 @@ function split(bytes: Buffer, position: number): Line[] {
     const at = Math.min(newline, carriage)
     if (at === bytes.length || (at === carriage && at + 1 === bytes.length)) return lines
     const end = at === carriage && newline === at + 1 ? at + 2 : at + 1
-    lines.push({ text: bytes.toString('utf8', start, at), end: position + end })
+    lines.push({ text: bytes.toString(encoding, start, at), end: position + end })
     start = end
   }
 }

@@ -2,12 +2,20 @@
 import type { ConnectObject } from '@odradek/connect'
 import { Content, isForbidden } from './content.ts'
 import { hasSamples, isBlank, isRead, isUnchanged, SAMPLE_BYTES, takeSample } from './cursor.ts'
+import { mayBeOwnLog } from './file-names.ts'
 import { type FollowedLog, type Surroundings, setHead, type Track } from './followed-log.ts'
-import { inBatches, type Line, LineSplitter, unfinishedText } from './lines.ts'
+import { type Encoding, inBatches, type Line, LineSplitter, unfinishedText } from './lines.ts'
 
 /** The time that a program has to finish its line in a renamed file, once the next file has text. */
 const LINE_END_MS = 5000
+/** The same for a file that may be a log of its own. */
+const OWN_LINE_END_MS = 3_600_000
 const NOTHING: Buffer = Buffer.alloc(0)
+
+export interface ReaderSettings {
+  readonly linesMax: number
+  readonly encoding: Encoding
+}
 
 export interface Batch {
   readonly lines: readonly Line[]
@@ -17,15 +25,15 @@ export interface Batch {
 export class LogReader {
   readonly #log: FollowedLog
   readonly #surroundings: Surroundings
-  readonly #linesMax: number
+  readonly #settings: ReaderSettings
   /** The files whose rests are the start of a line that has not ended yet. */
   #begun: Track[] = []
   readonly #waitsSinceMs = new WeakMap<Track, number>()
 
-  constructor(log: FollowedLog, surroundings: Surroundings, linesMax: number) {
+  constructor(log: FollowedLog, surroundings: Surroundings, settings: ReaderSettings) {
     this.#log = log
     this.#surroundings = surroundings
-    this.#linesMax = linesMax
+    this.#settings = settings
   }
 
   /** Reads as far as the files reached at the last look. Ends early at a file that has moved since. */
@@ -53,11 +61,27 @@ export class LogReader {
   }
 
   /** Files of a pattern that look like rotated ones, without a live file, may all be in use. */
-  #isQuiet({ cursor, file, changedAtMs }: Track): boolean {
+  #isQuiet({ cursor, file, held, changedAtMs }: Track): boolean {
     const { clock } = this.#surroundings.world
     if (file?.isWanted && this.#log.tracks.at(-1)?.cursor.kind !== 'live') return false
-    const isOld = file !== undefined && clock.now() - cursor.state.mtimeMs >= LINE_END_MS
-    return isOld || clock.monotonicMs() - changedAtMs >= LINE_END_MS
+    const waitMs = file !== undefined && held === undefined && mayBeOwnLog(file) ? OWN_LINE_END_MS : LINE_END_MS
+    const isOld = file !== undefined && clock.now() - cursor.state.mtimeMs >= waitMs
+    return isOld || clock.monotonicMs() - changedAtMs >= waitMs
+  }
+
+  #reportDoubts({ cursor, file, held }: Track, lines: readonly Line[]): void {
+    const { path, tracks } = this.#log
+    const { warnOnce } = this.#surroundings
+    if (lines.some(({ text }) => text.includes('\ufffd')))
+      warnOnce(`${path} has bytes that are not UTF-8, which become U+FFFD. encoding=latin1 keeps each byte`)
+
+    // A rotated file is last written to at about the time when the next one is made.
+    const rotatedAtMs = tracks.find((track) => track.cursor.kind === 'live')?.cursor.state.birthtimeMs
+    const isInUse = held === undefined && rotatedAtMs && cursor.state.mtimeMs > rotatedAtMs + LINE_END_MS
+    if (file !== undefined && mayBeOwnLog(file) && isInUse && cursor.position > 0)
+      warnOnce(
+        `${file.path} is read as a rotated file of ${path}. If it is a log of its own, set rotated.infixes=false`
+      )
   }
 
   /** Newer files wait for the end of an older line, which keeps the order, but not for a program that goes on writing. */
@@ -86,7 +110,7 @@ export class LogReader {
   }
 
   #unfinished(bytes: Buffer): Batch {
-    return { lines: [{ text: unfinishedText(bytes), end: 0 }], offsetAt: this.#log.offsets() }
+    return { lines: [{ text: unfinishedText(bytes, this.#settings.encoding), end: 0 }], offsetAt: this.#log.offsets() }
   }
 
   /** Returns false when the file is not where the last look has found it. */
@@ -143,9 +167,10 @@ export class LogReader {
       // A program that does not append leaves a hole at the start of a truncated file.
       if (splitter === undefined && start === 0) fresh = withoutLeadingZeros(fresh)
       if (fresh.length === 0) continue
-      splitter ??= new LineSplitter(this.#log.path, recentEnd - fresh.length, this.#begunBytes)
+      splitter ??= new LineSplitter(this.#log.path, this.#settings.encoding, recentEnd - fresh.length, this.#begunBytes)
 
-      for (const lines of inBatches(splitter.push(fresh), this.#linesMax)) {
+      for (const lines of inBatches(splitter.push(fresh), this.#settings.linesMax)) {
+        this.#reportDoubts(track, lines)
         const position = lines[lines.length - 1].end
         const passed = recent.subarray(0, recent.length - (recentEnd - position))
         if (passed.length === position && position > cursor.head.end) setHead(track, passed.subarray(0, SAMPLE_BYTES))

@@ -4,24 +4,22 @@ import type { ConnectObject, SourceContext } from '@odradek/connect'
 import { DataError } from '@odradek/connect'
 import { systemMessage, type World } from '@odradek/world'
 import { isForbidden } from './content.ts'
-import { type FileName, FileNames, isPattern } from './file-names.ts'
+import { type FileName, FileNames, isPattern, type NameSettings } from './file-names.ts'
 import { FollowedLog, type Surroundings } from './followed-log.ts'
 import { ListedFile } from './listed-file.ts'
-import { type Batch, LogReader } from './log-reader.ts'
+import { type Batch, LogReader, type ReaderSettings } from './log-reader.ts'
 
 /** Each log has an open file, and its name in one record of the offsets. */
 const LOGS_MAX = 2000
 const WARNINGS_MAX = 10_000
 
-export interface LogSettings {
-  readonly file: string
-  readonly rotatedFolder: string
-  readonly linesMax: number
-}
+export interface LogSettings extends NameSettings, ReaderSettings {}
 
 /** A batch without lines only has an offset to store. */
 export interface LogBatch extends Batch {
   readonly path: string
+  /** Without this offset, a restart would take a file that was rotated meanwhile as older than the connector. */
+  readonly isFirstOffset?: boolean
 }
 
 interface Entry {
@@ -96,14 +94,14 @@ export class LogSet {
   }
 
   async #add(path: string): Promise<FollowedLog> {
-    const { file, linesMax } = this.#settings
+    const { file } = this.#settings
     if (this.#entries.size >= LOGS_MAX)
       throw new DataError(
         `${file} matches more than ${LOGS_MAX} logs: remove old ones, or divide them among connectors`
       )
     const offset = await this.#context.offsetOf({ filename: path })
     const log = new FollowedLog(this.#surroundings, path, offset, this.#sentNames !== undefined)
-    const reader = new LogReader(log, this.#surroundings, linesMax)
+    const reader = new LogReader(log, this.#surroundings, this.#settings)
     this.#entries.set(path, { log, reader, sentOffset: JSON.stringify(offset ?? null) })
     return log
   }
@@ -126,15 +124,17 @@ export class LogSet {
   *#changedOffset(entry: Entry): Generator<LogBatch> {
     const offset = entry.log.offsets()(0)
     if (JSON.stringify(offset) === entry.sentOffset) return
+    const isFirstOffset = !isPattern(this.#settings.file) && !entry.sentOffset.includes('"files"')
     entry.sentOffset = JSON.stringify(offset)
-    yield offsetOnly(entry.log.path, offset)
+    yield { ...offsetOnly(entry.log.path, offset), isFirstOffset }
   }
 
   *#changedNames(): Generator<LogBatch> {
     const logs = JSON.stringify([...this.#entries.keys()])
     if (logs === this.#sentNames) return
+    const isFirstOffset = this.#sentNames === undefined
     this.#sentNames = logs
-    yield offsetOnly(this.#settings.file, { position: 0, logs })
+    yield { ...offsetOnly(this.#settings.file, { position: 0, logs }), isFirstOffset }
   }
 
   /** One log of a pattern that the worker may not read does not stop the others. */

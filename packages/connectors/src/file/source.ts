@@ -37,7 +37,13 @@ const sourceSettings = definePluginSettings({
     ...setting.string(),
     importance: 'LOW',
     doc: "A further folder with rotated files, as logrotate's `olddir`. It may be relative to the folder of the log."
-  }
+  },
+  'rotated.infixes': {
+    ...setting.boolean(true),
+    importance: 'LOW',
+    doc: 'Whether `app.1.log` beside `app.log` is its rotated file, and not a log of its own.'
+  },
+  encoding: { ...setting.oneOf(['utf-8', 'latin1'], 'utf-8'), importance: 'LOW', doc: 'The encoding of the lines.' }
 })
 
 export function fileSource(world: World, version: string, streams?: StandardStreams): SourceConnector {
@@ -48,7 +54,7 @@ export function fileSource(world: World, version: string, streams?: StandardStre
     version,
     settings: sourceSettings.descriptions,
     check(settings) {
-      sourceSettings.get(settings, 'batch.size')
+      for (const name of ['batch.size', 'rotated.infixes', 'encoding'] as const) sourceSettings.get(settings, name)
       if (sourceSettings.get(settings, 'file')?.includes('**'))
         throw new DataError('file: ** is not supported; write */ for each level of folders')
     },
@@ -78,8 +84,14 @@ async function* readLogs(world: World, context: SourceContext): AsyncGenerator<S
   const { settings, signal } = context
   const file = sourceSettings.get(settings, 'file') ?? ''
   const topic = sourceSettings.get(settings, 'topic')
-  const rotatedFolder = sourceSettings.get(settings, 'rotated.folder') ?? ''
-  const logs = new LogSet(world, { file, rotatedFolder, linesMax: sourceSettings.get(settings, 'batch.size') }, context)
+  const logSettings = {
+    file,
+    rotatedFolder: sourceSettings.get(settings, 'rotated.folder') ?? '',
+    hasInfixes: sourceSettings.get(settings, 'rotated.infixes'),
+    linesMax: sourceSettings.get(settings, 'batch.size'),
+    encoding: sourceSettings.get(settings, 'encoding')
+  }
+  const logs = new LogSet(world, logSettings, context)
   try {
     await logs.start()
     while (!signal.aborted) {
@@ -96,11 +108,12 @@ async function* readLogs(world: World, context: SourceContext): AsyncGenerator<S
 }
 
 function toRecords(
-  { path, lines, offsetAt }: LogBatch,
+  { path, lines, offsetAt, isFirstOffset }: LogBatch,
   { topic, key, timestamp }: Pick<SourceRecord, 'topic' | 'key' | 'timestamp'>
 ): SourceRecord[] {
   const partition = { filename: path }
-  if (lines.length === 0) return [{ value: null, partition, offset: offsetAt(0), isOffsetOnly: true }]
+  if (lines.length === 0)
+    return [{ value: null, partition, offset: offsetAt(0), isOffsetOnly: true, storesOffsets: isFirstOffset }]
   const keySchema = key === undefined ? undefined : TEXT
   return lines.map(({ text, end }) => {
     return { topic, key, keySchema, value: text, valueSchema: TEXT, timestamp, partition, offset: offsetAt(end) }
@@ -116,7 +129,7 @@ async function* readInput(
     throw new DataError('file: name the file to read, because this worker has no standard input')
   const topic = sourceSettings.get(settings, 'topic')
   const shared = { topic, valueSchema: TEXT, partition: { filename: null }, offset: { position: null } }
-  const splitter = new LineSplitter('standard input')
+  const splitter = new LineSplitter('standard input', sourceSettings.get(settings, 'encoding'))
   for await (const chunk of streams.read(signal)) {
     for (const lines of inBatches(splitter.push(chunk), sourceSettings.get(settings, 'batch.size'))) {
       const timestamp = world.clock.now()

@@ -29,6 +29,8 @@ interface Gaps {
   /** The columns that the source no longer has. One of them may have the value under its former name. */
   readonly absent: readonly number[]
   readonly record: SinkRecord
+  /** The delete of the row, if the record has come after it. A source that repeats its last records repeats that delete too. */
+  readonly deletion?: Pending | undefined
 }
 
 interface Pending {
@@ -80,8 +82,11 @@ export class Upserts {
     this.#checkOldRow(record, change)
     const gaps = this.#findGaps(record, change.value)
     const earlier = this.pending.get(key)
-    if (gaps !== undefined && earlier?.isDelete) throw this.#gapError(gaps)
-    const next = gaps && earlier ? this.#fill({ row: given, gaps }, earlier) : { row: given, gaps }
+    const deletion = earlier?.isDelete ? earlier : earlier?.gaps?.deletion
+    const next =
+      gaps && earlier && !deletion
+        ? this.#fill({ row: given, gaps }, earlier)
+        : { row: given, gaps: gaps && { ...gaps, deletion } }
     if (next instanceof DataError) throw next
 
     // An update changes the key where the id columns are not those of the source's primary key.
@@ -112,11 +117,12 @@ export class Upserts {
   /** Reads the table from its newest file until all earlier rows are found. */
   async fillGaps(branch: string, checkFence: () => void): Promise<void> {
     const table = this.#table
-    const open = new Map(this.pending.entries().filter(([, { gaps }]) => gaps !== undefined))
-    if (open.size === 0) return
+    const open = new Map(
+      this.pending.entries().filter(([, { gaps }]) => gaps !== undefined && gaps.deletion === undefined)
+    )
 
     const failures = new Map<string, DataError>()
-    await table.update(async () => {
+    const search = async () => {
       checkFence()
       const files = await listFiles(table, branchHead(table.metadata, branch))
       const stored = new TableRows(this.#lake.parquet, table, files)
@@ -136,12 +142,14 @@ export class Upserts {
         }
       }
       return []
-    })
+    }
+    if (open.size > 0) await table.update(search)
 
     for (const [key, { gaps }] of this.pending) {
       if (gaps === undefined) continue
       await this.#lake.context.reject(gaps.record, failures.get(key) ?? this.#gapError(gaps))
-      this.pending.delete(key)
+      if (gaps.deletion === undefined) this.pending.delete(key)
+      else this.#set(key, gaps.deletion)
     }
   }
 

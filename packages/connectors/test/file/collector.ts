@@ -9,6 +9,8 @@ export interface RunHooks {
   onSleep(): Promise<boolean>
   /** Called after each batch. False stops the source. */
   onBatch?(): boolean
+  /** The worker is killed at the end, and has stored only the offsets that the source has asked it to. */
+  readonly isKilled?: boolean
 }
 
 export class Collector {
@@ -29,7 +31,7 @@ export class Collector {
     return this.records.map(({ value }) => String(value))
   }
 
-  async run({ onSleep, onBatch }: RunHooks): Promise<void> {
+  async run({ onSleep, onBatch, isKilled }: RunHooks): Promise<void> {
     const stop = new AbortController()
     const schedule = (delayMs: number, wake: () => void) => {
       onSleep().then((goesOn) => {
@@ -48,10 +50,16 @@ export class Collector {
       log: (message, level) => void (level === 'WARN' && this.warnings.push(message))
     })
 
+    const unstored: SourceRecord[] = []
     for await (const batch of batches) {
       for (const record of [batch].flat()) {
-        this.offsets.set(record.partition.filename, JSON.parse(JSON.stringify(record.offset)))
-        if (!record.isOffsetOnly) this.records.push(record)
+        unstored.push(record)
+        if (isKilled && !record.storesOffsets) continue
+
+        for (const stored of unstored.splice(0)) {
+          this.offsets.set(stored.partition.filename, JSON.parse(JSON.stringify(stored.offset)))
+          if (!stored.isOffsetOnly) this.records.push(stored)
+        }
       }
       if (onBatch?.() === false) return
     }

@@ -11,6 +11,7 @@ import { Collector } from './collector.ts'
 
 const STEPS = 60
 const KEPT_FILES = 3
+const FORMER_FAILURES = [34, 76]
 const HEADER = 'time,level,text'
 
 /** Yields wherever the source may run. */
@@ -227,8 +228,9 @@ async function live(seed: number): Promise<number> {
     for (const program of programs) await program.write(1)
   })()
 
-  await collector.runThrough()
+  await collector.run({ onSleep: async () => false, isKilled: prng.chance(0.5) })
   isCalm = false
+  await move(prng.pick([0, 60]))
   while (!isOver) {
     await collector.run({
       onSleep: () => move(prng.between(1, 8)).then(() => !isOver && prng.chance(0.9)),
@@ -248,10 +250,11 @@ function judge(program: Program, { records, warnings }: Collector): number {
   const written = program.files.flat()
 
   const spared = new Set([...program.deleted.keys()].flat())
+  const isStartOfSpared = (line: string) => warnings.length > 0 && spared.values().some((all) => all.startsWith(line))
   const whole = read.filter((line) => line !== HEADER)
   const expected = written.filter((line) => line !== HEADER && !spared.has(line))
   assert.deepEqual(
-    whole.filter((line) => !spared.has(line)),
+    whole.filter((line) => !spared.has(line) && !isStartOfSpared(line)),
     expected
   )
   assert.equal(new Set(whole).size, whole.length, 'a line is doubled')
@@ -270,7 +273,7 @@ function judge(program: Program, { records, warnings }: Collector): number {
 }
 
 test('each line of a log arrives once, whole and in order, and a deleted rest is reported', async () => {
-  for (const seed of testSeeds(25)) {
+  for (const seed of new Set([...testSeeds(25), ...FORMER_FAILURES])) {
     const required = await live(seed).catch((cause) => assert.fail(new Error(`SEEDS=${seed}`, { cause })))
     assert.ok(required > 0, `SEEDS=${seed} has deleted all lines`)
   }

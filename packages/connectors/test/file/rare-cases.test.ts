@@ -6,7 +6,7 @@ import { createDiskError } from '@odradek/world'
 import { createMemoryDisk } from '@odradek/world/node'
 import { Collector } from './collector.ts'
 
-async function createLogs(files: Record<string, string>, file = '/log') {
+async function createLogs(files: Record<string, string>, file = '/log', settings = {}) {
   const time = { nowMs: 1_000_000 }
   const disk = createMemoryDisk({ hasInodes: true }, () => ++time.nowMs)
   const change = async (path: string, text: string | Buffer, keepsText: boolean) => {
@@ -18,7 +18,7 @@ async function createLogs(files: Record<string, string>, file = '/log') {
   const write = (path: string, text: string | Buffer) => change(path, text, false)
   const append = (path: string, text: string) => change(path, text, true)
   for (const [path, text] of Object.entries(files)) await write(path, text)
-  return { disk, write, append, source: new Collector(disk, { file }, time) }
+  return { disk, write, append, source: new Collector(disk, { file, ...settings }, time) }
 }
 
 const idle = Array.from({ length: 4 }, () => () => {})
@@ -84,6 +84,43 @@ test("Log4j's files are read from the lowest number on", async () => {
   assert.deepEqual(source.lines, ['one', 'app.2', 'app.3', 'app'])
 })
 
+test('logs whose names look like rotated ones keep their lines whole, and can keep their own keys', async () => {
+  const keys = ({ records }: Collector) => records.map(({ key, value }) => `${key} ${value}`)
+  const hosts = await createLogs({ '/10.0.0.1': 'a\n', '/10.0.0.2.1': 'b\n', '/10.0.0.2': 'c\n' }, '/1*')
+  await hosts.source.runThrough()
+  assert.deepEqual(keys(hosts.source), ['/10.0.0.1 a', '/10.0.0.2 b', '/10.0.0.2 c'])
+
+  const files = { '/w.log': 'a\n', '/w.1.log': 'b\nhalf' }
+  const alike = await createLogs(files, '/*.log')
+  await alike.source.runThrough(...idle, () => alike.append('/w.1.log', ' and end\n'))
+  assert.deepEqual(alike.source.lines, ['b', 'a', 'half and end'])
+  assert.match(alike.source.warnings.join(), /w\.1\.log is read as a rotated file.*rotated.infixes=false/)
+
+  const own = await createLogs(files, '/*.log', { 'rotated.infixes': 'false' })
+  await own.source.runThrough()
+  assert.deepEqual(keys(own.source).sort(), ['/w.1.log b', '/w.log a'])
+})
+
+test('a file in a common folder of rotated files belongs only to a folder that has its log', async () => {
+  const { source, disk, write } = await createLogs({}, '/app*/a.log', { 'rotated.folder': '/old' })
+  for (const folder of ['/app1', '/app2', '/old']) await disk.mkdir(folder)
+  await write('/app1/a.log', 'one\n')
+  await source.runThrough(() => disk.rename('/app1/a.log', '/old/a.log.1'), ...idle)
+  assert.deepEqual(source.lines, ['one'])
+})
+
+test('bytes that are not UTF-8 are reported, and the encoding latin1 keeps them', async () => {
+  for (const [encoding, line, warnings] of [
+    ['utf-8', 'caf\ufffd', 1],
+    ['latin1', 'café', 0]
+  ] as const) {
+    const { source, write } = await createLogs({}, '/log', { encoding })
+    await write('/log', Buffer.from('café\n', 'latin1'))
+    await source.runThrough()
+    assert.deepEqual([source.lines, source.warnings.length], [[line], warnings])
+  }
+})
+
 test('a deleted file is read while its program writes to it, and is then closed', async () => {
   const { source, disk } = await createLogs({ '/log': 'one\n' })
   const program = await disk.open('/log', 'write')
@@ -122,7 +159,7 @@ test('what the source cannot have seen is reported once', async () => {
     [{ '/log': 'new\n' }, ['new'], /truncated .* had read 4 bytes/],
     [{ '/log.1': 'mid\n', '/log': 'new\n' }, ['mid', 'new'], /may have been rotated out unread/],
     [{ '/log.3': 'one\n', '/log.1': 'mid\n', '/log': '' }, ['mid'], /after \/log\.3 is missing/],
-    [{ '/log.2': 'one\n', '/log.1.xz': 'xz', '/log': '' }, [], /log\.1\.xz cannot be read .*only \.gz and \.zst/],
+    [{ '/log.2': 'one\n', '/log.1.lz4': 'lz4', '/log': '' }, [], /log\.1\.lz4 cannot be read .*only \.gz, \.zst/],
     [{ '/log.2': 'one\n', '/log.1.gz': gzipSync('mid\nhalf').subarray(0, -8), '/log': '' }, ['mid'], /beyond 4 bytes/],
     [{ '/log.1': 'other\n' }, [], /log\.1 has appeared without a rotation/]
   ]
