@@ -1,4 +1,5 @@
 // The two sides of a life. A history changes a source and knows what its user believes; a copy follows the history's topic.
+import { crc32 } from 'node:zlib'
 import type { Settings, SinkRecord } from '@odradek/connect'
 import { JsonConverter, type RecordConverter } from '@odradek/connect'
 import { registryConverters } from '@odradek/connectors'
@@ -41,11 +42,13 @@ export interface Copy extends Partial<AsyncDisposable> {
   check(): Promise<void>
 }
 
-/** A topic of one partition, with the converter that a worker would have for it. */
+/** A topic, with the converter that a worker would have for it. */
 export class Topic {
   readonly name: string
   readonly converter: RecordConverter
   readonly records: RawRecord[] = []
+  partitionCount = 1
+  #lastMs = 0
   readonly #producer: ReturnType<Kafka['producer']>
 
   constructor(name: string, producer: ReturnType<Kafka['producer']>, converter: { name: string; settings: Settings }) {
@@ -58,10 +61,16 @@ export class Topic {
 
   async send(records: readonly RawRecord[]): Promise<void> {
     this.records.push(...records)
-    await Promise.all(records.map((record) => this.#producer.send({ topic: this.name, ...record })))
+    const deliveries = records.map((record) => {
+      // A worker keeps the timestamps apart where the order of partitions matters.
+      this.#lastMs = Math.max(Date.now(), this.#lastMs + 1)
+      const partition = crc32(record.key ?? '') % this.partitionCount
+      return this.#producer.send({ topic: this.name, partition, timestamp: this.#lastMs, ...record })
+    })
+    await Promise.all(deliveries)
   }
 
-  /** The records from an offset on, as a worker gives them to a sink. */
+  /** The records from an offset on, as a worker gives them to a sink from one partition. */
   async read(from: number): Promise<SinkRecord[]> {
     const records: SinkRecord[] = []
     for (let offset = from; offset < this.records.length; offset++) {

@@ -21,6 +21,7 @@ import { protobuf } from './protobuf.ts'
 import { type FileReader, startReader } from './reader.ts'
 import { s3Copy } from './s3-copy.ts'
 import { SchemaHistory } from './schema-history.ts'
+import { TopicCare } from './topic-care.ts'
 
 const LIVES = 16
 const STEPS = 9
@@ -45,6 +46,7 @@ class Life {
   readonly #servers: Servers
   readonly #seed: number
   readonly #count: (outcome: string) => void
+  #care: TopicCare | undefined
 
   constructor(servers: Servers, seed: number, count: (outcome: string) => void) {
     this.#servers = servers
@@ -70,9 +72,16 @@ class Life {
       )
 
     const dice = new Dice(`runs ${this.#seed}`)
+    const note = (step: string): void => void this.steps.push(step)
+    if (history.isKeyed)
+      this.#care = new TopicCare(history.topic, { admin, dice: new Dice(`topic ${this.#seed}`), note })
+
+    let isRead = false
     for (let step = 1; step <= STEPS && copies.size > 0; step++) {
+      await this.#care?.step({ isRead })
       await history.step()
-      if (step < STEPS && !dice.oneIn(step === 1 ? 2 : 3)) continue
+      isRead = step === STEPS || dice.oneIn(step === 1 ? 2 : 3)
+      if (!isRead) continue
 
       for (const [kind, copy] of copies) {
         const goesOn = await this.#runToEnd(kind, copy, history).catch((error) => {
@@ -91,7 +100,7 @@ class Life {
       this.steps.push(`${kind} ${message === undefined ? 'runs' : `refuses: ${message.trim()}`}`)
       if (message === undefined) break
 
-      const wayAtSource = history.findWayAtSource?.(message)
+      const wayAtSource = this.#care?.explains(message) ? 'lost records' : history.findWayAtSource?.(message)
       if (wayAtSource !== undefined) {
         this.#count(`${kind}: ${wayAtSource}`)
         return false
@@ -102,6 +111,7 @@ class Life {
       this.#count(`${kind}: ${advice}`)
     }
 
+    assert.ok(kind !== 'iceberg' || !this.#care?.hasLostRecords, 'the copy has passed lost records')
     await copy.check()
     this.#count(`${kind}: equal`)
     return true
