@@ -16,6 +16,7 @@ const WAIT_MS = 120_000
 const withBroker = [
   'groups-and-transactions',
   'queues',
+  'live-page',
   'event-sourcing',
   'schema-registry',
   'connect',
