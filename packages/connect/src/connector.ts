@@ -186,6 +186,11 @@ export interface KeyedCopy {
 
 export interface SinkConnector extends Plugin {
   readonly type: 'sink'
+  /**
+   * Whether the converters keep or refuse a value that Java's would change. A number that a long or a double cannot hold then
+   * arrives as a bigint or a Decimal, and JSON of another type than its schema is a bad record.
+   */
+  readonly keepsValues?: boolean
   /** Undefined if these settings keep no row for each key. */
   keyedCopy?(settings: Settings): KeyedCopy | undefined
   open(context: SinkContext): Sink | Promise<Sink>

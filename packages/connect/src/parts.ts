@@ -18,6 +18,8 @@ export type Definitions = Readonly<Record<string, SettingDefinition>>
 export interface PartContext extends TransformContext {
   /** True for the converter of keys. */
   readonly isKey: boolean
+  /** True for the converters of a sink with `keepsValues`. */
+  readonly keepsValues?: boolean
 }
 
 export interface Part<T> {

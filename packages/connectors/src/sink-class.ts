@@ -47,8 +47,13 @@ export function defineSink(
   version: string,
   {
     check,
-    open
-  }: { check(settings: Settings, origin: SettingsOrigin): unknown; open(context: SinkContext): Sink | Promise<Sink> }
+    open,
+    keepsValues = false
+  }: {
+    keepsValues?: boolean
+    check(settings: Settings, origin: SettingsOrigin): unknown
+    open(context: SinkContext): Sink | Promise<Sink>
+  }
 ): SinkConnector {
   const { name, aliases = [], served } = sinkClass
   return {
@@ -57,6 +62,7 @@ export function defineSink(
     aliases,
     version,
     settings: served,
+    keepsValues,
     tasks: equalTasks,
     check: (given, { isStored = false } = {}) => {
       refuseUnsupported(sinkClass, given, { isStored })

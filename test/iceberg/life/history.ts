@@ -49,13 +49,18 @@ export class Topic {
   readonly records: RawRecord[] = []
   partitionCount = 1
   #lastMs = 0
+  readonly #createConverter: (more: Settings) => RecordConverter
   readonly #producer: ReturnType<Kafka['producer']>
 
   constructor(name: string, producer: ReturnType<Kafka['producer']>, converter: { name: string; settings: Settings }) {
     const plugin = registryConverters('1').find((found) => found.name.endsWith(`.${converter.name}`))
+    const context = { isKey: false, now: Date.now, keepsValues: true }
+    this.#createConverter = (more) => {
+      const settings = { ...converter.settings, ...more }
+      return plugin?.create(settings, context) ?? new JsonConverter(settings, context)
+    }
     this.name = name
-    this.converter =
-      plugin?.create(converter.settings, { isKey: false, now: Date.now }) ?? new JsonConverter(converter.settings)
+    this.converter = this.#createConverter({})
     this.#producer = producer
   }
 
@@ -70,12 +75,13 @@ export class Topic {
     await Promise.all(deliveries)
   }
 
-  /** The records from an offset on, as a worker gives them to a sink from one partition. */
-  async read(from: number): Promise<SinkRecord[]> {
+  /** The records from an offset on, as a worker gives them to a sink from one partition. `settings` are further ones of its converter. */
+  async read(from: number, settings?: Settings): Promise<SinkRecord[]> {
+    const converter = settings === undefined ? this.converter : this.#createConverter(settings)
     const records: SinkRecord[] = []
     for (let offset = from; offset < this.records.length; offset++) {
-      const key = await this.converter.toConnect(this.records[offset].key, this.name)
-      const { schema: valueSchema, value } = await this.converter.toConnect(this.records[offset].value, this.name)
+      const key = await converter.toConnect(this.records[offset].key, this.name)
+      const { schema: valueSchema, value } = await converter.toConnect(this.records[offset].value, this.name)
       const place = { topic: this.name, partition: 0, offset, timestamp: offset }
       records.push({ ...place, headers: [], keySchema: key.schema, key: key.value, valueSchema, value })
     }

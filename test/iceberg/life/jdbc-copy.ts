@@ -44,7 +44,7 @@ export function jdbcCopy(history: History, { name, dice, database }: Options): C
     },
 
     async follow(message) {
-      const statement = /ALTER TABLE .*?;/.exec(message)?.[0]
+      const statement = /ALTER TABLE .*?;(?: COMMENT .*?;)?/.exec(message)?.[0]
       if (statement === undefined) return undefined
       await database.sql(statement)
       return statement.includes('PRIMARY KEY') ? 'ADD PRIMARY KEY' : 'ALTER TYPE'

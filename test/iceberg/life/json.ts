@@ -54,14 +54,18 @@ export const jsonSchema: RecordFormat = {
   encode: (datum) => Buffer.from(textOf(datum, false))
 }
 
-const PLAIN = ['boolean', 'integer', 'number', 'string']
+const PLAIN_SCALARS: Readonly<Record<string, Scalar>> = {
+  ...Object.fromEntries(['boolean', 'integer', 'number', 'string'].map((type) => [type, SCALARS[type]])),
+  manyDigits: { values: numbers('18446744073709551617', '12345678901234567.89', '1.000000000000000001', '2.5') }
+}
+const PLAIN = Object.keys(PLAIN_SCALARS)
 
 /** Nothing keeps a field from taking any other type. */
 export const plainJson: RecordFormat = {
   ...jsonSchema,
   name: 'plain JSON',
   converter: 'JsonConverter',
-  scalars: Object.fromEntries(PLAIN.map((type) => [type, { ...SCALARS[type], changes: PLAIN }])),
+  scalars: Object.fromEntries(PLAIN.map((type) => [type, { ...PLAIN_SCALARS[type], changes: PLAIN }])),
   freeForm: [],
   registry: undefined,
   encode: (datum) => Buffer.from(textOf(datum, true))

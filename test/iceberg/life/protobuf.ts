@@ -19,7 +19,7 @@ const SCALARS: Readonly<Record<string, ProtobufScalar>> = {
   int32: { ...whole, values: INTS, changes: ['int64', 'uint32', 'State', 'bool'] },
   int64: { ...whole, values: LONGS, changes: ['int32', 'uint64'] },
   uint32: { ...whole, values: numbers('0', '4294967295'), changes: ['uint64', 'int32'] },
-  uint64: { ...whole, values: numbers('7', '9223372036854775807'), changes: ['int64'] },
+  uint64: { ...whole, values: numbers('7', '9223372036854775807', '18446744073709551614'), changes: ['int64'] },
   sint32: { ...signed, values: INTS, changes: ['sint64'] },
   sint64: { ...signed, values: LONGS },
   float: { wireType: 5, write: (given) => float(given, 4), values: FLOATS },

@@ -47,11 +47,12 @@ export function s3Copy(history: History, { format, folder, dice, reader }: Optio
     'schema.compatibility': dice.pick(['NONE', 'BACKWARD'])
   }
   const leftOut: string[] = []
+  let converterSettings: Record<string, string> | undefined
   let committed = 0
 
   return {
     async run() {
-      const records = await history.topic.read(committed)
+      const records = await history.topic.read(committed, converterSettings)
       const task = await sink.open({
         settings,
         signal: new AbortController().signal,
@@ -70,8 +71,9 @@ export function s3Copy(history: History, { format, folder, dice, reader }: Optio
     },
 
     async follow(message) {
-      const [, name, value] = /set (odradek\.\S+)=(\S+)/.exec(message) ?? []
-      if (name !== undefined) settings[name] = value
+      const [, ofConverter, name, value] = /set (value\.converter\.)?(odradek\.\S+)=(\S+)/.exec(message) ?? []
+      if (ofConverter !== undefined) converterSettings = { [name]: value }
+      else if (name !== undefined) settings[name] = value
       return name
     },
 

@@ -8,11 +8,10 @@ import { BooleanConverter, ByteArrayConverter, NumberConverter, StringConverter 
 
 const PACKAGE = 'org.apache.kafka.connect.'
 
-export const converters: ReadonlyMap<string, (settings: Settings) => Converter> = new Map<
-  string,
-  (settings: Settings) => Converter
->([
-  [`${PACKAGE}json.JsonConverter`, (settings) => new JsonConverter(settings)],
+type Create = (settings: Settings, context?: { readonly keepsValues?: boolean }) => Converter
+
+export const converters: ReadonlyMap<string, Create> = new Map<string, Create>([
+  [`${PACKAGE}json.JsonConverter`, (settings, { keepsValues } = {}) => new JsonConverter(settings, { keepsValues })],
   [`${PACKAGE}storage.StringConverter`, (settings) => new StringConverter(settings)],
   [`${PACKAGE}storage.SimpleHeaderConverter`, () => new SimpleHeaderConverter()],
   [`${PACKAGE}converters.ByteArrayConverter`, () => new ByteArrayConverter()],

@@ -73,6 +73,7 @@ export function readField(field: Field, read: (field: Field) => ConnectValue): C
 export class JsonConverter implements Converter {
   readonly #hasEnvelope: boolean
   readonly #isExact: boolean
+  readonly #keepsValues: boolean
   readonly #isNumeric: boolean
   readonly #usesDefaults: boolean
   readonly #cacheSize: number
@@ -83,9 +84,13 @@ export class JsonConverter implements Converter {
   readonly #texts = new WeakMap<Schema, string>()
   readonly #schemas = new Map<string, Schema | null>()
 
-  /** With `isExact`, a value that Java would change is kept or refused: a great number, or one of the wrong type. */
-  constructor(settings: Settings = {}, { isExact = false } = {}) {
+  /**
+   * With `keepsValues`, a value that Java would change is kept or refused: it reads a great number with all digits, refuses one of
+   * the wrong type, and writes a null as null. `isExact` also keeps how a number is written, and the digits of a declared double.
+   */
+  constructor(settings: Settings = {}, { isExact = false, keepsValues = false } = {}) {
     this.#isExact = isExact
+    this.#keepsValues = keepsValues || isExact
     const values = jsonConverterSettings.read(settings)
     this.#hasEnvelope = values['schemas.enable']
     this.#isNumeric = values['decimal.format'] === 'NUMERIC'
@@ -112,7 +117,7 @@ export class JsonConverter implements Converter {
 
   /** As `toConnect`, for JSON that is parsed already. */
   readDocument(json: Json): SchemaAndValue {
-    if (!this.#hasEnvelope) return { schema: untypedMark(json), value: this.#read(null, json) }
+    if (!this.#hasEnvelope) return this.#readUntyped(json)
     if (this.#schema !== null) return { schema: this.#schema, value: this.#read(this.#schema, json) }
     if (
       !isJsonObject(json) ||
@@ -122,7 +127,13 @@ export class JsonConverter implements Converter {
     )
       throw new DataError(NO_ENVELOPE)
     const schema = this.#parseSchema(json.schema)
-    return { schema: schema ?? untypedMark(json.payload), value: this.#read(schema, json.payload) }
+    return schema === null ? this.#readUntyped(json.payload) : { schema, value: this.#read(schema, json.payload) }
+  }
+
+  #readUntyped(json: Json): SchemaAndValue {
+    const value = this.#read(null, json)
+    const isLongDecimal = value instanceof Decimal && !this.#isExact
+    return { schema: isLongDecimal ? null : untypedMark(json), value }
   }
 
   /** The JSON of a value, without an envelope. */
@@ -197,7 +208,7 @@ export class JsonConverter implements Converter {
   }
 
   #writeNull(schema: Schema | null): string {
-    if (schema === null) return 'null'
+    if (schema === null || (schema.optional && this.#keepsValues)) return 'null'
     if (schema.default !== undefined && schema.default !== null && this.#usesDefaults)
       return this.#write(schema, schema.default)
     if (schema.optional === true) return 'null'
@@ -244,7 +255,8 @@ export class JsonConverter implements Converter {
   // ---- reading
 
   #read(schema: Schema | null, json: Json | undefined): ConnectValue {
-    if (schema === null) return this.#isExact ? exactValue(json) : untypedValue(json)
+    if (schema === null)
+      return this.#isExact ? exactValue(json) : untypedValue(json, { keepsDigits: this.#keepsValues })
     if (json === null || json === undefined) {
       if (schema.default !== undefined && schema.default !== null && this.#usesDefaults) return schema.default
       if (schema.optional === true) return null
@@ -252,7 +264,7 @@ export class JsonConverter implements Converter {
     }
     if (schema.name === DECIMAL) return readDecimal(schema, json)
     if (schema.name === DATE || schema.name === TIME || schema.name === TIMESTAMP) return readTemporal(schema, json)
-    if (this.#isExact && !hasType(json, schema)) throw new WrongType(schema)
+    if (this.#keepsValues && !hasType(json, schema)) throw new WrongType(schema)
 
     switch (schema.type) {
       case 'BOOLEAN':
@@ -372,8 +384,10 @@ function hasType(json: Json, { type }: Schema): boolean {
   if (type === 'MAP' || type === 'STRUCT') return true
 
   const isNumber = typeof json === 'number' || json instanceof NumberText
-  if (type === 'FLOAT32' || type === 'FLOAT64')
-    return isSpecialFloat(json) || (isNumber && Number.isFinite(toNumber(json)))
+  if (type === 'FLOAT32' || type === 'FLOAT64') {
+    const number = type === 'FLOAT32' ? Math.fround(toNumber(json)) : toNumber(json)
+    return isSpecialFloat(json) || (isNumber && Number.isFinite(number))
+  }
   if (typeof json === 'number')
     return Number.isInteger(json) && json >= -(2 ** (BITS[type] - 1)) && json < 2 ** (BITS[type] - 1)
 

@@ -26,6 +26,8 @@ const LONG_NUMBER = new RegExp(`\\d${'[\\d.]'.repeat(15)}`)
 /** A float that may be whole, such as 10.0 and 1e3, and would lose its type. */
 const WHOLE_FLOAT = /\d(?:\.0+|[eE][+-]?\d+)(?:[\s,\]}]|$)/
 const ENDS_IN_ZERO = /\.\d*0(?:[\s,\]}]|$)/
+/** The limit of `toPrecision`. */
+const PRINTED_DIGITS_MAX = 100
 /** The decoder throws, because JSON must be valid UTF-8. */
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: false })
 
@@ -39,18 +41,21 @@ export function parseJson(bytes: Uint8Array, isExact = false): Json {
   }
 }
 
-/** The numbers of a parsed text as values of Connect, with their marks. */
-export function untypedValue(json: Json | undefined): ConnectValue {
+/** The numbers of a parsed text as values of Connect, with their marks. Java keeps the low 64 bits, or rounds to a double. */
+export function untypedValue(json: Json | undefined, options = { keepsDigits: false }): ConnectValue {
   if (json === undefined) return null
   if (typeof json !== 'object' || json === null) return json
-  if (json instanceof NumberText)
+  if (json instanceof NumberText) {
+    if (options.keepsDigits && needsDecimal(json)) return new WrittenNumber(json)
     return json.isFloat ? Number(json.text) + 0 : integer(BigInt.asIntN(64, BigInt(json.text)))
+  }
+
   // The parsed text has no other owner, so its containers are changed in place.
   const container = json as Record<string, Json | ConnectValue>
   for (const key of Array.isArray(json) ? json.keys() : Object.keys(json)) {
     const item = container[key] as Json
     if (typeof item !== 'object' || item === null) continue
-    container[key] = untypedValue(item)
+    container[key] = untypedValue(item, options)
     setMark(container, key, untypedMark(item))
   }
   return container as ConnectValue
@@ -69,6 +74,11 @@ export class WrittenNumber extends Decimal {
 
   get isFloat(): boolean {
     return this.#source.isFloat
+  }
+
+  /** Whether neither a long nor a double would give it back. */
+  get needsDecimal(): boolean {
+    return needsDecimal(this.#source)
   }
 
   override toNumber(): number {
@@ -98,6 +108,16 @@ export function isLongNumber(json: Json): boolean {
   return json.isFloat
     ? significantDigits(json.text) !== significantDigits(String(number))
     : !Number.isSafeInteger(number)
+}
+
+/** Programs print a double with 17 digits or more too, so 0.10000000000000001 is the double 0.1. */
+function needsDecimal(json: NumberText): boolean {
+  if (!isLongNumber(json)) return false
+  if (!json.isFloat) return BigInt.asIntN(64, BigInt(json.text)) !== BigInt(json.text)
+
+  const digits = significantDigits(json.text)
+  const printed = Number(json.text).toPrecision(Math.min(digits.length, PRINTED_DIGITS_MAX))
+  return significantDigits(printed) !== digits
 }
 
 /** As `untypedValue`, but no number loses a digit, and none needs a mark. */

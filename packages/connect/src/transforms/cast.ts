@@ -48,7 +48,7 @@ export const cast: TransformMaker = (settings, part) => {
     ...schema,
     fields: (schema.fields ?? []).map((field) => {
       const type = types.get(field.name)
-      return type === undefined ? field : { name: field.name, schema: castSchema(field.schema, type) }
+      return type === undefined ? field : { ...field, schema: castSchema(field.schema, type) }
     })
   }))
   return onPart(part, (content) => {

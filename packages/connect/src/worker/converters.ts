@@ -30,12 +30,12 @@ const SETTINGS_MAX = 200
 const OF_OTHER_CONVERTERS =
   /^(?:schemas\.enable|converter\.(?:type|encoding)|plugin\.version|(?:schema\.registry|basic\.auth|apicurio)\..*)$/s
 
-export function taskConverters(host: ConverterHost, connector: Settings): ConverterSet {
+export function taskConverters(host: ConverterHost, connector: Settings, { keepsValues = false } = {}): ConverterSet {
   const [key, value, header] = CONVERTERS.map((setting) => {
     const { part, own } = findConverter(host, connector, setting)
     return {
       type: part.name,
-      converter: part.create(own, { ...partContext(host), isKey: setting === 'key.converter' })
+      converter: part.create(own, { ...partContext(host), isKey: setting === 'key.converter', keepsValues })
     }
   })
   return { key, value, header: header as Named<Converter> }

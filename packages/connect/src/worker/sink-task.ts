@@ -82,7 +82,7 @@ export class SinkTask implements RunningTask {
     this.#id = id
     this.#connector = connector
     this.#settings = settings
-    this.#converters = taskConverters(host, settings)
+    this.#converters = taskConverters(host, settings, { keepsValues: connector.keepsValues })
     this.#stages = transformChain(host, settings)
     this.#deadLetters = new DeadLetters(host, id, settings)
     this.#failures = new Failures(host.world, taskName(id), settings, this.#deadLetters)

@@ -33,7 +33,7 @@ export function cloudEventsConverter(plugins: Plugins, version: string): Convert
               .part('converter', settings.avroClass, 'data.serializer.type')
               .create(withPrefix(given, 'avro.'), { ...context, isKey: false })
           : undefined
-      return new CloudEventsConverter(settings, withPrefix(given, 'json.'), avro)
+      return new CloudEventsConverter(settings, withPrefix(given, 'json.'), { avro, keepsValues: context.keepsValues })
     }
   }
 }
@@ -46,11 +46,15 @@ class CloudEventsConverter implements RecordConverter {
   readonly #jsonData: JsonConverter
   readonly #avro: RecordConverter | undefined
 
-  constructor(settings: CloudEventsSettings, json: Settings, avro: RecordConverter | undefined) {
+  constructor(
+    settings: CloudEventsSettings,
+    json: Settings,
+    { avro, keepsValues }: { avro?: RecordConverter; keepsValues?: boolean }
+  ) {
     this.#settings = settings
     this.#events = new CloudEvents(settings)
-    this.#json = new JsonConverter({ ...json, 'schemas.enable': 'false' })
-    this.#jsonData = new JsonConverter(json)
+    this.#json = new JsonConverter({ ...json, 'schemas.enable': 'false' }, { keepsValues })
+    this.#jsonData = new JsonConverter(json, { keepsValues })
     this.#avro = avro
   }
 

@@ -23,7 +23,10 @@ import { framer, unframe } from './framing.ts'
 import { apicurioSettings, checkDefined, confluentSettings, definitions, type RegistrySettings } from './settings.ts'
 
 type RegistryPackage = typeof import('@odradek/schema-registry')
-type LoadFormat = (settings: Settings, registryPackage: RegistryPackage) => Promise<Format>
+type LoadFormat = (
+  settings: Settings,
+  options: { registryPackage: RegistryPackage; keepsValues: boolean }
+) => Promise<Format>
 type Writer = (value: ConnectValue, headers: RawHeader[] | undefined) => Buffer
 type Reader = (payload: Buffer) => SchemaAndValue
 
@@ -32,10 +35,11 @@ const SCHEMA_NOT_FOUND = 40403
 const NO_SCHEMA: Schema = { type: 'STRUCT' }
 
 const avro: LoadFormat = async (settings) => (await import('./avro.ts')).avroFormat(settings)
-const json: LoadFormat = async (settings) => (await import('./json-schema.ts')).jsonSchemaFormat(settings)
-const protobuf: LoadFormat = async (settings, { parseProtobufFile }) => {
+const json: LoadFormat = async (settings, { keepsValues }) =>
+  (await import('./json-schema.ts')).jsonSchemaFormat(settings, { keepsValues })
+const protobuf: LoadFormat = async (settings, { registryPackage, keepsValues }) => {
   const { protobufFormat, protobufOptions } = await import('./protobuf.ts')
-  return protobufFormat(protobufOptions(settings), parseProtobufFile)
+  return protobufFormat({ ...protobufOptions(settings), keepsValues }, registryPackage.parseProtobufFile)
 }
 
 export function registryConverters(version: string): ConverterPlugin[] {
@@ -44,7 +48,7 @@ export function registryConverters(version: string): ConverterPlugin[] {
     name,
     version,
     settings: definitions[kind],
-    create(settings, { isKey }) {
+    create(settings, { isKey, keepsValues = false }) {
       checkDefined(
         settings,
         definitions[kind],
@@ -62,7 +66,7 @@ export function registryConverters(version: string): ConverterPlugin[] {
         return {
           registry: own.apicurio === undefined ? registry : new ApicurioRegistry(createNodeWorld(), own.apicurio),
           resolve: (schema) => registry.resolve(schema),
-          format: await load(settings, loaded)
+          format: await load(settings, { registryPackage: loaded, keepsValues })
         }
       })
     }

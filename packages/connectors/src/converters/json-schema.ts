@@ -58,11 +58,14 @@ interface Node {
 }
 
 /** With `isExact` it reads what Confluent's converter drops or refuses: undeclared properties, and parts without a type. */
-export function jsonSchemaFormat(settings: Settings, { isExact = false } = {}): Format {
+export function jsonSchemaFormat(settings: Settings, { isExact = false, keepsValues = false } = {}): Format {
   const decimalFormat = jsonSchemaSettings.get(settings, 'decimal.format')
   const usesDefaults = !jsonSchemaSettings.get(settings, 'ignore.default.for.nullables')
   const values = new JsonValues(
-    new JsonConverter({ 'decimal.format': decimalFormat, 'replace.null.with.default': 'false' }, { isExact }),
+    new JsonConverter(
+      { 'decimal.format': decimalFormat, 'replace.null.with.default': 'false' },
+      { isExact, keepsValues }
+    ),
     usesDefaults
   )
   const options = {

@@ -17,8 +17,16 @@ export interface ProtobufOptions {
   readonly unwraps: boolean
   /** How an optional primitive differs from one with the value 0. */
   readonly nullables: 'none' | 'optional' | 'wrapper'
-  /** Reads microseconds and all of a uint64, where Confluent's converter has milliseconds and negative numbers. */
+  /** Reads times in microseconds, a uint64 as a decimal, and a Struct as JSON. */
   readonly isExact?: boolean
+  /** Reads a uint64 from 2^63 on as that number, beyond its type INT64. In Confluent's converter it is negative. */
+  readonly keepsValues?: boolean
+}
+
+/** Whether a field of the type INT64 may have values up to 2^64. */
+export function isUnsigned(schema: Schema | null): boolean {
+  const type = schema?.parameters?.[TYPE]
+  return type === 'uint64' || type === 'fixed64'
 }
 
 /** The message and the file of each logical type. */

@@ -39,6 +39,7 @@ import {
 } from './format.ts'
 import {
   ENUM,
+  isUnsigned,
   LOGICAL,
   type ProtobufOptions,
   ProtoFileBuilder,
@@ -82,6 +83,7 @@ export function protobufOptions(settings: Settings): ProtobufOptions {
     scrubsNames: protobufSettings.get(settings, 'scrub.invalid.names'),
     usesDefaults: !protobufSettings.get(settings, 'ignore.default.for.nullables'),
     unwraps: isWrapper || protobufSettings.get(settings, 'wrapper.for.raw.primitives'),
+    isExact: protobufSettings.get(settings, 'odradek.exact.types'),
     nullables: isOptional ? 'optional' : isWrapper ? 'wrapper' : 'none'
   }
 }
@@ -255,7 +257,8 @@ class ReaderBuilder {
     if (this.#options.unwraps && WRAPPER.test(type.fullName)) {
       const { schema, read } = this.#single(type.fields.value)
       return {
-        schema: schema.name === DECIMAL ? schema : { type: schema.type },
+        schema:
+          schema.name === DECIMAL || (this.#options.keepsValues && isUnsigned(schema)) ? schema : { type: schema.type },
         read: (message) => read((message as Message).value)
       }
     }
@@ -334,8 +337,11 @@ class ReaderBuilder {
       const { keyType } = field as ProtoField & { keyType: string }
       const key = (text: string): unknown =>
         keyType === 'string' ? text : keyType === 'bool' ? text === 'true' : BigInt(text)
-      return map(field.name, this.#exact(keyType) ?? scalarReader(keyType), this.#single(field), (value) =>
-        Object.entries(value ?? {}).map(([text, item]) => [key(text), item])
+      return map(
+        field.name,
+        this.#exact(keyType) ?? scalarReader(keyType, this.#options),
+        this.#single(field),
+        (value) => Object.entries(value ?? {}).map(([text, item]) => [key(text), item])
       )
     }
     if (!field.repeated) return undefined
@@ -367,7 +373,7 @@ class ReaderBuilder {
     const { resolvedType: type } = field
     const exact = this.#exact(type?.fullName ?? field.type)
     if (exact !== undefined) return exact
-    if (type === null) return scalarReader(field.type, field)
+    if (type === null) return scalarReader(field.type, this.#options, field)
     if ('fields' in type) return logicalReader(type.fullName.slice(1), field) ?? this.message(type)
     const symbols = Object.entries(type.values).map(([symbol, tag]) => [`${ENUM}.${symbol}`, String(tag)])
     return {
@@ -389,14 +395,16 @@ function metaParameter(field: ProtoField | undefined, key: string): string | und
   return params.find((param) => param.key === key)?.value as string | undefined
 }
 
-function scalarReader(name: string, field?: ProtoField): Reader {
+function scalarReader(name: string, { keepsValues }: ProtobufOptions, field?: ProtoField): Reader {
   const small = metaParameter(field, 'connect.type')
   const type = small === 'int8' ? 'INT8' : small === 'int16' ? 'INT16' : (TYPES[name] ?? 'INT64')
   const isSpecial = /^(?:[su]int|s?fixed)/.test(name)
+  const schema: Schema = { type, ...(isSpecial && { parameters: { [TYPE]: name } }) }
+  const to64Bits = keepsValues && isUnsigned(schema) ? BigInt.asUintN : BigInt.asIntN
   return {
-    schema: { type, ...(isSpecial && { parameters: { [TYPE]: name } }) },
+    schema,
     read: (value = ZEROS[type] ?? 0) =>
-      typeof value === 'bigint' ? integer(BigInt.asIntN(64, value)) : (value as ConnectValue)
+      typeof value === 'bigint' ? integer(to64Bits(64, value)) : (value as ConnectValue)
   }
 }
 

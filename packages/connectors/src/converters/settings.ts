@@ -84,6 +84,10 @@ export const protobufSettings = definePluginSettings({
   ...DATA,
   'enhanced.protobuf.schema.support': toggle(false),
   'scrub.invalid.names': toggle(false),
+  'odradek.exact.types': {
+    ...toggle(false),
+    doc: 'Reads Timestamp and TimeOfDay in microseconds, uint64 and fixed64 as decimals, and Struct as the text of its JSON.'
+  },
   'optional.for.nullables': toggle(false),
   'wrapper.for.raw.primitives': toggle(true),
   'wrapper.for.nullables': toggle(false),

@@ -5,7 +5,7 @@ import { DataError, formatValue, isObject, JsonConverter, type SinkRecord } from
 import { hasEntryLists, withEntryLists } from './mapping.ts'
 import type { DataStream, Options } from './settings.ts'
 
-const converter = new JsonConverter({ 'schemas.enable': 'false', 'decimal.format': 'NUMERIC' })
+const converter = new JsonConverter({ 'schemas.enable': 'false', 'decimal.format': 'NUMERIC' }, { keepsValues: true })
 const ID_BYTES_MAX = 512
 export const TIMESTAMP_FIELD = '@timestamp'
 

@@ -31,6 +31,7 @@ const originalPartition = (record: SinkRecord): SinkPartition => ({
 export function elasticsearchSinks(world: World, version: string): SinkConnector[] {
   return sinkClasses.map((sinkClass) =>
     defineSink(sinkClass, version, {
+      keepsValues: true,
       check: (settings) => [readOptions(settings, sinkClass), new Retries(world.clock, settings)],
       open: async (context) => {
         const options = readOptions(context.settings, sinkClass)

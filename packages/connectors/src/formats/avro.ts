@@ -40,6 +40,7 @@ const plainDialect: Dialect = {
 export function avroFormat(settings: Settings): Format {
   const isPlain = s3Settings.get(settings, 'odradek.avro.schemas') === 'plain'
   const hasTimeTypes = s3Settings.get(settings, TIME_TYPES)
+  const rowDialect = isPlain ? { ...plainDialect, hasTimeTypes } : dialect
   const options = {
     hasMetadata: s3Settings.get(settings, 'connect.meta.data'),
     isEnhanced: s3Settings.get(settings, 'enhanced.avro.schema.support'),
@@ -61,11 +62,7 @@ export function avroFormat(settings: Settings): Format {
     return {
       row(value) {
         const writer = new AvroWriter(options)
-        writer.write(
-          root,
-          isPlain ? null : schema,
-          plainValue(schema, value, isPlain ? plainDialect : dialect) as ConnectValue
-        )
+        writer.write(root, isPlain ? null : schema, plainValue(schema, value, rowDialect) as ConnectValue)
         return rowOfBytes(writer.finish())
       },
       file: (rows) => container({ 'avro.schema': text, 'avro.codec': s3Settings.get(settings, 'avro.codec') }, rows)

@@ -34,10 +34,13 @@ export function rowOfBytes({ buffer, byteOffset, length }: Uint8Array): Row<stri
 }
 
 export function jsonFormat(settings: Settings): Format {
-  const json = new JsonConverter({
-    'schemas.enable': 'false',
-    'decimal.format': s3Settings.get(settings, 'json.decimal.format')
-  })
+  const json = new JsonConverter(
+    {
+      'schemas.enable': 'false',
+      'decimal.format': s3Settings.get(settings, 'json.decimal.format')
+    },
+    { keepsValues: true }
+  )
   return lineFormat(settings, '.json', (value, schema) => rowOfBytes(json.fromConnect(schema, value) as Buffer))
 }
 

@@ -10,6 +10,7 @@ import {
   recursionError,
   type Schema,
   type Settings,
+  someSchema,
   TIME,
   TIMESTAMP
 } from '@odradek/connect'
@@ -63,6 +64,7 @@ export async function parquetFormat(settings: Settings): Promise<Format> {
   const { parquetWriteBuffer } = await importOptional<HyparquetWriter>(PARQUET_WRITER)
   const codec = s3Settings.get(settings, 'parquet.codec').replace('uncompressed', 'none')
   const hasTimeTypes = s3Settings.get(settings, TIME_TYPES)
+  const rowDialect = { ...dialect, hasTimeTypes }
   const options = {
     codec: codec === 'none' ? 'UNCOMPRESSED' : codec.toUpperCase(),
     compressors,
@@ -75,16 +77,33 @@ export async function parquetFormat(settings: Settings): Promise<Format> {
     const elements = schemaElements({ name: 'root', schema: { ...schema, optional: false } }, hasTimeTypes)
     return {
       row: (value) => {
-        const data = plainValue(schema, value, dialect) as Columns
+        const data = plainValue(schema, value, rowDialect) as Columns
         return { data, bytes: estimateBytes(data) }
       },
       file: (rows) => {
-        const columnData = schema.fields?.map(({ name }) => ({ name, data: rows.map((row) => row[name]) }))
+        const columnData = schema.fields?.map((field) => columnSource(field, rows))
         return Buffer.from(parquetWriteBuffer({ ...options, schema: elements, columnData }))
       }
     }
   }
   return { extension: `${CODEC_EXTENSIONS[codec]}.parquet`, encoderFor: encodersBySchema(create) }
+}
+
+/** The writer's dictionaries take -0 for 0, and readers skip the NaN of a row group that has bounds. */
+function columnSource({ name, schema }: Field, rows: readonly Columns[]): object {
+  const data = rows.map((row) => row[name])
+  const hasFloats = someSchema(schema, ({ type }) => type.startsWith('FLOAT'))
+  return {
+    name,
+    data,
+    ...(hasFloats && hasNumber(data, -0) && { encoding: 'PLAIN' }),
+    ...(hasFloats && hasNumber(data, Number.NaN) && { statistics: false })
+  }
+}
+
+function hasNumber(value: unknown, wanted: number): boolean {
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return Object.is(value, wanted)
+  return Object.values(value).some((item) => hasNumber(item, wanted))
 }
 
 /** Parquet lists the tree of a schema depth first. */

@@ -2,6 +2,12 @@
 // microseconds, and the unit of a field changes with the precision of its column.
 
 import type { Schema } from '@odradek/connect'
+import {
+  DEBEZIUM_INFINITE_DATES,
+  INFINITE_DATES,
+  INFINITE_MICROSECONDS,
+  INFINITE_TIMESTAMPS
+} from '../postgres/times.ts'
 
 export const TIME_TYPES = 'odradek.time.types.enabled'
 
@@ -19,6 +25,17 @@ export function timeType({ name, avroType }: Schema): string | undefined {
     DEBEZIUM_TIMES.get(name) ??
     (/^(?:local-)?time(?:stamp)?-(?:millis|micros)$/.test(avroType ?? '') ? avroType : undefined)
   )
+}
+
+const DATE_MARKERS = new Set([...INFINITE_DATES.values(), ...DEBEZIUM_INFINITE_DATES.values()])
+const TIMESTAMP_MARKERS = new Set([...INFINITE_TIMESTAMPS.values(), ...INFINITE_MICROSECONDS.values()])
+
+/** For Debezium's marker of an infinity, the greatest value of the type or its negative, which DuckDB reads as infinite. */
+export function findInfinity({ name }: Schema, count: number | bigint): number | bigint | undefined {
+  const type = DEBEZIUM_TIMES.get(name)
+  if (type === 'date' && DATE_MARKERS.has(BigInt(count))) return Math.sign(Number(count)) * (2 ** 31 - 1)
+  if (!type?.startsWith('timestamp') || !TIMESTAMP_MARKERS.has(BigInt(count))) return undefined
+  return count > 0 ? 2n ** 63n - 1n : 1n - 2n ** 63n
 }
 
 /** The name of the first field with such a number. */

@@ -15,7 +15,9 @@ import {
   type Schema,
   toTicks
 } from '@odradek/connect'
+import { isUnsigned } from '../converters/protobuf-schema.ts'
 import type { Encoder, Format } from './format.ts'
+import { findInfinity } from './time-types.ts'
 
 const SCHEMAS_MAX = 16
 /** The most digits that Spark, Trino and Athena read. */
@@ -24,6 +26,8 @@ export const DEFAULT_PRECISION = 38
 /** The values that the libraries want in different forms. */
 export interface Dialect {
   readonly keepsDates?: boolean
+  /** Whether Debezium's counts have the types of dates and times. */
+  readonly hasTimeTypes?: boolean
   /** The value for a struct without fields. */
   readonly emptyStruct?: unknown
   decimal(value: Decimal): unknown
@@ -89,8 +93,11 @@ export function plainValue(schema: Schema, given: ConnectValue, dialect: Dialect
       if (value instanceof Uint8Array) return dialect.bytes(value)
       break
     case 'STRING':
+      if (typeof value !== 'string') break
+      if (value.isWellFormed()) return value
+      throw new DataError('a text has half of a surrogate pair, which UTF-8 cannot hold')
     case 'BOOLEAN':
-      if (typeof value === schema.type.toLowerCase()) return value
+      if (typeof value === 'boolean') return value
       break
     case 'FLOAT32':
     case 'FLOAT64':
@@ -98,7 +105,8 @@ export function plainValue(schema: Schema, given: ConnectValue, dialect: Dialect
       break
     default: {
       const whole = wholeValue(schema, isTemporal(schema) ? toTicks(schema, value) : value)
-      return dialect.keepsDates ? value : whole
+      const infinity = dialect.hasTimeTypes ? findInfinity(schema, whole) : undefined
+      return infinity ?? (dialect.keepsDates ? value : whole)
     }
   }
   throw new DataError(`Invalid type for ${schema.type}: ${describeKind(value)}`)
@@ -117,12 +125,17 @@ export function mapKeySchema(schema: Schema): Schema {
   return { ...known(schema.keys), optional: false }
 }
 
-function wholeValue({ type }: Schema, value: ConnectValue): number | bigint {
+function wholeValue(schema: Schema, value: ConnectValue): number | bigint {
+  const { type } = schema
   if (typeof value !== 'bigint' && !Number.isInteger(value))
     throw new DataError(`Invalid type for ${type}: ${describeKind(value)}`)
   const whole = BigInt(value as number | bigint)
-  if (BigInt.asIntN(Number(type.slice('INT'.length)), whole) !== whole)
-    throw new DataError(`a number is too large for ${type}`)
+  if (BigInt.asIntN(Number(type.slice('INT'.length)), whole) !== whole) {
+    const wayOn = isUnsigned(schema)
+      ? ': to store a uint64 as a decimal, set value.converter.odradek.exact.types=true'
+      : ''
+    throw new DataError(`a number is too large for ${type}${wayOn}`)
+  }
   return type === 'INT64' ? whole : Number(whole)
 }
 

@@ -199,7 +199,7 @@ export function fieldsFormat(settings: Settings): Format {
   return { extension, storesNulls: true, encoderFor: () => encoder }
 }
 
-const converter = new JsonConverter({ 'schemas.enable': 'false' })
+const converter = new JsonConverter({ 'schemas.enable': 'false' }, { keepsValues: true })
 
 function toJson(field: FieldName, record: SinkRecord): string {
   const json = (schema: Schema | null, value: ConnectValue): string => String(converter.fromConnect(schema, value))

@@ -36,6 +36,7 @@ const NUMBER_LENGTH_MAX = 400
 const UUID_TEXT = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/i
 /** A greater number without a unit is in microseconds. The last day of 9999 fits in every zone. */
 const PLAIN_MS_MAX = Date.UTC(10_000, 0, 2)
+const PLAIN_NANOS_MAX = BigInt(PLAIN_MS_MAX) * UNIT_NANOS.milliseconds
 /** A smaller number without a unit is more likely in seconds than in milliseconds before 1973. */
 const PLAIN_MS_MIN = 1e11
 /** DuckDB shows the greatest values and their negatives as infinite. */
@@ -50,7 +51,7 @@ export function createCast(type: PrimitiveType, options: CastOptions = {}): Cast
     return (value) => toBoolean(isChosen && typeof value === 'string' ? value.toLowerCase() : value)
   if (type === 'binary' || type === 'uuid' || type.startsWith('fixed[')) return bytesCast(type, isChosen)
 
-  const cast = numberCast(type)
+  const cast = numberCast(type, isChosen)
   if (isChosen) return cast
   return (value, schema) => (typeof value === 'string' && !isPlainNumber(value, type) ? undefined : cast(value, schema))
 }
@@ -62,13 +63,13 @@ function toBoolean(value: ConnectValue): boolean | undefined {
 
 // ---- numbers
 
-function numberCast(type: PrimitiveType): Cast {
+function numberCast(type: PrimitiveType, isChosen: boolean): Cast {
   const digits = decimalDigits(type)
   if (digits) return decimalCast(digits)
   if (type === 'int') return toInt
   if (type === 'long') return toLong
-  if (type === 'float') return toFloat
-  if (type === 'double') return toDouble
+  if (type === 'float') return (value, schema) => toFloat(toDouble(value, schema, isChosen), schema)
+  if (type === 'double') return (value, schema) => toDouble(value, schema, isChosen)
   throw unknownTypeError(type)
 }
 
@@ -98,8 +99,8 @@ function toInt(value: ConnectValue, schema: Schema | null = null): number | unde
   return typeof whole === 'number' && (whole | 0) === whole ? whole : undefined
 }
 
-/** A number fits if the double is equal to it, or is printed with its digits. A fraction of JSON is a double. */
-function toDouble(value: ConnectValue, schema: Schema | null): number | undefined {
+/** A number fits if the double is equal to it, or is printed with its digits. A chosen column rounds a fraction of JSON. */
+function toDouble(value: ConnectValue, schema: Schema | null, isChosen: boolean): number | undefined {
   if (typeof value === 'number') return value
   if (value === 'NaN' || value === 'Infinity' || value === '-Infinity') return Number(value)
 
@@ -107,15 +108,14 @@ function toDouble(value: ConnectValue, schema: Schema | null): number | undefine
   const number = exact?.toNumber() ?? Number.NaN
   const isOutOfRange = !Number.isFinite(number) || (number === 0 && exact?.unscaled !== 0n)
   if (exact === undefined || isOutOfRange) return undefined
-  if (exact instanceof WrittenNumber && exact.isFloat) return number
+  if (exact instanceof WrittenNumber && exact.isFloat && (isChosen || !exact.needsDecimal)) return number
   if (Number.isInteger(number) && BigInt(number) === exact.toWhole()) return number
 
   const printed = Decimal.of(number)
   return rescale(exact, printed.scale) === printed.unscaled ? number : undefined
 }
 
-function toFloat(value: ConnectValue, schema: Schema | null): number | undefined {
-  const double = toDouble(value, schema)
+function toFloat(double: number | undefined, schema: Schema | null): number | undefined {
   if (double === undefined) return undefined
 
   const float = Math.fround(double)
@@ -175,8 +175,13 @@ function temporalCast(type: TemporalType, options: CastOptions): Cast {
     if (typeof value === 'string') return parseDeclaredText(value, schema, type)
 
     const count = toDecimal(value, null)
-    const unit = count && (unitOf(schema) ?? options.unit ?? plainUnit(count, type, options))
-    return unit && countToMoment(count, unit)
+    const ownUnit = unitOf(schema)
+    const unit = count && (ownUnit ?? options.unit ?? plainUnit(count, type, options))
+    const moment = unit && countToMoment(count, unit)
+
+    // Such a number counts a finer unit than the declared one.
+    const isFar = typeof moment === 'bigint' && (moment > PLAIN_NANOS_MAX || moment < -PLAIN_NANOS_MAX)
+    return isFar && ownUnit === undefined && options.unit !== undefined ? undefined : moment
   }
 
   return (value, schema) => {

@@ -409,6 +409,8 @@ export class Evolution {
     if (this.#isTime(part) && mayBeTime) return samples.length > 0 && holdsAll('date', samples) ? 'date' : 'timestamptz'
 
     const candidates = candidateTypes(part, this.#options)
+    if (candidates[0] === 'string' && schema === null && jsonType(samples[0].value) === 'number')
+      this.notes.push(`The field ${part.path} has numbers that no decimal can hold, so it is a string`)
     if (candidates.length === 0 || !this.#mayBeText(part)) return candidates[0]
     const found = [...candidates, 'string' as const].find((type) => holdsAll(type, samples)) ?? candidates[0]
     if (found !== candidates[0] && (found === 'string' || isTemporal(candidates[0])))

@@ -9,6 +9,7 @@ import {
   type SchemaAndValue,
   WrittenNumber
 } from '@odradek/connect'
+import { isUnsigned } from '../../converters/protobuf-schema.ts'
 import type { PrimitiveType } from '../data/types.ts'
 import { createCast, toDecimal } from './casts.ts'
 import { PRECISION_MAX } from './rules.ts'
@@ -36,6 +37,8 @@ export function candidateTypes(field: FirstValues, { hasLogicalTypes = false }):
 
   const type = hasLogicalTypes ? sourceType(schema) : connectType(schema)
   if (type === 'decimal') return decimalTypes(field, schema)
+  if (isUnsigned(schema) || (type === 'double' && samples.some(needsDecimal)))
+    return numberTypes(samples, type as PrimitiveType)
   if (type === 'duration') return ['long']
   // Format 2 has no nanoseconds, so such times stay counts.
   return logicalType(schema).unit === 'nanoseconds' ? [type as PrimitiveType, 'long'] : [type as PrimitiveType]
@@ -45,9 +48,7 @@ function decimalTypes({ samples, path }: FirstValues, { parameters }: Schema): P
   const declared = parameters?.scale === undefined ? VARIABLE_SCALE : Number(parameters.scale)
   if (!Number.isInteger(declared)) throw new DataError(`Field ${path} is a decimal without a valid scale`)
 
-  const scales = samples.map(({ schema, value }) => toDecimal(value, schema)?.scale ?? 0)
-  const greatest = scales.reduce((a, b) => Math.max(a, b), 0)
-  const usable = [declared, greatest].filter((scale) => scale <= PRECISION_MAX)
+  const usable = [declared, greatestScale(samples)].filter((scale) => scale <= PRECISION_MAX)
   return usable.length === 0 ? ['string'] : usable.map((scale) => decimalType(PRECISION_MAX, scale))
 }
 
@@ -56,10 +57,27 @@ const decimalType = (precision: number, scale: number): PrimitiveType => `decima
 /** JSON writes the price 12.0 as 12, so a fraction in any of the first values makes a double. */
 function inferredTypes(samples: readonly SchemaAndValue[], path: string): PrimitiveType[] {
   const first = inferredType(samples[0], path)
-  if (first !== 'long') return [first]
+  if (first !== 'long' && first !== 'double') return [first]
 
-  const hasFraction = samples.some((sample) => isNumber(sample.value) && inferredType(sample, path) === 'double')
-  return hasFraction ? ['double'] : ['long', decimalType(PRECISION_MAX, 0)]
+  const numbers = samples.filter(({ value }) => isNumber(value))
+  return numberTypes(numbers, numbers.some((sample) => inferredType(sample, path) === 'double') ? 'double' : 'long')
+}
+
+/** Numbers with more digits than the usual type has make a decimal, or else text. */
+function numberTypes(numbers: readonly SchemaAndValue[], usual: PrimitiveType): PrimitiveType[] {
+  const isEnough = usual === 'long' ? holdsAll(usual, numbers) : !numbers.some(needsDecimal)
+  if (isEnough) return [usual]
+
+  const scales = usual === 'long' ? [0] : [VARIABLE_SCALE, greatestScale(numbers)]
+  const decimals = scales.filter((scale) => scale <= PRECISION_MAX).map((scale) => decimalType(PRECISION_MAX, scale))
+  const found = decimals.find((type) => holdsAll(type, numbers))
+  return found === undefined ? ['string'] : [found]
+}
+
+const needsDecimal = ({ value }: SchemaAndValue): boolean => value instanceof WrittenNumber && value.needsDecimal
+
+function greatestScale(samples: readonly SchemaAndValue[]): number {
+  return samples.reduce((greatest, { schema, value }) => Math.max(greatest, toDecimal(value, schema)?.scale ?? 0), 0)
 }
 
 const isNumber = (value: ConnectValue): boolean =>

@@ -1,6 +1,6 @@
 // The error for a value that its column cannot hold, and the advice on how to go on without a loss.
 
-import { DataError, Decimal, describeKind, type SchemaAndValue, withoutMark } from '@odradek/connect'
+import { DataError, Decimal, describeKind, type SchemaAndValue, WrittenNumber, withoutMark } from '@odradek/connect'
 import { hasAnyId, typeText } from '../data/schema.ts'
 import type { NestedField, Type } from '../data/types.ts'
 import { type ColumnOptions, mayRetype } from './options.ts'
@@ -58,6 +58,10 @@ function adviseOnValue(
       return `To round times down to microseconds, ${advise(declare(type))}`
     const isNumber = typeof value === 'number' || typeof value === 'bigint' || value instanceof Decimal
     const hasUnit = column.origin?.source?.includes(' in ')
+    const rule = rules?.get(path)
+    const hasOtherUnit = rule?.kind === 'type' && rule.unit === 'seconds'
+    if (isNumber && hasOtherUnit)
+      return `If it counts milliseconds, ${advise(declare(`${type}:ms`))}; other units are us and ns`
     if (isNumber && !hasUnit)
       return `If it counts seconds, ${advise(declare(`${type}:s`))}; other units are ms, us and ns`
   }
@@ -67,7 +71,12 @@ function adviseOnValue(
   // JSON has an escape for half of a surrogate pair.
   if (type === 'string' && typeof value === 'string') return `To keep it as JSON, ${advise(retype, declare('json'))}`
   if (rules?.has(path)) return `To keep it in a new column of text, ${advise(retype, declare('string'))}`
-  return mayRetype(options, path) ? undefined : adviseRetype(column, path, options)
+  if (mayRetype(options, path)) return undefined
+
+  const isLongFraction = type === 'double' && value instanceof WrittenNumber && value.isFloat && value.toNumber() !== 0
+  const rounding =
+    isLongFraction && Number.isFinite(value.toNumber()) ? `To round such numbers, ${advise(declare(type))}. ` : ''
+  return rounding + adviseRetype(column, path, options)
 }
 
 export function adviseRetype(column: NestedField, path: string, options: ColumnOptions): string {

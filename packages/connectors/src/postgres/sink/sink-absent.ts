@@ -2,10 +2,10 @@
 // maintain must keep its value, so only those count that the topic has written. The sink notes that in the comment of a column.
 
 import { type Database, quoteName, SqlError } from '../database.ts'
+import { commentStatement, notedTopics, withTopic } from './sink-comments.ts'
 import type { Row } from './sink-rows.ts'
 import type { SinkSettings } from './sink-settings.ts'
 
-const NOTE = 'Written by the topics '
 const NO_PRIVILEGE = '42501'
 const TABLES_MAX = 1000
 
@@ -24,9 +24,6 @@ interface Write {
   readonly table: string
   readonly columns: ReadonlyMap<string, NotedColumn>
 }
-
-const notedTopics = ({ comment }: NotedColumn): string[] =>
-  comment?.startsWith(NOTE) ? comment.slice(NOTE.length).split(', ') : []
 
 export class AbsentFields {
   readonly #settings: SinkSettings
@@ -53,9 +50,9 @@ export class AbsentFields {
       const { name, isGenerated, hasDefault } = column
       if (present.has(name) || isGenerated || !this.#settings.hasField(topic, name)) continue
 
-      const isOfTopic = written.has(name) || notedTopics(column).includes(topic)
+      const isOfTopic = written.has(name) || notedTopics(column.comment).includes(topic)
       if (isOfTopic || (this.#settings.absentFields === 'clear' && !hasDefault)) cleared.push(name)
-      else if (!hasDefault && !hasSchema && notedTopics(column).length === 0)
+      else if (!hasDefault && !hasSchema && notedTopics(column.comment).length === 0)
         this.#warn(
           `the column ${quoteName(name)} of ${table} keeps its values, since no record of ${topic} has had such a field. If they leave it out for null, set absent.fields=clear`
         )
@@ -80,10 +77,8 @@ export class AbsentFields {
       const column = written.has(name) ? undefined : columns.get(name)
       if (column === undefined) continue
 
-      const topics = notedTopics(column)
-      const hasOtherComment = topics.length === 0 && Boolean(column.comment)
-      if (this.#settings.choosesTypes && !hasOtherComment && !topics.includes(topic))
-        await writeComment(database, `${table}.${quoteName(name)}`, NOTE + [...topics, topic].join(', '))
+      const comment = this.#settings.choosesTypes ? withTopic(column.comment, topic) : undefined
+      if (comment !== undefined) await writeComment(database, commentStatement({ table, name }, comment))
       written.add(name)
     }
     return written
@@ -91,8 +86,8 @@ export class AbsentFields {
 }
 
 /** Only the owner of a table may comment on it. */
-async function writeComment(database: Database, column: string, text: string): Promise<void> {
-  await database.query(`COMMENT ON COLUMN ${column} IS E'${text.replace(/['\\]/g, '$&$&')}'`).catch((error) => {
+async function writeComment(database: Database, statement: string): Promise<void> {
+  await database.query(statement).catch((error) => {
     if (!(error instanceof SqlError && error.state === NO_PRIVILEGE)) throw error
   })
 }

@@ -5,7 +5,8 @@
 
 import { type ConnectValue, Decimal, formatFloat, isObject, ownField, type Schema } from '@odradek/connect'
 import { quoteName } from '../database.ts'
-import { sqlColumnType, type Target } from './sink-types.ts'
+import { commentStatement, withValuesMark } from './sink-comments.ts'
+import { JSON_DOCUMENT, sqlColumnType, type Target } from './sink-types.ts'
 
 /** The names that the converters give to the structs for Avro's unions, Protobuf's oneofs and JSON Schema's oneOf. */
 const CHOICE = /^io\.confluent\.connect\.(?:avro\.Union$|protobuf\.Union\.|json\.OneOf$)/
@@ -60,7 +61,7 @@ export function adapt({ schema, value }: Typed, column: Target): Typed {
   if (typeof value !== 'string') return { schema, value }
   if (column.type === 'bytea' && schema !== null) return { schema: null, value: Buffer.from(value) }
 
-  const isText = isJson(column) && schema?.name !== 'io.debezium.data.Json' && !isJsonText(value)
+  const isText = isJson(column) && !column.holdsValues && schema?.name !== JSON_DOCUMENT && !isJsonText(value)
   return { schema, value: isText ? JSON.stringify(value) : value }
 }
 
@@ -148,13 +149,19 @@ function isSameNumber(number: Decimal, text: string): boolean {
 }
 
 /** Casts between the types of numbers round, so the old values go through their text. */
-export function wideningStatement(table: string, column: string, type: string): string {
-  const name = quoteName(column)
+export function wideningStatement(
+  table: string,
+  column: { name: string; comment?: string | null },
+  type: string
+): string {
+  const name = quoteName(column.name)
   const special: Readonly<Record<string, string>> = {
     bytea: `convert_to(${name}::text, 'UTF8')`,
     'bytea[]': `replace(${name}::text, '\\\\', '\\\\\\\\')::bytea[]`,
     jsonb: `to_jsonb(${name})`,
     'text[]': `${name}::text[]`
   }
-  return `ALTER TABLE ${table} ALTER ${name} TYPE ${type} USING ${special[type] ?? `${name}::text::${type}`};`
+  const alter = `ALTER TABLE ${table} ALTER ${name} TYPE ${type} USING ${special[type] ?? `${name}::text::${type}`};`
+  if (type !== 'jsonb') return alter
+  return `${alter} ${commentStatement({ table, name: column.name }, withValuesMark(column.comment))};`
 }

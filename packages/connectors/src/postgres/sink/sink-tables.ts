@@ -5,6 +5,7 @@ import type { Schema, SinkRecord } from '@odradek/connect'
 import { DataError } from '@odradek/connect'
 import { type Database, quoteName, quoteNames, type Text } from '../database.ts'
 import type { AbsentFields, NotedColumn } from './sink-absent.ts'
+import { commentStatement, VALUES_MARK } from './sink-comments.ts'
 import { debeziumColumnType, type TableNames } from './sink-dialect.ts'
 import { findWiderKey, UNIQUE_INDEXES, type UniqueIndex } from './sink-keys.ts'
 import { adapt, findWiderType, hasType, type Typed, wideningStatement } from './sink-misfits.ts'
@@ -138,7 +139,7 @@ export class SinkTables {
 
     const type = sqlColumnType(adapted.schema, adapted.value)
     const misfit = `the column ${quoteName(cell.name)} of ${table} has the type ${column.declared}, which does not keep a value of the type ${type}`
-    const remedy = `run ${wideningStatement(table, cell.name, wider)}`
+    const remedy = `run ${wideningStatement(table, column, wider)}`
     if (choosesTypes) throw new DataError(`${misfit}: ${remedy} and restart the task`)
     this.#warn(`${misfit}; to keep such values, ${remedy}`)
     return format(cell, column)
@@ -210,6 +211,11 @@ export class SinkTables {
           this.#warn(
             `the column ${quoteName(name)} is new in ${table}: ${OLD_ROWS} lack its default, or its values from before a rename`
           )
+      } else return
+
+      for (const { name, schema, value } of missingCells(row, columns)) {
+        const isPlainJson = schema === null && sqlColumnType(null, value) === 'jsonb'
+        if (isPlainJson) await database.query(commentStatement({ table, name }, VALUES_MARK))
       }
     })
     return this.#describe(table)
@@ -220,6 +226,7 @@ export class SinkTables {
       `SELECT attname AS name, attgenerated <> '' AS "isGenerated", t.typcategory = 'A' AS "isArray", t.typdelim AS delimiter,
          e.typcategory AS category, greatest(atttypmod, t.typtypmod) AS modifier, format_type(atttypid, atttypmod) AS declared,
          atthasdef OR attidentity <> '' AS "hasDefault", col_description(attrelid, attnum) AS comment,
+         strpos(col_description(attrelid, attnum), '${VALUES_MARK}') > 0 AS "holdsValues",
          CASE WHEN row_number() OVER () = 1 THEN ${UNIQUE_INDEXES} END AS indexes,
          (WITH RECURSIVE bases AS (SELECT e.typname, e.typbasetype UNION ALL SELECT b.typname, b.typbasetype FROM pg_type b, bases
            WHERE b.oid = bases.typbasetype) SELECT typname FROM bases WHERE typbasetype = 0) AS type

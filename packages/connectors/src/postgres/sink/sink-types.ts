@@ -16,6 +16,7 @@ import {
   TIME,
   TIMESTAMP
 } from '@odradek/connect'
+import { isUnsigned } from '../../converters/protobuf-schema.ts'
 import { decimalText } from '../../decimal-text.ts'
 import type { Text } from '../database.ts'
 import {
@@ -39,10 +40,13 @@ export interface Target {
   readonly category: string
   readonly modifier: number
   readonly delimiter: string
+  /** Whether a string is a string of JSON here. In other columns of JSON it is the text of a document. */
+  readonly holdsValues?: boolean | null
 }
 
 type Format = (value: ConnectValue) => string
 
+export const JSON_DOCUMENT = 'io.debezium.data.Json'
 const DAY_MS = 86_400_000
 const VARIABLE_DECIMAL = 'io.debezium.data.VariableScaleDecimal'
 
@@ -95,7 +99,7 @@ const LOGICAL = new Map<string | undefined, readonly [type: string, format?: For
   ['io.debezium.time.ZonedTime', ['timetz']],
   ['io.debezium.time.Interval', ['interval']],
   ['io.debezium.time.MicroDuration', ['interval', (value) => `${value} microseconds`]],
-  ['io.debezium.data.Json', ['jsonb']],
+  [JSON_DOCUMENT, ['jsonb']],
   ['io.debezium.data.Uuid', ['uuid']],
   ['io.debezium.data.Xml', ['xml']],
   // Avro's logical types for which Connect has none.
@@ -105,7 +109,8 @@ const LOGICAL = new Map<string | undefined, readonly [type: string, format?: For
   ['local-timestamp-micros', ['timestamp', timestamp(1000n)]]
 ])
 
-const logical = (schema: Schema | null) => LOGICAL.get(schema?.name) ?? LOGICAL.get(schema?.avroType)
+const logical = (schema: Schema | null) =>
+  LOGICAL.get(isUnsigned(schema) ? DECIMAL : schema?.name) ?? LOGICAL.get(schema?.avroType)
 
 const PLAIN: Readonly<Record<SchemaType, string>> = {
   INT8: 'smallint',
@@ -165,7 +170,10 @@ export function toSqlText(schema: Schema | null, value: ConnectValue, target: Ta
     })
     return `{${items.join(target.delimiter)}}`
   }
-  if (isJson && typeof value !== 'string') return toJson(schema, value)
+  if (typeof value === 'string' && !value.isWellFormed())
+    throw new DataError('a text has half of a surrogate pair, which UTF-8 cannot hold')
+  const isDocument = typeof value === 'string' && (!target.holdsValues || schema?.name === JSON_DOCUMENT)
+  if (isJson && !isDocument) return toJson(schema, value)
   const format = logical(schema)?.[1]
   const special = target.isArray ? undefined : specialText(value, target)
   if (special !== undefined) return special

@@ -54,6 +54,33 @@ test('numbers keep their digits in text, in decimals and beyond 64 bits', () => 
   assert.equal(table.columns.id, 'decimal(38, 0)')
 })
 
+test('a fraction with more digits than a double makes a decimal, and only a declared double rounds it', () => {
+  const table = new MemoryTable()
+  const rows = write(table, '{"amount":0.5,"share":0.10000000000000001}', '{"amount":12345678901234567.89}')
+  assert.deepEqual(table.columns, { amount: 'decimal(38, 18)', share: 'double' })
+  assert.deepEqual(rows[1], { amount: 1234567890123456789n * 10n ** 16n })
+
+  const long = '{"share":1.000000000000000001}'
+  assert.throws(() => write(table, long), /To round such numbers, set iceberg.tables.column.share=double. To keep/)
+  table.options = { ...COMMAND, rules: parseRules({ share: 'double' }) }
+  assert.deepEqual(write(table, long), [{ share: 1 }])
+})
+
+test("in Apache's way too, a new column holds the digits of its first numbers", () => {
+  const table = new MemoryTable({ evolves: true })
+  write(table, `{"id":18446744073709551617,"huge":1${'0'.repeat(40)},"n":1}`)
+  assert.deepEqual(table.columns, { id: 'decimal(38, 0)', huge: 'string', n: 'long' })
+})
+
+test('milliseconds are not taken for the seconds that a rule declares', () => {
+  const table = withRules({ at: 'timestamptz:s' })
+  assert.deepEqual(write(table, '{"at":1700000000}'), [{ at: 17e14 }])
+  assert.throws(
+    () => write(table, '{"at":1700000000123}'),
+    /If it counts milliseconds, set iceberg.tables.column.at=timestamptz:ms/
+  )
+})
+
 test('the first records together decide the types, and several types become text', () => {
   const table = new MemoryTable()
   const rows = write(table, '{"v":null}', '{"v":10,"at":1557933565,"x":{"a":1}}', '{"v":2.5,"at":"2019-05-15","x":[1]}')
