@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { type BackupOptions, backUp, openArchive } from '@odradek/backup'
 import { Admin, Cluster } from '@odradek/client/admin'
+import { Console } from '@odradek/console'
 import { recoverQuorum } from '@odradek/metadata/recovery'
 import { examineCluster } from '@odradek/operations/checkup'
 import { planJoin, planReplicationFactor } from '@odradek/operations/tasks'
@@ -38,6 +39,19 @@ async function replaceDisks(site: Disaster, ids: number[]): Promise<void> {
   const knowsThreeVoters = (id: number) => site.server(id).server?.metadata.membership.voters.length === 3
   await site.until('the cluster is whole', () => ids.every(knowsThreeVoters) && site.cluster.isInSync)
 }
+
+scenario('a page of the console that times out leads to the checkup, which names the lost majority', async (site) => {
+  const shown = new Console({ clients: new Site(site.cluster).clients })
+  const visit = async (url: string): Promise<string> => {
+    const request = { method: 'GET', url, body: '', headers: { host: 'localhost' } }
+    return String((await shown.answer({ ...request, signal: new AbortController().signal })).body)
+  }
+  for (const id of lost) site.server(id).node.losePower()
+  await site.pass(5000)
+
+  assert.match(await visit('/nodes'), /does not answer.*href="\/checkup">Look for the cause/s)
+  assert.match(await visit('/checkup'), /odradek cluster recover/)
+})
 
 scenario('the doctor and a joining node name the lost majority', async (site) => {
   const { clients } = new Site(site.cluster)

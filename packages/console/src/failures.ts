@@ -48,10 +48,11 @@ export function describeFailure(error: unknown): Failure {
 export function failurePage({ status, code, message, pageMessage }: Failure): Page {
   const title = status === 404 ? 'Not found' : 'That did not work'
   const text = pageMessage ?? html`${message}<br><small>${code}</small>`
+  const checkup = status === 504 && html` <a href="${ROOT}/checkup">Look for the cause</a>`
   return {
     title,
     main: html`<h1>${title}</h1>
-<p class="note error" data-failure>${text}</p>
+<p class="note error" data-failure>${text}${checkup}</p>
 <p><a href="${ROOT}/" data-back>Go back</a></p>`
   }
 }

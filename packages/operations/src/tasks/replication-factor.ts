@@ -101,7 +101,8 @@ async function planSettings(clients: TaskClients, change: ReplicationChange, top
     if (wanted > factor)
       throw new Refusal(
         'CONFLICT',
-        `${topic || 'The cluster'} has ${MIN_ISR}=${current}, which is more than ${counted(factor, 'replica')}: give a lower minimum ISR too (--min-isr)`
+        `${topic || 'The cluster'} has ${MIN_ISR}=${current}, which is more than ${counted(factor, 'replica')}`,
+        { command: 'give a lower minimum ISR too (--min-isr)', page: 'fill in a lower Minimum ISR too' }
       )
 
     const step = set(topic, MIN_ISR, wanted)
