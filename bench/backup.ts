@@ -1,7 +1,7 @@
 // Measures a backup and its restore beside a consumer of the same records, with a folder and with a real S3 server.
 // The broker and the server have their own processes.
 //
-//   npm run bench -- --part backup [MEGABYTES] [RECORD_BYTES,…] [folder,s3] [ROUNDS]
+//   npm run bench -- --part backup [MEGABYTES] [RECORD_BYTES,…] [folder,s3] [ROUNDS] [minio|seaweed]
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { mkdtempDisposableSync } from 'node:fs'
@@ -15,9 +15,10 @@ import { Admin, Cluster } from '@odradek/client/admin'
 import { createNodeWorld } from '@odradek/world/node'
 import { startBroker } from '../test/interop/support/brokers.ts'
 import { startSeaweed } from '../test/interop/support/seaweed.ts'
+import { startMinio } from './minio.ts'
 import { cpuSeconds, median } from './support.ts'
 
-const [megabytes = '200', sizes = '100,1000', stores = 'folder,s3', rounds = '3'] = process.argv.slice(2)
+const [megabytes = '200', sizes = '100,1000', stores = 'folder,s3', rounds = '3', server = 'minio'] = process.argv.slice(2)
 const TOPIC_BYTES = Number(megabytes) * 1e6
 const RECORDS_AT_ONCE = 5000
 const CHUNK = randomBytes(4 * 1024 * 1024)
@@ -25,7 +26,8 @@ const CHUNKS = Array.from({ length: Math.round(TOPIC_BYTES / CHUNK.length) }, (_
 const PARTITIONS = [0, 1, 2, 3]
 
 using folder = mkdtempDisposableSync(join(tmpdir(), 'odradek-backup-'))
-await using s3 = stores.includes('s3') ? await startSeaweed() : undefined
+const startS3 = server === 'minio' ? startMinio : startSeaweed
+await using s3 = stores.includes('s3') ? await startS3() : undefined
 Object.assign(process.env, s3?.env)
 await using broker = await startBroker({ kind: 'odradek' })
 const world = createNodeWorld({ logLevel: 'OFF' })
