@@ -18,7 +18,8 @@ import { startSeaweed } from '../test/interop/support/seaweed.ts'
 import { startMinio } from './minio.ts'
 import { cpuSeconds, median } from './support.ts'
 
-const [megabytes = '200', sizes = '100,1000', stores = 'folder,s3', rounds = '3', server = 'minio'] = process.argv.slice(2)
+const [megabytes = '200', sizes = '100,1000', stores = 'folder,s3', rounds = '3', server = 'minio'] =
+  process.argv.slice(2)
 const TOPIC_BYTES = Number(megabytes) * 1e6
 const RECORDS_AT_ONCE = 5000
 const CHUNK = randomBytes(4 * 1024 * 1024)

@@ -19,7 +19,10 @@ export async function startMinio() {
   const address = `127.0.0.1:${await freePort()}`
   const user = { MINIO_ROOT_USER: keys.accessKeyId, MINIO_ROOT_PASSWORD: keys.secretAccessKey }
   const env = { ...user, HOME: dir, MINIO_UPDATE: 'off', MINIO_BROWSER: 'off', MINIO_CALLHOME_ENABLE: 'off' }
-  const child = spawn(minioProgram(), ['server', '--quiet', '--address', address, `${dir}/drive`], { env, stdio: 'ignore' })
+  const child = spawn(minioProgram(), ['server', '--quiet', '--address', address, `${dir}/drive`], {
+    env,
+    stdio: 'ignore'
+  })
   const closed = once(child, 'close')
   undo.defer(async () => {
     child.kill('SIGKILL')

@@ -52,9 +52,11 @@ export async function findLosses(job: BackupJob, earlier: EarlierBackups, presen
 
 function isContinued(old: SavedTopic, topic: SavedTopic | undefined, number: number): boolean {
   if (topic === undefined || topic.partitions.length < old.partitions.length) return false
-  return old.partitions.every(
-    ({ endOffset }, index) => endOffset === 0 || topic.partitions[index].provenSince !== number
-  )
+
+  return old.partitions.every(({ endOffset }, index) => {
+    const { failure, provenSince } = topic.partitions[index]
+    return endOffset === 0 || (failure === undefined && provenSince !== number)
+  })
 }
 
 /** True after a recovery of the quorum, and after a return to older files. */
