@@ -143,3 +143,26 @@ scenario('no backup of a queue is whole while ACLs hide its set-aside topic', { 
   await site.replaceCluster({ settings: WITH_SHARES })
   await site.assertRefused({ topics: QUEUE }, /may lack unfinished jobs: backup 1 left out mails.jobs.set-aside/)
 })
+
+scenario(
+  'a queue that is restored under another name runs only its unfinished jobs',
+  { settings: WITH_SHARES },
+  async (site) => {
+    const queue = site.kafka.queue<number>('mails', { partitions: 1 })
+    await queue.addMany([{ value: 1 }, { value: 2 }])
+    const working = queue.work(() => {})
+    await site.sleep(3000)
+    await Promise.all([queue.close(), working])
+    await site.kafka.queue<number>('mails').addMany([{ value: 3 }])
+    await site.backUp()
+
+    const { topics } = await site.restore({ topics: ['mails.jobs'], newName: 'saved.jobs' })
+    assert.deepEqual(topics[0].groups, ['saved.jobs'])
+
+    await using saved = site.kafka.queue<number>('saved')
+    const run: number[] = []
+    void saved.work(({ value }) => run.push(value))
+    await site.sleep(3000)
+    assert.deepEqual(run, [3])
+  }
+)

@@ -337,6 +337,19 @@ scenario('no pruning takes the last backup of a topic that a recovery has lost',
   assert.deepEqual((await backUpFrom(site, 3, { keep })).pruned, [3])
 })
 
+scenario('no pruning takes the last backup of a partition that a recovery has left offline', async (site) => {
+  await using kafka = site.connect(3)
+  await kafka.admin().createTopics([{ name: 'elsewhere', replicasAssignments: { 0: lost } }])
+  await kafka.producer().send('elsewhere', { value: 'precious' })
+  await backUpFrom(site, 3)
+  await recoverAlone(site, 3)
+
+  const keep = { count: 1 }
+  assert.match((await backUpFrom(site, 3, { keep })).problems.join(), /elsewhere-0 is not backed up/)
+  await kafka.admin().deleteTopics(['elsewhere'])
+  assert.deepEqual((await backUpFrom(site, 3, { keep })).pruned, [2])
+})
+
 async function fillStore(site: Disaster): Promise<void> {
   await using kafka = site.connect(1)
   const configs = { 'remote.storage.enable': 'true', 'local.retention.ms': '1', 'segment.ms': '500' }

@@ -8,6 +8,8 @@ import {
   FetchRequest,
   FetchResponse,
   iterateBatches,
+  OffsetForLeaderEpochRequest,
+  OffsetForLeaderEpochResponse,
   ProduceRequest,
   ProduceResponse,
   type RecordBatch
@@ -74,6 +76,25 @@ export function fetchBatches(
       check(ErrorCode.OFFSET_NOT_AVAILABLE, subject, 'the broker returns no records')
     if (!batches.every((batch) => batch.isValid())) check(ErrorCode.CORRUPT_MESSAGE, subject)
     return batches
+  })
+}
+
+/** The offset at which the leader's log goes on with a later epoch. It is -1 if the leader does not know. */
+export function findEndOfEpoch(cluster: Cluster, log: LogName, leaderEpoch: number): Promise<number> {
+  const { topic, partition } = log
+  const request = { topics: [{ topic, partitions: [{ partition, leaderEpoch }] }] }
+
+  return atLeader(cluster, log, async (node, signal) => {
+    const { topics } = await cluster.attempt(
+      { node },
+      OffsetForLeaderEpochRequest,
+      OffsetForLeaderEpochResponse,
+      request,
+      { signal }
+    )
+    const [{ errorCode, endOffset }] = topics[0].partitions
+    check(errorCode, `The epochs of ${topic}-${partition} cannot be read`)
+    return endOffset
   })
 }
 

@@ -38,6 +38,12 @@ const ofBrokers = {
     ...long({ default: 0, min: 0 }, 'The time of the last good backup, in ms since 1970. odradek backup sets it.'),
     dynamic: 'cluster-wide' as const
   },
+  'odradek.backup.marks': {
+    ...list(
+      'The time of the newest backup in each location, by which odradek backup notices a return to older files. It sets this itself.'
+    ),
+    dynamic: 'cluster-wide' as const
+  },
   'odradek.backup.max.age.ms': {
     ...long(
       { default: 172_800_000, min: -1 },

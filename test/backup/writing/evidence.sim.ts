@@ -1,7 +1,7 @@
 // An increment has evidence for its base, or copies again.
 import assert from 'node:assert/strict'
 import { posix } from 'node:path'
-import { verify } from '@odradek/backup'
+import { backUp, openArchive, verify } from '@odradek/backup'
 import type { Disk } from '@odradek/world'
 import { FOLDER, type Site } from '../site.ts'
 import {
@@ -539,3 +539,56 @@ scenario('a topic whose first records are compacted away is not taken for its de
     /orders was deleted and created again, and nothing shows when/
   )
 })
+
+scenario(
+  'a return to older files is noticed, whichever jobs and locations come between',
+  async (site) => {
+    await create(site, {}, 'other')
+    const goBack = await copyFiles(site)
+    await create(site)
+    await write(site, 'a=1')
+    await site.backUp()
+    await site.backUp({ topics: ['orders'] })
+    await goBack()
+
+    await site.run((job) =>
+      backUp({ ...job, archive: openArchive(site.tool.world, '/safety', job.archive.objects.signal) })
+    )
+    await site.backUp({ topics: ['other'] })
+    assert.deepEqual((await site.backUp({ keep: { count: 1 } })).pruned, [1, 3])
+    assert.equal(await restored(site), 'a=1')
+
+    await site.delete('other')
+    assert.deepEqual((await site.backUp({ keep: { count: 1 } })).pruned, [4], 'a deleted topic still ages out')
+  },
+  ONE_NODE
+)
+
+for (const isFull of [false, true]) {
+  scenario(
+    `the last backup of keys that an unclean election has lost stays (full: ${isFull})`,
+    async (site) => {
+      const [, second, third] = site.cluster.brokers
+      const configs = { 'cleanup.policy': 'compact', 'min.insync.replicas': '1' }
+      await site.admin.createTopics([{ name: 'orders', replicasAssignments: { 0: [2, 3] }, configs }])
+      await write(site, 'a=1')
+      await third.server?.shutdown()
+      third.node.kill()
+      await site.kafka.producer().sendBatch(
+        'orders',
+        ['b', 'c', 'd'].map((key) => ({ key, value: '1' }))
+      )
+      await site.backUp()
+
+      await second.server?.shutdown()
+      second.node.kill()
+      third.boot(third.node.restart())
+      while (!third.isUp) await site.sleep(100)
+      await site.admin.electLeaders('UNCLEAN', [ORDERS])
+      await write(site, 'e=1 f=1 g=1')
+
+      assert.deepEqual((await site.backUp({ keep: { count: 1 }, isFull })).pruned, [])
+    },
+    { brokers: 3 }
+  )
+}

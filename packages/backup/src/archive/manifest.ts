@@ -91,6 +91,10 @@ export interface Manifest {
   readonly clusterId: string
   /** Rises with each recovery of the quorum. Absent before the first. */
   readonly generation?: number | undefined
+  /** The cluster has this backup's time among its marks, until the next one of the location. */
+  readonly isMarked?: boolean
+  /** The first backup after the metadata last went back. Absent when that is not known to have happened. */
+  readonly metadataSince?: number | undefined
   readonly timeMs: number
   readonly topics: readonly SavedTopic[]
   readonly sharePositions: readonly Position[]

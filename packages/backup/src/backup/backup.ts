@@ -1,17 +1,16 @@
 // A backup of a running cluster, through requests that any Kafka answers: the lease, the copy, the manifest, pruning.
-import { BufferPool, errorText, formatAddress, OdradekError } from '@odradek/base'
+import { BufferPool, formatAddress, OdradekError } from '@odradek/base'
 import { readGeneration } from '@odradek/operations/generation'
-import { recordBackup } from '@odradek/operations/last-backup'
 import { Lease } from '../archive/leases.ts'
 import { COORDINATOR_TOPICS, FORMAT_VERSION, type Manifest } from '../archive/manifest.ts'
 import type { BackupJob, Job } from '../job.ts'
-import { hasCode } from '../steps.ts'
 import { ClusterCopy, type TopicSummary } from './cluster-copy.ts'
 import { readSettings } from './cluster-settings.ts'
 import { EarlierBackups } from './earlier-backups.ts'
-import { findLosses } from './losses.ts'
+import { findLosses, findMetadataSince } from './losses.ts'
 import { isGood, listProblems, listWarnings } from './omissions.ts'
 import { checkKeep, type Keep, planPruning, prune } from './prune.ts'
+import { addMark, removeMarks, reportGoodBackup } from './tell-cluster.ts'
 import type { TopicChoice } from './topics.ts'
 
 export interface BackupOptions extends TopicChoice {
@@ -34,7 +33,6 @@ interface BackupResult {
 }
 
 const POOL_BYTES = 48 * 1024 * 1024
-const RECORD_TIMEOUT_MS = 10_000
 
 export async function backUp(given: Job, options: BackupOptions = {}): Promise<BackupResult> {
   const { archive, cluster, reporter } = given
@@ -44,8 +42,10 @@ export async function backUp(given: Job, options: BackupOptions = {}): Promise<B
   await using lease = isDryRun ? undefined : await Lease.take(cluster.world, archive.objects, 'write')
   const earlier = new EarlierBackups(given, (await archive.list()).finished)
   const number = earlier.nextNumber
-  const identity = await checkCluster(given, earlier)
-  const { settings, lastBackupMs } = await readSettings(given)
+  const previous = await earlier.readNewest()
+  const { clusterId, generation } = await checkCluster(given, previous)
+  const { settings, lastBackupMs, marks } = await readSettings(given)
+  const identity = { clusterId, generation, metadataSince: findMetadataSince(previous, { number, generation, marks }) }
 
   const job: BackupJob = { ...given, number, lastBackupMs, lease, isFull, buffers: new BufferPool(POOL_BYTES) }
   const copy = new ClusterCopy(job, options, earlier)
@@ -56,7 +56,7 @@ export async function backUp(given: Job, options: BackupOptions = {}): Promise<B
   const topics = copy.summary.filter(({ topic }) => !COORDINATOR_TOPICS.includes(topic))
   const result = { number, topics, bytes: copy.bytes, problems }
 
-  const losses = await findLosses(job, earlier, { manifest, divergedIds: copy.divergedIds })
+  const losses = await findLosses(earlier, { manifest, divergedIds: copy.divergedIds })
   for (const { backup, topics: lost } of losses) {
     reporter.warn(
       `The cluster may have lost records of ${lost.join(', ')}. Backup ${backup.number} has them, and is held.`
@@ -69,30 +69,27 @@ export async function backUp(given: Job, options: BackupOptions = {}): Promise<B
     return { ...result, pruned: plan?.removed.map((listed) => listed.number) ?? [] }
   }
 
+  const isMarked = await addMark(job, manifest.timeMs)
   await lease.renew()
   // The holds come first, because the next run compares the cluster with this backup, and sees no loss.
   for (const { backup } of losses) await archive.hold(backup)
-  await archive.finish(manifest)
-  if (isGood(manifest)) await tellCluster(job, manifest)
+  await archive.finish({ ...manifest, isMarked })
+
+  if (isMarked) await removeMarks(job, marks, previous)
+  if (isGood(manifest)) await reportGoodBackup(job, manifest)
   return { ...result, pruned: keep === undefined ? [] : await prune({ ...job, lease }, manifest, keep) }
 }
 
 /** Returns who the cluster is, unless the location belongs to another one. */
-async function checkCluster({ admin, archive }: Job, earlier: EarlierBackups) {
+async function checkCluster({ admin, archive }: Job, newest: Manifest | undefined) {
   const { clusterId, nodes } = await admin.describeCluster()
-  const newest = await earlier.readNewest()
   if (newest !== undefined && newest.clusterId !== clusterId) {
     const owner = `${archive.location} has the backups of cluster ${newest.clusterId}, and this is ${clusterId}`
     throw new OdradekError('BACKUP_REFUSED', `${owner}. Give each cluster its own location.`)
   }
 
-  const generation =
-    (await readGeneration(
-      admin,
-      nodes.map(({ id }) => id)
-    )) ??
-    newest?.generation ??
-    0
+  const brokerIds = nodes.map(({ id }) => id)
+  const generation = (await readGeneration(admin, brokerIds)) ?? newest?.generation ?? 0
   if (generation < (newest?.generation ?? 0)) {
     const problem = `Backup ${newest?.number} is from after a recovery of the quorum that ${nodes.map(formatAddress).join(', ')} have missed`
     const advice =
@@ -100,15 +97,4 @@ async function checkCluster({ admin, archive }: Job, earlier: EarlierBackups) {
     throw new OdradekError('BACKUP_REFUSED', `${problem}.\n${advice}.`)
   }
   return { clusterId, generation: generation > 0 ? generation : undefined }
-}
-
-/** A failure is only a warning: the backup is good, and the cluster takes its last one for older than it is. */
-async function tellCluster({ admin, reporter }: Job, { timeMs }: Manifest): Promise<void> {
-  try {
-    await recordBackup(admin, timeMs, { timeoutMs: RECORD_TIMEOUT_MS })
-  } catch (error) {
-    const isRefused = hasCode(error, 'CLUSTER_AUTHORIZATION_FAILED')
-    const why = isRefused ? 'that needs the right AlterConfigs on the cluster.' : errorText(error)
-    reporter.warn(`The doctor and the brokers' metrics do not learn of this backup: ${why}`)
-  }
 }

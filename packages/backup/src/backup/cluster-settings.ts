@@ -1,7 +1,7 @@
 // Reads the settings, ACLs and quotas that a backup saves.
 import type { ConfigEntry } from '@odradek/client'
 import { configResourceKey } from '@odradek/client/admin'
-import { LAST_BACKUP_SETTING } from '@odradek/operations/last-backup'
+import { BACKUP_MARKS_SETTING, LAST_BACKUP_SETTING } from '@odradek/operations/last-backup'
 import type { Configs, SavedSettings, SavedTopic } from '../archive/manifest.ts'
 import { TOPIC_DEFAULTS } from '../inheritance.ts'
 import type { Job } from '../job.ts'
@@ -12,11 +12,12 @@ export type ConfigEntries = ReadonlyMap<string, ConfigEntry>
 const DEFAULTS = ['default.replication.factor', 'offsets.topic.replication.factor', 'odradek.durability']
 const CLUSTER = { type: 'BROKER', name: '' } as const
 const BROKER_TIMEOUT_MS = 5000
+const OF_BACKUPS = [LAST_BACKUP_SETTING, BACKUP_MARKS_SETTING]
 const REQUESTS_OF_DOCTOR = ['odradek.lost.records', 'odradek.scrub.request']
 
-/** Throttles of moves, the time of the last backup and the doctor's requests do not apply to another cluster. */
+/** Throttles of moves, the times of backups and the doctor's requests do not apply to another cluster. */
 const isOfThisCluster = (name: string): boolean =>
-  name.includes('.replication.throttled.') || name === LAST_BACKUP_SETTING || REQUESTS_OF_DOCTOR.includes(name)
+  name.includes('.replication.throttled.') || OF_BACKUPS.includes(name) || REQUESTS_OF_DOCTOR.includes(name)
 
 function pick(entries: ConfigEntries, isWanted: (entry: ConfigEntry) => boolean): Configs {
   const wanted = [...entries.values()].filter((entry) => isWanted(entry) && !isOfThisCluster(entry.name))
@@ -36,7 +37,9 @@ function ignoreUnsupported(error: unknown): undefined {
   if (!hasCode(error, 'UNSUPPORTED_VERSION', 'SECURITY_DISABLED')) throw error
 }
 
-export async function readSettings(job: Job): Promise<{ settings: SavedSettings; lastBackupMs: number | undefined }> {
+export async function readSettings(
+  job: Job
+): Promise<{ settings: SavedSettings; lastBackupMs: number | undefined; marks: number[] }> {
   const { admin } = job
   const acls = (await admin.describeAcls().catch(ignoreUnsupported)) ?? []
   const quotas = await admin.describeClientQuotas()
@@ -54,8 +57,11 @@ export async function readSettings(job: Job): Promise<{ settings: SavedSettings;
     secrets.push(...hidden.map((entry) => `the setting ${entry.name}`))
   }
 
-  const lastBackup = resources.get(configResourceKey(CLUSTER))?.entries.get(LAST_BACKUP_SETTING)?.value
+  const [lastBackup, marks] = OF_BACKUPS.map(
+    (name) => resources.get(configResourceKey(CLUSTER))?.entries.get(name)?.value
+  )
   return {
+    marks: marks ? marks.split(',').map(Number) : [],
     settings: { configs, acls, quotas, secrets, defaults: await readDefaults(job) },
     lastBackupMs: lastBackup ? Number(lastBackup) : undefined
   }

@@ -2,12 +2,9 @@
 //
 // What somebody has deleted ages out. A loss shows in two ways: a log has other records than its copy, or the metadata
 // has gone back, and then nothing that is missing counts as deleted.
-import { recordBackup } from '@odradek/operations/last-backup'
 import type { ListedBackup } from '../archive/archive.ts'
 import { COORDINATOR_TOPICS, type Manifest, mayLackTopic, type SavedTopic } from '../archive/manifest.ts'
-import type { BackupJob } from '../job.ts'
 import type { EarlierBackups } from './earlier-backups.ts'
-import { isGood } from './omissions.ts'
 import { whyUnwanted } from './topics.ts'
 
 export interface Loss {
@@ -21,10 +18,8 @@ interface Present {
   readonly divergedIds: ReadonlySet<string>
 }
 
-const PROBE_TIMEOUT_MS = 10_000
-
-export async function findLosses(job: BackupJob, earlier: EarlierBackups, present: Present): Promise<Loss[]> {
-  const { topics, leftOut } = present.manifest
+export async function findLosses(earlier: EarlierBackups, present: Present): Promise<Loss[]> {
+  const { number, topics, leftOut, metadataSince = 0 } = present.manifest
   const choice = { topics: leftOut?.selection, excluded: leftOut?.exclusions }
   const byId = new Map(topics.map((topic) => [topic.topicId, topic]))
 
@@ -34,18 +29,21 @@ export async function findLosses(job: BackupJob, earlier: EarlierBackups, presen
 
   const losses: Loss[] = []
   let sought: readonly { name: string }[] | undefined
+  // A backup with --topic does not show which other topics have vanished before it.
+  let needsWhole = leftOut?.selection === undefined
   for await (const { listed, manifest } of earlier.newestFirst()) {
     const lastCopies = manifest.topics.filter(isOpen)
     for (const { name } of lastCopies) judged.add(name)
 
-    const doubtful = lastCopies.filter((old) => !isContinued(old, byId.get(old.topicId), job.number))
-    const hasGoneBack = doubtful.length > 0 && (await hasGoneBackSince(job, manifest, present))
+    const doubtful = lastCopies.filter((old) => !isContinued(old, byId.get(old.topicId), number))
+    const hasGoneBack = manifest.number < metadataSince
     const lost = doubtful.filter(({ topicId }) => hasGoneBack || present.divergedIds.has(topicId))
     if (lost.length > 0) losses.push({ backup: listed, topics: lost.map(({ name }) => name) })
 
     sought ??= manifest.leftOut?.topics ?? []
     sought = sought.filter((topic) => isOpen(topic) && mayLackTopic(manifest.leftOut, topic.name))
-    if (sought.length === 0) break
+    needsWhole &&= manifest.leftOut?.selection !== undefined
+    if (sought.length === 0 && !needsWhole) break
   }
   return losses
 }
@@ -59,11 +57,14 @@ function isContinued(old: SavedTopic, topic: SavedTopic | undefined, number: num
   })
 }
 
-/** True after a recovery of the quorum, and after a return to older files. */
-async function hasGoneBackSince({ admin, lastBackupMs }: BackupJob, old: Manifest, { manifest }: Present) {
-  if ((old.generation ?? 0) < (manifest.generation ?? 0)) return true
-  if (!isGood(old) || old.timeMs <= (lastBackupMs ?? 0)) return false
+/** The number of the first backup since a recovery of the quorum, or a return to older files. */
+export function findMetadataSince(
+  previous: Manifest | undefined,
+  { number, generation = 0, marks }: { number: number; generation: number | undefined; marks: readonly number[] }
+): number | undefined {
+  if (previous === undefined) return undefined
 
-  // The cluster has forgotten that backup, unless it could never be told.
-  return await recordBackup(admin, old.timeMs, { timeoutMs: PROBE_TIMEOUT_MS, validateOnly: true }).catch(() => false)
+  const wasRecovered = (previous.generation ?? 0) < generation
+  const hasLostMark = previous.isMarked === true && !marks.includes(previous.timeMs)
+  return wasRecovered || hasLostMark ? number : previous.metadataSince
 }

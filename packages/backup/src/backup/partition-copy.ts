@@ -2,6 +2,7 @@
 import { KafkaError } from '@odradek/client'
 import type { SavedPartition } from '../archive/manifest.ts'
 import type { BackupJob } from '../job.ts'
+import { findEndOfEpoch } from '../leaders.ts'
 import { type Advance, hasCode } from '../steps.ts'
 import type { Base } from './earlier-backups.ts'
 import { type Flaw, Series } from './series.ts'
@@ -73,6 +74,8 @@ export class PartitionCopy {
   async run(advance: Advance): Promise<void> {
     this.wasOvertaken = false
     await this.unlessUnavailable(async () => {
+      this.#hasDiverged ||= await this.#wasTruncated()
+
       // Each turn leaves a series behind, and an empty series has no flaw until it is written to.
       while (this.failure === undefined) {
         const flaw = await this.#update(advance)
@@ -90,6 +93,15 @@ export class PartitionCopy {
       if (!(error instanceof KafkaError) || this.#job.cluster.isClosed) throw error
       this.failure = error.message
     }
+  }
+
+  /** Whether a later leader has begun below the end of the base. Unlike records, epochs show that after compaction too. */
+  async #wasTruncated(): Promise<boolean> {
+    const saved = this.#base?.saved
+    if (saved === undefined || saved.leaderEpoch < 0 || saved.listedEpoch === this.source.epoch.first) return false
+
+    const endOffset = await findEndOfEpoch(this.#job.cluster, this.source.name, saved.leaderEpoch)
+    return endOffset >= 0 && endOffset < saved.endOffset
   }
 
   /**

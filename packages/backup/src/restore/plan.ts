@@ -144,13 +144,19 @@ async function readContents(planning: Planning, targets: readonly Target[]): Pro
     for (const target of ofBackup) {
       const selections = selectionsByTopic.get(target.source.topic.name) ?? []
       const saved = positionsByTopic.get(target.source.topic.name) ?? []
-      const positions = saved.map((at) => ({ ...withinLog(at, selections), topic: target.name }))
+      const positions = saved.map((at) => renamed(withinLog(at, selections), target.name))
       topics.push({ ...target, selections, positions })
     }
   }
 
   for (const group of unmatched) planning.reporter.warn(`--skip-group ${group} matches no group with saved positions.`)
   return topics
+}
+
+/** The share group of a queue has the name of its topic, and so follows that name. */
+function renamed(position: GroupPosition, topic: string): GroupPosition {
+  const isOfQueue = position.deliveries !== undefined && position.group === position.topic
+  return { ...position, topic, group: isOfQueue ? topic : position.group }
 }
 
 /** Moves a position back to the end of a log that ends early. The group would skip the next new records otherwise. */
