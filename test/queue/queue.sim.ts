@@ -279,15 +279,14 @@ scenario(
     await grant('READ', 'TOPIC')
     await assert.rejects(work(), /Write on the topic mail.jobs.failed$/)
     await grant('WRITE', 'TOPIC', 'mail.jobs.failed')
+    await assert.rejects(work(), /Read on the topic mail.jobs.set-aside$/)
+    await grant('READ', 'TOPIC', 'mail.jobs.set-aside')
     await assert.rejects(work(), /Read on the group mail.jobs$/)
     await grant('READ', 'GROUP')
     void work()
     await sleep(35_000)
     assert.match(warnings.join(), /stay on the disk.*Delete on the topic mail.jobs/)
 
-    await assert.rejects(queue.counts(), /Read on the topic mail.jobs.set-aside$/)
-    await assert.rejects(queue.listWaiting(), /Read on the topic mail.jobs.set-aside$/)
-    await grant('READ', 'TOPIC', 'mail.jobs.set-aside')
     await assert.rejects(queue.counts(), /Read on the topic mail.jobs.failed$/)
     await grant('READ', 'TOPIC', 'mail.jobs.failed')
     await assert.rejects(queue.retryFailed('all'), /Write on the transactional id mail.jobs$/)
@@ -706,8 +705,8 @@ scenario('a close lets a running transaction finish, and warns of nothing', asyn
     await worker.queue('mail').add('last', { transaction })
   })
 
-  warnings.length = 0
+  const warnedBefore = warnings.length
   await Promise.all([committing, worker.close({ timeoutMs: 25_000 })])
-  assert.deepEqual(warnings, [])
+  assert.deepEqual(warnings.slice(warnedBefore), [])
   assert.deepEqual(await queue.counts(), { ...EMPTY, waiting: 81 })
 })

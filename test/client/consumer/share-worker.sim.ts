@@ -289,6 +289,28 @@ simulated('a worker whose connections are reset keeps the jobs that it has set a
   assert.deepEqual(place.done, [])
 })
 
+simulated(
+  'a consumer that stops early leaves an offset for the partitions of slower brokers too',
+  async (place, cluster) => {
+    await place.create(3)
+    for (const partition of [0, 1, 2]) await place.add(['job'], { partition })
+    const admin = place.kafka.admin()
+    const consumer = place.kafka.consumer({ groupId: 'plain', autoOffsetReset: 'earliest' })
+    await consumer.committed([{ topic: 'jobs', partition: 0 }])
+
+    const coordinatorId = cluster.image.partition('__consumer_offsets', 0)?.leader
+    const slow = cluster.brokers.find(({ id }) => id !== coordinatorId) ?? assert.fail()
+    const onAssigned = () => {
+      slow.node.suspend()
+      cluster.sim.at(600, 'a broker goes on', () => slow.node.resume())
+    }
+    for await (const _ of consumer.stream(place.jobs, { listener: { onAssigned } })) break
+
+    const [{ offsets }] = (await admin.listConsumerGroupOffsets(['plain'])).values()
+    assert.equal(offsets.size, 3)
+  }
+)
+
 simulated('a kill costs slow jobs no more deliveries than the worker has handlers', async (place) => {
   await place.create(6)
   await place.add(numbered(60))

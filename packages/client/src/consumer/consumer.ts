@@ -247,6 +247,9 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     to?: Topic<SK, SV, never, never> | SubscribeTo,
     options: StreamOptions = {}
   ): RecordStream<SK, SV> {
+    const isOptions =
+      to?.constructor === Object && Object.keys(to).every((name) => ['signal', 'ack', 'listener'].includes(name))
+    if (isOptions) throw invalidConfig('stream() takes its topics first: without any, call stream(undefined, options)')
     if (to !== undefined) this.subscribe(to as SubscribeTo, options.listener)
     return new RecordStream<SK, SV>(this.#engine<SK, SV>(), options, to !== undefined)
   }
@@ -630,7 +633,11 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       cluster: this.#cluster,
       assignment: this.#assignment,
       maxPollIntervalMs: this.#settings['max.poll.interval.ms'],
-      commitFinished: (options, only) => this.#commits.finished(options, only),
+      commitFinished: (options, only) => {
+        const commit = () => this.#commits.finished(options, only)
+        const resets = this.commitsAutomatically ? this.#positions.lateResets(options.timeoutMs) : undefined
+        return resets?.then(commit) ?? commit()
+      },
       onRemoved: () => this.#fetcher.sweep(),
       onAssigned: () => {
         this.#metrics.assigned()

@@ -37,6 +37,13 @@ export class ConsumerInterceptors {
       this.#guarded(() => {
         left = each.onConsume?.(left) ?? left
       })
+
+    const given = new Set(records)
+    if (!Array.from(left).every((record) => given.has(record))) {
+      putBack(records, taken)
+      throw invalidConfig('onConsume has to return some of the records that it gets: change values in a deserializer')
+    }
+
     const kept = new Set(left)
     return keepRecords(records, taken, (record) => kept.has(record))
   }
@@ -56,4 +63,14 @@ export class ConsumerInterceptors {
       this.#logger.log('WARN', 'odradek.client.ConsumerInterceptors', 'A consumer interceptor failed', error)
     }
   }
+}
+
+/** Moves the positions back before the records, so that no commit passes them. */
+function putBack(records: AnyRecord[], taken: readonly Taken[]): void {
+  for (const { state, from } of taken) {
+    state.loadingFrom ??= { offset: records[from].offset, epoch: records[from].leaderEpoch ?? -1 }
+  }
+  for (const { state } of taken) state.dropFetched()
+  for (const { state } of taken) state.loadingFrom = undefined
+  records.length = 0
 }

@@ -6,7 +6,7 @@ import { ErrorCode, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse } 
 import { listOffsets, type OffsetSpec } from '../admin/offsets.ts'
 import { KafkaError, toKafkaError } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
-import { backoffMs } from '../network/retry.ts'
+import { backoffMs, endsWithin } from '../network/retry.ts'
 import { addTo, partitionKey } from '../types.ts'
 import { Alarms } from './alarms.ts'
 import type { OffsetStore } from './offsets.ts'
@@ -26,10 +26,13 @@ export interface PositionsOptions {
   readonly onError: (error: KafkaError) => void
 }
 
+const LATE_RESET_MS = 1000
+
 export class Positions {
   readonly #options: PositionsOptions
   /** Partitions with a request in flight, and the version that it belongs to. */
   readonly #busy = new Map<PartitionState, number>()
+  readonly #resets = new Set<Promise<void>>()
   readonly #closing = new AbortController()
   readonly #alarms: Alarms
   /** Partitions without a starting position: each poll tries again and reports it again. */
@@ -44,6 +47,18 @@ export class Positions {
   get isReady(): boolean {
     for (const state of this.#options.states()) if (state.phase !== 'fetching') return false
     return true
+  }
+
+  /**
+   * Waits briefly for the partitions whose start is still asked for while others have theirs; undefined without any. A
+   * commit without them would leave their start to the next consumer, which may begin at their end.
+   */
+  lateResets(timeoutMs = Infinity): Promise<unknown> | undefined {
+    const { states, cluster } = this.#options
+    const isLate = [...states()].some(({ hasPosition }) => hasPosition) && this.#resets.size > 0
+    return isLate
+      ? endsWithin(cluster.world, Promise.allSettled(this.#resets), Math.min(LATE_RESET_MS, timeoutMs / 4))
+      : undefined
   }
 
   /** `isPoll`: the application had the opportunity to seek, so a partition without a starting position is an error now. */
@@ -195,7 +210,13 @@ export class Positions {
       const leaderId = known?.leaderId ?? -1
       addTo(byLeader, leaderId, state)
     }
-    for (const group of byLeader.values()) this.#run(group, () => this.#reset(group))
+    for (const group of byLeader.values()) {
+      this.#run(group, () => {
+        const reset = this.#reset(group).finally(() => this.#resets.delete(reset))
+        this.#resets.add(reset)
+        return reset
+      })
+    }
   }
 
   async #reset(states: readonly PartitionState[]): Promise<void> {

@@ -5,10 +5,11 @@
 import { ErrorCode } from '@odradek/protocol'
 import { type TimerHandle, warnOfNames } from '@odradek/world'
 import { type ConfigEntry, describeConfigs } from '../admin/configs.ts'
-import { createTopics } from '../admin/topics.ts'
+import { createTopics, describeTopics } from '../admin/topics.ts'
 import { type DeadLetter, describeFailure } from '../failures/copies.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { invalidConfig } from '../options.ts'
+import type { CallOptions } from '../types.ts'
 import type { PartitionState, ResetStrategy } from './partition-state.ts'
 import { type ConsumerRecord, overrideFields } from './record.ts'
 import type { RetryTopics, RetryTopicsOptions, RunOptions } from './run-options.ts'
@@ -77,6 +78,8 @@ export class RetryTopicsRun {
   readonly #topics: RetryTopics
   readonly #origins = new Map<string, { readonly origin: string; readonly attempt: number }>()
   readonly #created = new Map<string, Promise<void>>()
+  /** The retry topics of each topic, followed by those of an earlier run with more delays. */
+  readonly #withFormer = new Map<string, string[]>()
   /** Retry topics whose retention outlasts their delay. */
   readonly #checked = new Set<string>()
   readonly #waiting = new Map<PartitionState, TimerHandle>()
@@ -97,36 +100,38 @@ export class RetryTopicsRun {
       throw invalidConfig(
         `The coordinator matches { regex: "${to.regex}" }, but run must know the topics of retries: pass a RegExp, which the client matches, such as new RegExp('^(?:${to.regex})$')`
       )
-    if (to instanceof RegExp) return
-    const names = topicNames(to)
+    const names = to instanceof RegExp ? [] : topicNames(to)
     this.expand(names)
     try {
       if (this.#topics.create) await Promise.all(names.map((name) => this.#create(name, signal)))
-      await Promise.all(names.map((name) => this.#loadFormerTopics(name, signal)))
+
+      // These requests wait through an outage, as the run would.
+      const waiting = { signal, timeoutMs: Infinity }
+      const all = to instanceof RegExp ? (await this.#cluster.metadata(undefined, waiting)).topics.keys() : []
+      const origins = [...names, ...[...all].filter((name) => name.search(to as RegExp) >= 0)]
+      await Promise.all(origins.map((name) => this.#findFormerTopics(name, waiting)))
     } catch (error) {
       if (!signal?.aborted) throw error
     }
   }
 
-  /** Loads the metadata by which `#withFormerTopics` finds them. It waits through an outage, as the run would. */
-  async #loadFormerTopics(origin: string, signal: AbortSignal | undefined): Promise<void> {
-    for (let count = 0; count < this.#withFormerTopics(origin).length; ) {
-      const names = this.#withFormerTopics(origin)
-      const next = this.#nextName(origin, names)
-      count = names.length
-      if (next !== undefined)
-        await this.#cluster.metadata([next], { signal, timeoutMs: Infinity, allowAutoTopicCreation: false })
-    }
-  }
-
-  /** The retry topics, and the further ones of an earlier run with more delays, in which records may still wait. */
-  #withFormerTopics(origin: string): string[] {
+  /** Finds the further retry topics of an earlier run, in which records may still wait. It skips those of others. */
+  async #findFormerTopics(origin: string, options: CallOptions): Promise<void> {
     const names = this.namesFor(origin)
-    for (;;) {
-      const next = this.#nextName(origin, names)
-      if (next === undefined || this.#cluster.current.topics.get(next)?.errorCode !== ErrorCode.NONE) return names
+    for (let next = this.#nextName(origin, names); next !== undefined; next = this.#nextName(origin, names)) {
+      const { topics } = await this.#cluster.metadata([next], { ...options, allowAutoTopicCreation: false })
+      if (topics.get(next)?.errorCode !== ErrorCode.NONE) break
+
+      const describing = describeTopics(this.#cluster, [next], { ...options, includeAuthorizedOperations: true })
+      const described = (await describing.outcomes()).values.get(next)
+      if (described === undefined || described.authorizedOperations?.includes('READ') === false) break
       names.push(next)
     }
+    this.#withFormer.set(origin, names)
+  }
+
+  #withFormerTopics(origin: string): string[] {
+    return this.#withFormer.get(origin) ?? this.namesFor(origin)
   }
 
   /** Undefined if the program's function has no further name. */

@@ -296,7 +296,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
       return await this.#within(what, call, (signal) => readBacklog(this.#context, { limit, signal }))
     } catch (cause) {
       if (!hasErrorCode(cause, ErrorCode.UNSUPPORTED_VERSION)) throw cause
-      const message = `${what} needs current brokers of Odradek: Apache Kafka does not report which jobs wait`
+      const message = `${what} needs current brokers of Odradek: Apache Kafka does not report which jobs wait. Failed ones can be listed (odradek queue jobs --state failed)`
       throw new KafkaError(cause.errorCode, { message, cause })
     }
   }

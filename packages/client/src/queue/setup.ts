@@ -1,6 +1,6 @@
 // Creates the topics and the group of a queue, and corrects settings that would lose jobs. It reads before it writes, so
 // a queue that is in order needs no right to create or alter anything. Callers may overlap, and may be interrupted.
-import { isRestoreMark } from '@odradek/base'
+import { isRestoreMark, setAsideTopic } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import {
   type ConfigEntry,
@@ -12,6 +12,7 @@ import {
 import { untilBrokersHaveSettings } from '../admin/propagation.ts'
 import { createTopics, describeTopics } from '../admin/topics.ts'
 import { illegalState, KafkaError } from '../errors.ts'
+import { readRights } from '../share/worker/companion-topic.ts'
 import { readClockLeadMs } from './broker-clock.ts'
 import { hasErrorCode, lacksRight, needing, type QueueContext, REQUEST_BYTES_MAX, warn } from './context.ts'
 import type { QueueOptions } from './options.ts'
@@ -108,33 +109,35 @@ export class Setup {
     await this.#compareShape()
     if (kind !== 'delayed') return
 
-    await this.#correct(this.#jobs, entries, { required: DELAYS, preferred: {} }).catch((cause) => {
-      if (!hasErrorCode(cause, ErrorCode.INVALID_CONFIG)) throw cause
-      const message = `delayMs and at need brokers of Odradek: Apache Kafka would run the job at once (${cause.message})`
-      throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, { message, cause })
-    })
+    if (!entries.has(DELAY_SETTING)) {
+      const message = 'delayMs and at need brokers of Odradek: Apache Kafka would run the job at once'
+      throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, { message })
+    }
+    await this.#correct(this.#jobs, entries, { required: DELAYS, preferred: {} })
   }
 
   /** Also checks the rights whose lack would show only with the first failed job. */
   async prepareWorking(): Promise<void> {
     const { cluster, layout } = this.#context
+    const asideTopic = setAsideTopic(layout.topic)
     const needs = [
       { topic: layout.topic, operation: 'READ', right: 'Read' },
-      { topic: layout.failedTopic, operation: 'WRITE', right: 'Write' }
+      { topic: layout.failedTopic, operation: 'WRITE', right: 'Write' },
+      { topic: asideTopic, operation: 'READ', right: 'Read' },
+      { topic: asideTopic, operation: 'WRITE', right: 'Write' }
     ] as const
-    const names = needs.map(({ topic }) => topic)
-    const readRights = () => describeTopics(cluster, names, { includeAuthorizedOperations: true }).outcomes()
 
     // The rights are read beside the settings, and once more if the topics did not exist then.
-    const [early] = await Promise.all([readRights().catch(() => undefined), this.prepareAll()])
-    const { values, errors } = early?.errors.size === 0 ? early : await readRights()
+    const [early] = await Promise.all([readRights(cluster, needs).catch(() => undefined), this.prepareAll()])
+    const hasExisted = early?.described.has(layout.topic) && early.described.has(layout.failedTopic)
+    const { denied } = early !== undefined && hasExisted ? early : await readRights(cluster, needs)
+    if (denied === undefined) return
 
-    for (const { topic, operation, right } of needs) {
-      const isHidden = hasErrorCode(errors.get(topic), ErrorCode.TOPIC_AUTHORIZATION_FAILED)
-      if (isHidden || values.get(topic)?.authorizedOperations?.includes(operation) === false) {
-        throw lacksRight(this.#context, ErrorCode.TOPIC_AUTHORIZATION_FAILED, `${right} on the topic ${topic}`)
-      }
-    }
+    throw lacksRight(
+      this.#context,
+      ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+      `${denied.right} on the topic ${denied.topic}`
+    )
   }
 
   /** Resolves to the settings of the jobs' topic. */

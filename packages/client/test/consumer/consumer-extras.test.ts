@@ -44,6 +44,15 @@ test('interceptors see returned and committed records, may drop records, and may
   await assert.rejects(reading(0, { interceptorClasses: [{}] }), { code: 'INVALID_CONFIG' })
 })
 
+test('an interceptor that returns other records is refused, and nothing is committed for it', async () => {
+  const copying: ConsumerInterceptor = { onConsume: (records) => records.map((record) => Object.create(record)) }
+  const { fake, consumer } = await reading(5, { interceptorClasses: [copying] })
+
+  await assert.rejects(fake.sim.complete(consumer.poll()), /onConsume has to return some of the records/)
+  assert.equal(await fake.sim.complete(consumer.position(topicPartition)), 0)
+  assert.throws(() => consumer.stream(Object({ ack: 'manual' })), /stream\(undefined, options\)/)
+})
+
 test('a stream is a source for Node and web pipelines, which finish records with ack', async () => {
   for (const kind of ['node', 'web'] as const) {
     const { fake, consumer, committed } = await reading(10)

@@ -74,7 +74,21 @@ export async function listQueueNames(admin: Admin): Promise<string[]> {
 /** The queue that has a group or a topic of this name. */
 export async function findOwningQueue(admin: Admin, name: string): Promise<string | undefined> {
   const queue = /^(.+)\.jobs(\.failed)?$/.exec(name)?.[1]
-  return queue !== undefined && (await listQueueNames(admin)).includes(queue) ? queue : undefined
+  if (queue === undefined || (await listQueueNames(admin)).includes(queue)) return queue
+  if (!(await mayBeHiddenQueue(admin, queue))) return undefined
+
+  throw new Refusal(
+    'PROTECTED',
+    `Nothing was changed: ${name} may belong to a queue, whose finished jobs would run again. To tell that, you need Describe on the topics ${queue}.jobs and ${queue}.jobs.failed`
+  )
+}
+
+/** True if ACLs hide topics of the queue, none is known to be missing, and a share group has its name. */
+async function mayBeHiddenQueue(admin: Admin, queue: string): Promise<boolean> {
+  const groupId = `${queue}.jobs`
+  const { errors } = await admin.describeTopics([groupId, `${groupId}.failed`]).outcomes()
+  const isHidden = errors.size > 0 && errors.values().every(({ code }) => code === 'TOPIC_AUTHORIZATION_FAILED')
+  return isHidden && (await admin.describeShareGroups([groupId]).outcomes()).values.size > 0
 }
 
 /** A queue that cannot be counted is listed with its problem. */

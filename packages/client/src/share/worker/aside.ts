@@ -175,7 +175,15 @@ export class Aside {
     const found: Orphans[] = []
     for (const topic of topics()) {
       const log = this.#log(topic)
+      const wasHidden = log.isHidden
       await log.catchUp(signal)
+      if (log.isHidden && !wasHidden) {
+        const lack = `This worker has no right on ${log.topic}, so it runs no job that others have set aside there`
+        this.#warn(
+          `${lack}, and Apache Kafka may drop a job that it cannot finish: allow Create, Read, Write and DescribeConfigs`,
+          undefined
+        )
+      }
       await this.#dropObsolete(topic, signal)
       await this.#replaceLost(topic, signal)
 

@@ -1,4 +1,5 @@
 // The topics that a worker creates for jobs which leave their own topic.
+import { ErrorCode } from '@odradek/protocol'
 import { describeConfigs } from '../../admin/configs.ts'
 import { createTopics, describeTopics } from '../../admin/topics.ts'
 import type { Cluster } from '../../network/cluster.ts'
@@ -33,4 +34,23 @@ export async function createCompanion(
 export async function readSetting(cluster: Cluster, topic: string, name: string, options: CallOptions) {
   const [{ entries }] = (await describeConfigs(cluster, [{ type: 'TOPIC', name: topic }], options)).values()
   return entries.get(name)
+}
+
+/** `denied` is the first need that ACLs refuse. Of a topic that does not exist, only the lack of all rights shows. */
+export async function readRights<Need extends { readonly topic: string; readonly operation: 'READ' | 'WRITE' }>(
+  cluster: Cluster,
+  needs: readonly Need[],
+  options: CallOptions = {}
+) {
+  const names = [...new Set(needs.map(({ topic }) => topic))]
+  const { values, errors } = await describeTopics(cluster, names, {
+    ...options,
+    includeAuthorizedOperations: true
+  }).outcomes()
+
+  const denied = needs.find(({ topic, operation }) => {
+    const isHidden = errors.get(topic)?.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED
+    return isHidden || values.get(topic)?.authorizedOperations?.includes(operation) === false
+  })
+  return { denied, described: values }
 }

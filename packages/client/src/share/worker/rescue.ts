@@ -1,9 +1,13 @@
 // Keeps the jobs that have no delivery left: those that arrive after their last run, and those that an ending worker
 // cannot give back. They go to the dead letter topic, or without one to `TOPIC.unfinished`.
+
+import { ErrorCode } from '@odradek/protocol'
+import { KafkaError } from '../../errors.ts'
 import { describeRecord, type FailedAttempt, type Failures } from '../../failures/failures.ts'
 import type { Cluster } from '../../network/cluster.ts'
 import { unlessAborted } from '../../network/retry.ts'
-import { createCompanion } from './companion-topic.ts'
+import type { CallOptions } from '../../types.ts'
+import { createCompanion, readRights } from './companion-topic.ts'
 import { type Job, LOGGER } from './job.ts'
 
 interface RescueOptions {
@@ -18,6 +22,16 @@ export class Rescue {
 
   constructor(options: RescueOptions) {
     this.#options = options
+  }
+
+  /** The refusal for a run that may not write its dead letters. It would spend the jobs' deliveries to find that out. */
+  async findLackingRight(options: CallOptions): Promise<KafkaError | undefined> {
+    const { cluster, deadLetterTopic } = this.#options
+    if (deadLetterTopic === undefined) return undefined
+
+    const { denied } = await readRights(cluster, [{ topic: deadLetterTopic, operation: 'WRITE' }], options)
+    const message = `This run needs the right Write on the dead letter topic ${deadLetterTopic}`
+    return denied && new KafkaError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, { message })
   }
 
   /** Resolves to false, and logs an error, if the copy could not be written. */

@@ -8,7 +8,7 @@
 import { setMaxListeners } from 'node:events'
 import type { TimerHandle } from '@odradek/world'
 import { loadAgain } from '../../consumer/warm-up.ts'
-import { closedError } from '../../errors.ts'
+import { closedError, illegalState } from '../../errors.ts'
 import { describeRecord } from '../../failures/failures.ts'
 import type { Closing } from '../../network/closing.ts'
 import type { Cluster } from '../../network/cluster.ts'
@@ -200,6 +200,10 @@ export class ShareWorker {
 
     const copies = endangered.map(async (job) => {
       if (await this.#options.rescue.copy(job, signal)) this.#finish(job, 'accept')
+      else if (!this.#outlivesCrash(job))
+        this.fail(
+          illegalState(`The job ${describeRecord(job.record)} is unfinished and has no copy, so the broker may drop it`)
+        )
     })
     await Promise.all(copies)
     await aside?.close(signal)
@@ -559,16 +563,20 @@ export class ShareWorker {
 
   /** Reads the group's settings, and reports what holds the worker up. */
   async #review(nowMs: number): Promise<void> {
-    const { cluster, groupId } = this.#options
+    const { cluster, groupId, rescue } = this.#options
     const { signal } = this.#stop
     this.#reviewAtMs = nowMs + REVIEW_MS
 
+    const options = { signal, timeoutMs: RULES_TIMEOUT_MS }
+    const checking = this.#canFetch ? undefined : rescue.findLackingRight(options).catch(() => undefined)
     try {
-      const rules = await readGroupRules(cluster, groupId, { signal, timeoutMs: RULES_TIMEOUT_MS })
-      this.#context = this.#createContext(rules)
+      this.#context = this.#createContext(await readGroupRules(cluster, groupId, options))
     } catch {
       this.#reviewAtMs = nowMs + RULES_TIMEOUT_MS
     }
+
+    const refusal = await checking
+    if (refusal !== undefined) this.fail(refusal)
     this.#canFetch = true
     this.wake()
 
