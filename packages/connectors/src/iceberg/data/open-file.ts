@@ -25,7 +25,7 @@ interface RowGroup {
 }
 
 /** A little less than a power of two, because the block's buffer doubles. */
-const BLOCK_BYTES = 500_000
+const BLOCK_BYTES = 2_000_000
 const BLOCK_ROWS = 10_000
 /** An estimate of the objects around the bytes. */
 const FILE_OVERHEAD_BYTES = 1500

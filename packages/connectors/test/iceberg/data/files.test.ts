@@ -145,9 +145,9 @@ test('files of any schema give back rows that repeat', async () => {
 })
 
 test('a large file is read a page at a time, into a newer schema', async () => {
-  const properties = { 'write.parquet.row-group-size-bytes': '800000' }
+  const properties = { 'write.parquet.row-group-size-bytes': '3200000' }
   const writer = createWriter(table({ id: 'int', text: 'string' }), '', { properties })
-  const rows = Array.from({ length: 18 }, (_, id) => [id, String(id % 10).repeat(100_000)])
+  const rows = Array.from({ length: 18 }, (_, id) => [id, String(id % 10).repeat(400_000)])
   for (const row of rows) writer.add(row)
   const [{ bytes, description }] = writer.finish()
   const pages = await Array.fromAsync(readRows(parquet, bytes, table({ renamed: 'long', text: 'string', new: 'int' })))
