@@ -193,6 +193,35 @@ test('an update without its old row is refused if the key is not the primary one
   await assert.rejects(new Copy().run(records, keyOf('login')), /REPLICA IDENTITY FULL/)
 })
 
+test('the setting of a field goes with it when a new field takes its name, and not to one that takes its number', async () => {
+  const settings = { 'iceberg.tables.upsert-mode-enabled': 'false', 'iceberg.tables.column.email': 'omit' }
+  const record = (version: number, ...texts: { name: string; aliases?: string[]; tag?: string }[]): GivenRecord => {
+    const declared = texts.map(({ name, aliases, tag }) => {
+      const schema: Schema = { type: 'STRING', optional: true, parameters: tag ? { [TAG]: tag } : undefined }
+      return { name, aliases, schema }
+    })
+    const fields = [...(struct({ id: 1 }).fields ?? []), ...declared]
+    const value = { id: version, ...Object.fromEntries(texts.map(({ name }) => [name, name])) }
+    return { valueSchema: { type: 'STRUCT', name: 'User', version, fields }, value }
+  }
+  const email = { name: 'email', tag: '2' }
+  const aliased = record(2, { name: 'hidden', aliases: ['email'] }, { name: 'email' })
+  const cases: [GivenRecord[], last: object][] = [
+    [[record(1, { name: 'email' }), aliased], { id: 2 }],
+    [[aliased, aliased], { id: 2, hidden: 'hidden' }],
+    [[record(1, email), record(2, { name: 'hidden', tag: '2' }, { name: 'email', tag: '3' })], { id: 2 }],
+    [[record(1, email), record(2), record(3, { name: 'phone', tag: '2' })], { id: 3, phone: 'phone' }]
+  ]
+
+  for (const [records, last] of cases) {
+    assert.deepEqual((await new Copy().run(records, settings)).rows.at(-1), last)
+
+    const copy = new Copy()
+    for (const each of records.slice(0, -1)) await copy.run([each], settings)
+    assert.deepEqual((await copy.run(records.slice(-1), settings)).rows.at(-1), last, 'with a run for each record')
+  }
+})
+
 test('a field that is left out stays out when it or its parent is renamed', async () => {
   const appends = { 'iceberg.tables.upsert-mode-enabled': 'false' }
   const omit = (path: string) => ({ ...appends, [`iceberg.tables.column.${path}`]: 'omit' })
@@ -297,4 +326,13 @@ test('the consent to go on without a primary key does not cover the next one tha
   }
 
   assert.deepEqual([await rowsAfter(keyOf('tenant,id')), await rowsAfter(consent)], [3, 2])
+})
+
+test('a key that has lost its bytes in the StringConverter neither replaces nor deletes a row', async () => {
+  const settings = { 'iceberg.tables.default-id-columns': 'id' }
+  for (const value of [{ n: 2 }, null]) {
+    const copy = new Copy()
+    await copy.run([{ key: 'a', value: { n: 1 } }], settings)
+    await assert.rejects(copy.run([{ key: String(Buffer.of(200)), value }], settings), /not UTF-8/)
+  }
 })

@@ -125,3 +125,10 @@ test('a temporary error of another installation is recognized by its name, but i
     ['true false', 'true true', 'false false']
   )
 })
+
+test('a text that is not Base64 is not read as bytes or as a decimal', () => {
+  assert.deepEqual(json.readValue(logical('Decimal'), 'BOI='), new Decimal(1250n, 2))
+  for (const text of ['12.50', '-125', '125'])
+    assert.throws(() => json.readValue(logical('Decimal'), text), /not Base64/, text)
+  assert.throws(() => json.readValue({ type: 'BYTES' }, 'paid!'), /not Base64/)
+})

@@ -618,3 +618,22 @@ test('a duplicate is looked up in the backing index of its data stream', async (
   await run.write([{ value: {} }])
   assert.equal(run.bodies().at(-1), '{"docs":[{"_index":".ds-000002","_id":"t+0+0"}]}')
 })
+
+test('keys that have lost their bytes in the StringConverter do not share a document', async () => {
+  const run = await open(
+    { 'errors.tolerance': 'all' },
+    bulkServer(() => ({ status: 201 }))
+  )
+  await run.write([128, 129, 65].map((byte) => ({ key: String(Buffer.of(1, byte)), value: { byte } })))
+  assert.deepEqual(run.rejected, [0, 1])
+})
+
+test('a document has null in a field with a default', async () => {
+  const run = await open(
+    { 'schema.ignore': 'true' },
+    bulkServer(() => ({ status: 201 }))
+  )
+  const fields = [{ name: 'currency', schema: { type: 'STRING', optional: true, default: 'EUR' } }] as const
+  await run.write([{ key: 'a', valueSchema: { type: 'STRUCT', fields }, value: { currency: null } }])
+  assert.match(run.bodies().join(), /"currency":null/)
+})

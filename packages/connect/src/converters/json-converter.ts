@@ -41,6 +41,9 @@ export const jsonConverterSettings = definePluginSettings({
 
 const DAY_MS = 86_400_000
 const BITS = { INT8: 8, INT16: 16, INT32: 32, INT64: 64 } as const
+const ANY_BASE64 = /^[\w+/\s=-]*$/
+/** With the padding, so that few numbers in text pass for the bytes of a decimal. */
+const STANDARD_BASE64 = /^(?:[A-Za-z\d+/]{4})*(?:[A-Za-z\d+/]{2}==|[A-Za-z\d+/]{3}=)?$/
 const NO_ENVELOPE =
   'JsonConverter with schemas.enable requires "schema" and "payload" fields and may not contain additional fields. ' +
   'If you are trying to deserialize plain JSON data, set schemas.enable=false in your converter configuration.'
@@ -272,7 +275,7 @@ export class JsonConverter implements Converter {
       case 'STRING':
         return typeof json === 'string' ? json : null
       case 'BYTES':
-        return typeof json === 'string' ? Buffer.from(json, 'base64') : null
+        return typeof json === 'string' ? readBase64(json, ANY_BASE64) : null
       case 'FLOAT32':
         return Math.fround(toFloat(json))
       case 'FLOAT64':
@@ -360,12 +363,18 @@ function readTemporal(schema: Schema, json: Json): Date {
   return validDate(new Date(toNumber(json) * (schema.name === DATE ? DAY_MS : 1)))
 }
 
+/** Node skips the characters that are not Base64, where Java throws. */
+function readBase64(text: string, form: RegExp): Buffer {
+  if (!form.test(text)) throw new DataError('Invalid bytes field: its text is not Base64')
+  return Buffer.from(text, 'base64')
+}
+
 function readDecimal(schema: Schema, json: Json): Decimal {
   const number = json instanceof NumberText ? json.text : typeof json === 'number' ? String(json) : undefined
   const exact = number === undefined ? undefined : Decimal.parse(number)
   if (exact !== undefined) return exact
   if (typeof json === 'string')
-    return Decimal.fromBytes(Buffer.from(json, 'base64'), Number(schema.parameters?.scale ?? 0))
+    return Decimal.fromBytes(readBase64(json, STANDARD_BASE64), Number(schema.parameters?.scale ?? 0))
   throw new DataError(
     `Invalid type for Decimal, underlying representation should be numeric or bytes but was ${nodeType(json)}`
   )

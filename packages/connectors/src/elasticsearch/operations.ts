@@ -2,6 +2,7 @@
 
 import { parseExactJson } from '@odradek/base'
 import { DataError, formatValue, isObject, JsonConverter, type SinkRecord } from '@odradek/connect'
+import { checkTextKey } from '../text-keys.ts'
 import { hasEntryLists, withEntryLists } from './mapping.ts'
 import type { DataStream, Options } from './settings.ts'
 
@@ -52,7 +53,9 @@ export function formatOperation({ action, index, id, document, version, isForced
 
 function keyToId({ keySchema, key }: SinkRecord): string {
   if (key === null) throw new DataError('the record has no key for its id: set key.ignore=true')
+  checkTextKey(key)
   const id = formatValue(keySchema, key)
+  if (!id.isWellFormed()) throw new DataError('the key has half of a surrogate pair, which an id cannot hold')
   // The server would refuse the whole request.
   if (id === '' || Buffer.byteLength(id) > ID_BYTES_MAX)
     throw new DataError(`a key must have 1 to ${ID_BYTES_MAX} bytes to be an id`)

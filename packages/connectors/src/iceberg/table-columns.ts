@@ -12,7 +12,7 @@ import {
   type Settings,
   type SinkRecord
 } from '@odradek/connect'
-import { CarriedRules } from './columns/carried-rules.ts'
+import { CarriedRules, type RuledFields } from './columns/carried-rules.ts'
 import { fieldNames } from './columns/field-history.ts'
 import { takesField } from './columns/matching.ts'
 import { type ColumnOptions, childPath, type SourceRow } from './columns/options.ts'
@@ -33,8 +33,7 @@ const VERSION = 1
 interface Stored {
   readonly version: number
   readonly rules?: Settings | undefined
-  /** See `CarriedRules.names`. */
-  readonly names?: Settings | undefined
+  readonly ruledFields?: RuledFields | undefined
   readonly origins?: Record<number, Origin> | undefined
   /** The key after a change, since Iceberg's identifier fields would have to be required in all files. */
   readonly keyIds?: readonly number[] | undefined
@@ -99,7 +98,7 @@ export class TableColumns {
     this.ownKeyIds = stored.keyIds ?? withOrigin?.['identifier-field-ids'] ?? []
 
     const rules = { ...stored.rules, ...settings.columnRules }
-    this.#carried = new CarriedRules(rules, stored.names, settings.columnOptions.formerNames)
+    this.#carried = new CarriedRules(rules, stored.ruledFields, settings.columnOptions.formerNames)
     this.newRules = Object.keys(settings.columnRules).filter((path) => rules[path] !== stored.rules?.[path])
 
     const partitionIds = metadata?.['partition-specs'].flatMap(({ fields }) =>
@@ -255,9 +254,8 @@ export class TableColumns {
       return field
     })
 
-    const { rules } = this.#carried
-    const names = Object.keys(this.#carried.names).length > 0 ? this.#carried.names : undefined
-    const text = JSON.stringify({ version: VERSION, rules, names, origins, keyIds } satisfies Stored)
+    const { rules, fields: ruledFields } = this.#carried
+    const text = JSON.stringify({ version: VERSION, rules, ruledFields, origins, keyIds } satisfies Stored)
     const before = this.#metadata?.properties[PROPERTY] ?? JSON.stringify({ version: VERSION, rules: {}, origins: {} })
     return { schema: plain, properties: text === before ? {} : { [PROPERTY]: text } }
   }

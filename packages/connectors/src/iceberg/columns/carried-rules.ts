@@ -1,27 +1,50 @@
 // Carries the rules of a renamed field to its new name. Otherwise a field that was left out would be written from then on.
 
-import type { Schema, Settings } from '@odradek/connect'
-import { fieldNumber } from './field-history.ts'
+import type { Field, Schema, Settings } from '@odradek/connect'
+import type { NumberSpan } from '../data/types.ts'
+import { endSpan, extendSpan, fieldNumber, isNumberOf, isWithinSpan, NO_VERSION } from './field-history.ts'
 import { childPath } from './options.ts'
 import { NO_RULE } from './rules.ts'
+
+/** What a table remembers about the fields with rules. They may have no column that could remember it. */
+export interface RuledFields {
+  /** By Protobuf's number, all names of its field. */
+  readonly numbers: Record<string, NumberSpan & { readonly names: readonly string[] }>
+  /** By path, the other fields that had its name as an alias when the field was first seen, or have got its rules since. */
+  readonly aliasHolders: Record<string, readonly string[]>
+}
+
+/** A struct of a record, at a path that rules lead to. */
+interface Place {
+  readonly struct: Schema
+  readonly parent: string
+  readonly version: number
+  readonly followsNumbers: boolean
+}
 
 const isWithin = (path: string, parent: string): boolean => path === parent || path.startsWith(`${parent}.`)
 
 export class CarriedRules {
   /** By path, the oldest first. `auto` stays among them, so that a rule that was taken back is not carried again. */
   readonly rules: Record<string, string>
-  /** By Protobuf's number, all names of a field with rules, with commas. It may have no column to remember them. */
-  readonly names: Record<string, string>
   readonly notes: string[] = []
-  /** Counts the changes of `rules` and `names`. */
+  /** Counts the changes of `rules` and `fields`. */
   changes = 0
+  readonly #fields: RuledFields
+  readonly #formerNames: ReadonlyMap<string, string>
   readonly #seen = new WeakSet<Schema>()
 
   /** `formerNames` are the renames of the settings, by the new path. */
-  constructor(rules: Settings, names: Settings = {}, formerNames: ReadonlyMap<string, string> = new Map()) {
+  constructor(rules: Settings, fields?: RuledFields, formerNames: ReadonlyMap<string, string> = new Map()) {
     this.rules = { ...rules }
-    this.names = { ...names }
+    this.#formerNames = formerNames
+    this.#fields = { numbers: { ...fields?.numbers }, aliasHolders: { ...fields?.aliasHolders } }
     for (const [path, former] of formerNames) this.#carry(path.slice(0, path.lastIndexOf('.') + 1) + former, path)
+  }
+
+  /** Undefined while there is nothing to remember. */
+  get fields(): RuledFields | undefined {
+    return Object.values(this.#fields).some((part) => Object.keys(part).length > 0) ? this.#fields : undefined
   }
 
   /** Looks for renames in the schema of a record. True if it has changed something. */
@@ -30,30 +53,89 @@ export class CarriedRules {
     this.#seen.add(schema)
 
     const changesBefore = this.changes
-    this.#visit(schema, '', followsNumbers)
+    this.#visit({ struct: schema, parent: '', version: schema.version ?? NO_VERSION, followsNumbers })
     return this.changes > changesBefore
   }
 
   /** Goes only where rules lead, so it ends in a recursive type too. */
-  #visit(struct: Schema, parent: string, followsNumbers: boolean): void {
-    if (struct.values) this.#visit(struct.values, parent, followsNumbers)
-    const fields = struct.fields ?? []
-    const isGone = (name: string): boolean => !fields.some((field) => field.name === name)
+  #visit(place: Place): void {
+    const { struct, parent } = place
+    if (struct.values) this.#visit({ ...place, struct: struct.values })
+    this.#endNumbers(place)
 
-    for (const field of fields) {
+    for (const field of struct.fields ?? []) {
       const path = childPath(parent, field.name)
-      const number = followsNumbers ? fieldNumber(struct, field) : undefined
-      const knownNames = number === undefined ? [] : (this.names[number]?.split(',') ?? [])
-      const formerNames = [...(field.aliases ?? []), ...knownNames].filter(isGone)
-      const formerPaths = formerNames.map((former) => childPath(parent, former))
+      const formerNames = [...this.#formerByAlias(place, field), ...this.#formerByNumber(place, field)]
+      const isNewField = this.#formerNames.get(path) === field.name
+      const formerPaths = isNewField ? [] : formerNames.map((former) => childPath(parent, former))
       for (const former of this.#latestFirst(formerPaths)) this.#carry(former, path)
       if (!Object.keys(this.rules).some((each) => isWithin(each, path))) continue
 
-      if (number !== undefined && !knownNames.includes(field.name)) {
-        this.names[number] = [...knownNames, field.name].join()
-        this.changes++
-      }
-      this.#visit(field.schema, path, followsNumbers)
+      this.#rememberNumber(place, field)
+      this.#visit({ ...place, struct: field.schema, parent: path })
+    }
+    this.#rememberAliasHolders(place)
+  }
+
+  /** An alias that another field has as its name counts only if it is new: then the name was passed on. */
+  #formerByAlias({ struct, parent }: Place, { name, aliases = [] }: Field): string[] {
+    return aliases.filter((alias) => {
+      const isGone = !struct.fields?.some((field) => field.name === alias)
+      const holders = this.#aliasHolders(childPath(parent, alias))
+      return isGone || (holders !== undefined && ![name, ...aliases].some((each) => holders.includes(each)))
+    })
+  }
+
+  #rememberAliasHolders({ struct, parent, followsNumbers }: Place): void {
+    const { fields = [] } = struct
+    for (const { name, schema } of followsNumbers ? fields : []) {
+      const path = childPath(parent, name)
+      const hasRules = Object.keys(this.rules).some((each) => isWithin(each, path))
+      if (!hasRules || fieldNumber(struct, { name, schema }) !== undefined) continue
+
+      const known = this.#aliasHolders(path)
+      const holders = fields.filter(({ aliases }) => aliases?.includes(name)).map((field) => field.name)
+      const all = [...new Set([...(known ?? []), ...holders])]
+      if (all.length === known?.length) continue
+      Object.defineProperty(this.#fields.aliasHolders, path, { value: all, enumerable: true, configurable: true })
+      this.changes++
+    }
+  }
+
+  #aliasHolders(path: string): readonly string[] | undefined {
+    return Object.hasOwn(this.#fields.aliasHolders, path) ? this.#fields.aliasHolders[path] : undefined
+  }
+
+  #formerByNumber({ struct, version, followsNumbers }: Place, field: Field): readonly string[] {
+    const known = followsNumbers ? this.#fields.numbers[fieldNumber(struct, field) ?? ''] : undefined
+    const isSameField = known !== undefined && (version === NO_VERSION || isWithinSpan(known, version))
+    return isSameField ? known.names : []
+  }
+
+  #rememberNumber(place: Place, field: Field): void {
+    const number = place.followsNumbers ? fieldNumber(place.struct, field) : undefined
+    if (number === undefined) return
+
+    const known = this.#fields.numbers[number]
+    const names = this.#formerByNumber(place, field)
+    const span = extendSpan(known, place.version)
+    const isOlderField = known !== undefined && span === known && names.length === 0
+    if (isOlderField || (span === known && names.includes(field.name))) return
+
+    this.#fields.numbers[number] = { ...span, names: [...new Set([...names, field.name])] }
+    this.changes++
+  }
+
+  /** Without versions a struct that lacks a number may be an older one, so the rules still follow the number. */
+  #endNumbers({ struct, version, followsNumbers }: Place): void {
+    if (version === NO_VERSION || !followsNumbers || struct.fields === undefined) return
+    const present = new Set(struct.fields.map((field) => fieldNumber(struct, field)))
+
+    for (const [number, known] of Object.entries(this.#fields.numbers)) {
+      const span = isNumberOf(struct, number) && !present.has(number) ? endSpan(known, version) : known
+      if (span === known) continue
+      this.#fields.numbers[number] = { ...span, names: known.names }
+      this.changes++
     }
   }
 

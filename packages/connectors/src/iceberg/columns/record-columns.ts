@@ -13,6 +13,7 @@ import {
   type SinkRecord,
   TIMESTAMP_SCHEMA
 } from '@odradek/connect'
+import { checkTextKey } from '../../text-keys.ts'
 import { type Member, membersOf } from './members.ts'
 import { type ColumnOptions, childPath, type SourceRow } from './options.ts'
 import type { RecordColumn } from './rules.ts'
@@ -105,6 +106,7 @@ export class RowMaker {
     const missing = names.filter((name) => !name.includes('.') && !this.#hasField(row, name))
     if (missing.length === 0) return []
 
+    checkTextKey(key)
     if (isObject(key)) return membersOf(keySchema, key).filter(({ name }) => missing.includes(name))
     return names.length === 1 ? [{ name: names[0], schema: keySchema, value: key }] : []
   }

@@ -12,6 +12,7 @@ import {
   type SchemaAndValue,
   withoutMark
 } from '@odradek/connect'
+import { checkTextKey } from '../../text-keys.ts'
 import { tupleText } from '../data/primitives.ts'
 import { children, hasAnyId, requireColumn } from '../data/schema.ts'
 import type { MapType, NestedField, Primitive, Row, StructType, TableSchema, Type, Value } from '../data/types.ts'
@@ -80,6 +81,7 @@ export class RowConverter {
     this.#version = NO_VERSION
     let row = convert(value, schema)
     if (row === undefined && keyIds.length === 1) {
+      checkTextKey(value)
       const [name] = fieldNames(requireColumn(this.#schema, keyIds[0]).field)
       // A key's converter is another than that of the values, so its text may stand for any type.
       const isText = schema === null || sourceName(schema) === 'string'

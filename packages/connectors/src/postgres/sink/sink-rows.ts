@@ -12,6 +12,7 @@ import {
   ownField,
   type Schema
 } from '@odradek/connect'
+import { checkTextKey } from '../../text-keys.ts'
 import { checkedName, type TableNames, tableNames } from './sink-dialect.ts'
 import type { SinkSettings } from './sink-settings.ts'
 
@@ -92,6 +93,7 @@ function primaryKeyCells(record: SinkRecord, values: readonly Cell[], { keyMode,
     if (key === null) throw new DataError('the record has no key, which pk.mode=record_key needs')
     if (!isObject(key) && keyFields.length !== 1)
       throw new DataError(`the key is ${describeKind(key)}, so pk.fields must name its one column`)
+    checkTextKey(key)
     cells = isObject(key) ? toCells(keySchema, key) : [{ name: keyFields[0], schema: keySchema, value: key }]
   }
   const names = keyFields.length > 0 ? keyFields : cells.map(({ name }) => name)
