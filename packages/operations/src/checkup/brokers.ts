@@ -102,7 +102,11 @@ function awayAdvice(brokers: ClusterDescription['nodes']): string {
   )
 
   const advice: string[] = []
-  if (dead !== undefined) advice.push(`Start them. For one that will not return: odradek node remove ${dead[0]}`)
+  if (dead !== undefined) {
+    const replace = `run odradek start --join BROKER --host NAME --replace ${dead[0]} on a new machine`
+    const remove = `if the others can take its replicas: odradek node remove ${dead[0]}`
+    advice.push(`Start them. For one that will not return, ${replace}, or ${remove}`)
+  }
   if (reduced !== undefined) {
     const [nodeId, cores] = reduced
     const count = Math.max(...cores.map(({ id }) => coreNumber(id)))
