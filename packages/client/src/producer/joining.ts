@@ -1,10 +1,15 @@
 // How work that sends its records later, such as `add` of a queue, becomes a part of the open transaction at once.
-import type { Producer } from './producer.ts'
+import type { RecordFor, SendOptions, SendTarget } from './types.ts'
 
 /** A method of producers and of their `tx`. It is no part of their public types. */
 export const JOIN = Symbol.for('odradek.join')
 
-export interface JoinedProducer extends Pick<Producer, 'sendBatch'> {
+export interface JoinedProducer {
+  sendBatch<T extends Exclude<SendTarget, { readonly topic: unknown }>>(
+    topic: T,
+    records: readonly RecordFor<T>[],
+    options: SendOptions
+  ): Promise<unknown>
   /** The id of the topic that the producer writes to under this name. */
   topicId(name: string): string | undefined
 }
