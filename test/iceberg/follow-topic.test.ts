@@ -2,14 +2,20 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { DataError, RetriableError } from '@odradek/connect'
-import { Decoder } from '../../packages/connectors/src/iceberg/command/decoder.ts'
+import { Decoder, type SchemaLookup } from '../../packages/connectors/src/iceberg/command/decoder.ts'
 import { type FollowOptions, followTopic } from '../../packages/connectors/src/iceberg/command/follow-topic.ts'
+import type { TopicConsumer } from '../../packages/connectors/src/iceberg/command/topic-consumer.ts'
 import { pass } from '../../packages/connectors/test/virtual-time.ts'
 import { BUCKET, reply } from './support/fake-lake.ts'
 import { BASE, isCommit, UPSERTS, VirtualLake } from './support/virtual-task.ts'
 
 type Partition = { topic: string; partition: number }
 const rows = (...ids: unknown[]): string[] => ids.map((id) => JSON.stringify({ id }))
+
+const registryWith = (calls: Partial<SchemaLookup>) => async (): Promise<SchemaLookup> => {
+  const unexpected = () => assert.fail('the registry was asked something else')
+  return { getById: unexpected, lookup: unexpected, resolve: unexpected, subjectsById: unexpected, ...calls }
+}
 
 class Topic {
   readonly lake = new VirtualLake()
@@ -20,7 +26,7 @@ class Topic {
   readonly announced: number[] = []
   id = 'A'
   startOffset = 0
-  timeOf: (value: string | null) => number | undefined = () => undefined
+  timeOf: (value: string | null) => number = () => -1
   onPoll: (position: number) => void = () => undefined
 
   constructor(...logs: (string | null)[][]) {
@@ -31,7 +37,7 @@ class Topic {
     return followTopic(this.lake.world, {
       topic: 't',
       settings: { ...BASE, 'iceberg.control.commit.interval-ms': '60000', ...settings },
-      consumer: this.#consumer() as never,
+      consumer: this.#consumer(),
       signal: this.abort.signal,
       stopsAtEnd: true,
       skipsMisfits: false,
@@ -46,8 +52,8 @@ class Topic {
     return this.lake.complete(this.start(...given))
   }
 
-  #consumer() {
-    let assigned: Partition[] = []
+  #consumer(): TopicConsumer {
+    let assigned: readonly Partition[] = []
     const positions: number[] = []
     const paused = new Set<number>()
     const read = ({ topic, partition }: Partition) =>
@@ -56,21 +62,25 @@ class Topic {
         .slice(0, 2)
         .map((value) => ({
           ...{ topic, partition, topicId: this.id, offset: positions[partition]++, headers: [] },
+          isTransactional: false,
           timestamp: this.timeOf(value),
           rawKey: Buffer.from(value === null ? '{"id":0}' : '{no JSON'),
           rawValue: value === null ? null : Buffer.from(value)
         }))
     return {
       partitionsFor: async () => this.logs.map((_, partition) => ({ partition })),
-      assign: (partitions: Partition[]) => (assigned = partitions),
-      assignment: () => assigned,
-      pause: (partitions: Partition[]) => partitions.map(({ partition }) => paused.add(partition)),
-      resume: (partitions: Partition[]) => partitions.map(({ partition }) => paused.delete(partition)),
-      beginningOffsets: async () => [this.startOffset],
+      assign: (partitions: readonly Partition[]) => (assigned = partitions),
+      assignment: () => [...assigned],
+      pause: (partitions: readonly Partition[]) => partitions.map(({ partition }) => paused.add(partition)),
+      resume: (partitions: readonly Partition[]) => partitions.map(({ partition }) => paused.delete(partition)),
+      beginningOffsets: async () => new Map([['t-0', this.startOffset]]),
+      offsetsForTimes: () => assert.fail('no test has a truncate'),
+      consumedOffsets: () => [],
+      caughtUpAgoMs: () => 0,
       endOffsets: async () => new Map(this.logs.map((log, partition) => [`t-${partition}`, log.length])),
       position: async ({ partition }: Partition) => positions[partition],
       seek: ({ partition }: Partition, offset: number) => (positions[partition] = offset),
-      seekToBeginning: (partitions = assigned) =>
+      seekToBeginning: (partitions: readonly Partition[] = assigned) =>
         partitions.map(({ partition }) => (positions[partition] = this.startOffset)),
       poll: async () => {
         this.onPoll(positions[0])
@@ -196,9 +206,13 @@ test('a command without a catalog holds its lease while it reads, and gives it u
 test('an integer beyond 64 bits is a bad record also in an envelope or a choice of types', async () => {
   const object = { type: 'object', properties: { n: { type: 'integer' } } }
   const root = { properties: { id: { oneOf: [{ type: 'string' }, { type: 'integer' }, object] } } }
-  const schema = { schemaType: 'JSON', schema: JSON.stringify(root), imports: [] }
-  const registry = { getById: async () => schema, lookup: async () => schema, resolve: async () => schema }
-  const decoder = new Decoder(async () => registry as never)
+  const schema = { schemaType: 'JSON', schema: JSON.stringify(root), imports: [], references: [] } as const
+  const registry = {
+    getById: async () => schema,
+    lookup: async () => ({ ...schema, id: 1, subject: 't-value', version: 1 }),
+    resolve: async () => schema
+  }
+  const decoder = new Decoder(registryWith(registry))
   const decode = async (text: string) =>
     decoder.decodeValue({ topic: 't', rawKey: null, rawValue: Buffer.from(text), headers: [] })
   for (const text of [
@@ -220,7 +234,7 @@ test('a failure that comes back at the same record ends the run after max.retrie
 test('a record whose schema cannot be loaded yet is read again, and is not skipped for a refusal', async () => {
   const topic = new Topic(['\0\0\0\0\x01'])
   const failures = [new RetriableError('away'), new Error('denied')]
-  const openRegistry = async () => ({ getById: () => Promise.reject(failures.shift()) }) as never
+  const openRegistry = registryWith({ getById: () => Promise.reject(failures.shift()) })
   await assert.rejects(topic.follow({}, { openRegistry, skipsMisfits: true }), /denied/)
 })
 
@@ -286,11 +300,8 @@ test('a long run ends at the end that its topic had at the start', async () => {
 
 test("a key's schema is looked for under its own subject, and a missing one is the fault of its record", async (t) => {
   const getById = t.mock.fn(() => Promise.reject({ errorCode: 40403 }))
-  const record = { topic: 't', rawKey: Buffer.of(0, 0, 0, 0, 7), headers: [] }
-  await assert.rejects(
-    async () => new Decoder(async () => ({ getById }) as never).decodeKey(record as never),
-    DataError
-  )
+  const record = { topic: 't', rawKey: Buffer.of(0, 0, 0, 0, 7), rawValue: null, headers: [] }
+  await assert.rejects(async () => new Decoder(registryWith({ getById })).decodeKey(record), DataError)
   assert.deepEqual(getById.mock.calls[0].arguments, [7, { subject: 't-key' }])
 })
 

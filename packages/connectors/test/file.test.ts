@@ -1,10 +1,19 @@
 import assert from 'node:assert/strict'
+import { Readable } from 'node:stream'
 import { test } from 'node:test'
-import { RetriableError, readFrom } from '@odradek/connect'
-import { VirtualWorld } from '@odradek/testkit/virtual-world'
+import { type ConnectObject, RetriableError, readFrom, type Settings, type SinkContext } from '@odradek/connect'
 import { createMemoryDisk, createNodeWorld } from '@odradek/world/node'
 import { fileSink } from '../src/file/sink.ts'
 import { fileSource } from '../src/file/source.ts'
+import { toRecords } from './sinks.ts'
+
+function openSink(connector: ReturnType<typeof fileSink>, settings: Settings, more: Partial<SinkContext> = {}) {
+  const signal = new AbortController().signal
+  return connector.open({ settings, signal, reject: (_, error) => Promise.reject(error), log() {}, ...more })
+}
+
+const sourceOfInput = (chunks: readonly Buffer[]) =>
+  fileSource(createNodeWorld(), '1', { read: () => Readable.from(chunks), write: assert.fail })
 
 test('lines and their ends may cross the chunks in which a file is read', async () => {
   const disk = createMemoryDisk()
@@ -22,47 +31,49 @@ test('lines and their ends may cross the chunks in which a file is read', async 
   assert.equal(next.value, 'b')
 })
 
-test('the sink removes the part of a delivery that a full disk has taken, and syncs before offsets are committed', async () => {
-  let text = 'old\n'
-  let synced = ''
-  let roomBytes = 2
-  const file = {
-    stat: async () => ({ size: text.length }),
-    truncate: async (size: number) => (text = text.slice(0, size)),
-    sync: async () => (synced = text),
-    async write(_: number, [bytes]: Buffer[]) {
-      text += bytes.subarray(0, roomBytes)
-      if (bytes.length > roomBytes) throw new Error('no space left')
-    }
+test('the sink removes the part of a delivery that a full disk has taken, and syncs before offsets are committed', async (t) => {
+  const disk = createMemoryDisk()
+  await disk.writeFileAtomic('/lines', Buffer.from('old\n'))
+  const file = await disk.open('/lines', 'write')
+  t.mock.method(disk, 'open', async () => file)
+  const sync = t.mock.method(file, 'sync')
+  const write = file.write.bind(file)
+  const writePart = async (position: number, [bytes]: readonly Buffer[]) => {
+    await write(position, [bytes.subarray(0, 2)])
+    throw new Error('no space left')
   }
-  const connector = fileSink({ disk: { open: async () => file } } as never, '1')
-  const sink = await connector.open({ settings: { file: '/lines' } } as never)
-  const records = [{ valueSchema: null, value: 'new' }] as never
+  t.mock.method(file, 'write', writePart, { times: 1 })
+
+  const sink = await openSink(fileSink(createNodeWorld({ disk }), '1'), { file: '/lines' })
+  const records = toRecords([{ value: 'new' }])
   await assert.rejects(async () => sink.write(records), RetriableError)
-  roomBytes = 100
   await sink.write(records)
   await sink.flush?.()
-  assert.equal(synced, 'old\nnew\n')
+  assert.deepEqual([String(await disk.readFile('/lines')), sync.mock.callCount()], ['old\nnew\n', 1])
 })
 
 test("the sink writes a struct from a schema registry as Java's text, and others as JSON", async () => {
-  const valueSchema = { type: 'STRUCT', fields: [{ name: 'n', schema: { type: 'FLOAT64' } }] }
+  const valueSchema = { type: 'STRUCT', fields: [{ name: 'n', schema: { type: 'FLOAT64' } }] } as const
   const lines: string[] = []
   for (const valueConverter of [
     'io.confluent.connect.avro.AvroConverter',
     'org.apache.kafka.connect.json.JsonConverter'
   ]) {
-    const context = { settings: {}, valueConverter, log: (line: string) => lines.push(line) }
-    const sink = await fileSink({} as never, '1').open(context as never)
-    await sink.write([{ valueSchema, value: { n: 1 } }] as never)
+    const sink = await openSink(
+      fileSink(createNodeWorld(), '1'),
+      {},
+      { valueConverter, log: (line) => lines.push(line) }
+    )
+    await sink.write(toRecords([{ valueSchema, value: { n: 1 } }]))
   }
   assert.deepEqual(lines, ['Struct{n=1.0}\n', '{"n":1.0}\n'])
 })
 
 test('offsets that the source cannot continue at are refused', () => {
   const source = fileSource(createNodeWorld(), '1')
-  for (const offset of [{ at: 1 }, { position: -1 }, { position: '1' }, { position: 1, files: 'live:x' }]) {
-    const check = () => source.checkOffsets?.({}, [{ partition: { filename: '/a' }, offset } as never])
+  const offsets: ConnectObject[] = [{ at: 1 }, { position: -1 }, { position: '1' }, { position: 1, files: 'live:x' }]
+  for (const offset of offsets) {
+    const check = () => source.checkOffsets?.({}, [{ partition: { filename: '/a' }, offset }])
     assert.throws(check, /'position'|'files'/)
   }
   assert.throws(() => source.checkOffsets?.({}, [{ partition: {}, offset: null }]), /filename/)
@@ -70,9 +81,9 @@ test('offsets that the source cannot continue at are refused', () => {
 
 test('two sinks append to one file in turns, and a part of a line that cannot be removed ends the task', async (t) => {
   const disk = createMemoryDisk()
-  const connector = fileSink({ disk } as never, '1')
+  const connector = fileSink(createNodeWorld({ disk }), '1')
   const write = async (value: string, file = '/lines') =>
-    (await connector.open({ settings: { file } } as never)).write([{ value }] as never)
+    (await openSink(connector, { file })).write(toRecords([{ value }]))
   await Promise.all([write('a'), write('b')])
   assert.equal(String(await disk.readFile('/lines')), 'a\nb\n')
   await assert.rejects(write('c', '/missing/lines'), /Couldn't find or create file/)
@@ -82,17 +93,15 @@ test('two sinks append to one file in turns, and a part of a line that cannot be
 })
 
 test('a line has a limit', async () => {
-  const streams = { read: () => Array(1025).fill(Buffer.alloc(64 * 1024)) }
-  const source = fileSource(new VirtualWorld() as never, '1', streams as never)
+  const source = sourceOfInput(Array(1025).fill(Buffer.alloc(64 * 1024)))
   await assert.rejects(readFrom(source, { topic: 't' }, { records: 1 }), /line at 0 has more than/)
 })
 
 test('each line of a chunk is read once, and only its rest begins the next', async () => {
-  const streams = { read: () => ['a\nb\nc', 'd\r', 'e'].map((text) => Buffer.from(text)) }
-  const source = fileSource(new VirtualWorld() as never, '1', streams as never)
-  const records = await Array.fromAsync(source.read({ settings: { topic: 't' } } as never))
+  const source = sourceOfInput(['a\nb\nc', 'd\r', 'e'].map((text) => Buffer.from(text)))
+  const records = await readFrom(source, { topic: 't' }, { records: 4 })
   assert.deepEqual(
-    records.flat().map(({ value }) => value),
+    records.map(({ value }) => value),
     ['a', 'b', 'cd']
   )
 })

@@ -59,6 +59,25 @@ postgresTest('only a statement that changes rows has a table copied again', asyn
   ])
 })
 
+postgresTest('other settings put off a copy that has been asked for', async (database) => {
+  await database.sql('CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)')
+  let offset: Reader['offset']
+  const expect = async (settings: object, ...summaries: string[]): Promise<string> => {
+    await using reader = new Reader({ ...database.source, ...COPIES, ...settings }, offset)
+    await reader.expect(...summaries)
+    offset = reader.offset
+    return reader.warnings.join()
+  }
+  await expect({}, 'r 1 - 1')
+  await database.sql('ALTER TABLE t ALTER id TYPE bigint')
+  await expect({}, 't - - -')
+
+  await database.sql('INSERT INTO t VALUES (2)')
+  assert.match(await expect({ 'unlogged.changes': 'warn' }, 'c 2 - 2'), /t has changes that its topic lacks/)
+  assert.equal(offset?.requests, undefined)
+  await expect({}, 't - - -', 'r 1 - 1', 'r 2 - 2')
+})
+
 postgresTest('a source that skips truncates warns, and makes up for them when it may', async (database) => {
   const after = await follow(database, {})
   const create = 'CREATE TABLE t (id int PRIMARY KEY)'
@@ -82,7 +101,13 @@ postgresTest('tables whose names give one topic are refused, and get no common t
   const escaped = { 'topic.escape.enabled': 'true' }
   assert.deepEqual((await after('SELECT', escaped)).records, ['r 2 - 2', 't - - -', 'r 1 - 1'])
 
-  const joined = { ...escaped, 'transforms.join.type': 'io.debezium.transforms.ByLogicalTableRouter' }
+  const joined = {
+    ...escaped,
+    transforms: 'join',
+    'transforms.join.type': 'org.apache.kafka.connect.transforms.RegexRouter',
+    'transforms.join.regex': '(.*)_u.*',
+    'transforms.join.replacement': '$1all'
+  }
   const { records, warnings } = await after('ALTER TABLE "ü" ALTER id TYPE bigint', joined)
   assert.deepEqual(records, [])
   assert.match(warnings, /A truncate would empty the copy of all tables/)

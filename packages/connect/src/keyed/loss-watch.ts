@@ -111,7 +111,9 @@ export class LossWatch {
   }
 
   /** Looks at the gaps before, between and after the records of a poll. */
-  async check(records: readonly ConsumerRecord[]): Promise<void> {
+  async check(
+    records: readonly Pick<ConsumerRecord, 'topic' | 'partition' | 'offset' | 'timestamp' | 'isTransactional'>[]
+  ): Promise<void> {
     const { clock, consumer } = this.#options
     await this.#refresh()
     const nowMs = clock.now()

@@ -21,14 +21,16 @@ export interface OrderedLog {
   endOffsets(partitions: readonly TopicPartition[]): Promise<ReadonlyMap<string, number>>
 }
 
-const sizeOf = ({ rawKey, rawValue }: ConsumerRecord): number =>
+export type OrderedRecord = Pick<ConsumerRecord, 'topic' | 'partition' | 'offset' | 'timestamp' | 'rawKey' | 'rawValue'>
+
+const sizeOf = ({ rawKey, rawValue }: OrderedRecord): number =>
   RECORD_BYTES + (rawKey?.length ?? 0) + (rawValue?.length ?? 0)
 
 /** The waiting records of a partition. */
-class Queue {
+class Queue<Item extends OrderedRecord> {
   readonly source: TopicPartition
   bytes = 0
-  #records: ConsumerRecord[] = []
+  #records: Item[] = []
   #taken = 0
   #keyForm: string | undefined
 
@@ -36,7 +38,7 @@ class Queue {
     this.source = { topic, partition }
   }
 
-  get first(): ConsumerRecord | undefined {
+  get first(): Item | undefined {
     return this.#records[this.#taken]
   }
 
@@ -49,14 +51,14 @@ class Queue {
     return this.#keyForm
   }
 
-  push(record: ConsumerRecord): void {
+  push(record: Item): void {
     if (this.#taken > 0) this.#records = this.#records.slice(this.#taken)
     this.#taken = 0
     this.#records.push(record)
     this.bytes += sizeOf(record)
   }
 
-  take(): ConsumerRecord {
+  take(): Item {
     const record = this.#records[this.#taken++]
     this.bytes -= sizeOf(record)
     this.#keyForm = undefined
@@ -64,11 +66,11 @@ class Queue {
   }
 }
 
-export class TimeOrder {
+export class TimeOrder<Item extends OrderedRecord = ConsumerRecord> {
   readonly #clock: { monotonicMs(): number }
   readonly #log: OrderedLog
   /** Only for partitions with waiting records. */
-  readonly #queues = new Map<string, Queue>()
+  readonly #queues = new Map<string, Queue<Item>>()
   /** Fetched after each waiting record was written, so no earlier record is beyond them. */
   #ends: ReadonlyMap<string, number> = new Map()
   /** By topic: the form of the last key that has passed. */
@@ -94,7 +96,7 @@ export class TimeOrder {
   }
 
   /** Returns the records whose turn it is. After an error all polled records wait. */
-  async merge(polled: readonly ConsumerRecord[]): Promise<readonly ConsumerRecord[]> {
+  async merge(polled: readonly Item[]): Promise<readonly Item[]> {
     const assigned = Map.groupBy(this.#log.assignment(), ({ topic }) => topic)
     const isAlone = ({ topic }: TopicPartition): boolean => assigned.get(topic)?.length === 1
     if (this.#queues.size === 0 && polled.every(isAlone)) return polled
@@ -126,9 +128,9 @@ export class TimeOrder {
     this.#ends = new Map()
   }
 
-  #enqueue(record: ConsumerRecord): void {
+  #enqueue(record: Item): void {
     const key = topicPartitionKey(record)
-    const queue = this.#queues.get(key) ?? new Queue(record)
+    const queue = this.#queues.get(key) ?? new Queue<Item>(record)
     this.#queues.set(key, queue)
     queue.push(record)
 
@@ -149,14 +151,14 @@ export class TimeOrder {
   }
 
   /** Ends when an unfinished partition has no record left, since its next one may be the earliest. */
-  #takeEarliest(topic: string, queues: readonly Queue[], unfinished: ReadonlySet<string>): ConsumerRecord[] {
-    const passed: ConsumerRecord[] = []
+  #takeEarliest(topic: string, queues: readonly Queue<Item>[], unfinished: ReadonlySet<string>): Item[] {
+    const passed: Item[] = []
     const open = [...queues]
 
     while (open.length > 0) {
       // Within one millisecond, the keys of the former form are the earlier ones.
       const form = this.#keyForms.get(topic)
-      const precedes = (a: Queue, b: Queue): boolean =>
+      const precedes = (a: Queue<Item>, b: Queue<Item>): boolean =>
         a.firstMs === b.firstMs ? b.firstKeyForm !== form && a.firstKeyForm === form : a.firstMs < b.firstMs
       const queue = open.reduce((earliest, each) => (precedes(each, earliest) ? each : earliest))
 

@@ -4,7 +4,9 @@ import type { Consumer, TopicPartition } from '@odradek/client'
 
 /** For a reader that merges all partitions of the topic by time. The broker is asked, so a restart gives the same result. */
 export async function hasOwnTimestamp(
-  consumer: Pick<Consumer, 'partitionsFor' | 'offsetsForTimes'>,
+  consumer: Pick<Consumer, 'offsetsForTimes'> & {
+    partitionsFor(topic: string): Promise<readonly { partition: number }[]>
+  },
   { topic, partition, timestamp }: TopicPartition & { readonly timestamp: number | null }
 ): Promise<boolean> {
   if (timestamp === null || timestamp < 0) return false

@@ -172,7 +172,7 @@ export class Changes {
     const { relation } = envelopes
     const names = relation.columns.map((_, i) => presentName(relation, i, present))
     if (doubts === undefined || !names.every((name) => name !== undefined)) {
-      this.position = withRequest(this.position, { tableId, truncates: false })
+      this.position = withRequest(this.position, { tableId })
       return []
     }
 
@@ -183,8 +183,10 @@ export class Changes {
       used += columns.length
       return `(${columns.map((i) => quoteName(names[i])).join()}) = (${parameters(columns.length, used - columns.length)})`
     })
+    const isWanted = (i: number): boolean => envelopes.keyColumns.includes(i) || envelopes.valueColumns.includes(i)
+    const selected = names.map((name, i) => (isWanted(i) ? quoteName(name) : 'NULL'))
     const rows = await this.#select(
-      `SELECT ${quoteNames(names)} FROM ${sqlName(present)} WHERE (${published?.rowFilter ?? 'true'}) AND (${conditions.join(' OR ')})`,
+      `SELECT ${selected.join()} FROM ${sqlName(present)} WHERE (${published?.rowFilter ?? 'true'}) AND (${conditions.join(' OR ')})`,
       doubts.flatMap(({ values }) => values)
     )
 
@@ -215,7 +217,7 @@ export class Changes {
     // The keys in doubt have the columns of the earlier description.
     const hasOtherColumns = JSON.stringify(earlier?.envelopes.relation.columns) !== JSON.stringify(relation.columns)
     if (hasOtherColumns && this.#deferred.delete(relation.id))
-      this.position = withRequest(this.position, { tableId: relation.id, truncates: false })
+      this.position = withRequest(this.position, { tableId: relation.id })
     if (!this.#session.settings.isCaptured(relation)) return
     await this.#awaitDefinition(relation)
     const present = await describeTable(this.#session, relation.id)

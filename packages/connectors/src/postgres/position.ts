@@ -35,6 +35,8 @@ export interface SnapshotRequest {
   readonly filter: string | undefined
   /** Whether a truncate comes before the rows. */
   readonly truncates?: boolean
+  /** Whether a change outside of the log is its cause. */
+  readonly isUnlogged?: boolean
 }
 
 /** The end of the `order` of a copy that a signal has asked for. */
@@ -64,7 +66,7 @@ export const formatLsn = (lsn: bigint): string =>
 export const copiedMarks = ({ tables }: Position): Set<string> => new Set(tables ? tables.split(',') : [])
 
 /** Asks for all rows of a table, unless a request that has not begun does so already. */
-export function withRequest(position: Position, wanted: { tableId: number; truncates: boolean }): Position {
+export function withRequest(position: Position, wanted: Omit<SnapshotRequest, 'isIncremental' | 'filter'>): Position {
   const { requests, partial } = position
   const isEnough = ({ tableId, filter, truncates }: SnapshotRequest): boolean =>
     tableId === wanted.tableId && filter === undefined && (truncates === true || !wanted.truncates)

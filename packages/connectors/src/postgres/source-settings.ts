@@ -9,6 +9,7 @@ import {
   missingSetting,
   type Settings,
   type SettingsOrigin,
+  wholePattern,
   withPrefix
 } from '@odradek/connect'
 import { readColumnMasks } from './columns/column-masks.ts'
@@ -18,7 +19,6 @@ import { DEBEZIUM_DEFAULTS, DEBEZIUM_FORMAT_ONLY, SOURCE_VOCABULARY, sourceSetti
 import { GivenSettings } from './vocabulary.ts'
 
 const HEARTBEAT_MS = 10_000
-const JOINING_TRANSFORMS = /ByLogicalTableRouter|ToLogicalTopicRouter/
 
 type Reader = GivenSettings<typeof sourceSettings.defaults>
 type Table = { readonly schema: string; readonly name: string }
@@ -62,7 +62,7 @@ export function readSourceSettings(settings: Settings, begun?: Format, mayHaveRu
     canStartAnew: snapshotMode === 'when_needed' || snapshotMode === 'always' || read.get('slot.drop.on.stop'),
     skipped: new Set(list(skipped)),
     unloggedChanges: read.get('unlogged.changes'),
-    joinsTopics: Object.values(settings).some((value) => JOINING_TRANSFORMS.test(value ?? '')),
+    routedTopic: readRouters(settings),
     skipsUnchanged: read.get('skip.messages.without.change'),
     hasTombstones: read.get('tombstones.on.delete'),
     hasTransactions: read.get('provide.transaction.metadata'),
@@ -128,6 +128,18 @@ function readAddress(read: Reader) {
       key: read.get('database.sslkey')
     }
   }
+}
+
+/** What the routers among the transforms make of a topic, to tell which tables share one. Their predicates are taken as true. */
+function readRouters(settings: Settings): (topic: string) => string {
+  const routers = list(settings.transforms ?? '').flatMap((alias) => {
+    const own = withPrefix(settings, `transforms.${alias}.`)
+    const prefix = own['topic.regex'] === undefined ? '' : 'topic.'
+    const replacement = own[`${prefix}replacement`]
+    if (!/Router$/.test(own.type?.trim() ?? '') || replacement === undefined) return []
+    return [{ pattern: wholePattern(own, `${prefix}regex`), replacement }]
+  })
+  return (topic) => routers.reduce((name, { pattern, replacement }) => name.replace(pattern, replacement), topic)
 }
 
 function readModes(read: Reader) {

@@ -327,6 +327,7 @@ test('a truncate is applied only from a topic of one partition, and is never ign
     [{ 'truncate.enabled': 'true' }, 1, 1, /^$/],
     [{ 'truncate.enabled': 'true' }, 2, 0, /^DataException.*several partitions/],
     [{ 'truncate.enabled': 'true', ...debezium }, 2, 1, /^the topic t has several partitions/],
+    [{ 'truncate.enabled': 'true', 'table.name.format': 'all', topics: 't,u' }, 1, 0, /^DataException.*other topics/],
     [{}, 1, 0, /without truncate.enabled=true/]
   ] as const) {
     const server = new FakeTarget(t)

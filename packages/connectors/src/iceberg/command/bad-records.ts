@@ -1,7 +1,8 @@
 // What the command does with a record that does not fit: stops, skips it, or copies it to a topic of dead letters first.
 
 import { Lru } from '@odradek/base'
-import type { ConsumerRecord, Producer } from '@odradek/client'
+import type { Producer } from '@odradek/client'
+import type { TopicRecord } from './topic-consumer.ts'
 
 const REMEMBERED_MAX = 10_000
 /** The headers are those of Connect's dead letters, so the console can send a letter back. */
@@ -24,7 +25,7 @@ export class BadRecords {
     this.#options = options
   }
 
-  async reject(record: ConsumerRecord, message: string): Promise<void> {
+  async reject(record: TopicRecord, message: string): Promise<void> {
     const { skipsMisfits, deadLetters, reporter } = this.#options
     if (!skipsMisfits)
       throw new Error(`${message}\nThe option --skip-bad skips such records, and --dead-letters TOPIC also keeps them.`)
@@ -43,11 +44,7 @@ export class BadRecords {
     if (this.#failure !== undefined) throw this.#failure
   }
 
-  async #send(
-    { topic, producer }: NonNullable<BadRecordOptions['deadLetters']>,
-    record: ConsumerRecord,
-    message: string
-  ) {
+  async #send({ topic, producer }: NonNullable<BadRecordOptions['deadLetters']>, record: TopicRecord, message: string) {
     const context = {
       topic: record.topic,
       partition: record.partition,

@@ -24,6 +24,7 @@ const CONNECT_TYPE = /^(?:struct|map|array|string|bytes|boolean|float|double|int
 
 type Reader = (payload: Buffer) => SchemaAndValue
 type Part = 'key' | 'value'
+export type SchemaLookup = Pick<SchemaRegistry, 'getById' | 'lookup' | 'resolve' | 'subjectsById'>
 export type EncodedRecord = Pick<ConsumerRecord, 'topic' | 'rawKey' | 'rawValue' | 'headers'>
 
 const plain = new JsonConverter({ 'schemas.enable': 'false' }, { isExact: true })
@@ -68,13 +69,13 @@ const LONG_KEY = { type: 'INT64', optional: true } as const
 const INT_KEY = { type: 'INT32', optional: true } as const
 
 export class Decoder {
-  readonly #openRegistry: () => Promise<SchemaRegistry>
+  readonly #openRegistry: () => Promise<SchemaLookup>
   readonly #withSchema = new JsonConverter({ 'replace.null.with.default': 'false' }, { isExact: true })
   readonly #readers = new Lru<SchemaId, Reader>(READERS_MAX)
   readonly #isKeyId = new Lru<SchemaId, boolean>(READERS_MAX)
-  #registry: SchemaRegistry | undefined
+  #registry: SchemaLookup | undefined
 
-  constructor(openRegistry: () => Promise<SchemaRegistry>) {
+  constructor(openRegistry: () => Promise<SchemaLookup>) {
     this.#openRegistry = openRegistry
   }
 

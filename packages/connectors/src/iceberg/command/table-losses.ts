@@ -1,9 +1,10 @@
 // Watches the topic of a table of upserts for lost records. The checkpoints are stored beside the table's offsets.
 
-import type { Admin, Consumer, ConsumerRecord, TopicPartitionOffset } from '@odradek/client'
+import type { Admin, TopicPartitionOffset } from '@odradek/client'
 import { type Loss, LossWatch, readTombstoneMs, type SinkPartition } from '@odradek/connect'
 import { type Lake, loadTable } from '../lake.ts'
 import { type Source, TableOffsets } from '../offsets.ts'
+import type { TopicConsumer, TopicRecord } from './topic-consumer.ts'
 
 const WAYS_ON = {
   changes:
@@ -22,7 +23,7 @@ export interface LossOptions {
 
 interface Options extends LossOptions {
   readonly topic: string
-  readonly consumer: Consumer
+  readonly consumer: TopicConsumer
 }
 
 export class TableLosses {
@@ -61,7 +62,7 @@ export class TableLosses {
     if (this.#sources.get(source.partition)?.topicId !== source.topicId) await this.#begin([source])
   }
 
-  check(records: readonly ConsumerRecord[]): Promise<void> {
+  check(records: readonly TopicRecord[]): Promise<void> {
     for (const position of this.#options.takeResets()) this.watch.onReset(position)
     return this.watch.check(records)
   }

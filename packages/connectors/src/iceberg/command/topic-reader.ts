@@ -1,15 +1,14 @@
 // Reads and decodes the records of a topic that a table lacks. There is no group: the table's offsets say where to begin.
 
 import { topicPartitionKey } from '@odradek/base'
-import type { Consumer, ConsumerRecord } from '@odradek/client'
 import { DataError, type SchemaAndValue, type SinkPartition, TimeOrder } from '@odradek/connect'
-import type { SchemaRegistry } from '@odradek/schema-registry'
 import type { TableRecord } from '../changes.ts'
 import { type Lake, loadTable } from '../lake.ts'
 import { TableOffsets } from '../offsets.ts'
 import { TableColumns } from '../table-columns.ts'
-import { Decoder } from './decoder.ts'
+import { Decoder, type SchemaLookup } from './decoder.ts'
 import { type LossOptions, TableLosses } from './table-losses.ts'
+import type { TopicConsumer, TopicRecord } from './topic-consumer.ts'
 
 const POLL_MS = 200
 const NEW_PARTITIONS_MS = 30_000
@@ -20,7 +19,7 @@ const NOTHING = { schema: null, value: null }
 
 export interface ReaderOptions {
   readonly topic: string
-  readonly consumer: Consumer
+  readonly consumer: TopicConsumer
   readonly signal: AbortSignal
   /** Lets a table of upserts notice that its topic has lost records. */
   readonly losses?: LossOptions | undefined
@@ -28,11 +27,11 @@ export interface ReaderOptions {
     warn(message: string): void
     progress(step: string, state: { done: number; total: number }): void
   }
-  openRegistry(): Promise<SchemaRegistry>
+  openRegistry(): Promise<SchemaLookup>
 }
 
 export interface ReadRecord extends TableRecord {
-  readonly original: ConsumerRecord
+  readonly original: TopicRecord
 }
 
 export class TopicReader {
@@ -43,7 +42,7 @@ export class TopicReader {
   readonly #table: string
   readonly #options: ReaderOptions
   readonly #decoder: Decoder
-  readonly #order: TimeOrder
+  readonly #order: TimeOrder<TopicRecord>
   /** The topic id for which each partition was set to the table's offset. */
   readonly #placed = new Map<number, string | undefined>()
   /** The last offsets that were counted, because records come again after a failure. */
@@ -158,7 +157,7 @@ export class TopicReader {
     return records
   }
 
-  async #decode(original: ConsumerRecord): Promise<ReadRecord> {
+  async #decode(original: TopicRecord): Promise<ReadRecord> {
     const { topic, topicId, partition, offset, timestamp } = original
     let [key, value]: SchemaAndValue[] = [NOTHING, NOTHING]
     let failure: DataError | undefined
@@ -178,7 +177,7 @@ export class TopicReader {
   }
 
   /** Beside a value, a key that cannot be decoded stays bytes. */
-  async #decodeKey(record: ConsumerRecord, { isNeeded }: { isNeeded: boolean }): Promise<SchemaAndValue> {
+  async #decodeKey(record: TopicRecord, { isNeeded }: { isNeeded: boolean }): Promise<SchemaAndValue> {
     const { upserts, 'iceberg.tables.default-id-columns': idColumns } = this.#lake.settings
     try {
       return await this.#decoder.decodeKey(record)
@@ -191,7 +190,7 @@ export class TopicReader {
   }
 
   /** Only a record tells the id of the topic that is really read. Returns the partitions that have got a new position. */
-  async #place(records: readonly ConsumerRecord[]): Promise<Set<number>> {
+  async #place(records: readonly TopicRecord[]): Promise<Set<number>> {
     const moved = new Set<number>()
     for (const { topic, topicId, partition } of records) {
       if (this.#placed.has(partition) && this.#placed.get(partition) === topicId) continue
@@ -222,7 +221,7 @@ export class TopicReader {
     consumer.seek(source, isInLog ? next : start)
   }
 
-  #count({ topicId, partition, offset }: ConsumerRecord): void {
+  #count({ topicId, partition, offset }: TopicRecord): void {
     const key = `${topicId} ${partition}`
     if (offset <= (this.#counted.get(key) ?? -1)) return
     this.#counted.set(key, offset)

@@ -2,7 +2,7 @@
 // Only faults of a row reject its record; a database that is down is awaited, and any other error ends the task.
 
 import type { Sink, SinkConnector, SinkContext, SinkPartition, SinkRecord } from '@odradek/connect'
-import { DataError, equalTasks, isChangeEvent, RetriableError } from '@odradek/connect'
+import { DataError, equalTasks, isChangeEvent, list, RetriableError } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import { checkInstalled, PG } from '../../optional-package.ts'
 import { type Access, Database, loadDriver, quoteName, SqlError } from '../database.ts'
@@ -18,6 +18,7 @@ import { UnfilledRows } from './sink-unfilled.ts'
 const ROW_FAULTS = /^(?:21|22|23|44|54|P0001|42701)/
 /** A stopping task may finish its transaction in this time, so that its offsets match the table. */
 const STOP_MS = 3000
+const ROUTES_MAX = 10_000
 const WARNINGS_MAX = 1000
 
 /** The input functions of some types, such as tsvector, report a bad value as a syntax error. */
@@ -56,6 +57,8 @@ class TableSink implements Sink {
   #database: Database | undefined
   #stopTimer: { cancel(): void } | undefined
   #retries = 0
+  /** By topic: its name after the transforms. */
+  readonly #routes = new Map<string, string>()
   readonly #warnings = new Set<string>()
   readonly #warn = (message: string): void => {
     if (this.#warnings.has(message) || this.#warnings.size === WARNINGS_MAX) return
@@ -136,6 +139,10 @@ class TableSink implements Sink {
     const { canTruncate, dialect } = this.#settings
     if (!canTruncate)
       return this.#warn(`the topic ${topic} has a truncate, which empties no table without truncate.enabled=true`)
+    if (this.#sharesTable(record))
+      throw new DataError(
+        `the truncate in the topic ${topic} would also remove the rows that other topics have written to its table: give each topic its own table, or set truncate.enabled=false`
+      )
     if (((await this.#context.countPartitions?.(originalTopic)) ?? 1) === 1) return
     if (await this.#context.isInOrder?.(record)) return
 
@@ -144,11 +151,24 @@ class TableSink implements Sink {
     throw new DataError(`${problem}: write a new snapshot to a new topic and table`)
   }
 
+  /** Whether the settings, or the records of this task, show another topic with the record's table. */
+  #sharesTable({ topic, originalTopic = topic }: SinkRecord): boolean {
+    const { nameParts, tablesByTopic } = this.#settings
+    const { topics = '', 'topics.regex': pattern = '' } = this.#context.settings
+    const isJoined = [...this.#routes].some(([from, to]) => to === topic && from !== originalTopic)
+    if (tablesByTopic.size > 0)
+      return isJoined || [...tablesByTopic.values()].filter((table) => table === tablesByTopic.get(topic)).length > 1
+
+    const hasOneTable = !nameParts.some((part) => part.includes('${'))
+    return isJoined || (hasOneTable && (list(topics).length > 1 || pattern.trim() !== ''))
+  }
+
   async #write(database: Database, records: readonly SinkRecord[]): Promise<void> {
     const tables = new SinkTables(database, this.#settings, { warn: this.#warn, absent: this.#absent })
     const faults = new Map<SinkRecord, Error>()
     const rows: FittedRow[] = []
     for (const record of records) {
+      if (this.#routes.size < ROUTES_MAX) this.#routes.set(record.originalTopic ?? record.topic, record.topic)
       try {
         const row = toRow(record, this.#settings)
         if (record.value === null && !this.#settings.canDelete)

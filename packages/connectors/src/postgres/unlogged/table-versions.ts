@@ -12,7 +12,7 @@ export type Drift = (typeof Drift)[keyof typeof Drift]
 
 export interface TableVersion {
   readonly id: number
-  /** The table's entry in the publication, and its partitions with their files. */
+  /** The table's entry in the publication, and its partitions with their files. Empty while the table is not captured. */
   readonly rows: string
   readonly file: number
   /** The transactions that have last altered the columns, and those of the columns that identify a row. */
@@ -30,7 +30,8 @@ export interface TableVersion {
 /** By the digest of the table's name and topic. */
 export type TableVersions = Map<string, TableVersion>
 
-export const digest = (...parts: unknown[]): string => hash('sha256', JSON.stringify(parts), 'base64url').slice(0, 5)
+export const digest = (parts: unknown, length = 5): string =>
+  hash('sha256', JSON.stringify(parts), 'base64url').slice(0, length)
 
 export function parseVersions(text: string | undefined): TableVersions {
   const versions: TableVersions = new Map()
@@ -70,7 +71,7 @@ export function toVersion(table: TableFacts, hasCustomKey: boolean, earlier?: Ta
   const alterations = (columns: readonly ColumnFacts[]) => columns.map(({ number, alteredBy }) => [number, alteredBy])
   return {
     id: table.id,
-    rows: digest(table.mark, partitions),
+    rows: digest([table.mark, partitions]),
     file: table.file,
     columns: digest(alterations(table.columns)),
     key: digest(alterations(keyColumns(table, hasCustomKey))),
@@ -90,10 +91,11 @@ export function findDrift(
   const present = toVersion(table, hasCustomKey, earlier)
   const newPartitions = table.partitions.filter(({ id }) => id > earlier.newestId)
   if (present.id !== earlier.id) return { drift: Drift.ROWS, cause: 'was replaced by another table' }
+  if (earlier.rows === '') return { drift: Drift.ROWS, cause: 'was not captured for a while' }
   if (present.rows !== earlier.rows || newPartitions.some(({ id, file }) => file !== id)) {
     const cause = table.isPartitioned
-      ? 'has a partition that was truncated, rewritten or removed, or was out of the publication'
-      : 'was out of the publication'
+      ? 'has a partition that was truncated, rewritten or removed, or was published anew'
+      : 'was published anew'
     return { drift: Drift.ROWS, cause }
   }
 

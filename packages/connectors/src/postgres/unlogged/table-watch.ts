@@ -4,7 +4,7 @@
 
 import type { PublishedTable } from '../catalog.ts'
 import type { Relation } from '../pgoutput.ts'
-import { type Position, withRequest } from '../position.ts'
+import { type Position, REQUESTED, withRequest } from '../position.ts'
 import type { Session } from '../session.ts'
 import type { SourceSettings } from '../source-settings.ts'
 import { readFacts, type TableFacts } from './table-facts.ts'
@@ -12,11 +12,13 @@ import { Drift, digest, findDrift, formatVersions, parseVersions, toVersion } fr
 
 /** An offset must fit into a record. */
 const VERSIONS_MAX = 2000
+/** Long enough that no two tables have the same. */
+const NAME_DIGEST_LENGTH = 9
 
 type Name = Pick<Relation, 'schema' | 'name'>
 
 const versionName = (settings: SourceSettings, table: Name): string =>
-  digest(table.schema, table.name, settings.tableTopic(table))
+  digest([table.schema, table.name, settings.tableTopic(table)], NAME_DIGEST_LENGTH)
 
 /** Compares the catalog with the position. Returns the same position if nothing has changed. */
 export async function watchTables(
@@ -30,13 +32,14 @@ export async function watchTables(
   const tables = await readFacts(session, captured.slice(0, VERSIONS_MAX))
   const earlier = parseVersions(start.versions)
   const earlierIds = new Set(earlier.values().map(({ id }) => id))
-  const topics = Map.groupBy(captured, settings.tableTopic)
+  const findTopic = (table: Name): string => settings.routedTopic(settings.tableTopic(table))
+  const topics = Map.groupBy(captured, findTopic)
 
   // The topic of a table that is gone keeps its rows, until a table has its name again.
   const names = new Set(tables.map((table) => versionName(settings, table)))
   const gone = [...earlier].filter(([name]) => !names.has(name))
   const kept = gone.slice(Math.max(0, gone.length + tables.length - VERSIONS_MAX))
-  const versions = new Map(kept.map(([name, version]) => [name, { ...version, owed: Drift.ROWS as Drift }]))
+  const versions = new Map(kept.map(([name, version]) => [name, { ...version, rows: '', owed: Drift.ROWS as Drift }]))
 
   let position = start
   for (const table of tables) {
@@ -47,23 +50,42 @@ export async function watchTables(
     const found = isMoved
       ? { drift: Drift.ROWS, cause: 'has another name or topic' }
       : version && findDrift(table, hasCustomKey, version)
-    const drift = Math.max(found?.drift ?? Drift.NONE, version?.owed ?? Drift.NONE) as Drift
+    const waiting = findWaiting(position, table.id)
+    const drift = Math.max(found?.drift ?? Drift.NONE, version?.owed ?? Drift.NONE, waiting) as Drift
 
-    const isTopicShared = settings.joinsTopics || topics.get(settings.tableTopic(table))?.length !== 1
+    const isTopicShared = topics.get(findTopic(table))?.length !== 1
     const obstacle = drift === Drift.NONE ? undefined : findObstacle(settings, table, drift, isTopicShared)
     const event = `the table ${table.schema}.${table.name} ${found?.cause ?? 'has changes that its topic lacks'}`
-    if (obstacle !== undefined && found !== undefined) {
-      const effect = found.drift === Drift.ROWS ? 'keep rows that are gone' : 'keep old values or lack rows'
+    if (obstacle !== undefined && (found !== undefined || waiting !== Drift.NONE)) {
+      const effect = drift === Drift.ROWS ? 'keep rows that are gone' : 'keep old values or lack rows'
       session.context.log(`${event}. The log has no records for that, so copies may ${effect}. ${obstacle}`, 'WARN')
-    } else if (obstacle === undefined && drift !== Drift.NONE) {
+      position = withoutWaiting(position, table.id)
+    } else if (obstacle === undefined && (found !== undefined || version?.owed)) {
       session.context.log(`${event}, so it is copied again`)
-      position = withRequest(position, { tableId: table.id, truncates: drift === Drift.ROWS })
+      position = withRequest(position, { tableId: table.id, truncates: drift === Drift.ROWS, isUnlogged: true })
     }
     versions.set(name, { ...toVersion(table, hasCustomKey), owed: obstacle === undefined ? Drift.NONE : drift })
   }
 
   const text = formatVersions(versions)
   return text === (position.versions ?? '') ? position : { ...position, versions: text }
+}
+
+/** What the requests of earlier looks are to make up for. */
+function findWaiting({ requests }: Position, id: number): Drift {
+  const own = requests.filter(({ tableId, isUnlogged }) => tableId === id && isUnlogged)
+  if (own.length === 0) return Drift.NONE
+  return own.some(({ truncates }) => truncates) ? Drift.ROWS : Drift.VALUES
+}
+
+/** Other settings end a copy that takes too long, or whose truncate the topic refuses. */
+function withoutWaiting(position: Position, id: number): Position {
+  if (findWaiting(position, id) === Drift.NONE) return position
+
+  const { partial } = position
+  const requests = position.requests.filter(({ tableId, isUnlogged }) => tableId !== id || !isUnlogged)
+  const hasBegun = partial?.tableId === id && partial.order.endsWith(REQUESTED)
+  return { ...position, requests, partial: hasBegun ? undefined : partial }
 }
 
 /** Notes that the topic of a table lacks deletes, for the next look at the catalog. Without an id that holds for all tables. */
@@ -80,11 +102,10 @@ export function withOwedRows(position: Position, tableId?: number): Position {
 /** Whether the log has changes of a watched table under another name, which it may have lost again before the next look at the catalog. */
 export function isUnderOtherName(settings: SourceSettings, position: Position, relation: Relation): boolean {
   const { versions = '', requests, partial } = position
-  if (!versions.includes(`:${relation.id}:`)) return false
-
   const isCopyWaiting =
     partial?.tableId !== relation.id && requests.some(({ tableId, truncates }) => tableId === relation.id && truncates)
-  const known = parseVersions(versions)
+  const entries = versions.split(',').filter((entry) => entry.includes(`:${relation.id}:`))
+  const known = parseVersions(entries.join())
   const current = known.get(versionName(settings, relation))
   const isCurrent = current?.id === relation.id && current.owed !== Drift.ROWS
   const hasCurrentName = known.values().some(({ id, owed }) => id === relation.id && owed !== Drift.ROWS)
