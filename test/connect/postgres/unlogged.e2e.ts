@@ -1,6 +1,6 @@
 // Changes of rows that PostgreSQL does not log. The life of a table (test/iceberg/life) has those of plain tables.
 import assert from 'node:assert/strict'
-import { Reader, summary } from './reader.ts'
+import { eventOf, Reader, summary } from './reader.ts'
 import { postgresTest, type TestDatabase } from './server.ts'
 
 const COPIES = { 'skipped.operations': 'none', 'tombstones.on.delete': 'false' }
@@ -57,6 +57,20 @@ postgresTest('only a statement that changes rows has a table copied again', asyn
     't - - -',
     'r 2 - 2|paid|a|'
   ])
+})
+
+postgresTest('an update after a rewrite has its large value, which no copy has under that key', async (database) => {
+  await database.sql(`CREATE TABLE t (id int PRIMARY KEY, n int, body text);
+    INSERT INTO t SELECT 1, 0, string_agg(md5(i::text), '') FROM generate_series(1, 300) i`)
+  await using reader = new Reader({ ...database.source, ...COPIES })
+  const bodyAfter = async (statement: string) => {
+    await database.sql(statement)
+    return String(eventOf((await reader.take(1))[0]).after?.body)
+  }
+
+  const body = await bodyAfter('SELECT')
+  assert.equal(await bodyAfter('UPDATE t SET n = 1'), '__debezium_unavailable_value')
+  assert.equal(await bodyAfter('ALTER TABLE t ALTER id TYPE int USING id + 1; UPDATE t SET n = 2'), body)
 })
 
 postgresTest('other settings put off a copy that has been asked for', async (database) => {

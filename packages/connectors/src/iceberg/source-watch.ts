@@ -19,7 +19,7 @@ const VERSION = 1
 const NEW_SNAPSHOT = 'A new snapshot of the source brings them up to date'
 /** A snapshot has no deletes for the former keys. */
 const NEW_TABLE =
-  'This column is in the key. If its values have changed, rows stay under their old keys too; then write a new table from a new snapshot in a new topic'
+  'This column is in the key. If its values have changed and no truncate follows, rows stay under their old keys too; then write a new table from a new snapshot in a new topic'
 
 /** The type is empty for JSON without a schema. */
 type SourceColumn = readonly [name: string, type: string]

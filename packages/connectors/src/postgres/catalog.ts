@@ -24,6 +24,9 @@ export interface CatalogTable extends Relation, TableName {
   readonly columns: readonly CatalogColumn[]
   /** The key of Debezium's records: the primary key, or else the first unique index by name. */
   readonly uniqueKey: readonly string[]
+  /** Its file, and the transactions that have last altered its columns. Both change when ALTER TABLE rewrites its rows. */
+  readonly file?: number
+  readonly alteredBy?: string
   readonly hasDeferrablePrimaryKey?: boolean
   /** The columns of its deferrable primary and unique keys. */
   readonly deferrableKeys?: readonly (readonly string[])[]
@@ -71,7 +74,8 @@ export async function describeTable({ database }: Session, id: number): Promise<
                'number', attnum, 'isRequired', attnotnull OR typnotnull, 'isGenerated', attgenerated <> '', 'default', pg_get_expr(adbin, adrelid))
              FROM pg_attribute JOIN pg_type t ON t.oid = atttypid LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
              WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum) AS columns,
-       false AS "isKeyPrimary",
+       false AS "isKeyPrimary", c.relfilenode::int8 AS file,
+       ARRAY(SELECT xmin FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 ORDER BY attnum)::text AS "alteredBy",
        EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND NOT indimmediate) AS "hasDeferrablePrimaryKey",
        ARRAY(SELECT (SELECT json_agg(attname ORDER BY attnum) FROM pg_attribute WHERE attrelid = c.oid AND attnum = ANY (conkey))
              FROM pg_constraint WHERE conrelid = c.oid AND condeferrable AND contype IN ('p', 'u')) AS "deferrableKeys",

@@ -14,7 +14,8 @@ import type { Origin } from './record-source.ts'
 import type { Session } from './session.ts'
 import { followSignal } from './signals.ts'
 import type { Snapshot } from './snapshot.ts'
-import { isUnderOtherName, withOwedRows } from './unlogged/table-watch.ts'
+import { Drift } from './unlogged/table-versions.ts'
+import { findWaiting, isUnderOtherName, withOwedRows } from './unlogged/table-watch.ts'
 
 const VISIBILITY_CHECKS_MAX = 100
 const VISIBILITY_CHECK_MS = 50
@@ -31,6 +32,8 @@ interface Table {
   readonly identity: readonly string[]
   /** The indexes of the columns of each key that two rows may share within a transaction. */
   readonly sharedKeys: readonly (readonly number[])[]
+  /** Whether ALTER TABLE has rewritten its rows during this stream, so that consumers may have other large values or keys. */
+  readonly isRewritten: boolean
   readonly hasSignals: boolean
 }
 
@@ -231,7 +234,12 @@ export class Changes {
     const sharedKeys = deferrableKeys(envelopes, stored, this.#session.settings.format).filter((columns) =>
       columns.every(isInOldRow)
     )
-    this.#tables.set(relation.id, { present, known, identity: relation.key, envelopes, sharedKeys, hasSignals })
+    const before = earlier?.present
+    const isRewritten =
+      earlier?.isRewritten === true ||
+      (before !== undefined && before.file !== present?.file && before.alteredBy !== present?.alteredBy)
+    const identity = relation.key
+    this.#tables.set(relation.id, { present, known, identity, envelopes, sharedKeys, isRewritten, hasSignals })
   }
 
   #reportOtherName(relation: Relation): void {
@@ -271,6 +279,10 @@ export class Changes {
         `${relation.schema}.${relation.name} was truncated, but copies keep its rows. With skipped.operations=none the source sends the truncate, and copies the table again`
       )
       this.position = withOwedRows(this.position, relation.id)
+    } else if (settings.flattens) {
+      warn(
+        `${relation.schema}.${relation.name} was truncated, but copies keep its rows: ExtractNewRecordState drops truncates`
+      )
     }
     return this.#isWhollyCopied(relation) || this.position.partial?.tableId === relation.id || this.#hasStrayRows
       ? [{ op: 't' }]
@@ -301,7 +313,7 @@ export class Changes {
   }
 
   /** Reads unchanged TOAST values from the table where a placeholder would not do: consumers have no earlier value under a new key. */
-  async #completed({ envelopes, present }: Table, row: Tuple, isNewKey: boolean): Promise<Tuple> {
+  async #completed({ envelopes, present, isRewritten }: Table, row: Tuple, isNewKey: boolean): Promise<Tuple> {
     const { valueColumns, relation } = envelopes
     // A key of message.key.columns need not be unique.
     const keyColumns = [...relation.columns.keys()].filter((i) => relation.key.includes(relation.columns[i].name))
@@ -309,7 +321,9 @@ export class Changes {
     const { settings } = this.#session
     const presentNames = relation.columns.map((_, i) => presentName(relation, i, present))
     const exists = (i: number): boolean => presentNames[i] !== undefined
-    const isWanted = (i: number): boolean => isNewKey || settings.isReselecting || !envelopes.canHoldPlaceholder(i)
+    const isCopyOutdated = isRewritten || findWaiting(this.position, relation.id) !== Drift.NONE
+    const isWanted = (i: number): boolean =>
+      isNewKey || isCopyOutdated || settings.isReselecting || !envelopes.canHoldPlaceholder(i)
     const missing = valueColumns.filter((i) => row[i] === undefined && isWanted(i) && exists(i))
     const lost = isNewKey
       ? valueColumns.filter((i) => row[i] === undefined && !(exists(i) && keyColumns.every(exists)))

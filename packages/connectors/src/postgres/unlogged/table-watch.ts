@@ -72,7 +72,7 @@ export async function watchTables(
 }
 
 /** What the requests of earlier looks are to make up for. */
-function findWaiting({ requests }: Position, id: number): Drift {
+export function findWaiting({ requests }: Position, id: number): Drift {
   const own = requests.filter(({ tableId, isUnlogged }) => tableId === id && isUnlogged)
   if (own.length === 0) return Drift.NONE
   return own.some(({ truncates }) => truncates) ? Drift.ROWS : Drift.VALUES
@@ -119,6 +119,8 @@ const hasCustomKeyIn = ({ customKeys }: SourceSettings, { schema, name, columns 
 function findObstacle(settings: SourceSettings, table: Name, drift: Drift, isTopicShared: boolean): string | undefined {
   if (drift === Drift.ROWS && isTopicShared)
     return 'A truncate would empty the copy of all tables that share its topic, so write a new snapshot to a new topic'
+  if (drift === Drift.ROWS && settings.flattens)
+    return 'ExtractNewRecordState drops truncates, so empty the copies and send a signal for a snapshot'
 
   const hasTruncates = !settings.skipped.has('t')
   const isCopiedByDefault =
