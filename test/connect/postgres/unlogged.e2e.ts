@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { eventOf, Reader, summary } from './reader.ts'
 import { postgresTest, type TestDatabase } from './server.ts'
 
-const COPIES = { 'skipped.operations': 'none', 'tombstones.on.delete': 'false' }
+const COPIES = { 'skipped.operations': 'none', 'unlogged.changes': 'snapshot', 'tombstones.on.delete': 'false' }
 
 /** Each call runs a statement while the source is stopped, and returns the records and warnings that follow it. */
 async function follow(database: TestDatabase, settings: Record<string, string>) {
@@ -24,7 +24,10 @@ async function follow(database: TestDatabase, settings: Record<string, string>) 
     while (!(await take())?.endsWith('zz'));
     while (reader.offset?.requests !== undefined) await take()
     offset = reader.offset
-    return { records, warnings: reader.warnings.filter((text) => !text.includes('schema.exclude.list')).join() }
+    return {
+      records,
+      warnings: reader.warnings.filter((text) => !/schema.exclude.list|it is copied again/.test(text)).join()
+    }
   }
 }
 
@@ -35,16 +38,20 @@ postgresTest('a table is copied again when partitions take rows away or bring so
     ${[1, 2, 3].map(partition).join(';')}; INSERT INTO t VALUES (1), (2), (3)`)
 
   assert.deepEqual(await after(`${partition(4)}; ANALYZE t`), { records: [], warnings: '' })
-  assert.deepEqual((await after('TRUNCATE p1')).records, ['t - - -', 'r 2 - 2', 'r 3 - 3'])
-  assert.deepEqual((await after('DROP TABLE p2')).records, ['t - - -', 'r 3 - 3'])
+  assert.deepEqual((await after('TRUNCATE p1')).records, ['r 2 - 2', 't - - -', 'r 2 - 2', 'r 3 - 3'])
+  assert.deepEqual((await after('DROP TABLE p2')).records, ['r 3 - 3', 't - - -', 'r 3 - 3'])
   await database.sql('CREATE TABLE p5 (LIKE t); INSERT INTO p5 VALUES (5)')
   assert.deepEqual((await after('ALTER TABLE t ATTACH PARTITION p5 FOR VALUES IN (5)')).records, ['r 3 - 3', 'r 5 - 5'])
+  await database.sql('CREATE TABLE p6 (LIKE t)')
+  assert.deepEqual((await after('ALTER TABLE t ATTACH PARTITION p6 FOR VALUES IN (6)')).records, [])
+  assert.deepEqual((await after('ALTER TABLE t ADD n int DEFAULT 7')).records, ['r 3 - 3|7', 'r 5 - 5|7'])
 })
 
 postgresTest('only a statement that changes rows has a table copied again', async (database) => {
   const after = await follow(database, COPIES)
   await after(`CREATE TYPE state AS ENUM ('payed');
-    CREATE TABLE t (id int PRIMARY KEY, state state, note varchar(5)); INSERT INTO t VALUES (1, 'payed', 'a')`)
+    CREATE TABLE t (id int PRIMARY KEY, state state, note varchar(5), old int); INSERT INTO t VALUES (1, 'payed', 'a');
+    ALTER TABLE t DROP old`)
 
   for (const harmless of [
     'VACUUM FULL t',
@@ -54,9 +61,30 @@ postgresTest('only a statement that changes rows has a table copied again', asyn
     assert.deepEqual(await after(harmless), { records: [], warnings: '' }, harmless)
   assert.deepEqual((await after("ALTER TYPE state RENAME VALUE 'payed' TO 'paid'")).records, ['r 1 - 1|paid|a|'])
   assert.deepEqual((await after('ALTER TABLE t ALTER id TYPE int USING id + 1')).records, [
+    'r 2 - 2|paid|a|',
     't - - -',
     'r 2 - 2|paid|a|'
   ])
+})
+
+postgresTest(
+  'a rename needs no truncate, and a new column with the former name hides the old values',
+  async (database) => {
+    const after = await follow(database, COPIES)
+    await after('CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)')
+    assert.deepEqual((await after('ALTER TABLE t RENAME id TO number')).records, ['r 1 - 1'])
+    assert.deepEqual((await after('ALTER TABLE t ADD id int')).records, ['r 1 - 1|'])
+  }
+)
+
+postgresTest('by default no table is copied again, since a copy may only append', async (database) => {
+  const after = await follow(database, { 'skipped.operations': 'none' })
+  await after('CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)')
+
+  const { records, warnings } = await after('ALTER TABLE t ADD n int DEFAULT 1, ALTER id TYPE bigint')
+  assert.deepEqual([records, await after('SELECT')], [[], { records: [], warnings: '' }])
+  assert.match(warnings, /t was rewritten.*unlogged.changes=snapshot/)
+  assert.match((await after('DROP TABLE t; CREATE TABLE t (id int PRIMARY KEY)')).warnings, /t was replaced/)
 })
 
 postgresTest('an update after a rewrite has its large value, which no copy has under that key', async (database) => {
@@ -84,12 +112,12 @@ postgresTest('other settings put off a copy that has been asked for', async (dat
   }
   await expect({}, 'r 1 - 1')
   await database.sql('ALTER TABLE t ALTER id TYPE bigint')
-  await expect({}, 't - - -')
+  await expect({}, 'r 1 - 1', 't - - -')
 
   await database.sql('INSERT INTO t VALUES (2)')
   assert.match(await expect({ 'unlogged.changes': 'warn' }, 'c 2 - 2'), /t has changes that its topic lacks/)
   assert.equal(offset?.requests, undefined)
-  await expect({}, 't - - -', 'r 1 - 1', 'r 2 - 2')
+  await expect({}, 'r 1 - 1', 't - - -', 'r 1 - 1', 'r 2 - 2')
 })
 
 postgresTest('a source that skips truncates warns, and makes up for them when it may', async (database) => {
@@ -99,11 +127,11 @@ postgresTest('a source that skips truncates warns, and makes up for them when it
 
   assert.match((await after('TRUNCATE t; INSERT INTO t VALUES (2)')).warnings, /t was truncated.*operations=none/)
   assert.deepEqual(await after('SELECT'), { records: [], warnings: '' })
-  assert.deepEqual((await after('SELECT', COPIES)).records, ['t - - -', 'r 2 - 2'])
+  assert.deepEqual((await after('SELECT', COPIES)).records, ['r 2 - 2', 't - - -', 'r 2 - 2'])
 
   assert.match((await after('DROP TABLE t')).warnings, /was dropped/)
   assert.match((await after(`${create}; INSERT INTO t VALUES (3)`)).warnings, /t was replaced.*operations=none/)
-  assert.deepEqual((await after('SELECT', COPIES)).records, ['t - - -', 'r 3 - 3'])
+  assert.deepEqual((await after('SELECT', COPIES)).records, ['r 3 - 3', 't - - -', 'r 3 - 3'])
 })
 
 postgresTest('tables whose names give one topic are refused, and get no common truncate', async (database) => {
@@ -113,7 +141,7 @@ postgresTest('tables whose names give one topic are refused, and get no common t
   const second = 'CREATE TABLE "ö" (id int PRIMARY KEY); INSERT INTO "ö" VALUES (2)'
   await assert.rejects(after(second), /would share the topic shop.public._\. Set topic.escape.enabled=true/)
   const escaped = { 'topic.escape.enabled': 'true' }
-  assert.deepEqual((await after('SELECT', escaped)).records, ['r 2 - 2', 't - - -', 'r 1 - 1'])
+  assert.deepEqual((await after('SELECT', escaped)).records, ['r 2 - 2', 'r 1 - 1', 't - - -', 'r 1 - 1'])
 
   const joined = {
     ...escaped,

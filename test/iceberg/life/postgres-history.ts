@@ -1,6 +1,6 @@
 // Random DML and DDL on a table that the PostgreSQL source reads with the settings of its guide.
 //
-// The truth is the table itself. Under Debezium's class an ALTER TABLE gives no records, so the model adds what the log has told about
+// The truth is the table itself. With the default of unlogged.changes an ALTER TABLE gives no records, so the model adds what the log has told about
 // each row: where the two differ a copy may have the older value, once it has warned about that column.
 import assert from 'node:assert/strict'
 import { type ConnectObject, JsonConverter, type SourceRecord, withPrefix } from '@odradek/connect'
@@ -40,7 +40,8 @@ export class PostgresHistory implements History {
   readonly #table: string
   readonly #settings: Record<string, string>
   readonly #converter: JsonConverter
-  readonly #isDebezium: boolean
+  /** Whether the source has the guide's unlogged.changes, and not the default. */
+  readonly #copiesAgain: boolean
   /** Whether two rows may share the key within a transaction. */
   readonly #isDeferrable: boolean
   /** Beside these, `n` names a row for ever, `version` names a write, and `id` and `tenant` are for keys. */
@@ -70,13 +71,14 @@ export class PostgresHistory implements History {
     this.#table = `public.${name}`
 
     const isDebezium = dice.oneIn(3)
-    this.#isDebezium = isDebezium
+    this.#copiesAgain = !dice.oneIn(3)
     this.#isDeferrable = dice.oneIn(4)
     note(isDebezium ? "Debezium's class" : 'PostgresSource')
     this.#settings = {
       ...guideSettings('connector.class=PostgresSource'),
       ...(isDebezium ? database.debezium : database.source),
       'table.include.list': this.#table,
+      ...(!this.#copiesAgain && { 'unlogged.changes': 'warn' }),
       'table.poll.interval.ms': '1',
       'slot.name': name,
       'publication.name': name
@@ -93,7 +95,7 @@ export class PostgresHistory implements History {
 
     if (dice.oneIn(6)) await this.#stopSource()
     const isAltered = !dice.oneIn(3)
-    if (isAltered) await (dice.oneIn(7) ? this.#changeUnlogged() : this.#alter())
+    if (isAltered) await (this.#copiesAgain && dice.oneIn(5) ? this.#changeUnlogged() : this.#alter())
     for (let left = 1 + dice.below(3); left > 0; left--) await this.#change()
 
     // The source has looked at the catalog between two deliveries.
@@ -227,7 +229,7 @@ export class PostgresHistory implements History {
     const table = this.#table
     const { name } = this.#options
     const column = this.#dice.pick(this.#columns)
-    const choice = this.#dice.below(this.#isDebezium ? 3 : 5)
+    const choice = this.#dice.below(5)
     if (choice === 0) {
       await this.#sql(`ALTER TABLE ${table} ALTER id TYPE bigint USING -1 - abs(id)`)
     } else if (choice === 1) {
@@ -248,9 +250,9 @@ export class PostgresHistory implements History {
     await this.#expectCopy()
   }
 
-  /** PostgresSource copies the table again, so an older value is no longer excused. */
+  /** The source copies the table again, so an older value is no longer excused. */
   async #expectCopy(): Promise<void> {
-    if (this.#isDebezium) return
+    if (!this.#copiesAgain) return
     for (const row of await readTable(this.#options.database, this.#table)) this.#told.set(row.n, row)
   }
 

@@ -15,6 +15,8 @@ export type Part = 'key' | 'value'
 export interface TransformContext {
   /** The time in ms. */
   now(): number
+  /** Writes to the worker's log. */
+  warn?(message: string): void
 }
 
 export type CreateTransform = (settings: Settings, context: TransformContext) => Transform

@@ -12,6 +12,7 @@ import type { Predicate } from '../transforms/predicates.ts'
 import type { Transform } from '../transforms/transform.ts'
 import type { FailedStage } from './failures.ts'
 
+const LOGGER = 'org.apache.kafka.connect.runtime.TransformationChain'
 const JAVA_CLASS = /^(?:org\.apache\.kafka|io\.debezium|io\.confluent)\./
 /** Apache Kafka added these to most plug-ins; where one lacks them, they could change nothing. */
 const ACCEPTED = ['plugin.version', 'replace.null.with.default']
@@ -64,7 +65,7 @@ export function createPredicate(host: PartHost, settings: Settings, name: string
 }
 
 export function partContext({ world }: PartHost): PartContext {
-  return { now: () => world.clock.now(), isKey: false }
+  return { now: () => world.clock.now(), warn: (message) => world.logger.log('WARN', LOGGER, message), isKey: false }
 }
 
 /** The settings among `given` that a plug-in does not have, each with the one that may be meant. */

@@ -271,6 +271,10 @@ export class FollowedLog {
       const skipped = added.filter(({ kind }) => kind === 'skipped').length
       if (skipped > 0)
         this.#surroundings.log(`${this.path}: ${skipped} rotated files are older than the offsets, and are not read`)
+      if (matching.isInsideLine)
+        this.#warn(
+          `the stored position ${this.#barePosition} is inside a line; if the log was rotated, lines before it are lost`
+        )
       const isPlaced = added.some(({ position }) => position === this.#barePosition)
       if (this.#barePosition > 0 && !isPlaced)
         this.#warn(

@@ -1,5 +1,6 @@
 // Finds the file of each cursor among the files that a log has now, and decides what becomes of the other files.
 // It changes no cursor, because its result is dropped when a rotation has moved files meanwhile.
+import { isAscii } from 'node:buffer'
 import { COMPRESSION_SUFFIX } from './content.ts'
 import {
   type Cursor,
@@ -19,6 +20,7 @@ import type { ListedFile } from './listed-file.ts'
 
 /** A copy is finished at most this long after a write that it lacks. */
 const COPY_END_MS = 5000
+const SCANNED_BYTES_MAX = 32 << 20
 
 export interface Circumstances {
   /** The last look at the log was a moment ago. */
@@ -43,6 +45,8 @@ export class Matching {
   /** Files with the name of a rotated one that have appeared without a rotation. */
   readonly strangers: ListedFile[] = []
   readonly unreadable: ListedFile[] = []
+  /** Whether the position of an offset that identifies no file is inside a line. */
+  isInsideLine = false
   readonly #cursors: readonly Cursor[]
   readonly #free: Set<ListedFile>
   readonly #live: ListedFile | undefined
@@ -228,19 +232,24 @@ export class Matching {
 
   /**
    * A bare position is in the live file, unless only a rotated file has the end of a line there. The files after that
-   * one are new. Java's connector counts characters, so its positions may be inside a line.
+   * one are new. Java's connector counts characters, so beyond ASCII its positions may be inside a line.
    */
   async #placeBarePosition(position: number): Promise<void> {
     const files = [...this.#free]
     const longLive = files.find(({ isLive, stat }) => isLive && stat.size >= position)
+    const mayBeInLine =
+      longLive !== undefined && (position > SCANNED_BYTES_MAX || !isAscii(await longLive.read(0, position)))
     let chosen = longLive
-    for (const file of files.toReversed().slice(0, longLive === undefined ? undefined : 2)) {
-      if (!isLineEnd((await file.read(position - 1, position))[0])) continue
+    let isAtLineEnd = false
+    for (const file of files.toReversed().slice(0, mayBeInLine ? 2 : undefined)) {
+      isAtLineEnd = isLineEnd((await file.read(position - 1, position))[0])
+      if (!isAtLineEnd) continue
       chosen = file
       break
     }
     if (chosen === undefined) return
 
+    this.isInsideLine = !isAtLineEnd
     const cursor = createCursor(chosen.isLive ? 'live' : 'rotated', chosen.stat, await chosen.head())
     this.#add({ ...cursor, position, tail: await readSample(chosen, position) }, chosen)
     for (const file of files.slice(files.indexOf(chosen) + 1, this.#live === undefined ? undefined : -1)) {

@@ -9,13 +9,13 @@ import { DeferredKeys, type DoubtedKey, deferrableKeys } from './deferred-keys.t
 import { type Change, Envelopes } from './envelopes.ts'
 import { messageRecord, TransactionRecords } from './notices.ts'
 import type { Begin, LogicalMessage, Message, Relation, RowChange, Tuple } from './pgoutput.ts'
-import { copiedMarks, endingAt, type Position, toOffset, withRequest } from './position.ts'
+import { copiedMarks, endingAt, type Position, toOffset } from './position.ts'
 import type { Origin } from './record-source.ts'
 import type { Session } from './session.ts'
 import { followSignal } from './signals.ts'
 import type { Snapshot } from './snapshot.ts'
 import { Drift } from './unlogged/table-versions.ts'
-import { findWaiting, isUnderOtherName, withOwedRows } from './unlogged/table-watch.ts'
+import { findWaiting, isUnderOtherName, withOwed } from './unlogged/table-watch.ts'
 
 const VISIBILITY_CHECKS_MAX = 100
 const VISIBILITY_CHECK_MS = 50
@@ -165,7 +165,7 @@ export class Changes {
 
   /**
    * Gives each row that has one of the keys an update that changes nothing. The row may be newer than this transaction, but then the
-   * stream has its later changes too. Where that is impossible, the table is copied again.
+   * stream has its later changes too.
    */
   async #repeatRows(tableId: number, doubts: readonly DoubtedKey[] | undefined, lsn: bigint): Promise<SourceRecord[]> {
     const table = this.#tables.get(tableId)
@@ -175,7 +175,7 @@ export class Changes {
     const { relation } = envelopes
     const names = relation.columns.map((_, i) => presentName(relation, i, present))
     if (doubts === undefined || !names.every((name) => name !== undefined)) {
-      this.position = withRequest(this.position, { tableId })
+      this.#giveUpRows(relation)
       return []
     }
 
@@ -201,6 +201,15 @@ export class Changes {
     return records
   }
 
+  /** For keys in doubt that cannot be read one by one. Only another copy of the table mends them. */
+  #giveUpRows({ id, schema, name }: Relation): void {
+    this.position = withOwed(this.position, Drift.VALUES, id)
+    if (!this.#session.settings.copiesAgain)
+      this.#session.warn(
+        `rows of ${schema}.${name} have shared deferrable keys, so copies may lack some. To copy the table again, restart the source with unlogged.changes=snapshot`
+      )
+  }
+
   /** Its `lsn` is its end. The stream after a snapshot delivers the messages beyond that snapshot. */
   #onLoneMessage(message: LogicalMessage): SourceRecord[] {
     const records = messageRecord(this.#session, message, this.#origin(message.lsn))
@@ -219,8 +228,7 @@ export class Changes {
     this.#reportOtherName(relation)
     // The keys in doubt have the columns of the earlier description.
     const hasOtherColumns = JSON.stringify(earlier?.envelopes.relation.columns) !== JSON.stringify(relation.columns)
-    if (hasOtherColumns && this.#deferred.delete(relation.id))
-      this.position = withRequest(this.position, { tableId: relation.id })
+    if (hasOtherColumns && this.#deferred.delete(relation.id)) this.#giveUpRows(relation)
     if (!this.#session.settings.isCaptured(relation)) return
     await this.#awaitDefinition(relation)
     const present = await describeTable(this.#session, relation.id)
@@ -231,7 +239,7 @@ export class Changes {
     const hasSignals = this.#session.settings.isSignalTable(relation)
     const isInOldRow = (i: number): boolean =>
       relation.key.length === 0 || relation.key.includes(relation.columns[i].name)
-    const sharedKeys = deferrableKeys(envelopes, stored, this.#session.settings.format).filter((columns) =>
+    const sharedKeys = deferrableKeys(envelopes, stored, this.#session.settings.copiesAgain).filter((columns) =>
       columns.every(isInOldRow)
     )
     const before = earlier?.present
@@ -248,7 +256,7 @@ export class Changes {
     this.#session.warn(
       `a captured table has changes under its other name ${relation.schema}.${relation.name}, which its topic lacks: see unlogged.changes`
     )
-    this.position = withOwedRows(this.position, relation.id)
+    this.position = withOwed(this.position, Drift.ROWS, relation.id)
   }
 
   #isWhollyCopied(relation: Relation): boolean {
@@ -276,13 +284,9 @@ export class Changes {
     const { settings, warn } = this.#session
     if (settings.skipped.has('t')) {
       warn(
-        `${relation.schema}.${relation.name} was truncated, but copies keep its rows. With skipped.operations=none the source sends the truncate, and copies the table again`
+        `${relation.schema}.${relation.name} was truncated, but copies keep its rows. With skipped.operations=none the source sends truncates, and with unlogged.changes=snapshot it also makes up for this one`
       )
-      this.position = withOwedRows(this.position, relation.id)
-    } else if (settings.flattens) {
-      warn(
-        `${relation.schema}.${relation.name} was truncated, but copies keep its rows: ExtractNewRecordState drops truncates`
-      )
+      this.position = withOwed(this.position, Drift.ROWS, relation.id)
     }
     return this.#isWhollyCopied(relation) || this.position.partial?.tableId === relation.id || this.#hasStrayRows
       ? [{ op: 't' }]

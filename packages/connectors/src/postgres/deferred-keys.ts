@@ -8,7 +8,6 @@ import { renamedKey } from './columns/record-key.ts'
 import type { Text } from './database.ts'
 import type { Envelopes } from './envelopes.ts'
 import type { RowChange, Tuple } from './pgoutput.ts'
-import type { Format } from './position.ts'
 
 const ARRIVALS_MAX = 100_000
 const DOUBTS_MAX = 1000
@@ -19,11 +18,8 @@ export interface DoubtedKey {
   readonly values: readonly Text[]
 }
 
-/**
- * The indexes of the columns of each deferrable constraint that a consumer may use as its key. In Debezium's format that is only the key
- * of the records, so that tables with another key keep Debezium's records.
- */
-export function deferrableKeys(envelopes: Envelopes, table: CatalogTable | undefined, format: Format): number[][] {
+/** The indexes of the columns of the records' key if it is deferrable, and `withOthers` of each other such constraint. */
+export function deferrableKeys(envelopes: Envelopes, table: CatalogTable | undefined, withOthers: boolean): number[][] {
   const { relation, keyColumns } = envelopes
   const names = relation.columns.map(({ name }) => name)
   const constraints = (table?.deferrableKeys ?? [])
@@ -31,7 +27,7 @@ export function deferrableKeys(envelopes: Envelopes, table: CatalogTable | undef
     .filter((columns) => columns.length > 0)
 
   const isKeyDeferrable = constraints.some((columns) => columns.every((i) => keyColumns.includes(i)))
-  const others = constraints.filter((columns) => format === 'odradek' && String(columns) !== String(keyColumns))
+  const others = constraints.filter((columns) => withOthers && String(columns) !== String(keyColumns))
   return isKeyDeferrable ? [[...keyColumns], ...others] : others
 }
 

@@ -65,17 +65,6 @@ export const formatLsn = (lsn: bigint): string =>
 
 export const copiedMarks = ({ tables }: Position): Set<string> => new Set(tables ? tables.split(',') : [])
 
-/** Asks for all rows of a table, unless a request that has not begun does so already. */
-export function withRequest(position: Position, wanted: Omit<SnapshotRequest, 'isIncremental' | 'filter'>): Position {
-  const { requests, partial } = position
-  const isEnough = ({ tableId, filter, truncates }: SnapshotRequest): boolean =>
-    tableId === wanted.tableId && filter === undefined && (truncates === true || !wanted.truncates)
-  const waiting = requests.filter(isEnough).length - (partial?.tableId === wanted.tableId ? 1 : 0)
-  if (waiting > 0) return position
-
-  return { ...position, requests: [...requests, { ...wanted, isIncremental: false, filter: undefined }] }
-}
-
 /** The entries are flat, because Java workers accept no other offsets. */
 export function toOffset(position: Position): ConnectObject {
   const { format, system, timeline, lsn, changes, tables, partial, scope, requests, nextSignal, versions } = position

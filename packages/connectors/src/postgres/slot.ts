@@ -6,7 +6,8 @@ import { quoteName } from './database.ts'
 import { formatLsn, fromOffset, isDebeziumOffset, type Position, parseLsn } from './position.ts'
 import { createPublication, hasPublication, publishTables } from './publication.ts'
 import { connect, type Session, type Source, withReplication } from './session.ts'
-import { withOwedRows } from './unlogged/table-watch.ts'
+import { Drift } from './unlogged/table-versions.ts'
+import { withOwed } from './unlogged/table-watch.ts'
 
 const RELEASE_CHECKS_MAX = 30
 const RELEASE_CHECK_MS = 100
@@ -82,7 +83,7 @@ export async function findStart(session: Session, reached: Position | undefined)
     partial: undefined
   }
   // The gap may have had deletes.
-  return { position: withOwedRows(position), hasPast: slot !== undefined && isPublished }
+  return { position: withOwed(position, Drift.ROWS), hasPast: slot !== undefined && isPublished }
 }
 
 /** Debezium advances its slot beyond its offsets, so only the slot counts. Undefined when its snapshot was interrupted. */

@@ -189,12 +189,17 @@ export class Snapshot {
     let position = start
     let origin = { lsn: this.lsn, timeUs: this.#timeUs, transactionId: null, offset: toOffset(position) }
     let last: Text[] | undefined
-    if (table.request?.truncates && start.partial === undefined)
-      yield { records: envelopes.toRecords({ op: 't' }, origin), position }
-
+    let needsTruncate = table.request?.truncates === true && start.partial === undefined
     let records: SourceRecord[] = []
     for (let count = Math.min(16, settings.batchSize); ; ) {
       const rows = await database.query(`FETCH ${count} FROM copied`)
+      if (needsTruncate) {
+        // One row comes first, so that a copy which cannot take its key or types stops before it is emptied.
+        const sample = rows.slice(0, 1).flatMap((after) => envelopes.toRecords({ op: 'r', after }, origin))
+        yield { records: [...sample, ...envelopes.toRecords({ op: 't' }, origin)], position }
+        needsTruncate = false
+      }
+
       let bytes = 1
       let whole = 0
       for (const row of rows) {

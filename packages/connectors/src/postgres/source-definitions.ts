@@ -122,8 +122,8 @@ export const sourceSettings = defineSettings(
       doc: 'The time between searches for new tables, and for changes outside of the log.'
     },
     'unlogged.changes': {
-      ...setting.oneOf(['auto', 'snapshot', 'warn'], 'auto'),
-      doc: 'Whether a table is copied again when its rows change outside of the log, as by ALTER TABLE. auto does so with skipped.operations=none.'
+      ...setting.oneOf(['warn', 'snapshot'], 'warn'),
+      doc: 'Whether a table is copied again when its rows change outside of the log, as by ALTER TABLE.'
     },
     'topic.escape.enabled': {
       ...setting.boolean(false),

@@ -61,8 +61,7 @@ export function readSourceSettings(settings: Settings, begun?: Format, mayHaveRu
     snapshotsAtEachStart: snapshotMode === 'always',
     canStartAnew: snapshotMode === 'when_needed' || snapshotMode === 'always' || read.get('slot.drop.on.stop'),
     skipped: new Set(list(skipped)),
-    unloggedChanges: read.get('unlogged.changes'),
-    flattens: readTransforms(settings).some(({ type }) => /ExtractNewRecordState/.test(type ?? '')),
+    copiesAgain: read.get('unlogged.changes') === 'snapshot',
     routedTopic: readRouters(settings),
     skipsUnchanged: read.get('skip.messages.without.change'),
     hasTombstones: read.get('tombstones.on.delete'),
@@ -131,12 +130,10 @@ function readAddress(read: Reader) {
   }
 }
 
-const readTransforms = (settings: Settings): Settings[] =>
-  list(settings.transforms ?? '').map((alias) => withPrefix(settings, `transforms.${alias}.`))
-
 /** What the routers among the transforms make of a topic, to tell which tables share one. Their predicates are taken as true. */
 function readRouters(settings: Settings): (topic: string) => string {
-  const routers = readTransforms(settings).flatMap((own) => {
+  const routers = list(settings.transforms ?? '').flatMap((alias) => {
+    const own = withPrefix(settings, `transforms.${alias}.`)
     const prefix = own['topic.regex'] === undefined ? '' : 'topic.'
     const replacement = own[`${prefix}replacement`]
     if (!/Router$/.test(own.type?.trim() ?? '') || replacement === undefined) return []

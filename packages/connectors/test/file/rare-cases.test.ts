@@ -28,7 +28,8 @@ test('an offset with only a position continues in the file that it fits', async 
     [{ '/log.1': 'old\n', '/log': 'one\ntwo\n' }, ['two'], 0],
     [{ '/log.2': 'old\n', '/log.1': 'one\ntwo\n', '/log': 'three\n' }, ['two', 'three'], 0],
     [{ '/log.2': 'one\ntwo\n', '/log.1': 'three\n', '/log': 'x\n' }, ['two', 'three', 'x'], 0],
-    [{ '/log': 'inside\n' }, ['de'], 0],
+    [{ '/log.2': 'one\ntwo\n', '/log.1': 'three\n', '/log': 'fourth\n' }, ['two', 'three', 'fourth'], 0],
+    [{ '/log': 'inside\n' }, ['de'], 1],
     [{ '/log': 'x\n' }, ['x'], 1]
   ]
   for (const [files, lines, warnings] of rows) {

@@ -1,6 +1,6 @@
 // Debezium's transforms, by their class names.
 
-import { ConfigError, type Settings } from '../../settings.ts'
+import { ConfigError } from '../../settings.ts'
 import type { CreateTransform } from '../transform.ts'
 import { extractChangedRecordState, headerToValue } from './changed-fields.ts'
 import { eventRouter } from './event-router.ts'
@@ -22,12 +22,12 @@ import { logicalTableRouter } from './topic-router.ts'
 
 /** Refuses the settings of the original that would change the records here, and are not served. */
 const refusing =
-  (unserved: RegExp, make: (settings: Settings) => ReturnType<CreateTransform>): CreateTransform =>
-  (settings) => {
+  (unserved: RegExp, make: CreateTransform): CreateTransform =>
+  (settings, context) => {
     for (const [name, value] of Object.entries(settings))
       if (unserved.test(name) && !/^(?:false)?$/i.test(value.trim()))
         throw new ConfigError(`Invalid value ${value} for configuration ${name}: This transform does not support it`)
-    return make(settings)
+    return make(settings, context)
   }
 
 const OLD_ADDITIONS = /^(?:add\.source\.fields|operation\.header)$/
@@ -44,7 +44,9 @@ const classes: Readonly<Record<string, readonly [CreateTransform, readonly strin
   ToLogicalTopicRouter: [logicalTableRouter, routerSettings.names],
   // The name until Debezium 0.9, with the defaults of that time.
   UnwrapFromEnvelope: [
-    refusing(OLD_ADDITIONS, (settings) => extractNewRecordState({ 'drop.tombstones': 'true', ...settings })),
+    refusing(OLD_ADDITIONS, (settings, context) =>
+      extractNewRecordState({ 'drop.tombstones': 'true', ...settings }, context)
+    ),
     newStateSettings.names
   ],
   'outbox.EventRouter': [refusing(/^tracing\./, eventRouter), outboxSettings.names],

@@ -6,7 +6,15 @@ import { DataError, findField, type Schema } from '../../data/schema.ts'
 import { type ConnectValue, isObject, objectFromEntries } from '../../data/value.ts'
 import type { ConnectHeader, ConnectRecord } from '../../record.ts'
 import { ConfigError, type Settings } from '../../settings.ts'
-import { type Content, ownField, recordContent, remembered, type Transform, withContent } from '../transform.ts'
+import {
+  type Content,
+  ownField,
+  recordContent,
+  remembered,
+  type Transform,
+  type TransformContext,
+  withContent
+} from '../transform.ts'
 import { newStateSettings } from './settings.ts'
 
 const DELETED = { name: '__deleted', schema: { type: 'STRING', optional: true } } as const
@@ -25,7 +33,7 @@ interface Deletions {
   readonly keepsTombstones: boolean
 }
 
-export function extractNewRecordState(settings: Settings): Transform {
+export function extractNewRecordState(settings: Settings, context?: TransformContext): Transform {
   const { onDelete, keepsTombstones } = deletions(settings)
   const fields = additions(settings, 'add.fields')
   const headers = additions(settings, 'add.headers')
@@ -49,6 +57,9 @@ export function extractNewRecordState(settings: Settings): Transform {
     const { value: event, valueSchema: envelope } = record
     if (event === null) return keepsTombstones ? { ...record, headers: [...record.headers, ...tombstoneHeaders] } : null
     if (!isChangeEvent(event)) return record
+    if (event.op === 't')
+      context?.warn?.(`ExtractNewRecordState drops a truncate of ${record.topic}, so a copy keeps the rows before it`)
+
     const isDelete = !isObject(event.after)
     const row = isDelete ? event.before : event.after
     if (!isObject(row) || (isDelete && onDelete === 'drop')) return null

@@ -154,13 +154,13 @@ class TableSink implements Sink {
   /** Whether the settings, or the records of this task, show another topic with the record's table. */
   #sharesTable({ topic, originalTopic = topic }: SinkRecord): boolean {
     const { nameParts, tablesByTopic } = this.#settings
-    const { topics = '', 'topics.regex': pattern = '' } = this.#context.settings
+    const { topics = '' } = this.#context.settings
     const isJoined = [...this.#routes].some(([from, to]) => to === topic && from !== originalTopic)
     if (tablesByTopic.size > 0)
       return isJoined || [...tablesByTopic.values()].filter((table) => table === tablesByTopic.get(topic)).length > 1
 
     const hasOneTable = !nameParts.some((part) => part.includes('${'))
-    return isJoined || (hasOneTable && (list(topics).length > 1 || pattern.trim() !== ''))
+    return isJoined || (hasOneTable && (list(topics).length > 1 || this.#routes.size > 1))
   }
 
   async #write(database: Database, records: readonly SinkRecord[]): Promise<void> {

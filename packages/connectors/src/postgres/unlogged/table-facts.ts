@@ -19,14 +19,15 @@ export interface PartitionFacts {
   readonly id: number
   /** Equal to `id` until the partition is truncated or rewritten. */
   readonly file: number
-  /** Whether it became a partition after the transaction that created it, and so may have brought rows. */
-  readonly isAttached: boolean
+  /** Whether it is new, has rows, and became a partition after the transaction that created it. */
+  readonly hasBroughtRows: boolean
+  /** The columns to which ADD COLUMN has given a default. Only partitions know that, and not their table. */
+  readonly filledColumns: readonly string[]
 }
 
 export interface TableFacts extends PublishedTable {
   /** Changes with TRUNCATE, VACUUM FULL and each ALTER TABLE that rewrites the rows. */
   readonly file: number
-  readonly hasDroppedColumns: boolean
   /** Only the columns whose values records have. */
   readonly columns: readonly ColumnFacts[]
   /** Only the partitions whose changes the log gives to this table. */
@@ -35,7 +36,6 @@ export interface TableFacts extends PublishedTable {
 
 const FACTS = `
   SELECT c.oid::int8 AS id, c.relfilenode::int8 AS file,
-    EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attisdropped) AS "hasDroppedColumns",
     ARRAY(SELECT json_build_object('number', attnum, 'name', attname, 'alteredBy', a.xmin::text, 'hasFilledRows', atthasmissing,
             'isUnique', EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisunique AND attnum = ANY (indkey)),
             'labels', ARRAY(SELECT json_build_array(e.oid::int8, enumlabel) FROM pg_enum e
@@ -47,15 +47,21 @@ const FACTS = `
               WHERE inhparent = c.oid AND c.relkind = 'p' AND (SELECT pubviaroot FROM pg_publication WHERE pubname = $2)
             UNION ALL SELECT i.inhrelid, i.xmin::text FROM pg_inherits i JOIN tree ON inhparent = tree.inhrelid)
           SELECT json_build_object('id', p.oid::int8, 'file', coalesce(nullif(p.relfilenode, 0), p.oid)::int8,
-            'isAttached', attacher <> t.xmin::text)
+            'filledColumns', ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = p.oid AND atthasmissing),
+            'hasBroughtRows', CASE WHEN attacher <> t.xmin::text AND p.oid > newest THEN pg_relation_size(p.oid) > 0 END IS TRUE)
           FROM tree JOIN pg_class p ON p.oid = inhrelid JOIN pg_type t ON t.oid = p.reltype ORDER BY p.oid) AS partitions
-  FROM pg_class c WHERE c.oid = ANY ($1::oid[])`
+  FROM unnest($1::oid[], $3::oid[]) known (id, newest) JOIN pg_class c ON c.oid = known.id`
 
-/** A table that was dropped meanwhile is left out. */
-export async function readFacts(session: Session, tables: readonly PublishedTable[]): Promise<TableFacts[]> {
+/** A table that was dropped meanwhile is left out. Only partitions above a table's id in `newestIds` are opened, since that may wait for a lock. */
+export async function readFacts(
+  session: Session,
+  tables: readonly PublishedTable[],
+  newestIds: ReadonlyMap<number, number>
+): Promise<TableFacts[]> {
   const { database, settings } = session
   const ids = `{${tables.map(({ id }) => id).join()}}`
-  const found = await database.objects<TableFacts>(FACTS, [ids, settings.publication])
+  const newest = `{${tables.map(({ id }) => newestIds.get(id) ?? 'NULL').join()}}`
+  const found = await database.objects<TableFacts>(FACTS, [ids, settings.publication, newest])
   const byId = new Map(found.map((facts) => [facts.id, facts]))
 
   return tables.flatMap((table) => {

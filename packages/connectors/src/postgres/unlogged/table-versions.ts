@@ -1,7 +1,7 @@
 // What the offset remembers of each table, so that a later look at the catalog shows whether rows have changed outside of the log.
 // It is in each offset, so it has only numbers and short hashes:
 //
-//   NAME:ID:ROWS:FILE:COLUMNS:KEY:NAMES:LAST_COLUMN:NEWEST_ID:OWED,…
+//   NAME:ID:ROWS:FILE:COLUMNS:KEY:KEY_NUMBERS:NAMES:LAST_COLUMN:NEWEST_ID:HAS_FORMER_NAMES:OWED,…
 
 import { hash } from 'node:crypto'
 import type { ColumnFacts, TableFacts } from './table-facts.ts'
@@ -18,11 +18,14 @@ export interface TableVersion {
   /** The transactions that have last altered the columns, and those of the columns that identify a row. */
   readonly columns: string
   readonly key: string
+  readonly keyNumbers: string
   /** The names of the columns and the labels of their enums. */
   readonly names: string
   /** Later columns, partitions and labels have higher numbers and ids. */
   readonly lastColumn: number
   readonly newestId: number
+  /** Whether a column was dropped or renamed, whose values copies may still have under its name. */
+  readonly hasFormerNames: boolean
   /** What no snapshot has made up for yet. */
   readonly owed: Drift
 }
@@ -36,27 +39,41 @@ export const digest = (parts: unknown, length = 5): string =>
 export function parseVersions(text: string | undefined): TableVersions {
   const versions: TableVersions = new Map()
   for (const entry of text ? text.split(',') : []) {
-    const [name, id, rows, file, columns, key, names, lastColumn, newestId, owed] = entry.split(':')
+    const [name, id, rows, file, columns, key, keyNumbers, names, lastColumn, newestId, former, owed] = entry.split(':')
     const numbers = { id: Number(id), file: Number(file), lastColumn: Number(lastColumn), newestId: Number(newestId) }
-    versions.set(name, { ...numbers, rows, columns, key, names, owed: Number(owed) as Drift })
+    const digests = { rows, columns, key, keyNumbers, names }
+    versions.set(name, { ...numbers, ...digests, hasFormerNames: former === '1', owed: Number(owed) as Drift })
   }
   return versions
 }
 
 export function formatVersions(versions: TableVersions): string {
-  return Array.from(versions, ([name, { id, rows, file, columns, key, names, lastColumn, newestId, owed }]) =>
-    [name, id, rows, file, columns, key, names, lastColumn, newestId, owed].join(':')
-  ).join()
+  return Array.from(versions, ([name, version]) => {
+    const { id, rows, file, columns, key, keyNumbers, names, lastColumn, newestId, hasFormerNames, owed } = version
+    return [
+      name,
+      id,
+      rows,
+      file,
+      columns,
+      key,
+      keyNumbers,
+      names,
+      lastColumn,
+      newestId,
+      Number(hasFormerNames),
+      owed
+    ].join(':')
+  }).join()
 }
 
-/** Without a unique index, or with a key of message.key.columns, any column may identify a row. */
+/** With a key of message.key.columns, any column may identify a row. */
 function keyColumns({ columns }: TableFacts, hasCustomKey: boolean): readonly ColumnFacts[] {
-  const unique = columns.filter(({ isUnique }) => isUnique)
-  return unique.length === 0 || hasCustomKey ? columns : unique
+  return columns.filter(({ isUnique }) => isUnique || hasCustomKey)
 }
 
 /** With `earlier` the hashes leave out the columns, partitions and labels that were added since. */
-export function toVersion(table: TableFacts, hasCustomKey: boolean, earlier?: TableVersion): TableVersion {
+function toVersion(table: TableFacts, hasCustomKey: boolean, earlier?: TableVersion): TableVersion {
   const ids = [
     ...table.partitions.map(({ id }) => id),
     ...table.columns.flatMap(({ labels }) => labels.map(([id]) => id))
@@ -75,11 +92,20 @@ export function toVersion(table: TableFacts, hasCustomKey: boolean, earlier?: Ta
     file: table.file,
     columns: digest(alterations(table.columns)),
     key: digest(alterations(keyColumns(table, hasCustomKey))),
+    keyNumbers: digest(keyColumns(table, hasCustomKey).map(({ number }) => number)),
     names: digest(names),
     lastColumn,
     newestId,
+    hasFormerNames: false,
     owed: Drift.NONE
   }
+}
+
+/** The version to remember after a look at the table. */
+export function nextVersion(table: TableFacts, hasCustomKey: boolean, earlier: TableVersion | undefined): TableVersion {
+  const hasFormerNames =
+    earlier !== undefined && (earlier.hasFormerNames || toVersion(table, hasCustomKey, earlier).names !== earlier.names)
+  return { ...toVersion(table, hasCustomKey), hasFormerNames }
 }
 
 /** What has happened to the table since `earlier`. In doubt rows have changed: a snapshot too many only costs time. */
@@ -99,21 +125,27 @@ export function findDrift(
     return { drift: Drift.ROWS, cause }
   }
 
-  // A new column may have the name of a dropped one, whose values the copies still have.
-  const isFilled = ({ number, hasFilledRows }: ColumnFacts): boolean =>
-    number > earlier.lastColumn && (hasFilledRows || table.hasDroppedColumns)
+  const isFilled = ({ name, hasFilledRows }: ColumnFacts): boolean =>
+    hasFilledRows || table.partitions.some(({ filledColumns }) => filledColumns.includes(name))
+  const newColumns = table.columns.filter(({ number }) => number > earlier.lastColumn)
+  const isRewritten = present.file !== earlier.file && present.columns !== earlier.columns
   let cause: string
-  if (present.file !== earlier.file && present.columns !== earlier.columns) cause = 'was rewritten by ALTER TABLE'
+  if (isRewritten) cause = 'was rewritten by ALTER TABLE'
   else if (present.names !== earlier.names) cause = 'has a dropped or renamed column, or a renamed label of an enum'
-  else if (table.columns.some(isFilled)) cause = 'has a new column'
-  else if (newPartitions.some(({ isAttached }) => isAttached)) cause = 'has an attached partition'
+  else if (newColumns.some(isFilled)) cause = 'has a new column with a default'
+  else if (newColumns.length > 0 && earlier.hasFormerNames) cause = 'has a new column, which may have a former name'
+  else if (newPartitions.some(({ hasBroughtRows }) => hasBroughtRows)) cause = 'has an attached partition with rows'
   else return undefined
+
+  // Without a key, the rows of a snapshot replace no earlier ones.
+  if (!hasCustomKey && !table.columns.some(({ isUnique }) => isUnique)) return { drift: Drift.ROWS, cause }
 
   const hasRenamedLabel =
     present.names !== earlier.names &&
     present.columns === earlier.columns &&
     keyColumns(table, hasCustomKey).some(({ labels }) => labels.length > 0)
-  const mayHaveOtherKeys = present.key !== earlier.key || hasRenamedLabel
+  const mayHaveOtherKeys =
+    (isRewritten && present.key !== earlier.key) || present.keyNumbers !== earlier.keyNumbers || hasRenamedLabel
   return mayHaveOtherKeys
     ? { drift: Drift.ROWS, cause: `${cause}, which may have changed its keys` }
     : { drift: Drift.VALUES, cause }

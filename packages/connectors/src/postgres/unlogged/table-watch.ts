@@ -4,11 +4,11 @@
 
 import type { PublishedTable } from '../catalog.ts'
 import type { Relation } from '../pgoutput.ts'
-import { type Position, REQUESTED, withRequest } from '../position.ts'
+import { type Position, REQUESTED } from '../position.ts'
 import type { Session } from '../session.ts'
 import type { SourceSettings } from '../source-settings.ts'
 import { readFacts, type TableFacts } from './table-facts.ts'
-import { Drift, digest, findDrift, formatVersions, parseVersions, toVersion } from './table-versions.ts'
+import { Drift, digest, findDrift, formatVersions, nextVersion, parseVersions } from './table-versions.ts'
 
 /** An offset must fit into a record. */
 const VERSIONS_MAX = 2000
@@ -29,9 +29,9 @@ export async function watchTables(
   const { settings, warn } = session
   if (captured.length > VERSIONS_MAX)
     warn(`only ${VERSIONS_MAX} of the ${captured.length} tables are watched for changes outside of the log`)
-  const tables = await readFacts(session, captured.slice(0, VERSIONS_MAX))
   const earlier = parseVersions(start.versions)
-  const earlierIds = new Set(earlier.values().map(({ id }) => id))
+  const newestIds = new Map(earlier.values().map(({ id, newestId }) => [id, newestId]))
+  const tables = await readFacts(session, captured.slice(0, VERSIONS_MAX), newestIds)
   const findTopic = (table: Name): string => settings.routedTopic(settings.tableTopic(table))
   const topics = Map.groupBy(captured, findTopic)
 
@@ -46,7 +46,7 @@ export async function watchTables(
     const name = versionName(settings, table)
     const version = earlier.get(name)
     const hasCustomKey = hasCustomKeyIn(settings, table)
-    const isMoved = version === undefined && earlierIds.has(table.id)
+    const isMoved = version === undefined && newestIds.has(table.id)
     const found = isMoved
       ? { drift: Drift.ROWS, cause: 'has another name or topic' }
       : version && findDrift(table, hasCustomKey, version)
@@ -54,17 +54,23 @@ export async function watchTables(
     const drift = Math.max(found?.drift ?? Drift.NONE, version?.owed ?? Drift.NONE, waiting) as Drift
 
     const isTopicShared = topics.get(findTopic(table))?.length !== 1
-    const obstacle = drift === Drift.NONE ? undefined : findObstacle(settings, table, drift, isTopicShared)
+    const obstacle = drift === Drift.NONE ? undefined : findObstacle(settings, drift, isTopicShared)
     const event = `the table ${table.schema}.${table.name} ${found?.cause ?? 'has changes that its topic lacks'}`
     if (obstacle !== undefined && (found !== undefined || waiting !== Drift.NONE)) {
       const effect = drift === Drift.ROWS ? 'keep rows that are gone' : 'keep old values or lack rows'
       session.context.log(`${event}. The log has no records for that, so copies may ${effect}. ${obstacle}`, 'WARN')
       position = withoutWaiting(position, table.id)
     } else if (obstacle === undefined && (found !== undefined || version?.owed)) {
-      session.context.log(`${event}, so it is copied again`)
-      position = withRequest(position, { tableId: table.id, truncates: drift === Drift.ROWS, isUnlogged: true })
+      session.context.log(
+        `${event}, so ${drift === Drift.ROWS ? 'its topic gets a truncate, and ' : ''}it is copied again`,
+        'WARN'
+      )
+      position = withRequest(position, table.id, drift)
     }
-    versions.set(name, { ...toVersion(table, hasCustomKey), owed: obstacle === undefined ? Drift.NONE : drift })
+    versions.set(name, {
+      ...nextVersion(table, hasCustomKey, version),
+      owed: obstacle === undefined ? Drift.NONE : drift
+    })
   }
 
   const text = formatVersions(versions)
@@ -78,6 +84,21 @@ export function findWaiting({ requests }: Position, id: number): Drift {
   return own.some(({ truncates }) => truncates) ? Drift.ROWS : Drift.VALUES
 }
 
+/** Asks for all rows of a table, unless a request that has not begun does so already. */
+function withRequest(position: Position, tableId: number, drift: Drift): Position {
+  const hasBegun = position.partial?.tableId === tableId
+  if (!hasBegun && findWaiting(position, tableId) >= drift) return position
+
+  const request = {
+    tableId,
+    isIncremental: false,
+    filter: undefined,
+    truncates: drift === Drift.ROWS,
+    isUnlogged: true
+  }
+  return { ...position, requests: [...position.requests, request] }
+}
+
 /** Other settings end a copy that takes too long, or whose truncate the topic refuses. */
 function withoutWaiting(position: Position, id: number): Position {
   if (findWaiting(position, id) === Drift.NONE) return position
@@ -88,13 +109,14 @@ function withoutWaiting(position: Position, id: number): Position {
   return { ...position, requests, partial: hasBegun ? undefined : partial }
 }
 
-/** Notes that the topic of a table lacks deletes, for the next look at the catalog. Without an id that holds for all tables. */
-export function withOwedRows(position: Position, tableId?: number): Position {
+/** Notes how the topic of a table differs from it, for the next look at the catalog. Without an id that holds for all tables. */
+export function withOwed(position: Position, drift: Drift, tableId?: number): Position {
   if (position.versions === undefined) return position
 
   const versions = parseVersions(position.versions)
   for (const [name, version] of versions) {
-    if (version.id === (tableId ?? version.id)) versions.set(name, { ...version, owed: Drift.ROWS })
+    if (version.id === (tableId ?? version.id))
+      versions.set(name, { ...version, owed: Math.max(version.owed, drift) as Drift })
   }
   return { ...position, versions: formatVersions(versions) }
 }
@@ -116,21 +138,12 @@ const hasCustomKeyIn = ({ customKeys }: SourceSettings, { schema, name, columns 
   customKeys.some(({ matches }) => columns.some((column) => matches(`${schema}.${name}.${column.name}`)))
 
 /** Why the table is not copied again, as the way to have it copied. */
-function findObstacle(settings: SourceSettings, table: Name, drift: Drift, isTopicShared: boolean): string | undefined {
+function findObstacle(settings: SourceSettings, drift: Drift, isTopicShared: boolean): string | undefined {
   if (drift === Drift.ROWS && isTopicShared)
     return 'A truncate would empty the copy of all tables that share its topic, so write a new snapshot to a new topic'
-  if (drift === Drift.ROWS && settings.flattens)
-    return 'ExtractNewRecordState drops truncates, so empty the copies and send a signal for a snapshot'
 
-  const hasTruncates = !settings.skipped.has('t')
-  const isCopiedByDefault =
-    hasTruncates &&
-    settings.hasSnapshots &&
-    settings.isSnapshotted(table) &&
-    (settings.format === 'odradek' || drift === Drift.ROWS)
-  const isCopied = settings.unloggedChanges === 'auto' ? isCopiedByDefault : settings.unloggedChanges === 'snapshot'
-  const lacksTruncates = drift === Drift.ROWS && !hasTruncates
-  if (isCopied && !lacksTruncates) return undefined
+  const lacksTruncates = drift === Drift.ROWS && settings.skipped.has('t')
+  if (settings.copiesAgain && !lacksTruncates) return undefined
 
   const needed = lacksTruncates ? 'unlogged.changes=snapshot and skipped.operations=none' : 'unlogged.changes=snapshot'
   return `To copy the table again, restart the source with ${needed}`
