@@ -311,6 +311,32 @@ simulated(
   }
 )
 
+simulated('a plain run retries a record that its handler has frozen', async (place) => {
+  await place.create(1)
+  await place.add(['job'])
+  const consumer = place.kafka.consumer({ groupId: 'plain', autoOffsetReset: 'earliest' })
+  void consumer.run(
+    place.jobs,
+    (record, { attempt }) => {
+      Object.freeze(record)
+      if (attempt === 1) throw new Error('no database')
+      place.done.push(String(record.value))
+    },
+    { retry: backoff(1) }
+  )
+  await place.untilDone(['job'])
+})
+
+simulated('a transaction whose consumer unsubscribes is aborted, because it has no offsets', async (place) => {
+  await place.create(1)
+  await place.add(['job'])
+  const consumer = place.kafka.consumer({ groupId: 'plain', autoOffsetReset: 'earliest', enableAutoCommit: false })
+  consumer.subscribe(place.name)
+
+  const transforming = place.kafka.transaction(consumer, () => consumer.unsubscribe(), { timeoutMs: 30_000 })
+  await assert.rejects(transforming, /gave up jobs-0 during the transaction/)
+})
+
 simulated('a kill costs slow jobs no more deliveries than the worker has handlers', async (place) => {
   await place.create(6)
   await place.add(numbered(60))

@@ -344,7 +344,7 @@ class Runner<K, V> {
     signal: AbortSignal,
     error: unknown
   ): Promise<void> {
-    const restore = () => Object.assign(record, copyRecord(original))
+    const restore = () => (Object.isFrozen(record) ? copyRecord(original) : Object.assign(record, copyRecord(original)))
     const before = this.#retries?.attemptsBefore(record) ?? 0
     for (let attempt = 1; !signal.aborted; attempt++) {
       const step = await this.#failures.handle({ record: restore(), error, attempt: before + attempt })

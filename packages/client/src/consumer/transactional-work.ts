@@ -6,7 +6,7 @@ import type { World } from '@odradek/world'
 import { illegalState, KafkaError, toKafkaError } from '../errors.ts'
 import { backoffMs, sleep } from '../network/retry.ts'
 import type { Producer, Transaction } from '../producer/producer.ts'
-import { partitionKey } from '../types.ts'
+import { partitionKey, type TopicPartition } from '../types.ts'
 import type { Consumer } from './consumer.ts'
 import type { ConsumerRecords } from './consumer-records.ts'
 import type { PollOptions } from './types.ts'
@@ -102,7 +102,11 @@ export class TransactionalWork<K, V> {
         await this.#producer.transaction(
           async ({ sendOffsets, ...sending }) => {
             await body({ records, ...sending })
-            await sendOffsets(this.#offsetsToCommit(records), this.#consumer.groupMetadata(), { signal })
+
+            // The offsets are sent first, because the coordinator's refusal of a fenced member is worth a retry.
+            const offsets = this.#offsetsToCommit(records)
+            await sendOffsets(offsets, this.#consumer.groupMetadata(), { signal })
+            requireOffsetForEach(records.partitions, offsets)
             isCommitting = true
           },
           { signal }
@@ -146,4 +150,12 @@ export class TransactionalWork<K, V> {
         this.#consumer.seek(topicPartition, Math.max(first.offset, committed?.get(key)?.offset ?? 0))
     }
   }
+}
+
+/** Without its offset, the records of a partition would be transformed again. */
+function requireOffsetForEach(read: readonly TopicPartition[], offsets: readonly TopicPartition[]): void {
+  const toKey = ({ topic, partition }: TopicPartition) => partitionKey(topic, partition)
+  const missing = new Set(read.map(toKey)).difference(new Set(offsets.map(toKey)))
+  if (missing.size > 0)
+    throw illegalState(`The consumer gave up ${[...missing]} during the transaction, which is aborted`)
 }
