@@ -83,7 +83,7 @@ for (const retries of [0, 10])
           [{ offset: position++ } as ConsumerRecord],
           [{ state: new PartitionState('a', 0), from: 0, to: 1 }]
         ),
-      consumedOffsets: () => [],
+      consumedOffsets: () => [{ ...topicPartition, offset: position }],
       assignment: () => [topicPartition],
       groupMetadata: () => MEMBER,
       committed: async () => (++lookups <= 2 ? Promise.reject(timeout) : new Map([['a-0', { offset: 11 }]])),
