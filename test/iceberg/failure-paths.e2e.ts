@@ -258,6 +258,7 @@ async function follow(values: (string | Buffer)[], schema?: object, failures: Er
   }
   const registry = {
     getById: async () => (schema instanceof Error ? Promise.reject(schema) : schema),
+    lookup: async () => schema,
     resolve: async () => ({ ...schema, imports: [] })
   }
   const warnings: string[] = []
@@ -295,12 +296,13 @@ test("the command keeps Protobuf's microseconds and unsigned numbers", async () 
 test('the command keeps undeclared properties, and refuses an integer that would overflow', async () => {
   const schema = JSON.stringify({ properties: { id: { type: 'integer' }, free: { type: 'object' } } })
   const values = ['{"id":0}', '{"id":18446744073709551615}', '{"id":9223372036854775807,"free":{"a":1},"price":2.0}']
-  for (const registered of [undefined, { schemaType: 'JSON', schema }]) {
-    const { rows, warnings, types } = await follow(values, registered)
-    assert.deepEqual(rows, [{ id: 0 }, { id: 2n ** 63n - 1n, free: [1], price: 2 }])
-    assert.match(warnings.join('\n'), /^t-0, offset 1: Field id is (no INT64|a number that does not fit)[^\n]*$/)
-    assert.equal(types?.[2], 'double')
-  }
+  const { rows, warnings, types } = await follow(values, { schemaType: 'JSON', schema })
+  assert.deepEqual(rows, [{ id: 0 }, { id: 2n ** 63n - 1n, free: [1], price: 2 }])
+  assert.match(warnings.join('\n'), /^t-0, offset 1: Field id is no INT64[^\n]*$/)
+  assert.equal(types?.[2], 'double')
+
+  const untyped = await follow(values, undefined)
+  assert.deepEqual(untyped.rows, [{ id: 0n }, { id: 2n ** 63n - 1n, free: [1], price: 2 }, { id: 2n ** 64n - 1n }])
 })
 
 test('the command reads again after a few temporary failures, and skips no record for a fault of the registry', async () => {

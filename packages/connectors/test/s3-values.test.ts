@@ -59,11 +59,10 @@ test('Parquet keeps -0 beside 0, and has no bounds by which a reader would skip 
   assert.equal(parquetMetadata(file).row_groups[0].columns[0].meta_data?.statistics?.max_value, undefined)
 })
 
-test('Avro and Parquet refuse half of a surrogate pair, and a uint64 that would be negative', async () => {
+test('Avro and Parquet refuse a uint64 that would be negative', async () => {
   const unsigned: Schema = { type: 'INT64', parameters: { 'io.confluent.connect.protobuf.Type': 'uint64' } }
   for (const format of ['AvroFormat', 'ParquetFormat']) {
     const write = (records: SchemaAndValue[]) => writeFile({ 'format.class': format }, records)
-    await assert.rejects(write(column({ type: 'STRING' }, 'a\ud83d')), /surrogate/)
     await assert.rejects(write(column(unsigned, 2n ** 63n)), /odradek.exact.types=true/)
   }
 })

@@ -28,6 +28,8 @@ postgresTest(
       '{"id":2,"n":12345678901234567.89,"o":"123"}',
       '{"id":3,"n":0.10000000000000001,"o":"{}"}'
     ])
+    await database.sql('CREATE TABLE means (x float8)')
+    await copy('means', false, ['{"x":0.33333333333333333333}'])
     const schema = '{"type":"struct","fields":[{"field":"n","type":"int32"}]}'
     await copy('typed', true, [`{"schema":${schema},"payload":{"n":"7"}}`])
 
@@ -38,6 +40,7 @@ postgresTest(
         '0.1|"{}"'
       ])
     )
+    await database.shows('SELECT x FROM means', ['0.3333333333333333'])
     await eventually(async () =>
       assert.match(
         JSON.stringify((await worker.request('GET', '/connectors/typed/status')).body),

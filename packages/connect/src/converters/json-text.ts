@@ -26,6 +26,10 @@ const LONG_NUMBER = new RegExp(`\\d${'[\\d.]'.repeat(15)}`)
 /** A float that may be whole, such as 10.0 and 1e3, and would lose its type. */
 const WHOLE_FLOAT = /\d(?:\.0+|[eE][+-]?\d+)(?:[\s,\]}]|$)/
 const ENDS_IN_ZERO = /\.\d*0(?:[\s,\]}]|$)/
+/** Fast printers of doubles write up to this many digits, of which the last is not always the nearest. */
+const DOUBLE_DIGITS = 17
+/** From here on the last of those digits may be a cent. */
+const AMOUNT_MIN = 1e13
 /** The limit of `toPrecision`. */
 const PRINTED_DIGITS_MAX = 100
 /** The decoder throws, because JSON must be valid UTF-8. */
@@ -116,6 +120,10 @@ function needsDecimal(json: NumberText): boolean {
   if (!json.isFloat) return BigInt.asIntN(64, BigInt(json.text)) !== BigInt(json.text)
 
   const digits = significantDigits(json.text)
+  const size = Math.abs(Number(json.text))
+  const mayBeAmount = size >= AMOUNT_MIN && !/e/i.test(json.text)
+  if (digits.length <= DOUBLE_DIGITS && size > 0 && Number.isFinite(size) && !mayBeAmount) return false
+
   const printed = Number(json.text).toPrecision(Math.min(digits.length, PRINTED_DIGITS_MAX))
   return significantDigits(printed) !== digits
 }

@@ -55,7 +55,6 @@ function keyToId({ keySchema, key }: SinkRecord): string {
   if (key === null) throw new DataError('the record has no key for its id: set key.ignore=true')
   checkTextKey(key)
   const id = formatValue(keySchema, key)
-  if (!id.isWellFormed()) throw new DataError('the key has half of a surrogate pair, which an id cannot hold')
   // The server would refuse the whole request.
   if (id === '' || Buffer.byteLength(id) > ID_BYTES_MAX)
     throw new DataError(`a key must have 1 to ${ID_BYTES_MAX} bytes to be an id`)

@@ -93,11 +93,8 @@ export function plainValue(schema: Schema, given: ConnectValue, dialect: Dialect
       if (value instanceof Uint8Array) return dialect.bytes(value)
       break
     case 'STRING':
-      if (typeof value !== 'string') break
-      if (value.isWellFormed()) return value
-      throw new DataError('a text has half of a surrogate pair, which UTF-8 cannot hold')
     case 'BOOLEAN':
-      if (typeof value === 'boolean') return value
+      if (typeof value === schema.type.toLowerCase()) return value
       break
     case 'FLOAT32':
     case 'FLOAT64':

@@ -28,6 +28,8 @@ export interface CastOptions {
   readonly isChosen?: boolean
   /** Whether a setting names the type. Such a column rounds times down to microseconds. */
   readonly isDeclared?: boolean
+  /** Whether a float or a double refuses a fraction of JSON that has more digits. */
+  readonly keepsDigits?: boolean | undefined
   /** The unit of numbers whose schema has none. */
   readonly unit?: Unit | undefined
 }
@@ -51,7 +53,7 @@ export function createCast(type: PrimitiveType, options: CastOptions = {}): Cast
     return (value) => toBoolean(isChosen && typeof value === 'string' ? value.toLowerCase() : value)
   if (type === 'binary' || type === 'uuid' || type.startsWith('fixed[')) return bytesCast(type, isChosen)
 
-  const cast = numberCast(type, isChosen)
+  const cast = numberCast(type, !options.keepsDigits)
   if (isChosen) return cast
   return (value, schema) => (typeof value === 'string' && !isPlainNumber(value, type) ? undefined : cast(value, schema))
 }
@@ -63,13 +65,13 @@ function toBoolean(value: ConnectValue): boolean | undefined {
 
 // ---- numbers
 
-function numberCast(type: PrimitiveType, isChosen: boolean): Cast {
+function numberCast(type: PrimitiveType, rounds: boolean): Cast {
   const digits = decimalDigits(type)
   if (digits) return decimalCast(digits)
   if (type === 'int') return toInt
   if (type === 'long') return toLong
-  if (type === 'float') return (value, schema) => toFloat(toDouble(value, schema, isChosen), schema)
-  if (type === 'double') return (value, schema) => toDouble(value, schema, isChosen)
+  if (type === 'float') return (value, schema) => toFloat(toDouble(value, schema, rounds), schema)
+  if (type === 'double') return (value, schema) => toDouble(value, schema, rounds)
   throw unknownTypeError(type)
 }
 
@@ -99,8 +101,8 @@ function toInt(value: ConnectValue, schema: Schema | null = null): number | unde
   return typeof whole === 'number' && (whole | 0) === whole ? whole : undefined
 }
 
-/** A number fits if the double is equal to it, or is printed with its digits. A chosen column rounds a fraction of JSON. */
-function toDouble(value: ConnectValue, schema: Schema | null, isChosen: boolean): number | undefined {
+/** A number fits if the double is equal to it, or is printed with its digits. With `rounds` any fraction of JSON fits. */
+function toDouble(value: ConnectValue, schema: Schema | null, rounds: boolean): number | undefined {
   if (typeof value === 'number') return value
   if (value === 'NaN' || value === 'Infinity' || value === '-Infinity') return Number(value)
 
@@ -108,7 +110,7 @@ function toDouble(value: ConnectValue, schema: Schema | null, isChosen: boolean)
   const number = exact?.toNumber() ?? Number.NaN
   const isOutOfRange = !Number.isFinite(number) || (number === 0 && exact?.unscaled !== 0n)
   if (exact === undefined || isOutOfRange) return undefined
-  if (exact instanceof WrittenNumber && exact.isFloat && (isChosen || !exact.needsDecimal)) return number
+  if (exact instanceof WrittenNumber && exact.isFloat && (rounds || !exact.needsDecimal)) return number
   if (Number.isInteger(number) && BigInt(number) === exact.toWhole()) return number
 
   const printed = Decimal.of(number)

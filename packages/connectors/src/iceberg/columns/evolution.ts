@@ -14,7 +14,7 @@ import { entriesOf, isBlank } from './members.ts'
 import { candidateTypes, holdsAll, jsonType } from './new-columns.ts'
 import { type ColumnOptions, childPath, mayRetype } from './options.ts'
 import { itemPart, type MemberPart, memberParts, type Part, rootPart } from './parts.ts'
-import { type ColumnRule, isByRule } from './rules.ts'
+import { type ColumnRule, isByRule, leafType } from './rules.ts'
 import { isTemporal, leafSchema, sourceName, sourceType } from './source-types.ts'
 import { adviseRetype } from './way-on.ts'
 
@@ -159,6 +159,7 @@ export class Evolution {
     const isPlaceholder = !hasContent(member) && this.#rule(member) === undefined
     const origin: Origin = {
       ...(name !== member.name && { names: [member.name] }),
+      ...(member.fallsBackToText && leafType(type) === 'double' && { keepsDigits: true }),
       ...(isPlaceholder && { role: 'placeholder' }),
       ...(this.#rule(member)?.kind === 'json' && { role: 'json' })
     }

@@ -23,6 +23,8 @@ export interface FirstValues {
   readonly schema: Schema | null
   /** None is null. */
   readonly samples: readonly SchemaAndValue[]
+  /** False in Apache's way, where each fraction makes a double. */
+  readonly fallsBackToText: boolean
 }
 
 export function holdsAll(type: PrimitiveType, samples: readonly SchemaAndValue[]): boolean {
@@ -32,12 +34,12 @@ export function holdsAll(type: PrimitiveType, samples: readonly SchemaAndValue[]
 
 /** The types that the values could get, the best first. None while a field without a schema has no value. */
 export function candidateTypes(field: FirstValues, { hasLogicalTypes = false }): PrimitiveType[] {
-  const { schema, samples, path } = field
-  if (schema === null) return samples.length === 0 ? [] : inferredTypes(samples, path)
+  const { schema, samples, fallsBackToText } = field
+  if (schema === null) return samples.length === 0 ? [] : inferredTypes(field)
 
   const type = hasLogicalTypes ? sourceType(schema) : connectType(schema)
   if (type === 'decimal') return decimalTypes(field, schema)
-  if (isUnsigned(schema) || (type === 'double' && samples.some(needsDecimal)))
+  if (isUnsigned(schema) || (type === 'double' && fallsBackToText && samples.some(needsDecimal)))
     return numberTypes(samples, type as PrimitiveType)
   if (type === 'duration') return ['long']
   // Format 2 has no nanoseconds, so such times stay counts.
@@ -55,12 +57,14 @@ function decimalTypes({ samples, path }: FirstValues, { parameters }: Schema): P
 const decimalType = (precision: number, scale: number): PrimitiveType => `decimal(${precision}, ${Math.max(scale, 0)})`
 
 /** JSON writes the price 12.0 as 12, so a fraction in any of the first values makes a double. */
-function inferredTypes(samples: readonly SchemaAndValue[], path: string): PrimitiveType[] {
+function inferredTypes({ samples, path, fallsBackToText }: FirstValues): PrimitiveType[] {
   const first = inferredType(samples[0], path)
   if (first !== 'long' && first !== 'double') return [first]
 
   const numbers = samples.filter(({ value }) => isNumber(value))
-  return numberTypes(numbers, numbers.some((sample) => inferredType(sample, path) === 'double') ? 'double' : 'long')
+  const hasFraction = numbers.some((sample) => inferredType(sample, path) === 'double')
+  if (hasFraction && !fallsBackToText) return ['double']
+  return numberTypes(numbers, hasFraction ? 'double' : 'long')
 }
 
 /** Numbers with more digits than the usual type has make a decimal, or else text. */

@@ -85,7 +85,9 @@ function mergeRows(table: TableSchema | undefined, rows: readonly SourceRow[], o
   let lastId = options.lastColumnId
   const notes: string[] = []
 
-  for (const [schema, group] of Map.groupBy(rows, (row) => row.schema)) {
+  // The columns for a later schema must learn that an earlier one lacks their fields, so several are merged twice.
+  const groups = [...Map.groupBy(rows, (row) => row.schema)]
+  for (const [schema, group] of groups.length > 1 ? [...groups, ...groups] : groups) {
     const followsNumbers = !group[0].isChange && !isChangeEvent(group[0].value)
     const evolution = new Evolution(draft, { ...options, followsNumbers })
     const merged = evolution.merge(schema, group)

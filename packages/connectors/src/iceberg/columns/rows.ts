@@ -255,7 +255,7 @@ export class RowConverter {
     const isChosen = isDeclared || this.#options.isHandMade === true
 
     const isPrimitive = typeof type === 'string'
-    const strict = isPrimitive ? createCast(type) : this.#nested(type, place)
+    const strict = isPrimitive ? createCast(type, { keepsDigits: origin?.keepsDigits }) : this.#nested(type, place)
     const lenient =
       isPrimitive && isChosen
         ? createCast(type, { isChosen, isDeclared, unit: isDeclared ? rule.unit : undefined })

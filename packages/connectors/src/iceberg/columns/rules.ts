@@ -81,7 +81,8 @@ export function isByRule({ type, origin }: NestedField, rule: ColumnRule, { isHa
   return rule.kind === 'type' ? typeText(leaf) === typeText(rule.type) && origin?.role !== 'json' : isStruct(leaf)
 }
 
-function leafType(type: Type): Type {
+/** The type within all lists and maps. */
+export function leafType(type: Type): Type {
   if (typeof type === 'string' || type.type === 'struct') return type
   return leafType(type.type === 'list' ? type.element : type.value)
 }

@@ -3,7 +3,15 @@
 //
 // The remedy is a wider type. It also holds the older values, because their records are delivered again after a failure.
 
-import { type ConnectValue, Decimal, formatFloat, isObject, ownField, type Schema } from '@odradek/connect'
+import {
+  type ConnectValue,
+  Decimal,
+  formatFloat,
+  isObject,
+  ownField,
+  type Schema,
+  WrittenNumber
+} from '@odradek/connect'
 import { quoteName } from '../database.ts'
 import { commentStatement, withValuesMark } from './sink-comments.ts'
 import { JSON_DOCUMENT, sqlColumnType, type Target } from './sink-types.ts'
@@ -55,6 +63,10 @@ export function adapt({ schema, value }: Typed, column: Target): Typed {
   if (column.isArray && Array.isArray(value) && column.type === 'bytea' && schema?.values?.type === 'STRING')
     return { schema, value: value.map((item) => adapt({ schema, value: item }, { ...column, isArray: false }).value) }
   if (column.isArray) return { schema, value }
+
+  // The sink makes no column of floats for plain JSON, so its user has wanted doubles.
+  const isLongFraction = value instanceof WrittenNumber && value.isFloat
+  if (isLongFraction && column.type.startsWith('float')) return { schema, value: value.toNumber() }
 
   const whole = value instanceof Decimal && column.type in INTEGER_BITS ? value.toWhole() : undefined
   if (whole !== undefined) return { schema, value: whole }

@@ -170,8 +170,6 @@ export function toSqlText(schema: Schema | null, value: ConnectValue, target: Ta
     })
     return `{${items.join(target.delimiter)}}`
   }
-  if (typeof value === 'string' && !value.isWellFormed())
-    throw new DataError('a text has half of a surrogate pair, which UTF-8 cannot hold')
   const isDocument = typeof value === 'string' && (!target.holdsValues || schema?.name === JSON_DOCUMENT)
   if (isJson && !isDocument) return toJson(schema, value)
   const format = logical(schema)?.[1]

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { type ConnectValue, JsonConverter, type Schema } from '@odradek/connect'
 import { AvroModel } from '@odradek/schema-registry/avro-model'
 import { ConnectSchemaBuilder } from '../../../src/converters/avro-to-connect.ts'
+import { planSchema } from '../../../src/iceberg/columns/plan.ts'
 import { parseRules } from '../../../src/iceberg/columns/rules.ts'
 import { table as handMade, struct } from '../data/tables.ts'
 import { COMMAND, json, MemoryTable } from './tables.ts'
@@ -64,6 +65,24 @@ test('a fraction with more digits than a double makes a decimal, and only a decl
   assert.throws(() => write(table, long), /To round such numbers, set iceberg.tables.column.share=double. To keep/)
   table.options = { ...COMMAND, rules: parseRules({ share: 'double' }) }
   assert.deepEqual(write(table, long), [{ share: 1 }])
+})
+
+test("a double column of Apache's way or of an earlier release rounds a long fraction, and any takes 17 digits", () => {
+  const long = '{"x":0.33333333333333333333}'
+  const rounded = [{ x: 1 / 3 }]
+  assert.deepEqual(write(new MemoryTable({ evolves: true }), long), rounded)
+  assert.deepEqual(write(new MemoryTable(COMMAND, handMade({ x: 'double' })), long), rounded)
+
+  const table = new MemoryTable()
+  assert.deepEqual(write(table, '{"x":3.3333333333333333}'), [{ x: 10 / 3 }])
+  assert.throws(() => write(table, '{"x":99999999999999.99}'), /To round such numbers/)
+})
+
+test('one change of the table serves all versions of a message that the plan has seen', () => {
+  const records = [inVersion(1, protobuf({ a: 1 })), inVersion(2, protobuf({ a: 1, b: 2 }))]
+  const { schema } = planSchema(undefined, records, { ...COMMAND, lastColumnId: 0 })
+  for (const record of records)
+    assert.equal(planSchema(schema, [record], { ...COMMAND, lastColumnId: 2 }).schema, schema)
 })
 
 test("in Apache's way too, a new column holds the digits of its first numbers", () => {
