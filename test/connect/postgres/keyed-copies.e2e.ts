@@ -12,7 +12,7 @@ import { postgresTest, type TestDatabase } from './server.ts'
 
 const TOPIC = 'items'
 const SINKS = ['jdbc', 'lake'] as const
-const PATIENCE_MS = 30_000
+const PATIENCE_MS = 60_000
 const converter = new JsonConverter({})
 const world = createNodeWorld()
 
@@ -36,11 +36,11 @@ function toRecord(id: number, n: number | undefined, { keyType = 'INT32' as KeyT
 
 /** A topic and its three copies. The connectors are stopped between their runs. */
 async function setUp(database: TestDatabase, context: TestContext, topic: object = {}) {
-  const config = { 'group.initial.rebalance.delay.ms': 0, 'log.cleaner.backoff.ms': 20 }
+  const config = { 'group.initial.rebalance.delay.ms': 0, 'group.consumer.heartbeat.interval.ms': 100, 'group.consumer.min.heartbeat.interval.ms': 100, 'log.cleaner.backoff.ms': 20 }
   const broker = await startKafka({ config })
   const worker = await TestWorker.start({
     bootstrapServers: broker.bootstrapServers,
-    worker: { 'consumer.fetch.max.wait.ms': '20', 'consumer.heartbeat.interval.ms': '50' }
+    worker: { 'consumer.fetch.max.wait.ms': '20' }
   })
   context.after(() => worker[Symbol.asyncDispose]().then(() => broker.close()))
   const admin = worker.kafka.admin()
@@ -76,12 +76,20 @@ async function setUp(database: TestDatabase, context: TestContext, topic: object
   const copies = {
     worker,
     admin,
-    send: (...records: (ReturnType<typeof toRecord> & { timestamp?: number })[]) =>
+    readLake,
+    send: (...records: (ReturnType<typeof toRecord> & { timestamp?: number; partition?: number })[]) =>
       Promise.all(records.map((record) => producer.send(record))),
-    expire: (offset: number) => admin.deleteRecords([{ topic: TOPIC, partition: 0, beforeOffset: offset }]),
+    expire: (offset: number, partition = 0) => admin.deleteRecords([{ topic: TOPIC, partition, beforeOffset: offset }]),
 
     failsWith: (name: string, cause: RegExp) =>
       eventually(async () => assert.match(await get(`${name}/status`), cause), PATIENCE_MS),
+
+    hasCommitted: (name: string, count: number) =>
+      eventually(async () => {
+        const offsets = (await get(`${name}/offsets`)).matchAll(/"kafka_offset":(\d+)/g)
+        const sum = offsets.reduce((all, [, offset]) => all + Number(offset), 0)
+        assert.equal(sum, count, await get(`${name}/status`))
+      }, PATIENCE_MS),
 
     async countOffsets(): Promise<number> {
       await using consumer = worker.kafka.consumer()
@@ -100,23 +108,22 @@ async function setUp(database: TestDatabase, context: TestContext, topic: object
       for (const name of SINKS) await worker.request('PUT', `/connectors/${name}/stop`)
     },
 
-    async command(...flags: string[]) {
+    command: (...flags: string[]) => copies.table('--name', 'command', '--upsert', ...flags),
+
+    async table(...flags: string[]) {
       let errors = ''
-      const code = await main(
-        ['table', TOPIC, '--to', worker.folder, '--name', 'command', '--upsert', '-e', ...flags],
-        {
-          out: () => undefined,
-          err: (text) => (errors += text),
-          drained: async () => true,
-          input: Readable.from([]),
-          signal: AbortSignal.timeout(PATIENCE_MS),
-          cwd: worker.folder,
-          env: { ODRADEK_BROKERS: broker.bootstrapServers },
-          isOutputTerminal: false,
-          isErrorTerminal: false,
-          isInputTerminal: false
-        }
-      )
+      const code = await main(['table', TOPIC, '--to', worker.folder, '-e', ...flags], {
+        out: () => undefined,
+        err: (text) => (errors += text),
+        drained: async () => true,
+        input: Readable.from([]),
+        signal: AbortSignal.timeout(PATIENCE_MS),
+        cwd: worker.folder,
+        env: { ODRADEK_BROKERS: broker.bootstrapServers },
+        isOutputTerminal: false,
+        isErrorTerminal: false,
+        isInputTerminal: false
+      })
       return { code, errors }
     },
 
@@ -128,16 +135,7 @@ async function setUp(database: TestDatabase, context: TestContext, topic: object
       assert.deepEqual((await readLake('command')).sort(), lines(rows))
 
       const end = await copies.countOffsets()
-      for (const name of SINKS) {
-        await eventually(async () => {
-          const offsets = (await get(`${name}/offsets`)).matchAll(/"kafka_offset":(\d+)/g)
-          assert.equal(
-            offsets.reduce((sum, [, offset]) => sum + Number(offset), 0),
-            end,
-            await get(`${name}/status`)
-          )
-        }, PATIENCE_MS)
-      }
+      for (const name of SINKS) await copies.hasCommitted(name, end)
       assert.deepEqual((await database.sql(`SELECT id, n FROM ${TOPIC}`)).sort(), lines(rows))
       assert.deepEqual((await readLake('lake')).sort(), lines(rows))
       await copies.stop()
@@ -181,7 +179,7 @@ postgresTest(
 
     await copies.reach(
       ids(40).map((id) => ({ id, n: id < 20 ? 2 : 1 })),
-      { more: { 'tasks.max': '3' } }
+      { more: { 'tasks.max': '3', 'consumer.override.heartbeat.interval.ms': '50' } }
     )
   }
 )
@@ -268,8 +266,14 @@ postgresTest('a copy stops if compaction may have removed a tombstone ahead of i
     { id: 1, n: 0 }
   ])
 
+  // The command finds that no row was deleted.
+  await copies.send(toRecord(3, 0), toRecord(3, undefined))
+  await compactAway(3)
+  assert.equal((await copies.command()).code, 0)
+
   await copies.send(toRecord(1, undefined))
   await compactAway(1)
+  assert.match((await copies.command()).errors, /no record for 1 of its keys/)
   await copies.refuse(/items-0 was compacted ahead of the copy.*delete.retention.ms/)
 })
 
@@ -310,4 +314,45 @@ postgresTest('a truncate takes its place among the records of several partitions
   assert.match((await copies.command()).errors, /is a truncate, which has no order/)
   await copies.start(more)
   for (const name of SINKS) await copies.failsWith(name, /truncate.*order|order.*truncate/)
+})
+
+postgresTest('a table of appended rows passes expired records, and that run fails', async (database, context) => {
+  const copies = await setUp(database, context)
+  await copies.send(toRecord(0, 0))
+  await copies.table()
+  await copies.send(toRecord(1, 0), toRecord(2, 0))
+  await copies.expire(2)
+
+  const { code, errors } = await copies.table()
+  assert.match(errors, /items-0 has lost the offsets 1 to 1.*items lacks records/s)
+  assert.equal(code, 1)
+  assert.deepEqual(await copies.readLake(TOPIC), ['0|0', '2|0'])
+  assert.equal((await copies.table()).code, 0)
+})
+
+postgresTest('a loss is noticed in a partition that was empty at the last run', async (database, context) => {
+  const copies = await setUp(database, context, { numPartitions: 2 })
+  await copies.send({ ...toRecord(0, 0), partition: 0 })
+  await copies.reach([{ id: 0, n: 0 }])
+
+  await copies.send({ ...toRecord(1, 0), partition: 1 })
+  await copies.expire(1, 1)
+  await copies.refuse(/items-1 has lost the offsets 0 to 0/)
+})
+
+postgresTest('a running sink waits for new partitions, which may have earlier records', async (database, context) => {
+  const copies = await setUp(database, context)
+  const more = { 'truncate.enabled': 'true' }
+  await copies.send(toRecord(0, 0))
+  await copies.start(more)
+  for (const name of SINKS) await copies.hasCommitted(name, 1)
+
+  await copies.admin.createPartitions({ [TOPIC]: { totalCount: 2 } })
+  const timestamp = Date.now() + 1
+  const truncate = converter.fromConnect(null, { op: 't', source: {}, after: null })
+  await copies.send({ topic: TOPIC, key: null, value: truncate, partition: 1, timestamp })
+  await copies.send({ ...toRecord(1, 1), partition: 0, timestamp: timestamp + 1 })
+
+  for (const name of SINKS) await copies.hasCommitted(name, 3)
+  await copies.reach([{ id: 1, n: 1 }], { more })
 })

@@ -8,7 +8,7 @@ const FIELD_NAME = /[{,]\s*"[^"]*"\s*:/g
 
 export function keyForm(key: Buffer | null): string {
   if (key === null) return 'none'
-  if (key[0] === 0) return key.toString('latin1', 0, REGISTRY_HEAD_BYTES)
+  if (key[0] === 0 && key.length > REGISTRY_HEAD_BYTES) return key.toString('latin1', 0, REGISTRY_HEAD_BYTES)
   if (key[0] !== OPEN_BRACE) return ''
 
   const schemaEnd = key.indexOf(PAYLOAD)

@@ -3,6 +3,7 @@
 
 import { topicPartitionKey } from '@odradek/base'
 import {
+  type Admin,
   type Consumer,
   type ConsumerOptions,
   type ConsumerRecord,
@@ -22,6 +23,7 @@ import { wholeTopicsAssignor } from './whole-topics.ts'
 
 const DAY_MS = 86_400_000
 const NEW_PARTITIONS_MS = 30_000
+const REFRESH_MS = 2000
 const CHECKPOINTS_MAX = 1000
 const WARNINGS_MAX = 1000
 const METADATA = 'odradek:'
@@ -39,12 +41,13 @@ interface Options {
 
 /** The settings of the task's consumer, with an assignor that keeps each topic in one task. */
 export function withWholeTopics(consumer: Settings, connector: Settings): ConsumerOptions {
-  if (Number(connector['tasks.max'] ?? 1) <= 1 || sharesTopics(connector)) return consumer
+  const prompt = { 'metadata.max.age.ms': NEW_PARTITIONS_MS }
+  if (Number(connector['tasks.max'] ?? 1) <= 1 || sharesTopics(connector)) return { ...prompt, ...consumer }
 
   // The other assignors serve while the group has members of another release.
   const { 'group.remote.assignor': _, 'partition.assignment.strategy': others = 'range', ...rest } = consumer
   return {
-    'metadata.max.age.ms': NEW_PARTITIONS_MS,
+    ...prompt,
     ...rest,
     'group.protocol': 'classic',
     'partition.assignment.strategy': [wholeTopicsAssignor, ...list(others)]
@@ -54,20 +57,30 @@ export function withWholeTopics(consumer: Settings, connector: Settings): Consum
 export class KeyedReading {
   readonly losses: LossWatch
   readonly #options: Options
+  readonly #admin: Admin
   readonly #order: TimeOrder
   /** By partition, from the oldest that a commit may need. */
   readonly #checkpoints = new Map<string, Checkpoint[]>()
   readonly #committed = new Map<string, OffsetAndMetadata>()
   readonly #warnings = new Set<string>()
+  /** The topics that the task has had with all their partitions. */
+  readonly #wholeTopics = new Set<string>()
+  #refreshAtMs = 0
   #positions = new Map<string, number>()
 
   constructor(options: Options) {
-    const { host, consumer, asker, signal } = options
+    const { host, settings, consumer, asker, signal } = options
     this.#options = options
+
+    // A worker may have a login only for its consumers.
+    const login = Object.entries(clientSettings(host.worker, settings, 'consumer'))
+    this.#admin = host.kafka.admin(Object.fromEntries(login.filter(([name]) => CLIENTS.admin.has(name))))
+
     this.#order = new TimeOrder(host.world.clock, {
       assignment: () => consumer.assignment(),
       position: (partition) => this.#positions.get(topicPartitionKey(partition)) ?? 0,
-      endOffsets: (partitions) => asker.endOffsets(partitions, { signal })
+      endOffsets: (partitions) => asker.endOffsets(partitions, { signal }),
+      findGrown: (topics) => this.#findGrown(topics)
     })
     this.losses = new LossWatch({
       clock: host.world.clock,
@@ -111,8 +124,7 @@ export class KeyedReading {
 
       const committed = this.#committed.get(topicPartitionKey(source))
       const isStored = committed?.offset === offset && committed.metadata === formatMetadata(checkpoint)
-      const isUnread = committed === undefined && offset === 0
-      return isStored || isUnread ? [] : [{ ...source, offset }]
+      return isStored ? [] : [{ ...source, offset }]
     })
   }
 
@@ -129,10 +141,9 @@ export class KeyedReading {
   }
 
   async isInOrder(record: TopicPartition & { readonly timestamp: number | null }): Promise<boolean> {
-    const { consumer, asker } = this.#options
-    const owned = consumer.assignment().filter(({ topic }) => topic === record.topic)
     try {
-      return owned.length === (await asker.partitionsFor(record.topic)).length && (await hasOwnTimestamp(asker, record))
+      const owned = this.#owned(record.topic)
+      return this.#wholeTopics.has(record.topic) && (await hasOwnTimestamp(this.#options.asker, record, owned))
     } catch (error) {
       throw isTemporary(error) ? new RetriableError(error.message, { cause: error }) : error
     }
@@ -151,14 +162,15 @@ export class KeyedReading {
   revoke(partitions: readonly TopicPartition[]): void {
     this.#order.drop(partitions)
     this.losses.forget(partitions)
+    for (const { topic } of partitions) this.#wholeTopics.delete(topic)
     for (const key of partitions.map(topicPartitionKey)) {
       this.#checkpoints.delete(key)
       this.#committed.delete(key)
     }
   }
 
-  close(): Promise<void> {
-    return this.#options.asker.close()
+  async close(): Promise<void> {
+    await Promise.all([this.#options.asker.close(), this.#admin.close()])
   }
 
   async #beginNewPartitions(): Promise<void> {
@@ -166,6 +178,7 @@ export class KeyedReading {
     const added = consumer.assignment().filter((partition) => !this.losses.has(partition))
     if (added.length === 0) return
 
+    await this.#noteWholeTopics([...new Set(added.map(({ topic }) => topic))])
     const offsets = await consumer.committed(added, { signal })
     const partitions = added.map((partition) => {
       const key = topicPartitionKey(partition)
@@ -176,15 +189,51 @@ export class KeyedReading {
     await this.losses.begin(partitions)
   }
 
-  async #readTombstoneMs(topic: string): Promise<number> {
-    const { host, settings, copy, signal } = this.#options
-    if (!copy.appliesTombstones) return Number.POSITIVE_INFINITY
+  #owned(topic: string): TopicPartition[] {
+    return this.#options.consumer.assignment().filter((each) => each.topic === topic)
+  }
 
-    // A worker may have a login only for its consumers.
-    const login = Object.entries(clientSettings(host.worker, settings, 'consumer'))
-    const admin = host.kafka.admin(Object.fromEntries(login.filter(([name]) => CLIENTS.admin.has(name))))
+  /** The topics of which the task lacks partitions. */
+  async #findPartial(topics: readonly string[]): Promise<Set<string>> {
+    const described = await this.#admin.describeTopics(topics, { signal: this.#options.signal })
+    const isPartial = (topic: string) => this.#owned(topic).length < (described.get(topic)?.partitions.length ?? 0)
+    return new Set(topics.filter(isPartial))
+  }
+
+  /** A topic that other members of the group read too is never whole, and has no order. */
+  async #noteWholeTopics(topics: readonly string[]): Promise<void> {
+    if (sharesTopics(this.#options.settings)) return
+    const partial = await this.#findPartial(topics)
+
+    for (const topic of topics) {
+      if (!partial.has(topic)) this.#wholeTopics.add(topic)
+      else if (!this.#wholeTopics.has(topic))
+        this.#warnOnce(
+          `other members of the group have partitions of ${topic}, so a key that moves there may keep an older row`
+        )
+    }
+  }
+
+  async #findGrown(topics: readonly string[]): Promise<Set<string>> {
+    const whole = topics.filter((topic) => this.#wholeTopics.has(topic))
+    const grown = whole.length === 0 ? new Set<string>() : await this.#findPartial(whole)
+
+    // A fresh list lets the consumer ask its group for the new partitions.
+    const { consumer, signal, host } = this.#options
+    const nowMs = host.world.clock.monotonicMs()
+    if (grown.size > 0 && nowMs >= this.#refreshAtMs) {
+      this.#refreshAtMs = nowMs + REFRESH_MS
+      await consumer.listTopics({ signal })
+    }
+    return grown
+  }
+
+  async #readTombstoneMs(topic: string): Promise<number> {
+    const { copy, signal } = this.#options
     const warn = (message: string): void => this.#warnOnce(message)
-    return await readTombstoneMs(admin, topic, { warn, signal }).finally(() => admin.close())
+    return copy.appliesTombstones
+      ? await readTombstoneMs(this.#admin, topic, { warn, signal })
+      : Number.POSITIVE_INFINITY
   }
 
   #onLoss({ kind, cause }: Loss): void {

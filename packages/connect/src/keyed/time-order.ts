@@ -19,6 +19,8 @@ export interface OrderedLog {
   assignment(): readonly TopicPartition[]
   position(partition: TopicPartition): number | Promise<number>
   endOffsets(partitions: readonly TopicPartition[]): Promise<ReadonlyMap<string, number>>
+  /** Those of the topics that have got partitions which are not assigned yet. Their records wait, since those may have earlier ones. */
+  findGrown(topics: readonly string[]): Promise<ReadonlySet<string>>
 }
 
 export type OrderedRecord = Pick<ConsumerRecord, 'topic' | 'partition' | 'offset' | 'timestamp' | 'rawKey' | 'rawValue'>
@@ -66,13 +68,15 @@ class Queue<Item extends OrderedRecord> {
   }
 }
 
-export class TimeOrder<Item extends OrderedRecord = ConsumerRecord> {
+export class TimeOrder<Item extends OrderedRecord = Item> {
   readonly #clock: { monotonicMs(): number }
   readonly #log: OrderedLog
   /** Only for partitions with waiting records. */
   readonly #queues = new Map<string, Queue<Item>>()
   /** Fetched after each waiting record was written, so no earlier record is beyond them. */
   #ends: ReadonlyMap<string, number> = new Map()
+  /** Found after the ends were fetched. */
+  #grown: ReadonlySet<string> = new Set()
   /** By topic: the form of the last key that has passed. */
   readonly #keyForms = new Map<string, string>()
   /** The ends of `SETTLE_MS` ago, and those that become so. */
@@ -98,25 +102,21 @@ export class TimeOrder<Item extends OrderedRecord = ConsumerRecord> {
   /** Returns the records whose turn it is. After an error all polled records wait. */
   async merge(polled: readonly Item[]): Promise<readonly Item[]> {
     const assigned = Map.groupBy(this.#log.assignment(), ({ topic }) => topic)
-    const isAlone = ({ topic }: TopicPartition): boolean => assigned.get(topic)?.length === 1
-    if (this.#queues.size === 0 && polled.every(isAlone)) return polled
-
     for (const record of polled) this.#enqueue(record)
     // After an empty poll, the log that is waited for may have become shorter.
     if (polled.length === 0) this.#ends = new Map()
-    if (this.#settling !== undefined && this.#clock.monotonicMs() >= this.#settling.atMs) {
-      this.#settled = this.#settling.ends
-      this.#settling = undefined
-      this.#ends = new Map()
-    }
+    this.#settle()
+    if (this.#queues.size === 0) return []
 
     const waiting = Map.groupBy(this.#queues.values(), ({ source }) => source.topic)
     const unfinished = await this.#findUnfinished([...waiting.keys()].flatMap((topic) => assigned.get(topic) ?? []))
     const isAwaited = (key: string): boolean => unfinished.has(key) && !this.#queues.has(key)
 
-    return [...waiting].flatMap(([topic, queues]) =>
-      assigned.get(topic)?.map(topicPartitionKey).some(isAwaited) ? [] : this.#takeEarliest(topic, queues, unfinished)
-    )
+    return [...waiting].flatMap(([topic, queues]) => {
+      const keys = assigned.get(topic)?.map(topicPartitionKey) ?? []
+      if (this.#grown.has(topic) || keys.some(isAwaited)) return []
+      return keys.length === 1 ? this.#takeAll(queues[0]) : this.#takeEarliest(topic, queues, unfinished)
+    })
   }
 
   /** Forgets the waiting records of partitions that are read again from another offset. */
@@ -125,6 +125,14 @@ export class TimeOrder<Item extends OrderedRecord = ConsumerRecord> {
       this.#queues.delete(topicPartitionKey(partition))
       this.#keyForms.delete(partition.topic)
     }
+    this.#ends = new Map()
+  }
+
+  /** Ends the wait at another form of the keys, if its time is over. */
+  #settle(): void {
+    if (this.#settling === undefined || this.#clock.monotonicMs() < this.#settling.atMs) return
+    this.#settled = this.#settling.ends
+    this.#settling = undefined
     this.#ends = new Map()
   }
 
@@ -140,7 +148,11 @@ export class TimeOrder<Item extends OrderedRecord = ConsumerRecord> {
 
   async #findUnfinished(partitions: readonly TopicPartition[]): Promise<Set<string>> {
     const hasAllEnds = partitions.every((partition) => this.#ends.has(topicPartitionKey(partition)))
-    if (!hasAllEnds) this.#ends = await this.#log.endOffsets(partitions)
+    if (!hasAllEnds || this.#grown.size > 0) {
+      const ends = await this.#log.endOffsets(partitions)
+      this.#grown = await this.#log.findGrown([...new Set(partitions.map(({ topic }) => topic))])
+      this.#ends = ends
+    }
 
     const unfinished = new Set<string>()
     for (const partition of partitions) {
@@ -148,6 +160,13 @@ export class TimeOrder<Item extends OrderedRecord = ConsumerRecord> {
       if ((await this.#log.position(partition)) < (this.#ends.get(key) ?? 0)) unfinished.add(key)
     }
     return unfinished
+  }
+
+  #takeAll(queue: Queue<Item>): Item[] {
+    const passed: Item[] = []
+    while (queue.first !== undefined) passed.push(queue.take())
+    this.#queues.delete(topicPartitionKey(queue.source))
+    return passed
   }
 
   /** Ends when an unfinished partition has no record left, since its next one may be the earliest. */

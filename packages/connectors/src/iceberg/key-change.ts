@@ -16,7 +16,7 @@ import { columnIds, recordKeyNames, type TableColumns } from './table-columns.ts
 
 const ID_COLUMNS = 'iceberg.tables.default-id-columns'
 /** So many keys are held in memory to see whether they differ. */
-const COMPARED_ROWS_MAX = 2_000_000
+export const COMPARED_ROWS_MAX = 2_000_000
 const listed = (names: readonly string[]): string => (names.length === 0 ? 'none' : `(${names.join(', ')})`)
 
 /** The ids of the table's new key, or undefined if it keeps its key. `schema` is the one that takes the record. */
@@ -147,7 +147,7 @@ async function findLackingColumn(
 }
 
 /** The values that each row of the table has in these columns. */
-async function* readKeys(
+export async function* readKeys(
   lake: Lake,
   table: Table,
   schema: TableSchema,

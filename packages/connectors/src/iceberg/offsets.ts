@@ -38,7 +38,7 @@ interface Stored {
     readonly id?: string | undefined
     readonly offsets: Record<number, number>
     latestMs?: Record<number, number>
-    /** Of the command's upserts. */
+    /** Only the command stores them. */
     checkpoints?: Record<number, Checkpoint>
   }[]
 }
@@ -86,8 +86,7 @@ export class TableOffsets {
     for (const [source, checkpoint] of checkpoints) {
       const known = this.checkpoint(source)
       const isKnown = known?.offset === checkpoint.offset && known.isTransactional === checkpoint.isTransactional
-      const isUnread = known === undefined && checkpoint.offset === 0
-      if (isUnread || (isKnown && checkpoint.safeMs === undefined)) continue
+      if (isKnown && checkpoint.safeMs === undefined) continue
 
       const topic = findTopic(stored, source) ?? { name: source.topic, id: source.topicId, offsets: {} }
       if (!stored.topics.includes(topic)) stored.topics.push(topic)

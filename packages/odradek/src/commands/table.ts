@@ -59,7 +59,7 @@ export const spec: CommandSpec = {
     },
     rename: { value: 'OLD=NEW', isMany: true, help: 'rename a column when its field has the new name' },
     rekey: { help: "with --upsert: follow when the records' keys get other fields" },
-    'accept-loss': { help: 'with --upsert: go on although the topic has lost records that the table needs' },
+    'accept-loss': { help: 'succeed although the topic has lost records that the table needs' },
     interval: { value: 'SECONDS', help: 'the time between commits (default: 60)' },
     'exit-at-end': { short: 'e', help: 'stop at the current end of the partitions' },
     'skip-bad': { help: 'report and skip records that do not fit (default: stop at the first)' },
@@ -75,7 +75,7 @@ function sinkSettings(args: Arguments, io: CommandIo): Record<string, string> {
   const to =
     args.text('to') ?? (args.has('preview') && !catalog ? join(tmpdir(), `odradek-${randomUUID()}`) : undefined)
   if (!to && !catalog) throw usageError('Name the place of the table with --to or --catalog')
-  for (const name of ['key', 'rekey', 'accept-loss'])
+  for (const name of ['key', 'rekey'])
     if (args.has(name) && !args.has('upsert')) throw usageError(`--${name} needs --upsert`)
   if (args.text('dead-letters') === args.rest[0])
     throw usageError('--dead-letters needs another topic than the one that is read')
@@ -186,16 +186,16 @@ export async function table(argv: readonly string[], io: CommandIo): Promise<num
     const known = (definitions: { has(name: string): boolean }) =>
       Object.fromEntries(Object.entries(client).filter(([name]) => definitions.has(name)))
     const resets: TopicPartitionOffset[] = []
-    const consumer = kafka.consumer({
+    const consumerOptions = {
       // Requests for offsets queue behind a fetch that waits for records, and a run to the end needs no later ones.
       ...(args.has('exit-at-end') && { 'fetch.max.wait.ms': 20 }),
       ...known(consumerConfigDefinitions),
       'allow.auto.create.topics': false,
       'auto.offset.reset': 'earliest',
       'enable.auto.commit': false,
-      'isolation.level': 'read_committed',
-      ...(args.has('upsert') && { onOffsetReset: (position) => resets.push(position) })
-    })
+      'isolation.level': 'read_committed'
+    } as const
+    const consumer = kafka.consumer({ ...consumerOptions, onOffsetReset: (position) => resets.push(position) })
     if ((await consumer.partitionsFor(topic)).length === 0)
       throw usageError(noSuchTopic(topic, [...(await consumer.listTopics()).keys()]))
 
@@ -208,13 +208,12 @@ export async function table(argv: readonly string[], io: CommandIo): Promise<num
       advise,
       signal: io.signal,
       stopsAtEnd: args.has('exit-at-end'),
-      losses: args.has('upsert')
-        ? {
-            admin: kafka.admin(known(adminConfigDefinitions)),
-            isAccepted: args.has('accept-loss'),
-            takeResets: () => resets.splice(0)
-          }
-        : undefined,
+      losses: {
+        admin: kafka.admin(known(adminConfigDefinitions)),
+        isAccepted: args.has('accept-loss'),
+        takeResets: () => resets.splice(0),
+        createConsumer: () => kafka.consumer(consumerOptions)
+      },
       skipsMisfits: skipsBad(args),
       // The broker decides how large a letter may be.
       deadLetters:

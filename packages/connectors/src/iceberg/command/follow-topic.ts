@@ -44,6 +44,11 @@ export async function followTopic(world: World, options: FollowOptions): Promise
 
   await checkTable(run)
   await follow(world, run, options).finally(() => run.sink.close())
+
+  if (run.reader.losses?.hasPassedLoss)
+    throw new Error(
+      `${run.table} lacks records that have expired unread. It has the later ones, and the next run goes on`
+    )
   return { read: run.reader.count, skipped: run.badRecords.count }
 }
 
@@ -70,7 +75,7 @@ async function open(world: World, options: FollowOptions): Promise<Run> {
     reject: (record, error) => badRecords.reject((record as ReadRecord).original, error.message),
     flushRejected: () => badRecords.flush(),
     countPartitions: async () => consumer.assignment().length,
-    isInOrder: (record) => hasOwnTimestamp(consumer, record),
+    isInOrder: (record) => hasOwnTimestamp(consumer, record, consumer.assignment()),
     endOffset: async (partition) =>
       (await consumer.endOffsets([partition])).get(topicPartitionKey(partition)) ?? Infinity,
     checkpoint: (partition, offset) => reader.losses?.watch.earlierCheckpoint(partition, offset),

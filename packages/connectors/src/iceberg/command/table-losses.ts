@@ -1,16 +1,22 @@
-// Watches the topic of a table of upserts for lost records. The checkpoints are stored beside the table's offsets.
+// Watches the topic of a table for lost records. The checkpoints are stored beside the table's offsets.
+//
+// A table of upserts stops at a loss. A table of appended rows goes on, since it would lose more while it waits, and its run fails at the end.
 
-import type { Admin, TopicPartitionOffset } from '@odradek/client'
+import type { Admin, Consumer, TopicPartitionOffset } from '@odradek/client'
 import { type Loss, LossWatch, readTombstoneMs, type SinkPartition } from '@odradek/connect'
+import type { TableRecord } from '../changes.ts'
 import { type Lake, loadTable } from '../lake.ts'
 import { type Source, TableOffsets } from '../offsets.ts'
 import type { TopicConsumer, TopicRecord } from './topic-consumer.ts'
+import { countOrphanRows } from './orphan-rows.ts'
 
+/** A comparison of the table with its topic answers for the gaps that are met in this time. */
+const COMPARED_MS = 600_000
 const WAYS_ON = {
   changes:
     'For a true copy, have the source send all rows again, and write a new table with --name NEW_TABLE --accept-loss. ' +
     'To go on in this table without those records, add --accept-loss',
-  tombstones: 'For a true copy, write a new table with --name NEW_TABLE. If no row was deleted, add --accept-loss',
+  tombstones: 'For a true copy, write a new table with --name NEW_TABLE. To keep such rows, add --accept-loss',
   snapshot: 'For a true copy, have the source send all rows again, and add --accept-loss'
 }
 
@@ -19,20 +25,28 @@ export interface LossOptions {
   readonly isAccepted: boolean
   /** The positions that the consumer has not found in their logs since the last call. */
   takeResets(): readonly TopicPartitionOffset[]
+  /** A second one, which the caller closes. */
+  createConsumer(): Consumer
 }
 
 interface Options extends LossOptions {
   readonly topic: string
   readonly consumer: TopicConsumer
+  decode(record: TopicRecord): Promise<TableRecord>
 }
 
 export class TableLosses {
   readonly watch: LossWatch
+  /** Whether a table of appended rows has passed a loss without consent. */
+  hasPassedLoss = false
   readonly #lake: Lake
   readonly #table: string
   readonly #options: Options
   readonly #sources = new Map<number, Source>()
   readonly #warnings = new Set<string>()
+  /** A loss of tombstones that the table must still be searched for. */
+  #suspected: Loss | undefined
+  #comparedUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(lake: Lake, table: string, options: Options) {
     const { admin, consumer } = options
@@ -44,7 +58,8 @@ export class TableLosses {
       clock: lake.world.clock,
       consumer,
       beginningOffsets: (partitions) => consumer.beginningOffsets(partitions),
-      readTombstoneMs: (topic) => readTombstoneMs(admin, topic, { warn }),
+      readTombstoneMs: async (topic) =>
+        lake.settings.upserts ? await readTombstoneMs(admin, topic, { warn }) : Number.POSITIVE_INFINITY,
       onLoss: (loss) => this.#onLoss(loss),
       warn
     })
@@ -62,9 +77,10 @@ export class TableLosses {
     if (this.#sources.get(source.partition)?.topicId !== source.topicId) await this.#begin([source])
   }
 
-  check(records: readonly TopicRecord[]): Promise<void> {
+  async check(records: readonly TopicRecord[]): Promise<void> {
     for (const position of this.#options.takeResets()) this.watch.onReset(position)
-    return this.watch.check(records)
+    await this.watch.check(records)
+    if (this.#suspected !== undefined) await this.#compare(this.#suspected)
   }
 
   /** After a commit. A partition whose records still wait keeps its checkpoint. */
@@ -88,9 +104,34 @@ export class TableLosses {
     for (const source of sources) this.#sources.set(source.partition, source)
   }
 
-  #onLoss({ kind, cause }: Loss): void {
-    if (!this.#options.isAccepted) throw new Error(`${cause}. ${WAYS_ON[kind]}`)
-    this.#warnOnce(cause)
+  #onLoss(loss: Loss): void {
+    const { kind, cause } = loss
+    const { settings, world } = this.#lake
+    if (!settings.upserts && kind !== 'changes') return
+
+    if (this.#options.isAccepted) {
+      this.#warnOnce(cause)
+    } else if (!settings.upserts) {
+      this.#warnOnce(cause)
+      this.hasPassedLoss = true
+    } else if (kind !== 'tombstones') {
+      throw new Error(`${cause}. ${WAYS_ON[kind]}`)
+    } else if (world.clock.monotonicMs() > this.#comparedUntilMs) {
+      this.#suspected ??= loss
+    }
+  }
+
+  async #compare({ cause }: Loss): Promise<void> {
+    const { createConsumer, decode } = this.#options
+    const partitions = this.#options.consumer.assignment()
+    await using consumer = createConsumer()
+    const table = await loadTable(this.#lake, this.#table)
+    const count = table === undefined ? 0 : await countOrphanRows(this.#lake, table, { consumer, partitions, decode })
+
+    const evidence = count === undefined ? '' : `: the topic has no record for ${count} of its keys`
+    if (count !== 0) throw new Error(`${cause}${evidence}. ${WAYS_ON.tombstones}`)
+    this.#suspected = undefined
+    this.#comparedUntilMs = this.#lake.world.clock.monotonicMs() + COMPARED_MS
   }
 
   #warnOnce(message: string): void {

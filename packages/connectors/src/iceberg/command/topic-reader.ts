@@ -21,7 +21,7 @@ export interface ReaderOptions {
   readonly topic: string
   readonly consumer: TopicConsumer
   readonly signal: AbortSignal
-  /** Lets a table of upserts notice that its topic has lost records. */
+  /** Lets the table notice that its topic has lost records. */
   readonly losses?: LossOptions | undefined
   readonly reporter: {
     warn(message: string): void
@@ -50,7 +50,7 @@ export class TopicReader {
   #ends: Map<string, number> | undefined
   #assignAtMs = 0
   #isTableMissing = true
-  #needsKeys = false
+  #needsKeys: boolean
   /** Set while the table may lack records that the loss watch has seen. */
   #isRewound = false
 
@@ -58,10 +58,18 @@ export class TopicReader {
     this.#lake = lake
     this.#table = table
     this.#options = options
+    this.#needsKeys = lake.settings.upserts
     this.#decoder = new Decoder(options.openRegistry)
-    this.#order = new TimeOrder(lake.world.clock, options.consumer)
-    if (lake.settings.upserts && options.losses !== undefined)
-      this.losses = new TableLosses(lake, table, { ...options, ...options.losses })
+
+    const { consumer, losses } = options
+    this.#order = new TimeOrder(lake.world.clock, {
+      assignment: () => consumer.assignment(),
+      position: (partition) => consumer.position(partition),
+      endOffsets: (partitions) => consumer.endOffsets(partitions),
+      findGrown: () => this.#findGrown()
+    })
+    const decode = (record: TopicRecord) => this.#decode(record)
+    this.losses = losses && new TableLosses(lake, table, { ...options, ...losses, decode })
   }
 
   get hasSeenRecords(): boolean {
@@ -70,11 +78,11 @@ export class TopicReader {
 
   /** The next records. While there is no table, they are as many as a sample may have. */
   async read({ isSample = false } = {}): Promise<ReadRecord[]> {
-    await this.#assign()
     const records: ReadRecord[] = []
     let bytes = 0
 
     for (;;) {
+      await this.#assign()
       for (const record of await this.#poll()) {
         records.push(record)
         bytes += record.original.rawValue?.length ?? 0
@@ -116,20 +124,38 @@ export class TopicReader {
   }
 
   async #assign(): Promise<void> {
-    const { consumer, topic } = this.#options
+    const { consumer } = this.#options
     const { clock } = this.#lake.world
     if (clock.monotonicMs() < this.#assignAtMs) return
 
-    const partitions = (await consumer.partitionsFor(topic)).map(({ partition }) => ({ topic, partition }))
+    const partitions = await this.#listPartitions()
     const known = new Set(consumer.assignment().map(({ partition }) => partition))
     const added = partitions.filter(({ partition }) => !known.has(partition))
     if (added.length > 0) {
       await this.losses?.begin(added)
       consumer.assign(partitions)
       consumer.seekToBeginning(added)
+      // The first check for losses needs the positions.
+      for (const partition of added) await consumer.position(partition)
     }
     this.#ends ??= await consumer.endOffsets(partitions)
     this.#assignAtMs = clock.monotonicMs() + NEW_PARTITIONS_MS
+  }
+
+  /** The consumer's own list may be minutes old. */
+  async #listPartitions(): Promise<SinkPartition[]> {
+    const { consumer, losses, topic } = this.#options
+    const isFirst = consumer.assignment().length === 0
+    const described = isFirst ? undefined : await losses?.admin.describeTopics([topic]).outcomes()
+    const partitions = described?.values.get(topic)?.partitions ?? (await consumer.partitionsFor(topic))
+    return partitions.map(({ partition }) => ({ topic, partition }))
+  }
+
+  async #findGrown(): Promise<Set<string>> {
+    const { consumer, topic } = this.#options
+    const hasGrown = (await this.#listPartitions()).length > consumer.assignment().length
+    if (hasGrown) this.#assignAtMs = 0
+    return new Set(hasGrown ? [topic] : [])
   }
 
   async #poll(): Promise<ReadRecord[]> {
@@ -211,10 +237,8 @@ export class TopicReader {
   }
 
   async #seek(source: SinkPartition, next: number): Promise<void> {
-    const { consumer, reporter } = this.#options
+    const { consumer } = this.#options
     const [start] = (await consumer.beginningOffsets([source])).values()
-    if (next > 0 && next < start && this.losses === undefined)
-      reporter.warn(`${topicPartitionKey(source)} has lost the offsets ${next} to ${start - 1} before they were read`)
 
     // From the start, the sink finds out that the log is shorter than the table.
     const isInLog = next > start && next <= ((await this.#lake.context.endOffset?.(source)) ?? next)

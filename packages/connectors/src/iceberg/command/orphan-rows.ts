@@ -1,0 +1,64 @@
+// Looks for rows of a table whose keys have no record in its compacted topic. Compaction keeps the last record of each key, so
+// without such rows the table has missed no tombstone.
+
+import { topicPartitionKey } from '@odradek/base'
+import type { Consumer, ConsumerRecord } from '@odradek/client'
+import { DataError, type SinkPartition } from '@odradek/connect'
+import { type TableRecord, toChange } from '../changes.ts'
+import { tupleText } from '../data/primitives.ts'
+import { createKeyText } from '../data/table-writer.ts'
+import type { TableSchema } from '../data/types.ts'
+import { COMPARED_ROWS_MAX, readKeys } from '../key-change.ts'
+import type { Lake } from '../lake.ts'
+import type { Table } from '../table/table.ts'
+import { TableColumns } from '../table-columns.ts'
+
+const POLL_MS = 200
+
+interface Topic {
+  readonly consumer: Consumer
+  readonly partitions: readonly SinkPartition[]
+  decode(record: ConsumerRecord): Promise<TableRecord>
+}
+
+/** Undefined if the table names no key, or has too many rows to compare. */
+export async function countOrphanRows(lake: Lake, table: Table, topic: Topic): Promise<number | undefined> {
+  const columns = new TableColumns(lake, table.name, table.metadata)
+  const [schema, keyIds] = [columns.schema as TableSchema, columns.ownKeyIds]
+  if (keyIds.length === 0) return undefined
+
+  const orphans = new Set<string>()
+  for await (const values of readKeys(lake, table, schema, keyIds)) {
+    if (orphans.add(tupleText(values)).size > COMPARED_ROWS_MAX) return undefined
+  }
+
+  const keyText = createKeyText(schema, keyIds)
+  for await (const record of readAll(lake, topic)) {
+    try {
+      const change = toChange(record, lake.settings)
+      if (change === undefined || change.action === 'truncate') continue
+      const row = change.action === 'write' ? columns.makeRow(record, change) : change
+      orphans.delete(keyText(columns.converter.convertKey(row, keyIds)))
+    } catch (error) {
+      if (!(error instanceof DataError)) throw error
+    }
+    if (orphans.size === 0) break
+  }
+  return orphans.size
+}
+
+async function* readAll({ context }: Lake, { consumer, partitions, decode }: Topic): AsyncGenerator<TableRecord> {
+  consumer.assign(partitions)
+  consumer.seekToBeginning()
+
+  // Compaction may remove a record while it is looked for, so each partition is read to an end that is fetched afterwards too.
+  for (let round = 0; round < 2; round++) {
+    const ends = await consumer.endOffsets(partitions)
+    for (const partition of partitions) {
+      while ((await consumer.position(partition)) < (ends.get(topicPartitionKey(partition)) ?? 0)) {
+        for (const record of await consumer.poll({ timeoutMs: POLL_MS, signal: context.signal }))
+          yield await decode(record)
+      }
+    }
+  }
+}
