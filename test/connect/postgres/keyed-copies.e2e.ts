@@ -36,7 +36,12 @@ function toRecord(id: number, n: number | undefined, { keyType = 'INT32' as KeyT
 
 /** A topic and its three copies. The connectors are stopped between their runs. */
 async function setUp(database: TestDatabase, context: TestContext, topic: object = {}) {
-  const config = { 'group.initial.rebalance.delay.ms': 0, 'group.consumer.heartbeat.interval.ms': 100, 'group.consumer.min.heartbeat.interval.ms': 100, 'log.cleaner.backoff.ms': 20 }
+  const config = {
+    'group.initial.rebalance.delay.ms': 0,
+    'group.consumer.heartbeat.interval.ms': 100,
+    'group.consumer.min.heartbeat.interval.ms': 100,
+    'log.cleaner.backoff.ms': 20
+  }
   const broker = await startKafka({ config })
   const worker = await TestWorker.start({
     bootstrapServers: broker.bootstrapServers,

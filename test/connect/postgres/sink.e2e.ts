@@ -307,23 +307,20 @@ postgresTest(
   }
 )
 
-postgresTest(
-  'an upsert clears the fields that its record lacks, and no column that others maintain',
-  async (database) => {
-    const settings = { ...database.sink, ...MIRROR, ...AUTO, 'pk.fields': 'id' }
-    const write = (value: ConnectValue, more = {}) => writeAll({ ...settings, ...more }, [{ key: 1, value }])
-    const read = () => database.sql('SELECT coupon, n, remark FROM topic')
-    await write({ coupon: 'X', n: 1 })
-    await database.sql("ALTER TABLE topic ADD remark text; UPDATE topic SET remark = 'mine'")
+postgresTest('an upsert clears the fields that its record lacks only on request', async (database) => {
+  const settings = { ...database.sink, ...MIRROR, ...AUTO, 'pk.fields': 'id' }
+  const write = (value: ConnectValue, more = {}) => writeAll({ ...settings, ...more }, [{ key: 1, value }])
+  const read = () => database.sql('SELECT coupon, n, remark FROM topic')
+  await write({ coupon: 'X', n: 1 })
+  await database.sql("ALTER TABLE topic ADD remark text; UPDATE topic SET remark = 'mine'")
 
-    await write({ n: 2 }, { 'absent.fields': 'keep' })
-    assert.deepEqual(await read(), ['X|2|mine'])
-    await write({ n: 3 })
-    assert.deepEqual(await read(), ['|3|mine'])
-    await write({ coupon: 'Y' }, { 'absent.fields': 'clear' })
-    assert.deepEqual(await read(), ['Y||'])
-  }
-)
+  await write({ n: 2 })
+  assert.deepEqual(await read(), ['X|2|mine'])
+  await write({ n: 3 }, { 'absent.fields': 'clear', 'field.exclude.list': 'remark' })
+  assert.deepEqual(await read(), ['|3|mine'])
+  await write({ coupon: 'Y' }, { 'absent.fields': 'clear' })
+  assert.deepEqual(await read(), ['Y||'])
+})
 
 postgresTest(
   'an update that omits a value and finds no row is refused, unless its row is replaced',

@@ -68,7 +68,7 @@ class Queue<Item extends OrderedRecord> {
   }
 }
 
-export class TimeOrder<Item extends OrderedRecord = Item> {
+export class TimeOrder<Item extends OrderedRecord = ConsumerRecord> {
   readonly #clock: { monotonicMs(): number }
   readonly #log: OrderedLog
   /** Only for partitions with waiting records. */

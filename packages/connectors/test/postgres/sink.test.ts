@@ -355,3 +355,14 @@ test('no offset advances while an update waits for its row, and a quiet topic en
   assert.deepEqual(rejected, [5])
   assert.deepEqual(heldFrom(), [undefined, undefined])
 })
+
+test('a column without a field gets one warning, unless a setting decides', async (t) => {
+  for (const [settings, count] of [
+    [{}, 1],
+    [{ 'absent.fields': 'keep' }, 0]
+  ] as const) {
+    const { write, warnings } = await new FakeTarget(t).openSink({ ...UPSERTS, ...settings })
+    await write([1, 2].map((key) => ({ key, value: {} })))
+    assert.equal(warnings.filter((text) => /"note".*absent.fields=clear/.test(text)).length, count)
+  }
+})

@@ -7,8 +7,8 @@ import { type Loss, LossWatch, readTombstoneMs, type SinkPartition } from '@odra
 import type { TableRecord } from '../changes.ts'
 import { type Lake, loadTable } from '../lake.ts'
 import { type Source, TableOffsets } from '../offsets.ts'
-import type { TopicConsumer, TopicRecord } from './topic-consumer.ts'
 import { countOrphanRows } from './orphan-rows.ts'
+import type { TopicConsumer, TopicRecord } from './topic-consumer.ts'
 
 /** A comparison of the table with its topic answers for the gaps that are met in this time. */
 const COMPARED_MS = 600_000

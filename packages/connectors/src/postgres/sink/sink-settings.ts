@@ -91,8 +91,8 @@ const sinkSettings = defineSettings(
     },
     'delete.enabled': { ...setting.boolean(false), doc: 'Whether tombstones and deletes remove rows.' },
     'absent.fields': {
-      ...setting.oneOf(['auto', 'clear', 'keep'], 'auto'),
-      doc: 'What an upsert does to a column that its record has no field for. auto clears those that the topic has written before.'
+      ...setting.oneOf(['warn', 'keep', 'clear'], 'warn'),
+      doc: 'What an upsert does to a column that its record has no field for. warn keeps its value too, and clear makes it null.'
     },
     'truncate.enabled': { ...setting.boolean(false), doc: 'Whether truncates empty the table.' },
     'auto.create': {

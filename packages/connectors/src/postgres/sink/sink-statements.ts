@@ -41,7 +41,7 @@ export async function execute(database: Database, run: readonly FittedRow[]): Pr
   // An upsert checks NOT NULL before it finds the existing row, so a patch begins as an update.
   if (action === 'update' || action === 'patch') {
     const where = `WHERE (${quoteNames(key)}) = (${parameters(key.length)})`
-    const changes = others.map((name, i) => `${quoteName(name)} = $${key.length + i + 1}`).concat(toDefaults(cleared))
+    const changes = others.map((name, i) => `${quoteName(name)} = $${key.length + i + 1}`).concat(toNulls(cleared))
     const statement =
       changes.length === 0
         ? `SELECT 1 FROM ${table} ${where}`
@@ -59,7 +59,7 @@ export async function execute(database: Database, run: readonly FittedRow[]): Pr
   return true
 }
 
-const toDefaults = (columns: readonly string[]): string[] => columns.map((name) => `${quoteName(name)} = DEFAULT`)
+const toNulls = (columns: readonly string[]): string[] => columns.map((name) => `${quoteName(name)} = NULL`)
 
 /** A record from before the key has grown may be delivered again, and then finds rows that the later records will write again. */
 async function keepOneRow(database: Database, row: FittedRow, widerKey: readonly string[]): Promise<void> {
@@ -85,6 +85,6 @@ function buildStatement(run: readonly FittedRow[]): string {
   const changes = others
     .map(quoteName)
     .map((name) => `${name} = EXCLUDED.${name}`)
-    .concat(toDefaults(cleared))
+    .concat(toNulls(cleared))
   return `${insert} ON CONFLICT (${quoteNames(widerKey)}) DO ${changes.length === 0 ? 'NOTHING' : `UPDATE SET ${changes.join()}`}`
 }

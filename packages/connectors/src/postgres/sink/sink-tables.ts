@@ -4,7 +4,7 @@
 import type { Schema, SinkRecord } from '@odradek/connect'
 import { DataError } from '@odradek/connect'
 import { type Database, quoteName, quoteNames, type Text } from '../database.ts'
-import type { AbsentFields, NotedColumn } from './sink-absent.ts'
+import { type ClearableColumn, findCleared } from './sink-absent.ts'
 import { commentStatement, VALUES_MARK } from './sink-comments.ts'
 import { debeziumColumnType, type TableNames } from './sink-dialect.ts'
 import { findWiderKey, UNIQUE_INDEXES, type UniqueIndex } from './sink-keys.ts'
@@ -13,7 +13,8 @@ import type { Cell, Row } from './sink-rows.ts'
 import type { SinkSettings } from './sink-settings.ts'
 import { inZone, sqlColumnType, type Target, toSqlText } from './sink-types.ts'
 
-interface TargetColumn extends Target, NotedColumn {
+interface TargetColumn extends Target, ClearableColumn {
+  readonly comment?: string | null
   /** The type as SQL spells it. */
   readonly declared: string
   /** Those of the table, with its first column. */
@@ -32,7 +33,7 @@ export interface FittedRow extends Pick<Row, 'action'> {
   readonly others: readonly string[]
   /** The values of `key`, then those of `others`. */
   readonly values: readonly Text[]
-  /** The columns that get their defaults in an existing row. */
+  /** The columns that become null in an existing row. */
   readonly cleared?: readonly string[]
   /** A column whose value only an existing row can give. */
   readonly omitted?: string | undefined
@@ -62,14 +63,8 @@ export class SinkTables {
   readonly #compared = new Map<string, Schema>()
   readonly #chosen = new Map<string, string>()
   readonly #warn: (message: string) => void
-  readonly #absent: AbsentFields
 
-  constructor(
-    database: Database,
-    settings: SinkSettings,
-    { warn, absent }: { warn(message: string): void; absent: AbsentFields }
-  ) {
-    this.#absent = absent
+  constructor(database: Database, settings: SinkSettings, warn: (message: string) => void) {
     this.#warn = warn
     this.#database = database
     this.#settings = settings
@@ -109,10 +104,10 @@ export class SinkTables {
     })
     if (values.length === 0 && action !== 'truncate') throw new DataError('the record has no field to write')
 
-    const write = columns && { topic: record.topic, hasSchema: record.valueSchema !== null, row, table, columns }
+    const write = columns && { topic: record.topic, row, table, columns }
     return {
       record,
-      cleared: write === undefined ? [] : await this.#absent.findCleared(this.#database, write),
+      cleared: write === undefined ? [] : findCleared(write, this.#settings, this.#warn),
       omitted: row.omitted?.find(({ name }) => !columns?.get(name)?.isGenerated)?.name,
       action: action === 'upsert' && widerKey !== undefined ? 'patch' : action,
       table,

@@ -6,7 +6,6 @@ import { DataError, equalTasks, isChangeEvent, list, RetriableError } from '@odr
 import type { World } from '@odradek/world'
 import { checkInstalled, PG } from '../../optional-package.ts'
 import { type Access, Database, loadDriver, quoteName, SqlError } from '../database.ts'
-import { AbsentFields } from './sink-absent.ts'
 import { SINK_CLASSES } from './sink-dialect.ts'
 import { toRow } from './sink-rows.ts'
 import { readSinkSettings, SINK_DEFINITIONS, type SinkSettings } from './sink-settings.ts'
@@ -52,7 +51,6 @@ class TableSink implements Sink {
   readonly #settings: SinkSettings
   readonly #access: Access
   readonly #abort = new AbortController()
-  readonly #absent: AbsentFields
   readonly #unfilled: UnfilledRows
   #database: Database | undefined
   #stopTimer: { cancel(): void } | undefined
@@ -73,7 +71,6 @@ class TableSink implements Sink {
     this.#context = context
     this.#settings = readSinkSettings(context.settings, { isStored: true })
     this.#access = { ...access, address: this.#settings.address, signal: this.#abort.signal }
-    this.#absent = new AbsentFields(this.#settings, this.#warn)
     this.#unfilled = new UnfilledRows(access.world.clock)
     context.signal.addEventListener('abort', this.#onStop)
     for (const name of this.#settings.unknown)
@@ -164,7 +161,7 @@ class TableSink implements Sink {
   }
 
   async #write(database: Database, records: readonly SinkRecord[]): Promise<void> {
-    const tables = new SinkTables(database, this.#settings, { warn: this.#warn, absent: this.#absent })
+    const tables = new SinkTables(database, this.#settings, this.#warn)
     const faults = new Map<SinkRecord, Error>()
     const rows: FittedRow[] = []
     for (const record of records) {
