@@ -266,3 +266,22 @@ scenario('a restore fails if one of its topics is replaced meanwhile, and leaves
   const [{ entries }] = (await site.admin.describeConfigs([{ type: 'TOPIC', name: 'empty' }])).values()
   assert.equal(entries.get('retention.ms')?.value, '-1')
 })
+
+scenario(
+  'a topic that is deleted while a partition is unavailable keeps its last copies',
+  async (site) => {
+    const keep = { count: 1 }
+    await createLonely(site)
+    await write(site, 'x=1', 'lonely')
+    await site.backUp()
+    await site.cluster.brokers[2].server?.shutdown()
+    site.cluster.brokers[2].node.kill()
+    for (let count = 0; count < 2; count++) await site.backUp()
+
+    await site.delete('lonely')
+    assert.deepEqual((await site.backUp({ keep })).pruned, [2])
+    await site.restore({ topics: ['lonely'], backup: 1 })
+    assert.equal(await contents(site, 'lonely'), 'x=1')
+  },
+  { brokers: 3 }
+)

@@ -1,7 +1,7 @@
 // Finds the backups that have what the cluster has lost. They are held, so that --keep does not take that last copy.
 //
-// What somebody has deleted ages out. A loss shows in two ways: a log has other records than its copy, or the metadata
-// has gone back, and then nothing that is missing counts as deleted.
+// What somebody has deleted ages out. A loss shows in three ways: a log has other records than its copy; a topic is
+// deleted while it cannot be read; or the metadata has gone back, and then nothing that is missing counts as deleted.
 import type { ListedBackup } from '../archive/archive.ts'
 import { COORDINATOR_TOPICS, type Manifest, mayLackTopic, type SavedTopic } from '../archive/manifest.ts'
 import type { EarlierBackups } from './earlier-backups.ts'
@@ -28,25 +28,42 @@ export async function findLosses(earlier: EarlierBackups, present: Present): Pro
   const isOpen = ({ name }: { name: string }): boolean => !judged.has(name) && whyUnwanted(name, choice) === undefined
 
   const losses: Loss[] = []
+  /** The ids of topics whose last copy lacks a partition. Their last whole copy is judged too. */
+  const failedIds = new Set<string>()
+  const isLost = (old: SavedTopic, backupNumber: number): boolean => {
+    const topic = byId.get(old.topicId)
+    if (isContinued(old, topic, number)) return false
+
+    const wasGivenUp = topic === undefined && failedIds.has(old.topicId)
+    return backupNumber < metadataSince || present.divergedIds.has(old.topicId) || wasGivenUp
+  }
+
   let sought: readonly { name: string }[] | undefined
   // A backup with --topic does not show which other topics have vanished before it.
   let needsWhole = leftOut?.selection === undefined
   for await (const { listed, manifest } of earlier.newestFirst()) {
-    const lastCopies = manifest.topics.filter(isOpen)
-    for (const { name } of lastCopies) judged.add(name)
+    const open = manifest.topics.filter(isOpen)
+    const lastCopies = open.filter((old) => isWhole(old) || (!failedIds.has(old.topicId) && !isUnread(old)))
+    for (const old of open) {
+      if (isWhole(old)) judged.add(old.name)
+      else failedIds.add(old.topicId)
+    }
 
-    const doubtful = lastCopies.filter((old) => !isContinued(old, byId.get(old.topicId), number))
-    const hasGoneBack = manifest.number < metadataSince
-    const lost = doubtful.filter(({ topicId }) => hasGoneBack || present.divergedIds.has(topicId))
+    const lost = lastCopies.filter((old) => isLost(old, manifest.number))
     if (lost.length > 0) losses.push({ backup: listed, topics: lost.map(({ name }) => name) })
 
-    sought ??= manifest.leftOut?.topics ?? []
-    sought = sought.filter((topic) => isOpen(topic) && mayLackTopic(manifest.leftOut, topic.name))
+    const leftOutSoFar = (sought ?? manifest.leftOut?.topics ?? []).filter(({ name }) =>
+      mayLackTopic(manifest.leftOut, name)
+    )
+    sought = [...leftOutSoFar, ...open].filter(isOpen)
     needsWhole &&= manifest.leftOut?.selection !== undefined
     if (sought.length === 0 && !needsWhole) break
   }
   return losses
 }
+
+const isWhole = ({ partitions }: SavedTopic): boolean => partitions.every(({ failure }) => failure === undefined)
+const isUnread = ({ partitions }: SavedTopic): boolean => partitions.every(({ failure }) => failure !== undefined)
 
 function isContinued(old: SavedTopic, topic: SavedTopic | undefined, number: number): boolean {
   if (topic === undefined || topic.partitions.length < old.partitions.length) return false
