@@ -159,6 +159,9 @@ scenario(
     const { topics } = await site.restore({ topics: ['mails.jobs'], newName: 'saved.jobs' })
     assert.deepEqual(topics[0].groups, ['saved.jobs'])
 
+    const ofNoQueue = await site.restore({ topics: ['mails.jobs'], newName: 'copy', isDryRun: true })
+    assert.deepEqual(ofNoQueue.topics[0].groups, ['mails.jobs'])
+
     await using saved = site.kafka.queue<number>('saved')
     const run: number[] = []
     void saved.work(({ value }) => run.push(value))

@@ -592,3 +592,48 @@ for (const isFull of [false, true]) {
     { brokers: 3 }
   )
 }
+
+scenario(
+  'a lost topic is held although it is created again between two jobs with --topic',
+  async (site) => {
+    await create(site, {}, 'other')
+    const goBack = await copyFiles(site)
+    await create(site)
+    await write(site, 'a=1')
+    await site.backUp()
+    await goBack()
+
+    await site.backUp({ topics: ['other'] })
+    await create(site)
+    await site.backUp({ topics: ['orders'] })
+    assert.deepEqual((await site.backUp({ keep: { count: 1 } })).pruned, [2, 3])
+  },
+  ONE_NODE
+)
+
+scenario(
+  'a run that may not leave its mark does not hide a return to older files',
+  async (site) => {
+    await create(site, {}, 'other')
+    const goBack = await copyFiles(site)
+    await create(site)
+    await site.backUp()
+
+    const cluster = { resourceType: 'CLUSTER', resourceName: 'kafka-cluster', principal: 'User:*' } as const
+    await site.admin.createAcls([
+      { ...cluster, operation: 'ALL' },
+      { ...cluster, operation: 'ALTER_CONFIGS', permission: 'DENY' }
+    ])
+    await site.backUp({ topics: ['other'] })
+    await goBack()
+
+    assert.deepEqual((await site.backUp({ keep: { count: 1 } })).pruned, [2])
+  },
+  {
+    ...ONE_NODE,
+    settings: {
+      'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+      'allow.everyone.if.no.acl.found': 'true'
+    }
+  }
+)

@@ -91,8 +91,8 @@ export interface Manifest {
   readonly clusterId: string
   /** Rises with each recovery of the quorum. Absent before the first. */
   readonly generation?: number | undefined
-  /** The cluster has this backup's time among its marks, until the next one of the location. */
-  readonly isMarked?: boolean
+  /** The mark that the cluster has for the location: this backup's time, or an earlier one's if it could not be set. */
+  readonly markMs?: number | undefined
   /** The first backup after the metadata last went back. Absent when that is not known to have happened. */
   readonly metadataSince?: number | undefined
   readonly timeMs: number

@@ -70,10 +70,11 @@ export async function backUp(given: Job, options: BackupOptions = {}): Promise<B
   }
 
   const isMarked = await addMark(job, manifest.timeMs)
+  const markMs = isMarked ? manifest.timeMs : marks.find((timeMs) => timeMs === previous?.markMs)
   await lease.renew()
   // The holds come first, because the next run compares the cluster with this backup, and sees no loss.
   for (const { backup } of losses) await archive.hold(backup)
-  await archive.finish({ ...manifest, isMarked })
+  await archive.finish({ ...manifest, markMs })
 
   if (isMarked) await removeMarks(job, marks, previous)
   if (isGood(manifest)) await reportGoodBackup(job, manifest)

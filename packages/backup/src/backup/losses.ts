@@ -20,12 +20,11 @@ interface Present {
 
 export async function findLosses(earlier: EarlierBackups, present: Present): Promise<Loss[]> {
   const { number, topics, leftOut, metadataSince = 0 } = present.manifest
-  const choice = { topics: leftOut?.selection, excluded: leftOut?.exclusions }
   const byId = new Map(topics.map((topic) => [topic.topicId, topic]))
 
   // A later run judges the topics that this one has left out.
   const judged = new Set([...COORDINATOR_TOPICS, ...(leftOut?.topics.map(({ name }) => name) ?? [])])
-  const isOpen = ({ name }: { name: string }): boolean => !judged.has(name) && whyUnwanted(name, choice) === undefined
+  const isOpen = (name: string): boolean => !judged.has(name) && wants(present.manifest, name)
 
   const losses: Loss[] = []
   /** The ids of topics whose last copy lacks a partition. Their last whole copy is judged too. */
@@ -38,11 +37,11 @@ export async function findLosses(earlier: EarlierBackups, present: Present): Pro
     return backupNumber < metadataSince || present.divergedIds.has(old.topicId) || wasGivenUp
   }
 
-  let sought: readonly { name: string }[] | undefined
-  // A backup with --topic does not show which other topics have vanished before it.
+  let sought = topics.map(({ name }) => name)
+  // A backup with --topic or --exclude does not show which other topics have vanished before it.
   let needsWhole = leftOut?.selection === undefined
   for await (const { listed, manifest } of earlier.newestFirst()) {
-    const open = manifest.topics.filter(isOpen)
+    const open = manifest.topics.filter(({ name }) => isOpen(name))
     const lastCopies = open.filter((old) => isWhole(old) || (!failedIds.has(old.topicId) && !isUnread(old)))
     for (const old of open) {
       if (isWhole(old)) judged.add(old.name)
@@ -52,14 +51,24 @@ export async function findLosses(earlier: EarlierBackups, present: Present): Pro
     const lost = lastCopies.filter((old) => isLost(old, manifest.number))
     if (lost.length > 0) losses.push({ backup: listed, topics: lost.map(({ name }) => name) })
 
-    const leftOutSoFar = (sought ?? manifest.leftOut?.topics ?? []).filter(({ name }) =>
-      mayLackTopic(manifest.leftOut, name)
-    )
-    sought = [...leftOutSoFar, ...open].filter(isOpen)
-    needsWhole &&= manifest.leftOut?.selection !== undefined
+    // A topic that a backup names as left out may have vanished since.
+    const named = needsWhole ? (manifest.leftOut?.topics ?? []) : []
+    const unseen = sought.filter((name) => mayLackTopic(manifest.leftOut, name) || !wants(manifest, name))
+    sought = [...new Set([...unseen, ...[...named, ...open].map(({ name }) => name)])].filter(isOpen)
+    needsWhole &&= wantsLess(manifest, present.manifest)
     if (sought.length === 0 && !needsWhole) break
   }
   return losses
+}
+
+function wants({ leftOut }: Manifest, name: string): boolean {
+  return whyUnwanted(name, { topics: leftOut?.selection, excluded: leftOut?.exclusions }) === undefined
+}
+
+/** Whether `old` may have passed over a topic that the backup of the whole cluster would copy. */
+function wantsLess({ leftOut: old }: Manifest, { leftOut: whole }: Manifest): boolean {
+  const excludesMore = old?.exclusions.some((pattern) => !whole?.exclusions.includes(pattern)) ?? false
+  return old?.selection !== undefined || excludesMore
 }
 
 const isWhole = ({ partitions }: SavedTopic): boolean => partitions.every(({ failure }) => failure === undefined)
@@ -82,6 +91,6 @@ export function findMetadataSince(
   if (previous === undefined) return undefined
 
   const wasRecovered = (previous.generation ?? 0) < generation
-  const hasLostMark = previous.isMarked === true && !marks.includes(previous.timeMs)
+  const hasLostMark = previous.markMs !== undefined && !marks.includes(previous.markMs)
   return wasRecovered || hasLostMark ? number : previous.metadataSince
 }

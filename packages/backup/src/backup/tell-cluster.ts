@@ -21,7 +21,7 @@ export function addMark({ admin }: Job, timeMs: number): Promise<boolean> {
 /** Removes the mark of the `previous` backup, and the oldest ones of too many. A mark that stays does no harm. */
 export async function removeMarks({ admin }: Job, marks: readonly number[], previous: Manifest | undefined) {
   const surplus = marks.toSorted((a, b) => a - b).slice(0, -MARKS_MAX)
-  const outdated = marks.filter((timeMs) => timeMs === previous?.timeMs || surplus.includes(timeMs))
+  const outdated = marks.filter((timeMs) => timeMs === previous?.markMs || surplus.includes(timeMs))
   if (outdated.length === 0) return
 
   const change = { name: BACKUP_MARKS_SETTING, op: 'SUBTRACT', value: outdated.join() } as const

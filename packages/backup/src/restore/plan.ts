@@ -144,7 +144,7 @@ async function readContents(planning: Planning, targets: readonly Target[]): Pro
     for (const target of ofBackup) {
       const selections = selectionsByTopic.get(target.source.topic.name) ?? []
       const saved = positionsByTopic.get(target.source.topic.name) ?? []
-      const positions = saved.map((at) => renamed(withinLog(at, selections), target.name))
+      const positions = saved.map((at) => renamed(withinLog(at, selections), target))
       topics.push({ ...target, selections, positions })
     }
   }
@@ -154,8 +154,10 @@ async function readContents(planning: Planning, targets: readonly Target[]): Pro
 }
 
 /** The share group of a queue has the name of its topic, and so follows that name. */
-function renamed(position: GroupPosition, topic: string): GroupPosition {
-  const isOfQueue = position.deliveries !== undefined && position.group === position.topic
+function renamed(position: GroupPosition, { name: topic, source }: Target): GroupPosition {
+  // The releases that wrote version 1 had no queues.
+  const areQueues = source.manifest.version > 1 && [position.topic, topic].every((name) => name.endsWith('.jobs'))
+  const isOfQueue = areQueues && position.deliveries !== undefined && position.group === position.topic
   return { ...position, topic, group: isOfQueue ? topic : position.group }
 }
 
