@@ -335,7 +335,7 @@ scenario('a cluster without an authorizer gets no records whose ACLs it would dr
 
   await site.replaceCluster({ settings: { 'authorizer.class.name': '' } })
   await site.assertRefused({}, /no authorizer for the ACLs/)
-  await site.restore({ isPartial: true })
+  await site.restore({ skipsAcls: true })
   assert.deepEqual(await site.listTopics(), ['orders'])
 })
 

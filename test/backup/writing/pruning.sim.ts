@@ -261,3 +261,27 @@ scenario('a time whose backups are pruned is refused between two kept backups to
   await assert.rejects(site.restore({ asOfMs, skippedTopics: ['logs'] }), /are pruned, so topics/)
   assert.equal(await restored(site, { asOfMs }), 'a=1')
 })
+
+scenario(
+  'without a proof of its deletion, the last backup of a missing topic stays',
+  async (site) => {
+    const cluster = { resourceType: 'CLUSTER', resourceName: 'kafka-cluster', principal: 'User:*' } as const
+    await site.admin.createAcls([
+      { ...cluster, operation: 'ALL' },
+      { ...cluster, operation: 'ALTER_CONFIGS', permission: 'DENY' }
+    ])
+    await create(site)
+    for (let count = 0; count < 2; count++) await site.backUp()
+    await site.delete('orders')
+
+    assert.deepEqual((await site.backUp(KEEP_ONE)).pruned, [1])
+    assert.deepEqual((await site.backUp(KEEP_ONE)).pruned, [3])
+    assert.match(site.warnings.join(), /Backup 2 stays, because nothing proves that orders was deleted/)
+  },
+  {
+    settings: {
+      'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+      'allow.everyone.if.no.acl.found': 'true'
+    }
+  }
+)

@@ -95,6 +95,8 @@ export interface Manifest {
   readonly markMs?: number | undefined
   /** The first backup after the metadata last went back. Absent when that is not known to have happened. */
   readonly metadataSince?: number | undefined
+  /** The oldest backup whose metadata the cluster is proven to continue. Absent without such a proof. */
+  readonly continuesSince?: number | undefined
   readonly timeMs: number
   readonly topics: readonly SavedTopic[]
   readonly sharePositions: readonly Position[]

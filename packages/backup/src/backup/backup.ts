@@ -7,7 +7,7 @@ import type { BackupJob, Job } from '../job.ts'
 import { ClusterCopy, type TopicSummary } from './cluster-copy.ts'
 import { readSettings } from './cluster-settings.ts'
 import { EarlierBackups } from './earlier-backups.ts'
-import { findLosses, findMetadataSince } from './losses.ts'
+import { findLosses, traceMetadata } from './losses.ts'
 import { isGood, listProblems, listWarnings } from './omissions.ts'
 import { checkKeep, type Keep, planPruning, prune } from './prune.ts'
 import { addMark, removeMarks, reportGoodBackup } from './tell-cluster.ts'
@@ -45,7 +45,7 @@ export async function backUp(given: Job, options: BackupOptions = {}): Promise<B
   const previous = await earlier.readNewest()
   const { clusterId, generation } = await checkCluster(given, previous)
   const { settings, lastBackupMs, marks } = await readSettings(given)
-  const identity = { clusterId, generation, metadataSince: findMetadataSince(previous, { number, generation, marks }) }
+  const identity = { clusterId, generation, ...traceMetadata(previous, { number, generation, marks }) }
 
   const job: BackupJob = { ...given, number, lastBackupMs, lease, isFull, buffers: new BufferPool(POOL_BYTES) }
   const copy = new ClusterCopy(job, options, earlier)

@@ -16,7 +16,7 @@ const OF_BACKUPS = [LAST_BACKUP_SETTING, BACKUP_MARKS_SETTING]
 const REQUESTS_OF_DOCTOR = ['odradek.lost.records', 'odradek.scrub.request']
 
 /** Throttles of moves, the times of backups and the doctor's requests do not apply to another cluster. */
-const isOfThisCluster = (name: string): boolean =>
+export const isOfThisCluster = (name: string): boolean =>
   name.includes('.replication.throttled.') || OF_BACKUPS.includes(name) || REQUESTS_OF_DOCTOR.includes(name)
 
 function pick(entries: ConfigEntries, isWanted: (entry: ConfigEntry) => boolean): Configs {

@@ -83,14 +83,18 @@ function isContinued(old: SavedTopic, topic: SavedTopic | undefined, number: num
   })
 }
 
-/** The number of the first backup since a recovery of the quorum, or a return to older files. */
-export function findMetadataSince(
+/** What is known of the metadata since the `previous` backup: that it has gone back, that it continues, or nothing. */
+export function traceMetadata(
   previous: Manifest | undefined,
   { number, generation = 0, marks }: { number: number; generation: number | undefined; marks: readonly number[] }
-): number | undefined {
-  if (previous === undefined) return undefined
+): Pick<Manifest, 'metadataSince' | 'continuesSince'> {
+  if (previous === undefined) return {}
 
   const wasRecovered = (previous.generation ?? 0) < generation
   const hasLostMark = previous.markMs !== undefined && !marks.includes(previous.markMs)
-  return wasRecovered || hasLostMark ? number : previous.metadataSince
+  if (wasRecovered || hasLostMark) return { metadataSince: number }
+
+  const isProven = previous.markMs === previous.timeMs
+  const continuesSince = isProven ? (previous.continuesSince ?? previous.number) : undefined
+  return { metadataSince: previous.metadataSince, continuesSince }
 }

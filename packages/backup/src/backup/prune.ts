@@ -1,13 +1,20 @@
 // Removes old backups, and the chunks that only they need.
 //
-// A backup goes only in favour of later ones that replace it: they lack nothing that it has, unless the cluster has
-// deleted it. Its `.done` object goes first, so after a crash each listed backup is whole, and the rest is garbage that
+// A backup goes only in favour of later ones that replace it: they lack nothing that it has, unless the cluster is
+// proven to have deleted it. Its `.done` object goes first, so after a crash each listed backup is whole, and the rest is garbage that
 // the next run finds again.
 import { assert, atMost, errorText, isRestoreMark, OdradekError } from '@odradek/base'
 import { configResourceKey } from '@odradek/client/admin'
 import { type ListedBackup, manifestName } from '../archive/archive.ts'
 import type { Lease } from '../archive/leases.ts'
-import { COORDINATOR_TOPICS, type LeftOut, type Manifest, mayLackTopic, savedLogs } from '../archive/manifest.ts'
+import {
+  COORDINATOR_TOPICS,
+  type LeftOut,
+  type Manifest,
+  mayLackTopic,
+  type SavedTopic,
+  savedLogs
+} from '../archive/manifest.ts'
 import { findHoles, NeededRanges } from '../archive/ranges.ts'
 import type { Job } from '../job.ts'
 import { hasCode } from '../steps.ts'
@@ -32,6 +39,8 @@ interface Plan {
 /** What a backup has and lacks. */
 interface Coverage {
   readonly names: ReadonlySet<string>
+  readonly topicIds: ReadonlySet<string>
+  readonly continuesSince: number | undefined
   readonly leftOut: LeftOut | undefined
   readonly failed: readonly { readonly topic: string; readonly partition: number }[]
 }
@@ -44,9 +53,24 @@ export function checkKeep({ count, ageMs }: Keep): void {
     throw new OdradekError('USAGE', '--keep needs a number of backups or an age above 0, such as 7 or 30d.')
 }
 
-function findCoverage({ leftOut, topics }: Manifest): Coverage {
+function findCoverage({ leftOut, topics, continuesSince }: Manifest): Coverage {
   const failed = topics.flatMap(savedLogs).filter(({ failure }) => failure !== undefined)
-  return { names: new Set(topics.map(({ name }) => name)), leftOut, failed }
+  const topicIds = new Set(topics.map(({ topicId }) => topicId))
+  return { names: new Set(topics.map(({ name }) => name)), topicIds, continuesSince, leftOut, failed }
+}
+
+/** The topics of which `old` has the last copy, and which no later backup proves to be deleted. They may be lost. */
+function findVanished(old: Manifest, later: readonly Coverage[]): string[] {
+  const isAccountedFor = (
+    { name, topicId }: SavedTopic,
+    { topicIds, leftOut, continuesSince = Infinity }: Coverage
+  ) => {
+    const isLeftOut = leftOut?.topics.some((topic) => topic.name === name && (topic.topicId ?? topicId) === topicId)
+    return topicIds.has(topicId) || (!isLeftOut && continuesSince <= old.number)
+  }
+
+  const ofUsers = old.topics.filter(({ name }) => !COORDINATOR_TOPICS.includes(name))
+  return ofUsers.filter((topic) => !later.some((coverage) => isAccountedFor(topic, coverage))).map(({ name }) => name)
 }
 
 function replaces(later: Coverage, old: Manifest): boolean {
@@ -115,14 +139,19 @@ export async function planPruning(
     const isOfOtherJob = newest.leftOut?.selection !== undefined && !replaces(kept[0], manifest)
     const isDue = !isOfOtherJob && kept.length >= count && newest.timeMs - manifest.timeMs > ageMs
     const isHeld = listed.isHeld || keep.held?.includes(listed.number)
-    if (isDue && !isHeld && kept.filter((later) => replaces(later, manifest)).length >= count) {
+    const isReplaced = isDue && kept.filter((later) => replaces(later, manifest)).length >= count
+    const vanished = isReplaced ? findVanished(manifest, kept) : []
+    if (isReplaced && !isHeld && vanished.length === 0) {
       removed.unshift(listed)
       continue
     }
 
-    if (isDue && isHeld) {
+    if (isDue && (isHeld || isReplaced)) {
+      const why = isHeld
+        ? 'it has what the cluster has lost'
+        : `nothing proves that ${vanished.join(', ')} was deleted, and not lost`
       const advice = `When you have restored that, or do not need it, delete ${manifestName(listed)}.done`
-      reporter.warn(`Backup ${listed.number} stays, because it has what the cluster has lost. ${advice}.`)
+      reporter.warn(`Backup ${listed.number} stays, because ${why}. ${advice}.`)
     } else if (isDue) {
       overdue.unshift(listed.number)
     }

@@ -83,15 +83,20 @@ async function findLackingQuotas(job: Job, entities: Additions['quotas']): Promi
   })
 }
 
-async function findLackingAcls({ admin, gaps }: Planning, saved: readonly AclBinding[]): Promise<AclBinding[]> {
-  if (saved.length === 0) return []
+async function findLackingAcls(
+  { admin, gaps, options }: Planning,
+  saved: readonly AclBinding[]
+): Promise<AclBinding[]> {
+  if (saved.length === 0 || options.skipsAcls) return []
 
   try {
     const present = new Set((await admin.describeAcls()).map(aclKey))
     return saved.filter((acl) => !present.has(aclKey(acl)))
   } catch (error) {
     if (!hasCode(error, 'SECURITY_DISABLED')) throw error
-    gaps.add('This cluster has no authorizer for the ACLs, so everybody could read its topics. Start it with --secure.')
+    gaps.add(
+      'This cluster has no authorizer for the ACLs, so everybody could read its topics. Start it with --secure, or add --skip-acls.'
+    )
     return []
   }
 }

@@ -14,6 +14,8 @@ export interface RestoreOptions {
   /** Settings of the topics that replace the saved ones. */
   readonly configs?: Configs
   readonly skipsExisting?: boolean
+  /** A restore of a whole cluster adds no ACLs. */
+  readonly skipsAcls?: boolean
   readonly skippedTopics?: readonly string[]
   readonly skippedGroups?: readonly string[]
   /** Takes what is intact where the result would be incomplete. */

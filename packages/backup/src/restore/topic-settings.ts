@@ -1,6 +1,7 @@
 // The settings of a restored topic. Where the new brokers would keep its records less safely than the old ones did,
 // the value that it inherited becomes its own.
 import type { Configs, Manifest, SavedTopic } from '../archive/manifest.ts'
+import { isOfThisCluster } from '../backup/cluster-settings.ts'
 import { inheritFrom, TOPIC_DEFAULTS } from '../inheritance.ts'
 import { type Brokers, MIN_ISR } from './brokers.ts'
 
@@ -33,7 +34,9 @@ const INTERIM: Configs = { 'retention.bytes': '-1', 'cleanup.policy': 'delete' }
 const INTERIM_IF_SET: Configs = { 'odradek.deliver.at.enable': 'false', 'remote.log.copy.disable': 'false' }
 
 export function savedClusterConfigs({ settings }: Manifest): Configs {
-  return settings.configs.find(({ type }) => type === 'BROKER')?.configs ?? {}
+  const saved = settings.configs.find(({ type }) => type === 'BROKER')?.configs ?? {}
+  // An earlier release has saved those that it did not know.
+  return Object.fromEntries(Object.entries(saved).filter(([name]) => !isOfThisCluster(name)))
 }
 
 /** The inherited values that the topic needs as its own on these brokers. */

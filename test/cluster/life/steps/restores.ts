@@ -29,6 +29,7 @@ function drawWish(life: Life): Wish {
     replicationFactor: random.chance(0.3) ? 1 : undefined,
     configs: random.chance(0.2) ? { 'retention.ms': '-1' } : undefined,
     skipsExisting: random.chance(0.2),
+    skipsAcls: random.fork(String(life.now)).chance(0.1),
     skippedGroups: random.chance(0.1) ? [GROUP] : undefined,
     isPartial: random.chance(0.2),
     isDryRun: random.chance(0.3),
@@ -218,11 +219,11 @@ export async function restoresMoment(life: Life, name: string, moment: Moment): 
   return true
 }
 
-async function checkUsers(life: Life, backup: Backup): Promise<void> {
+async function checkUsers(life: Life, backup: Backup, { skipsAcls }: RestoreOptions): Promise<void> {
   const withAcl = (await life.admin.describeAcls()).map(({ principal }) => principal.replace('User:', ''))
   const withQuota = (await life.admin.describeClientQuotas()).map(({ entity }) => entity.user)
 
-  assert.deepEqual(new Set(withAcl), backup.state.users, 'the users with an ACL')
+  assert.deepEqual(new Set(withAcl), skipsAcls ? new Set() : backup.state.users, 'the users with an ACL')
   assert.deepEqual(new Set(withQuota), backup.state.users, 'the users with a quota')
 }
 
@@ -254,7 +255,7 @@ export const restoreCluster: Step = {
 
     const check = result.gaps.length > 0 ? checkPartialTopic : checkTopic
     for (const name of restored) await check(life, wish, name)
-    await checkUsers(life, backup)
+    await checkUsers(life, backup, wish.options)
 
     const [created] = (await life.admin.createTopics(['new'], { validateOnly: true })).values()
     assert.equal(created.replicationFactor, brokers, 'the replicas of a new topic')
