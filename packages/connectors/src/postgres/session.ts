@@ -26,11 +26,14 @@ export interface Session extends Source {
   readonly serverVersion: number
 }
 
-/** The text of values must not depend on the defaults of a database or a role, and a policy must not hide rows from a snapshot unnoticed. */
+/**
+ * The text of values must not depend on the defaults of a database or a role, and a policy must not hide rows from a snapshot unnoticed.
+ * Compiling the repeated queries of the catalog would take longer than running them.
+ */
 const SESSION_SETTINGS = `SELECT set_config(name, wanted, false) FROM pg_settings JOIN (VALUES
   ('DateStyle', 'ISO'), ('TimeZone', 'UTC'), ('IntervalStyle', 'iso_8601'), ('bytea_output', 'hex'), ('extra_float_digits', '3'),
   ('client_encoding', 'UTF8'), ('row_security', 'off'), ('statement_timeout', '0'), ('transaction_timeout', '0'),
-  ('idle_session_timeout', '0'), ('idle_in_transaction_session_timeout', '0')) wanted (name, wanted) USING (name)`
+  ('jit', 'off'), ('idle_session_timeout', '0'), ('idle_in_transaction_session_timeout', '0')) wanted (name, wanted) USING (name)`
 
 export async function connect(access: Access, options: { readonly replication?: 'database' } = {}): Promise<Database> {
   const database = await Database.open(access, options)

@@ -61,10 +61,8 @@ export async function watchTables(
       session.context.log(`${event}. The log has no records for that, so copies may ${effect}. ${obstacle}`, 'WARN')
       position = withoutWaiting(position, table.id)
     } else if (obstacle === undefined && (found !== undefined || version?.owed)) {
-      session.context.log(
-        `${event}, so ${drift === Drift.ROWS ? 'its topic gets a truncate, and ' : ''}it is copied again`,
-        'WARN'
-      )
+      const remedy = drift === Drift.ROWS ? 'its topic gets a truncate, and it is copied again' : 'it is copied again'
+      session.context.log(`${event}, so ${remedy}`, 'WARN')
       position = withRequest(position, table.id, drift)
     }
     versions.set(name, {
