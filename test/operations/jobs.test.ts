@@ -125,6 +125,7 @@ const JOBS: [line: string, steps: string, last?: unknown[], more?: Tolerance][] 
         backup: 2,
         replicationFactor: 3,
         configs: { d: '4' },
+        skipsAcls: false,
         skipsExisting: false,
         spoolFolder: undefined,
         skippedGroups: ['e'],

@@ -57,9 +57,9 @@ export async function readSettings(
     secrets.push(...hidden.map((entry) => `the setting ${entry.name}`))
   }
 
-  const [lastBackup, marks] = OF_BACKUPS.map(
-    (name) => resources.get(configResourceKey(CLUSTER))?.entries.get(name)?.value
-  )
+  const ofCluster = resources.get(configResourceKey(CLUSTER))?.entries
+  const lastBackup = ofCluster?.get(LAST_BACKUP_SETTING)?.value
+  const marks = ofCluster?.get('odradek.backup.marks')?.value
   return {
     marks: marks ? marks.split(',').map(Number) : [],
     settings: { configs, acls, quotas, secrets, defaults: await readDefaults(job) },
