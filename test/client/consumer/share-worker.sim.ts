@@ -232,8 +232,12 @@ simulated('a deployment with fewer retry topics finishes the records that wait i
   await place.until('it waits', () => place.warnings.some((line) => line.includes('is in jobs.retry.2 now')))
   await failing.stop()
 
-  place.work(() => {}, withDelays(50))
-  await place.untilDone(['job'])
+  const values: unknown[] = []
+  void place.kafka
+    .shareConsumer({ groupId: place.name })
+    .run(place.jobs, ({ value }) => values.push(value), withDelays(50))
+  await place.until('it runs', () => values.length > 0)
+  assert.deepEqual(values, ['job'], 'the record is read with the serde of its topic')
 })
 
 simulated('a retry topic keeps a record for longer than its delay, or the run ends', async (place) => {

@@ -117,7 +117,7 @@ export class RetryTopicsRun {
 
   /** Finds the further retry topics of an earlier run, in which records may still wait. It skips those of others. */
   async #findFormerTopics(origin: string, options: CallOptions): Promise<void> {
-    const names = this.namesFor(origin)
+    const names = this.#namesOfDelays(origin)
     for (let next = this.#nextName(origin, names); next !== undefined; next = this.#nextName(origin, names)) {
       const { topics } = await this.#cluster.metadata([next], { ...options, allowAutoTopicCreation: false })
       if (topics.get(next)?.errorCode !== ErrorCode.NONE) break
@@ -128,10 +128,6 @@ export class RetryTopicsRun {
       names.push(next)
     }
     this.#withFormer.set(origin, names)
-  }
-
-  #withFormerTopics(origin: string): string[] {
-    return this.#withFormer.get(origin) ?? this.namesFor(origin)
   }
 
   /** Undefined if the program's function has no further name. */
@@ -150,18 +146,23 @@ export class RetryTopicsRun {
     return this.#origins.has(topic) ? { kind: 'earliest' } : undefined
   }
 
+  /** All retry topics that the run reads for a topic. */
   namesFor(topic: string): string[] {
+    return this.#withFormer.get(topic) ?? this.#namesOfDelays(topic)
+  }
+
+  #namesOfDelays(topic: string): string[] {
     return this.#topics.delaysMs.map((_, at) => this.#topics.topic(topic, at + 1))
   }
 
   /** Adds the retry topics. A pattern may match both: retry topics of another topic get none of their own. */
   expand(names: readonly string[]): string[] {
-    const retries = new Set(names.flatMap((name) => this.#withFormerTopics(name)))
+    const retries = new Set(names.flatMap((name) => this.namesFor(name)))
     const origins = names.filter((name) => !retries.has(name))
     if (origins.length === 0 && names.length > 0) throw invalidConfig('A retry topic needs another name than its topic')
     const all = new Set(origins)
     for (const origin of origins) {
-      this.#withFormerTopics(origin).forEach((name, at) => {
+      this.namesFor(origin).forEach((name, at) => {
         if (all.has(name))
           throw invalidConfig(`"${name}" would be the retry topic of two topics or attempts: each needs its own`)
         all.add(name)
@@ -312,7 +313,7 @@ export class RetryTopicsRun {
     const partitions = topics.get(origin)?.partitions ?? []
     if (partitions.length === 0) return false
     const shape = { numPartitions: partitions.length, replicationFactor: partitions[0].replicas.length || undefined }
-    const names = this.namesFor(origin)
+    const names = this.#namesOfDelays(origin)
 
     const settings = await this.#readSettings(origin, signal)
     const own = INHERITED_SETTINGS.filter((name) => settings?.get(name)?.source === 'DYNAMIC_TOPIC_CONFIG')

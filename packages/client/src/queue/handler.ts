@@ -1,5 +1,6 @@
 // Translates the handler and the options of `work` into those of a share consumer's `run`, which is the worker's loop.
 import { errorText } from '@odradek/base'
+import { DELIVER_AT_HEADER } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import type { ConsumerRecord } from '../consumer/record.ts'
 import { backoff } from '../consumer/run.ts'
@@ -86,7 +87,8 @@ export function withTimeLimit<V>(world: World, handler: JobHandler<V>, timeoutMs
 /** Throws a PermanentError for a record that is no job of this queue. */
 function readJob<V>(record: ConsumerRecord<string, V>, isReadingPure: boolean): Job<V> {
   try {
-    const { rawKey, value, headers, timestamp } = record
+    const { rawKey, value, timestamp } = record
+    const headers = record.headers.filter(({ key }) => key !== DELIVER_AT_HEADER)
     if (value === null) throw new Error('its value is null')
     return { id: jobId(record), value, key: toKeyText(rawKey), rawKey, headers, timestamp }
   } catch (cause) {

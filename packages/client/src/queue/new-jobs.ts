@@ -21,7 +21,8 @@ export interface DueTime {
 }
 
 export function toRecord<In>(job: NewJob<In>, serde: Serializer<In>, topic: string): JobRecord {
-  const { key, value } = job
+  const { value } = job
+  const key = job.key ?? undefined
   if (value === undefined || value === null) throw invalidConfig(`A job needs a value, not ${value}`)
   if (builtInKind(value) === 'Promise') throw invalidConfig('A job needs a value, not a promise: await it')
   if (key !== undefined && typeof key !== 'string') throw invalidConfig(`The key of a job is text, not ${quoted(key)}`)

@@ -19,7 +19,7 @@ export interface QueueOptions<V = unknown, In = V> {
 
 export interface JobOptions {
   /** The key of the job's record. It gives no order, and removes no duplicates. */
-  readonly key?: string
+  readonly key?: string | null
   /** The headers of the job's record. */
   readonly headers?: Readonly<Record<string, HeaderValue>>
   /** The job waits this long. Refused on Apache Kafka. */
