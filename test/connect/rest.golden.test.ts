@@ -44,7 +44,7 @@ const different: Readonly<Record<number, RegExp>> = {
 const { 73: _restart, 78: _topics, ...differentInCluster } = different
 
 const isOwnSetting = (item?: { name?: string; value?: { name?: string } }): boolean =>
-  (item?.name ?? item?.value?.name) === 'rotated.folder'
+  ['rotated.folder', 'rotated.infixes', 'encoding'].includes(item?.name ?? item?.value?.name ?? '')
 
 const connectors = mirrorConnectors(createNodeWorld(), '4.3.1')
 
