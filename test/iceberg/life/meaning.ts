@@ -142,7 +142,7 @@ export function isSame(expected: Value, found: Value): boolean {
     expected.startsWith('bytes ') && inJson === `text ${Buffer.from(split(expected)[1], 'hex').toString('base64')}`
   // PostgreSQL spells the bytes of a column that has become jsonb in hexadecimal.
   const hex = typeof inJson === 'string' ? /^text \\x([\da-f]*)$/.exec(inJson)?.[1] : undefined
-  if (hex !== undefined) return isSameScalar(expected, `bytes ${hex}`)
+  if (hex !== undefined) return inJson === expected || isSameScalar(expected, `bytes ${hex}`)
   return isBase64 || isSameScalar(expected, found) || (typeof inJson === 'string' && isSameScalar(expected, inJson))
 }
 

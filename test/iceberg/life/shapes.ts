@@ -194,6 +194,8 @@ function hasScalar(datum: Datum): boolean {
 }
 
 export interface Rules {
+  /** Whether the value is a part of a column of JSON, where bytes are Base64. */
+  readonly isInJson?: boolean
   readonly followsRenames: boolean
   readonly hasSchema: boolean
   mayBeLeftOut(field: Field): boolean
@@ -210,11 +212,16 @@ export function hasField(fields: readonly Field[], wanted: Field): boolean {
 }
 
 /** Describes the first place where `stored` is not the datum. */
-export function findDifference(datum: Datum, stored: Value, rules: Rules): string | undefined {
+export function findDifference(datum: Datum, stored: Value, outer: Rules): string | undefined {
+  const rules = { ...outer, isInJson: outer.isInJson || String(stored).startsWith('json ') }
   const difference = (): string => ` is ${show(stored)}, not ${show(plainDatum(datum))}`
   if (stored === null) return datum === null || (!rules.hasSchema && !hasScalar(datum)) ? undefined : difference()
   if (datum === null) return difference()
-  if (datum.kind === 'scalar') return isSame(datum.meaning, stored) ? undefined : difference()
+  if (datum.kind === 'scalar') {
+    const isBytesInJson = outer.isInJson && datum.meaning.startsWith('bytes ') && String(stored).startsWith('text ')
+    const found = isBytesInJson ? `json ${JSON.stringify(String(stored).slice('text '.length))}` : stored
+    return isSame(datum.meaning, stored) || isSame(datum.meaning, found) ? undefined : difference()
+  }
 
   const found = parsedJson(stored) ?? stored
   if (datum.kind === 'list') {
