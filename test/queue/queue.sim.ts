@@ -723,3 +723,10 @@ scenario('a handler can add a job with the key and headers of a delayed one', as
   await sleep(3000)
   assert.deepEqual(done, ['first trace', 'second trace'])
 })
+
+scenario('an add with a transaction that has ended is refused', async ({ kafka, queue, sleep }) => {
+  const transaction = await kafka.producer({ transactionalId: 'shop' }).transaction(async (tx) => tx)
+  await assert.rejects(queue.add('late', { transaction }), /transaction has ended/)
+  await sleep(1000)
+  await assert.rejects(queue.counts(), /no queue mail yet/)
+})

@@ -35,11 +35,12 @@ export class ConsumerInterceptors {
     let left: readonly AnyRecord[] = [...records]
     for (const each of this.#interceptors)
       this.#guarded(() => {
-        left = each.onConsume?.(left) ?? left
+        // A result that is no list, such as a promise, throws here and so has no effect.
+        left = [...(each.onConsume?.(left) ?? left)]
       })
 
     const given = new Set(records)
-    if (!Array.from(left).every((record) => given.has(record))) {
+    if (!left.every((record) => given.has(record))) {
       putBack(records, taken)
       throw invalidConfig('onConsume has to return some of the records that it gets: change values in a deserializer')
     }

@@ -53,6 +53,12 @@ test('an interceptor that returns other records is refused, and nothing is commi
   assert.throws(() => consumer.stream(Object({ ack: 'manual' })), /stream\(undefined, options\)/)
 })
 
+test('an interceptor that returns a promise or an iterator loses no record', async () => {
+  const lazy = { onConsume: (records: unknown[]) => records.values() }
+  const { fake, consumer } = await reading(5, { interceptorClasses: [{ onConsume: async () => {} }, lazy] })
+  assert.equal((await fake.sim.complete(consumer.poll())).count, 5)
+})
+
 test('a stream is a source for Node and web pipelines, which finish records with ack', async () => {
   for (const kind of ['node', 'web'] as const) {
     const { fake, consumer, committed } = await reading(10)
