@@ -450,7 +450,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   /** Wraps a method so that it belongs to a transaction whoever calls it, and is refused after that has ended. */
   #callOfTx<A extends unknown[], R>(call: (...args: A) => Promise<R>, hasEnded: () => boolean) {
     return (...args: A): Promise<R> => {
-      if (hasEnded()) return refuseCall(LATE_CALL, call === this[JOIN] ? undefined : args.at(-1))
+      if (hasEnded()) return refuseCall(LATE_CALL, Object.is(call, this[JOIN]) ? undefined : args.at(-1))
       this.#isCallOfTx = true
       try {
         return call.apply(this, args)
