@@ -611,6 +611,23 @@ scenario(
   ONE_NODE
 )
 
+const WITH_ACLS = {
+  ...ONE_NODE,
+  settings: {
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'allow.everyone.if.no.acl.found': 'true'
+  }
+}
+
+/** A backup cannot leave its mark then, so only the logs can show a return to older files. */
+async function denyMarks(site: Site): Promise<void> {
+  const cluster = { resourceType: 'CLUSTER', resourceName: 'kafka-cluster', principal: 'User:*' } as const
+  await site.admin.createAcls([
+    { ...cluster, operation: 'ALL' },
+    { ...cluster, operation: 'ALTER_CONFIGS', permission: 'DENY' }
+  ])
+}
+
 scenario(
   'a run that may not leave its mark does not hide a return to older files',
   async (site) => {
@@ -619,21 +636,46 @@ scenario(
     await create(site)
     await site.backUp()
 
-    const cluster = { resourceType: 'CLUSTER', resourceName: 'kafka-cluster', principal: 'User:*' } as const
-    await site.admin.createAcls([
-      { ...cluster, operation: 'ALL' },
-      { ...cluster, operation: 'ALTER_CONFIGS', permission: 'DENY' }
-    ])
+    await denyMarks(site)
     await site.backUp({ topics: ['other'] })
     await goBack()
 
     assert.deepEqual((await site.backUp({ keep: { count: 1 } })).pruned, [2])
   },
-  {
-    ...ONE_NODE,
-    settings: {
-      'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
-      'allow.everyone.if.no.acl.found': 'true'
-    }
-  }
+  WITH_ACLS
+)
+
+scenario(
+  'without marks, the last backup of partitions that a topic has lost stays',
+  async (site) => {
+    await denyMarks(site)
+    await create(site)
+    const goBack = await copyFiles(site)
+    await site.admin.createPartitions({ orders: { totalCount: 3 } })
+    await site.sleep(1000)
+    await site.backUp()
+    await goBack()
+
+    assert.deepEqual((await site.backUp({ keep: { count: 1 } })).pruned, [])
+  },
+  WITH_ACLS
+)
+
+scenario(
+  'without marks, the last backup of lost records stays although deleted records are back',
+  async (site) => {
+    await denyMarks(site)
+    await create(site)
+    await write(site, 'a=1 b=2')
+    const goBack = await copyFiles(site)
+    await write(site, 'c=3')
+    await site.admin.deleteRecords([{ topic: 'orders', partition: 0, beforeOffset: 1 }])
+    await site.backUp()
+    await goBack()
+    await write(site, 'd=4 e=5')
+
+    assert.deepEqual((await site.backUp({ keep: { count: 1 } })).pruned, [])
+    assert.equal(await restored(site, { backup: 1 }), 'b=2 c=3')
+  },
+  WITH_ACLS
 )

@@ -1,7 +1,7 @@
 // Finds the backups that have what the cluster has lost. They are held, so that --keep does not take that last copy.
 //
-// What somebody has deleted ages out. A loss shows in three ways: a log has other records than its copy; a topic is
-// deleted while it cannot be read; or the metadata has gone back, and then nothing that is missing counts as deleted.
+// What somebody has deleted ages out. A loss shows when a log has other records than its copy, when a topic has fewer
+// partitions or is deleted while it cannot be read, and when the metadata has gone back: then nothing counts as deleted.
 import type { ListedBackup } from '../archive/archive.ts'
 import { COORDINATOR_TOPICS, type Manifest, mayLackTopic, type SavedTopic } from '../archive/manifest.ts'
 import type { EarlierBackups } from './earlier-backups.ts'
@@ -34,7 +34,9 @@ export async function findLosses(earlier: EarlierBackups, present: Present): Pro
     if (isContinued(old, topic, number)) return false
 
     const wasGivenUp = topic === undefined && failedIds.has(old.topicId)
-    return backupNumber < metadataSince || present.divergedIds.has(old.topicId) || wasGivenUp
+    // No request takes a partition from a topic.
+    const hasShrunk = topic !== undefined && topic.partitions.length < old.partitions.length
+    return backupNumber < metadataSince || present.divergedIds.has(old.topicId) || wasGivenUp || hasShrunk
   }
 
   let sought = topics.map(({ name }) => name)

@@ -86,7 +86,7 @@ export class Series {
     const { listed, isCompacted } = this.#source
     if (this.#endOffset > Math.max(listed.start, listed.end)) return 'diverged'
     // Deleted records are back, as after a return to older files.
-    if (listed.start < this.#startOffset) return 'unproven'
+    if (listed.start < this.#startOffset) return await this.#abandon()
 
     this.#dropDeleted()
     if (listed.start >= listed.end) return undefined
@@ -118,16 +118,18 @@ export class Series {
     if (this.#isOpen) return undefined
 
     const chunks = await this.#job.archive.listChunks(this.#log)
-    if (this.#job.isFull && (chunks.length > 0 || !this.#isEmpty)) {
-      // A full copy needs no base, but the base may be the last copy of lost records.
-      const flaw = await this.#checkHistory()
-      return flaw === 'diverged' ? flaw : 'unproven'
-    }
+    if (this.#job.isFull && (chunks.length > 0 || !this.#isEmpty)) return await this.#abandon()
 
     const holes = findHoles(chunks, this.#log)
     const flaw = (await this.#checkHistory()) ?? (await this.#refill(holes)) ?? (await this.#adopt(chunks))
     this.#isOpen = flaw === undefined
     return flaw
+  }
+
+  /** Ends a series that cannot be continued. Its history is still checked, since it may be the last copy of lost records. */
+  async #abandon(): Promise<Flaw> {
+    const flaw = await this.#checkHistory()
+    return flaw === 'diverged' ? flaw : 'unproven'
   }
 
   async #checkHistory(): Promise<Flaw | undefined> {

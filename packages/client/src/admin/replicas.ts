@@ -15,6 +15,7 @@ import {
 } from '@odradek/protocol'
 import { errorForCode, type KafkaError } from '../errors.ts'
 import type { Cluster, Target } from '../network/cluster.ts'
+import { invalidConfig } from '../options.ts'
 import { type CallOptions, partitionKey, type TopicPartition } from '../types.ts'
 import { drive, toController, toNodes } from './driver.ts'
 import { partitionErrors } from './group-offsets.ts'
@@ -301,14 +302,19 @@ export function electLeaders(
   partitions?: readonly TopicPartition[],
   options: CallOptions = {}
 ): KeyedResult<void> {
+  // The protocol would take any other name for a preferred election.
+  const name = String(electionType || 'PREFERRED').toUpperCase()
+  if (name !== 'PREFERRED' && name !== 'UNCLEAN')
+    throw invalidConfig(`electLeaders(): the type must be PREFERRED or UNCLEAN, not ${electionType}`)
+
   const topicPartitions =
     partitions === undefined
       ? null
       : [...byTopic(partitions)].map(([topic, own]) => ({ topic, partitions: own.map(({ partition }) => partition) }))
-  const body = { electionType: ElectionType[electionType], topicPartitions, timeoutMs: cluster.requestTimeoutMs }
+  const body = { electionType: ElectionType[name], topicPartitions, timeoutMs: cluster.requestTimeoutMs }
   const call = cluster.call(controller, ElectLeadersRequest, ElectLeadersResponse, body, {
     ...options,
-    minVersion: electionType === 'UNCLEAN' ? 1 : undefined,
+    minVersion: name === 'UNCLEAN' ? 1 : undefined,
     findError: ({ errorCode }) => errorForCode(errorCode)
   })
   return new KeyedResult(

@@ -576,6 +576,15 @@ for (const [api, call, response, body = {}] of [
     assertFields([result.state, brokers.last(api)], ['POLICY_VIOLATION', body])
   })
 
+test('the type of an election may be in small letters, and an unknown one is refused', async (t) => {
+  const { brokers, admin } = start(t)
+  void admin.electLeaders('unclean', [])
+  await brokers.advance(0)
+
+  assert.equal(brokers.last('ElectLeaders').electionType, 1)
+  await assert.rejects(async () => await admin.electLeaders('dirty', []), /must be PREFERRED or UNCLEAN/)
+})
+
 test('an empty list means nothing, and not everything', async (t) => {
   const { brokers, admin } = start(t)
   void admin.electLeaders('UNCLEAN', [])

@@ -120,13 +120,16 @@ async function list({ archive, reporter }: Stored, form: Form, io: CommandIo): P
       time,
       topics: names.length,
       state,
+      held: listed.isHeld === true,
       clusterId,
       names,
       leftOut: leftOut?.topics,
       problems
     })
   }
-  print({ rows, columns: ['backup', 'time', 'topics', 'state'] }, form, io)
+
+  const heldColumn = rows.some(({ held }) => held) ? ['held'] : []
+  print({ rows, columns: ['backup', 'time', 'topics', 'state', ...heldColumn] }, form, io)
   return exitCode
 }
 
