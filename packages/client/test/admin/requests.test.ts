@@ -578,11 +578,13 @@ for (const [api, call, response, body = {}] of [
 
 test('the type of an election may be in small letters, and an unknown one is refused', async (t) => {
   const { brokers, admin } = start(t)
-  void admin.electLeaders('unclean', [])
+  // A JavaScript program can pass any text.
+  const elect = async (type: string) => await Reflect.apply(admin.electLeaders, admin, [type, []])
+  void elect('unclean')
   await brokers.advance(0)
 
   assert.equal(brokers.last('ElectLeaders').electionType, 1)
-  await assert.rejects(async () => await admin.electLeaders('dirty', []), /must be PREFERRED or UNCLEAN/)
+  await assert.rejects(elect('dirty'), /must be PREFERRED or UNCLEAN/)
 })
 
 test('an empty list means nothing, and not everything', async (t) => {
