@@ -155,18 +155,49 @@ postgresTest('tables whose names give one topic are refused, and get no common t
   assert.match(warnings, /A truncate would empty the copy of all tables/)
 })
 
-postgresTest(
-  'rows that shared a deferrable key are sent again, or with their table if they are many',
-  async (database) => {
-    const after = await follow(database, COPIES)
-    await after(`CREATE TABLE t (id int PRIMARY KEY DEFERRABLE); ALTER TABLE t REPLICA IDENTITY FULL;
+/** The rows of a copy by key that has `rows`, after these records. */
+function applyByKey(records: readonly string[], rows: readonly string[] = []): string[] {
+  const copy = new Map(rows.map((row) => [row.split('|')[0], row]))
+  for (const [op, key, , row] of records.map((record) => record.split(' '))) {
+    if (op === 'd') copy.delete(key)
+    else copy.set(key, row)
+  }
+  return [...copy.values()].sort()
+}
+
+postgresTest('rows that shared a deferrable key are sent again', async (database) => {
+  const after = await follow(database, { 'tombstones.on.delete': 'false' })
+  await after(`CREATE TABLE t (id int PRIMARY KEY DEFERRABLE); ALTER TABLE t REPLICA IDENTITY FULL;
     INSERT INTO t VALUES (1), (2)`)
 
-    const shifted = ['d 1 1 -', 'c 2 - 2', 'd 2 2 -', 'c 3 - 3', 'u 2 2 2']
-    assert.deepEqual((await after('UPDATE t SET id = id + 1')).records, shifted)
+  const shifted = ['d 1 1 -', 'c 2 - 2', 'd 2 2 -', 'c 3 - 3', 'u 2 2 2']
+  assert.deepEqual((await after('UPDATE t SET id = id + 1')).records, shifted)
 
-    const many = await after('INSERT INTO t SELECT generate_series(4, 1100); UPDATE t SET id = id + 1')
-    const rest = await after('SELECT')
-    assert.equal([...many.records, ...rest.records].filter((record) => record.startsWith('r')).length, 1099)
-  }
-)
+  const many = await after('INSERT INTO t SELECT generate_series(4, 1100); UPDATE t SET id = id + 1')
+  assert.deepEqual(applyByKey(many.records, ['2', '3']), (await database.sql('SELECT id FROM t')).sort())
+})
+
+postgresTest('rows that shared a key before it was the key are sent again', async (database) => {
+  const after = await follow(database, { 'tombstones.on.delete': 'false' })
+  const lengthen = 'ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (id, tenant)'
+  const shorten = `DELETE FROM t WHERE tenant = 'b'; ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (id)`
+  await after(`CREATE TABLE t (id int, tenant text, PRIMARY KEY (id, tenant)); ALTER TABLE t REPLICA IDENTITY FULL;
+    INSERT INTO t VALUES (1, 'a'), (1, 'b'), (2, 'b')`)
+  assert.deepEqual((await after(shorten)).records, ['d 1 1|b -', 'd 2 2|b -', 'u 1 1|a 1|a'])
+
+  // The source never sees the longer key here, and the transaction goes on without the column.
+  const { records } =
+    await after(`${lengthen}; INSERT INTO t SELECT i, unnest('{a,b}'::text[]) FROM generate_series(2, 1100) i;
+    ${shorten}; ALTER TABLE t DROP tenant; INSERT INTO t VALUES (0)`)
+  const ids = applyByKey(records, ['1|a']).map((row) => row.split('|')[0])
+  assert.deepEqual(ids.sort(), (await database.sql('SELECT id FROM t')).sort())
+})
+
+postgresTest('a key that is as old as its table gets no further update', async (database) => {
+  const after = await follow(database, { 'tombstones.on.delete': 'false' })
+  await after('SELECT')
+  await database.sql('CREATE TABLE t (id int PRIMARY KEY); ALTER TABLE t REPLICA IDENTITY FULL')
+  await after('INSERT INTO t VALUES (1)')
+  await database.sql('DELETE FROM t')
+  assert.deepEqual((await after('INSERT INTO t VALUES (1)')).records, ['d 1 1 -', 'c 1 - 1'])
+})

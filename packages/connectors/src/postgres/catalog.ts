@@ -30,6 +30,10 @@ export interface CatalogTable extends Relation, TableName {
   readonly hasDeferrablePrimaryKey?: boolean
   /** The columns of its deferrable primary and unique keys. */
   readonly deferrableKeys?: readonly (readonly string[])[]
+  /** The columns of the unique indexes that are younger than the table, and maybe than the changes that the slot still has. */
+  readonly youngKeys?: readonly (readonly string[])[]
+  /** The end of the log when the table was described. Later changes obey all of its keys. */
+  readonly describedLsn?: string
 }
 
 export interface PublishedTable extends TableName {
@@ -67,7 +71,7 @@ export async function capturedTables({ database, settings }: Session): Promise<P
 }
 
 /** A deferrable primary key is no `key`: two rows can share it within a transaction. */
-export async function describeTable({ database }: Session, id: number): Promise<CatalogTable | undefined> {
+export async function describeTable({ database, settings }: Session, id: number): Promise<CatalogTable | undefined> {
   const [table] = await database.objects<CatalogTable>(
     `SELECT ${TABLE_NAME},
        ARRAY(SELECT json_build_object('name', attname, 'typeId', atttypid::int8, 'modifier', atttypmod,
@@ -79,6 +83,12 @@ export async function describeTable({ database }: Session, id: number): Promise<
        EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND NOT indimmediate) AS "hasDeferrablePrimaryKey",
        ARRAY(SELECT (SELECT json_agg(attname ORDER BY attnum) FROM pg_attribute WHERE attrelid = c.oid AND attnum = ANY (conkey))
              FROM pg_constraint WHERE conrelid = c.oid AND condeferrable AND contype IN ('p', 'u')) AS "deferrableKeys",
+       ARRAY(SELECT (SELECT json_agg(attname ORDER BY attnum) FROM pg_attribute
+                     WHERE attrelid = c.oid AND attnum = ANY (indkey[0:indnkeyatts - 1]))
+             FROM pg_index i, pg_replication_slots, pg_attribute creation
+             WHERE indrelid = c.oid AND indisunique AND indexprs IS NULL AND slot_name = $2 AND age(i.xmin) BETWEEN 0 AND age(catalog_xmin)
+               AND creation.attrelid = c.oid AND creation.attname = 'ctid' AND NOT creation.xmin = i.xmin) AS "youngKeys",
+       (CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END - '0/0')::text AS "describedLsn",
        ARRAY(SELECT attname FROM (SELECT indkey, indnkeyatts FROM pg_index JOIN pg_class i ON i.oid = indexrelid
                                   WHERE indrelid = c.oid AND indisunique AND indexprs IS NULL
                                   ORDER BY NOT indisprimary, i.relname LIMIT 1) chosen,
@@ -88,7 +98,7 @@ export async function describeTable({ database }: Session, id: number): Promise<
              WHERE indrelid = c.oid AND indimmediate AND CASE c.relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END
                AND place <= indnkeyatts AND attrelid = c.oid AND attnum = number ORDER BY place) AS key
      FROM ${TABLES} WHERE c.oid = $1`,
-    [String(id)]
+    [String(id), settings.slot]
   )
   return table
 }

@@ -5,10 +5,10 @@ import { RetriableError, type SourceRecord, sleep } from '@odradek/connect'
 import { type CatalogTable, capturedTables, describeTable, sqlName } from './catalog.ts'
 import { renamedKey } from './columns/record-key.ts'
 import { parameters, quoteName, quoteNames, SqlError, type Text } from './database.ts'
-import { DeferredKeys, type DoubtedKey, deferrableKeys } from './deferred-keys.ts'
+import { DeferredKeys, type DoubtedKey, deferrableKeys, hasYoungKey } from './deferred-keys.ts'
 import { type Change, Envelopes } from './envelopes.ts'
 import { messageRecord, TransactionRecords } from './notices.ts'
-import type { Begin, LogicalMessage, Message, Relation, RowChange, Tuple } from './pgoutput.ts'
+import type { Begin, Column, LogicalMessage, Message, Relation, RowChange, Tuple } from './pgoutput.ts'
 import { copiedMarks, endingAt, type Position, toOffset } from './position.ts'
 import type { Origin } from './record-source.ts'
 import type { Session } from './session.ts'
@@ -32,6 +32,8 @@ interface Table {
   readonly identity: readonly string[]
   /** The indexes of the columns of each key that two rows may share within a transaction. */
   readonly sharedKeys: readonly (readonly number[])[]
+  /** Transactions that commit before this place may be older than the key of the records. */
+  readonly keyKnownLsn: bigint
   /** Whether ALTER TABLE has rewritten its rows during this stream, so that consumers may have other large values or keys. */
   readonly isRewritten: boolean
   readonly hasSignals: boolean
@@ -97,13 +99,12 @@ export class Changes {
         this.#replicationOrigin = message
         return []
       case 'relation':
-        await this.#onRelation(message.relation)
-        return []
+        return this.#onRelation(message.relation)
       case 'message':
         if (!message.isTransactional) return this.#onLoneMessage(message)
     }
     if (this.#transaction === undefined) throw new Error('pgoutput sent a change outside of a transaction')
-    if (message.kind === 'row') this.#watchKeys(message)
+    const doubts = message.kind === 'row' ? this.#watchKeys(message, this.#transaction) : []
     const isDelivered = ++this.#count <= this.position.changes
     // The orders and counts of a transaction include its delivered changes.
     if (isDelivered && this.#bounds === undefined) return []
@@ -117,6 +118,7 @@ export class Changes {
         if (table.hasSignals && message.kind === 'row' && !isDelivered) await this.#followSignal(message)
         for (const change of message.kind === 'row' ? await this.#rowChanges(table, message) : this.#truncation(table))
           if (!this.#session.settings.skipped.has(change.op)) records.push(...table.envelopes.toRecords(change, origin))
+        records.push(...(await this.#repeatRows(tableId, doubts, message.lsn)))
       }
     if (isDelivered) return []
     this.position = { ...this.position, changes: this.#count }
@@ -142,7 +144,8 @@ export class Changes {
 
   async #onCommit(lsn: bigint): Promise<SourceRecord[]> {
     const records: SourceRecord[] = []
-    for (const [tableId, { doubts }] of this.#deferred) records.push(...(await this.#repeatRows(tableId, doubts, lsn)))
+    for (const [tableId, keys] of this.#deferred)
+      records.push(...(await this.#repeatRows(tableId, keys.takeDoubts(), lsn)))
     this.#deferred.clear()
 
     records.push(...(this.#bounds?.end(this.#origin(lsn)) ?? []))
@@ -154,44 +157,51 @@ export class Changes {
     return endingAt(records, this.position)
   }
 
-  #watchKeys(change: RowChange): void {
-    const sharedKeys = this.#tables.get(change.tableId)?.sharedKeys ?? []
-    if (sharedKeys.length === 0) return
+  /** Returns the keys in doubt when they are too many to wait for the commit. */
+  #watchKeys(change: RowChange, { commitLsn }: Begin): DoubtedKey[] {
+    const table = this.#tables.get(change.tableId)
+    if (table === undefined) return []
+    const youngKey = commitLsn < table.keyKnownLsn ? table.envelopes.keyColumns : undefined
+    if (table.sharedKeys.length === 0 && youngKey === undefined) return []
 
-    const keys = this.#deferred.get(change.tableId) ?? new DeferredKeys(sharedKeys)
+    const keys = this.#deferred.get(change.tableId) ?? new DeferredKeys(table.sharedKeys, youngKey)
     this.#deferred.set(change.tableId, keys)
     keys.see({ ...change, after: newRow(change) })
+    return keys.isFull ? keys.takeDoubts() : []
   }
 
   /**
    * Gives each row that has one of the keys an update that changes nothing. The row may be newer than this transaction, but then the
    * stream has its later changes too.
    */
-  async #repeatRows(tableId: number, doubts: readonly DoubtedKey[] | undefined, lsn: bigint): Promise<SourceRecord[]> {
+  async #repeatRows(tableId: number, doubts: readonly DoubtedKey[], lsn: bigint): Promise<SourceRecord[]> {
     const table = this.#tables.get(tableId)
-    if (table?.present === undefined || doubts?.length === 0 || this.#session.settings.skipped.has('u')) return []
+    if (table?.present === undefined || doubts.length === 0 || this.#session.settings.skipped.has('u')) return []
 
     const { envelopes, present } = table
     const { relation } = envelopes
     const names = relation.columns.map((_, i) => presentName(relation, i, present))
-    if (doubts === undefined || !names.every((name) => name !== undefined)) {
-      this.#giveUpRows(relation)
-      return []
-    }
+    const hasKeyColumns = doubts.every(({ columns }) => columns.every((i) => names[i] !== undefined))
+    if (!hasKeyColumns) return this.#giveUpRows(relation)
 
     await this.#awaitVisibility()
     const published = (await capturedTables(this.#session)).find(({ id }) => id === tableId)
     let used = 0
     const conditions = doubts.map(({ columns }) => {
       used += columns.length
-      return `(${columns.map((i) => quoteName(names[i])).join()}) = (${parameters(columns.length, used - columns.length)})`
+      return `(${quoteNames(columns.map((i) => String(names[i])))}) = (${parameters(columns.length, used - columns.length)})`
     })
     const isWanted = (i: number): boolean => envelopes.keyColumns.includes(i) || envelopes.valueColumns.includes(i)
-    const selected = names.map((name, i) => (isWanted(i) ? quoteName(name) : 'NULL'))
+    const selected = names.map((name, i) => (name !== undefined && isWanted(i) ? quoteName(name) : 'NULL'))
     const rows = await this.#select(
       `SELECT ${selected.join()} FROM ${sqlName(present)} WHERE (${published?.rowFilter ?? 'true'}) AND (${conditions.join(' OR ')})`,
       doubts.flatMap(({ values }) => values)
     )
+
+    // A column that is gone has no value any more. One of another type has a value that does not fit these records.
+    const isRetyped = ({ name }: Column, i: number): boolean =>
+      isWanted(i) && names[i] === undefined && present.columns.some((column) => column.name === name)
+    if (rows.length > 0 && relation.columns.some(isRetyped)) return this.#giveUpRows(relation)
 
     const records: SourceRecord[] = []
     for (const row of rows) {
@@ -201,13 +211,14 @@ export class Changes {
     return records
   }
 
-  /** For keys in doubt that cannot be read one by one. Only another copy of the table mends them. */
-  #giveUpRows({ id, schema, name }: Relation): void {
+  /** For keys in doubt whose columns have changed since. Only another copy of the table mends them. */
+  #giveUpRows({ id, schema, name }: Relation): [] {
     this.position = withOwed(this.position, Drift.VALUES, id)
     if (!this.#session.settings.copiesAgain)
       this.#session.warn(
-        `rows of ${schema}.${name} have shared deferrable keys, so copies may lack some. To copy the table again, restart the source with unlogged.changes=snapshot`
+        `rows of ${schema}.${name} may have shared their keys, so copies may lack some. To copy the table again, restart the source with unlogged.changes=snapshot`
       )
+    return []
   }
 
   /** Its `lsn` is its end. The stream after a snapshot delivers the messages beyond that snapshot. */
@@ -222,13 +233,22 @@ export class Changes {
     if (lsn > this.position.lsn) this.position = { ...this.position, lsn, changes: 0 }
   }
 
-  async #onRelation(relation: Relation): Promise<void> {
+  /** The keys in doubt have the columns of the earlier description, so they are read before that is replaced. */
+  async #onRelation(relation: Relation): Promise<SourceRecord[]> {
     const earlier = this.#tables.get(relation.id)
+    const hasOtherColumns = JSON.stringify(earlier?.envelopes.relation.columns) !== JSON.stringify(relation.columns)
+    const doubts = (hasOtherColumns && this.#deferred.get(relation.id)?.takeDoubts()) || []
+    const records = await this.#repeatRows(relation.id, doubts, this.position.lsn)
+    if (hasOtherColumns) this.#deferred.delete(relation.id)
+
+    await this.#describe(relation, earlier)
+    const isDelivered = this.#count < this.position.changes
+    return isDelivered ? [] : endingAt(records, this.position)
+  }
+
+  async #describe(relation: Relation, earlier: Table | undefined): Promise<void> {
     this.#tables.delete(relation.id)
     this.#reportOtherName(relation)
-    // The keys in doubt have the columns of the earlier description.
-    const hasOtherColumns = JSON.stringify(earlier?.envelopes.relation.columns) !== JSON.stringify(relation.columns)
-    if (hasOtherColumns && this.#deferred.delete(relation.id)) this.#giveUpRows(relation)
     if (!this.#session.settings.isCaptured(relation)) return
     await this.#awaitDefinition(relation)
     const present = await describeTable(this.#session, relation.id)
@@ -247,7 +267,10 @@ export class Changes {
       earlier?.isRewritten === true ||
       (before !== undefined && before.file !== present?.file && before.alteredBy !== present?.alteredBy)
     const identity = relation.key
-    this.#tables.set(relation.id, { present, known, identity, envelopes, sharedKeys, isRewritten, hasSignals })
+    const isKeyInDoubt = identity.length === 0 && hasYoungKey(envelopes, stored)
+    const keyKnownLsn = isKeyInDoubt ? BigInt(present?.describedLsn ?? 0) : 0n
+    const table = { present, known, identity, envelopes, sharedKeys, keyKnownLsn, isRewritten, hasSignals }
+    this.#tables.set(relation.id, table)
   }
 
   #reportOtherName(relation: Relation): void {

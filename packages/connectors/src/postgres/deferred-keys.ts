@@ -2,6 +2,9 @@
 // while, as in SET id = id + 1. When one of them leaves, its delete removes the other one downstream too.
 //
 // The log does not tell whether a row has stayed. So each key that a row has left after one has arrived is read again at the commit.
+//
+// The same holds for changes from before their key. With REPLICA IDENTITY FULL the log names no key, so a source that is behind gives
+// them the key of today, which rows may have shared then.
 
 import type { CatalogTable } from './catalog.ts'
 import { renamedKey } from './columns/record-key.ts'
@@ -10,6 +13,7 @@ import type { Envelopes } from './envelopes.ts'
 import type { RowChange, Tuple } from './pgoutput.ts'
 
 const ARRIVALS_MAX = 100_000
+/** So many keys are read with one statement, if need be before the commit. */
 const DOUBTS_MAX = 1000
 
 export interface DoubtedKey {
@@ -31,38 +35,53 @@ export function deferrableKeys(envelopes: Envelopes, table: CatalogTable | undef
   return isKeyDeferrable ? [[...keyColumns], ...others] : others
 }
 
+/** Whether the records' key may be younger than the changes that the stream still has to deliver. */
+export function hasYoungKey({ relation, keyColumns }: Envelopes, table: CatalogTable | undefined): boolean {
+  const names = keyColumns.map((i) => relation.columns[i].name)
+  return (table?.youngKeys ?? [])
+    .map((key) => renamedKey(relation, table && { ...table, key }))
+    .some((key) => key.length > 0 && key.length === names.length && key.every((name) => names.includes(name)))
+}
+
 /** One for each table of a transaction. */
 export class DeferredKeys {
   readonly #keys: readonly (readonly number[])[]
   readonly #arrivals = new Set<string>()
   readonly #doubts = new Map<string, DoubtedKey>()
-  #hasTooMany = false
+  readonly #youngKey: readonly number[] | undefined
 
-  constructor(keys: readonly (readonly number[])[]) {
-    this.#keys = keys
+  /** Rows may have shared `youngKey` since before the transaction. */
+  constructor(keys: readonly (readonly number[])[], youngKey?: readonly number[]) {
+    this.#keys = youngKey === undefined ? keys : [youngKey, ...keys.filter((key) => String(key) !== String(youngKey))]
+    this.#youngKey = youngKey
   }
 
-  /** Undefined if they are too many to read one by one. */
-  get doubts(): DoubtedKey[] | undefined {
-    return this.#hasTooMany ? undefined : [...this.#doubts.values()]
+  get isFull(): boolean {
+    return this.#doubts.size >= DOUBTS_MAX
+  }
+
+  takeDoubts(): DoubtedKey[] {
+    const doubts = [...this.#doubts.values()]
+    this.#doubts.clear()
+    return doubts
   }
 
   /** `after` has the large values of `before` that the update did not change. */
   see({ op, before, after }: Pick<RowChange, 'op' | 'before' | 'after'>): void {
-    if (this.#hasTooMany || (op === 'u' && before === undefined)) return
+    if (op === 'u' && before === undefined) return
 
     for (const columns of this.#keys) {
       const values = (row: Tuple): Text[] => columns.map((i) => row[i] ?? null)
       const [from, to] = [before, after].map((row) => row && JSON.stringify([columns, values(row)]))
-      const mayHaveArrival = from !== undefined && (this.#arrivals.has(from) || this.#arrivals.size >= ARRIVALS_MAX)
+      const isAlwaysShared = columns === this.#youngKey || this.#arrivals.size >= ARRIVALS_MAX
+      const mayBeShared = from !== undefined && (isAlwaysShared || this.#arrivals.has(from))
       // Nulls are never equal, so they share nothing.
-      if (before !== undefined && mayHaveArrival && !values(before).includes(null))
+      if (before !== undefined && mayBeShared && !values(before).includes(null))
         this.#doubts.set(from, { columns, values: values(before) })
 
       // The last row that is written to a key either stays or leaves later.
       if (to !== undefined) this.#doubts.delete(to)
       if (to !== undefined && to !== from && this.#arrivals.size < ARRIVALS_MAX) this.#arrivals.add(to)
     }
-    this.#hasTooMany = this.#doubts.size > DOUBTS_MAX
   }
 }
