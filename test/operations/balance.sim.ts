@@ -33,6 +33,16 @@ scenario('the throttle of a killed command lasts as long as its move', SLOW, asy
   assert.deepEqual([site.isrs(), site.settings(/throttle/)], [[[1, 2]], [`1 ${RATE}=777777`]])
 })
 
+scenario(
+  'a broker that has died and is still listed can be emptied',
+  { brokers: 3, replicationFactor: 2 },
+  async (site) => {
+    site.cluster.brokers[2].node.kill()
+    await site.run(balance(site, 3))
+    assert.ok(!site.isrs().flat().includes(3))
+  }
+)
+
 scenario('a second run changes the throttle of running moves (Cruise Control 929)', SLOW, async (site) => {
   await site.fill(900)
   await killDuringMove(site)

@@ -1,6 +1,6 @@
 // Reads the replicas of a cluster, and plans the moves that balance them. It needs only Kafka's own requests, which
 // have no traffic by partition: the growth of the logs between two readings stands for it.
-import { topicPartitionKey } from '@odradek/base'
+import { OdradekError, topicPartitionKey } from '@odradek/base'
 import type { Admin, LogDirDescription } from '@odradek/client'
 import {
   type BalancedBroker,
@@ -13,6 +13,8 @@ import {
 } from '@odradek/placement'
 import { sleep, type World } from '@odradek/world'
 import { Refusal } from '../refusal.ts'
+import { BRIEFLY } from './clients.ts'
+import { firstCause } from './groups.ts'
 import { listAllTopics } from './whole-lists.ts'
 
 export interface BalancePlan {
@@ -35,15 +37,17 @@ interface Cluster {
   readonly world: Pick<World, 'clock' | 'timers' | 'scheduler'>
 }
 
+/** Together they outlast the session of a broker that was killed. */
+const BRIEF_ATTEMPTS = 3
+
 export const isEmptied = ({ without }: BalanceOptions, brokerId: number): boolean =>
   without !== undefined && (without.has(brokerId) || without.has(machineId(brokerId)))
 
 export async function planMoves(cluster: Cluster, options: BalanceOptions): Promise<BalancePlan> {
   const { admin, world } = cluster
   const { without = new Set<number>() } = options
-  const nodes = (await admin.describeCluster()).nodes.filter(({ isFenced }) => !isFenced)
+  const { nodes, directories, loads } = await measureRunning(cluster, options)
   const alive = new Set(nodes.map(({ id }) => id))
-  const { directories, loads } = await measure(cluster, [...alive], options)
   // In the other order, a move that ends in between would seem to have left its old and its new replicas.
   const running = await admin.listPartitionReassignments()
   const topics = await admin.describeTopics(await listAllTopics(admin))
@@ -112,9 +116,30 @@ async function checkRegistered(admin: Admin, id: number): Promise<void> {
     throw new Refusal('USAGE', `--without ${id}: the cluster has no such broker, only ${ids.join(', ')}`)
 }
 
-async function measure({ admin, world }: Cluster, brokers: readonly number[], { measureMs, signal }: BalanceOptions) {
+/** Measures the brokers that run. One that has just stopped is still listed for a while, and is then left out. */
+async function measureRunning(cluster: Cluster, options: BalanceOptions) {
+  for (let attempt = 1; ; attempt++) {
+    const nodes = (await cluster.admin.describeCluster()).nodes.filter(({ isFenced }) => !isFenced)
+    const brokerIds = nodes.map(({ id }) => id)
+
+    // Only the last attempt waits long, as a slow broker needs.
+    const isLast = attempt > BRIEF_ATTEMPTS
+    try {
+      return { nodes, ...(await measure(cluster, brokerIds, { ...options, call: isLast ? {} : BRIEFLY })) }
+    } catch (error) {
+      const hasTimedOut = error instanceof OdradekError && firstCause(error).code === 'REQUEST_TIMED_OUT'
+      if (isLast || !hasTimedOut) throw error
+    }
+  }
+}
+
+async function measure(
+  { admin, world }: Cluster,
+  brokers: readonly number[],
+  { measureMs, signal, call }: BalanceOptions & { readonly call: { readonly timeoutMs?: number } }
+) {
   const read = async () => {
-    const described = await admin.describeLogDirs(brokers)
+    const described = await admin.describeLogDirs(brokers, { ...call, signal })
     const sizes = new Map<string, number>()
     const all = [...described.values()].flat()
     // The largest replica gives the size of its partition.
