@@ -80,35 +80,46 @@ test('schemas come back from S3 with their ids, after pruning', LONG, async (t) 
   assert.match(await (await fetch(`${restored.schemaRegistryUrl}/schemas/ids/${id}`)).text(), /long/)
 })
 
-test('a backup is private, and the doctor and a metric tell its age after a restart', LONG, async () => {
-  const metricsAddress = `127.0.0.1:${await freePort()}`
-  const overrides = { 'odradek.metrics.listener': metricsAddress }
-  const place = { kind: 'odradek', dataDir: join(cwd, 'aged'), port: await freePort(), overrides } as const
-  {
+test(
+  'a backup is private, the doctor and a metric tell its age after a restart, and --list shows a hold',
+  LONG,
+  async () => {
+    const metricsAddress = `127.0.0.1:${await freePort()}`
+    const overrides = { 'odradek.metrics.listener': metricsAddress }
+    const place = { kind: 'odradek', dataDir: join(cwd, 'aged'), port: await freePort(), overrides } as const
+    {
+      await using broker = await startBroker(place)
+      await assert.rejects(shell('odradek backup private --keep 6m', broker), /an age in s, min, h, d, w or y/)
+      await shell('umask 022; echo a | odradek produce orders; odradek backup private --keep 30d', broker)
+    }
+    const paths = ['', ...readdirSync(join(cwd, 'private'), { recursive: true, encoding: 'utf8' })]
+    assert.ok(paths.some((path) => path.endsWith('.log')))
+    assert.deepEqual(
+      paths.filter((path) => (statSync(join(cwd, 'private', path)).mode & 0o077) !== 0),
+      []
+    )
+
     await using broker = await startBroker(place)
-    await assert.rejects(shell('odradek backup private --keep 6m', broker), /an age in s, min, h, d, w or y/)
-    await shell('umask 022; echo a | odradek produce orders; odradek backup private --keep 30d', broker)
+    await eventually(async () => {
+      const response = await fetch(`http://${metricsAddress}/metrics`)
+      assert.match(await response.text(), /^odradek_backup_age_seconds \d{1,3}\b/m)
+    }, 60_000)
+    assert.match(await shell('odradek doctor -o text || true', broker), /^The last good backup is \d minutes? old/m)
+
+    await using kafka = new Kafka({ brokers: broker.bootstrapServers })
+    const ops = [{ name: 'odradek.backup.last.ms', value: String(Date.now() - 100 * 3_600_000) }]
+    await kafka.admin().incrementalAlterConfigs([{ type: 'BROKER', name: '', ops }])
+    const report = await shell('odradek backup private --topic orders; odradek doctor -o text || true', broker)
+    assert.match(report, /warning: The last good backup is 4 days old/)
+
+    // The metadata lacks the topic and the backup's mark, as after a return to older files.
+    await kafka.admin().deleteTopics(['orders'])
+    const unmark = [{ name: 'odradek.backup.marks', op: 'DELETE' as const }]
+    await kafka.admin().incrementalAlterConfigs([{ type: 'BROKER', name: '', ops: unmark }])
+    const list = await shell('odradek backup private; odradek backup private --list -o table', broker)
+    assert.match(list, /STATE +HELD +LOST\n1 .* (no|false).*\n2 .* (yes|true) +orders\n3 /)
   }
-  const paths = ['', ...readdirSync(join(cwd, 'private'), { recursive: true, encoding: 'utf8' })]
-  assert.ok(paths.some((path) => path.endsWith('.log')))
-  assert.deepEqual(
-    paths.filter((path) => (statSync(join(cwd, 'private', path)).mode & 0o077) !== 0),
-    []
-  )
-
-  await using broker = await startBroker(place)
-  await eventually(async () => {
-    const response = await fetch(`http://${metricsAddress}/metrics`)
-    assert.match(await response.text(), /^odradek_backup_age_seconds \d{1,3}\b/m)
-  }, 60_000)
-  assert.match(await shell('odradek doctor -o text || true', broker), /^The last good backup is \d minutes? old/m)
-
-  await using kafka = new Kafka({ brokers: broker.bootstrapServers })
-  const ops = [{ name: 'odradek.backup.last.ms', value: String(Date.now() - 100 * 3_600_000) }]
-  await kafka.admin().incrementalAlterConfigs([{ type: 'BROKER', name: '', ops }])
-  const report = await shell('odradek backup private --topic orders; odradek doctor -o text || true', broker)
-  assert.match(report, /warning: The last good backup is 4 days old/)
-})
+)
 
 const LOGIN = 'org.apache.kafka.common.security.plain.PlainLoginModule required'
 

@@ -184,7 +184,7 @@ scenario('a time is refused when a topic was both compacted and trimmed between 
   await site.backUp()
 
   await site.assertRefused({ ...COPY, asOfMs }, /orders-0 lacks records from offset 2 on/)
-  await site.restore({ ...COPY, asOfMs, isPartial: true })
+  await site.restore({ ...COPY, asOfMs, isPartial: true, deletedRecords: 'restore' })
   assert.equal(await site.contents('copy'), '0:a 1:b 3:c2 4:d')
 })
 
@@ -334,7 +334,7 @@ scenario('a cluster without an authorizer gets no records whose ACLs it would dr
   await site.backUp()
 
   await site.replaceCluster({ settings: { 'authorizer.class.name': '' } })
-  await site.assertRefused({}, /no authorizer for the ACLs/)
+  await site.assertRefused({}, /no authorizer for the ACLs.*add --skip-acls\.\n--partial accepts that/)
   await site.restore({ skipsAcls: true })
   assert.deepEqual(await site.listTopics(), ['orders'])
 })

@@ -34,6 +34,10 @@ const ofBrokers = {
   'odradek.audit.log': text(
     'Audit log: a file with one line of JSON for each refusal and each administrative action; disabled unless set.'
   ),
+  'odradek.backup.held': {
+    ...list('The backups that have records which the cluster has lost, for the doctor. odradek backup sets it.'),
+    dynamic: 'cluster-wide' as const
+  },
   'odradek.backup.last.ms': {
     ...long({ default: 0, min: 0 }, 'The time of the last good backup, in ms since 1970. odradek backup sets it.'),
     dynamic: 'cluster-wide' as const

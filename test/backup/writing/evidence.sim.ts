@@ -375,7 +375,7 @@ for (const removal of ['compaction', 'deletion']) {
 
     const asOfMs = await removeBob(site, removal)
     await site.backUp()
-    assert.equal(await restored(site, { asOfMs }), 'ann=1 bob=1')
+    assert.equal(await restored(site, { asOfMs, deletedRecords: 'restore' }), 'ann=1 bob=1')
   })
 }
 
@@ -459,20 +459,6 @@ scenario(
   },
   ONE_NODE
 )
-
-scenario('a restore as of a time names the records that may have been deleted by then', async (site) => {
-  await create(site)
-  await write(site, 'a=1 b=2')
-  await site.backUp()
-  await site.admin.deleteRecords([{ ...ORDERS, beforeOffset: 1 }])
-  await site.sleep(1000)
-  const asOfMs = site.now
-  await site.sleep(1000)
-  await site.backUp()
-
-  assert.equal(await restored(site, { asOfMs }), 'a=1 b=2')
-  assert.match(site.warnings.join(), /orders gets records that were deleted .*: below offset 1 of partition 0/)
-})
 
 for (const isFull of [false, true]) {
   scenario(`the last backup of lost records stays until it is given up (full: ${isFull})`, async (site) => {
@@ -607,6 +593,10 @@ scenario(
     await create(site)
     await site.backUp({ topics: ['orders'] })
     assert.deepEqual((await site.backUp({ keep: { count: 1 } })).pruned, [2, 3])
+
+    await site.delete('orders', 'other')
+    await site.restore()
+    assert.match(site.warnings.at(-1)!, /may have lost records of orders, which this restore .* --backup 1 --topic/)
   },
   ONE_NODE
 )

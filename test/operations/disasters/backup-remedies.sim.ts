@@ -37,3 +37,23 @@ scenario('the remedy for a restore that was interrupted', { brokers: 1, isCombin
 
   await follow(site, 'restore-unfinished', /repeat its command.*\ncopy$/, () => restore(job, copy))
 })
+
+scenario('the remedy for a held backup', { brokers: 1, isCombined: true }, async (site) => {
+  await using job = openJob(site)
+  await job.admin.createTopics(['late'])
+  await site.fill(5, 'late')
+  await backUp(job)
+
+  // The metadata lacks the topic and the backup's mark, as after a return to older files.
+  await job.admin.deleteTopics(['late'])
+  const ops = [{ name: 'odradek.backup.marks', op: 'DELETE' as const }]
+  await job.admin.incrementalAlterConfigs([{ type: 'BROKER', name: '', ops }])
+  await site.pass(1000)
+  await backUp(job)
+
+  await follow(site, 'backup-held', /delete this object.*\n(backups\/0+1-\w+\.done)$/, async (key) => {
+    await restore(job, { backup: 1, topics: ['late'], newName: 'found' })
+    await job.archive.objects.delete(key)
+    await backUp(job, { keep: { count: 1 } })
+  })
+})

@@ -126,8 +126,26 @@ export class Archive {
     await this.objects.put(`backups/${digits(number, 8)}.begun`)
   }
 
-  async hold(listed: ListedBackup): Promise<void> {
-    await this.objects.put(`${manifestName(listed)}.hold`)
+  /** Keeps a backup from being pruned, because the cluster has lost records of these topics. */
+  async hold(listed: ListedBackup, topics: readonly string[]): Promise<void> {
+    const all = new Set([...(await this.readLostTopics(listed)), ...topics])
+    await this.objects.put(`${manifestName(listed)}.hold`, Buffer.from([...all].join('\n')))
+  }
+
+  /** The topics for which a backup is held. */
+  async readLostTopics(listed: ListedBackup): Promise<string[]> {
+    const bytes = await this.objects.get(`${manifestName(listed)}.hold`)
+    return bytes?.length ? String(bytes).split('\n') : []
+  }
+
+  /** The names of the held backups, without the folder. Those that were given up stay listed until the next pruning. */
+  async listHolds(): Promise<{ held: string[]; givenUp: string[] }> {
+    const names = await this.objects.list('backups')
+    const all = names.filter((name) => name.endsWith('.hold')).map((name) => name.slice(0, -'.hold'.length))
+    const { held = [], givenUp = [] } = Object.groupBy(all, (name) =>
+      names.includes(`${name}.done`) ? 'held' : 'givenUp'
+    )
+    return { held, givenUp }
   }
 
   async finish(manifest: Manifest): Promise<void> {

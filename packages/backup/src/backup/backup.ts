@@ -10,7 +10,7 @@ import { EarlierBackups } from './earlier-backups.ts'
 import { findLosses, traceMetadata } from './losses.ts'
 import { isGood, listProblems, listWarnings } from './omissions.ts'
 import { checkKeep, type Keep, planPruning, prune } from './prune.ts'
-import { addMark, removeMarks, reportGoodBackup } from './tell-cluster.ts'
+import { addMark, removeMarks, reportGoodBackup, reportHolds } from './tell-cluster.ts'
 import type { TopicChoice } from './topics.ts'
 
 export interface BackupOptions extends TopicChoice {
@@ -44,7 +44,7 @@ export async function backUp(given: Job, options: BackupOptions = {}): Promise<B
   const number = earlier.nextNumber
   const previous = await earlier.readNewest()
   const { clusterId, generation } = await checkCluster(given, previous)
-  const { settings, lastBackupMs, marks } = await readSettings(given)
+  const { settings, lastBackupMs, marks, holds } = await readSettings(given)
   const identity = { clusterId, generation, ...traceMetadata(previous, { number, generation, marks }) }
 
   const job: BackupJob = { ...given, number, lastBackupMs, lease, isFull, buffers: new BufferPool(POOL_BYTES) }
@@ -73,11 +73,12 @@ export async function backUp(given: Job, options: BackupOptions = {}): Promise<B
   const markMs = isMarked ? manifest.timeMs : marks.find((timeMs) => timeMs === previous?.markMs)
   await lease.renew()
   // The holds come first, because the next run compares the cluster with this backup, and sees no loss.
-  for (const { backup } of losses) await archive.hold(backup)
+  for (const loss of losses) await archive.hold(loss.backup, loss.topics)
   await archive.finish({ ...manifest, markMs })
 
   if (isMarked) await removeMarks(job, marks, previous)
   if (isGood(manifest)) await reportGoodBackup(job, manifest)
+  await reportHolds(job, holds)
   return { ...result, pruned: keep === undefined ? [] : await prune({ ...job, lease }, manifest, keep) }
 }
 

@@ -1,7 +1,7 @@
 // Reads the settings, ACLs and quotas that a backup saves.
 import type { ConfigEntry } from '@odradek/client'
 import { configResourceKey } from '@odradek/client/admin'
-import { BACKUP_MARKS_SETTING, LAST_BACKUP_SETTING } from '@odradek/operations/last-backup'
+import { BACKUP_MARKS_SETTING, HELD_BACKUPS_SETTING, LAST_BACKUP_SETTING } from '@odradek/operations/last-backup'
 import type { Configs, SavedSettings, SavedTopic } from '../archive/manifest.ts'
 import { TOPIC_DEFAULTS } from '../inheritance.ts'
 import type { Job } from '../job.ts'
@@ -12,7 +12,7 @@ export type ConfigEntries = ReadonlyMap<string, ConfigEntry>
 const DEFAULTS = ['default.replication.factor', 'offsets.topic.replication.factor', 'odradek.durability']
 const CLUSTER = { type: 'BROKER', name: '' } as const
 const BROKER_TIMEOUT_MS = 5000
-const OF_BACKUPS = [LAST_BACKUP_SETTING, BACKUP_MARKS_SETTING]
+const OF_BACKUPS = [LAST_BACKUP_SETTING, BACKUP_MARKS_SETTING, HELD_BACKUPS_SETTING]
 const REQUESTS_OF_DOCTOR = ['odradek.lost.records', 'odradek.scrub.request']
 
 /** Throttles of moves, the times of backups and the doctor's requests do not apply to another cluster. */
@@ -39,7 +39,7 @@ function ignoreUnsupported(error: unknown): undefined {
 
 export async function readSettings(
   job: Job
-): Promise<{ settings: SavedSettings; lastBackupMs: number | undefined; marks: number[] }> {
+): Promise<{ settings: SavedSettings; lastBackupMs: number | undefined; marks: number[]; holds: string[] }> {
   const { admin } = job
   const acls = (await admin.describeAcls().catch(ignoreUnsupported)) ?? []
   const quotas = await admin.describeClientQuotas()
@@ -60,7 +60,9 @@ export async function readSettings(
   const ofCluster = resources.get(configResourceKey(CLUSTER))?.entries
   const lastBackup = ofCluster?.get(LAST_BACKUP_SETTING)?.value
   const marks = ofCluster?.get('odradek.backup.marks')?.value
+  const holds = ofCluster?.get('odradek.backup.held')?.value
   return {
+    holds: holds ? holds.split(',') : [],
     marks: marks ? marks.split(',').map(Number) : [],
     settings: { configs, acls, quotas, secrets, defaults: await readDefaults(job) },
     lastBackupMs: lastBackup ? Number(lastBackup) : undefined

@@ -1,9 +1,15 @@
-// What a backup leaves in the cluster's metadata: the time of the last good one, and a mark for each location.
+// What a backup leaves in the cluster's metadata: the time of the last good one, the held ones, and a mark for each location.
 //
 // A mark is the time of the location's newest backup. A cluster that lacks it has returned to older metadata. Each
 // location adds and removes only its own, so jobs that run side by side do not disturb each other.
 import { errorText } from '@odradek/base'
-import { BACKUP_MARKS_SETTING, LAST_BACKUP_SETTING, recordBackup } from '@odradek/operations/last-backup'
+import {
+  BACKUP_MARKS_SETTING,
+  type BackupSettingChange,
+  HELD_BACKUPS_SETTING,
+  LAST_BACKUP_SETTING,
+  recordBackup
+} from '@odradek/operations/last-backup'
 import type { Manifest } from '../archive/manifest.ts'
 import type { Job } from '../job.ts'
 import { hasCode } from '../steps.ts'
@@ -28,13 +34,32 @@ export async function removeMarks({ admin }: Job, marks: readonly number[], prev
   await recordBackup(admin, change, BRIEFLY).catch(() => false)
 }
 
-/** A failure is only a warning: the backup is good, and the cluster takes its last one for older than it is. */
-export async function reportGoodBackup({ admin, reporter }: Job, { timeMs }: Manifest): Promise<void> {
+export function reportGoodBackup(job: Job, { timeMs }: Manifest): Promise<void> {
+  const change = { name: LAST_BACKUP_SETTING, op: 'SET', value: String(timeMs) } as const
+  return report(job, change, "The doctor and the brokers' metrics do not learn of this backup")
+}
+
+/** Brings this location's part of the cluster's list of held backups up to date. `known` is that list. */
+export async function reportHolds(job: Job, known: readonly string[]): Promise<void> {
+  const { held, givenUp } = await job.archive.listHolds()
+  const changes = [
+    { op: 'APPEND', names: held.filter((name) => !known.includes(name)) },
+    { op: 'SUBTRACT', names: givenUp.filter((name) => known.includes(name)) }
+  ] as const
+
+  for (const { op, names } of changes.filter(({ names }) => names.length > 0)) {
+    const change = { name: HELD_BACKUPS_SETTING, op, value: names.join() }
+    await report(job, change, 'The doctor does not learn which backups are held')
+  }
+}
+
+/** A failure is only a warning, because the backup is stored. */
+async function report({ admin, reporter }: Job, change: BackupSettingChange, cost: string): Promise<void> {
   try {
-    await recordBackup(admin, { name: LAST_BACKUP_SETTING, op: 'SET', value: String(timeMs) }, BRIEFLY)
+    await recordBackup(admin, change, BRIEFLY)
   } catch (error) {
     const isRefused = hasCode(error, 'CLUSTER_AUTHORIZATION_FAILED')
     const why = isRefused ? 'that needs the right AlterConfigs on the cluster.' : errorText(error)
-    reporter.warn(`The doctor and the brokers' metrics do not learn of this backup: ${why}`)
+    reporter.warn(`${cost}: ${why}`)
   }
 }

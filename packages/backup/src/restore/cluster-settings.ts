@@ -94,7 +94,7 @@ async function findLackingAcls(
     return saved.filter((acl) => !present.has(aclKey(acl)))
   } catch (error) {
     if (!hasCode(error, 'SECURITY_DISABLED')) throw error
-    gaps.add(
+    gaps.addWithRemedy(
       'This cluster has no authorizer for the ACLs, so everybody could read its topics. Start it with --secure, or add --skip-acls.'
     )
     return []

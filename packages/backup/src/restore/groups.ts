@@ -38,7 +38,7 @@ export async function checkGroups(
 
   for (const at of positions.filter(hasDeliveries)) {
     const cost = `${positionName(at)} gets its finished records after offset ${at.offset} again`
-    planning.gaps.add(`Without the right ClusterAction on the cluster, ${cost}.`)
+    planning.gaps.addWithRemedy(`Without the right ClusterAction on the cluster, ${cost}.`)
   }
   return positions.map((at) => (isShared(at) ? { ...at, deliveries: NO_DELIVERIES } : at))
 }

@@ -21,6 +21,8 @@ export interface LogAtTime extends LogToRestore {
   readonly mayMixHistories?: boolean
   /** The log went on after `endOffset`, and no backup has that part. */
   readonly endsEarly?: boolean
+  /** The records below may have been deleted by the time, and the user has not said what becomes of them. */
+  readonly undecidedBelow?: number
 }
 
 interface Copies {
@@ -55,15 +57,6 @@ export async function findLogsAtTime(job: Job, source: Source): Promise<LogAtTim
       const earlier = earlierLogs.at(later.partition)
       logs.push(await joinCopies(job, { earlier, later, earlierNumber, asOfMs, isCompacted, hasOwnGaps }))
     }
-  }
-
-  const returning = logs.filter(({ startOffset, later }) => later !== undefined && hasDeletedSince(startOffset, later))
-  if (returning.length > 0) {
-    const ranges = returning.map(
-      ({ partition, later }) => `below offset ${later?.startOffset} of partition ${partition}`
-    )
-    const doubt = `${topic.name} gets records that were deleted between two backups, perhaps before that time`
-    job.reporter.warn(`${doubt}: ${ranges.join(', ')}.`)
   }
   return logs
 }
@@ -120,7 +113,7 @@ async function joinCopies(job: Job, copies: Copies): Promise<LogAtTime> {
 }
 
 /** Nothing tells whether records were deleted before or after the time. A coordinator deletes only replaced ones. */
-function hasDeletedSince(startOffset: number, later: SavedLog): boolean {
+export function hasDeletedSince(startOffset: number, later: SavedLog): boolean {
   return startOffset < later.startOffset && !COORDINATOR_TOPICS.includes(later.topic)
 }
 

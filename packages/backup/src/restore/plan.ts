@@ -5,6 +5,7 @@ import type { Job } from '../job.ts'
 import { checkBrokersRestore } from '../leaders.ts'
 import { Brokers } from './brokers.ts'
 import { type Additions, planAdditions } from './cluster-settings.ts'
+import { checkDeletedAreDecided } from './deleted-records.ts'
 import { Gaps } from './gaps.ts'
 import { checkGroups } from './groups.ts'
 import { createMark, type ExistingTopic, findExisting, takenError } from './marks.ts'
@@ -36,6 +37,9 @@ const names = (topics: readonly { name: string }[]): string[] => topics.map(({ n
 export async function planRestore(job: Job, options: RestoreOptions): Promise<Plan> {
   if (options.newName !== undefined && options.topics?.length !== 1) {
     throw new OdradekError('USAGE', '--as needs exactly one --topic.')
+  }
+  if (options.deletedRecords !== undefined && options.asOfMs === undefined) {
+    throw new OdradekError('USAGE', '--deleted-records needs --as-of.')
   }
   const planning = { ...job, options, gaps: new Gaps() }
 
@@ -76,6 +80,7 @@ export async function planRestore(job: Job, options: RestoreOptions): Promise<Pl
   }
 
   if (!options.isPartial) planning.gaps.throwIfAny()
+  checkDeletedAreDecided(topics.flatMap(({ selections }) => selections.map(({ log }) => log)))
   return { topics, positions, replication, additions, gaps: planning.gaps.texts }
 }
 
@@ -103,14 +108,15 @@ function leaveOutTaken(
 
   reporter.warn(`These topics exist and stay as they are: ${names(taken).join(', ')}.`)
   for (const { name } of taken.filter(({ mark }) => mark !== undefined)) {
-    gaps.add(`${name} is of another, unfinished restore. Finish that one, or delete the topic.`)
+    gaps.addWithRemedy(`${name} is of another, unfinished restore. Finish that one, or delete the topic.`)
   }
 
   // Workers take the jobs in an older topic for those of a deleted one.
   const takenNames = new Set(names(taken))
   for (const { name } of free.map(({ topic }) => topic)) {
     const aside = setAsideTopic(name)
-    if (takenNames.has(aside)) gaps.add(`${name} would lack the jobs that were set aside. Delete ${aside} first.`)
+    if (takenNames.has(aside))
+      gaps.addWithRemedy(`${name} would lack the jobs that were set aside. Delete ${aside} first.`)
   }
   return free
 }

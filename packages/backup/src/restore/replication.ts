@@ -43,7 +43,9 @@ export async function planReplication(planning: Planning, base: Manifest, broker
   }
 
   if (base.settings.defaults?.[DURABILITY] === 'sync' && !brokers.allHave(DURABILITY, 'sync')) {
-    gaps.add(`The old brokers had ${DURABILITY}=sync, which a restore cannot set. Start the new ones with it.`)
+    gaps.addWithRemedy(
+      `The old brokers had ${DURABILITY}=sync, which a restore cannot set. Start the new ones with it.`
+    )
   }
 
   const factor = brokers.highest(DEFAULT_FACTOR) || Number(configs[DEFAULT_FACTOR] ?? 0) || ofGroups

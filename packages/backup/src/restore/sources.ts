@@ -48,6 +48,7 @@ export async function chooseSources(
   if (topics === undefined) reportPruned(planning, history, backups)
   if (topics === undefined) reportLeftOut(planning, { base, sources, namesakes: history.namesakes })
   else await warnOfNamesakes(planning, sources, backups)
+  await warnOfHolds(planning, { sources, base }, backups)
   return { sources, base }
 }
 
@@ -243,5 +244,24 @@ async function warnOfNamesakes(
       unwarned.delete(source)
       reporter.warn(`${name} was deleted and created again. For the earlier topic, add --backup ${listed.number}.`)
     }
+  }
+}
+
+/** Names the held backups that have records which the cluster had lost before the backups that are restored. */
+async function warnOfHolds(
+  { archive, options, reporter }: Planning,
+  { sources, base }: { sources: readonly Source[]; base: Manifest },
+  backups: readonly ListedBackup[]
+): Promise<void> {
+  const isWanted = (name: string) => (options.topics?.includes(name) ?? true) && !options.skippedTopics?.includes(name)
+  const restoredFrom = (name: string) => (sources.find(({ topic }) => topic.name === name)?.manifest ?? base).number
+
+  for (const held of backups.filter(({ isHeld }) => isHeld)) {
+    const lost = await archive.readLostTopics(held)
+    const lacking = lost.filter((name) => isWanted(name) && restoredFrom(name) > held.number)
+    if (lacking.length === 0) continue
+
+    const loss = `The cluster may have lost records of ${lacking.join(', ')}, which this restore then lacks too`
+    reporter.warn(`${loss}. Get them with --backup ${held.number} --topic NAME --as NEW.`)
   }
 }

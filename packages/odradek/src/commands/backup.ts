@@ -121,6 +121,7 @@ async function list({ archive, reporter }: Stored, form: Form, io: CommandIo): P
       topics: names.length,
       state,
       held: listed.isHeld === true,
+      lost: listed.isHeld ? await archive.readLostTopics(listed) : [],
       clusterId,
       names,
       leftOut: leftOut?.topics,
@@ -128,8 +129,8 @@ async function list({ archive, reporter }: Stored, form: Form, io: CommandIo): P
     })
   }
 
-  const heldColumn = rows.some(({ held }) => held) ? ['held'] : []
-  print({ rows, columns: ['backup', 'time', 'topics', 'state', ...heldColumn] }, form, io)
+  const ofHolds = rows.some(({ held }) => held) ? ['held', 'lost'] : []
+  print({ rows, columns: ['backup', 'time', 'topics', 'state', ...ofHolds] }, form, io)
   return exitCode
 }
 

@@ -1,8 +1,8 @@
-// Tells the age of the last good backup, and warns when it is too old, and finds restores that have not finished.
+// Tells the age of the last good backup, warns when it is too old, and finds held backups and unfinished restores.
 import { counted, isRestoreMark } from '@odradek/base'
 import type { Clients } from '../cluster/clients.ts'
-import { LAST_BACKUP_SETTING } from '../cluster/last-backup.ts'
-import { createFinding, type Finding } from './finding.ts'
+import { HELD_BACKUPS_SETTING, LAST_BACKUP_SETTING } from '../cluster/last-backup.ts'
+import { createFinding, type Finding, listed } from './finding.ts'
 
 const AGE_SETTING = 'odradek.backup.max.age.ms'
 const HOUR_MS = 3_600_000
@@ -45,6 +45,21 @@ export async function backupFindings(clients: Clients, reachable: readonly numbe
   const what = ageMs === undefined ? 'The cluster knows of no good backup' : describeAge(ageMs)
   const advice = `Run odradek backup LOCATION, and read what it reports. Partial backups and those with --topic do not count. ${AGE_SETTING} sets the limit, and -1 ends this warning.`
   return [{ check: 'backup-overdue', severity: 'warning', what, advice, examples: [] }]
+}
+
+export async function heldBackupFindings({ admin }: Clients): Promise<Finding[]> {
+  const described = await admin.describeConfigs([{ type: 'BROKER', name: '' }], { names: [HELD_BACKUPS_SETTING] })
+  const [{ entries }] = described.values()
+  const names = entries.get(HELD_BACKUPS_SETTING)?.value?.match(/[^,]+/g) ?? []
+  const numbers = names.map((name) => Number.parseInt(name, 10))
+
+  const objects = names.map((name) => `backups/${name}.done`)
+  return createFinding('backup-held', 'warning', objects, () => ({
+    what: `The cluster may have lost records that backup ${listed(numbers)} still has`,
+    advice:
+      'odradek backup LOCATION --list names the topics. Get them with odradek restore LOCATION --backup NUMBER --topic NAME ' +
+      '--as NEW. Then give that backup up: delete this object in its location, and run the next backup.'
+  }))
 }
 
 export async function restoreFindings({ admin }: Clients, topics: Iterable<string>): Promise<Finding[]> {

@@ -5,7 +5,7 @@ import type { Clients } from '../cluster/clients.ts'
 import { describeGroup, firstCause } from '../cluster/groups.ts'
 import { findGroupGap, findTopicGap, type ListGap } from '../cluster/whole-lists.ts'
 import { addressFindings } from './addresses.ts'
-import { backupFindings, restoreFindings } from './backups.ts'
+import { backupFindings, heldBackupFindings, restoreFindings } from './backups.ts'
 import { brokerFindings, silentFindings, unreachableBrokers } from './brokers.ts'
 import { damageFindings } from './damage.ts'
 import type { Finding } from './finding.ts'
@@ -73,7 +73,7 @@ export async function examineCluster(clients: Clients, bootstrapAddresses: reado
     'machines and racks': () => spreadFindings(clients, partitions, nodes),
     'damaged records': (onUnchecked) => damageFindings(clients, reachable, onUnchecked),
     'tiered storage': (onUnchecked) => tierFindings(clients, reachable, onUnchecked),
-    backups: () => backupFindings(clients, reachable),
+    backups: async () => [...(await backupFindings(clients, reachable)), ...(await heldBackupFindings(clients))],
     restores: () =>
       restoreFindings(
         clients,

@@ -5,15 +5,20 @@ import { readClusterMetric } from './broker-metrics.ts'
 
 export const LAST_BACKUP_SETTING = 'odradek.backup.last.ms'
 export const BACKUP_MARKS_SETTING = 'odradek.backup.marks'
+export const HELD_BACKUPS_SETTING = 'odradek.backup.held'
 
-interface Change {
+export interface BackupSettingChange {
   readonly name: string
   readonly op: 'SET' | 'APPEND' | 'SUBTRACT'
   readonly value: string
 }
 
 /** False for a cluster of Apache Kafka, which stays unchanged: it would store the setting, and never show its value. */
-export async function recordBackup(admin: Admin, change: Change, options: { timeoutMs: number }): Promise<boolean> {
+export async function recordBackup(
+  admin: Admin,
+  change: BackupSettingChange,
+  options: { timeoutMs: number }
+): Promise<boolean> {
   const brokerIds = (await admin.describeCluster(options)).nodes.map(({ id }) => id)
   const metrics = [...(await readClusterMetric(admin, brokerIds, 'store')).values()]
   if (metrics.length > 0 && metrics.every((metric) => metric === undefined)) return false

@@ -95,12 +95,17 @@ const loseEvidence: Step = {
     }
 
     life.jump(1000)
-    const moment = life.moment()
+    const before = { moment: life.moment(), deletedRecords: 'restore' } as const
     await removeLastRecord(life, name)
-    life.jump(1000)
+    life.jump(500)
+    const after = { moment: life.moment(), deletedRecords: 'skip' } as const
+    life.jump(500)
     await backUpWith(life, { isFull: life.random.chance(0.3) })
 
-    const isRestored = await restoresMoment(life, name, moment)
+    // The operator says what becomes of deleted records only after a refusal.
+    const wish = life.random.fork(String(life.now)).pick([before, after])
+    const isRestored =
+      (await restoresMoment(life, name, { moment: wish.moment })) || (await restoresMoment(life, name, wish))
     if (goBack !== undefined) await backUpWith(life, { keep: { count: 1 } })
     return isRestored || goBack !== undefined ? 'done' : 'refused'
   }

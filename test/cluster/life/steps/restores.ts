@@ -16,6 +16,8 @@ interface Wish {
   readonly location: string
 }
 
+const CHOICE = 'Add --deleted-records'
+
 function drawWish(life: Life): Wish {
   const { random, backups, location } = life
   const last = backups[backups.length - 1]
@@ -25,6 +27,7 @@ function drawWish(life: Life): Wish {
 
   const options: Drawn<Omit<RestoreOptions, 'topics' | 'newName' | 'skippedTopics'>> = {
     asOfMs: asOf?.timeMs,
+    deletedRecords: undefined, // `restoresMoment` chooses it, where records are deleted.
     backup: numbered?.number,
     replicationFactor: random.chance(0.3) ? 1 : undefined,
     configs: random.chance(0.2) ? { 'retention.ms': '-1' } : undefined,
@@ -98,7 +101,8 @@ async function attempt(life: Life, wish: Wish, isDryRun: boolean): Promise<Resul
 
     const isOfDamage = error.code === 'BACKUP_DAMAGED' && life.backups.some(({ mayBeDamaged }) => mayBeDamaged)
     const isIncomplete = error.code === 'BACKUP_REFUSED' && error.message.startsWith('The restore would be incomplete')
-    const isOfTime = isIncomplete && options.asOfMs !== undefined
+    const needsChoice = error.message.includes(CHOICE) && options.deletedRecords === undefined
+    const isOfTime = (isIncomplete || needsChoice) && options.asOfMs !== undefined
     const isOfNamesake = isIncomplete && lacksNamesake(life, wish)
     if (!isOfDamage && !isOfTime && !isOfNamesake) throw error
 
@@ -121,7 +125,12 @@ async function carryOut(life: Life, wish: Wish): Promise<Result | undefined> {
   }
   if (result === undefined) assert.deepEqual(await life.listTopics(), before, 'a refused restore creates nothing')
   if (result === undefined || result.gaps.length > 0) {
-    assert.equal(result !== undefined, wish.options.isPartial, 'gaps are accepted exactly with --partial')
+    const lacksChoice = result === undefined && life.story.at(-1)?.includes(CHOICE)
+    assert.equal(
+      result !== undefined,
+      wish.options.isPartial && !lacksChoice,
+      'gaps are accepted exactly with --partial'
+    )
     assertGapsHaveCause(life, wish)
   }
   return result
@@ -209,8 +218,12 @@ const restoreTopic: Step = {
 }
 
 /** Restores a topic as of a moment beside the original, and compares it. False after a refusal. */
-export async function restoresMoment(life: Life, name: string, moment: Moment): Promise<boolean> {
-  const options = { topics: [name], newName: 'copy', asOfMs: moment.timeMs, isPartial: false }
+export async function restoresMoment(
+  life: Life,
+  name: string,
+  { moment, deletedRecords }: { moment: Moment } & Pick<RestoreOptions, 'deletedRecords'>
+): Promise<boolean> {
+  const options = { topics: [name], newName: 'copy', asOfMs: moment.timeMs, deletedRecords, isPartial: false }
   const wish = { options, moment, location: life.location }
   if ((await carryOut(life, wish)) === undefined) return false
 
