@@ -2,7 +2,7 @@
 // its group. `max.retries` and `errors.retry.timeout` end the retries; without them records wait as long as it takes.
 
 import { definePluginSettings, RetriableError, type Settings, setting } from '@odradek/connect'
-import type { Clock } from '@odradek/world'
+import { type Backoff, type Clock, exactBackoffMs } from '@odradek/world'
 
 const BACKOFF_MS_MAX = 60_000
 /** A wrong Retry-After must not stop a task for days. */
@@ -22,8 +22,7 @@ export class Retries {
   readonly #clock: Pick<Clock, 'monotonicMs'>
   readonly #retriesMax: number
   readonly #timeoutMs: number
-  readonly #backoffMs: number
-  readonly #growth: number
+  readonly #backoff: Backoff
   #failures = 0
   #firstFailureMs = 0
 
@@ -32,8 +31,8 @@ export class Retries {
     this.#retriesMax = retrySettings.get(settings, 'max.retries') ?? Number.MAX_SAFE_INTEGER
     const timeoutMs = Number(settings['errors.retry.timeout'])
     this.#timeoutMs = timeoutMs > 0 ? timeoutMs : Number.POSITIVE_INFINITY
-    this.#backoffMs = Math.max(retrySettings.get(settings, 'retry.backoff.ms'), 1)
-    this.#growth = isConstant ? 1 : 2
+    const initialMs = Math.max(retrySettings.get(settings, 'retry.backoff.ms'), 1)
+    this.#backoff = { initialMs, maxMs: isConstant ? initialMs : Math.max(initialMs, BACKOFF_MS_MAX) }
   }
 
   get failures(): number {
@@ -58,8 +57,7 @@ export class Retries {
       const limit = leftMs <= 0 ? 'errors.retry.timeout' : 'max.retries'
       return new Error(`${error.message}; ${limit} ends the retries after ${retries}`, { cause: error })
     }
-    const grownMs = this.#backoffMs * this.#growth ** Math.min(retries, 20)
-    const backoffMs = Math.min(grownMs, Math.max(this.#backoffMs, BACKOFF_MS_MAX), leftMs)
+    const backoffMs = Math.min(exactBackoffMs(this.#backoff, retries), leftMs)
     const retryAfterMs = Math.max(backoffMs, Math.min(error.retryAfterMs ?? 0, RETRY_AFTER_MS_MAX))
     return new RetriableError(error.message, { cause: error.cause, retryAfterMs })
   }

@@ -3,6 +3,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { errorText, isError } from '@odradek/base'
 import type { Consumer as NativeConsumer } from '@odradek/client'
+import { exactBackoffMs } from '@odradek/world'
 import { describeGroups } from './admin-groups.ts'
 import { type GroupRole, nativeAssignors } from './assigners.ts'
 import { type ClientBase, warnUnused } from './config.ts'
@@ -169,7 +170,7 @@ class ShimConsumer {
       }
       const creator = kafka.consumer()
       await Promise.all(missing.map((name) => creator.partitionsFor(name))).finally(() => creator.close())
-      await delay(Math.min(50 * 2 ** failures, 1000))
+      await delay(exactBackoffMs({ initialMs: 50, maxMs: 1000 }, failures))
     }
   }
 

@@ -18,7 +18,7 @@ import {
 } from '@odradek/protocol'
 import type { QuorumRequestContext } from '@odradek/raft'
 import { addressBytes, type Identity } from '@odradek/security'
-import type { TimerHandle, World } from '@odradek/world'
+import { exactBackoffMs, type TimerHandle, type World } from '@odradek/world'
 import { type ApiError, apiError, TIMED_OUT } from './controller/api-error.ts'
 import {
   type ControllerApi,
@@ -195,7 +195,7 @@ export class ControllerPort {
     for (let failures = 0; !this.#isClosed; failures++) {
       const response = await ask(Math.max(deadlineMs - clock.monotonicMs(), 0))
       if (response !== undefined && !isNotController(response)) return response
-      const againMs = Math.min(BACKOFF_MIN_MS * 2 ** Math.min(failures, 10), BACKOFF_MAX_MS)
+      const againMs = exactBackoffMs({ initialMs: BACKOFF_MIN_MS, maxMs: BACKOFF_MAX_MS }, failures)
       const restMs = deadlineMs - clock.monotonicMs()
       if (restMs <= 0) return refuse(TIMED_OUT)
       await this.#wait(Math.min(againMs, restMs))

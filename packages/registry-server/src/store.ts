@@ -7,7 +7,7 @@
 import { assert, registryRetentionMs, SCHEMAS_TOPIC, SerialQueue } from '@odradek/base'
 import type { Admin, Consumer, Kafka, Producer, TopicDescription } from '@odradek/client'
 import { countMachines } from '@odradek/placement'
-import type { World } from '@odradek/world'
+import { exactBackoffMs, type World } from '@odradek/world'
 import { canonicalKey, type Key, type Level, type RegistryRecord } from './records.ts'
 import { Code, errorText, Interruption, Refusal, refuse } from './refusal.ts'
 import { State } from './state.ts'
@@ -142,7 +142,7 @@ export class Store {
         this.#producer = undefined
         await producer?.close({ timeoutMs: 0 }).catch(() => {})
         if (/AUTH/.test(String((error as { code?: string }).code))) break
-        const delayMs = (random.bytes(1)[0] / 256) * Math.min(BACKOFF_MS_MAX, 50 * 2 ** attempt)
+        const delayMs = (random.bytes(1)[0] / 256) * exactBackoffMs({ initialMs: 50, maxMs: BACKOFF_MS_MAX }, attempt)
         await new Promise<void>((resolve) => timers.schedule(delayMs, resolve))
       }
     }

@@ -2,9 +2,11 @@
 // a pause to all of them again; a refusal ends it. An attempt, the whole request and the size of a response are limited.
 import { tryParseJson } from '@odradek/base'
 import {
+  backoffMs,
   type HttpRequest,
   type HttpResponse,
   type Network,
+  sleep,
   type TlsOptions,
   unlessAborted,
   type World
@@ -169,16 +171,8 @@ export class RegistryConnection {
 
   /** Ends early, and without an error, when the signal aborts. */
   #pause(failures: number, signal: AbortSignal): Promise<void> {
-    const term = Math.min(backoffMaxMs, this.#retryBackoffMs * 2 ** Math.min(failures, 30))
-    const ms = term * (0.8 + this.#world.random.below(4001) / 10_000)
-    return new Promise((resolve) => {
-      const timer = this.#world.timers.schedule(ms, resolve)
-      const onAbort = (): void => {
-        timer.cancel()
-        resolve()
-      }
-      signal.addEventListener('abort', onAbort, { once: true })
-    })
+    const ms = backoffMs({ initialMs: this.#retryBackoffMs, maxMs: backoffMaxMs }, failures, this.#world)
+    return sleep(this.#world, ms, signal).catch(() => undefined)
   }
 }
 

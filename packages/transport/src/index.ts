@@ -13,7 +13,6 @@ export {
   type TokenSource
 } from '@odradek/security'
 export { BrokerApiVersions, type VersionRange } from './api-versions.ts'
-export { type Backoff, backoffMs } from './backoff.ts'
 export {
   ClientConnection,
   type ClientConnectionOptions,
@@ -25,6 +24,7 @@ export { type ConnectionLimits, ConnectionQuotas, type ListenerLimits } from './
 export { FetchSession, type SessionPartition, type SessionRequest } from './fetch-session.ts'
 export { FrameReader } from './frame-reader.ts'
 export { MemoryBudget } from './memory-budget.ts'
+export { encodeTokenRequest, type GrantedToken, parseTokenResponse } from './oauth-token.ts'
 export { PeerConnection, type PeerConnectionOptions } from './peer-connection.ts'
 export { printable, RateLimitedLog } from './rate-limited-log.ts'
 export type { ReleasableResponse, TimeRecorder } from './response-writer.ts'

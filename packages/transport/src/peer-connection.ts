@@ -6,8 +6,7 @@
 // each other have separate ones.
 import { type BufferPool, OdradekError } from '@odradek/base'
 import type { Input, MessageCodec } from '@odradek/protocol'
-import { sleep, unlessAborted, type World } from '@odradek/world'
-import { type Backoff, backoffMs } from './backoff.ts'
+import { type Backoff, backoffMs, sleep, unlessAborted, type World } from '@odradek/world'
 import { ClientConnection, type ConnectionObserver, type SendOptions } from './client-connection.ts'
 import type { ClientSecurity } from './client-security.ts'
 

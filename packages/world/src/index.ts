@@ -1,3 +1,4 @@
+export * from './backoff.ts'
 export * from './disk-error.ts'
 export * from './folder-names.ts'
 export type * from './kerberos.ts'

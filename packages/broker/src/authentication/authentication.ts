@@ -20,7 +20,7 @@ import {
   type TokenRules
 } from '@odradek/security'
 import { RateLimitedLog, type ServerConnection } from '@odradek/transport'
-import type { Socket, World } from '@odradek/world'
+import { exactBackoffMs, type Socket, type World } from '@odradek/world'
 import type { AuditLog } from '../access/audit-log.ts'
 import { TokenLogins } from './delegation-tokens.ts'
 import { GSSAPI, GssapiServer } from './gssapi-server.ts'
@@ -149,7 +149,7 @@ export class Authentication {
     )
     this.auditRefusal(host, listenerName, 'SaslAuthenticate')
     const delayMs = config.get('connection.failed.authentication.delay.ms')
-    return delayMs === 0 ? 0 : Math.max(delayMs, Math.min(delayMs * 2 ** Math.min(count, 16), BACKOFF_MAX_MS))
+    return exactBackoffMs({ initialMs: delayMs, maxMs: Math.max(delayMs, BACKOFF_MAX_MS) }, count)
   }
 
   /** Logs neither the name nor the reason from the client, because they may contain a password. */

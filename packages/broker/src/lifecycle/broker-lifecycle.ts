@@ -17,8 +17,7 @@ import {
   errorByCode,
   type UnknownTaggedField
 } from '@odradek/protocol'
-import { backoffMs } from '@odradek/transport'
-import type { TimerHandle, World } from '@odradek/world'
+import { backoffMs, type TimerHandle, type World } from '@odradek/world'
 import type { DiskReport } from './disk-failover.ts'
 
 export interface BrokerLifecycleOptions {

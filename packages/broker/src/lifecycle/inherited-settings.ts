@@ -24,14 +24,14 @@ import {
   ExtensionTag,
   extensionField
 } from '@odradek/protocol'
-import type { TimerHandle } from '@odradek/world'
+import { exactBackoffMs, type TimerHandle } from '@odradek/world'
 import { BrokerPeers } from '../cluster/broker-peers.ts'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import { nodeClientId } from '../cluster/node-client-id.ts'
 
 const LOGGER = 'kafka.server.InheritedSettings'
 const REQUEST_MS = 5000
-const RETRY_MS = { min: 250, max: 30_000 }
+const BACKOFF = { initialMs: 250, maxMs: 30_000 }
 
 export class InheritedSettings {
   /** Why retention and compaction wait. Undefined while they run, and for the time that a restart usually takes. */
@@ -45,7 +45,7 @@ export class InheritedSettings {
   #brokers: MetadataImage['brokers'] | undefined
   #storedText: string | undefined
   #timer: TimerHandle | undefined
-  #retryMs = RETRY_MS.min
+  #retryCount = 0
   /** Without founders, a start needs a review: the others may have taken over a value of this node's last run. */
   #needsFirstReview: boolean
   #isReviewing = false
@@ -74,7 +74,7 @@ export class InheritedSettings {
       .sort((a, b) => a.id - b.id)
 
     this.#apply()
-    this.#retryMs = RETRY_MS.min
+    this.#retryCount = 0
     if (!this.#isReviewing) this.#reviewUnlessCurrent(0)
   }
 
@@ -105,9 +105,9 @@ export class InheritedSettings {
       const obstacle = await this.#review().catch(errorText)
       this.#isReviewing = false
 
-      if (obstacle !== undefined && this.#retryMs === RETRY_MS.max) this.#report(obstacle)
-      this.#reviewUnlessCurrent(this.#retryMs)
-      this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MS.max)
+      const retryMs = exactBackoffMs(BACKOFF, this.#retryCount++)
+      if (obstacle !== undefined && retryMs === BACKOFF.maxMs) this.#report(obstacle)
+      this.#reviewUnlessCurrent(retryMs)
     })
   }
 

@@ -1,6 +1,6 @@
 // The remote segments of all partitions, as `__remote_log_metadata` has them. A partition of that topic is read on request, up to its
 // committed end, and only the replay of its records changes what is known here. A writer learns the effect of its record by reading it back.
-import { REMOTE_LOG_METADATA_TOPIC, type Uuid } from '@odradek/base'
+import { REMOTE_LOG_METADATA_TOPIC, topicIdPartitionKey, type Uuid } from '@odradek/base'
 import { decodeRecords, encodeBatch, iterateBatches } from '@odradek/protocol'
 import {
   decodeRemoteLogMetadata,
@@ -9,11 +9,11 @@ import {
   remoteLogMetadataPartition,
   type TopicIdPartition
 } from '@odradek/remote'
-import { backoffMs, RateLimitedLog } from '@odradek/transport'
-import { sleep, type World } from '@odradek/world'
+import { RateLimitedLog } from '@odradek/transport'
+import { backoffMs, sleep, type World } from '@odradek/world'
 import { MetadataSnapshots, type ReplayedMetadata } from './metadata-snapshots.ts'
 import type { MetadataTopic } from './metadata-topic.ts'
-import { partitionKey, RemoteSegments } from './remote-segments.ts'
+import { RemoteSegments } from './remote-segments.ts'
 
 /** One partition of the topic. */
 interface Consumed extends ReplayedMetadata {
@@ -61,7 +61,7 @@ export class RemoteLogMetadataManager {
 
   /** What has been read so far. */
   segments(partition: TopicIdPartition): RemoteSegments {
-    const known = this.#consumed.get(this.#indexFor(partition))?.byPartition.get(partitionKey(partition))
+    const known = this.#consumed.get(this.#indexFor(partition))?.byPartition.get(topicIdPartitionKey(partition))
     return known ?? new RemoteSegments(partition)
   }
 
@@ -81,7 +81,7 @@ export class RemoteLogMetadataManager {
   /** Frees the memory of a deleted partition without segments. */
   forget(partition: TopicIdPartition): void {
     if (this.segments(partition).segmentCount === 0)
-      this.#consumed.get(this.#indexFor(partition))?.byPartition.delete(partitionKey(partition))
+      this.#consumed.get(this.#indexFor(partition))?.byPartition.delete(topicIdPartitionKey(partition))
   }
 
   /** Writes records of one partition and reads them back. A failed write is repeated while `mayRetry`, and may have taken effect. */
@@ -215,7 +215,7 @@ export class RemoteLogMetadataManager {
     } catch (error) {
       throw new Error(`${where()} cannot be read by this release: ${(error as Error).message}`)
     }
-    const key = partitionKey(record.topicIdPartition)
+    const key = topicIdPartitionKey(record.topicIdPartition)
     const segments = byPartition.get(key) ?? new RemoteSegments(record.topicIdPartition)
     byPartition.set(key, segments)
     // Repeated writes and former leaders cause records that are dropped.

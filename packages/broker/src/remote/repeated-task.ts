@@ -2,7 +2,7 @@
 // delay, and is logged once it has lasted.
 
 import { errorText } from '@odradek/base'
-import type { TimerHandle } from '@odradek/world'
+import { exactBackoffMs, type TimerHandle } from '@odradek/world'
 import type { HeldUp } from './remote-metrics.ts'
 import type { RemoteServices } from './remote-services.ts'
 
@@ -57,9 +57,11 @@ export class RepeatedTask {
     } catch (error) {
       if (this.#signal.aborted) return
       this.#onFailure(error)
-      const backoffMs = config.get('remote.log.manager.task.retry.backoff.ms') * 2 ** Math.min(this.#failures++, 30)
+
+      const initialMs = config.get('remote.log.manager.task.retry.backoff.ms')
+      const maxMs = config.get('remote.log.manager.task.retry.backoff.max.ms')
       const jitter = config.get('remote.log.manager.task.retry.jitter') * (world.random.below(2001) / 1000 - 1)
-      this.#schedule(Math.min(backoffMs, config.get('remote.log.manager.task.retry.backoff.max.ms')) * (1 + jitter))
+      this.#schedule(exactBackoffMs({ initialMs, maxMs }, this.#failures++) * (1 + jitter))
     }
   }
 

@@ -22,7 +22,7 @@ import {
 } from '@odradek/protocol'
 import { RecordsLoan } from '@odradek/storage'
 import { FetchSession, type SendOptions, type SessionPartition, type SessionRequest } from '@odradek/transport'
-import type { TimerHandle, World } from '@odradek/world'
+import { exactBackoffMs, type TimerHandle, type World } from '@odradek/world'
 import type { Traffic } from '../metrics/traffic.ts'
 import { appendFailure, type FetchFailure, leaderFailure, restoreFailure, truncationFailure } from './fetch-failures.ts'
 import type { FetchTimes } from './missed-removals.ts'
@@ -417,8 +417,8 @@ export class ReplicaFetcher {
   #delay(copied: Copied, { reason, remedy, graceMs }: FetchFailure): void {
     const { world, config, leaderId, events } = this.#options
     const nowMs = world.clock.monotonicMs()
-    copied.retryAtMs = nowMs + Math.min(RETRY_MS_MIN * 2 ** copied.failures, config.get('replica.fetch.backoff.ms'))
-    copied.failures = Math.min(copied.failures + 1, 16)
+    const backoff = { initialMs: RETRY_MS_MIN, maxMs: config.get('replica.fetch.backoff.ms') }
+    copied.retryAtMs = nowMs + exactBackoffMs(backoff, copied.failures++)
     // The directory has logged its state once.
     if (!copied.partition.log.directory.isWritable) return
     copied.failing ??= { sinceMs: nowMs, isLogged: false }

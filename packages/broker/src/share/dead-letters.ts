@@ -16,8 +16,8 @@ import {
   ProduceResponse
 } from '@odradek/protocol'
 import { readAnyTier } from '@odradek/storage'
-import { backoffMs, RateLimitedLog } from '@odradek/transport'
-import { sleep } from '@odradek/world'
+import { RateLimitedLog } from '@odradek/transport'
+import { backoffMs, sleep } from '@odradek/world'
 import type { BrokerPeers } from '../cluster/broker-peers.ts'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import type { TopicCreation } from '../cluster/topic-creation.ts'

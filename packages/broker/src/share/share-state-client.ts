@@ -24,8 +24,7 @@ import {
   WriteShareGroupStateRequest,
   WriteShareGroupStateResponse
 } from '@odradek/protocol'
-import { backoffMs } from '@odradek/transport'
-import { sleep } from '@odradek/world'
+import { backoffMs, sleep } from '@odradek/world'
 import type { BrokerPeers } from '../cluster/broker-peers.ts'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import { SHARE_STATE_TOPIC } from '../cluster/internal-topics.ts'

@@ -1,6 +1,6 @@
 // Sends the metrics of clients to a collector by OTLP/HTTP. MetricsData has the fields of an export request, and several of them in a row
 // are one message. One request is under way at a time; a collector that stays away costs metrics, and never delays a client.
-import type { TimerHandle, World } from '@odradek/world'
+import { exactBackoffMs, type TimerHandle, type World } from '@odradek/world'
 
 const LOGGER = 'kafka.server.ClientMetricsManager'
 const WAITING_BYTES_MAX = 4 * 1024 * 1024
@@ -68,7 +68,8 @@ export class OtlpForwarder {
       )
     if (this.#isClosed) return
     if (failure?.isRetriable && attempt < ATTEMPTS_MAX) {
-      this.#timer = this.#world.timers.schedule(LINGER_MS * 2 ** attempt, () => void this.#send(body, attempt + 1))
+      const delayMs = exactBackoffMs({ initialMs: LINGER_MS, maxMs: Infinity }, attempt)
+      this.#timer = this.#world.timers.schedule(delayMs, () => void this.#send(body, attempt + 1))
       return
     }
     if (failure === undefined) this.#isLosing = false

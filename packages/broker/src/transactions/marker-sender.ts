@@ -3,8 +3,7 @@
 
 import type { MarkerWriter, TransactionMarker, TransactionPartitions } from '@odradek/coordinator'
 import { ErrorCode, type Input, WriteTxnMarkersRequest, WriteTxnMarkersResponse } from '@odradek/protocol'
-import { backoffMs } from '@odradek/transport'
-import { sleep } from '@odradek/world'
+import { backoffMs, sleep } from '@odradek/world'
 import type { BrokerPeers } from '../cluster/broker-peers.ts'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import { RequestBatches } from '../cluster/request-batches.ts'

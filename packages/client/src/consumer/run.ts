@@ -1,7 +1,7 @@
 // Runs handlers concurrently and in order within a lane, which is a partition or a key. A record is finished when its handler has
 // succeeded or its dead letter is written; commits never skip an unfinished record. A record that fails finally without a dead letter
 // topic ends the run with its error, uncommitted.
-import { warnOfNames, warnProcess } from '@odradek/world'
+import { exactBackoffMs, warnOfNames, warnProcess } from '@odradek/world'
 import { closedError, timedOut } from '../errors.ts'
 import type { DeadLetterSender } from '../failures/copies.ts'
 import { Failures } from '../failures/failures.ts'
@@ -36,7 +36,7 @@ export function backoff(retries: number, options: { initialMs?: number; maxMs?: 
     return backoff(retries)
   }
 
-  return { retries, delayMs: (attempt) => Math.min(maxMs, initialMs * 2 ** Math.min(30, attempt - 2)) }
+  return { retries, delayMs: (attempt) => exactBackoffMs({ initialMs, maxMs }, attempt - 2) }
 }
 
 interface Work<K, V> {

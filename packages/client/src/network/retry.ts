@@ -1,7 +1,6 @@
 // Waiting with bounds: sleeping, backing off, and trying again until a deadline or a signal ends it.
 import { OdradekError } from '@odradek/base'
-import { type Backoff, backoffMs } from '@odradek/transport'
-import { sleep, unlessAborted, type World } from '@odradek/world'
+import { type Backoff, backoffMs, sleep, unlessAborted, type World } from '@odradek/world'
 import { type KafkaError, timedOut, toKafkaError } from '../errors.ts'
 
 export { type Backoff, backoffMs, sleep, unlessAborted }

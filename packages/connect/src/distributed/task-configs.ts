@@ -1,5 +1,6 @@
 // The worker that runs a connector divides its work into tasks; the leader writes them, and the group starts them.
 
+import { exactBackoffMs } from '@odradek/world'
 import type { Connector } from '../connector.ts'
 import type { SettingsChecks } from '../herder/checks.ts'
 import { ElsewhereError, type WorkerOptions } from '../herder/herder.ts'
@@ -78,7 +79,7 @@ export class TaskConfigs {
       } catch (error) {
         if (signal.aborted) return
         if (error instanceof TooManyTasksError) return work.fail({ connector: name, task: CONNECTOR }, settings, error)
-        const delayMs = Math.min(RETRY_MS * 2 ** Math.min(attempt, 20), RETRY_MAX_MS)
+        const delayMs = exactBackoffMs({ initialMs: RETRY_MS, maxMs: RETRY_MAX_MS }, attempt)
         const { logger } = checks.concealing(settings).world
         logger.log(
           'WARN',

@@ -1,6 +1,6 @@
 // Handles records that cannot be converted or transformed: retry, log, dead letter queue, or the end of the task (`errors.*`).
 
-import type { World } from '@odradek/world'
+import { exactBackoffMs, type World } from '@odradek/world'
 import { ConnectError } from '../connect-error.ts'
 import { RetriableError } from '../connector.ts'
 import { ServiceError } from '../converters/converter.ts'
@@ -75,7 +75,7 @@ export class Backoff {
     const leftMs = this.#firstFailureMs + timeoutMs - this.#clock.monotonicMs()
     if (leftMs <= 0)
       throw new ToleranceError(`errors.retry.timeout (${timeoutMs} ms) is over: ${error.message}`, { cause: error })
-    return Math.min(firstMs * 2 ** Math.min(this.#attempts++, 20), delayMaxMs, Math.ceil(leftMs))
+    return Math.min(exactBackoffMs({ initialMs: firstMs, maxMs: delayMaxMs }, this.#attempts++), Math.ceil(leftMs))
   }
 }
 

@@ -2,7 +2,7 @@
 // snapshot and a new table take the same steps: open a snapshot, stream up to its place, copy the missing rows, stream on.
 
 import { RetriableError, type SourceConnector, type SourceContext, type SourceRecord, sleep } from '@odradek/connect'
-import type { World } from '@odradek/world'
+import { exactBackoffMs, type World } from '@odradek/world'
 import { checkInstalled, PG } from '../optional-package.ts'
 import { capturedTables, type PublishedTable } from './catalog.ts'
 import { Changes } from './changes.ts'
@@ -115,7 +115,7 @@ async function* readWithRetries(base: Omit<Source, 'storedLsn'>, hasOffset: bool
       if (!(error instanceof RetriableError)) throw error
       // The worker would go on after a RetriableError.
       if (retries === retriesMax) throw new Error(error.message, { cause: error })
-      const delayMs = Math.min(RETRY_MS * 2 ** retries, RETRY_MAX_MS)
+      const delayMs = exactBackoffMs({ initialMs: RETRY_MS, maxMs: RETRY_MAX_MS }, retries)
       context.log(`${error.message}; the next attempt follows in ${delayMs} ms`, 'WARN')
       await sleep(world, delayMs, signal)
     }

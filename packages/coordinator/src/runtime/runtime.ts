@@ -2,8 +2,10 @@
 // replay changes a shard, and responses are sent when the high watermark has passed the records (see PartitionCoordinator). Groups,
 // transactions and share groups differ only in their shard and record serde. Responses are plain values if possible, otherwise promises that
 // never reject: `fail` converts an error code to a response.
+
 import type { MetadataDelta, MetadataImage } from '@odradek/metadata'
 import { ErrorCode } from '@odradek/protocol'
+import { exactBackoffMs } from '@odradek/world'
 import type { EndTransactionMarker } from './end-transaction-marker.ts'
 import type { LoadError } from './loader.ts'
 import { createRuntimeMetrics } from './metrics.ts'
@@ -53,7 +55,7 @@ export class CoordinatorRuntime<Shard extends CoordinatorShard<Rec>, Rec> {
     coordinator.load((error) => {
       if (error !== undefined) {
         // A disk may recover, or a log may be truncated; until then its groups get NOT_COORDINATOR.
-        const delayMs = Math.min(RETRY_MS_MIN * 2 ** failures, RETRY_MS_MAX)
+        const delayMs = exactBackoffMs({ initialMs: RETRY_MS_MIN, maxMs: RETRY_MS_MAX }, failures)
         coordinator.retry = this.#parts.world.timers.schedule(delayMs, () => restart(failures + 1))
       }
       onLoaded?.(error)

@@ -1,12 +1,12 @@
 // Keeps the broker of one core running. Once it has served, it is started again after every end.
 import type { AuditEvent } from '@odradek/broker'
-import type { Logger } from '@odradek/world'
+import { exactBackoffMs, type Logger } from '@odradek/world'
 import { type FromBroker, type NodeTask, startBrokerProcess, type ToBroker } from '../broker-process.ts'
 import type { ConsolePlan } from '../console/node-console.ts'
 import type { Child } from '../services/supervisor.ts'
 
 export const CORES_LOGGER = 'kafka.server.Cores'
-const RESTART_MS = { min: 250, max: 30_000 }
+const RESTART_BACKOFF = { initialMs: 250, maxMs: 30_000 }
 
 interface CoreBrokerOptions {
   readonly nodeId: number
@@ -32,7 +32,8 @@ export class CoreBroker {
   #isStopped = false
   #child: Child | undefined
   #timer: NodeJS.Timeout | undefined
-  #delayMs = 0
+  /** Restarts since the broker last ran for longer than the longest backoff. */
+  #recentRestarts = 0
   #onProgress: ((obstacle?: string) => void) | undefined
 
   constructor(options: CoreBrokerOptions) {
@@ -110,11 +111,11 @@ export class CoreBroker {
     if (!this.#hasServed) onFailed(`${ended} during its start`)
     else if (task.isEphemeral) onFailed(`${ended}, and its data was in its memory`)
     else {
-      const { min, max } = RESTART_MS
-      this.#delayMs = livedMs > max ? min : Math.min(max, Math.max(min, 2 * this.#delayMs))
+      if (livedMs > RESTART_BACKOFF.maxMs) this.#recentRestarts = 0
+      const delayMs = exactBackoffMs(RESTART_BACKOFF, this.#recentRestarts++)
       this.restartCount++
-      logger.log('ERROR', CORES_LOGGER, `${ended} and is restarted in ${this.#delayMs} ms; the others continue`)
-      this.#timer = setTimeout(() => this.start(), this.#delayMs)
+      logger.log('ERROR', CORES_LOGGER, `${ended} and is restarted in ${delayMs} ms; the others continue`)
+      this.#timer = setTimeout(() => this.start(), delayMs)
     }
   }
 }

@@ -12,7 +12,7 @@ import { bindError, serveMetrics } from '@odradek/broker'
 import { BrokerConfig } from '@odradek/config'
 import { readClusterId } from '@odradek/metadata'
 import { coreBrokerId } from '@odradek/placement'
-import type { Listener, LogLevel, World } from '@odradek/world'
+import { exactBackoffMs, type Listener, type LogLevel, type World } from '@odradek/world'
 import type { ConsolePlan } from '../console/node-console.ts'
 import { freePort, isInUse } from '../free-port.ts'
 import { CORES_LOGGER, CoreBroker } from './core-broker.ts'
@@ -156,7 +156,8 @@ export class CoreNode {
     const brokerIds = brokers.map(({ nodeId }) => nodeId)
     const names = `broker ${brokerIds.join(', ')}`
     const report = (obstacle: string) => this.#log('WARN', `The node has fewer cores, but keeps ${names}: ${obstacle}`)
-    for (let pauseMs = DRAIN_REPORT_MS; ; pauseMs = Math.min(2 * pauseMs, 360 * DRAIN_REPORT_MS)) {
+    const backoff = { initialMs: DRAIN_REPORT_MS, maxMs: 360 * DRAIN_REPORT_MS }
+    for (let failures = 0; ; failures++) {
       if (!(await this.#drain(brokerIds, report))) return
       await Promise.all(brokers.map((broker) => broker.stop()))
       const obstacle = await this.#first.request({ type: 'unregister', brokerIds })
@@ -164,7 +165,7 @@ export class CoreNode {
       if (this.#isStopping) return
       report(obstacle)
       for (const broker of brokers) void broker.start()
-      await setTimeout(pauseMs, undefined, { ref: false })
+      await setTimeout(exactBackoffMs(backoff, failures), undefined, { ref: false })
     }
     for (const core of leaving) {
       this.#further.delete(core)

@@ -1,11 +1,12 @@
 // The sources of OAUTHBEARER tokens when no function provides them: an endpoint with the client credentials grant (RFC 6749, 4.4), a file,
 // or, for development, an unsigned token from the options of the login module.
+
 import { fileURLToPath } from 'node:url'
-import { errorText, OdradekError, tryParseJson } from '@odradek/base'
+import { errorText, OdradekError } from '@odradek/base'
 import { type AdminSettings, adminConfigDefinitions, parseValue } from '@odradek/config'
 import type { OAuthToken } from '@odradek/security'
-import { type HttpResponse, sleep, type World } from '@odradek/world'
-import { backoffMs } from '../backoff.ts'
+import { backoffMs, type HttpResponse, sleep, type World } from '@odradek/world'
+import { encodeTokenRequest, parseTokenResponse } from '../oauth-token.ts'
 import { loadTls, type TlsSettings } from '../tls/load-tls.ts'
 import { loginFailed } from './cached-token.ts'
 import { unsecuredJwt } from './jwt.ts'
@@ -48,13 +49,10 @@ function valueFetcher(world: World, settings: LoginSettings, options: JaasOption
     )
   const scope = settings['sasl.oauthbearer.scope'] ?? options.scope
   const isEncoded = settings['sasl.oauthbearer.header.urlencode']
-  const credentials = isEncoded ? `${encodeURIComponent(id)}:${encodeURIComponent(secret)}` : `${id}:${secret}`
-  const headers = {
-    authorization: `Basic ${Buffer.from(credentials, 'utf8').toString('base64')}`,
-    'content-type': 'application/x-www-form-urlencoded',
-    accept: 'application/json'
-  }
-  const body = new URLSearchParams({ grant_type: 'client_credentials', ...(scope && { scope }) }).toString()
+  const { headers, body } = encodeTokenRequest({
+    form: { grant_type: 'client_credentials', ...(scope && { scope }) },
+    basicCredentials: isEncoded ? `${encodeURIComponent(id)}:${encodeURIComponent(secret)}` : `${id}:${secret}`
+  })
   const tls = readTlsSettings(options)
   const timeoutMs =
     (settings['sasl.login.connect.timeout.ms'] ?? DEFAULT_TIMEOUT_MS) + (settings['sasl.login.read.timeout.ms'] ?? 0)
@@ -98,8 +96,12 @@ async function fromEndpoint(
   for (let failures = 0; ; failures++) {
     let failure: Error
     try {
-      const { status, body } = await exchange()
-      if (status === 200) return tokenIn(body)
+      const response = await exchange()
+      const token = parseTokenResponse(response)
+      if (token !== undefined) return token.value
+
+      const { status } = response
+      if (status < 300) throw loginFailed('the answer of the endpoint has no access_token')
       failure = loginFailed(`${url.host} answered with status ${status}`)
       if (status < 500 && status !== 429 && status !== 408) throw failure
     } catch (error) {
@@ -116,15 +118,6 @@ async function fromEndpoint(
 
 function endpointFailed(url: URL, error: unknown): Error {
   return loginFailed(`${url.host}: ${errorText(error)}`, error)
-}
-
-function tokenIn(body: Buffer): string {
-  const response = tryParseJson(body.toString('utf8'))
-  if (response === undefined) throw loginFailed('the answer of the endpoint is not JSON')
-  const token = (response as { access_token?: unknown } | null)?.access_token
-  if (typeof token !== 'string' || token.trim() === '')
-    throw loginFailed('the answer of the endpoint has no access_token')
-  return token.trim()
 }
 
 async function fromFile(world: World, path: string): Promise<string> {

@@ -6,7 +6,7 @@
 // A job that the broker would drop, or that fills its window of locks, is set aside (mover.ts).
 // All decisions are taken in `#step`, once in a turn of the event loop, so that one request serves many jobs.
 import { setMaxListeners } from 'node:events'
-import type { TimerHandle } from '@odradek/world'
+import { exactBackoffMs, type TimerHandle } from '@odradek/world'
 import { loadAgain } from '../../consumer/warm-up.ts'
 import { closedError, illegalState } from '../../errors.ts'
 import { describeRecord } from '../../failures/failures.ts'
@@ -464,7 +464,7 @@ export class ShareWorker {
       return
     }
 
-    const pauseMs = Math.min(RELEASE_PAUSE_MS * 2 ** (job.deliveryCount - 1), RELEASE_PAUSE_MS_MAX)
+    const pauseMs = exactBackoffMs({ initialMs: RELEASE_PAUSE_MS, maxMs: RELEASE_PAUSE_MS_MAX }, job.deliveryCount - 1)
     this.#wait(job, pauseMs, () => {
       this.#suspects.excuseNextDelivery(job)
       this.#finish(job, 'release')

@@ -1,10 +1,10 @@
 // The files of tables, by their whole locations. A write that has resolved survives a power loss.
 
 import { RetriableError } from '@odradek/connect'
-import { sleep, type World } from '@odradek/world'
+import { exactBackoffMs, sleep, type World } from '@odradek/world'
 
 const ATTEMPTS = 5
-const FIRST_WAIT_MS = 200
+const BACKOFF = { initialMs: 200, maxMs: 5000 }
 const REQUESTED_WAIT_MS_MAX = 5000
 
 /** Not empty, and without the byte at `end`. */
@@ -52,7 +52,7 @@ export async function retried<T>(world: World, call: () => Promise<T>): Promise<
       return await call()
     } catch (error) {
       if (!(error instanceof RetriableError) || attempt === ATTEMPTS) throw error
-      await sleep(world, Math.max(FIRST_WAIT_MS * 2 ** (attempt - 1), requestedWaitMs(error)))
+      await sleep(world, Math.max(exactBackoffMs(BACKOFF, attempt - 1), requestedWaitMs(error)))
     }
   }
 }

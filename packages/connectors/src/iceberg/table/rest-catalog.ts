@@ -1,9 +1,9 @@
 // A client of Iceberg's REST catalog. The catalog may add properties, among them keys for the files of each table.
 
 import { encodeComponent, type S3Credentials } from '@odradek/aws'
+import { parseJsonFields } from '@odradek/base'
 import { RetriableError, type Settings } from '@odradek/connect'
 import type { HttpResponse, World } from '@odradek/world'
-import { parseObject } from '../../http/oauth.ts'
 import { awsCredentials } from './bucket-files.ts'
 import { DiskFiles } from './disk-files.ts'
 import { type Files, isInBucket, isOnDisk, retried } from './files.ts'
@@ -126,7 +126,8 @@ export class RestCatalog implements Catalog {
   }
 
   async #findFolder(namespaceUrl: string): Promise<string | undefined> {
-    const { properties } = parseObject((await this.#send(namespaceUrl)).body) as { properties?: Settings | null }
+    const { body } = await this.#send(namespaceUrl)
+    const { properties } = parseJsonFields(body.toString()) as { properties?: Settings | null }
     return properties?.location ?? properties?.locationUri
   }
 

@@ -2,10 +2,10 @@
 
 import { hash } from 'node:crypto'
 import { AwsSigner, encodeComponent, type S3Credentials, SIGNATURE_ALGORITHM } from '@odradek/aws'
-import { isJsonObject } from '@odradek/base'
+import { isJsonObject, parseJsonFields } from '@odradek/base'
 import { RetriableError, type Settings, withPrefix } from '@odradek/connect'
+import { encodeTokenRequest, type GrantedToken, parseTokenResponse } from '@odradek/transport'
 import type { HttpResponse, World } from '@odradek/world'
-import { parseObject } from '../../http/oauth.ts'
 import { basicAuthorization, exchange, type Request, StatusError } from '../../http-client.ts'
 import { awsCredentials, awsRegion } from './bucket-files.ts'
 import { formatJson, parseJson } from './metadata.ts'
@@ -13,6 +13,7 @@ import { formatJson, parseJson } from './metadata.ts'
 /** The specification has 419 for a token that has expired. */
 export const LOGIN_STATUSES = [401, 419]
 const REASON_CHARACTERS_MAX = 500
+const DEFAULT_TOKEN_SECONDS = 3600
 const TOKEN_TYPE = 'urn:ietf:params:oauth:token-type:'
 /** In the order in which Java prefers them. */
 const TOKEN_TYPES = ['id_token', 'access_token', 'jwt', 'saml2', 'saml1'].map((name) => TOKEN_TYPE + name)
@@ -25,7 +26,7 @@ interface Extras {
 
 /** What the catalog or the server of tokens says about an error, after a colon. */
 function findReason(body: Buffer): string {
-  const { error, error_description: description } = parseObject(body)
+  const { error, error_description: description } = parseJsonFields(body.toString())
   const parts = isJsonObject(error) ? [error.message] : [error, description]
   const reason = parts.filter((part) => typeof part === 'string').join(': ')
   return reason && `: ${reason.slice(0, REASON_CHARACTERS_MAX)}`
@@ -132,13 +133,13 @@ export class RestSession {
   async #renewToken(): Promise<void> {
     const { credential } = this.#properties
     const colon = credential.indexOf(':')
-    const { token, seconds } = await this.#fetchToken('iceberg.catalog.credential', {
+    const { value, lifetimeSeconds = DEFAULT_TOKEN_SECONDS } = await this.#fetchToken('iceberg.catalog.credential', {
       grant_type: 'client_credentials',
       ...(colon >= 0 && { client_id: credential.slice(0, colon) }),
       client_secret: credential.slice(colon + 1)
     })
-    this.#token = token
-    this.#renewAtMs = this.#world.clock.monotonicMs() + 0.9 * seconds * 1000
+    this.#token = value
+    this.#renewAtMs = this.#world.clock.monotonicMs() + 0.9 * lifetimeSeconds * 1000
   }
 
   /** A token of one of the types of RFC 8693 is exchanged for a bearer token. */
@@ -154,27 +155,24 @@ export class RestSession {
       subject_token_type: type,
       ...(actor && { actor_token: actor, actor_token_type: `${TOKEN_TYPE}access_token` })
     }
-    const { token } = await this.#fetchToken("the table's token", grant, actor)
+    const { value: token } = await this.#fetchToken("the table's token", grant, actor)
     this.#exchanged.set(config, token)
     return token
   }
 
-  async #fetchToken(what: string, grant: Settings, bearer?: string): Promise<{ token: string; seconds: number }> {
+  async #fetchToken(what: string, grant: Settings, bearer?: string): Promise<GrantedToken> {
     const { scope = 'catalog', audience, resource, uri } = this.#properties
-    const form = new URLSearchParams({ ...grant, scope, ...(audience && { audience }), ...(resource && { resource }) })
-    const { status, body } = await this.#exchange({
-      url: new URL(this.#properties['oauth2-server-uri'] ?? 'v1/oauth/tokens', uri.replace(/\/*$/, '/')).href,
-      headers: {
-        ...(bearer && { authorization: `Bearer ${bearer}` }),
-        ...configuredHeaders(this.#properties),
-        'content-type': 'application/x-www-form-urlencoded'
-      },
-      body: form.toString()
-    })
+    const url = new URL(this.#properties['oauth2-server-uri'] ?? 'v1/oauth/tokens', uri.replace(/\/*$/, '/')).href
+    const form = { ...grant, scope, ...(audience && { audience }), ...(resource && { resource }) }
+    const headers = { ...(bearer && { authorization: `Bearer ${bearer}` }), ...configuredHeaders(this.#properties) }
 
-    const { access_token: token, expires_in: seconds, error } = parseObject(body)
-    if (status < 300 && typeof token === 'string') return { token, seconds: Number(seconds) || 3600 }
-    const advice = error === 'invalid_scope' ? '; set iceberg.catalog.scope=SCOPE' : ''
+    const response = await this.#exchange({ url, ...encodeTokenRequest({ form, headers }) })
+    const token = parseTokenResponse(response)
+    if (token !== undefined) return token
+
+    const { status, body } = response
+    const lacksScope = parseJsonFields(body.toString()).error === 'invalid_scope'
+    const advice = lacksScope ? '; set iceberg.catalog.scope=SCOPE' : ''
     throw new Error(`the server of tokens refuses ${what} (HTTP ${status})${findReason(body)}${advice}`)
   }
 }

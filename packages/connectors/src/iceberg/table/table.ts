@@ -2,7 +2,7 @@
 // offer them to the catalog, and after a conflict or a lost response load the table and look again.
 
 import { RetriableError, type Settings } from '@odradek/connect'
-import { type Pause, sleep, type World } from '@odradek/world'
+import { exactBackoffMs, type Pause, sleep, type World } from '@odradek/world'
 import { AvroSchemas } from './avro-file.ts'
 import { type Files, MissingFileError, requestedWaitMs } from './files.ts'
 import type { NewTable, TableMetadata, Update } from './metadata.ts'
@@ -102,7 +102,7 @@ export class Table {
     let [attempt, failures] = [0, 0]
     for (; attempt < ATTEMPTS && failures < failuresMax; attempt++) {
       let refusal: unknown
-      let waitMs = this.world.random.below(Math.min(20 * 2 ** attempt, WAIT_MS_MAX))
+      let waitMs = this.world.random.below(exactBackoffMs({ initialMs: 20, maxMs: WAIT_MS_MAX }, attempt))
       let isPrepared = false
       try {
         const updates = await prepare()
