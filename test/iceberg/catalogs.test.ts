@@ -15,7 +15,7 @@ import { ConflictError } from '../../packages/connectors/src/iceberg/table/table
 import { changeTable } from '../../packages/connectors/src/iceberg/table-changes.ts'
 import { toRecords } from '../../packages/connectors/test/sinks.ts'
 import { pass } from '../../packages/connectors/test/virtual-time.ts'
-import { BUCKET, readTable, reply } from './support/fake-lake.ts'
+import { BUCKET, NO_SUCH_KEY, readTable, reply } from './support/fake-lake.ts'
 import { isCommit, UPSERTS, VirtualLake } from './support/virtual-task.ts'
 
 const FOLDER = 's3://lake/db/t/metadata/'
@@ -199,7 +199,7 @@ test('a load that commits overtake gives the newest version, or a retriable erro
     lake.before(isRead, () => set(...names))
     assert.deepEqual([names.slice(-1) in (await load()).metadata.properties, hint()], [true, version])
   }
-  lake.intercept = (request) => isRead(request) && reply(404)
+  lake.intercept = (request) => isRead(request) && NO_SUCH_KEY
   await assert.rejects(load(), RetriableError)
 })
 
@@ -212,7 +212,7 @@ test('a copy of a folder is refused, but another name for the same folder is not
   assert.ok(await loadTable(sink.lake, 'copy.t'))
 })
 
-test('a bucket is tried again after growing waits, encrypts as asked, and must continue its listings', async () => {
+test('a bucket is tried again after growing waits, and encrypts as asked', async () => {
   const { lake, load } = await open({ 'iceberg.catalog.s3.sse.type': 'kms', 'iceberg.catalog.s3.sse.key': 'k' })
   const { files } = await load()
   const timesMs: number[] = []
@@ -226,12 +226,31 @@ test('a bucket is tried again after growing waits, encrypts as asked, and must c
   })
   lake.before(
     () => true,
-    () => reply(404)
+    () => NO_SUCH_KEY
   )
   await files.remove('s3://lake/gone')
-  lake.intercept = () => reply(200, '<Key>a</Key><IsTruncated>true')
-  await assert.rejects(files.list('s3://lake/a'), /ignores start-after/)
   await assert.rejects(files.read('/t/a'), /not in S3/)
+})
+
+test("half a listing or a proxy's page passes for no empty folder, written file, missing file or range", async () => {
+  const { lake, load } = await open()
+  const { files } = await load()
+  const respondWith = (status: number, text: string) => {
+    lake.intercept = () => ({ status, body: Buffer.from(text) })
+  }
+
+  respondWith(200, '<ListBucketResult><Contents><Key>a1</Key></Contents><Cont')
+  await assert.rejects(files.list('s3://lake/a'), /does not list its objects/)
+
+  respondWith(200, '<!DOCTYPE html><html>Please sign in</html>')
+  await assert.rejects(files.list('s3://lake/a'), /does not list its objects/)
+  await assert.rejects(files.write('s3://lake/a', Buffer.of(1)), /web page/)
+
+  respondWith(404, '<html>No such route</html>')
+  await assert.rejects(files.read('s3://lake/a'), /refuses a request \(HTTP 404\)/)
+
+  respondWith(206, 'ab')
+  await assert.rejects(files.read('s3://lake/a', { start: 5, end: 9 }), /does not return the bytes 5-8/)
 })
 
 test("a table's files get the catalog's keys for the longest fitting prefix, and unknown stores are refused", async () => {

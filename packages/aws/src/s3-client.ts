@@ -70,7 +70,7 @@ interface Signing {
   readonly skewMs: number
 }
 
-interface S3ClientOptions {
+export interface S3ClientOptions {
   readonly bucket: S3Bucket
   readonly credentials: S3Credentials
   readonly clock: Clock

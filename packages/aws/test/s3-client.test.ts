@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HttpRequest, HttpResponse } from '@odradek/world'
 import { AwsV4Signer } from 'aws4fetch'
-import { isS3Success, type S3Bucket, S3Client, type S3Request, s3ErrorKind } from '../src/index.ts'
+import { isS3Success, type S3Bucket, S3Client, type S3Request } from '../src/s3-client.ts'
+import { s3ErrorKind } from '../src/s3-errors.ts'
 
 const credentials = { accessKeyId: 'id', secretAccessKey: 'secret', sessionToken: 'token' }
 const region = 'eu-west-1'

@@ -28,6 +28,7 @@ const S3 = {
   'iceberg.catalog.s3.secret-access-key': 'secret'
 }
 export const REST = { ...S3, 'iceberg.catalog.type': 'rest', 'iceberg.catalog.uri': 'http://127.0.0.1:2' }
+export const NO_SUCH_KEY: HttpResponse = { status: 404, body: Buffer.from('<Error><Code>NoSuchKey</Code></Error>') }
 export const BUCKET = { ...S3, 'iceberg.catalog.type': 'hadoop', 'iceberg.catalog.warehouse': 's3://lake' }
 
 export const reply = (status: number, body: unknown = {}): HttpResponse => ({
@@ -51,13 +52,19 @@ export class FakeLake {
     const [found, prefix] = [this.objects.get(location), searchParams.get('prefix')]
     if (prefix !== null) {
       const all = [...this.objects.keys()].map((name) => name.slice(location.length + 1))
-      const keys = all.filter((key) => key.startsWith(prefix) && key > (searchParams.get('start-after') ?? '')).sort()
+      const after = searchParams.get('continuation-token') ?? ''
+      const keys = all.filter((key) => key.startsWith(prefix) && key > after).sort()
       const page = keys.slice(0, PAGE_KEYS).map((key) => `<Key>${key}</Key>`)
-      return { status: 200, body: Buffer.from(`${page.join('')}<IsTruncated>${keys.length > PAGE_KEYS}</IsTruncated>`) }
+      const next = `<IsTruncated>true</IsTruncated><NextContinuationToken>${keys[PAGE_KEYS - 1]}</NextContinuationToken>`
+      const xml = `<ListBucketResult>${page.join('')}${keys.length > PAGE_KEYS ? next : ''}</ListBucketResult>`
+      return { status: 200, body: Buffer.from(xml) }
     }
     const range = /^bytes=(\d+)-(\d+)$/.exec(String(headers.range))
-    if (found && range) return { status: 206, body: found.subarray(Number(range[1]), Number(range[2]) + 1) }
-    if (method === 'GET') return found ? { status: 200, body: found } : reply(404)
+    if (found && range) {
+      const part = found.subarray(Number(range[1]), Number(range[2]) + 1)
+      return { status: 206, headers: { 'content-range': `bytes ${range[1]}-${range[2]}/${found.length}` }, body: part }
+    }
+    if (method === 'GET') return found ? { status: 200, body: found } : NO_SUCH_KEY
     if (found && headers['if-none-match']) return reply(412)
     if (method === 'PUT') this.objects.set(location, Buffer.from(body ?? ''))
     else this.objects.delete(location)

@@ -1,7 +1,6 @@
 // The two requests that the sink sends to S3. Redirections are not followed, so that records reach no other host.
 
-import { hash } from 'node:crypto'
-import { type S3Bucket, S3Client, s3ErrorKind } from '@odradek/aws'
+import { Bucket, BucketRefusal, type S3Bucket, s3ErrorKind } from '@odradek/aws'
 import { RetriableError, type Settings, type SinkContext } from '@odradek/connect'
 import type { HttpResponse, World } from '@odradek/world'
 import { exchange, StatusError } from '../http-client.ts'
@@ -13,6 +12,8 @@ const FIRST_TIMESTAMP = 'x-amz-meta-first-timestamp'
 const TOPIC = 'x-amz-meta-topic'
 /** An invalid tag, or no permission for tags. Only a request without them tells that from other causes. */
 const TAG_REFUSALS = [400, 403]
+/** Another write of the same key is under way, or has created the object. */
+const LOST_RACE = [409, 412]
 const HEADER_SETTINGS = {
   's3.ssea.name': 'x-amz-server-side-encryption',
   's3.sse.kms.key.id': 'x-amz-server-side-encryption-aws-kms-key-id',
@@ -27,7 +28,7 @@ export interface Extent {
   readonly topic?: string | undefined
 }
 
-export interface Bucket {
+export interface SinkBucket {
   /** Undefined when the object does not exist; NaN for the metadata of an object that another program wrote. */
   findExtent(key: string): Promise<Extent | undefined>
   /** Never replaces an object: throws a RetriableError when another task has created it meanwhile. */
@@ -40,63 +41,91 @@ function readBucket(settings: Settings): S3Bucket {
   return { name, region, endpoint, usesPathStyle: s3Settings.get(settings, 's3.path.style.access.enabled') }
 }
 
+function connect(world: World, { settings, signal }: Pick<SinkContext, 'settings' | 'signal'>): Bucket {
+  const name = settings['s3.bucket.name']
+  const proxy = readBucketProxy(settings)
+  const forTags = readTags(settings) === undefined ? '' : ' s3:PutObjectTagging,'
+  const permissions = `s3:PutObject,${forTags} s3:GetObject and s3:ListBucket`
+
+  return new Bucket(
+    {
+      bucket: readBucket(settings),
+      credentials: new Credentials(world, readCredentialsOptions(settings)),
+      clock: world.clock,
+      request: (request) => exchange(world, request).catch(unlessTemporary)
+    },
+    {
+      wording: { regionSetting: 's3.region', bucketSetting: 's3.bucket.name', permissions },
+      malformedError: (problem) => new RetriableError(`the bucket ${name} ${problem}`),
+      // Each request is sent once, because the task repeats what fails with a RetriableError.
+      perform: async (request, attempt) => {
+        signal.throwIfAborted()
+        return await attempt({ ...request, proxy }).catch((error: unknown) => {
+          if (!(error instanceof BucketRefusal)) throw error
+          const message = `the bucket ${name} refuses a request ${error.message}`
+          throw error.isTemporary ? new RetriableError(message) : new FinalRefusal(message, error.response)
+        })
+      }
+    }
+  )
+}
+
+class FinalRefusal extends Error {
+  readonly mayBeForTags: boolean
+
+  constructor(message: string, response: HttpResponse) {
+    super(message)
+    this.mayBeForTags = TAG_REFUSALS.includes(response.status) && ['denied', 'final'].includes(s3ErrorKind(response))
+  }
+}
+
 export async function openBucket(
   world: World,
   { settings, signal, log }: Pick<SinkContext, 'settings' | 'signal' | 'log'>
-): Promise<Bucket> {
-  const client = new S3Client({
-    bucket: readBucket(settings),
-    credentials: new Credentials(world, readCredentialsOptions(settings)),
-    clock: world.clock,
-    request: (request) => exchange(world, request).catch(unlessTemporary)
-  })
-  const proxy = readBucketProxy(settings)
+): Promise<SinkBucket> {
+  const bucket = connect(world, { settings, signal })
   const isConditional = s3Settings.get(settings, 'enable.conditional.writes')
+  const needsTags = s3Settings.get(settings, 's3.object.behavior.on.tagging.error') === 'fail'
+  const commonTags = readTags(settings)
   const configured = Object.entries(HEADER_SETTINGS).flatMap(([setting, header]) =>
     settings[setting] ? [[header, settings[setting]]] : []
   )
-  const commonTags = readTags(settings)
-  const request = async (key: string, headers: Record<string, string> = {}, body?: Buffer): Promise<HttpResponse> => {
-    signal.throwIfAborted()
-    return client.send({ method: body === undefined ? 'HEAD' : 'PUT', key, headers, body, proxy })
+
+  const send = async (key: string, body: Buffer, headers: Settings): Promise<void> => {
+    const { status } = await bucket.put(key, body, { headers, accepts: LOST_RACE })
+    if (LOST_RACE.includes(status)) throw new RetriableError(`another task has just written ${key}`)
   }
+
   const put =
-    (isNew: boolean): Bucket['create'] =>
+    (isNew: boolean): SinkBucket['create'] =>
     async (key, body, { lastOffset, firstTimestamp, topic }, tags) => {
       const headers = {
         ...Object.fromEntries(configured),
         'content-type': 'application/octet-stream',
-        // Buckets with Object Lock require a checksum.
-        'content-md5': hash('md5', body, 'base64'),
         ...(isNew && isConditional && { 'if-none-match': '*' }),
         ...(topic !== undefined && { [TOPIC]: topic }),
         [LAST_OFFSET]: String(lastOffset),
         [FIRST_TIMESTAMP]: String(firstTimestamp)
       }
-      const tagging = tags && commonTags && { 'x-amz-tagging': formatTags({ ...tags, ...commonTags }) }
-      let response = await request(key, { ...headers, ...tagging }, body)
-      if (
-        tagging &&
-        TAG_REFUSALS.includes(response.status) &&
-        ['denied', 'final'].includes(s3ErrorKind(response)) &&
-        s3Settings.get(settings, 's3.object.behavior.on.tagging.error') !== 'fail'
-      ) {
-        response = await request(key, headers, body)
-        if (response.status === 200) log(`${key} is stored without its tags, which the bucket refuses`, 'WARN')
+      if (tags === undefined || commonTags === undefined) return await send(key, body, headers)
+
+      try {
+        await send(key, body, { ...headers, 'x-amz-tagging': formatTags({ ...tags, ...commonTags }) })
+      } catch (error) {
+        if (needsTags || !(error instanceof FinalRefusal && error.mayBeForTags)) throw error
+        await send(key, body, headers)
+        log(`${key} is stored without its tags, which the bucket refuses`, 'WARN')
       }
-      if (response.status === 409 || response.status === 412)
-        throw new RetriableError(`another task has just written ${key}`)
-      if (response.status !== 200) throw refusal(client, settings, response)
     }
+
   return {
     findExtent: async (key) => {
-      const response = await request(key)
-      if (response.status === 404) return undefined
-      if (response.status !== 200) throw refusal(client, settings, response)
+      const headers = await bucket.head(key)
+      if (headers === undefined) return undefined
       return {
-        lastOffset: Number(response.headers?.[LAST_OFFSET]),
-        firstTimestamp: Number(response.headers?.[FIRST_TIMESTAMP]),
-        topic: response.headers?.[TOPIC]?.toString()
+        lastOffset: Number(headers[LAST_OFFSET]),
+        firstTimestamp: Number(headers[FIRST_TIMESTAMP]),
+        topic: headers[TOPIC]?.toString()
       }
     },
     create: put(true),
@@ -114,12 +143,4 @@ export function formatTags(tags: Readonly<Record<string, string | number>>): str
 export function unlessTemporary(error: unknown): HttpResponse {
   if (error instanceof StatusError && s3ErrorKind(error.response) !== 'temporary') return error.response
   throw error
-}
-
-function refusal(client: S3Client, settings: Settings, response: HttpResponse): Error {
-  const forTags = readTags(settings) === undefined ? '' : ' s3:PutObjectTagging,'
-  const permissions = `s3:PutObject,${forTags} s3:GetObject and s3:ListBucket`
-  const why = client.explain(response, { regionSetting: 's3.region', bucketSetting: 's3.bucket.name', permissions })
-  const message = `the bucket ${settings['s3.bucket.name']} refuses a request ${why}`
-  return s3ErrorKind(response) === 'temporary' ? new RetriableError(message) : new Error(message)
 }

@@ -8,7 +8,7 @@
 import { assert } from '@odradek/base'
 import type { Schema } from '@odradek/connect'
 import type { Encoder, Row } from '../formats/format.ts'
-import type { Bucket, Extent } from './bucket.ts'
+import type { Extent, SinkBucket } from './bucket.ts'
 
 /** The memory of an entry and of a file beside their data, roughly. */
 const ENTRY_BYTES = 128
@@ -75,7 +75,7 @@ export class PartitionFiles {
   }
 
   /** Stores all files. After an error the next call continues. */
-  async upload(bucket: Bucket): Promise<void> {
+  async upload(bucket: SinkBucket): Promise<void> {
     for (const [folder, file] of this.#files) {
       while (file.entries.length > 0) {
         const lastOffset = await store(
@@ -112,7 +112,7 @@ export class PartitionFiles {
 
 /** Returns the last offset in the object, which may have existed before. */
 async function store(
-  bucket: Bucket,
+  bucket: SinkBucket,
   { key, topic }: { key: string; topic: string },
   { encoder, entries }: File
 ): Promise<number> {
@@ -144,7 +144,7 @@ async function store(
 
 /** A task that has lost the race for a file may have replaced its companions with longer or shorter ones. */
 async function alignCompanions(
-  bucket: Bucket,
+  bucket: SinkBucket,
   { key, extent }: { key: string; extent: Extent },
   { encoder, entries }: Pick<File, 'encoder' | 'entries'>
 ): Promise<void> {

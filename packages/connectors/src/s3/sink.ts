@@ -15,7 +15,7 @@ import { AWS_PROVIDERS, checkInstalled, PARQUET_WRITER } from '../optional-packa
 import { Retries } from '../retries.ts'
 import { defineSink, type SinkClass } from '../sink-class.ts'
 import { aivenClass, fieldsFormat, templateLayout, translateAiven } from './aiven.ts'
-import { type Bucket, openBucket } from './bucket.ts'
+import { openBucket, type SinkBucket } from './bucket.ts'
 import { withCompanions } from './companions.ts'
 import { type Conversion, findConversion } from './compatibility.ts'
 import { readCredentialsOptions } from './credentials.ts'
@@ -86,7 +86,7 @@ function readPlan(sinkClass: SinkClass, given: Settings) {
 
 interface Options extends Pick<SinkContext, 'settings' | 'reject' | 'log'> {
   readonly sinkClass: SinkClass
-  readonly bucket: Bucket
+  readonly bucket: SinkBucket
   readonly clock: Clock
   readonly format: Format
   readonly layout: Layout

@@ -1,19 +1,19 @@
 // Objects in a bucket of S3. Each body has its Content-MD5, which the server checks, and an object counts as written when the server
 // reports its size. A large object is a multipart upload, with at most three parts in memory.
+
 import { createHash } from 'node:crypto'
+import { type Bucket, xmlTexts } from '@odradek/aws'
 import type { S3Settings } from '@odradek/config'
 import type { Timers, World } from '@odradek/world'
-import { type ByteRange, remoteCorrupt } from '../remote-storage.ts'
+import { type ByteRange, remoteCorrupt, remoteNotFound } from '../remote-storage.ts'
 import { type ObjectContent, type ObjectStore, objectName, WHOLE_BYTES_MAX } from './object-store.ts'
-import { S3Requests } from './s3-requests.ts'
+import { openBucket } from './s3-bucket.ts'
 
 /** S3's smallest part, so no smaller object has a multipart upload. */
 const PART_BYTES_MIN = 5 * 1024 * 1024
 const PARTS_IN_FLIGHT_MAX = 2
 /** MD5 of this many bytes takes a quarter of a millisecond of the event loop. */
 const SLICE_BYTES = 128 * 1024
-const ERROR_BYTES_MAX = 64 * 1024
-const LIST_BYTES_MAX = 4 * 1024 * 1024
 const ABORT_TIMEOUT_MS = 5_000
 
 interface Part {
@@ -25,7 +25,8 @@ interface Part {
 export class S3Store implements ObjectStore {
   readonly location: string
   readonly #timers: Timers
-  readonly #requests: S3Requests
+  readonly #bucket: Bucket
+  readonly #bucketName: string
   readonly #partBytes: number
   readonly #objectHeaders: Readonly<Record<string, string>>
 
@@ -33,7 +34,8 @@ export class S3Store implements ObjectStore {
     const { bucket, partBytes, storageClass } = settings
     this.location = `s3://${bucket}`
     this.#timers = world.timers
-    this.#requests = new S3Requests(world, settings)
+    this.#bucket = openBucket(world, settings)
+    this.#bucketName = bucket
     this.#partBytes = partBytes
     this.#objectHeaders = {
       'content-type': 'application/octet-stream',
@@ -47,90 +49,57 @@ export class S3Store implements ObjectStore {
     let size = first.body.length
     if (first.isLast) await this.#putBody(first, { key, headers: this.#objectHeaders, signal })
     else size = await this.#putParts(key, first, parts, signal)
-    const { status, headers } = await this.#requests.send({ method: 'HEAD', key, signal, accepts: [404] })
-    const stored = status === 404 ? 'nothing' : `${headers?.['content-length']} bytes`
+
+    const headers = await this.#bucket.head(key, { signal })
+    const stored = headers === undefined ? 'nothing' : `${headers['content-length']} bytes`
     if (stored !== `${size} bytes`)
       throw remoteCorrupt(`${this.location} has accepted ${size} bytes for ${objectName(key)}, and has ${stored}`)
     return size
   }
 
-  async getRange(key: string, { position, length }: ByteRange, signal: AbortSignal): Promise<Buffer> {
-    if (length === 0) return Buffer.alloc(0)
-    const range = `${position}-${position + length - 1}`
-    const { status, headers, body } = await this.#requests.send({
-      method: 'GET',
-      key,
-      headers: { range: `bytes=${range}` },
-      expectedBytes: length,
-      bodyBytesMax: Math.max(length, ERROR_BYTES_MAX),
-      signal,
-      accepts: [416]
-    })
-    const isRange = status === 206 ? String(headers?.['content-range']).startsWith(`bytes ${range}/`) : position === 0
-    if (status === 416 || !isRange || body.length !== length)
-      throw remoteCorrupt(`${this.location} does not return the bytes ${range} of ${objectName(key)}`)
-    return body
+  async getRange(key: string, range: ByteRange, signal: AbortSignal): Promise<Buffer> {
+    if (range.length === 0) return Buffer.alloc(0)
+    return (await this.#bucket.getRange(key, range, { signal })) ?? this.#throwNotFound(key)
   }
 
   async get(key: string, signal: AbortSignal, allocate?: ByteRange['allocate']): Promise<Buffer> {
-    return (await this.#requests.send({ method: 'GET', key, bodyBytesMax: WHOLE_BYTES_MAX, signal, allocate })).body
+    const bytes = await this.#bucket.get(key, { bodyBytesMax: WHOLE_BYTES_MAX, signal, allocate })
+    return bytes ?? this.#throwNotFound(key)
   }
 
   async delete(key: string, signal: AbortSignal, { bytesMax } = { bytesMax: 0 }): Promise<void> {
     if (bytesMax > PART_BYTES_MIN) await this.#abortUploads(key, signal)
-    await this.#requests.send({ method: 'DELETE', key, signal, acceptsCode: 'NoSuchKey' })
+    await this.#bucket.delete(key, { signal })
   }
 
-  async list(folder: string, signal: AbortSignal): Promise<string[]> {
-    const names: string[] = []
-    const prefix = `${folder}/`
-    for await (const xml of this.#listPages({ prefix }, signal)) {
-      const keys = xmlTexts(xml, 'Key').filter((key) => key === prefix + objectName(key))
-      names.push(...keys.map(objectName))
-    }
-    return names
+  list(folder: string, signal: AbortSignal): Promise<string[]> {
+    return this.#bucket.list(`${folder}/`, { signal })
   }
 
   /** The names of the folders directly below `folder`. */
-  async listFolders(folder: string, signal: AbortSignal): Promise<string[]> {
-    const names: string[] = []
-    const prefix = `${folder}/`
-    for await (const xml of this.#listPages({ prefix, delimiter: '/' }, signal)) {
-      // A page also repeats the prefix of its request.
-      const paths = xmlTexts(xml, 'Prefix').filter((path) => path !== prefix)
-      names.push(...paths.map((path) => path.slice(prefix.length, -1)))
-    }
-    return names
+  listFolders(folder: string, signal: AbortSignal): Promise<string[]> {
+    return this.#bucket.listFolders(`${folder}/`, { signal })
   }
 
-  async *#listPages(filter: Record<string, string>, signal: AbortSignal): AsyncGenerator<string> {
-    for (let page = {}, previous: string | undefined; ; ) {
-      const query = { 'list-type': '2', ...filter, ...page }
-      const request = { method: 'GET', key: '', query, bodyBytesMax: LIST_BYTES_MAX, signal } as const
-      const xml = String((await this.#requests.send(request)).body)
-      // An incomplete list would pass for lost segments.
-      if (!xml.includes('</ListBucketResult>')) throw remoteCorrupt(`${this.location} does not list its objects`)
-      yield xml
-      if (xmlTexts(xml, 'IsTruncated')[0] !== 'true') return
-      const [token] = xmlTexts(xml, 'NextContinuationToken')
-      if (token === undefined || token === previous) throw remoteCorrupt(`${this.location} does not continue its list`)
-      page = { 'continuation-token': token }
-      previous = token
-    }
+  #throwNotFound(key: string): never {
+    throw remoteNotFound(`${objectName(key)} in the bucket ${this.#bucketName}`)
   }
 
+  /** Returns the ETag. */
   async #putBody(
     { body, md5 }: Part,
-    request: { key: string; query?: Record<string, string>; headers?: Record<string, string>; signal: AbortSignal }
+    {
+      key,
+      ...options
+    }: { key: string; query?: Record<string, string>; headers?: Record<string, string>; signal: AbortSignal }
   ): Promise<string> {
-    const headers = { ...request.headers, 'content-md5': md5 }
-    const response = await this.#requests.send({ ...request, method: 'PUT', headers, body, isPayloadUnsigned: true })
+    const response = await this.#bucket.put(key, body, { ...options, md5, isPayloadUnsigned: true })
     return String(response.headers?.etag)
   }
 
   async #putParts(key: string, first: Part, others: AsyncIterable<Part>, signal: AbortSignal): Promise<number> {
     const start = { method: 'POST', key, query: { uploads: '' }, headers: this.#objectHeaders, signal } as const
-    const [uploadId] = xmlTexts(String((await this.#requests.send(start)).body), 'UploadId')
+    const [uploadId] = xmlTexts(String((await this.#bucket.send(start)).body), 'UploadId')
     if (uploadId === undefined) throw remoteCorrupt(`${this.location} starts an upload without an id`)
     const uploads: Promise<string>[] = []
     let size = 0
@@ -153,7 +122,7 @@ export class S3Store implements ObjectStore {
       const body = Buffer.from(`<CompleteMultipartUpload>${list.join('')}</CompleteMultipartUpload>`)
       const headers = { 'content-type': 'application/xml' }
       // The upload is gone when the response to an earlier attempt was lost. The caller checks the object.
-      await this.#requests.send({
+      await this.#bucket.send({
         method: 'POST',
         key,
         query: { uploadId },
@@ -180,13 +149,13 @@ export class S3Store implements ObjectStore {
   }
 
   #abort(key: string, uploadId: string, signal: AbortSignal): Promise<unknown> {
-    return this.#requests.send({ method: 'DELETE', key, query: { uploadId }, signal, acceptsCode: 'NoSuchUpload' })
+    return this.#bucket.send({ method: 'DELETE', key, query: { uploadId }, signal, acceptsCode: 'NoSuchUpload' })
   }
 
   /** Those of a broker that crashed. Deletion goes on where uploads may not or cannot be listed. */
   async #abortUploads(key: string, signal: AbortSignal): Promise<void> {
     const query = { prefix: key, uploads: '' }
-    const { status, body } = await this.#requests.send({
+    const { status, body } = await this.#bucket.send({
       method: 'GET',
       key: '',
       query,
@@ -221,14 +190,4 @@ async function* splitIntoParts(content: ObjectContent, partBytes: number, timers
     }
   }
   yield { body: body.subarray(0, filled), md5: md5.digest('base64'), isLast: true }
-}
-
-const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }
-
-function xmlTexts(xml: string, element: string): string[] {
-  return [...xml.matchAll(new RegExp(`<${element}>([^<]*)<`, 'g'))].map(([, text]) =>
-    text.replace(/&(?:#(\d{1,4})|(\w+));/g, (entity, code, name) =>
-      code === undefined ? (ENTITIES[name] ?? entity) : String.fromCharCode(Number(code))
-    )
-  )
 }

@@ -1,23 +1,16 @@
 // Files of tables in S3. The properties have the names of Iceberg's S3FileIO, and may come from the catalog.
 
-import { hash } from 'node:crypto'
-import {
-  environmentSettings,
-  S3Client,
-  type S3Credentials,
-  type S3Request,
-  s3ErrorCode,
-  s3ErrorKind
-} from '@odradek/aws'
+import { Bucket, BucketRefusal, environmentSettings, needsPathStyle, type S3Credentials } from '@odradek/aws'
 import { RetriableError, type Settings, withPrefix } from '@odradek/connect'
-import type { HttpRequest, HttpResponse, World } from '@odradek/world'
+import type { HttpRequest, World } from '@odradek/world'
 import { exchange } from '../../http-client.ts'
 import { formatTags, unlessTemporary } from '../../s3/bucket.ts'
 import { Credentials } from '../../s3/credentials.ts'
 import { type ByteRange, type Files, isInBucket, MissingFileError, retried } from './files.ts'
 
 const FILE_BYTES_MAX = 1024 * 1024 * 1024
-const PARTIAL_CONTENT = 206
+const CONFLICT = 409
+const PRECONDITION_FAILED = 412
 const READ_TIMEOUT_MS = 120_000
 const ENCRYPTIONS: Settings = { none: '', s3: 'AES256', kms: 'aws:kms', 'dsse-kms': 'aws:kms:dsse' }
 const WORDING = {
@@ -82,7 +75,7 @@ export class BucketFiles implements Files {
   readonly #findAccess: (location: string) => Access
   readonly #headers: Settings
   /** By access and bucket. */
-  readonly #clients = new Map<Access, Map<string, S3Client>>()
+  readonly #buckets = new Map<Access, Map<string, Bucket>>()
 
   constructor(world: World, properties: Settings, findAccess: (location: string) => Access) {
     this.#world = world
@@ -92,19 +85,26 @@ export class BucketFiles implements Files {
   }
 
   async read(location: string, range?: ByteRange): Promise<Buffer> {
-    const headers: Settings = range ? { range: `bytes=${range.start}-${range.end - 1}` } : {}
-    const request = { method: 'GET', headers, bodyBytesMax: FILE_BYTES_MAX, timeoutMs: READ_TIMEOUT_MS } as const
-    const { status, body } = await this.#send(location, request, 404)
-    if (status === 404) throw new MissingFileError(location)
-    return range && status !== PARTIAL_CONTENT ? body.subarray(range.start, range.end) : body
+    const { bucket, key } = this.#locate(location)
+    const timeoutMs = READ_TIMEOUT_MS
+    const wanted = range && { position: range.start, length: range.end - range.start }
+    const bytes = wanted
+      ? await bucket.getRange(key, wanted, { wholeBytesMax: FILE_BYTES_MAX, timeoutMs })
+      : await bucket.get(key, { bodyBytesMax: FILE_BYTES_MAX, timeoutMs })
+    if (bytes === undefined) throw new MissingFileError(location)
+    return bytes
   }
 
   async write(location: string, bytes: Buffer): Promise<void> {
-    await this.#send(location, this.#put(bytes))
+    const { bucket, key } = this.#locate(location)
+    await bucket.put(key, bytes, { headers: this.#headers })
   }
 
   async create(location: string, bytes: Buffer): Promise<boolean> {
-    return (await this.#send(location, this.#put(bytes, { 'if-none-match': '*' }), 412)).status !== 412
+    const { bucket, key } = this.#locate(location)
+    const headers = { ...this.#headers, 'if-none-match': '*' }
+    const { status } = await bucket.put(key, bytes, { headers, accepts: [PRECONDITION_FAILED] })
+    return status !== PRECONDITION_FAILED
   }
 
   replace(location: string, bytes: Buffer): Promise<void> {
@@ -113,54 +113,49 @@ export class BucketFiles implements Files {
 
   async remove(location: string): Promise<void> {
     if (this.#properties['s3.delete-enabled']?.toLowerCase() === 'false') return
-    await this.#send(location, { method: 'DELETE' }, 404)
+    const { bucket, key } = this.#locate(location)
+    await bucket.delete(key)
   }
 
   async list(prefix: string): Promise<string[]> {
     const { name, key } = parseLocation(prefix)
-    const folder = key.slice(0, key.lastIndexOf('/') + 1)
-    const names: string[] = []
-    for (;;) {
-      const query = { 'list-type': '2', prefix: key, ...(names.length > 0 && { 'start-after': folder + names.at(-1) }) }
-      const page = String((await this.#send(`s3://${name}`, { method: 'GET', query })).body)
-      const found = Array.from(page.matchAll(/([^/>]+)<\/Key>/g), (match) => match[1])
-      if (found.length > 0 && found.at(-1) === names.at(-1)) throw new Error(`the bucket ${name} ignores start-after`)
-      names.push(...found)
-      if (found.length === 0 || !page.includes('<IsTruncated>true')) return names
-    }
+    return await this.#locate(`s3://${name}`).bucket.list(key)
   }
 
-  #put(body: Buffer, condition: Settings = {}): Omit<S3Request, 'key'> {
-    const headers = { ...this.#headers, ...condition, 'content-md5': hash('md5', body, 'base64') }
-    return { method: 'PUT', body, headers }
-  }
-
-  #send(location: string, request: Omit<S3Request, 'key'>, expectedStatus?: number): Promise<HttpResponse> {
+  #locate(location: string): { bucket: Bucket; key: string } {
     const { name, key } = parseLocation(location)
     const access = this.#findAccess(location)
-    const clients = this.#clients.get(access) ?? new Map<string, S3Client>()
-    const client = clients.get(name) ?? this.#createClient(name, access)
-    this.#clients.set(access, clients.set(name, client))
-
-    return retried(this.#world, async () => {
-      const response = await client.send({ ...request, key })
-      const { status } = response
-      if (status < 300 || (status === expectedStatus && s3ErrorCode(response) !== 'NoSuchBucket')) return response
-      const advice = status === 403 && access.advice ? `; ${access.advice}` : ''
-      const message = `the bucket ${name} refuses a request ${client.explain(response, WORDING)}${advice}`
-      throw status === 409 || s3ErrorKind(response) === 'temporary' ? new RetriableError(message) : new Error(message)
-    })
+    const buckets = this.#buckets.get(access) ?? new Map<string, Bucket>()
+    const bucket = buckets.get(name) ?? this.#openBucket(name, access)
+    this.#buckets.set(access, buckets.set(name, bucket))
+    return { bucket, key }
   }
 
-  #createClient(name: string, { credentials, sign }: Access): S3Client {
+  #openBucket(name: string, { credentials, sign, advice }: Access): Bucket {
+    const world = this.#world
     const endpoint = this.#properties['s3.endpoint'] ?? environmentSettings().s3Endpoint
     const style = this.#properties['s3.path-style-access']?.toLowerCase()
-    const usesPathStyle = style === undefined ? endpoint !== undefined || name.includes('.') : style === 'true'
-    return new S3Client({
-      bucket: { name, region: awsRegion(this.#properties), adoptsRegion: true, endpoint, usesPathStyle },
-      credentials,
-      clock: this.#world.clock,
-      request: async (request) => exchange(this.#world, (await sign?.(request)) ?? request).catch(unlessTemporary)
-    })
+    const usesPathStyle = style === undefined ? needsPathStyle(name, endpoint) : style === 'true'
+
+    const rethrow = (error: unknown): never => {
+      if (!(error instanceof BucketRefusal)) throw error
+      const { status } = error.response
+      const message = `the bucket ${name} refuses a request ${error.message}${status === 403 && advice ? `; ${advice}` : ''}`
+      throw status === CONFLICT || error.isTemporary ? new RetriableError(message) : new Error(message)
+    }
+
+    return new Bucket(
+      {
+        bucket: { name, region: awsRegion(this.#properties), adoptsRegion: true, endpoint, usesPathStyle },
+        credentials,
+        clock: world.clock,
+        request: async (request) => exchange(world, (await sign?.(request)) ?? request).catch(unlessTemporary)
+      },
+      {
+        wording: WORDING,
+        perform: (request, attempt) => retried(world, () => attempt(request).catch(rethrow)),
+        malformedError: (problem) => new RetriableError(`the bucket ${name} ${problem}`)
+      }
+    )
   }
 }
