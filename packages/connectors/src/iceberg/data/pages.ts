@@ -1,7 +1,7 @@
 // One column of a Parquet file, which collects values and turns them into a page.
 //
 // Pages have version 1 and PLAIN values or indexes into a dictionary, which every reader takes.
-// Spark refuses booleans in RLE, for example.
+// Spark refuses booleans in RLE, for example. docs/internals/iceberg.md says why hyparquet-writer does not write them.
 
 import type { Dictionary, EncodedPage } from './dictionary.ts'
 import { Bytes, ownCopy, type Plain, plainEncoding } from './plain.ts'

@@ -1,8 +1,7 @@
 // Avro container files with plain values: a record is an object, a union is null or its other branch, a long is a number
 // where that is exact. The header has the schema as it was given, because readers need its `field-id` properties.
 
-import { hash } from 'node:crypto'
-import { deflateRawSync, inflateRawSync, zstdDecompressSync } from 'node:zlib'
+import { inflateRawSync, zstdDecompressSync } from 'node:zlib'
 import { Lru } from '@odradek/base'
 import type { Settings } from '@odradek/connect'
 import { decompress } from '@odradek/protocol'
@@ -16,10 +15,9 @@ import {
   encodeSized
 } from '@odradek/schema-registry/avro-model'
 import type { Pause } from '@odradek/world'
+import { AVRO_MAGIC, AVRO_MARKER_BYTES, type AvroBlock, writeAvroContainer } from '../../formats/avro-container.ts'
 
-const MAGIC = Buffer.from('Obj\x01')
 const SCHEMAS_MAX = 16
-const MARKER_BYTES = 16
 const BLOCK_RECORDS = 200
 const BLOCK_BYTES_MAX = 256 * 1024 * 1024
 const CODECS = new Map<string, (block: Buffer) => Buffer>([
@@ -103,9 +101,9 @@ function encodeAvro(type: AvroType, value: unknown): Buffer {
 export async function readAvroFile<T>(bytes: Buffer, owner: Owner): Promise<T[]> {
   const pause = owner.slices()
   const input = new AvroInput(bytes)
-  if (!input.take(MAGIC.length).equals(MAGIC)) throw new Error('a manifest of the table is no Avro file')
+  if (!input.take(AVRO_MAGIC.length).equals(AVRO_MAGIC)) throw new Error('a manifest of the table is no Avro file')
   const header = new Map(input.items(() => [input.take().toString(), input.take().toString()]))
-  const marker = input.take(MARKER_BYTES)
+  const marker = input.take(AVRO_MARKER_BYTES)
   const inflate = CODECS.get(header.get('avro.codec') ?? 'null')
   if (inflate === undefined) throw new Error(`manifests with the codec ${header.get('avro.codec')} are not supported`)
   const type = owner.avroSchemas.parse(header.get('avro.schema') ?? '')
@@ -113,28 +111,25 @@ export async function readAvroFile<T>(bytes: Buffer, owner: Owner): Promise<T[]>
   while (!input.isAtEnd) {
     const count = Number(input.long())
     const block = new AvroInput(inflate(input.take()))
-    if (!input.take(MARKER_BYTES).equals(marker)) throw new Error('a manifest of the table is damaged')
+    if (!input.take(AVRO_MARKER_BYTES).equals(marker)) throw new Error('a manifest of the table is damaged')
     for (let i = 0; i < count; i++) records.push(readAvro(type, block) as T)
     await pause()
   }
   return records
 }
 
-export async function writeAvroFile(
+export function writeAvroFile(
   { schema, header, records }: { schema: object; header: Settings; records: readonly object[] },
   owner: Owner
 ): Promise<Buffer> {
-  const pause = owner.slices()
   const text = JSON.stringify(schema)
-  const type = owner.avroSchemas.parse(text)
-  const entries = Object.entries({ ...header, 'avro.schema': text, 'avro.codec': 'deflate' })
-  const head = encodeItems(entries.map((entry) => Buffer.concat(entry.map((part) => encodeSized(Buffer.from(part))))))
-  const marker = hash('sha256', head, 'buffer').subarray(0, MARKER_BYTES)
-  const parts = [MAGIC, head, marker]
+  const blocks = encodeBlocks(owner.avroSchemas.parse(text), records)
+  return writeAvroContainer({ ...header, 'avro.schema': text, 'avro.codec': 'deflate' }, blocks, owner.slices())
+}
+
+function* encodeBlocks(type: AvroType, records: readonly object[]): Generator<AvroBlock> {
   for (let at = 0; at < records.length; at += BLOCK_RECORDS) {
-    const block = records.slice(at, at + BLOCK_RECORDS).map((record) => encodeAvro(type, record))
-    parts.push(encodeLong(block.length), encodeSized(deflateRawSync(Buffer.concat(block))), marker)
-    await pause()
+    const encoded = records.slice(at, at + BLOCK_RECORDS).map((record) => encodeAvro(type, record))
+    yield { recordCount: encoded.length, bytes: Buffer.concat(encoded) }
   }
-  return Buffer.concat(parts)
 }
