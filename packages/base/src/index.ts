@@ -7,7 +7,15 @@ export { DAY_MINUTES, DaySeries, MINUTE_MS, type MinuteMetrics } from './day-ser
 export * from './deletion-rule.ts'
 export { closest, editDistance } from './edit-distance.ts'
 export * from './errors.ts'
-export { isJsonObject, type JsonObject, numberDigits, parseExactJson, rawJson } from './exact-json.ts'
+export {
+  isExactNumber,
+  isJsonObject,
+  type JsonObject,
+  numberDigits,
+  parseExactJson,
+  parseExactly,
+  rawJson
+} from './exact-json.ts'
 export { FieldReader, FieldWriter } from './fields.ts'
 export * from './file-text.ts'
 export * from './flow/fair-share.ts'
@@ -15,6 +23,7 @@ export * from './flow/lru.ts'
 export * from './flow/queue.ts'
 export * from './flow/semaphore.ts'
 export * from './flow/serial-queue.ts'
+export { Shares } from './flow/shares.ts'
 export * from './hashing.ts'
 export { Heap } from './heap.ts'
 export * from './int64.ts'

@@ -1,7 +1,7 @@
 // A key or a value as a coloured tree that folds. Only the parts that are open exist, so that the size of a record does not matter.
 
+import { isExactNumber, parseExactly } from '@odradek/base/exact-json'
 import type { Content } from '@odradek/operations/contents'
-import { isExactNumber, parseExactly } from '@odradek/operations/exact-json'
 import { button, h, number, withParameters } from './dom.ts'
 
 const ENTRIES_MAX = 100

@@ -1,6 +1,7 @@
 // A console for a Kafka cluster, of Odradek or of Apache Kafka: pages for people, and an HTTP interface for programs. It answers requests
 // that an HTTP server passes to it. All data comes from the cluster, with the permissions of its clients.
 
+import { Shares } from '@odradek/base'
 import { Router } from '@odradek/http'
 import type { Clients, LiveEvent } from '@odradek/operations'
 import { apiRoutes } from './api/api.ts'
@@ -19,10 +20,8 @@ import { type Frame, framed } from './pages/frame.ts'
 import type { Page, Redirect } from './pages/page-parts.ts'
 import { pageRoutes } from './pages/pages.ts'
 import { type Call, findRoute } from './router.ts'
-import { Shares } from './shares.ts'
 
 export type { ConsoleRequest, ConsoleResponse, Credentials } from './http.ts'
-export { Shares } from './shares.ts'
 
 const apiRouter = new Router(apiRoutes)
 const pageRouter = new Router(pageRoutes)

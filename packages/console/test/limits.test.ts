@@ -1,4 +1,5 @@
 // One visitor cannot take the console from the others, and the secrets of connectors stay on the server.
+
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
@@ -6,7 +7,7 @@ import { test } from 'node:test'
 import { type Clients, LagWatch } from '@odradek/operations'
 import { clientsOf } from '@odradek/server/console'
 import { Kafka, startKafka } from 'odradek'
-import { Console, Shares } from '../src/index.ts'
+import { Console } from '../src/index.ts'
 
 const get = (shown: Console, url: string, { user = '', signal = new AbortController().signal } = {}) =>
   shown.answer({
@@ -16,15 +17,6 @@ const get = (shown: Console, url: string, { user = '', signal = new AbortControl
     body: '',
     signal
   })
-
-test('a share is limited for its owner and in total, and is given back once', () => {
-  const shares = new Shares(3, 2)
-  const [first, , third] = ['a', 'a', 'a'].map((owner) => shares.take(owner))
-  assert.deepEqual([third, shares.take('b') !== undefined, shares.take('c')], [undefined, true, undefined])
-  first?.()
-  first?.()
-  assert.deepEqual([shares.take('c') !== undefined, shares.take('c')], [true, undefined])
-})
 
 test('the open streams of one user leave room for pages and for other users, and a list leaves out a flood of headers', async () => {
   await using kafka = await startKafka({ topics: ['events'] })

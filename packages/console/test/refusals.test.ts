@@ -1,6 +1,8 @@
 // Requests that the console refuses before the cluster changes.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { parseExactly } from '@odradek/base'
 import {
   abortHanging,
   abortTransaction,
@@ -13,7 +15,7 @@ import {
   setPassword,
   setQuota
 } from '@odradek/operations'
-import { fieldsAt, parseExactly } from '@odradek/operations/exact-json'
+import { fieldsAt } from '@odradek/operations/json-paths'
 import { parseRecord, readBoolean } from '../src/api/requests.ts'
 import { connectorSettings, readConnector, steerConnector } from '../src/connect-worker.ts'
 import { requireOwnPage } from '../src/http.ts'

@@ -2,11 +2,11 @@
 // partition of that topic, and its next start replays only the rest. A snapshot is a cache: one that is missing or damaged is passed over.
 //
 // The file has record batches. The first record is JSON, and the others are the present segments, each in its state.
-import { errorText, REMOTE_LOG_METADATA_TOPIC } from '@odradek/base'
+import { errorText, REMOTE_LOG_METADATA_TOPIC, topicIdPartitionKey } from '@odradek/base'
 import { decodeRecords, encodeBatch, forEachRecord, iterateBatches } from '@odradek/protocol'
 import { decodeRemoteLogMetadata, encodeRemoteLogMetadata, type RemoteSegment } from '@odradek/remote'
 import { sleep, systemErrorCode, type World } from '@odradek/world'
-import { partitionKey, RemoteSegments } from './remote-segments.ts'
+import { RemoteSegments } from './remote-segments.ts'
 
 export interface ReplayedMetadata {
   byPartition: Map<string, RemoteSegments>
@@ -95,18 +95,21 @@ export class MetadataSnapshots {
     const header: Header = JSON.parse(String(decodeRecords(first)[0].value))
     if (header.version !== VERSION) throw new Error(`version ${header.version} is not known`)
     const byPartition = new Map(
-      header.partitions.map(({ topicIdPartition: id }) => [partitionKey(id), new RemoteSegments(id)])
+      header.partitions.map(({ topicIdPartition: id }) => [topicIdPartitionKey(id), new RemoteSegments(id)])
     )
     const pause = this.#world.scheduler.slices('remote metadata')
     for (const batch of batches) {
       forEachRecord(batch, ({ value }) => {
         const segment = decodeRemoteLogMetadata(value as Buffer) as RemoteSegment
-        byPartition.get(partitionKey(segment.topicIdPartition))?.restore(segment)
+        byPartition.get(topicIdPartitionKey(segment.topicIdPartition))?.restore(segment)
       })
       await pause()
     }
     for (const { topicIdPartition, deletedEndOffset, newest } of header.partitions)
-      Object.assign(byPartition.get(partitionKey(topicIdPartition)) as RemoteSegments, { deletedEndOffset, newest })
+      Object.assign(byPartition.get(topicIdPartitionKey(topicIdPartition)) as RemoteSegments, {
+        deletedEndOffset,
+        newest
+      })
     const segmentCount = byPartition.values().reduce((sum, segments) => sum + segments.segmentCount, 0)
     if (segmentCount !== header.segmentCount) throw new Error('it is incomplete')
     return { byPartition, nextOffset: header.nextOffset, lastBatch: header.lastBatch }

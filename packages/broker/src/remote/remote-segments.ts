@@ -1,10 +1,4 @@
-import {
-  epochRange,
-  type RemoteLogMetadata,
-  RemoteLogMetadataCache,
-  type RemoteSegment,
-  type TopicIdPartition
-} from '@odradek/remote'
+import { epochRange, type RemoteLogMetadata, RemoteLogMetadataCache, type RemoteSegment } from '@odradek/remote'
 import { lastLeaderEpoch } from './lineage.ts'
 
 /** The segments of one topic partition. */
@@ -40,5 +34,3 @@ export class RemoteSegments extends RemoteLogMetadataCache {
 function isNewer(segment: RemoteSegment, other: RemoteSegment): boolean {
   return (lastLeaderEpoch(segment) - lastLeaderEpoch(other) || segment.endOffset - other.endOffset) >= 0
 }
-
-export const partitionKey = ({ topicId, partition }: TopicIdPartition): string => `${topicId}-${partition}`

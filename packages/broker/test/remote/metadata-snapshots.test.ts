@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { createPrng, type Prng, randomUuid } from '@odradek/base'
+import { createPrng, type Prng, randomUuid, topicIdPartitionKey } from '@odradek/base'
 import { type RemoteLogMetadata, type RemoteSegment, segmentStates } from '@odradek/remote'
 import { simulate } from '@odradek/testkit'
 import { MetadataSnapshots, type ReplayedMetadata } from '../../src/remote/metadata-snapshots.ts'
-import { partitionKey, RemoteSegments } from '../../src/remote/remote-segments.ts'
+import { RemoteSegments } from '../../src/remote/remote-segments.ts'
 
 function drawRecords(random: Prng): RemoteLogMetadata[] {
   const begun: RemoteSegment[] = []
@@ -34,7 +34,7 @@ function drawRecords(random: Prng): RemoteLogMetadata[] {
 
 function replay({ byPartition }: ReplayedMetadata, records: readonly RemoteLogMetadata[]): void {
   for (const record of records) {
-    const key = partitionKey(record.topicIdPartition)
+    const key = topicIdPartitionKey(record.topicIdPartition)
     byPartition.set(key, byPartition.get(key) ?? new RemoteSegments(record.topicIdPartition))
     byPartition.get(key)?.replay(record)
   }

@@ -1,5 +1,6 @@
 // One record, and the forms that send records.
 
+import { parseExactly } from '@odradek/base'
 import {
   type Clients,
   type Content,
@@ -13,7 +14,6 @@ import {
   wholeNumber
 } from '@odradek/operations'
 import { readDeadLetter } from '@odradek/operations/dead-letter'
-import { parseExactly } from '@odradek/operations/exact-json'
 import { recordAt } from '../api/requests.ts'
 import { HttpError } from '../http.ts'
 import type { Call, Route } from '../router.ts'

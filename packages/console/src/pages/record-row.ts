@@ -1,8 +1,9 @@
 // One line of the list of records. The browser uses this file too, for records that arrive live.
 
+import { parseExactly } from '@odradek/base'
 import type { Content, RecordView } from '@odradek/operations/contents'
 import { readDeadLetter } from '@odradek/operations/dead-letter'
-import { fieldsAt, parseExactly, parsePath } from '@odradek/operations/exact-json'
+import { fieldsAt, parsePath } from '@odradek/operations/json-paths'
 import { type Html, html, type Part, rooted, timeAt } from './html.ts'
 
 export interface RowOptions {

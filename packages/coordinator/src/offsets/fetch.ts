@@ -10,7 +10,7 @@ import type {
   OffsetFetchResponseTopic
 } from '../types.ts'
 import type { CommittedOffset } from './offset-store.ts'
-import { partitionKey } from './offset-store.ts'
+import { offsetKey } from './offset-store.ts'
 
 const NO_OFFSET = -1
 const NO_LEADER_EPOCH = -1
@@ -45,7 +45,7 @@ export function fetchOffsets(
       partitions: partitionIndexes.map((partition) => {
         if (committedOffset === undefined && state.offsets.isUnstable(groupId, name, partition))
           return unstable(partition)
-        const committed = offsets?.get(partitionKey(name, partition), committedOffset)
+        const committed = offsets?.get(offsetKey(name, partition), committedOffset)
         return committed !== undefined && isOfTopic(committed, topicId) && isOfPresentTopic(state, committed)
           ? found(committed)
           : missing(partition, ErrorCode.NONE)

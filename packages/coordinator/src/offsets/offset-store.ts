@@ -20,7 +20,7 @@ export interface CommittedOffset {
   readonly recordOffset: number
 }
 
-/** Offsets by {@link partitionKey}. */
+/** Offsets by {@link offsetKey}. */
 export type GroupOffsets = TimelineMap<string, CommittedOffset>
 
 type PendingCommit = CommittedOffset & { readonly groupId: string }
@@ -30,7 +30,7 @@ const OFFSET_BYTES = 250
 /** A pending commit is in three more collections. */
 const PENDING_FACTOR = 3
 
-export function partitionKey(topic: string, partition: number): string {
+export function offsetKey(topic: string, partition: number): string {
   return `${partition}:${topic}`
 }
 
@@ -61,7 +61,7 @@ export class OffsetStore {
   }
 
   get(groupId: string, topic: string, partition: number): CommittedOffset | undefined {
-    return this.#byGroup.get(groupId)?.get(partitionKey(topic, partition))
+    return this.#byGroup.get(groupId)?.get(offsetKey(topic, partition))
   }
 
   ofGroup(groupId: string, epoch?: number): GroupOffsets | undefined {
@@ -83,7 +83,7 @@ export class OffsetStore {
 
   /** Returns whether an open transaction has a commit for this partition. */
   isUnstable(groupId: string, topic: string, partition: number): boolean {
-    return this.#openTransactions.get(groupId)?.has(partitionKey(topic, partition)) ?? false
+    return this.#openTransactions.get(groupId)?.has(offsetKey(topic, partition)) ?? false
   }
 
   /** Partitions of the group that have commits of open transactions. */
@@ -96,7 +96,7 @@ export class OffsetStore {
 
   replay(recordOffset: number, producerId: number, { key, value }: OffsetCommitRecord): void {
     if (value === null) {
-      this.#remove(key.group, partitionKey(key.topic, key.partition))
+      this.#remove(key.group, offsetKey(key.topic, key.partition))
       return
     }
     const committed = {
@@ -119,7 +119,7 @@ export class OffsetStore {
     if (commits === undefined) return
     this.#pending.delete(producerId)
     for (const { groupId, ...committed } of commits.values()) {
-      const key = partitionKey(committed.topic, committed.partition)
+      const key = offsetKey(committed.topic, committed.partition)
       this.#closeTransaction(groupId, key, producerId)
       this.#count(groupId, -PENDING_FACTOR * offsetBytes(groupId, committed))
       // After compaction, a later plain commit can be before the transactional one in the log.
@@ -135,14 +135,14 @@ export class OffsetStore {
       offsets = new TimelineMap(this.#registry)
       this.#byGroup.set(groupId, offsets)
     }
-    const before = offsets.set(partitionKey(committed.topic, committed.partition), committed)
+    const before = offsets.set(offsetKey(committed.topic, committed.partition), committed)
     if (before === undefined) this.#size.set(this.#size.get() + 1)
     const change = offsetBytes(groupId, committed) - offsetBytes(groupId, before)
     if (change !== 0) this.#count(groupId, change)
   }
 
   #putPending(producerId: number, commit: PendingCommit): void {
-    const key = partitionKey(commit.topic, commit.partition)
+    const key = offsetKey(commit.topic, commit.partition)
     let commits = this.#pending.get(producerId)
     if (commits === undefined) {
       commits = new TimelineMap(this.#registry)

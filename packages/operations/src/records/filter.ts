@@ -1,6 +1,7 @@
 // The search of records: plain text, or conditions such as `key = o-1 and value.total > 3 or header.source = web`. Text in quotes is always text.
+import { isExactNumber, parseExactly } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
-import { fieldsAt, isExactNumber, parseExactly, parsePath } from '../exact-json.ts'
+import { fieldsAt, parsePath } from '../json-paths.ts'
 import { Refusal } from '../refusal.ts'
 import { parseTime, withoutSeparators } from '../typed-values.ts'
 

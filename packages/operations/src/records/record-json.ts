@@ -3,9 +3,8 @@
 // record sent without them could not be restored.
 
 import { isUtf8 } from 'node:buffer'
-import { closest, OdradekError } from '@odradek/base'
+import { closest, OdradekError, parseExactly } from '@odradek/base'
 import type { ConsumerRecord, Header, ProducerRecord } from '@odradek/client'
-import { parseExactly } from '../exact-json.ts'
 
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 

@@ -1,5 +1,6 @@
 // The limits of the console and of the schema registry, on the HTTP server of `world`.
-import { type Console, Shares } from '@odradek/console'
+import { Shares } from '@odradek/base'
+import type { Console } from '@odradek/console'
 import type { Logger, ServedRequest, ServedResponse, TlsListenerOptions } from '@odradek/world'
 import { createHttpServer, type Upgrade } from '@odradek/world/http-server'
 import { type KeySource, readClientTrust, readPem } from '../services/key-store.ts'

@@ -1,9 +1,9 @@
 // The visitors of a console with a login. Each has clients that authenticate with the visitor's own password, so that the cluster's ACLs,
 // quotas and audit log apply. The number of visitors is limited, and a password is checked again after a minute.
 import { createHash } from 'node:crypto'
-import { OdradekError } from '@odradek/base'
+import { OdradekError, Shares } from '@odradek/base'
 import { Kafka } from '@odradek/client'
-import { type Credentials, Shares } from '@odradek/console'
+import type { Credentials } from '@odradek/console'
 
 export interface LoginOptions<Clients> {
   readonly brokers: string

@@ -2,7 +2,7 @@
 // reassignments for the free slots. These are the whole intent, so the next controller continues them.
 //
 // Planning may take many turns of the event loop. `decide` then drops each move whose partition has changed meanwhile.
-import { partitionKey } from '@odradek/base'
+import { partitionKey, topicPartitionKey } from '@odradek/base'
 import { type Move, type MoveReason, type Plan, planSteps, Spread, type Steps } from '@odradek/placement'
 import type { BrokerHeartbeatRequest } from '@odradek/protocol'
 import { abridged, abridgedPartitions, type ClusterEvent, info, warning, without } from '../../events/cluster-event.ts'
@@ -14,7 +14,7 @@ import type { ControllerResult, ControllerState } from '../controller-state.ts'
 import { defaultDirectory, type PartitionAt, partitionChange } from '../leadership.ts'
 import { partitionChangeRecord } from '../partition-change.ts'
 import { decodeLoadReport, REPORT_INTERVAL_MS, type ReceivedReport } from './load-reports.ts'
-import { Observations, partitionName, STALL_MS, Survey } from './survey.ts'
+import { Observations, STALL_MS, Survey } from './survey.ts'
 
 export interface Round extends Plan {
   readonly image: MetadataImage
@@ -101,7 +101,7 @@ export class Healer {
       const record = moveRecord(state, { topic, partitionId: move.partition, partition }, move)
       if (record === undefined) continue
       changes.push(record)
-      const name = partitionName(move)
+      const name = topicPartitionKey(move)
       const event =
         move.reason === 'leaving'
           ? info('healing', `Replicas are replaced, because ${survey.troubled.get(name)?.causes.join(' and ')}`)
@@ -134,10 +134,10 @@ export class Healer {
 
 /** A copy that would fill its disk and has no other destination is given up. */
 function cancellations({ survey, moves, blocked }: Round): Move[] {
-  const moving = new Set(moves.map(partitionName))
+  const moving = new Set(moves.map(topicPartitionKey))
   return blocked.flatMap(({ partition: one }) => {
-    const surveyed = survey.troubled.get(partitionName(one))
-    if (!surveyed?.isOverfilling || moving.has(partitionName(one))) return []
+    const surveyed = survey.troubled.get(topicPartitionKey(one))
+    if (!surveyed?.isOverfilling || moving.has(topicPartitionKey(one))) return []
     const { replicas, addingReplicas, removingReplicas, isr } = surveyed.at.partition
     // Replicas that have caught up stay, in place of as many that were to leave.
     const kept = without(one.replicas, without(addingReplicas, isr))
@@ -174,7 +174,7 @@ function moveRecord(state: ControllerState, at: PartitionAt, { to, disks, reason
 
 function findObstacles({ survey, blocked, wantsBalance }: Round): ClusterEvent[] {
   const lacking = (what: string) =>
-    blocked.filter(({ lack }) => lack === what).map(({ partition }) => partitionName(partition))
+    blocked.filter(({ lack }) => lack === what).map(({ partition }) => topicPartitionKey(partition))
   const isDue = survey.troubled.size + survey.leaderless.length > 0
   const missing = survey.isOutage && isDue ? [...survey.missing].sort((a, b) => a - b).map(String) : []
   const obstacles: [string, readonly string[]][] = [

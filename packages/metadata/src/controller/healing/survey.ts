@@ -1,6 +1,6 @@
 // Reads the planner's input from the metadata and the brokers' reports. The load of a broker is the sum over the replicas
 // that the metadata gives it, with running moves as if they were done, so an old report cannot cause a move twice.
-import { partitionKey } from '@odradek/base'
+import { partitionKey, topicPartitionKey } from '@odradek/base'
 import {
   type BalancedBroker,
   type BalancedPartition,
@@ -183,7 +183,7 @@ export class Survey {
     }
     if (!hasOnlineDirectory(broker, directory)) {
       this.#onMissing(surveyed, id, {
-        key: `${id} ${partitionName(surveyed)}`,
+        key: `${id} ${topicPartitionKey(surveyed)}`,
         what: `a log directory of broker ${id}`
       })
       return
@@ -193,7 +193,7 @@ export class Survey {
     const disk = bytesLeft > 0 ? this.#disk(at, id) : undefined
     if (disk !== undefined) disk.freeBytes -= bytesLeft
     if (!addingReplicas.includes(id) || isr.includes(id) || leader === NO_LEADER) return
-    const key = `${partitionName(surveyed)} to broker ${id}`
+    const key = `${topicPartitionKey(surveyed)} to broker ${id}`
     const last = before.progress.get(key)
     const progress =
       last === undefined || load === undefined || bytesLeft < last.bytesLeft ? { bytesLeft, atMs: now } : last
@@ -210,7 +210,7 @@ export class Survey {
     const waitMs = healAfterMs === Infinity && addingReplicas.includes(id) ? DESTINATION_WAIT_MS : healAfterMs
     if (now - sinceMs < waitMs) return
     // Without a leader there is nothing to copy from, and the missing replica may be the only one with all records.
-    if (leader === NO_LEADER) this.leaderless.push(partitionName(surveyed))
+    if (leader === NO_LEADER) this.leaderless.push(topicPartitionKey(surveyed))
     else if (!isr.includes(id) && surveyed.replicas.includes(id))
       this.#leave(surveyed, id, `${what} has been missing for ${Math.round((now - sinceMs) / 1000)} s`)
   }
@@ -218,7 +218,7 @@ export class Survey {
   #leave(surveyed: Surveyed, id: number, cause: string): void {
     surveyed.leaving = [...surveyed.leaving, id]
     surveyed.causes = [...surveyed.causes, cause]
-    this.troubled.set(partitionName(surveyed), surveyed)
+    this.troubled.set(topicPartitionKey(surveyed), surveyed)
   }
 
   #disk({ partition }: PartitionAt, brokerId: number) {
@@ -226,6 +226,3 @@ export class Survey {
     return disks?.length === 1 ? disks[0] : disks?.find(({ id }) => id === replicaDirectory(partition, brokerId))
   }
 }
-
-export const partitionName = ({ topic, partition }: Pick<BalancedPartition, 'topic' | 'partition'>): string =>
-  `${topic}-${partition}`

@@ -1,18 +1,5 @@
-// JSON whose numbers keep their digits, because a double would round an int64. The browser uses this file too, and an old one
-// rounds them.
-const { rawJSON, isRawJSON } = JSON as unknown as {
-  rawJSON(text: string): unknown
-  isRawJSON?(value: unknown): boolean
-}
-
-/** Tells whether a part of the result of `parseExactly` is a number. */
-export const isExactNumber = (value: unknown): boolean => isRawJSON?.(value) === true
-
-/** `JSON.stringify` writes the numbers of the result as they are in the text. */
-export const parseExactly = (text: string): unknown =>
-  JSON.parse(text, (_, value: unknown, context?: { source: string }) =>
-    typeof value === 'number' && context ? rawJSON(context.source) : value
-  )
+// Paths into the JSON of records, for filters and for the console's columns.
+import { isExactNumber } from '@odradek/base'
 
 /** `value.lines[0]["unit price"]` has the steps value, lines, 0 and unit price. */
 export const parsePath = (field: string): string[] =>
