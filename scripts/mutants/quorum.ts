@@ -66,7 +66,7 @@ export const quorumMutants: MutantsBySimulation = {
       name: 'a voter votes twice in an epoch',
       breaks: 'K1',
       file: 'packages/raft/src/raft-core.ts',
-      edits: [['if (votedId !== NO_NODE || leaderId !== NO_NODE)\n      return', 'if (leaderId !== NO_NODE) return']]
+      edits: [['hasDecided = votedId !== NO_NODE || leaderId', 'hasDecided = leaderId']]
     },
     {
       name: 'a vote for an old epoch is granted',

@@ -103,23 +103,13 @@ export const replicationMutants: MutantsBySimulation = {
       name: 'a leader does not notice that logs diverge',
       breaks: 'L4',
       file: 'packages/broker/src/fetch/read-partitions.ts',
-      edits: [
-        [
-          'if (epochEnd !== undefined && (epochEnd.epoch < entry.lastFetchedEpoch',
-          'if (epochEnd?.epoch === -2 && (epochEnd.epoch < entry.lastFetchedEpoch'
-        ]
-      ]
+      edits: [['if (hasDiverged) return', 'if (hasDiverged && fetchOffset < 0) return']]
     },
     {
       name: 'a leader counts a follower with a diverging log',
       breaks: 'L4',
       file: 'packages/broker/src/fetch/read-partitions.ts',
-      edits: [
-        [
-          '  const endOffset = partition.endFor(end)\n  // KIP-595',
-          '  const endOffset = partition.endFor(end)\n  noteFollower(partition, entry, options.limits)\n  // KIP-595'
-        ]
-      ]
+      edits: [['  const hasDiverged =', '  noteFollower(partition, entry, options.limits)\n  const hasDiverged =']]
     },
     {
       name: 'the log is read above the high watermark',

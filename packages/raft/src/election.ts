@@ -7,12 +7,12 @@ interface LogEnd {
   readonly lastOffset: number
 }
 
-/** Refuses impossible votes: no log ends in an epoch that is still to be elected, and a pre-vote is for the current epoch. */
+/** False for an impossible request: no log ends in an epoch that is still to be elected. */
 export function isPossible({ candidate, epoch, lastEpoch, lastOffset, isPreVote }: VoteRequested): boolean {
   return candidate.id >= 0 && lastOffset >= 0 && lastEpoch >= 0 && (isPreVote ? lastEpoch <= epoch : lastEpoch < epoch)
 }
 
-/** A leader must have every committed record, so its log must be at least as complete as that of a majority. */
+/** True when the candidate's log is at least as complete as this one. A leader must have every committed record. */
 export function hasAsMuch(candidate: LogEnd, own: LogEnd): boolean {
   return (
     candidate.lastEpoch > own.lastEpoch ||
@@ -21,8 +21,8 @@ export function hasAsMuch(candidate: LogEnd, own: LogEnd): boolean {
 }
 
 /**
- * How long a voter waits for the preferred successors before it: the first one becomes a candidate immediately, and each further one waits
- * twice as long.
+ * How long a voter waits after the leader has resigned. The first of the preferred successors becomes a candidate at
+ * once, and each further one waits twice as long as the one before.
  */
 export function successionMs(node: NodeKey, successors: readonly NodeKey[], backoffMaxMs: number): number {
   const position = successors.findIndex((successor) => isVoter([successor], node))
@@ -46,16 +46,21 @@ export class Election {
     this.#node = node
   }
 
-  /** Returns the voters that have to be asked now, and marks them as asked. `nextMs` is the time for the next one. */
+  /** Returns the voters to ask now, and marks them as asked. `nextMs` is the time for the next one. */
   take(voters: readonly Voter[], now: number): { voters: Voter[]; nextMs: number } {
+    const due: Voter[] = []
     let nextMs = Infinity
-    const due = voters.filter((voter) => {
+    for (const voter of voters) {
       const ballot = this.#ballotFor(voter.id)
-      if (isVoter([voter], this.#node) || ballot.vote !== 'open') return false
-      if (ballot.askAtMs > now) nextMs = Math.min(nextMs, ballot.askAtMs)
-      return ballot.askAtMs <= now
-    })
-    for (const { id } of due) this.#ballotFor(id).vote = 'asked'
+      if (isVoter([voter], this.#node) || ballot.vote !== 'open') continue
+
+      if (ballot.askAtMs > now) {
+        nextMs = Math.min(nextMs, ballot.askAtMs)
+      } else {
+        ballot.vote = 'asked'
+        due.push(voter)
+      }
+    }
     return { voters: due, nextMs }
   }
 
@@ -98,8 +103,8 @@ export class Election {
 }
 
 /**
- * A voter that has lost its log could complete a majority that lacks committed records. With one or two voters every
- * majority has all that are left.
+ * True when a voter that has lost its log must not vote: it could complete a majority that lacks committed records.
+ * With one or two voters it may, because every majority then includes all logs that are left.
  */
 export function abstains(hasLostLog: boolean, voters: readonly Voter[]): boolean {
   return hasLostLog && voters.length !== 1 && voters.length !== 2

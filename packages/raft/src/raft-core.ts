@@ -1,13 +1,15 @@
-// A quorum member as a state machine: `step(event, now)` returns effects that the driver performs in order. The outcome of an effect is
-// unknown until its event arrives. Safety depends on four rules, which the structure of this code enforces:
+// A quorum member as a state machine: `step(event, now)` returns effects that the driver performs in order. The outcome
+// of an effect is unknown until its event arrives. In Apache Kafka: KafkaRaftClient. Safety depends on four rules:
 //
 // 1. Nothing leaves this node before the quorum state that it follows from is on disk.
 // 2. Only the synced part of the log counts, and a follower fetches again only after a sync.
-// 3. The high watermark moves only to offsets of the leader's own epoch (Raft §5.4.2): its LeaderChange record is committed first.
+// 3. The high watermark moves only to offsets of the leader's own epoch (Raft §5.4.2), so its LeaderChange record is
+//    committed first.
 // 4. Committed records are never truncated.
 //
-// After each event the current role checks its deadlines and sends due requests. `wakeAtMs` is the time of the next check. Each role is a
-// new object, so that a response to an earlier role is recognised by its request.
+// An election goes from unattached or follower to prospective (the pre-vote), candidate and leader; a leader that steps
+// down is resigned. After each event the role checks its deadlines and sends due requests, and `wakeAtMs` is the time
+// of the next check. Each role is a new object, so that a response to an earlier role is recognised by its request.
 import { assert } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import { Delays } from './delays.ts'
@@ -85,9 +87,11 @@ export class RaftCore {
     this.#timeouts = options.timeouts ?? DEFAULT_QUORUM_TIMEOUTS
     this.#delays = new Delays(this.#timeouts, options.randomBelow)
     this.#membership = options.membership
+
     const state = options.quorumState ?? INITIAL_QUORUM_STATE
-    // A file older than the log (restored, or lost with its directory entry) must not give an epoch that the log has passed.
+    // The log's epoch wins over a quorum state that is older, because it was restored or lost.
     this.#state = state.epoch >= options.lastEpoch ? state : { ...INITIAL_QUORUM_STATE, epoch: options.lastEpoch }
+
     this.#logEndOffset = options.logEndOffset
     this.#lastEpoch = options.lastEpoch
     this.#syncedOffset = options.syncedOffset ?? options.logEndOffset
@@ -113,7 +117,7 @@ export class RaftCore {
     return isVoter(this.#voters, this.#node)
   }
 
-  /** A voter, or one that an uncommitted record removes: it may be the only node that has this record. */
+  /** True for a voter, and for one that an uncommitted record removes: it may be the only node with this record. */
   get #mayLead(): boolean {
     const { offset, votersBefore = [] } = this.#membership
     if (abstains(this.hasLostLog, this.#voters)) return false
@@ -176,39 +180,77 @@ export class RaftCore {
 
   step(event: RaftEvent, now: number): readonly RaftEffect[] {
     this.#now = now
-    this.#handle(event)
+    this.#apply(event)
+
     if (this.#lifecycle === 'started') {
       this.#wakeAtMs = Infinity
-      for (let turns = 0; this.#act(event); turns++) assert(turns < 8, 'a role change repeats without end')
+      let roleChanges = 0
+      while (this.#runRole(event)) {
+        roleChanges++
+        assert(roleChanges <= 8, 'a role change repeats without end')
+      }
       this.#announceLeader()
     }
     return this.#outbox.take()
   }
 
-  #handle(event: RaftEvent): void {
-    const { type } = event
-    if (type === 'start') this.#start()
-    else if (type === 'quorumStatePersisted') this.#onPersisted(event.state)
-    else if (type === 'append') this.#append(event.recordCount)
-    else if (type === 'logSynced') this.#onSynced(event.offset)
-    else if (type === 'logTruncated') this.#onTruncated(event.endOffset, event.lastEpoch)
-    else if (type === 'snapshotFetched') this.#onSnapshotFetched(event)
-    else if (type === 'snapshotRead')
-      this.leadership?.onFetch(event.replica, undefined, this.#logEndOffset, this.#voters, this.#now)
-    else if (type === 'membershipChanged') {
-      this.#membership = event.entry
-      this.leadership?.onVotersChanged(this.#now)
-      this.#advanceHighWatermark()
-    } else if (type === 'resign') this.#leave()
-    else if (type === 'endpointsChanged') this.#endpoints = event.endpoints
-    else if (type === 'voteRequested') {
-      const verdict = this.#onVoteRequested(event)
-      this.#respond(event.token, typeof verdict === 'boolean' ? ErrorCode.NONE : verdict, verdict === true)
-    } else if (type === 'epochBegun') this.#respond(event.token, this.#onEpochBegun(event))
-    else if (type === 'epochEnded') this.#respond(event.token, this.#onEpochEnded(event))
-    else if (type === 'fetchRequested') this.#onFetchRequested(event)
-    else if (type === 'responded') this.#onResponse(event.id, event.response)
-    else if (type === 'failed') this.#onFailed(this.#outbox.settle(event.id), event.isRefused)
+  #apply(event: RaftEvent): void {
+    switch (event.type) {
+      case 'start':
+        this.#start()
+        break
+      case 'resign':
+        this.#leave()
+        break
+      case 'endpointsChanged':
+        this.#endpoints = event.endpoints
+        break
+      case 'quorumStatePersisted':
+        this.#onPersisted(event.state)
+        break
+
+      case 'append':
+        this.#append(event.recordCount)
+        break
+      case 'logSynced':
+        this.#onSynced(event.offset)
+        break
+      case 'logTruncated':
+        this.#onTruncated(event.endOffset, event.lastEpoch)
+        break
+      case 'snapshotFetched':
+        this.#onSnapshotFetched(event)
+        break
+      case 'snapshotRead':
+        this.leadership?.onFetch(event.replica, undefined, this.#logEndOffset, this.#voters, this.#now)
+        break
+      case 'membershipChanged':
+        this.#membership = event.entry
+        this.leadership?.onVotersChanged(this.#now)
+        this.#advanceHighWatermark()
+        break
+
+      case 'voteRequested': {
+        const verdict = this.#onVoteRequested(event)
+        this.#respond(event.token, typeof verdict === 'boolean' ? ErrorCode.NONE : verdict, verdict === true)
+        break
+      }
+      case 'epochBegun':
+        this.#respond(event.token, this.#onEpochBegun(event))
+        break
+      case 'epochEnded':
+        this.#respond(event.token, this.#onEpochEnded(event))
+        break
+      case 'fetchRequested':
+        this.#onFetchRequested(event)
+        break
+      case 'responded':
+        this.#onResponse(event.id, event.response)
+        break
+      case 'failed':
+        this.#onFailed(this.#outbox.settle(event.id), event.isRefused)
+        break
+    }
   }
 
   // ---- roles
@@ -216,31 +258,32 @@ export class RaftCore {
   #start(): void {
     assert(this.#lifecycle === 'created', 'a member starts once')
     this.#lifecycle = 'started'
+
     const { leaderId } = this.#state
     if (leaderId !== NO_NODE && leaderId !== this.#node.id) {
       this.#role = this.#newFollower({ id: leaderId, endpoints: endpointsIn(this.#voters, leaderId) })
-    } else this.#role = { name: 'unattached', electionAtMs: this.#now + this.#electionTimeoutMs() }
+    } else {
+      this.#role = { name: 'unattached', electionAtMs: this.#now + this.#electionTimeoutMs() }
+    }
   }
 
   /** Lets the role check its deadlines. True when a new role has replaced it and must be checked too. */
-  #act({ type }: RaftEvent): boolean {
+  #runRole({ type }: RaftEvent): boolean {
     const role = this.#role
     switch (role.name) {
       case 'unattached':
-        if (this.#mayLead && this.#logState === 'ready' && this.#isDue(role.electionAtMs))
-          return this.#ask('prospective', undefined)
+        if (this.#isElectionDue(role.electionAtMs)) return this.#beginElection('prospective', undefined)
         this.#fetch(undefined)
         return false
       case 'follower':
-        if (this.#mayLead && this.#logState === 'ready' && this.#isDue(role.leaderUntilMs))
-          return this.#ask('prospective', role.leader)
+        if (this.#isElectionDue(role.leaderUntilMs)) return this.#beginElection('prospective', role.leader)
         this.#fetch(role.leader)
         return false
       case 'prospective':
       case 'candidate':
-        return this.#stand(role)
+        return this.#runElection(role)
       case 'leader':
-        // The owner is in the middle of a change when it appends, so the leadership ends only with the next event.
+        // The caller is in the middle of a change when it appends, so the leadership ends only with the next event.
         return this.#lead(role, type !== 'append' && type !== 'membershipChanged')
       case 'resigned':
         if (this.#isDue(role.untilMs)) return this.#enter({ name: 'unattached', electionAtMs: this.#now })
@@ -249,32 +292,45 @@ export class RaftCore {
     }
   }
 
+  #isElectionDue(atMs: number): boolean {
+    return this.#mayLead && this.#logState === 'ready' && this.#isDue(atMs)
+  }
+
   /** Begins a pre-vote, or the election itself in the next epoch. */
-  #ask(name: Nominee['name'], leader: KnownLeader | undefined): boolean {
+  #beginElection(name: Nominee['name'], leader: KnownLeader | undefined): boolean {
     const { id, directoryId } = this.#node
     const election = new Election(this.#node)
-    if (name === 'prospective') election.count(id, true)
-    else this.#setState({ epoch: this.#state.epoch + 1, leaderId: NO_NODE, votedId: id, votedDirectoryId: directoryId })
+    if (name === 'prospective') {
+      election.count(id, true)
+    } else {
+      // A candidate's own vote counts only when it is on disk: see `#onPersisted`.
+      this.#setState({ epoch: this.#state.epoch + 1, leaderId: NO_NODE, votedId: id, votedDirectoryId: directoryId })
+    }
+
     // A single voter only waits for its own disk.
     const untilMs = this.#isAlone ? Infinity : this.#now + this.#electionTimeoutMs()
     return this.#enter({ name, election, leader, untilMs, isVotePersisted: false })
   }
 
-  #stand(role: Nominee): boolean {
+  /** Ends a pre-vote or an election that is decided, or asks for the votes that are missing. */
+  #runElection(role: Nominee): boolean {
     const voters = this.#voters
     if (!this.#mayLead) return this.#unattach(this.#state.epoch)
+
     if (role.election.isWon(voters)) {
       if (role.name === 'candidate') return this.#win(role)
-      return this.#ask('candidate', undefined)
+      return this.#beginElection('candidate', undefined)
     }
+
     if (role.election.isLost(voters) || this.#isDue(role.untilMs)) {
       if (role.leader !== undefined) return this.#enter(this.#newFollower(role.leader))
-      // Voters that lost an election wait for random times, longer after each loss, so that they do not all start again at once.
+      // The wait is random, and longer after each loss, so that the voters do not all start again at once.
       return this.#enter({
         name: 'unattached',
         electionAtMs: this.#now + Math.max(this.#delays.afterLostElectionMs(), 1)
       })
     }
+
     const { voters: asked, nextMs } = role.election.take(voters, this.#now)
     this.#wakeAtMs = Math.min(this.#wakeAtMs, nextMs)
     for (const voter of asked) {
@@ -290,6 +346,7 @@ export class RaftCore {
     return false
   }
 
+  /** Becomes the leader, and begins the epoch in the log. */
   #win(role: Nominee): boolean {
     const { epoch } = this.#state
     const baseOffset = this.#logEndOffset
@@ -297,9 +354,11 @@ export class RaftCore {
     const leadership = new Leadership(this.#node, baseOffset, this.#timeouts, this.#now)
     this.#enter({ name: 'leader', epoch, leadership, isPersisted: false })
     this.#delays.onElectionDecided()
-    // The log then also has the LeaderChange record, and with a membership the KRaftVersion and Voters records.
+
+    // The epoch begins with a LeaderChange record, and with a new membership also KRaftVersion and Voters.
     this.#logEndOffset += membership === undefined ? 1 : 3
     this.#lastEpoch = epoch
+
     const grantingVoters = role.election.granting(this.#voters)
     if (membership !== undefined) this.#membership = { offset: baseOffset, membership }
     this.#outbox.push({ type: 'beginEpoch', epoch, baseOffset, grantingVoters, membership })
@@ -307,24 +366,30 @@ export class RaftCore {
     return true
   }
 
+  /** Steps down if this node was removed or has lost the majority. Otherwise serves the followers. */
   #lead({ leadership }: Leader, mayStepDown: boolean): boolean {
     const voters = this.#voters
     leadership.onLog({ syncedOffset: this.#syncedOffset, endOffset: this.#logEndOffset }, this.#now)
+
     const isRemoved = !this.isVoter && this.#highWatermark > this.#membership.offset
     if (isRemoved || this.#isDue(leadership.quorumUntilMs(voters))) {
       if (mayStepDown) return this.#stepDown(leadership)
       this.#wakeAtMs = this.#now
     }
+
     this.#completeWaitingFetches(leadership)
     this.#isDue(leadership.nextTimeoutMs)
+
+    // Voters that do not fetch yet are told of the epoch.
     const { due, nextMs } = leadership.takeNotices(voters, this.#delays.noticeMs, this.#now)
     this.#isDue(nextMs)
-    for (const voter of due)
+    for (const voter of due) {
       this.#send(toDestination(voter), { type: 'beginEpoch', epoch: this.#state.epoch, voter: voterKey(voter) })
+    }
     return false
   }
 
-  /** Informs the other voters, beginning with the best successor, and does not become a candidate itself for the time of an election. */
+  /** Resigns. The other voters learn the best successors, and this node sits out the next election. */
   #stepDown(leadership: Leadership): boolean {
     const successors = leadership.successors(this.#voters)
     return this.#enter({
@@ -336,8 +401,9 @@ export class RaftCore {
   }
 
   #sendNotices(role: Resigned): void {
-    for (const voter of this.#voters.filter(({ id }) => role.notices.has(id)))
+    for (const voter of this.#voters.filter(({ id }) => role.notices.has(id))) {
       this.#send(toDestination(voter), { type: 'endEpoch', epoch: this.#state.epoch, successors: role.successors })
+    }
     role.notices.clear()
   }
 
@@ -346,16 +412,19 @@ export class RaftCore {
     if (role.name === 'leader') {
       this.#stepDown(role.leadership)
       this.#sendNotices(this.#role as Resigned)
-    } else this.#role = { name: 'resigned', untilMs: Infinity, notices: new Set(), successors: [] }
+    } else {
+      this.#role = { name: 'resigned', untilMs: Infinity, notices: new Set(), successors: [] }
+    }
     this.#lifecycle = 'left'
     this.#wakeAtMs = Infinity
   }
 
-  /** There is no leader in `epoch`, which is new or has just lost its leader. */
+  /** Goes on without a leader in `epoch`, which is new or has just lost its leader. */
   #unattach(epoch: number): boolean {
     const role = this.#role
     if (epoch > this.#state.epoch) this.#setState({ ...INITIAL_QUORUM_STATE, epoch })
-    // A voter that waits for an election keeps its deadline, so that rising epochs of others do not postpone it forever.
+
+    // A voter keeps its election deadline, so that rising epochs of others cannot postpone it forever.
     const isWaiting = role.name === 'unattached' && role.electionAtMs !== Infinity
     return this.#enter({
       name: 'unattached',
@@ -364,8 +433,8 @@ export class RaftCore {
   }
 
   #follow(epoch: number, leader: KnownLeader): void {
-    if (epoch > this.#state.epoch || this.#state.leaderId !== leader.id)
-      this.#setState({ ...INITIAL_QUORUM_STATE, epoch, leaderId: leader.id })
+    const isNewLeader = epoch > this.#state.epoch || this.#state.leaderId !== leader.id
+    if (isNewLeader) this.#setState({ ...INITIAL_QUORUM_STATE, epoch, leaderId: leader.id })
     this.#delays.onElectionDecided()
     this.#enter(this.#newFollower(leader))
   }
@@ -374,6 +443,7 @@ export class RaftCore {
     return { name: 'follower', leader, leaderUntilMs: this.#now + this.#timeouts.fetchTimeoutMs, hasFetched: false }
   }
 
+  /** Replaces the role, and drops what the old one was waiting for. Returns true for `#runRole`. */
   #enter(role: Role): true {
     const before = this.#role
     this.#role = role
@@ -382,6 +452,7 @@ export class RaftCore {
     // The old fetch is ignored, because its response may never arrive.
     this.#fetchId = undefined
     this.#fetchAtMs = this.#now
+
     if (before.name === 'leader') {
       for (const { token } of before.leadership.takeAll()) this.#respond(token, ErrorCode.NOT_LEADER_OR_FOLLOWER)
       if (before.isPersisted) this.#outbox.push({ type: 'resigned', epoch: before.epoch })
@@ -390,25 +461,28 @@ export class RaftCore {
   }
 
   /** Applies another node's leader and epoch. A greater epoch ends the current role. */
-  #learn({ epoch, leaderId, endpoints }: LeaderInfo): void {
+  #learnLeader({ epoch, leaderId, endpoints }: LeaderInfo): void {
     const own = this.#state.epoch
     if (epoch < own) return
-    const isOther = leaderId !== NO_NODE && leaderId !== this.#node.id
-    if (!isOther) {
+
+    const namesOtherLeader = leaderId !== NO_NODE && leaderId !== this.#node.id
+    if (!namesOtherLeader) {
       if (epoch > own) this.#unattach(epoch)
       return
     }
+
     const leader = { id: leaderId, endpoints: usableEndpoints(this.#voters, leaderId, endpoints) }
     if (epoch > own) {
       this.#follow(epoch, leader)
       return
     }
+
     const known = this.#state.leaderId
     assert(known === NO_NODE || known === leaderId, `epoch ${epoch} has two leaders, ${known} and ${leaderId}`)
     // After a restart only the id of the leader may be known.
-    const isFound =
+    const learnsAddress =
       this.#role.name === 'follower' && this.#role.leader.endpoints.length === 0 && leader.endpoints.length > 0
-    if (this.leaderId === NO_NODE || isFound) this.#follow(epoch, leader)
+    if (this.leaderId === NO_NODE || learnsAddress) this.#follow(epoch, leader)
   }
 
   // ---- the quorum state
@@ -421,6 +495,7 @@ export class RaftCore {
   #onPersisted(state: QuorumState): void {
     if (state !== this.#state) return
     this.#outbox.onPersisted()
+
     const role = this.#role
     if (role.name === 'candidate' && !role.isVotePersisted) {
       role.isVotePersisted = true
@@ -438,8 +513,11 @@ export class RaftCore {
 
   #announceLeader(): void {
     const { leaderId, epoch } = this.leader
-    if (leaderId === this.#announced.leaderId && (leaderId === NO_NODE || epoch === this.#announced.epoch)) return
+    const isAnnounced =
+      leaderId === this.#announced.leaderId && (leaderId === NO_NODE || epoch === this.#announced.epoch)
+    if (isAnnounced) return
     if (this.#role.name === 'leader' && !this.#role.isPersisted) return
+
     this.#announced = { leaderId, epoch }
     this.#outbox.push({ type: 'leaderChanged', leaderId, epoch })
   }
@@ -468,6 +546,7 @@ export class RaftCore {
     this.#logEndOffset = endOffset
     this.#lastEpoch = lastEpoch
     this.#syncedOffset = endOffset
+
     if (!wasInstalling) return
     this.#wantedSnapshot = undefined
     if (endOffset > this.#highWatermark) this.#commit(endOffset)
@@ -477,6 +556,7 @@ export class RaftCore {
     const role = this.#role
     if (role.name !== 'leader') return
     const offset = role.leadership.majorityOffset(this.#voters, this.#syncedOffset)
+
     if (offset <= role.leadership.epochStartOffset || offset <= this.#highWatermark) return
     this.hasLostLog = false
     this.#commit(offset)
@@ -494,20 +574,25 @@ export class RaftCore {
     this.#outbox.show({ type: 'respond', token, errorCode, leader: this.leader, ...vote })
   }
 
-  /** Whether the vote is granted, or the code of an error. */
+  /** Returns whether the vote is granted, or the code of an error. */
   #onVoteRequested(event: VoteRequested): boolean | number {
     const { candidate, epoch } = event
     if (!isPossible(event)) return ErrorCode.INVALID_REQUEST
     if (epoch < this.#state.epoch) return ErrorCode.FENCED_LEADER_EPOCH
     if (epoch > this.#state.epoch) this.#unattach(epoch)
+
     if (!isAddressedTo(this.#node, event.voter)) return ErrorCode.INVALID_VOTER_KEY
     if (abstains(this.hasLostLog, this.#voters)) return false
+
     const isUpToDate = hasAsMuch(event, { lastEpoch: this.#lastEpoch, lastOffset: this.#logEndOffset })
     if (event.isPreVote) return isUpToDate && wantsElection(this.#role, this.#now)
+
+    // A node votes once in an epoch, and not at all if the epoch has a leader. It may repeat its vote.
     const { votedId, votedDirectoryId, leaderId } = this.#state
-    if (votedId !== NO_NODE || leaderId !== NO_NODE)
-      return votedId === candidate.id && votedDirectoryId === candidate.directoryId
+    const hasDecided = votedId !== NO_NODE || leaderId !== NO_NODE
+    if (hasDecided) return votedId === candidate.id && votedDirectoryId === candidate.directoryId
     if (!isUpToDate) return false
+
     this.#setState({ epoch, leaderId: NO_NODE, votedId: candidate.id, votedDirectoryId: candidate.directoryId })
     return this.#enter({ name: 'unattached', electionAtMs: this.#now + this.#electionTimeoutMs() })
   }
@@ -515,8 +600,10 @@ export class RaftCore {
   #onEpochBegun({ leader, voter }: EpochBegun): number {
     const refusal = checkLeader(this.#state, leader)
     if (refusal !== ErrorCode.NONE) return refusal
-    this.#learn(leader)
+
+    this.#learnLeader(leader)
     if (!isAddressedTo(this.#node, voter)) return ErrorCode.INVALID_VOTER_KEY
+
     const role = this.#role
     if (role.name === 'prospective' && role.leader?.id === leader.leaderId) this.#enter(this.#newFollower(role.leader))
     else if (role.name === 'follower') role.leaderUntilMs = this.#now + this.#timeouts.fetchTimeoutMs
@@ -526,7 +613,8 @@ export class RaftCore {
   #onEpochEnded({ leader, successors }: EpochEnded): number {
     const refusal = checkLeader(this.#state, leader)
     if (refusal !== ErrorCode.NONE) return refusal
-    this.#learn(leader)
+
+    this.#learnLeader(leader)
     const role = this.#role
     if (role.name === 'follower' && role.leader.id === leader.leaderId) {
       role.hasFetched = false
@@ -542,15 +630,18 @@ export class RaftCore {
       this.#respond(token, fetchRefusal(this.#state, epoch))
       return
     }
+
     const { leadership } = role
     if (replica.id >= 0) {
       const offset = position.type === 'valid' ? fetchOffset : undefined
       leadership.onFetch(replica, offset, this.#logEndOffset, this.#voters, this.#now)
     }
+
     if (position.type !== 'valid') {
       this.#completeFetch({ token, fetchOffset: this.#syncedOffset })
       return
     }
+
     this.#advanceHighWatermark()
     const fetch = { token, replica, fetchOffset, highWatermark: event.highWatermark, untilMs: this.#now + maxWaitMs }
     const before = leadership.wait(fetch)
@@ -558,12 +649,8 @@ export class RaftCore {
   }
 
   #completeWaitingFetches(leadership: Leadership): void {
-    for (const fetch of leadership.takeDue(
-      this.#syncedOffset,
-      leadership.knownHighWatermark(this.#highWatermark),
-      this.#now
-    ))
-      this.#completeFetch(fetch)
+    const highWatermark = leadership.knownHighWatermark(this.#highWatermark)
+    for (const fetch of leadership.takeDue(this.#syncedOffset, highWatermark, this.#now)) this.#completeFetch(fetch)
   }
 
   #completeFetch({ token, fetchOffset }: Pick<WaitingFetch, 'token' | 'fetchOffset'>): void {
@@ -590,6 +677,7 @@ export class RaftCore {
   #fetch(leader: KnownLeader | undefined): void {
     if (this.#fetchId !== undefined || this.#logState !== 'ready' || this.#wantedSnapshot !== undefined) return
     if (this.#syncedOffset < this.#logEndOffset || !this.#isDue(this.#fetchAtMs)) return
+
     const to =
       leader === undefined || this.#asksOthers ? this.#anyServer() : { nodeId: leader.id, endpoints: leader.endpoints }
     if (to === undefined) return
@@ -608,36 +696,40 @@ export class RaftCore {
 
   #onResponse(id: number, response: QuorumResponse): void {
     const sent = this.#outbox.settle(id)
-    if (response.leader !== undefined) this.#learn(response.leader)
+    if (response.leader !== undefined) this.#learnLeader(response.leader)
+
     // A response from another epoch, or to a request of an earlier role, does not count.
     const isOfThisEpoch = response.leader?.epoch === this.#state.epoch && response.errorCode === ErrorCode.NONE
     if (sent === undefined || sent.role !== this.#role || !isOfThisEpoch) {
       this.#onFailed(sent)
       return
     }
+
     const role = this.#role
-    if (sent.request.type === 'vote' && (role.name === 'candidate' || role.name === 'prospective'))
+    if (sent.request.type === 'vote' && (role.name === 'candidate' || role.name === 'prospective')) {
       role.election.count(sent.to.nodeId, response.isGranted === true)
-    else if (sent.request.type === 'fetch') {
+    } else if (sent.request.type === 'fetch') {
       this.#fetchId = undefined
       if (role.name === 'follower' && response.fetched !== undefined) this.#onFetched(role, response.fetched)
     }
   }
 
-  /** The request is repeated after a delay, if the current role still needs it. */
+  /** Repeats a failed request after a delay, if the current role still needs it. */
   #onFailed(sent: Sent | undefined, isRefused = false): void {
     if (sent === undefined || sent.role !== this.#role) return
+
     const retryAtMs = this.#now + this.#timeouts.retryBackoffMs
     const role = this.#role
-    if (sent.request.type === 'vote' && (role.name === 'candidate' || role.name === 'prospective'))
+    if (sent.request.type === 'vote' && (role.name === 'candidate' || role.name === 'prospective')) {
       role.election.retry(sent.to.nodeId, retryAtMs, isRefused)
-    else if (sent.request.type === 'fetch') {
+    } else if (sent.request.type === 'fetch') {
       this.#fetchId = undefined
       this.#fetchAtMs = retryAtMs
       this.#asksOthers = !this.#asksOthers
       if (!isRefused || role.name !== 'follower' || sent.to.nodeId !== role.leader.id) return
-      // The leader's process has ended. The pre-vote checks whether the others have lost the leader too, and the random delay lets one of
-      // them become a candidate first.
+
+      // The leader's port refuses connections, so its process has ended: start the pre-vote early. That checks whether
+      // the others have lost the leader too, and the random delay lets one of them become a candidate first.
       role.hasFetched = false
       role.leaderUntilMs = Math.min(role.leaderUntilMs, this.#now + this.#delays.afterLeaderGoneMs())
     }
@@ -646,6 +738,7 @@ export class RaftCore {
   #onFetched(role: Follower, fetched: Fetched): void {
     role.hasFetched = true
     role.leaderUntilMs = this.#now + this.#timeouts.fetchTimeoutMs
+
     if (fetched.type === 'diverged') {
       const { offset } = fetched
       assertUncommitted(offset, this.#highWatermark)
@@ -661,6 +754,7 @@ export class RaftCore {
         this.#lastEpoch = fetched.lastEpoch
         this.#outbox.push({ type: 'appendFetched' })
       }
+
       if (fetched.highWatermark > 0 && fetched.highWatermark <= this.#syncedOffset) this.hasLostLog = false
       const highWatermark = Math.min(fetched.highWatermark, this.#logEndOffset)
       if (highWatermark > this.#highWatermark) this.#commit(highWatermark)
@@ -669,8 +763,9 @@ export class RaftCore {
 
   #onSnapshotFetched({ id, outcome }: Extract<RaftEvent, { type: 'snapshotFetched' }>): void {
     const role = this.#role
-    // The fetch of an earlier role may end now too, with another snapshot or with the one that is being installed.
+    // Ignore the fetch of an earlier role, which may end now with another snapshot or the one being installed.
     if (role.name !== 'follower' || this.#wantedSnapshot?.offset !== id.offset || this.#logState !== 'ready') return
+
     if (outcome !== 'failed') role.leaderUntilMs = this.#now + this.#timeouts.fetchTimeoutMs
     if (outcome === 'whole') {
       this.#logState = 'installingSnapshot'

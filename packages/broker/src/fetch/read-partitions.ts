@@ -1,6 +1,7 @@
-// Reads the partitions of one fetch in order, within one size limit but at least one batch in all. The result is a plain value while the
-// tail caches have the data, and a promise from the first read that needs a file.
-// The only limit is the request's own, because a smaller one would starve the later partitions of a client without a fetch session.
+// Reads the partitions of one fetch in order, within one size limit but at least one batch in all.
+//
+// The result is a plain value while the tail caches have the data, and a promise from the first read that needs a file.
+// The only limit is the request's own: a smaller one would starve the later partitions of a client without a session.
 
 import { BatchLayout, ErrorCode, readBatchHeader } from '@odradek/protocol'
 import { mayHaveDelayedRecords, type ReadResult, type RemoteLoad } from '@odradek/storage'
@@ -113,11 +114,12 @@ function continueReads(broker: ReadSources, progress: Progress): PartitionRead[]
     const read = readPartition(broker, entries[reads.length], { limits, remaining, minOneBatch: !hasData })
     if (read instanceof Promise) {
       return Promise.all(withNeighbours(broker, progress, read)).then((values) => {
-        for (const value of values) take(broker, progress, value)
+        for (const value of values) addRead(broker, progress, value)
         return continueReads(broker, progress)
       })
     }
-    take(broker, progress, read)
+
+    addRead(broker, progress, read)
     const pause = progress.betweenSlices()
     if (pause !== undefined) return pause.then(() => continueReads(broker, progress))
   }
@@ -125,8 +127,8 @@ function continueReads(broker: ReadSources, progress: Progress): PartitionRead[]
 }
 
 /**
- * Starts the next partitions beside one that is read from its file, as long as the response has room for the maximum of each. Their results
- * are therefore the same as one after the other. The first batch of a response has no maximum, so it is read alone.
+ * Starts the reads of the next partitions beside `first`, as long as the response has room for the maximum of each.
+ * The results then equal those of reads in turn. The first batch of a response has no maximum, so it is read alone.
  */
 function withNeighbours(
   broker: ReadSources,
@@ -136,6 +138,7 @@ function withNeighbours(
   const { entries, limits, reads, hasData } = progress
   const started: (PartitionRead | Promise<PartitionRead>)[] = [first]
   if (!hasData) return started
+
   let remaining = progress.remaining - Math.max(0, entries[reads.length].maxBytes)
   for (const entry of entries.slice(reads.length + 1, reads.length + READS_AT_ONCE)) {
     if (remaining < Math.max(0, entry.maxBytes)) break
@@ -145,13 +148,15 @@ function withNeighbours(
   return started
 }
 
-function take(broker: ReadSources, progress: Progress, read: PartitionRead): void {
-  // Other errors belong to the life of a cluster or are those of the client, and Apache Kafka does not count them.
+/** Adds a finished read to the response. */
+function addRead(broker: ReadSources, progress: Progress, read: PartitionRead): void {
+  // As in Apache Kafka, only these two errors count as failed fetches.
   if (read.errorCode === ErrorCode.CORRUPT_MESSAGE || read.errorCode === ErrorCode.UNKNOWN_SERVER_ERROR) {
     broker.replicas.traffic.failedFetchRequests++
     const topic = broker.replicas.topic(progress.entries[progress.reads.length].topic)
     if (topic !== undefined) topic.traffic.failedFetchRequests++
   }
+
   progress.reads.push(read)
   progress.remaining = Math.max(0, progress.remaining - read.sizeInBytes)
   if (read.sizeInBytes > 0) progress.hasData = true
@@ -173,30 +178,41 @@ function readPartition(
     const name = usesTopicIds ? broker.image.topicById(entry.topicId)?.name : entry.topic
     if (name !== undefined && refuses(name)) return missing(entry, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
   }
+
   const topic = usesTopicIds ? broker.replicas.topicById(entry.topicId) : broker.replicas.topic(entry.topic)
   const partition = topic?.partitions[entry.partition]
   if (partition === undefined) return missing(entry, missingCode(broker, entry, usesTopicIds))
   entry.topic = partition.topic
   const errorCode = checkReader(partition, entry, options.limits)
   if (errorCode !== ErrorCode.NONE) return failed(entry, errorCode, partition)
+
   const { log } = partition
   const { fetchOffset } = entry
   const epochEnd = entry.lastFetchedEpoch < 0 ? undefined : log.endOffsetForEpoch(entry.lastFetchedEpoch)
-  if (fetchOffset < log.logStartOffset || epochEnd?.endOffset === UNDEFINED_OFFSET)
-    return failed(entry, ErrorCode.OFFSET_OUT_OF_RANGE)
+  const isEpochUnknown = epochEnd?.endOffset === UNDEFINED_OFFSET
+  if (fetchOffset < log.logStartOffset || isEpochUnknown) return failed(entry, ErrorCode.OFFSET_OUT_OF_RANGE)
+
+  // The logs have diverged if the reader's last epoch ends earlier here (KIP-595). The reader then truncates its own.
   const endOffset = partition.endFor(end)
-  // KIP-595: the follower's last epoch ended earlier in this log than in the follower's
-  if (epochEnd !== undefined && (epochEnd.epoch < entry.lastFetchedEpoch || epochEnd.endOffset < fetchOffset))
-    return result(entry, partition, { buffers: [], sizeInBytes: 0, endOffset, diverging: epochEnd })
+  const hasDiverged =
+    epochEnd !== undefined && (epochEnd.epoch < entry.lastFetchedEpoch || epochEnd.endOffset < fetchOffset)
+  if (hasDiverged) return result(entry, partition, { buffers: [], sizeInBytes: 0, endOffset, diverging: epochEnd })
   if (fetchOffset > log.logEndOffset) return failed(entry, ErrorCode.OFFSET_OUT_OF_RANGE)
   noteFollower(partition, entry, options.limits)
+
   const preferredReadReplica = closerReplica(broker, partition, entry, options.limits)
   const { replicaId } = options.limits
-  if (preferredReadReplica !== undefined || (replicaId !== undefined && partition.isHeldBack(replicaId)))
+  const isHeldBack = replicaId !== undefined && partition.isHeldBack(replicaId)
+  if (preferredReadReplica !== undefined || isHeldBack) {
     return result(entry, partition, { buffers: [], sizeInBytes: 0, endOffset, preferredReadReplica })
+  }
+
   const maxBytes = Math.min(entry.maxBytes, options.remaining)
-  if (fetchOffset >= endOffset || (maxBytes <= 0 && !options.minOneBatch))
+  const isResponseFull = maxBytes <= 0 && !options.minOneBatch
+  if (fetchOffset >= endOffset || isResponseFull) {
     return result(entry, partition, { buffers: [], sizeInBytes: 0, endOffset, hasMore: fetchOffset < endOffset })
+  }
+
   const { leaderEpoch } = partition
   const readRecords = end !== 'logEnd' && mayHaveDelayedRecords(log.config) ? readPastEmptyBatch : readLog
   const read = readRecords(partition, entry, {
@@ -211,6 +227,7 @@ function readPartition(
   return read.then((found) => unlessDeposed(found, partition, leaderEpoch))
 }
 
+/** Returns the error code for a reader that may not read from this replica in this epoch. */
 function checkReader(
   partition: Partition,
   { currentLeaderEpoch }: FetchPartition,
@@ -226,12 +243,14 @@ function checkReader(
 export function hasSeenAll(partition: Partition, entry: FetchPartition, limits: ReadLimits): boolean {
   const { fetchOffset, sentHighWatermark, sentLogStartOffset } = entry
   const { log } = partition
-  if (fetchOffset !== partition.endFor(limits.end) || checkReader(partition, entry, limits) !== ErrorCode.NONE)
-    return false
+  if (fetchOffset !== partition.endFor(limits.end)) return false
+  if (checkReader(partition, entry, limits) !== ErrorCode.NONE) return false
   if (sentHighWatermark !== log.highWatermark || sentLogStartOffset !== log.logStartOffset) return false
+
   const { replicaId } = limits
   if (replicaId === undefined) return true
-  // A replica outside the ISR can hold the high watermark back for a time, and only a fetch of a follower notices that this has ended.
+  // The leader must see this follower's fetches while the high watermark lags: only a fetch advances it after a
+  // replica outside the ISR has held it back.
   if (log.highWatermark < fetchOffset) return false
   return partition.isr.includes(replicaId) && partition.replicaProgress(replicaId)?.endOffset === fetchOffset
 }
@@ -247,7 +266,7 @@ function closerReplica(
     : closestReplica(partition, image, { ...reader, fetchOffset })
 }
 
-/** Only called when the logs have not diverged: records that a follower has beyond that point do not come from this leader. */
+/** Records the follower's position. Call it only if the logs have not diverged, or foreign records would count. */
 function noteFollower(
   partition: Partition,
   { fetchOffset, logStartOffset }: FetchPartition,
@@ -256,7 +275,7 @@ function noteFollower(
   if (follower !== undefined) partition.onFollowerFetch({ ...follower, fetchOffset, logStartOffset })
 }
 
-/** A replica that became a follower during the read may have truncated its log and read records of the new leader. */
+/** Fails a read during which this replica lost the lead: it may have read records of the new leader. */
 function unlessDeposed(read: PartitionRead, partition: Partition, leaderEpoch: number): PartitionRead {
   const errorCode = partition.checkLeader(leaderEpoch)
   if (errorCode === ErrorCode.NONE) return read
@@ -300,7 +319,7 @@ function readPastEmptyBatch(
   return read instanceof Promise ? read.then(extend) : extend(read)
 }
 
-/** The promise never rejects, because the other partitions of the fetch are still answered. */
+/** Reads from the log. The promise never rejects, so that the other partitions of the fetch get their records. */
 function readLog(
   partition: Partition,
   entry: FetchPartition,
@@ -315,12 +334,15 @@ function readLog(
       ? read.then((value) => withAborted(partition, entry, value, options))
       : withAborted(partition, entry, read, options)
   if (!(found instanceof Promise)) return found
+
   return found.then(
     (value) => {
-      if (value.abortedTransactions === null || (generation === log.state.generation && !log.isClosed)) return value
-      // Retention, compaction or a deletion may have removed the entries of aborted records that were already read.
+      const hasLogChanged = generation !== log.state.generation || log.isClosed
+      if (value.abortedTransactions === null || !hasLogChanged) return value
+
+      // Read again, because the list of aborted transactions may no longer fit the records: retention or compaction
+      // may have removed entries, and a truncation may have removed a marker, so that its transaction is open again.
       value.release?.()
-      // A truncation may have removed a marker, so that its transaction is open again.
       return readLog(partition, entry, { ...options, endOffset: Math.min(options.endOffset, log.lastStableOffset) })
     },
     (error: unknown) => {
@@ -334,7 +356,7 @@ function readLog(
   )
 }
 
-/** A partition that was deleted or moved during the read has closed its log, which is no failure of the disk. */
+/** The result of a failed read. If the partition was deleted or moved meanwhile, that is the error. */
 function failedInLog(partition: Partition, entry: FetchPartition, errorCode: number): PartitionRead {
   // Clients retry KAFKA_STORAGE_ERROR with new metadata, and pass CORRUPT_MESSAGE on to the application.
   const mayPass =
@@ -356,16 +378,18 @@ function withAborted(
   const { end, endOffset } = options
   if (read.errorCode === ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE) return readRemote(partition, entry, options)
   if (read.errorCode !== ErrorCode.NONE) return failedInLog(partition, entry, read.errorCode)
+
   const { region, sizeInBytes, release, nextOffset } = read
   const buffers = region === undefined ? read.buffers : [region]
   const found = { buffers, sizeInBytes, release, endOffset, hasMore: nextOffset < endOffset }
   if (end !== 'lastStableOffset' || sizeInBytes === 0) return result(entry, partition, found)
+
   const aborted = partition.log.abortedTransactions(entry.fetchOffset, nextOffset)
   if (aborted instanceof Promise) return aborted.then((list) => result(entry, partition, { ...found, aborted: list }))
   return result(entry, partition, { ...found, aborted })
 }
 
-/** Never waits for the store, so that the other partitions of the fetch are not delayed. */
+/** Returns records of tiered storage, or starts to load them. It never waits, which would delay other partitions. */
 function readRemote(
   partition: Partition,
   entry: FetchPartition,
@@ -374,14 +398,18 @@ function readRemote(
   const { log } = partition
   const { end, endOffset } = options
   const nothing = { buffers: [], sizeInBytes: 0, endOffset }
+
   // A follower needs the log start offset to continue after the remote records.
-  if (end === 'logEnd')
+  if (end === 'logEnd') {
     return { ...result(entry, partition, nothing), errorCode: ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE }
+  }
   if (log.remote === undefined) return failedInLog(partition, entry, ErrorCode.KAFKA_STORAGE_ERROR)
+
   const needsAborted = end === 'lastStableOffset'
   const read = log.remote.poll(entry.fetchOffset, { ...options, needsAborted })
   if ('isDone' in read) return result(entry, partition, { ...nothing, remoteLoad: read })
   if (read.errorCode !== ErrorCode.NONE) return failedInLog(partition, entry, read.errorCode)
+
   const { buffers, sizeInBytes, nextOffset, aborted, release } = read
   // Compaction has left a gap up to the local records.
   if (sizeInBytes === 0 && nextOffset >= log.localLogStartOffset) return readLog(partition, entry, options, nextOffset)
@@ -401,6 +429,7 @@ function readRemote(
  */
 export function availableBytes(reads: readonly PartitionRead[]): number {
   if (!reads.some(({ sizeInBytes }) => sizeInBytes > 0)) return 0
+
   let bytes = 0
   for (const { entry, partition, sizeInBytes, readableEnd, hasMore } of reads) {
     if (partition === undefined || (sizeInBytes === 0 && !hasMore)) continue
@@ -499,6 +528,6 @@ function missingCode(broker: ReadSources, entry: FetchPartition, usesTopicIds: b
 }
 
 /** True when the topic does not exist in the cluster. It may be created later, so a fetch with other partitions waits as usual. */
-export function isOfNothing({ errorCode }: PartitionRead): boolean {
+export function isUnknownPartition({ errorCode }: PartitionRead): boolean {
   return errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION || errorCode === ErrorCode.UNKNOWN_TOPIC_ID
 }

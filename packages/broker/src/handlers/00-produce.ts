@@ -1,7 +1,9 @@
-// Produce: appends records to the partitions that this broker leads, and responds when they have the requested acknowledgement.
+// Produce: appends records to the partitions that this broker leads, and responds when they are acknowledged.
 //
-// A log copies a batch, or borrows the request's memory until its write. acks=0 has no response; an error under acks=0 closes the
-// connection, which is how the client learns of it.
+// A request passes three steps: its batches are validated, a transaction's batches are verified with the coordinator,
+// and all are appended. The first two wait only if they must, so the common request needs no promise before its append.
+// A log copies a batch, or borrows the request's memory until it is written. With acks=0 there is no response, and an
+// error closes the connection.
 
 import { RESTORE_ACKS, RESTORE_PROBE_PARTITION, type RestoringUser, type Uuid, ZERO_UUID } from '@odradek/base'
 import { ErrorCode, type Input, ProduceRequest, ProduceResponse } from '@odradek/protocol'
@@ -42,15 +44,18 @@ type ProduceRequestPartitionProduceData = ProduceRequest['topicData'][number]['p
 type ProduceResponsePartitionProduceResponse = ProduceResponse['responses'][number]['partitionResponses'][number]
 
 type PartitionResponse = Input<ProduceResponsePartitionProduceResponse> & { index: number; errorCode: number }
+type Outcome = HandlerResponse<ProduceResponse> | Promise<HandlerResponse<ProduceResponse>>
+
 const TOPIC_IDS_VERSION = 13
 const CURRENT_LEADER_VERSION = 10
+/** With these errors, Apache Kafka's response has no log start offset. */
 const WITHOUT_LOG_START: ReadonlySet<number> = new Set([
   ErrorCode.CORRUPT_MESSAGE,
   ErrorCode.MESSAGE_TOO_LARGE,
   ErrorCode.RECORD_LIST_TOO_LARGE,
   ErrorCode.KAFKA_STORAGE_ERROR
 ])
-/** The timeout of the request covers only the wait for other replicas: Apache Kafka writes the batch before it starts the timeout. */
+/** The least time that a request gets. Apache Kafka starts the request's timeout only after the local write. */
 const LOCAL_WRITE_MS = 1_000
 /** Only Kafka's own admin client may write to internal topics. */
 const ADMIN_CLIENT_ID = '__admin_client'
@@ -77,38 +82,39 @@ const named: Named<ProduceRequestTopicProduceData, ProduceRequestPartitionProduc
   withPartitions: (topic, partitionData) => ({ ...topic, partitionData })
 }
 
-function handleProduce(
-  broker: BrokerContext,
-  given: ProduceRequest,
-  context: RequestContext
-): HandlerResponse<ProduceResponse> | Promise<HandlerResponse<ProduceResponse>> {
+function handleProduce(broker: BrokerContext, given: ProduceRequest, context: RequestContext): Outcome {
+  // Of a partition that the request names twice, the last entry counts.
   const topicData = lastOfEach(given.topicData, named)
   const request = topicData === given.topicData ? given : { ...given, topicData: [...topicData] }
+
   const { acks } = request
   if (acks === RESTORE_ACKS) return append(broker, request, context, {})
   if (request.transactionalId === null && hasTransactionalRecords(request)) {
     return acks === 0 ? CLOSE_CONNECTION : failAll(request, ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, context)
   }
-  const ahead = validateBatchesAhead(broker, localBatches(broker, request, context), context)
-  if (!(ahead instanceof Promise)) return verifyAndAppend(broker, request, context, ahead)
+
+  const validation = validateBatchesAhead(broker, localBatches(broker, request, context), context)
+  if (!(validation instanceof Promise)) return verifyAndAppend(broker, request, context, validation)
+
   context.expectLaterWork()
-  return ahead.then((validated) => verifyAndAppend(broker, request, context, validated))
+  return validation.then((validated) => verifyAndAppend(broker, request, context, validated))
 }
 
+/** Asks the transaction coordinator whether the partitions belong to the producer's transaction (KIP-890). */
 function verifyAndAppend(
   broker: BrokerContext,
   request: ProduceRequest,
   context: RequestContext,
   validated?: ValidatedBatches
-): HandlerResponse<ProduceResponse> | Promise<HandlerResponse<ProduceResponse>> {
+): Outcome {
   const { transactionalId } = request
-  const verifying =
-    transactionalId === null
-      ? undefined
-      : verifyBatches(broker, transactionalId, localBatches(broker, request, context), context)
-  if (verifying === undefined) return append(broker, request, context, { validated })
+  if (transactionalId === null) return append(broker, request, context, { validated })
+
+  const verification = verifyBatches(broker, transactionalId, localBatches(broker, request, context), context)
+  if (verification === undefined) return append(broker, request, context, { validated })
+
   context.expectLaterWork()
-  return verifying.then((verified) => append(broker, request, context, { validated, verified }))
+  return verification.then((verified) => append(broker, request, context, { validated, verified }))
 }
 
 /** The batches for partitions that this broker leads. */
@@ -124,17 +130,19 @@ function localBatches(broker: BrokerContext, request: ProduceRequest, context: R
   return batches
 }
 
+/** Appends to every partition of the request, then waits for the acknowledgement that `acks` asks for. */
 function append(
   broker: BrokerContext,
   request: ProduceRequest,
   context: RequestContext,
   { validated, verified }: { validated?: ValidatedBatches; verified?: VerifiedBatches }
-): HandlerResponse<ProduceResponse> | Promise<HandlerResponse<ProduceResponse>> {
+): Outcome {
   const { acks } = request
   const { clock } = broker.world
   const startMs = clock.monotonicMs()
   // Other requests may have appended while this one waited, and the log append time must not go back.
   const now = validated === undefined && verified === undefined ? context.now : clock.now()
+
   const waits: AckWait[] = []
   const loan = new RecordsLoan(context.releaseRequest)
   const responses = request.topicData.map((topicData) => {
@@ -146,12 +154,19 @@ function append(
     return { name, topicId: topicData.topicId, partitionResponses }
   })
   verified?.end()
+
+  // Work after a wait counts for the request quota too.
   if (context.laterWorkMs !== undefined) context.addLaterWork(clock.monotonicMs() - startMs)
-  if (!loan.release()) context.releaseRequest('lent')
+  const hasLoanEnded = loan.release()
+  if (!hasLoanEnded) context.releaseRequest('lent')
+
   if (acks === 0) return withoutResponse(broker, waits, responses)
   if (waits.length === 0) return withLeaders(broker, responses, context)
-  if (waits.some(({ partition, isForAll }) => isForAll && partition.replicas.length > 1))
-    void whenWritten(waits).then(() => context.releaseRequest('stored'))
+
+  // The request gives up its memory before it waits for followers, because their fetches need memory too.
+  const waitsForFollowers = waits.some(({ partition, isForAll }) => isForAll && partition.replicas.length > 1)
+  if (waitsForFollowers) void whenWritten(waits).then(() => context.releaseRequest('stored'))
+
   const timeoutMs = Math.max(LOCAL_WRITE_MS, request.timeoutMs)
   return new Promise((resolve) =>
     broker.replicas.awaitAcks(waits, timeoutMs, () => {
@@ -162,26 +177,30 @@ function append(
   )
 }
 
-/** After this, a request waits only for followers, whose fetches need the memory for requests too. */
+/** Resolves when the local logs have written all batches of the request. */
 function whenWritten(waits: readonly AckWait[]): Promise<void> {
-  let missing = waits.length
+  let unwritten = waits.length
   return new Promise((resolve) => {
-    for (const { partition, offset } of waits) partition.whenWritten(offset, () => --missing === 0 && resolve())
+    for (const { partition, offset } of waits) {
+      partition.whenWritten(offset, () => {
+        unwritten--
+        if (unwritten === 0) resolve()
+      })
+    }
   })
 }
 
 /**
- * acks=0: the client gets no response, but the memory of its request is released only after the disk has taken the records. An error closes
- * the connection, which tells the client about it.
+ * Ends a request with acks=0. It waits for the disk all the same, so that a fast producer cannot fill the memory.
+ * An error closes the connection, which is how the client learns of it.
  */
 function withoutResponse(
   broker: BrokerContext,
   waits: readonly AckWait[],
   responses: readonly { partitionResponses: readonly PartitionResponse[] }[]
-): HandlerResponse<ProduceResponse> | Promise<HandlerResponse<ProduceResponse>> {
+): Outcome {
   const outcome = () => (hasErrors(responses) ? CLOSE_CONNECTION : NO_RESPONSE)
-  const now = outcome()
-  if (waits.length === 0 || now === CLOSE_CONNECTION) return now
+  if (waits.length === 0 || hasErrors(responses)) return outcome()
   return new Promise((resolve) => broker.replicas.awaitAcks(waits, undefined, () => resolve(outcome())))
 }
 
@@ -202,6 +221,7 @@ function withLeaders(
   context: RequestContext
 ): Input<ProduceResponse> {
   if (context.apiVersion < CURRENT_LEADER_VERSION || !hasErrors(responses)) return { responses }
+
   const leaderIds: number[] = []
   for (const { name, partitionResponses } of responses) {
     for (const response of partitionResponses) {
@@ -211,6 +231,7 @@ function withLeaders(
       leaderIds.push(leader.leaderId)
     }
   }
+
   return { responses, nodeEndpoints: leaderEndpoints(broker, leaderIds, context) }
 }
 
@@ -243,18 +264,23 @@ function appendPartition(broker: BrokerContext, append: PartitionAppend): Partit
   const { index } = data
   const partition = topic?.partitions[index]
   if (request.acks === RESTORE_ACKS) return restorePartition(broker, append, partition)
+
   const refusal = refuse(append, partition)
-  if (refusal !== undefined)
+  if (refusal !== undefined) {
     return { ...failed(index, refusal.errorCode, refusal.message), logStartOffset: refusal.logStartOffset ?? -1 }
+  }
   if (partition === undefined) return failed(index, missingCode(broker, topicData, index, context))
-  const records = data.records as Buffer
   if (request.acks < -1 || request.acks > 1) return failed(index, ErrorCode.INVALID_REQUIRED_ACKS)
-  const ahead = append.validated?.get(data)
-  const checked = ahead?.partition === partition ? ahead : undefined
+
+  // An earlier validation counts only for the same partition: the topic may have been created again since.
+  const records = data.records as Buffer
+  const validation = append.validated?.get(data)
+  const checked = validation?.partition === partition ? validation : undefined
   if (partition.log.config.schemaRules !== undefined || checked?.refusal !== undefined) {
     const invalid = broker.schemaValidation.refusal(partition, records, checked)
     if (invalid !== undefined) return invalidRecords(index, invalid)
   }
+
   const result = partition.clientLog.append(records, {
     origin: 'client',
     owner: context.identity.owner,
@@ -265,8 +291,10 @@ function appendPartition(broker: BrokerContext, append: PartitionAppend): Partit
   })
   broker.replicas.traffic.onAppend(result, records.length)
   topic?.traffic.onAppend(result, records.length)
-  if (result.errorCode !== ErrorCode.NONE)
+  if (result.errorCode !== ErrorCode.NONE) {
     return rejected(index, result, records.length > partition.log.config.maxMessageBytes)
+  }
+
   const response: PartitionResponse = {
     index,
     errorCode: ErrorCode.NONE,
@@ -279,11 +307,12 @@ function appendPartition(broker: BrokerContext, append: PartitionAppend): Partit
     offset: result.lastOffset + 1,
     isForAll: request.acks === -1,
     bytes: records.length,
-    onResult: (errorCode) => settle(response, errorCode)
+    onResult: (errorCode) => setAckResult(response, errorCode)
   })
   return response
 }
 
+/** Appends batches of `odradek restore`, which keep their offsets. */
 function restorePartition(
   broker: BrokerContext,
   { topicData, data: { index, records }, context, now, loan, waits }: PartitionAppend,
@@ -292,42 +321,49 @@ function restorePartition(
   const response = failed(index, ErrorCode.NONE)
   if (index === RESTORE_PROBE_PARTITION) return { ...response, errorMessage: describeUser(broker, context) }
   if (partition === undefined) return failed(index, missingCode(broker, topicData, index, context))
+
   const refusal = appendRestored(partition, records, { now, loan })
   if (refusal !== undefined) return invalidRecords(index, refusal)
-  const onResult = (errorCode: number): void => settle(response, errorCode)
+
+  const onResult = (errorCode: number): void => setAckResult(response, errorCode)
   waits.push({ partition, offset: partition.log.logEndOffset, isForAll: true, bytes: records?.length ?? 0, onResult })
   return response
 }
 
-/** A client cannot know its own principal, and a restore needs it to foresee the effect of the ACLs that it adds. */
+/** Tells a restore its own principal, which it needs to foresee the effect of the ACLs that it adds. */
 function describeUser({ authorizer }: BrokerContext, { identity }: RequestContext): string | null {
   if (authorizer === undefined || authorizer.isSuperUser(identity)) return null
   return JSON.stringify({ principal: identity.name, host: identity.host } satisfies RestoringUser)
 }
 
-interface Refusal {
+interface AppendError {
   readonly errorCode: number
   readonly message?: string
   readonly logStartOffset?: number
 }
 
-/** The reason to refuse the append before it reaches the log. */
-function refuse(append: PartitionAppend, partition: Partition | undefined): Refusal | undefined {
+/** Returns the reason to refuse the append before it reaches the log, if there is one. */
+function refuse(append: PartitionAppend, partition: Partition | undefined): AppendError | undefined {
   const { request, topic, data, context } = append
-  const refusal = checkProduceRecords(data.records, context.apiVersion)
-  if (refusal !== undefined) return refusal
-  if (topic !== undefined && isInternalTopic(topic.name) && context.clientId !== ADMIN_CLIENT_ID)
-    return { errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION }
+  const malformed = checkProduceRecords(data.records, context.apiVersion)
+  if (malformed !== undefined) return malformed
+
+  const isInternal = topic !== undefined && isInternalTopic(topic.name)
+  if (isInternal && context.clientId !== ADMIN_CLIENT_ID) return { errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION }
   if (partition === undefined) return undefined
+
   const errorCode = partition.checkLeader()
   if (errorCode !== ErrorCode.NONE) return { errorCode }
   const unverified = append.verified?.findRefusal(partition, data)
   if (unverified !== undefined) return unverified
-  // Producers retry this error, and so go on after the restore.
-  if (isBeingRestored(partition))
+
+  // Producers retry NOT_ENOUGH_REPLICAS, and so go on after the restore.
+  if (isBeingRestored(partition)) {
     return { errorCode: ErrorCode.NOT_ENOUGH_REPLICAS, message: 'The topic is being restored' }
-  if (request.acks === -1 && partition.isUnderMinIsr)
+  }
+  if (request.acks === -1 && partition.isUnderMinIsr) {
     return { errorCode: ErrorCode.NOT_ENOUGH_REPLICAS, logStartOffset: partition.log.logStartOffset }
+  }
   return undefined
 }
 
@@ -344,14 +380,12 @@ function missingCode(
   return missingTopicCode(broker, data.name, index)
 }
 
-/**
- * As in Apache Kafka, there is a message only for invalid single records, and the log's start offset only when the log checked the batch.
- * Apache Kafka has no limit for the size after decompression, so exceeding ours is explained.
- */
-function rejected(index: number, result: AppendResult, isLarge: boolean): PartitionResponse {
+/** The response for a batch that the log has refused. */
+function rejected(index: number, result: AppendResult, exceedsMaxMessageBytes: boolean): PartitionResponse {
   const { errorCode, recordErrors, logStartOffset } = result
-  const isOversized = errorCode === ErrorCode.MESSAGE_TOO_LARGE && !isLarge
-  const message = recordErrors.length > 0 || isOversized ? (result.message ?? undefined) : undefined
+  // Apache Kafka sends a message only for invalid records. It has no limit after decompression, so we explain ours.
+  const isTooLargeUnpacked = errorCode === ErrorCode.MESSAGE_TOO_LARGE && !exceedsMaxMessageBytes
+  const message = recordErrors.length > 0 || isTooLargeUnpacked ? (result.message ?? undefined) : undefined
   return {
     ...invalidRecords(index, { errorCode, message, recordErrors }),
     logStartOffset: WITHOUT_LOG_START.has(errorCode) ? -1 : logStartOffset
@@ -365,8 +399,8 @@ function invalidRecords(index: number, { errorCode, message, recordErrors = [] }
   }
 }
 
-/** As in Apache Kafka, a batch that is in the log keeps its offsets in the response when the wait for its replicas fails. */
-function settle(response: PartitionResponse, errorCode: number): void {
+/** Puts the result of the wait into the response. As in Apache Kafka, a batch that is in the log keeps its offsets. */
+function setAckResult(response: PartitionResponse, errorCode: number): void {
   response.errorCode = errorCode
   if (errorCode !== ErrorCode.KAFKA_STORAGE_ERROR) return
   response.baseOffset = -1

@@ -1,5 +1,8 @@
-// Fetch. Data in the tail caches is returned in the same turn. Otherwise the request waits until there are enough bytes or the maximum
-// wait is over. Sessions (KIP-227) make requests and responses incremental.
+// Fetch: returns records to a consumer or a follower.
+//
+// The handler finds the partitions (of the request, or of its session, KIP-227) and reads them. With enough bytes it
+// responds at once. Otherwise the request is parked until there are enough or its wait is over; then the handler runs
+// again, with `isResumed`, and responds with what there is. fetch/read-partitions.ts does the reading.
 
 import { ZERO_UUID } from '@odradek/base'
 import { ErrorCode, FetchRequest, FetchResponse, type Input, ReplicaId } from '@odradek/protocol'
@@ -15,7 +18,7 @@ import {
   availableBytes,
   type Follower,
   hasSeenAll,
-  isOfNothing,
+  isUnknownPartition,
   type PartitionRead,
   type ReadLimits,
   readPartitions
@@ -60,13 +63,17 @@ function handleFetch(
   context: RequestContext
 ): Outcome | Promise<Outcome> {
   const follower = fetchingFollower(request, context)
-  // only brokers replicate, and only on the inter-broker listener
-  if (follower !== undefined && context.listenerName !== broker.config.interBrokerListenerName)
+  // Only brokers replicate, and only on the inter-broker listener.
+  if (follower !== undefined && context.listenerName !== broker.config.interBrokerListenerName) {
     return failAll(request, ErrorCode.CLUSTER_AUTHORIZATION_FAILED, context)
+  }
+
   const scope = beginSession(broker, request, context)
-  if (scope.errorCode !== ErrorCode.NONE)
+  if (scope.errorCode !== ErrorCode.NONE) {
     return { errorCode: scope.errorCode, sessionId: INVALID_SESSION_ID, responses: [] }
+  }
   if (context.isResumed === true) return new Fetch(broker, request, context, scope).finish()
+
   scope.session?.partitions.review({
     metadata: broker.image,
     end: readableEnd(request, follower),
@@ -76,6 +83,7 @@ function handleFetch(
   return new Fetch(broker, request, context, scope).start()
 }
 
+/** The broker that sent the request; undefined for a consumer. */
 function fetchingFollower(
   { replicaId, replicaState }: FetchRequest,
   { apiVersion }: RequestContext
@@ -88,16 +96,21 @@ function fetchingFollower(
   return follower.replicaId < 0 ? undefined : follower
 }
 
-/** A follower is authorized for all topics or for none. */
-function checkFollower(broker: BrokerContext, request: FetchRequest, context: RequestContext): ReadLimits['refuses'] {
+/** Returns the test for topics that the reader may not read. A follower may read all topics or none. */
+function findRefusedTopics(
+  broker: BrokerContext,
+  request: FetchRequest,
+  context: RequestContext
+): ReadLimits['refuses'] {
   const gate = createGate(broker, context)
   if (gate === undefined) return undefined
-  if (!isRepair(broker, request, context) && fetchingFollower(request, context) === undefined)
-    return (topic) => gate.codeFor(READ, TOPIC, topic) !== ErrorCode.NONE
+
+  const isConsumer = !isRepair(broker, request, context) && fetchingFollower(request, context) === undefined
+  if (isConsumer) return (topic) => gate.codeFor(READ, TOPIC, topic) !== ErrorCode.NONE
   return gate.codeFor(CLUSTER_ACTION, CLUSTER, CLUSTER_NAME) === ErrorCode.NONE ? undefined : () => true
 }
 
-/** A repair reads no more than the same principal can read as a follower. */
+/** True when another broker fetches to repair its log. It needs the rights of a follower. */
 function isRepair({ config }: BrokerContext, { replicaState }: FetchRequest, context: RequestContext): boolean {
   return (
     replicaState.replicaId === ReplicaId.DEBUGGING &&
@@ -118,6 +131,7 @@ const named: Named<FetchRequestFetchTopic, FetchRequestFetchTopic['partitions'][
   withPartitions: (topic, partitions) => ({ ...topic, partitions })
 }
 
+/** Returns the partitions to read: those of the request, merged into its fetch session if it has one. */
 function beginSession(broker: BrokerContext, request: FetchRequest, context: RequestContext): FetchScope {
   const usesTopicIds = context.apiVersion >= TOPIC_IDS_VERSION
   const partitions: FetchPartition[] = []
@@ -139,6 +153,7 @@ function beginSession(broker: BrokerContext, request: FetchRequest, context: Req
       })
     }
   }
+
   const forgotten = request.forgottenTopicsData.flatMap(({ topic, topicId, partitions }) =>
     partitions.map((partition) => ({
       topic: usesTopicIds ? '' : topic,
@@ -146,49 +161,53 @@ function beginSession(broker: BrokerContext, request: FetchRequest, context: Req
       partition
     }))
   )
+
   const hasSessions = context.apiVersion >= SESSIONS_VERSION
   const sessionId = hasSessions ? request.sessionId : INVALID_SESSION_ID
   const sessionEpoch = hasSessions ? request.sessionEpoch : FINAL_EPOCH
   const wanted = { sessionId, sessionEpoch, usesTopicIds, partitions, forgotten }
+
   const { fetchSessions, world } = broker
   return context.isResumed === true
     ? fetchSessions.resume(wanted)
     : fetchSessions.begin(wanted, world.clock.monotonicMs())
 }
 
+/** One fetch request, from its first read to its response or its parking. */
 class Fetch {
   readonly #broker: BrokerContext
+  readonly #context: RequestContext
   readonly #scope: FetchScope
   readonly #limits: ReadLimits
   #minBytes: number
+  /** 0 when the request does not wait. */
   #deadlineMs: number
   #isWaitingForRemote = false
-  readonly #context: RequestContext
   #hasReadAgain = false
 
   constructor(broker: BrokerContext, request: FetchRequest, context: RequestContext, scope: FetchScope) {
     this.#broker = broker
     this.#context = context
     this.#scope = scope
-    const usesTopicIds = context.apiVersion >= TOPIC_IDS_VERSION
+
     const follower = fetchingFollower(request, context)
     const quotaBytes =
       follower === undefined ? broker.quotas.fetchBytesMax(context.identity, context.clientId) : request.maxBytes
     const maxBytes = Math.max(0, Math.min(request.maxBytes, quotaBytes, broker.fetchBytesMax(context.identity)))
     const mayBeFollower = follower === undefined && context.apiVersion >= FETCH_FROM_FOLLOWERS_VERSION
-    const refuses = checkFollower(broker, request, context)
-    const reader = mayBeFollower && request.rackId !== '' && isRackAware(broker.config) ? request : undefined
-    // After a crash of all replicas, none knows how far the records were committed.
+    const mayUseCloserReplica = mayBeFollower && request.rackId !== '' && isRackAware(broker.config)
+    // A repair may read past the high watermark: after a crash of all replicas, none knows where it was.
     const readsAll = request.replicaState.replicaEpoch >= 0 && isRepair(broker, request, context)
+
     this.#limits = {
       maxBytes,
       end: readsAll ? 'logEnd' : readableEnd(request, follower),
-      usesTopicIds,
+      usesTopicIds: context.apiVersion >= TOPIC_IDS_VERSION,
       mayBeFollower,
       follower,
       replicaId: follower?.replicaId,
-      refuses,
-      reader: reader && { rackId: reader.rackId, listenerName: context.listenerName },
+      refuses: findRefusedTopics(broker, request, context),
+      reader: mayUseCloserReplica ? { rackId: request.rackId, listenerName: context.listenerName } : undefined,
       owner: context.identity.owner,
       takesRegions: context.sendsFiles === true && broker.config.get('odradek.zero.copy.enable')
     }
@@ -196,11 +215,15 @@ class Fetch {
     this.#deadlineMs = request.maxWaitMs <= 0 ? 0 : broker.world.clock.monotonicMs() + request.maxWaitMs
   }
 
-  /** Consumers wait while clients have too many unread responses. Followers do not, because producers wait for them. */
+  /**
+   * Starts the first read. A consumer first waits while unread responses use too much memory. A follower does not,
+   * because producers wait for it.
+   */
   start(): Outcome | Promise<Outcome> {
     if (!this.#broker.responseMemory.isInDemand || this.#limits.follower !== undefined) return this.run()
     const responseMemory = this.#broker.responseMemory.seenBy(this.#context.identity.owner)
     if (!responseMemory.isNearlyFull) return this.run()
+
     return new Promise((resolve, reject) => {
       const holder = {
         onBudget: () => {
@@ -223,28 +246,28 @@ class Fetch {
 
   #respondOrWait(reads: readonly PartitionRead[], wakesBefore: number | undefined): Outcome | Promise<Outcome> {
     const stored = this.#scope.session?.partitions
+    // A session skips partitions without news ("resting"). One of them may have got records during the read.
+    const wasWoken = stored?.wakes !== wakesBefore
     if (reads.some(isLoadingRemote)) this.#allowRemoteWait()
-    let mustRespond =
-      this.#deadlineMs === 0 ||
-      (stored?.isAnyResting !== true && stored?.wakes === wakesBefore && reads.every(isOfNothing))
-    for (const read of reads) {
-      if (isOfNothing(read)) continue
-      if (read.errorCode !== ErrorCode.NONE || read.divergingEpoch !== undefined || read.preferredReadReplica >= 0)
-        mustRespond = true
-    }
-    if (mustRespond) return this.#respond(reads)
+
+    const hasNothingToWaitFor = stored?.isAnyResting !== true && !wasWoken && reads.every(isUnknownPartition)
+    if (this.#deadlineMs === 0 || hasNothingToWaitFor || reads.some(cannotWait)) return this.#respond(reads)
+
     const bytes = availableBytes(reads)
     if (bytes >= this.#minBytes) return this.#respond(reads)
     if (this.#deadlineMs <= this.#broker.world.clock.monotonicMs()) return this.#respond(reads)
+
+    // Records that arrived during the read would not wake a parked fetch, so it reads again.
     const { end } = this.#limits
     const hasGrown =
-      stored?.wakes !== wakesBefore ||
+      wasWoken ||
       reads.some(({ remoteLoad }) => remoteLoad?.isDone) ||
       reads.some((read) => read.partition !== undefined && read.partition.endFor(end) !== read.readableEnd)
-    // A busy log grows during every read from a file, so the fetch would repeat its reads for the whole wait.
+    // Once is enough: a busy log grows during every read from a file.
     if (hasGrown && bytes > 0 && this.#hasReadAgain) return this.#respond(reads)
-    giveBack(reads)
-    if (!hasGrown) return this.#wait(reads, this.#minBytes - bytes)
+
+    releaseBuffers(reads)
+    if (!hasGrown) return this.#park(reads, this.#minBytes - bytes)
     this.#hasReadAgain = true
     return this.run()
   }
@@ -258,10 +281,15 @@ class Fetch {
     this.#minBytes = 1
   }
 
-  #wait(reads: readonly PartitionRead[], missingBytes: number): Outcome {
+  /** Parks the request until its partitions have `missingBytes` more, or its deadline comes. */
+  #park(reads: readonly PartitionRead[], missingBytes: number): Outcome {
     if (this.#context.isAbandoned === true) return this.#respond([])
+
     const partitions: Partition[] = []
-    for (const { partition } of reads) if (partition !== undefined) partitions.push(partition)
+    for (const { partition } of reads) {
+      if (partition !== undefined) partitions.push(partition)
+    }
+
     const parking = this.#context.parking as Parking
     const { replicas, image } = this.#broker
     const parked = replicas.parkFetch({
@@ -271,16 +299,18 @@ class Fetch {
       atMs: this.#deadlineMs,
       onDone: parking.wake
     })
+
     const { session } = this.#scope
     if (session !== undefined) session.partitions.parked = parked
     return parking.park(parked, image)
   }
 
-  /** Reads from files count as memory from their start, because many reads at once use memory before the first of them is answered. */
+  /** Reads the partitions. A read from files reserves its memory first, because many can be under way at once. */
   #read(limits = this.#limits): PartitionRead[] | Promise<PartitionRead[]> {
     const entries = this.#scope.session?.partitions.awake() ?? this.#scope.partitions
     const reads = readPartitions(this.#broker, entries, limits)
     if (!(reads instanceof Promise)) return reads
+
     let bytes = 0
     for (const { maxBytes } of entries) bytes += Math.max(0, maxBytes)
     const reserved = Math.min(bytes, this.#limits.maxBytes)
@@ -291,38 +321,45 @@ class Fetch {
 
   /** Responds with the available records after the wait. */
   finish(): Response | Promise<Response> {
-    // A waiting follower has not advanced since its request.
+    // The follower's position was recorded by the first read.
     const reads = this.#read({ ...this.#limits, follower: undefined })
     return reads instanceof Promise ? reads.then((value) => this.#respond(value)) : this.#respond(reads)
   }
 
-  /** Records beyond a quota are held back, because a consumer could escape a mere pause with a new connection. */
+  /** Responds, without the records if they exceed a quota: a consumer could escape a pause by connecting again. */
   #respond(reads: readonly PartitionRead[]): Response {
     const { quotas, world } = this.#broker
     if (!quotas.isActive || this.#limits.replicaId !== undefined) return this.#respondWith(reads)
+
     const used = { amount: reads.reduce((sum, read) => sum + read.sizeInBytes, 0), nowMs: world.clock.monotonicMs() }
     const throttleTimeMs = quotas.fetchDelayMs(this.#context.identity, this.#context.clientId, used)
     if (throttleTimeMs === 0) return this.#respondWith(reads)
-    return { ...this.#respondWith(reads.map((read) => ({ ...read, records: [], sizeInBytes: 0 }))), throttleTimeMs }
+
+    const withoutRecords = reads.map((read) => ({ ...read, records: [], sizeInBytes: 0 }))
+    return { ...this.#respondWith(withoutRecords), throttleTimeMs }
   }
 
   #respondWith(reads: readonly PartitionRead[]): Response {
     const lent = reads.filter(({ release }) => release !== undefined)
-    if (lent.length > 0) {
-      this.#context.whenSent(() => giveBack(lent))
-    }
+    if (lent.length > 0) this.#context.whenSent(() => releaseBuffers(lent))
     this.#countBytes(reads)
+
     const { session } = this.#scope
     if (session === undefined) return this.#respondInFull(reads)
+
+    // Within a session, the response has only the partitions that changed.
     const included: PartitionRead[] = []
     for (const read of reads) {
       const { entry, partition } = read
-      if (noteOutcome(entry, read)) included.push(read)
-      else if (partition !== undefined && hasSeenAll(partition, entry, this.#limits))
+      const hasChanged = noteOutcome(entry, read)
+      if (hasChanged) {
+        included.push(read)
+      } else if (partition !== undefined && hasSeenAll(partition, entry, this.#limits)) {
         session.partitions.rest(entry, partition)
+      }
       if (read.sizeInBytes > 0) session.partitions.rotate(entry)
     }
-    return this.#handle(session.id, included)
+    return this.#buildResponse(session.id, included)
   }
 
   #countBytes(reads: readonly PartitionRead[]): void {
@@ -334,6 +371,7 @@ class Fetch {
         replicas.traffic.fetchRequests++
         topic.traffic.fetchRequests++
       }
+
       if (sizeInBytes === 0 || partition === undefined) continue
       if (replicaId !== undefined) {
         partition.onCopied(replicaId, sizeInBytes)
@@ -347,6 +385,7 @@ class Fetch {
     }
   }
 
+  /** Responds with every partition, and creates the session that the request may have asked for. */
   #respondInFull(reads: readonly PartitionRead[]): Response {
     let sessionId = INVALID_SESSION_ID
     if (this.#scope.wantsSession) {
@@ -362,36 +401,37 @@ class Fetch {
         this.#context.identity.owner
       )
     }
-    return this.#handle(sessionId, reads)
+    return this.#buildResponse(sessionId, reads)
   }
 
-  #handle(sessionId: number, reads: readonly PartitionRead[]): Response {
+  #buildResponse(sessionId: number, reads: readonly PartitionRead[]): Response {
     const response: Response = { errorCode: ErrorCode.NONE, sessionId, responses: byTopic(reads) }
-    if (this.#context.apiVersion < NODE_ENDPOINTS_VERSION || !reads.some(({ errorCode }) => isLeaderError(errorCode)))
-      return response
-    const leaderIds = reads.flatMap((read) => this.#nameLeader(read))
+    if (this.#context.apiVersion < NODE_ENDPOINTS_VERSION) return response
+    if (!reads.some(({ errorCode }) => isLeaderError(errorCode))) return response
+
+    // The new leader of each partition that has moved saves the client a Metadata request (KIP-951).
+    const leaderIds: number[] = []
+    for (const read of reads) {
+      const topic = this.#broker.image.topicById(read.entry.topicId)
+      if (topic === undefined || !isLeaderError(read.errorCode)) continue
+      read.currentLeader = currentLeader(this.#broker, topic.name, read.entry.partition)
+      if (read.currentLeader !== undefined) leaderIds.push(read.currentLeader.leaderId)
+    }
     return { ...response, nodeEndpoints: leaderEndpoints(this.#broker, leaderIds, this.#context) }
   }
+}
 
-  #nameLeader(read: PartitionRead): number[] {
-    const { entry, errorCode } = read
-    const topic = this.#broker.image.topicById(entry.topicId)
-    const leader =
-      isLeaderError(errorCode) && topic !== undefined
-        ? currentLeader(this.#broker, topic.name, entry.partition)
-        : undefined
-    if (leader === undefined) return []
-    read.currentLeader = leader
-    return [leader.leaderId]
-  }
+/** True when the reader must act on this result: an error, a diverged log, or a closer replica. */
+function cannotWait(read: PartitionRead): boolean {
+  if (isUnknownPartition(read)) return false
+  return read.errorCode !== ErrorCode.NONE || read.divergingEpoch !== undefined || read.preferredReadReplica >= 0
 }
 
 function isLoadingRemote({ remoteLoad }: PartitionRead): boolean {
   return remoteLoad !== undefined
 }
 
-/** Releases the memory of these reads after their response was sent. */
-function giveBack(reads: readonly PartitionRead[]): void {
+function releaseBuffers(reads: readonly PartitionRead[]): void {
   for (const { release } of reads) release?.()
 }
 

@@ -1,8 +1,8 @@
-// A leader's knowledge of the other replicas during one leader epoch: their positions, the in-sync replicas, and the high watermark that
-// follows (KIP-966, KIP-903). No clock and no I/O.
+// A leader's knowledge of the other replicas during one leader epoch: their positions, the in-sync replicas, and the
+// high watermark that follows from them (KIP-966, KIP-903). No clock and no I/O.
 //
-// The controller decides about the in-sync replicas. While a change is pending the larger of the two sets applies to the high watermark,
-// so that it is right whichever set the controller keeps.
+// The controller decides about the in-sync replicas. While a change is pending, the larger of the two sets applies to
+// the high watermark, so that it is right whichever set the controller keeps.
 
 export interface ReplicaProgress {
   /** The replica's log end offset according to its fetches in this leader epoch; -1 before the first fetch. */
@@ -77,9 +77,12 @@ export class LeaderState {
     this.#proposedIsr = undefined
   }
 
-  /** Starts the time in which in-sync replicas have to fetch. */
+  /** Tracks these replicas. A new one that is in sync has replica.lag.time.max.ms from now for its first fetch. */
   setReplicas(replicas: readonly number[], nowMs: number): void {
-    for (const id of this.#progress.keys()) if (!replicas.includes(id)) this.#progress.delete(id)
+    for (const id of this.#progress.keys()) {
+      if (!replicas.includes(id)) this.#progress.delete(id)
+    }
+
     for (const id of replicas) {
       if (id === this.#nodeId || this.#progress.has(id)) continue
       const caughtUpMs = this.#isr.includes(id) ? nowMs : Number.NEGATIVE_INFINITY
@@ -105,9 +108,14 @@ export class LeaderState {
   ): void {
     const progress = this.#progress.get(replicaId)
     if (progress === undefined) return
-    if (fetchOffset >= leaderEndOffset) progress.caughtUpMs = nowMs
-    else if (fetchOffset >= progress.leaderEndAtFetch)
+
+    // Under steady writes a follower never reaches the end. It was in sync at its last fetch if it has the end of then.
+    if (fetchOffset >= leaderEndOffset) {
+      progress.caughtUpMs = nowMs
+    } else if (fetchOffset >= progress.leaderEndAtFetch) {
       progress.caughtUpMs = Math.max(progress.caughtUpMs, progress.fetchedMs)
+    }
+
     progress.endOffset = fetchOffset
     progress.startOffset = logStartOffset
     progress.brokerEpoch = brokerEpoch
@@ -125,9 +133,12 @@ export class LeaderState {
 
   describeLag(replicaId: number, nowMs: number): string {
     const progress = this.#progress.get(replicaId)
-    if (progress === undefined || progress.endOffset < 0)
+    if (progress === undefined || progress.endOffset < 0) {
       return `broker ${replicaId} has not fetched in this leader epoch`
-    const [lagMs, silenceMs] = [progress.caughtUpMs, progress.fetchedMs].map((ms) => Math.round(nowMs - ms))
+    }
+
+    const lagMs = Math.round(nowMs - progress.caughtUpMs)
+    const silenceMs = Math.round(nowMs - progress.fetchedMs)
     return `broker ${replicaId} has lagged for ${lagMs} ms and fetched offset ${progress.endOffset} ${silenceMs} ms ago`
   }
 
@@ -172,7 +183,9 @@ export class LeaderState {
   /** The lowest log start of the replicas that answer; DeleteRecords waits for it. */
   lowWatermark(ownLogStartOffset: number, isAlive: (replicaId: number) => boolean): number {
     let low = ownLogStartOffset
-    for (const [id, { startOffset }] of this.#progress) if (startOffset < low && isAlive(id)) low = startOffset
+    for (const [id, { startOffset }] of this.#progress) {
+      if (startOffset < low && isAlive(id)) low = startOffset
+    }
     return low
   }
 }

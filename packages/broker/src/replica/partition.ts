@@ -1,10 +1,10 @@
-// One partition with a replica on this broker, which leads it or follows another broker. It owns the log, the epochs that fence clients
-// and brokers, and the requests that wait for an end of the log to advance.
+// One partition with a replica on this broker, which leads it or follows another broker. It owns the log, the epochs
+// that fence clients and brokers, and the requests that wait for an end of the log to advance.
 //
-// All appends go through this class. A log has three ends: the log end, the high watermark (all in-sync replicas have the records below
-// it), and the last stable offset. The high watermark decreases only when the log is truncated below it. A leader advances it by the
-// fetches of its followers; a follower gets it from its leader. Waiting requests are called in the same turn. The class owns no timer, and
-// no promise except that of a truncation; the log reports progress and failures.
+// All appends go through this class. A log has three ends: the log end, the high watermark (all in-sync replicas have
+// the records below it), and the last stable offset (no transaction below it is open). A leader advances the high
+// watermark by the fetches of its followers, and a follower gets it from its leader. Only a truncation lowers it.
+// Waiting requests are called in the same turn. The class owns no timer; the log reports progress and failures.
 
 import { assert, deletableEnd, type Uuid } from '@odradek/base'
 import { DIRECTORY_LOST, epochGeneration } from '@odradek/metadata'
@@ -91,7 +91,9 @@ export class Partition implements RestingSource {
   readonly partition: number
   readonly topicId: Uuid
   readonly log: PartitionLog
+  /** The parked fetches that wait for this partition. */
   readonly fetchWaiters = new Set<DelayedFetch>()
+  /** The fetch sessions that skip this partition until it changes: see fetch/session-partitions.ts. */
   readonly restingReaders = new Map<FetchPartition, SessionPartitions>()
   /** All bytes that consumers have fetched. */
   readBytes = 0
@@ -118,7 +120,7 @@ export class Partition implements RestingSource {
   /** The leader's high watermark, in its last response to this follower. */
   #leaderHighWatermark = 0
   #leaderStartOffset = 0
-  /** The number of running truncations. The end of the log, and the start of a new epoch, are unknown until they complete. */
+  /** The number of running truncations. Until they end, the log end and the start of a new epoch are unknown. */
   #truncations = 0
 
   constructor(options: {
@@ -129,7 +131,7 @@ export class Partition implements RestingSource {
     state: PartitionState
     minInsyncReplicas: number
     host: PartitionHost
-    /** Called when this replica becomes the leader after a delay, because its log was still being truncated when the metadata named it. */
+    /** Called when this replica takes the lead late, because the metadata named it during a truncation. */
     onLateLeader?: () => void
   }) {
     this.topic = options.topic
@@ -141,6 +143,7 @@ export class Partition implements RestingSource {
     this.#onLateLeader = options.onLateLeader
     this.#state = options.state
     this.#missedRemovals = new MissedRemovals(this.log)
+
     this.log.setListener({
       onWritten: (offset) => this.#onWritten(offset),
       onFailed: (error) => this.#onFailed(error),
@@ -202,8 +205,8 @@ export class Partition implements RestingSource {
   }
 
   /**
-   * The end of the readable records. Followers see only records that the log has acknowledged: others could still be lost and replaced by
-   * different ones in the same epoch, and must not reach another log.
+   * The end of the readable records. Followers see only what the log has acknowledged: later records could still be
+   * lost, and be replaced by different ones in the same epoch.
    */
   endFor(end: ReadableEnd): number {
     if (end === 'highWatermark') return this.log.highWatermark
@@ -223,12 +226,15 @@ export class Partition implements RestingSource {
   setState(state: PartitionState): void {
     const { partitionEpoch, leaderEpoch } = this.#state
     if (state.partitionEpoch < partitionEpoch) return
+
     this.#state = state
     this.#wakeResting()
-    // a state of the same epoch repeats the controller's earlier response, while a newer change of the in-sync replicas may be pending
+
+    // A state of the same epoch only repeats the controller's response, and must not end a newer ISR change.
     if (state.partitionEpoch > partitionEpoch) this.#leader?.decide(state.isr)
     if (this.#truncations === 0) this.#takeRole()
     else this.#host.onRole(this)
+
     // Consumers that wait at a follower learn that their epoch is fenced.
     if (state.leaderEpoch !== leaderEpoch && !this.isLeader) this.wakeFetches()
   }
@@ -237,20 +243,24 @@ export class Partition implements RestingSource {
     const { leader, leaderEpoch, replicas, isr } = this.#state
     // Followers hold removals back too, because each cleans its own log and may become the leader.
     this.log.removalHoldMs = isr.length < replicas.length ? REMOVAL_HOLD_MS : 0
+
+    // An epoch begins at the log end, so it cannot begin during a truncation, which a full disk may have interrupted.
     const isSameEpoch = this.#leader?.leaderEpoch === leaderEpoch
-    // A truncation may have been interrupted by a full disk: the new epoch begins at the end of the log after it.
-    if (leader !== this.#host.nodeId || (!isSameEpoch && this.log.status === 'truncating')) this.#follow()
-    else if (!isSameEpoch && !this.#host.mayLead(this)) this.#follow()
-    else {
+    const isElected = leader === this.#host.nodeId
+    const leads = isElected && (isSameEpoch || (this.log.status !== 'truncating' && this.#host.mayLead(this)))
+    if (leads) {
       const nowMs = this.#host.nowMs()
       if (isSameEpoch) this.#leader?.setReplicas(replicas, nowMs)
       else this.#lead(nowMs)
       this.#advanceHighWatermark()
+    } else {
+      this.#follow()
     }
+
     this.#host.onRole(this)
   }
 
-  /** A new leader epoch begins at the end of the log. Followers count from their first fetch in it. */
+  /** Begins a new leader epoch at the end of the log. Followers count from their first fetch in it. */
   #lead(nowMs: number): void {
     const { leaderEpoch, isr, replicas } = this.#state
     const epochStartOffset = this.log.logEndOffset
@@ -262,6 +272,7 @@ export class Partition implements RestingSource {
   #onTruncated(): void {
     this.#wakeResting()
     if (this.#truncations > 0) return
+
     const leader = this.#leader
     const { logEndOffset } = this.log
     if (leader !== undefined && logEndOffset < leader.epochStartOffset) {
@@ -280,7 +291,7 @@ export class Partition implements RestingSource {
     if (this.isLeader && !wasLeader) this.#onLateLeader?.()
   }
 
-  /** The log remains. Requests that wait for this broker as the leader fail, so that clients go to the next one. */
+  /** Gives up the lead. Requests that wait for the leader fail, so that clients go to the next one. */
   #follow(): void {
     if (this.#leader === undefined) return
     this.#leader = undefined
@@ -290,8 +301,8 @@ export class Partition implements RestingSource {
   }
 
   /**
-   * The error for a request that any replica may respond: the partition is not available, or the client knows an older leader epoch
-   * (FENCED_LEADER_EPOCH) or a newer one (UNKNOWN_LEADER_EPOCH). -1 stands for no epoch.
+   * Returns the error for a request that any replica may serve: the partition is not available, or the client knows an
+   * older leader epoch (FENCED_LEADER_EPOCH) or a newer one (UNKNOWN_LEADER_EPOCH). -1 stands for no epoch.
    */
   checkLeaderEpoch(currentLeaderEpoch: number): number {
     if (this.#errorCode !== ErrorCode.NONE) return this.#errorCode
@@ -299,7 +310,7 @@ export class Partition implements RestingSource {
     return currentLeaderEpoch < this.#state.leaderEpoch ? ErrorCode.FENCED_LEADER_EPOCH : ErrorCode.UNKNOWN_LEADER_EPOCH
   }
 
-  /** The error for a request that only the leader may respond. */
+  /** Returns the error for a request that only the leader may serve. */
   checkLeader(currentLeaderEpoch = -1): number {
     const errorCode = this.checkLeaderEpoch(currentLeaderEpoch)
     if (errorCode !== ErrorCode.NONE) return errorCode
@@ -322,18 +333,18 @@ export class Partition implements RestingSource {
     const leader = this.#leader
     if (leader === undefined) return
     leader.onFetch(fetch, this.log.ackOffset, this.#host.nowMs())
+
     const { replicaId, brokerEpoch } = fetch
     // A replica that still has deleted records would show them again as the next leader.
     const hasDeleted = fetch.logStartOffset >= this.log.logStartOffset
     const mayJoin = hasDeleted && !leader.isChangingIsr && leader.mayJoinIsr(replicaId, this.log.highWatermark)
-    if (mayJoin && this.#host.isEligible(replicaId, brokerEpoch))
-      this.#requestIsr(
-        leader,
-        [...this.#state.isr, replicaId],
-        `broker ${replicaId} has caught up at offset ${fetch.fetchOffset}`
-      )
+    if (mayJoin && this.#host.isEligible(replicaId, brokerEpoch)) {
+      const cause = `broker ${replicaId} has caught up at offset ${fetch.fetchOffset}`
+      this.#requestIsr(leader, [...this.#state.isr, replicaId], cause)
+    }
+
     this.#advanceHighWatermark()
-    this.#logDeletions()
+    this.#completeDeletions()
   }
 
   /** The follower's fetches have skipped this partition, because it had all records. It was in sync at the last of them. */
@@ -349,20 +360,23 @@ export class Partition implements RestingSource {
   reviewIsr(): void {
     const leader = this.#leader
     if (leader === undefined || this.#errorCode !== ErrorCode.NONE) return
+
     const { nowMs, lagMaxMs } = this.#rules()
     const isr = leader.isChangingIsr ? undefined : leader.shrunkIsr(this.log.ackOffset, nowMs - lagMaxMs)
     if (isr !== undefined) {
       const lagging = this.#state.isr.filter((id) => !isr.includes(id)).map((id) => leader.describeLag(id, nowMs))
       this.#requestIsr(leader, isr, `${lagging.join(' and ')}, while the leader is at offset ${this.log.ackOffset}`)
     }
+
     this.#advanceHighWatermark()
-    this.#logDeletions()
+    this.#completeDeletions()
   }
 
   #requestIsr(leader: LeaderState, isr: readonly number[], cause: string): void {
     const { leaderEpoch, partitionEpoch } = this.#state
     const { nodeId } = this.#host
     leader.propose(isr)
+
     const brokerEpochFor = (id: number): number =>
       id === nodeId ? this.#host.brokerEpoch() : (leader.replicaProgress(id)?.brokerEpoch ?? -1)
     const members = isr.map((brokerId) => ({ brokerId, brokerEpoch: brokerEpochFor(brokerId) }))
@@ -451,6 +465,7 @@ export class Partition implements RestingSource {
     assert(!this.isLeader, 'a leader appends the records of another broker')
     const { log, leaderEpoch } = this
     const now = times.nowMs
+
     const records = sent === null ? NO_RECORDS : upToEpoch(sent, leaderEpoch)
     if (records.length > 0) {
       const { errorCode, message } = log.append(records, { origin: 'replication', now, leaderEpoch, loan })
@@ -459,28 +474,36 @@ export class Partition implements RestingSource {
       if (log.logEndOffset >= highWatermark) this.#missedRemovals.onCaughtUp(times.requestedMs)
       findQuota(this.#host, this)?.record(records.length, { isInSync: !this.isThrottledAsFollower })
     }
+
     this.#leaderHighWatermark = highWatermark
     this.#leaderStartOffset = logStartOffset
     this.#followOffsets()
     return undefined
   }
 
-  /** A fetch session names the leader's offsets only when they change, which may be before this log has written that far. */
+  /**
+   * Moves the high watermark and the log start towards the leader's. It runs after each write too: a fetch session
+   * sends these offsets only once, maybe before this log has written that far.
+   */
   #followOffsets(): void {
     const { log } = this
     this.#moveHighWatermark(Math.min(this.#leaderHighWatermark, log.ackOffset))
-    if (this.#leaderStartOffset <= log.logStartOffset || !log.advanceLogStartOffset(this.#leaderStartOffset)) return
+
+    if (this.#leaderStartOffset <= log.logStartOffset) return
+    const hasAdvanced = log.advanceLogStartOffset(this.#leaderStartOffset)
+    if (!hasAdvanced) return
     void log.directory.keepLogStarts()
     this.wakeFetches()
   }
 
   /**
-   * The leader's log has another end for the last epoch of this log, so everything after the last common epoch is removed. When this log
-   * has an epoch that the leader's response skips, the next fetch asks again (KIP-279).
+   * Removes everything after the last epoch that this log shares with the leader's. If this log has an epoch that the
+   * leader's response skips, the next fetch finds the logs diverged again (KIP-279).
    */
   truncateToMatch(leaderEnd: { readonly epoch: number; readonly endOffset: number }): Promise<void> {
     const { log } = this
     if (leaderEnd.endOffset < 0) return this.truncateTo(log.highWatermark)
+
     const own = log.endOffsetForEpoch(leaderEnd.epoch)
     if (own.epoch < 0) return this.truncateTo(leaderEnd.endOffset)
     return this.truncateTo(own.epoch === leaderEnd.epoch ? Math.min(own.endOffset, leaderEnd.endOffset) : own.endOffset)
@@ -515,17 +538,23 @@ export class Partition implements RestingSource {
     const leader = `broker ${this.leaderId}, the leader in epoch ${this.leaderEpoch}, does not have them`
     const lostFrom = Math.max(offset, logStartOffset)
     const dropped = { startOffset: Math.min(lostFrom, logEndOffset), endOffset: logEndOffset }
-    // Beyond uncommitted records, only an unclean election gives any up.
-    if (deletableEnd(dropped, { unwanted: [{ startOffset: highWatermark, endOffset: Infinity }] }) < logEndOffset)
+
+    // Only an unclean election makes a follower give up committed records.
+    const uncommitted = { startOffset: highWatermark, endOffset: Infinity }
+    const dropsCommitted = deletableEnd(dropped, { unwanted: [uncommitted] }) < logEndOffset
+    if (dropsCommitted) {
       this.#host.events.write(
         'committedLost',
-        `Truncating ${name} to offset ${offset}, below its high watermark ${highWatermark}: the committed records at offsets ${lostFrom} to ${highWatermark - 1} are lost, because ${leader}`
+        `Truncating ${name} to offset ${offset}, below its high watermark ${highWatermark}: ` +
+          `the committed records at offsets ${lostFrom} to ${highWatermark - 1} are lost, because ${leader}`
       )
-    else if (offset < logEndOffset)
+    } else if (offset < logEndOffset) {
       this.#host.events.write(
         'truncated',
         `Truncating ${name} from offset ${logEndOffset} to ${offset}: the records were not committed, and ${leader}`
       )
+    }
+
     return this.#truncate(() => this.log.truncateTo(offset))
   }
 
@@ -542,10 +571,12 @@ export class Partition implements RestingSource {
     this.#appended.clear()
     this.#missedRemovals.onTruncated()
     this.#writeWaiters.fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+
     try {
       await work()
     } finally {
-      if (--this.#truncations === 0) this.takeLateRole()
+      this.#truncations--
+      this.takeLateRole()
     }
   }
 
@@ -559,11 +590,11 @@ export class Partition implements RestingSource {
     const sizeBefore = segment.size
     const result = this.log.append(records, { ...options, leaderEpoch: this.#state.leaderEpoch })
     if (result.errorCode !== ErrorCode.NONE || result.duplicate) return result
-    // A batch has another size in the log when its topic has another codec.
-    this.#appended.add(
-      result.lastOffset + 1,
-      state.activeSegment.size - (state.activeSegment === segment ? sizeBefore : 0)
-    )
+
+    // The log tells the batch's size, which differs from the request's when the topic has another codec.
+    const hasRolled = state.activeSegment !== segment
+    const appendedBytes = state.activeSegment.size - (hasRolled ? 0 : sizeBefore)
+    this.#appended.add(result.lastOffset + 1, appendedBytes)
     return result
   }
 
@@ -609,7 +640,8 @@ export class Partition implements RestingSource {
     this.#deletionWaiters.remove(waiter)
   }
 
-  #logDeletions(): void {
+  /** Ends the DeleteRecords requests whose offset all live replicas have reached. */
+  #completeDeletions(): void {
     if (this.#deletionWaiters.size > 0) this.#deletionWaiters.reach(this.lowWatermark)
   }
 
@@ -619,15 +651,16 @@ export class Partition implements RestingSource {
     return () => this.#listeners.delete(listener)
   }
 
-  /** Records below the new log start are deleted, so waiting fetches are checked again. */
+  /** Ends the wait of all parked fetches, because something other than new records has changed. */
   wakeFetches(): void {
     this.#wakeResting()
     for (const fetch of [...this.fetchWaiters]) fetch.finish()
   }
 
-  /** The waiting fetches of these readers join `fetchWaiters`, so this comes before those are notified. */
+  /** Makes fetch sessions read this partition again. Their fetches join `fetchWaiters`, so call it before waking those. */
   #wakeResting(): void {
-    if (this.restingReaders.size > 0) for (const [entry, session] of this.restingReaders) session.wake(entry)
+    if (this.restingReaders.size === 0) return
+    for (const [entry, session] of this.restingReaders) session.wake(entry)
   }
 
   /** Ends all waits with an error: the partition is deleted, or its disk failed. */
@@ -645,7 +678,7 @@ export class Partition implements RestingSource {
     this.#deletionWaiters.fail(errorCode)
   }
 
-  /** After a full disk only unwritten records are lost and the log continues, unless its directory has gone offline. */
+  /** Fails the waiting requests. After a full disk the partition goes on; after any other failure it stops. */
   #onFailed(error: unknown): void {
     this.#appended.clear()
     if (isDiskFull(error) && !this.log.directory.isOffline) this.#failWaiters(ErrorCode.KAFKA_STORAGE_ERROR)
@@ -666,7 +699,7 @@ export class Partition implements RestingSource {
     if (this.fetchWaiters.size > 0) this.#wakeFollowers()
   }
 
-  /** Records are committed when all in-sync replicas have them, and only while there are enough such replicas (KIP-966). */
+  /** Commits the records that all in-sync replicas have, but only while there are enough such replicas (KIP-966). */
   #advanceHighWatermark(): void {
     if (this.#leader === undefined || this.isUnderMinIsr) return
     const { ackOffset } = this.log
@@ -689,12 +722,15 @@ export class Partition implements RestingSource {
 
   #moveHighWatermark(offset: number): void {
     if (offset <= this.log.highWatermark) return
+
     const { highWatermark: before, lastStableOffset: stableBefore, state } = this.log
     this.log.updateHighWatermark(offset)
     this.#wakeResting()
+
     const readableBytes = this.#appended.take(offset)
     this.#commitWaiters.reach(offset)
     for (const listener of [...this.#listeners]) listener.onHighWatermark(offset)
+
     if (this.fetchWaiters.size === 0) return
     // As in Apache Kafka, the reader of an earlier segment does not wait for its minimum.
     const { baseOffset } = state.activeSegment
@@ -703,7 +739,7 @@ export class Partition implements RestingSource {
     if (this.#host.isReadAtFollowers) this.#wakeFollowers()
   }
 
-  /** Wakes waiting readers. A read_committed reader depends on the last stable offset, and does not count bytes while that lags behind. */
+  /** Wakes waiting consumers. While a transaction is open, a read_committed one waits for the last stable offset. */
   #wakeReaders(readableBytes: number, stableBefore: number): void {
     const { highWatermark, lastStableOffset } = this.log
     for (const fetch of [...this.fetchWaiters]) {
@@ -715,6 +751,8 @@ export class Partition implements RestingSource {
 
   /** A single record wakes the waiting followers. Further batches accumulate while their responses are in flight. */
   #wakeFollowers(): void {
-    for (const fetch of [...this.fetchWaiters]) if (fetch.end === 'logEnd') fetch.finish()
+    for (const fetch of [...this.fetchWaiters]) {
+      if (fetch.end === 'logEnd') fetch.finish()
+    }
   }
 }

@@ -1,9 +1,9 @@
-// Copies partitions from one leader: one fetch at a time on its own connection, in a session, so that a request names only changes.
-// Records are appended byte for byte. A log that has diverged from the leader's is truncated at that point and continues from there
-// (KIP-101, 279, 595).
+// Copies partitions from one leader: one fetch at a time on its own connection, in a session, so that a request names
+// only changes. Records are appended byte for byte. A log that has diverged from the leader's is truncated at that
+// point and continues from there (KIP-101, 279, 595). In Apache Kafka: ReplicaFetcherThread.
 //
-// A partition is fetched only when its log has acknowledged all its records, because the requested offset tells the leader which records
-// are safe here. A failed partition waits for its own time and does not stop the others.
+// A partition is fetched only when its log has acknowledged all its records, because the fetch offset tells the leader
+// which records are safe here. A partition that fails has its own backoff, and does not stop the others.
 
 import { errorText, topicIdPartitionKey, type Uuid } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
@@ -62,7 +62,7 @@ export interface ReplicaFetcherOptions {
 type FetchedPartition = FetchResponse['responses'][number]['partitions'][number]
 
 /** A copied partition, and the reason why it currently waits. */
-interface Copied {
+interface FollowedPartition {
   readonly partition: Partition
   /** The number of consecutive errors. */
   failures: number
@@ -98,11 +98,11 @@ export class ReplicaFetcher {
   readonly counts: { readonly sinceMs: number; responses: number; bytes: number }
   readonly #options: ReplicaFetcherOptions
   readonly #session = new FetchSession()
-  readonly #copied = new Map<string, Copied>()
+  readonly #copied = new Map<string, FollowedPartition>()
   /** The partitions of the last request, including those that only its session names. */
   readonly #wanted = new Map<string, SessionPartition>()
-  /** The keys whose entry in `#wanted` may be out of date. A fetch looks only at these, so idle partitions cost it nothing. */
-  #unsettled = new Set<string>()
+  /** The keys whose entry in `#wanted` may be out of date. Only these are looked at, so idle partitions cost nothing. */
+  #outdated = new Set<string>()
   /** The keys whose entry in `#wanted` was renewed since the last request. */
   readonly #renewed = new Set<string>()
   #reviewAtMs = 0
@@ -121,7 +121,7 @@ export class ReplicaFetcher {
     this.counts = { sinceMs: options.world.clock.monotonicMs(), responses: 0, bytes: 0 }
   }
 
-  get copied(): Iterable<Readonly<Pick<Copied, 'partition' | 'isRefused'>>> {
+  get copied(): Iterable<Readonly<Pick<FollowedPartition, 'partition' | 'isRefused'>>> {
     return this.#copied.values()
   }
 
@@ -129,7 +129,7 @@ export class ReplicaFetcher {
     return this.#copied.size
   }
 
-  /** Also called for a new epoch of the partition, because the reason to wait may no longer exist. */
+  /** Starts to copy the partition. A new epoch calls it again, which ends the partition's backoff. */
   add(partition: Partition): void {
     const key = topicIdPartitionKey(partition)
     const known = this.#copied.get(key)
@@ -137,13 +137,16 @@ export class ReplicaFetcher {
       // A truncation calls this at its end, also one that has failed.
       if (!known.isBusy) known.failures = 0
       known.retryAtMs = 0
-    } else this.#copied.set(key, { partition, failures: 0, retryAtMs: 0, isBusy: false })
-    this.#unsettled.add(key)
+    } else {
+      this.#copied.set(key, { partition, failures: 0, retryAtMs: 0, isBusy: false })
+    }
+
+    this.#outdated.add(key)
     this.#wakeFor(partition)
     if (!this.#isRunning) void this.#run()
   }
 
-  /** Records may still be on their way to the disk, and the partition cannot be fetched before they are there. */
+  /** Ends the pause of the loop now, and again when the partition has written its records and can be fetched. */
   #wakeFor(partition: Partition): void {
     const { ackOffset, logEndOffset } = partition.log
     if (ackOffset < logEndOffset) partition.whenWritten(logEndOffset, () => this.#wake?.())
@@ -153,7 +156,7 @@ export class ReplicaFetcher {
   remove(partition: Partition): void {
     const key = topicIdPartitionKey(partition)
     if (this.#copied.get(key)?.partition === partition) this.#copied.delete(key)
-    this.#unsettled.add(key)
+    this.#outdated.add(key)
   }
 
   close(): void {
@@ -181,30 +184,35 @@ export class ReplicaFetcher {
     const { world, config } = this.#options
     const nowMs = world.clock.monotonicMs()
     let delayMs = config.get('replica.fetch.backoff.ms')
-    for (const { retryAtMs } of this.#copied.values())
+    for (const { retryAtMs } of this.#copied.values()) {
       if (retryAtMs > nowMs) delayMs = Math.min(delayMs, retryAtMs - nowMs)
+    }
     return delayMs
   }
 
-  /** Leaves the partitions in `#wanted` that can currently be fetched. */
+  /** Updates `#wanted` to the partitions that can be fetched now, each with its position. */
   #renewWanted(): void {
     const nowMs = this.#options.world.clock.monotonicMs()
     const partitionMaxBytes = this.#options.config.get('replica.fetch.max.bytes')
-    if (!this.#session.isOpen) this.#unsettled = new Set([...this.#copied.keys(), ...this.#unsettled])
+
+    // A new session names every partition. An open one is checked now and then for changes that came without notice.
+    if (!this.#session.isOpen) this.#outdated = new Set([...this.#copied.keys(), ...this.#outdated])
     if (nowMs >= this.#reviewAtMs) {
       this.#copied.forEach(({ partition }, key) => {
-        if (!isCurrent(this.#wanted.get(key), partition, partitionMaxBytes)) this.#unsettled.add(key)
+        if (!isCurrent(this.#wanted.get(key), partition, partitionMaxBytes)) this.#outdated.add(key)
       })
       this.#reviewAtMs = nowMs + REVIEW_MS
     }
-    for (const key of this.#unsettled) {
+
+    for (const key of this.#outdated) {
       this.#wanted.delete(key)
       this.#renewed.add(key)
       const copied = this.#copied.get(key)
       if (copied === undefined) {
-        this.#unsettled.delete(key)
+        this.#outdated.delete(key)
         continue
       }
+
       const { partition, retryAtMs, isBusy } = copied
       const { log, topic, topicId, leaderEpoch } = partition
       if (partition.isWaitingForQuota || partition.isWaitingForRepair) continue
@@ -214,8 +222,9 @@ export class ReplicaFetcher {
         continue
       }
       if (isBusy || retryAtMs > nowMs || log.ackOffset < log.logEndOffset) continue
+
       // A quota can run out at any time.
-      if (!partition.isThrottledAsFollower) this.#unsettled.delete(key)
+      if (!partition.isThrottledAsFollower) this.#outdated.delete(key)
       this.#wanted.set(key, {
         topic,
         topicId,
@@ -234,10 +243,12 @@ export class ReplicaFetcher {
     const request = this.#session.next(this.#wanted, this.#renewed)
     this.#renewed.clear()
     const requestedMs = world.clock.now()
+
     let response: FetchResponse
-    let giveBack: (() => void) | undefined
-    const onBorrowed = (given: () => void): void => {
-      giveBack = given
+    // The response may borrow the connection's buffer, which goes back when the logs are done with the records.
+    let releaseBuffer: (() => void) | undefined
+    const onBorrowed = (release: () => void): void => {
+      releaseBuffer = release
     }
     try {
       const options = { minVersion: FETCH_VERSION_MIN, timeoutMs: config.get('replica.socket.timeout.ms'), onBorrowed }
@@ -257,16 +268,19 @@ export class ReplicaFetcher {
       await this.#pause(RETRY_MS_MIN)
       return
     }
+
     this.counts.responses++
     this.#isLeaderSilent = false
     if (this.#isClosed) return
     if (response.errorCode !== this.#sessionErrorCode) this.#logSessionError(response.errorCode)
-    if (!this.#session.onResponse(response.errorCode, response.sessionId)) {
+    const isUsable = this.#session.onResponse(response.errorCode, response.sessionId)
+    if (!isUsable) {
       await this.#pause(RETRY_MS_MIN)
       return
     }
-    const loan = new RecordsLoan(() => giveBack?.())
-    const taken = this.#take(response, { requestedMs, nowMs: world.clock.now() }, loan)
+
+    const loan = new RecordsLoan(() => releaseBuffer?.())
+    const taken = this.#takeResponse(response, { requestedMs, nowMs: world.clock.now() }, loan)
     // The logs have copied or borrowed their records, except those that must first start anew.
     if (!taken.some(({ isBusy }) => isBusy)) loan.release()
     await this.#whenWritten(taken)
@@ -276,11 +290,14 @@ export class ReplicaFetcher {
     const { world, leaderId } = this.#options
     this.#sessionErrorCode = errorCode
     if (errorCode === ErrorCode.NONE) return
+
     const { name } = errorByCode(errorCode)
     const { reason, remedy } = leaderFailure(errorCode)
-    if (name.includes('FETCH_SESSION'))
+    if (name.includes('FETCH_SESSION')) {
       world.logger.log('INFO', LOGGER, `The fetch session with broker ${leaderId} ended: ${name}`)
-    else world.logger.log('ERROR', LOGGER, `Nothing can be replicated from broker ${leaderId}: ${reason}. ${remedy}`)
+    } else {
+      world.logger.log('ERROR', LOGGER, `Nothing can be replicated from broker ${leaderId}: ${reason}. ${remedy}`)
+    }
   }
 
   #buildFetchRequest({ sessionId, sessionEpoch, send, forget }: SessionRequest): Input<FetchRequest> {
@@ -298,53 +315,67 @@ export class ReplicaFetcher {
     }
   }
 
-  /** Returns the partitions with new data. */
-  #take({ responses }: FetchResponse, times: FetchTimes, loan: RecordsLoan): Copied[] {
-    const taken: Copied[] = []
+  /** Passes each partition of the response to its log, and returns those partitions. */
+  #takeResponse({ responses }: FetchResponse, times: FetchTimes, loan: RecordsLoan): FollowedPartition[] {
+    const taken: FollowedPartition[] = []
     for (const { topicId, partitions } of responses) {
       for (const fetched of partitions) {
         const key = `${topicId}-${fetched.partitionIndex}`
         const copied = this.#copied.get(key)
         const asked = this.#wanted.get(key)
-        // During the request, a metadata change may have moved the partition or truncated its log.
         if (copied === undefined || asked === undefined || copied.isBusy) continue
+
+        // During the request, a metadata change may have moved the partition or truncated its log.
         const { leaderEpoch, log, isLeader } = copied.partition
-        if (isLeader || leaderEpoch !== asked.currentLeaderEpoch || log.logEndOffset !== asked.fetchOffset) {
+        const isOutdated =
+          isLeader || leaderEpoch !== asked.currentLeaderEpoch || log.logEndOffset !== asked.fetchOffset
+        if (isOutdated) {
           this.#session.onFailure()
           continue
         }
+
         this.#takePartition(copied, fetched, times, loan)
-        this.#unsettled.add(key)
+        this.#outdated.add(key)
         taken.push(copied)
-        // A leader without a free session reads in the order of the request, so partitions that got records move to its end.
+
+        // A leader without a session reads in the order of the request, so a partition that got records goes last.
         if (fetched.records?.length && this.#copied.delete(key)) this.#copied.set(key, copied)
       }
     }
     return taken
   }
 
-  #takePartition(copied: Copied, fetched: FetchedPartition, times: FetchTimes, loan?: RecordsLoan): void {
+  /** Acts on the leader's response for one partition: appends its records, or first makes the log fit the leader's. */
+  #takePartition(copied: FollowedPartition, fetched: FetchedPartition, times: FetchTimes, loan?: RecordsLoan): void {
     const { partition } = copied
-    const { errorCode, divergingEpoch, records } = fetched
-    if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) this.#occupy(copied, () => this.#findRange(partition))
-    else if (errorCode === ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE) this.#continueAfterRemote(copied, fetched)
-    else if (errorCode !== ErrorCode.NONE) this.#delay(copied, leaderFailure(errorCode))
-    else if (divergingEpoch.epoch >= 0 || divergingEpoch.endOffset >= 0)
-      this.#occupy(copied, () => partition.truncateToMatch(divergingEpoch))
-    else if (mayHaveDivergedBelow(partition, fetched.logStartOffset, this.#options.config.nodeId))
-      this.#occupy(copied, () => partition.startAnewAt(fetched.logStartOffset))
-    else if (records === null || records.length < BatchLayout.length) this.#append(copied, fetched, times)
-    else {
+    const { errorCode, divergingEpoch, records, logStartOffset } = fetched
+
+    if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
+      this.#runExclusively(copied, () => this.#findRange(partition))
+    } else if (errorCode === ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE) {
+      this.#continueAfterRemote(copied, fetched)
+    } else if (errorCode !== ErrorCode.NONE) {
+      this.#backOff(copied, leaderFailure(errorCode))
+    } else if (divergingEpoch.epoch >= 0 || divergingEpoch.endOffset >= 0) {
+      this.#runExclusively(copied, () => partition.truncateToMatch(divergingEpoch))
+    } else if (mayHaveDivergedBelow(partition, logStartOffset, this.#options.config.nodeId)) {
+      this.#runExclusively(copied, () => partition.startAnewAt(logStartOffset))
+    } else if (records === null || records.length < BatchLayout.length) {
+      // Without a batch, only the leader's offsets are taken over.
+      this.#append(copied, fetched, times)
+    } else {
       const baseOffset = Number(records.readBigInt64BE(BatchLayout.baseOffset))
-      if (baseOffset < partition.log.logEndOffset)
-        this.#occupy(copied, () => this.#continueAtBatch(copied, fetched, { baseOffset, times }))
-      else if (partition.mayHaveMissedRemovals(records, times))
-        this.#occupy(copied, () => this.#rebuild(partition, fetched.logStartOffset))
-      else this.#append(copied, fetched, times, loan)
+      if (baseOffset < partition.log.logEndOffset) {
+        this.#runExclusively(copied, () => this.#continueAtBatch(copied, fetched, { baseOffset, times }))
+      } else if (partition.mayHaveMissedRemovals(records, times)) {
+        this.#runExclusively(copied, () => this.#rebuild(partition, logStartOffset))
+      } else {
+        this.#append(copied, fetched, times, loan)
+      }
     }
   }
 
-  #continueAfterRemote(copied: Copied, { logStartOffset }: FetchedPartition): void {
+  #continueAfterRemote(copied: FollowedPartition, { logStartOffset }: FetchedPartition): void {
     const { partition } = copied
     const { world } = this.#options
     const remote = this.#options.remote?.()
@@ -354,7 +385,7 @@ export class ReplicaFetcher {
       partition.fail(ErrorCode.KAFKA_STORAGE_ERROR)
       return
     }
-    this.#occupy(copied, () => this.#restore(remote, partition, logStartOffset), restoreFailure)
+    this.#runExclusively(copied, () => this.#restore(remote, partition, logStartOffset), restoreFailure)
   }
 
   #restore(remote: TieredStorage, partition: Partition, logStartOffset: number): Promise<void> {
@@ -368,17 +399,18 @@ export class ReplicaFetcher {
   }
 
   /**
-   * The log ends within a batch of the leader, which is sent whole. DeleteRecords can move the leader's log start into a batch, and an empty
-   * or diverged log then continues at that start. The log has to end where the batch begins.
+   * Makes the log end where the fetched batch begins. It can end within a batch: DeleteRecords may move the leader's
+   * log start into one, and an empty or diverged log then continues at that start.
    */
   async #continueAtBatch(
-    copied: Copied,
+    copied: FollowedPartition,
     fetched: FetchedPartition,
     { baseOffset, times }: { readonly baseOffset: number; readonly times: FetchTimes }
   ): Promise<void> {
     const { partition } = copied
     const { leaderEpoch, log } = partition
     if (baseOffset > Math.max(log.logStartOffset, fetched.logStartOffset)) return partition.truncateTo(baseOffset)
+
     await partition.startAnewAt(baseOffset)
     // A fetch at the base offset would be out of the leader's range, so these records are used.
     if (partition.leaderEpoch === leaderEpoch && !partition.isLeader) this.#takePartition(copied, fetched, times)
@@ -395,17 +427,19 @@ export class ReplicaFetcher {
     return partition.startAnewAt(leaderStartOffset)
   }
 
-  #append(copied: Copied, fetched: FetchedPartition, times: FetchTimes, loan?: RecordsLoan): void {
+  #append(copied: FollowedPartition, fetched: FetchedPartition, times: FetchTimes, loan?: RecordsLoan): void {
     const { log } = copied.partition
     const refusal = copied.partition.appendFetched(fetched, times, loan)
     copied.isRefused = refusal !== undefined
     if (refusal !== undefined) {
-      this.#delay(copied, appendFailure(refusal, log))
+      this.#backOff(copied, appendFailure(refusal, log))
       return
     }
+
     if (copied.failing?.isLogged) this.#options.events.write('recovered', `${log.name} is replicated again`)
     copied.failing = undefined
     copied.failures = 0
+
     const { traffic, config } = this.#options
     const bytes = fetched.records?.length ?? 0
     this.counts.bytes += bytes
@@ -414,13 +448,16 @@ export class ReplicaFetcher {
     if (copied.partition.isAdding(config.nodeId)) traffic.reassignmentBytesIn += bytes
   }
 
-  #delay(copied: Copied, { reason, remedy, graceMs }: FetchFailure): void {
+  #backOff(copied: FollowedPartition, { reason, remedy, graceMs }: FetchFailure): void {
     const { world, config, leaderId, events } = this.#options
     const nowMs = world.clock.monotonicMs()
     const backoff = { initialMs: RETRY_MS_MIN, maxMs: config.get('replica.fetch.backoff.ms') }
-    copied.retryAtMs = nowMs + exactBackoffMs(backoff, copied.failures++)
+    copied.retryAtMs = nowMs + exactBackoffMs(backoff, copied.failures)
+    copied.failures++
+
     // The directory has logged its state once.
     if (!copied.partition.log.directory.isWritable) return
+
     copied.failing ??= { sinceMs: nowMs, isLogged: false }
     if (copied.failing.isLogged || nowMs - copied.failing.sinceMs < graceMs) return
     copied.failing.isLogged = true
@@ -432,14 +469,14 @@ export class ReplicaFetcher {
   }
 
   /**
-   * The partition is fetched again after the work on it. When a response was discarded, the session restarts: the leader sends each high
-   * watermark only once, and without a new record the follower would never get it.
+   * Runs `work`, such as a truncation, and fetches the partition again afterwards. The session restarts, because the
+   * leader sends each high watermark only once, and this response's is discarded.
    */
-  #occupy(copied: Copied, work: () => Promise<void>, describe = truncationFailure): void {
+  #runExclusively(copied: FollowedPartition, work: () => Promise<void>, describe = truncationFailure): void {
     this.#session.onFailure()
     copied.isBusy = true
     work()
-      .catch((error: unknown) => this.#delay(copied, describe(error)))
+      .catch((error: unknown) => this.#backOff(copied, describe(error)))
       .finally(() => {
         copied.isBusy = false
         this.#wakeFor(copied.partition)
@@ -447,37 +484,43 @@ export class ReplicaFetcher {
   }
 
   /**
-   * When the log ends before the leader's begins, it starts again there. When it ends after the leader's, an unclean election chose that
-   * leader, and the log is truncated. Otherwise the leader has advanced meanwhile and the next fetch succeeds.
+   * Handles OFFSET_OUT_OF_RANGE. A log that ends before the leader's begins starts again there. One that ends after the
+   * leader's is truncated: an unclean election chose that leader. Otherwise the next fetch succeeds.
    */
   async #findRange(partition: Partition): Promise<void> {
     // No CRC covers the epoch of a batch. A recovery may have read one that no leader had, which refuses every fetch.
     const impossible = partition.log.leaderEpochs.find(({ epoch }) => epoch > partition.leaderEpoch)
-    if (impossible !== undefined && impossible.startOffset < partition.log.logEndOffset)
+    if (impossible !== undefined && impossible.startOffset < partition.log.logEndOffset) {
       return partition.truncateTo(impossible.startOffset)
+    }
+
     const { leaderEpoch, log } = partition
     const latest = await this.#askOffset(partition, LATEST)
     const earliest = latest < log.logEndOffset ? latest : await this.#askOffset(partition, EARLIEST)
     if (partition.leaderEpoch !== leaderEpoch || partition.isLeader) return
-    if (latest < log.logEndOffset) await partition.truncateTo(latest)
-    else if (earliest > log.logEndOffset) {
+
+    if (latest < log.logEndOffset) {
+      await partition.truncateTo(latest)
+    } else if (earliest > log.logEndOffset) {
       const message = `${log.name} ends at offset ${log.logEndOffset} and continues at ${earliest}: the leader has deleted the records before`
       this.#options.events.write('truncated', message)
       await partition.startAnewAt(earliest)
       // The leader may have local records that the store has too (KIP-1023).
       const remote = log.config.tier && this.#options.remote?.()
-      if (remote && this.#options.config.get('follower.fetch.last.tiered.offset.enable'))
+      if (remote && this.#options.config.get('follower.fetch.last.tiered.offset.enable')) {
         await this.#restore(remote, partition, earliest)
+      }
     }
   }
 
-  /** A full replica fetches nothing, and the deletion of records may be what gives it room again. */
-  async #followLogStart(copied: Copied): Promise<void> {
+  /** Takes over the leader's log start while the disk is full and nothing is fetched. That may free the room. */
+  async #followLogStart(copied: FollowedPartition): Promise<void> {
     const { partition } = copied
     const { log, leaderEpoch } = partition
     copied.logStartAtMs = Infinity
     const earliest = await this.#askOffset(partition, EARLIEST).catch(() => 0)
     copied.logStartAtMs = this.#options.world.clock.monotonicMs() + LOG_START_MS
+
     const offset = Math.min(earliest, log.highWatermark)
     if (partition.leaderEpoch !== leaderEpoch || log.status !== 'open' || offset <= log.logStartOffset) return
     log.advanceLogStartOffset(offset)
@@ -491,8 +534,9 @@ export class ReplicaFetcher {
     const request = { replicaId: config.nodeId, topics: [{ name: topic, partitions: [wanted] }] }
     const { topics } = await line.request(ListOffsetsRequest, ListOffsetsResponse, request)
     const { errorCode, offset } = topics[0].partitions[0]
-    if (errorCode !== ErrorCode.NONE)
+    if (errorCode !== ErrorCode.NONE) {
       throw new Error(`the leader did not return its offsets: ${errorByCode(errorCode).name}`)
+    }
     return offset
   }
 
@@ -502,13 +546,14 @@ export class ReplicaFetcher {
     const request = { replicaId: config.nodeId, topics: [{ topic, partitions: [wanted] }] }
     const { topics } = await line.request(OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, request)
     const found = topics[0].partitions[0]
-    if (found.errorCode !== ErrorCode.NONE)
+    if (found.errorCode !== ErrorCode.NONE) {
       throw new Error(`the leader did not return the end of an epoch: ${errorByCode(found.errorCode).name}`)
+    }
     return { epoch: found.leaderEpoch, endOffset: found.endOffset }
   }
 
-  /** Waits until all logs have written the records, but not longer than a fetch may wait: a stalled disk delays only its own partitions. */
-  async #whenWritten(taken: readonly Copied[]): Promise<void> {
+  /** Waits until the logs have written the records, but only for a time: a stalled disk must not delay the others. */
+  async #whenWritten(taken: readonly FollowedPartition[]): Promise<void> {
     const unwritten: Promise<void>[] = []
     for (const { partition, isBusy } of taken) {
       const { ackOffset, logEndOffset } = partition.log
@@ -516,6 +561,7 @@ export class ReplicaFetcher {
       unwritten.push(new Promise((resolve) => partition.whenWritten(logEndOffset, () => resolve())))
     }
     if (unwritten.length === 0) return
+
     let timer: TimerHandle | undefined
     const tooLong = new Promise<void>((resolve) => {
       timer = this.#options.world.timers.schedule(this.#options.config.get('replica.fetch.wait.max.ms'), () => {
@@ -549,7 +595,7 @@ function mayHaveDivergedBelow({ log, isr }: Partition, leaderStartOffset: number
   return log.logEndOffset === leaderStartOffset && log.logStartOffset < leaderStartOffset && !isr.includes(nodeId)
 }
 
-/** Retention and settings change a partition without a notice to its fetcher. */
+/** True when `wanted` still fits the partition. Retention and settings change it without a notice to its fetcher. */
 function isCurrent(wanted: SessionPartition | undefined, partition: Partition, partitionMaxBytes: number): boolean {
   const { log } = partition
   return (
