@@ -31,9 +31,10 @@ interface Joining {
 
 const MEMBER_ID_REQUIRED_VERSION = 4
 const SKIP_ASSIGNMENT_VERSION = 9
-/** Clients offer a few assignors. The choice among the protocols of all members takes a time that grows with their square. */
+/** Clients offer a few assignors. The time to choose among the protocols of all members grows with their square. */
 const PROTOCOLS_MAX = 100
 
+/** The response goes to `respond`: at once for a refusal, otherwise when the join phase ends (rebalance.ts). */
 export function joinGroup(
   state: GroupState,
   context: GroupRequestContext,
@@ -44,21 +45,27 @@ export function joinGroup(
   const hasTooMany = request.protocols.length > PROTOCOLS_MAX
   const joining: Joining = { context, request, protocols: hasTooMany ? [] : ownedProtocols(request), respond }
   if (hasTooMany) return refuse(joining, memberId, ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
+
   const stored = state.groups.get(groupId)
-  // A consumer group with members checks the memory itself, because only it can tell them from new ones.
+  // A consumer group with members checks the memory itself, because only it can tell its members from new ones.
   const isForConsumerGroup = stored?.type === 'consumer' && stored.members.size > 0
-  if (!isForConsumerGroup && !hasMemoryFor(state, joining))
+  if (!isForConsumerGroup && !hasMemoryFor(state, joining)) {
     return refuse(joining, memberId, ErrorCode.COORDINATOR_NOT_AVAILABLE)
+  }
+
   if (stored !== undefined && stored.type !== 'classic') {
-    // A classic group replaces an empty group of another type.
     const other = state.group(groupId)
-    if (other === undefined || !other.isRemovable)
-      return stored.type === 'consumer'
-        ? joinConsumerGroup(state, stored, context, request, respond)
-        : refuse(joining, '', ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
+    if (other === undefined || !other.isRemovable) {
+      // Only a consumer group takes members of the classic protocol.
+      if (stored.type === 'consumer') return joinConsumerGroup(state, stored, context, request, respond)
+      return refuse(joining, '', ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
+    }
+
+    // A classic group replaces an empty group of another type.
     if (memberId !== '') return refuse(joining, memberId, ErrorCode.UNKNOWN_MEMBER_ID)
     return joinNewGroup(state, joining, other.remove())
   }
+
   const group = state.classicGroup(groupId)
   if (group !== undefined) {
     state.keep(group)
@@ -66,13 +73,16 @@ export function joinGroup(
     if (step.records.length === 0) state.forgetIfIdle(group)
     return step
   }
+
   return memberId === '' ? joinNewGroup(state, joining, []) : refuse(joining, memberId, ErrorCode.UNKNOWN_MEMBER_ID)
 }
 
 function joinNewGroup(state: GroupState, joining: Joining, tombstones: GroupStep['records']): GroupStep {
   // An invalid request creates no group (unlike in Kafka).
-  if (joining.request.protocolType === '' || joining.protocols.length === 0)
+  if (joining.request.protocolType === '' || joining.protocols.length === 0) {
     return refuse(joining, '', ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
+  }
+
   const { group, records, onAppended } = state.createClassicGroup(joining.request.groupId)
   // A new group has no members that could finish a rebalance, so the step writes no records of its own.
   joinExistingGroup(state, group, joining)
@@ -87,8 +97,10 @@ function joinExistingGroup(state: GroupState, group: ClassicGroup, joining: Join
     group.removeMember(memberId)
     return completeJoinIfAllJoined(state, group)
   }
-  if (!group.supportsProtocols(joining.request.protocolType, joining.protocols))
+
+  if (!group.supportsProtocols(joining.request.protocolType, joining.protocols)) {
     return refuse(joining, memberId, ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
+  }
   return memberId === '' ? joinWithoutMemberId(state, group, joining) : joinWithMemberId(state, group, joining)
 }
 
@@ -102,9 +114,11 @@ function joinWithoutMemberId(state: GroupState, group: ClassicGroup, joining: Jo
       ? addMember(state, group, joining, newMemberId)
       : replaceStaticMember(state, group, joining, groupInstanceId, oldMemberId, newMemberId)
   }
+
   const newMemberId = state.newMemberId(context.clientId)
   if (context.apiVersion < MEMBER_ID_REQUIRED_VERSION) return addMember(state, group, joining, newMemberId)
-  // KIP-394: a client that does not return with this id never becomes a member.
+
+  // The client must join again with this id (KIP-394), so that one that never gets the response is no member.
   group.addPendingJoin(newMemberId)
   state.environment.timers.schedule(sessionTimer(group.groupId, newMemberId), request.sessionTimeoutMs, () =>
     onSessionEnd(state, group, newMemberId)
@@ -119,28 +133,31 @@ function joinWithMemberId(state: GroupState, group: ClassicGroup, joining: Joini
     if (groupInstanceId !== null) return refuse(joining, '', ErrorCode.UNKNOWN_SERVER_ERROR)
     return addMember(state, group, joining, memberId)
   }
+
   const errorCode = group.validateMember(memberId, groupInstanceId)
   const member = group.members.get(memberId)
   if (errorCode !== ErrorCode.NONE || member === undefined) return refuse(joining, memberId, errorCode)
-  const isSame = areSameProtocols(member.protocols, joining.protocols)
+
+  const hasSameProtocols = areSameProtocols(member.protocols, joining.protocols)
   const why = `member ${memberId} joins again; client reason: ${reason || 'not provided'}`
   switch (group.state) {
     case 'PreparingRebalance':
       return rejoin(state, group, member, joining, why)
-    case 'CompletingRebalance':
-      // The response to the member's JoinGroup was lost, so it is sent again. The leader gets the members again.
-      if (!isSame) return rejoin(state, group, member, joining, why)
-      joining.respond(
-        JoinGroupResponseCodec.create(
-          joinSuccess(group, member, group.isLeader(memberId) ? group.membersForLeader() : [])
-        )
-      )
+
+    case 'CompletingRebalance': {
+      if (!hasSameProtocols) return rejoin(state, group, member, joining, why)
+      // The response to the member's JoinGroup was lost, so it is sent again.
+      const members = group.isLeader(memberId) ? group.membersForLeader() : []
+      joining.respond(JoinGroupResponseCodec.create(joinSuccess(group, member, members)))
       return DONE
+    }
+
     case 'Stable':
-      // The leader joins again when something changed that its metadata does not show, such as the partitions of a topic.
-      if (group.isLeader(memberId) || !isSame) return rejoin(state, group, member, joining, why)
+      // The leader's join starts a rebalance: it may know of a change that its metadata lacks, such as new partitions.
+      if (group.isLeader(memberId) || !hasSameProtocols) return rejoin(state, group, member, joining, why)
       joining.respond(JoinGroupResponseCodec.create(joinSuccess(group, member, [])))
       return DONE
+
     default:
       return refuse(joining, memberId, ErrorCode.UNKNOWN_MEMBER_ID)
   }
@@ -148,7 +165,9 @@ function joinWithMemberId(state: GroupState, group: ClassicGroup, joining: Joini
 
 function addMember(state: GroupState, group: ClassicGroup, joining: Joining, memberId: string): GroupStep {
   const { context, request, protocols } = joining
-  if (group.state === 'PreparingRebalance' && group.previousState === 'Empty') group.hasNewMember = true
+  const isInitialRebalance = group.state === 'PreparingRebalance' && group.previousState === 'Empty'
+  if (isInitialRebalance) group.hasNewMember = true
+
   const member: ClassicMember = {
     memberId,
     groupInstanceId: request.groupInstanceId,
@@ -163,8 +182,9 @@ function addMember(state: GroupState, group: ClassicGroup, joining: Joining, mem
     awaitingJoin: joining.respond,
     awaitingSync: undefined
   }
+
   group.addMember(member)
-  // The member's connection is silent while its request waits, so a client that has disconnected would otherwise stay forever.
+  // Limit the wait of a new member, because its client may disconnect unnoticed while the request waits.
   restartSession(state, group, member, NEW_MEMBER_JOIN_TIMEOUT_MS)
   return rebalanceOrCompleteJoin(
     state,
@@ -180,11 +200,11 @@ function rejoin(
   joining: Joining,
   reason: string
 ): GroupStep {
-  update(group, member, joining)
+  updateMember(group, member, joining)
   return rebalanceOrCompleteJoin(state, group, reason)
 }
 
-/** KIP-345: in a stable group the instance continues with its previous assignment, without a rebalance. */
+/** A static member returns with a new id. In a stable group it keeps its assignment, without a rebalance (KIP-345). */
 function replaceStaticMember(
   state: GroupState,
   group: ClassicGroup,
@@ -204,8 +224,10 @@ function replaceStaticMember(
     sessionTimeoutMs: member.sessionTimeoutMs,
     awaitingJoin: undefined
   }
-  update(group, member, joining)
+
+  updateMember(group, member, joining)
   restartSession(state, group, member)
+
   if (group.state === 'CompletingRebalance') {
     // The leader may be assigning partitions to the old member id.
     return prepareRebalance(state, group, `static member ${groupInstanceId} came back as ${newMemberId}`)
@@ -214,22 +236,26 @@ function replaceStaticMember(
   if (group.selectProtocol() !== group.protocolName) {
     return rebalanceOrCompleteJoin(state, group, `static member ${groupInstanceId} came back with other protocols`)
   }
+
   return {
     records: [groupMetadataRecord(group.groupId, group.toRecordValue())],
     response: undefined,
     onAppended: (errorCode) => {
       if (!state.isCurrent(group) || group.members.get(newMemberId) !== member) return
+
       if (errorCode === ErrorCode.NONE) {
         const canSkip = joining.context.apiVersion >= SKIP_ASSIGNMENT_VERSION
         const isLeader = canSkip && group.isLeader(newMemberId)
         group.completeJoin(member, {
           ...joinSuccess(group, member, isLeader ? group.membersForLeader() : []),
-          // An older client that learns that it is the leader would assign the partitions again, so it gets the previous leader.
+          // An older client gets the previous leader's id: as the leader, it would assign the partitions again.
           leader: (canSkip ? group.leaderId : leaderBefore) ?? '',
           skipAssignment: isLeader
         })
         return
       }
+
+      // The record was not written, so the old member comes back.
       group.completeJoin(member, {
         ...joinSuccess(group, member, []),
         errorCode: clientError(errorCode),
@@ -243,8 +269,8 @@ function replaceStaticMember(
   }
 }
 
-function update(group: ClassicGroup, member: ClassicMember, { request, protocols, respond }: Joining): void {
-  // A client that timed out sends the request again. The first request still needs a response, which the client ignores.
+function updateMember(group: ClassicGroup, member: ClassicMember, { request, protocols, respond }: Joining): void {
+  // Respond to an earlier request that still waits. Its client has timed out and sent this one.
   group.completeJoin(member, { memberId: member.memberId, errorCode: ErrorCode.REBALANCE_IN_PROGRESS })
   group.updateMember(member, {
     protocols,
@@ -259,7 +285,7 @@ function refuse(joining: Joining, memberId: string, errorCode: number): GroupSte
   return DONE
 }
 
-/** The memory that the request would add. An existing member, or a static one that returns, only replaces its protocols. */
+/** The memory that the request would add. A member that exists, or a static one, only replaces its protocols. */
 function addedBytes(group: ClassicGroup | undefined, { context, request, protocols }: Joining): number {
   const { groupId, memberId, groupInstanceId, protocolType } = request
   const member = group?.members.get(
@@ -267,11 +293,12 @@ function addedBytes(group: ClassicGroup | undefined, { context, request, protoco
   )
   if (member !== undefined) return memberBytes(groupId, { ...member, protocols }) - memberBytes(groupId, member)
   const bytes = memberBytes(groupId, { clientId: context.clientId, groupInstanceId, protocolType, protocols })
+
   return group?.pendingJoins.has(memberId) ? bytes - pendingMemberBytes(groupId, memberId) : bytes
 }
 
-/** The codes of these refusals name no cause, so the log does. */
-function isWithin(
+/** Checks a limit of memory, and logs a refusal, because its error code names no cause. */
+function isWithinLimit(
   state: GroupState,
   { request }: Joining,
   limit: { bytes: number; bytesMax: number; subject: string }
@@ -286,12 +313,13 @@ function isWithin(
   return false
 }
 
+/** True when the metadata of all groups has room for the request. */
 function hasMemoryFor(state: GroupState, joining: Joining): boolean {
   const added = addedBytes(state.activeGroup(joining.request.groupId), joining)
   if (added <= 0) return true
   return (
     state.hasRoomFor(joining.request.groupId) &&
-    isWithin(state, joining, {
+    isWithinLimit(state, joining, {
       bytes: state.allMetadataBytes + added,
       bytesMax: state.allMetadataBytesMax(joining.request.groupId),
       subject: 'all groups'
@@ -299,17 +327,20 @@ function hasMemoryFor(state: GroupState, joining: Joining): boolean {
   )
 }
 
+/** True when this group's limits of metadata, pending members and members allow the request. */
 function hasRoomFor(state: GroupState, group: ClassicGroup, joining: Joining): boolean {
   const { memberId } = joining.request
   const member = group.members.get(memberId)
+
   const added = addedBytes(group, joining)
   const limit = { bytes: group.metadataBytes + added, bytesMax: GROUP_METADATA_BYTES_MAX, subject: 'its members' }
-  if (added > 0 && !isWithin(state, joining, limit)) return false
+  if (added > 0 && !isWithinLimit(state, joining, limit)) return false
   if (memberId === '' && group.pendingJoins.size >= PENDING_MEMBERS_MAX) return false
+
   const max = state.config.groupMembersMax
   switch (group.state) {
     case 'PreparingRebalance':
-      // Members that have joined are counted, so that after a reduction of the limit the last ones are refused.
+      // Only members that have rejoined count, so that the last ones are refused after the limit was lowered.
       return member?.awaitingJoin !== undefined || group.awaitingJoins < max
     case 'CompletingRebalance':
     case 'Stable':

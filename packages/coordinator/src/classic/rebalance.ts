@@ -1,5 +1,8 @@
-// The phases of a classic group's rebalance: preparation (members have to rejoin), the end of the join phase (a new generation), and the
-// timers for both. Steps return the records to write; members are informed through their waiting requests.
+// The rebalance of a classic group, and its timers.
+//
+//   Empty or Stable → PreparingRebalance (members rejoin) → CompletingRebalance (the leader assigns) → Stable
+//
+// Steps return the records to write. Members learn the outcome from the responses to their waiting requests.
 import { ErrorCode, type Input, type JoinGroupResponse } from '@odradek/protocol'
 import type { GroupState } from '../group/group-state.ts'
 import { joinTimer, sessionTimer, syncTimer } from '../group/group-state.ts'
@@ -13,11 +16,13 @@ export function rebalanceOrCompleteJoin(state: GroupState, group: ClassicGroup, 
   return group.canRebalance ? prepareRebalance(state, group, reason) : completeJoinIfAllJoined(state, group)
 }
 
+/** Begins the join phase. It ends when all members have rejoined, or after the rebalance timeout. */
 export function prepareRebalance(state: GroupState, group: ClassicGroup, reason: string): GroupStep {
   if (group.state === 'CompletingRebalance') resetAssignments(state, group, ErrorCode.REBALANCE_IN_PROGRESS)
   group.pendingSyncs.clear()
   const { timers } = state.environment
   timers.cancel(syncTimer(group.groupId))
+
   const isInitial = group.state === 'Empty'
   group.transitionTo('PreparingRebalance', state.now)
   state.log(
@@ -25,6 +30,7 @@ export function prepareRebalance(state: GroupState, group: ClassicGroup, reason:
     group.groupId,
     `prepares to rebalance from generation ${group.generationId} (reason: ${JSON.stringify(reason)})`
   )
+
   if (isInitial) {
     // More members of a new group are expected soon, so one rebalance waits for them.
     const delayMs = state.config.initialRebalanceDelayMs
@@ -33,6 +39,7 @@ export function prepareRebalance(state: GroupState, group: ClassicGroup, reason:
     scheduleInitialRebalance(state, group, delayMs, remainingMs)
     return DONE
   }
+
   if (group.hasAllMembersJoined) return completeJoin(state, group)
   scheduleJoinEnd(state, group)
   return DONE
@@ -45,21 +52,24 @@ export function completeJoinIfAllJoined(state: GroupState, group: ClassicGroup):
   return canComplete ? completeJoin(state, group) : DONE
 }
 
-/** Ends the join phase: members that have not rejoined are removed (except static ones); the others get the new generation. */
+/** Ends the join phase. Members that have not rejoined are removed, except static ones; the rest get a new generation. */
 export function completeJoin(state: GroupState, group: ClassicGroup): GroupStep {
   const { timers } = state.environment
   timers.cancel(joinTimer(group.groupId))
+
   for (const member of [...group.members.values()]) {
     if (member.awaitingJoin !== undefined || member.groupInstanceId !== null) continue
     timers.cancel(sessionTimer(group.groupId, member.memberId))
     group.removeMember(member.memberId)
     state.log('INFO', group.groupId, `member ${JSON.stringify(member.memberId)} did not join in time and is removed`)
   }
+
   if (!group.electJoinedLeader() && group.members.size > 0) {
     // Only static members are left and none has rejoined: wait until one does, or until their sessions end.
     scheduleJoinEnd(state, group)
     return DONE
   }
+
   group.startNextGeneration(state.now)
   if (group.state === 'Empty') {
     state.log('INFO', group.groupId, `with generation ${group.generationId} is now empty`)
@@ -67,17 +77,17 @@ export function completeJoin(state: GroupState, group: ClassicGroup): GroupStep 
       records: [groupMetadataRecord(group.groupId, group.toRecordValue())],
       response: undefined,
       onAppended: (errorCode) => {
-        // If this record fails, the log contains an older generation with members, whose sessions expire after a load.
-        if (errorCode === ErrorCode.NONE) state.forgetIfIdle(group)
-        else
-          state.log(
-            'WARN',
-            group.groupId,
-            `the record of its empty generation could not be written: error code ${errorCode}`
-          )
+        if (errorCode === ErrorCode.NONE) {
+          state.forgetIfIdle(group)
+        } else {
+          // That does no harm: the log keeps an older generation with members, whose sessions expire after a load.
+          const message = `the record of its empty generation could not be written: error code ${errorCode}`
+          state.log('WARN', group.groupId, message)
+        }
       }
     }
   }
+
   state.log('INFO', group.groupId, `has generation ${group.generationId} with ${group.members.size} members`)
   const membersForLeader = group.membersForLeader()
   for (const member of group.members.values()) {
@@ -86,6 +96,7 @@ export function completeJoin(state: GroupState, group: ClassicGroup): GroupStep 
     member.isNew = false
     group.pendingSyncs.add(member.memberId)
   }
+
   const { generationId } = group
   timers.schedule(syncTimer(group.groupId), group.rebalanceTimeoutMs, () => onSyncTimeout(state, group, generationId))
   return DONE
@@ -107,7 +118,7 @@ export function joinSuccess(
   }
 }
 
-/** The member is alive: restarts its session. */
+/** Restarts the session timer of a member that has shown that it is alive. */
 export function restartSession(
   state: GroupState,
   group: ClassicGroup,
@@ -137,6 +148,7 @@ export function distributeAssignments(
     // A session timer that expired while the response was being sent was ignored, and must be started again.
     if (hasResponded) restartSession(state, group, member)
   }
+
   group.transitionTo('Stable', state.now)
   state.metrics.completedRebalances++
 }
@@ -163,14 +175,14 @@ export function removeMember(state: GroupState, group: ClassicGroup, member: Cla
   }
 }
 
-/** Answers a waiting JoinGroup, so that a live consumer retries. */
+/** Removes the member, and fails its waiting requests so that a live consumer joins again. */
 export function evictMember(group: ClassicGroup, member: ClassicMember): void {
   group.completeJoin(member, { memberId: '', errorCode: ErrorCode.UNKNOWN_MEMBER_ID })
   group.completeSync(member, { errorCode: ErrorCode.UNKNOWN_MEMBER_ID })
   group.removeMember(member.memberId)
 }
 
-/** The member id was never used, or its session has expired. */
+/** Removes a member whose session has expired, or a pending member that never joined. */
 export function onSessionEnd(state: GroupState, group: ClassicGroup, memberId: string): GroupStep {
   if (!state.isCurrent(group)) return DONE
   if (group.pendingJoins.has(memberId)) {
@@ -180,22 +192,23 @@ export function onSessionEnd(state: GroupState, group: ClassicGroup, memberId: s
     state.forgetIfIdle(group)
     return DONE
   }
+
   const member = group.members.get(memberId)
-  // A member that waits for a response counts as alive. A new member is an exception: its client may have disconnected while its request
-  // waits.
-  if (
-    member === undefined ||
-    (!member.isNew && (member.awaitingJoin !== undefined || member.awaitingSync !== undefined))
-  )
-    return DONE
+  if (member === undefined) return DONE
+  // A member that waits for a response counts as alive, unless it is new: see `addMember` in join.ts.
+  const isWaiting = member.awaitingJoin !== undefined || member.awaitingSync !== undefined
+  if (isWaiting && !member.isNew) return DONE
+
   state.log('INFO', group.groupId, `the session of member ${JSON.stringify(memberId)} ended`)
   return removeMember(state, group, member, `the session of member ${memberId} ended`)
 }
 
+/** Removes the members that did not ask for their assignment, and rebalances without them. */
 function onSyncTimeout(state: GroupState, group: ClassicGroup, generationId: number): GroupStep {
   const isStale = !state.isCurrent(group) || group.generationId !== generationId
-  if (isStale || (group.state !== 'CompletingRebalance' && group.state !== 'Stable') || group.pendingSyncs.size === 0)
-    return DONE
+  const awaitsSyncs = (group.state === 'CompletingRebalance' || group.state === 'Stable') && group.pendingSyncs.size > 0
+  if (isStale || !awaitsSyncs) return DONE
+
   const missing = [...group.pendingSyncs]
   for (const memberId of missing) {
     state.environment.timers.cancel(sessionTimer(group.groupId, memberId))
@@ -212,17 +225,15 @@ function onJoinEnd(state: GroupState, group: ClassicGroup): GroupStep {
   return state.isCurrent(group) && group.state === 'PreparingRebalance' ? completeJoin(state, group) : DONE
 }
 
+/** Waits `delayMs` for more members of a new group, and again as long as some come and `remainingMs` lasts. */
 function scheduleInitialRebalance(state: GroupState, group: ClassicGroup, delayMs: number, remainingMs: number): void {
   state.environment.timers.schedule(joinTimer(group.groupId), delayMs, () => {
     if (!state.isCurrent(group) || group.state !== 'PreparingRebalance') return DONE
     if (!group.hasNewMember || remainingMs === 0) return completeJoin(state, group)
+
     group.hasNewMember = false
-    scheduleInitialRebalance(
-      state,
-      group,
-      Math.min(state.config.initialRebalanceDelayMs, remainingMs),
-      Math.max(remainingMs - delayMs, 0)
-    )
+    const nextDelayMs = Math.min(state.config.initialRebalanceDelayMs, remainingMs)
+    scheduleInitialRebalance(state, group, nextDelayMs, Math.max(remainingMs - delayMs, 0))
     return DONE
   })
 }

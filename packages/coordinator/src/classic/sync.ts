@@ -15,6 +15,7 @@ type Respond = (response: SyncGroupResponse) => void
 export function syncGroup(state: GroupState, request: SyncGroupRequest, respond: Respond): GroupStep {
   const stored = state.groups.get(request.groupId)
   if (stored?.type === 'consumer') return syncConsumerGroup(state, stored, request, respond)
+
   const group = state.classicGroup(request.groupId)
   const errorCode = group === undefined ? ErrorCode.UNKNOWN_MEMBER_ID : validate(group, request)
   const member = group?.members.get(request.memberId)
@@ -22,8 +23,10 @@ export function syncGroup(state: GroupState, request: SyncGroupRequest, respond:
     respond(SyncGroupResponseCodec.create({ errorCode }))
     return DONE
   }
+
   group.pendingSyncs.delete(member.memberId)
   if (group.pendingSyncs.size === 0) state.environment.timers.cancel(syncTimer(group.groupId))
+
   if (group.state === 'Stable') {
     const { assignment } = member
     respond(
@@ -35,7 +38,8 @@ export function syncGroup(state: GroupState, request: SyncGroupRequest, respond:
     )
     return DONE
   }
-  // A client that timed out sends the request again. The first request still needs a response, which the client ignores.
+
+  // Respond to an earlier request that still waits. Its client has timed out and sent this one.
   group.completeSync(member, { errorCode: ErrorCode.REBALANCE_IN_PROGRESS })
   member.awaitingSync = respond
   return group.isLeader(member.memberId) ? acceptAssignments(state, group, member, request) : DONE
@@ -45,7 +49,7 @@ function validate(group: ClassicGroup, request: SyncGroupRequest): number {
   const errorCode = group.validateMember(request.memberId, request.groupInstanceId)
   if (errorCode !== ErrorCode.NONE) return errorCode
   if (request.generationId !== group.generationId) return ErrorCode.ILLEGAL_GENERATION
-  // KIP-559: a member with another protocol than the group's is refused, because it would misread the assignment.
+  // A member with another protocol than the group's would misread the assignment (KIP-559).
   if (isOther(request.protocolType, group.protocolType) || isOther(request.protocolName, group.protocolName)) {
     return ErrorCode.INCONSISTENT_GROUP_PROTOCOL
   }
@@ -56,7 +60,7 @@ function isOther(ofMember: string | null, ofGroup: string | undefined): boolean 
   return ofMember !== null && ofGroup !== undefined && ofMember !== ofGroup
 }
 
-/** Members get their assignments after these are in the log. Members that the leader left out get an empty one. */
+/** Writes the leader's assignments to the log, then hands them out. Members that it left out get an empty one. */
 function acceptAssignments(
   state: GroupState,
   group: ClassicGroup,
@@ -66,18 +70,22 @@ function acceptAssignments(
   // Only the assignments of members are copied, because the size of the record limits those.
   const given = request.assignments.filter(({ memberId }) => group.members.has(memberId))
   const assignments = new Map(given.map(({ memberId, assignment }) => [memberId, Buffer.from(assignment)]))
+
   const { generationId } = group
   return {
     records: [groupMetadataRecord(group.groupId, group.toRecordValue(assignments))],
     response: undefined,
     onAppended: (appendError) => {
-      // Members may have joined or left while the record was being written: then another rebalance has begun.
-      if (!state.isCurrent(group) || group.state !== 'CompletingRebalance' || group.generationId !== generationId)
-        return
+      // Another rebalance has begun if members joined or left during the write.
+      const isSameRebalance =
+        state.isCurrent(group) && group.state === 'CompletingRebalance' && group.generationId === generationId
+      if (!isSameRebalance) return
+
       if (appendError === ErrorCode.NONE) {
         distributeAssignments(state, group, assignments)
         return
       }
+
       resetAssignments(state, group, clientError(appendError))
       // The group has members but none has joined, so this step writes nothing.
       rebalanceOrCompleteJoin(state, group, `the assignments of leader ${leader.memberId} could not be stored`)

@@ -1,5 +1,5 @@
-// The common part of all requests of a member, in either protocol: stores its subscription, starts a new epoch when topics have changed,
-// and moves the member one step towards its target assignment.
+// The common part of all requests of a member, in either protocol: stores its subscription, starts a new epoch when
+// topics have changed, and moves the member one step towards its target assignment.
 import type { GroupState } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
@@ -26,16 +26,19 @@ export function advance(state: GroupState, group: ConsumerGroup, step: Step): Co
   const { before, subscribed, replaces, owned, maySee, records } = step
   const { groupId } = group
   const { memberId } = subscribed
+
   if (subscribed !== before) records.push(consumerRecord('member', groupId, memberId, subscriptionValue(subscribed)))
   if (subscribed.regex !== before.regex) {
     const others = [...group.members.values()].filter((other) => other.memberId !== (replaces ?? memberId))
     records.push(...unusedRegexes(group, [...others, subscribed]))
   }
+
   const hasNewTopics = !isSameList(subscribed.topics, before.topics) || subscribed.regex !== before.regex
   const hasNewAssignor = changesAssignor(state, group, step)
   const change = { member: subscribed, replaces, hasNewTopics, hasNewAssignor, maySee, records }
   const topics = resolveTopics(state, group, change)
   const { targetEpoch, target } = beginEpoch(state, group, topics, change)
+
   const isHeldByOther = (topicId: string, partition: number): boolean =>
     group.isHeldByOther(replaces ?? memberId, topicId, partition)
   let topicIds: ReadonlySet<string> | undefined
@@ -44,6 +47,7 @@ export function advance(state: GroupState, group: ConsumerGroup, step: Step): Co
     return topicIds.has(topicId)
   }
   const member = reconcile(subscribed, { targetEpoch, target, isHeldByOther, owned, isSubscribed, hasNewTopics })
+
   if (member === subscribed) return member
   records.push(consumerRecord('held', groupId, memberId, progressValue(member)))
   scheduleRevocation(state, groupId, member)

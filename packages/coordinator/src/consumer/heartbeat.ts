@@ -1,7 +1,8 @@
-// ConsumerGroupHeartbeat (KIP-848), the only request of a member. It joins the group, keeps the session, changes the subscription,
-// confirms revoked partitions, and returns the new assignment. Each heartbeat does at most four steps, in this order: store the member,
-// start an epoch when the subscriptions or their topics have changed, compute the target assignment of that epoch, and move the member one
-// step towards it.
+// ConsumerGroupHeartbeat (KIP-848), the only request of a member. It joins the group, keeps the session, changes the
+// subscription, confirms revoked partitions, and returns the new assignment.
+//
+// A heartbeat takes at most four steps, in this order (advance.ts): store the member, start an epoch when subscriptions
+// or their topics have changed, compute the target assignment of that epoch, and move the member one step towards it.
 
 import { randomUuid, SnapshotRegistry, type Uuid } from '@odradek/base'
 import {
@@ -39,7 +40,7 @@ export function consumerGroupHeartbeat(
 ): GroupResult<Response> {
   const problem = requestProblem(request, context, namesOfAssignors(state.config.consumer.assignors))
   if (problem !== undefined) return respondWith(refused(problem))
-  return request.memberEpoch < 0 ? leave(state, request) : beat(state, context, request)
+  return request.memberEpoch < 0 ? leave(state, request) : joinOrRenew(state, context, request)
 }
 
 export function refused({ errorCode, errorMessage }: Refusal): Response {
@@ -56,21 +57,28 @@ function requestProblem(
   if (instanceId?.trim() === '') return invalid('The instance id is empty; a dynamic member sends none.')
   if (rackId?.trim() === '') return invalid('The rack id is empty.')
   if (memberEpoch < STATIC_LEAVE_EPOCH) return invalid(`${memberEpoch} is not a member epoch.`)
-  if ((memberEpoch !== 0 || apiVersion >= OWN_MEMBER_ID_VERSION) && memberId.trim() === '')
-    return invalid('The member id is empty.')
-  if (memberEpoch === STATIC_LEAVE_EPOCH && instanceId === null)
+
+  const needsMemberId = memberEpoch !== 0 || apiVersion >= OWN_MEMBER_ID_VERSION
+  if (needsMemberId && memberId.trim() === '') return invalid('The member id is empty.')
+  if (memberEpoch === STATIC_LEAVE_EPOCH && instanceId === null) {
     return invalid('Only a static member can leave temporarily, and it must send its instance id.')
+  }
+
   if (memberEpoch === 0) {
     if (request.rebalanceTimeoutMs === -1) return invalid('A joining member must send its rebalance timeout.')
-    if (request.topicPartitions === null || request.topicPartitions.length > 0)
+    if (request.topicPartitions === null || request.topicPartitions.length > 0) {
       return invalid('A joining member cannot own partitions.')
-    if (request.subscribedTopicNames === null && regex === null)
+    }
+    if (request.subscribedTopicNames === null && regex === null) {
       return invalid('A joining member must subscribe to topics or to an expression.')
+    }
   }
+
   if (serverAssignor !== null && !assignors.includes(serverAssignor)) {
     const errorMessage = `There is no assignor ${serverAssignor}; group.consumer.assignors has ${assignors.join(', ')}.`
     return { errorCode: ErrorCode.UNSUPPORTED_ASSIGNOR, errorMessage }
   }
+
   const problem = regex === null || regex === '' ? undefined : regexProblem(regex)
   if (problem === undefined) return undefined
   return {
@@ -79,17 +87,19 @@ function requestProblem(
   }
 }
 
-function beat(state: GroupState, context: GroupRequestContext, request: Request): GroupResult<Response> {
+function joinOrRenew(state: GroupState, context: GroupRequestContext, request: Request): GroupResult<Response> {
   const { groupId, memberEpoch } = request
   const isJoining = memberEpoch === 0
   const opened = openGroup(state, groupId, isJoining)
   if ('errorCode' in opened) return respondWith(refused(opened))
+
   const { group } = opened
   const { membersMax } = state.config.consumer
   if (!hasRoomFor(state, group, request)) {
     const errorMessage = `The group has as many members as group.consumer.max.size allows (${membersMax}).`
     return respondWith(refused({ errorCode: ErrorCode.GROUP_MAX_SIZE_REACHED, errorMessage }))
   }
+
   const memberId =
     request.memberId === '' ? randomUuid((size) => state.environment.randomBytes(size)) : request.memberId
   const identity = {
@@ -101,10 +111,12 @@ function beat(state: GroupState, context: GroupRequestContext, request: Request)
   const found: Found | Refusal =
     request.instanceId === null ? findMember(group, identity) : findStaticMember(group, identity)
   if ('errorCode' in found) return respondWith(refused(found))
+
   const before = found.member
   const subscribed = subscribe(before, context, request)
   const shortage = subscribed === before ? undefined : state.shortage(request.groupId)
   if (shortage !== undefined) return respondWith(refused(shortage))
+
   opened.onAccepted?.()
   const records: GroupRecord[] = [...opened.records, ...found.records]
   const member = advance(state, group, {
@@ -116,6 +128,8 @@ function beat(state: GroupState, context: GroupRequestContext, request: Request)
     records
   })
   scheduleSession(state, groupId, member)
+
+  // The response has the assignment if it has changed, or if the member sends all fields because it lost track.
   const hasSubscription = request.subscribedTopicNames !== null || request.subscribedTopicRegex !== null
   const isFull = isJoining || (request.rebalanceTimeoutMs !== -1 && hasSubscription && request.topicPartitions !== null)
   const response = ConsumerGroupHeartbeatResponse.create({
@@ -135,23 +149,23 @@ function leave(state: GroupState, request: Request): GroupResult<Response> {
   const opened = openGroup(state, groupId, false)
   if ('errorCode' in opened) return respondWith(refused(opened))
   const { group } = opened
+
   const member = instanceId === null ? group.members.get(memberId) : group.staticMember(instanceId)
-  if (member === undefined)
-    return respondWith(
-      refused({
-        errorCode: ErrorCode.UNKNOWN_MEMBER_ID,
-        errorMessage: `The group has no member ${instanceId ?? memberId}.`
-      })
-    )
+  if (member === undefined) {
+    const errorMessage = `The group has no member ${instanceId ?? memberId}.`
+    return respondWith(refused({ errorCode: ErrorCode.UNKNOWN_MEMBER_ID, errorMessage }))
+  }
   if (member.memberId !== memberId) {
     const errorMessage = `The instance ${instanceId} belongs to the member ${member.memberId} now.`
     return respondWith(refused({ errorCode: ErrorCode.FENCED_INSTANCE_ID, errorMessage }))
   }
+
   const response = ConsumerGroupHeartbeatResponse.create({ memberId, memberEpoch })
   if (memberEpoch === LEAVE_EPOCH) {
     state.log('INFO', groupId, `member ${JSON.stringify(memberId)} left`)
     return { ...removeMembers(state, group, [member]), response }
   }
+
   // The partitions stay assigned for the session timeout, because the static member is expected to return.
   // Its successor starts at epoch 0, and may commit for them with any epoch.
   const away = progressValue({
@@ -165,7 +179,7 @@ function leave(state: GroupState, request: Request): GroupResult<Response> {
   return { records: [consumerRecord('held', groupId, memberId, away)], response }
 }
 
-/** The records of its first member create a group. `records` remove an earlier group of the same name. */
+/** Finds the group, or makes one for a member that joins. `records` remove or convert an earlier group of this name. */
 function openGroup(
   state: GroupState,
   groupId: string,
@@ -175,21 +189,25 @@ function openGroup(
   | Refusal {
   const stored = state.groups.get(groupId)
   if (stored?.type === 'consumer') return { group: stored, records: [] }
-  if (stored === undefined && isJoining)
+
+  if (stored === undefined && isJoining) {
     return { group: new ConsumerGroup(new SnapshotRegistry(), groupId), records: [] }
+  }
   if (stored?.type === 'classic' && isJoining) {
     const view = state.group(groupId)
-    if (view?.checkDeletion() === ErrorCode.NONE)
+    if (view?.checkDeletion() === ErrorCode.NONE) {
       return { group: new ConsumerGroup(new SnapshotRegistry(), groupId), records: view.remove() }
+    }
     const upgraded = upgrade(state, groupId)
     if (upgraded !== undefined) return upgraded
   }
+
   const errorMessage =
     stored === undefined ? `There is no group ${groupId}.` : `The group ${groupId} is a ${stored.type} group.`
   return { errorCode: ErrorCode.GROUP_ID_NOT_FOUND, errorMessage }
 }
 
-/** Returns the same object when the request changes nothing. A field that is null in the request stays unchanged. */
+/** The member with the request's fields; a null field stays as it is. Returns the same object if nothing changes. */
 function subscribe(
   member: ConsumerMember,
   { clientId, clientHost }: GroupRequestContext,

@@ -1,5 +1,5 @@
-// The next step of a member towards its target assignment. A member first revokes partitions and stays in its epoch until it has confirmed
-// that; then it gets free partitions. A partition therefore never has two owners (KIP-848).
+// The next step of a member towards its target assignment. A member first revokes partitions, and stays in its epoch
+// until it has confirmed that; then it gets free partitions. So a partition never has two owners (KIP-848).
 import type { Uuid } from '@odradek/base'
 import type { HeldPartitions, MemberProgress, Partitions } from './member.ts'
 import { holdsSame, isHeldBy, isReconciled, MemberState } from './member.ts'
@@ -77,8 +77,11 @@ function moved<Member extends MemberProgress>(member: Member, next: Omit<MemberP
 /** A member that does not report its partitions may still own all of them. */
 function ownsAny(owned: Partitions | undefined, partitions: HeldPartitions): boolean {
   if (owned === undefined) return true
-  for (const [topicId, held] of partitions)
-    for (const partition of held.keys()) if (owned.get(topicId)?.has(partition)) return true
+  for (const [topicId, held] of partitions) {
+    for (const partition of held.keys()) {
+      if (owned.get(topicId)?.has(partition)) return true
+    }
+  }
   return false
 }
 

@@ -1,6 +1,9 @@
-// The transaction coordinator of a node: transactional ids and their transactions, kept in `__transaction_state`. It converts request data
-// to response data, without access to sockets, the authorizer or metadata. If the previous transaction is decided but not complete, a
-// request waits for it up to a second, so that the client need not retry. If its connection closes meanwhile, the request changes nothing.
+// The transaction coordinator of a node: transactional ids and their transactions, kept in `__transaction_state`.
+// It turns requests into responses, without access to sockets, the authorizer or metadata. transaction-metadata.ts
+// decides each step, and transaction-shard.ts writes it and its markers.
+//
+// If the previous transaction is decided but not complete, a request waits for it up to a second, so that the client
+// need not retry. If its connection closes meanwhile, the request changes nothing.
 import { coordinatorPartition, TRANSACTION_STATE_TOPIC } from '@odradek/base'
 import type {
   DescribeTransactionsResponse,
@@ -35,6 +38,7 @@ import {
   NO_PRODUCER_ID,
   type ProducerIdentity,
   successor,
+  type TransactionMetadata,
   type TransactionPartitions
 } from './transaction-metadata.ts'
 import {
@@ -134,25 +138,32 @@ export class TransactionCoordinator {
     const transactionalId = request.transactionalId ?? ''
     const errorCode = this.#checkInitialize(request)
     if (errorCode !== ErrorCode.NONE) return Promise.resolve(refuse(errorCode))
+
     const { producerId, producerEpoch, transactionTimeoutMs: timeoutMs } = request
     const expected = producerId === NO_PRODUCER_ID ? undefined : { producerId, producerEpoch }
     return this.#write<Input<InitProducerIdResponse>>(context, transactionalId, refuse, (shard, newProducerId) => {
       const current = shard.transactions.get(transactionalId)
+
+      // A new id needs memory. If that is short, idle ids expire first, and CONCURRENT_TRANSACTIONS repeats the request.
       shard.memory.sender = context.identity?.owner ?? ''
       const owner = current === undefined ? this.#memory.ownerToShrink(shard.memory, transactionalId) : undefined
-      const records = owner === undefined ? [] : shard.expireEarly(owner)
-      // With this error the request is repeated, here or by the client.
-      if (records.length > 0)
-        return { records, response: failed(ErrorCode.CONCURRENT_TRANSACTIONS, refuse), isSplittable: true }
-      if (owner !== undefined && !this.#memory.hasRoom(shard.memory, transactionalId))
+      const tombstones = owner === undefined ? [] : shard.expireEarly(owner)
+      if (tombstones.length > 0) {
+        return { records: tombstones, response: failed(ErrorCode.CONCURRENT_TRANSACTIONS, refuse), isSplittable: true }
+      }
+      if (owner !== undefined && !this.#memory.hasRoom(shard.memory, transactionalId)) {
         return unchanged(failed(ErrorCode.COORDINATOR_NOT_AVAILABLE, refuse))
+      }
+
       const now = shard.environment.now()
       const { transactionVersion, producerIdMin } = shard
       const next = initialize(current, { timeoutMs, expected, newProducerId, transactionVersion, producerIdMin, now })
       if (next === NEEDS_PRODUCER_ID) return unchanged(next)
       if (typeof next === 'number') return unchanged(failed(next, refuse))
+      // The open transaction of an earlier producer is aborted first; then the request is repeated.
       if (isDecided(next))
         return shard.advance(transactionalId, next, failed(ErrorCode.CONCURRENT_TRANSACTIONS, refuse))
+
       const response = { errorCode: ErrorCode.NONE, producerId: next.producerId, producerEpoch: next.producerEpoch }
       return shard.advance(transactionalId, next, { errorCode: ErrorCode.NONE, response })
     })
@@ -181,13 +192,16 @@ export class TransactionCoordinator {
       const current = shard.transactions.get(transactionalId)
       const next = addPartitions(current, { ...write, now: shard.environment.now() })
       if (typeof next === 'number') return unchanged(failed(next, refuse))
-      if (partitionBytes(next) > partitionBytes(current) && !this.#memory.hasRoom(shard.memory, transactionalId))
+
+      const needsMemory = partitionBytes(next) > partitionBytes(current)
+      if (needsMemory && !this.#memory.hasRoom(shard.memory, transactionalId)) {
         return unchanged(failed(ErrorCode.COORDINATOR_NOT_AVAILABLE, refuse))
+      }
       return shard.advance(transactionalId, next, failed(ErrorCode.NONE, refuse))
     })
   }
 
-  /** Checks whether partitions belong to the producer's transaction: returns one error code, or one for each partition that does not. */
+  /** Checks whether partitions belong to the producer's transaction. The result gives the error code of each. */
   async verifyPartitions(
     context: Pick<TransactionRequestContext, 'isAbandoned'>,
     write: TransactionWrite
@@ -203,6 +217,7 @@ export class TransactionCoordinator {
       const current = shard.transactions.get(transactionalId)
       const errorCode = checkProducer(current, write)
       if (errorCode !== ErrorCode.NONE) return unchanged(failed(errorCode, refuse))
+
       const isAdded = (topic: string, partition: number) => current?.partitions.get(topic)?.includes(partition) === true
       const verdict: Verdict = (topic, partition) =>
         isAdded(topic, partition) ? ErrorCode.NONE : ErrorCode.TRANSACTION_ABORTABLE
@@ -215,6 +230,7 @@ export class TransactionCoordinator {
     const refuse = (errorCode: number) => ({ errorCode, producerId: NO_PRODUCER_ID, producerEpoch: NO_PRODUCER_EPOCH })
     if (transactionalId === '') return Promise.resolve(refuse(ErrorCode.INVALID_REQUEST))
     const clientVersion = context.apiVersion >= END_WITH_BUMP_VERSION ? EPOCH_BUMP_VERSION : 0
+
     return this.#write<Input<EndTxnResponse>>(context, transactionalId, refuse, (shard, newProducerId) => {
       const current = shard.transactions.get(transactionalId)
       const now = shard.environment.now()
@@ -228,13 +244,13 @@ export class TransactionCoordinator {
         producerIdMin,
         now
       })
+
       if (next === NEEDS_PRODUCER_ID) return unchanged(next)
-      if (typeof next === 'number' && (next !== ErrorCode.NONE || current === undefined))
-        return unchanged(failed(next, refuse))
-      const result = typeof next === 'number' ? current : next
-      const response = { errorCode: ErrorCode.NONE, ...(result && successor(result)) }
-      const attempt = { errorCode: ErrorCode.NONE, response }
-      return typeof next === 'number' ? unchanged(attempt) : shard.advance(transactionalId, next, attempt)
+      if (typeof next !== 'number') return shard.advance(transactionalId, next, ended(next))
+
+      // NONE means that the request is a repetition, and its transaction has ended as it asks.
+      const isRepetition = next === ErrorCode.NONE && current !== undefined
+      return unchanged(isRepetition ? ended(current) : failed(next, refuse))
     })
   }
 
@@ -255,12 +271,16 @@ export class TransactionCoordinator {
     const listed: { transactionalId: string; producerId: number; transactionState: string }[] = []
     const { clock, scheduler } = this.#options.world
     const isListed = listingFilter(request, clock.now())
+
     const pattern = request.transactionalIdPattern ?? ''
-    if (pattern !== '' && regexProblem(pattern) !== undefined)
+    if (pattern !== '' && regexProblem(pattern) !== undefined) {
       return { errorCode: ErrorCode.INVALID_REGULAR_EXPRESSION }
+    }
+
     for (const partition of this.#runtime.partitions()) {
-      if (this.#runtime.availability(partition) === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+      if (this.#runtime.availability(partition) === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) {
         return { errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS }
+      }
       this.#runtime.read<void>(
         partition,
         ({ transactions }, committedOffset) => {
@@ -272,6 +292,7 @@ export class TransactionCoordinator {
         () => undefined
       )
     }
+
     const pause = () => scheduler.turn('transaction listings')
     const transactionStates = pattern === '' ? listed : await matchIds(listed, pattern, pause)
     if (transactionStates === undefined) return { errorCode: ErrorCode.INVALID_REGULAR_EXPRESSION }
@@ -279,8 +300,8 @@ export class TransactionCoordinator {
   }
 
   /**
-   * Runs the operation as a write to the id's shard. Repeats it with a new producer id if it needs one, and after the end of a transaction
-   * that blocked it.
+   * Runs the operation as a write to the id's shard. Repeats it with a new producer id if it needs one, and after the
+   * end of a transaction that blocked it.
    */
   async #write<Response>(
     context: Pick<TransactionRequestContext, 'isAbandoned'>,
@@ -291,7 +312,8 @@ export class TransactionCoordinator {
     const partition = this.partitionFor(transactionalId)
     const fail = (errorCode: number): Attempt<Response> => failed(clientError(errorCode), refuse)
     let newProducerId: number | undefined
-    for (let attempt = 1; ; ) {
+    let attempt = 1
+    for (;;) {
       const outcome = await this.#runtime.write(
         'transaction',
         partition,
@@ -303,7 +325,9 @@ export class TransactionCoordinator {
         if (newProducerId === undefined) return refuse(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
         continue
       }
-      if (outcome.errorCode !== ErrorCode.CONCURRENT_TRANSACTIONS || attempt++ >= ATTEMPTS_MAX) return outcome.response
+
+      if (outcome.errorCode !== ErrorCode.CONCURRENT_TRANSACTIONS || attempt >= ATTEMPTS_MAX) return outcome.response
+      attempt++
       await this.#runtime.read<Promise<void>>(
         partition,
         (shard) => shard.whenFinished(transactionalId),
@@ -326,6 +350,11 @@ export class TransactionCoordinator {
       return undefined
     }
   }
+}
+
+/** The response to EndTxn, with the id and epoch for the producer's next transaction. */
+function ended(metadata: TransactionMetadata): Attempt<Input<EndTxnResponse>> {
+  return { errorCode: ErrorCode.NONE, response: { errorCode: ErrorCode.NONE, ...successor(metadata) } }
 }
 
 function failed<Response>(

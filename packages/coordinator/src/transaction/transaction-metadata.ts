@@ -1,5 +1,7 @@
-// The state of one transactional id and its transitions. A transition is a pure function of the state and a request: it returns the next
-// state, or the error code that forbids it. The caller writes the next state to the log and replays it.
+// The state of one transactional id and its transitions. A transition is a pure function of the state and a request:
+// it returns the next state, or the error code that forbids it. The caller writes that state to the log and replays it.
+//
+//   Empty → Ongoing → PrepareCommit or PrepareAbort → CompleteCommit or CompleteAbort → Ongoing …
 import { ErrorCode } from '@odradek/protocol'
 
 /** Listed by their numbers in the log. This version never writes the last two. */
@@ -33,10 +35,7 @@ export interface TransactionMetadata {
   /** The id that replaces `producerId` when the transaction completes, because its epochs have run out; otherwise -1. */
   readonly nextProducerId: number
   readonly producerEpoch: number
-  /**
-   * The epoch in the request that led to the current one, because the producer may repeat it. -1 after a load, because the log does not
-   * contain it.
-   */
+  /** The epoch in the request that led to the current one, which the producer may repeat. -1 after a load. */
   readonly lastProducerEpoch: number
   readonly timeoutMs: number
   readonly partitions: TransactionPartitions
@@ -77,7 +76,7 @@ export interface InitializeRequest extends Generation {
   readonly now: number
 }
 
-/** InitProducerId. An ongoing transaction is aborted first: the next state is then PrepareAbort, with an epoch that no producer gets. */
+/** InitProducerId. An ongoing transaction is aborted first: the next state is then PrepareAbort. */
 export function initialize(
   current: TransactionMetadata | undefined,
   request: InitializeRequest
@@ -92,13 +91,18 @@ export function initialize(
       request
     )
   }
+
   if (isDecided(current)) return ErrorCode.CONCURRENT_TRANSACTIONS
   if (expected !== undefined && !mayContinue(current, expected, request)) return ErrorCode.PRODUCER_FENCED
   if (current.state === 'Ongoing') return fence(current, request)
+
   const { producerId, producerEpoch, lastProducerEpoch } = current
   const previous = { previousProducerId: producerId }
-  if (expected !== undefined && (expected.producerEpoch !== producerEpoch || expected.producerId !== producerId)) {
-    // The response to the same request was lost. A new producer would have set the last epoch to -1.
+
+  const expectsOther =
+    expected !== undefined && (expected.producerEpoch !== producerEpoch || expected.producerId !== producerId)
+  if (expectsOther) {
+    // Only a repetition of the last request, whose response was lost, may have another epoch than the current one.
     if (expected.producerEpoch !== lastProducerEpoch) return ErrorCode.PRODUCER_FENCED
     return {
       ...current,
@@ -110,9 +114,11 @@ export function initialize(
       clientVersion: 0
     }
   }
+
   const lastEpoch = expected === undefined ? NO_PRODUCER_EPOCH : producerEpoch
-  if (!isExhausted(current, request))
+  if (!isExhausted(current, request)) {
     return empty(previous, { producerId, producerEpoch: producerEpoch + 1 }, lastEpoch, request)
+  }
   if (newProducerId === undefined) return NEEDS_PRODUCER_ID
   return empty(previous, { producerId: newProducerId, producerEpoch: 0 }, lastEpoch, request)
 }
@@ -167,8 +173,8 @@ export function isDecided({ state }: TransactionMetadata): boolean {
 }
 
 /**
- * The error for a producer that may not add to its transaction. While the markers of the previous one are being written, every producer has
- * to retry, because its new id may become valid only afterwards.
+ * Returns the error for a producer that may not add to its transaction. While the markers of the previous one are being
+ * written, every producer has to retry, because its new id may become valid only afterwards.
  */
 export function checkProducer(current: TransactionMetadata | undefined, producer: ProducerIdentity): number {
   if (current === undefined) return ErrorCode.INVALID_PRODUCER_ID_MAPPING
@@ -187,6 +193,7 @@ export function addPartitions(
 ): Step {
   const errorCode = checkProducer(current, request)
   if (current === undefined || errorCode !== ErrorCode.NONE) return errorCode
+
   const isOngoing = current.state === 'Ongoing'
   const partitions = new Map(isOngoing ? current.partitions : undefined)
   let isChanged = !isOngoing
@@ -198,6 +205,7 @@ export function addPartitions(
     isChanged = true
   }
   if (!isChanged) return ErrorCode.NONE
+
   const { now, clientVersion } = request
   return {
     ...current,
@@ -223,10 +231,11 @@ export function end(current: TransactionMetadata | undefined, request: EndReques
   return request.clientVersion >= EPOCH_BUMP_VERSION ? endEpoch(current, request) : endWithinEpoch(current, request)
 }
 
-/** For a producer that keeps its epoch, a repeated request looks like the first one. */
+/** EndTxn of a producer that keeps its epoch. A repeated request then looks like the first one. */
 function endWithinEpoch(current: TransactionMetadata, request: EndRequest): Step | typeof NEEDS_PRODUCER_ID {
   if (current.producerId !== request.producerId) return ErrorCode.INVALID_PRODUCER_ID_MAPPING
   if (current.producerEpoch !== request.producerEpoch) return ErrorCode.PRODUCER_FENCED
+
   const { state } = current
   if (state === 'Ongoing') return decide(current, request)
   if (isDecided(current)) return ErrorCode.CONCURRENT_TRANSACTIONS
@@ -236,17 +245,19 @@ function endWithinEpoch(current: TransactionMetadata, request: EndRequest): Step
 }
 
 /**
- * From transaction.version 2 on each end of a transaction increases the epoch. A request with the previous epoch is therefore a
- * repetition, and one with an older epoch is late and changes nothing. An abort is accepted without a transaction, because it provides a
- * new epoch. A producer may send it while the markers of its last transaction are under way, and tries again until they are written.
+ * EndTxn from transaction.version 2 on, where each end of a transaction increases the epoch. A request with the
+ * previous epoch is a repetition, and one with an older epoch is late and changes nothing. An abort is accepted without
+ * a transaction, because it provides a new epoch.
  */
 function endEpoch(current: TransactionMetadata, request: EndRequest): Step | typeof NEEDS_PRODUCER_ID {
   if (isDecided(current)) return ErrorCode.CONCURRENT_TRANSACTIONS
+
   const { state, producerId, producerEpoch } = current
   const { isCommit } = request
   const isRepeated = isRepeatedEnd(current, request)
   if (producerId !== request.producerId && !isRepeated) return ErrorCode.INVALID_PRODUCER_ID_MAPPING
   if (producerEpoch !== request.producerEpoch && !isRepeated) return ErrorCode.PRODUCER_FENCED
+
   switch (state) {
     case 'Ongoing':
       return isRepeated ? ErrorCode.PRODUCER_FENCED : decide(current, request)
@@ -276,6 +287,7 @@ function decide(current: TransactionMetadata, request: EndRequest): Step | typeo
   const raisesEpoch = clientVersion >= EPOCH_BUMP_VERSION
   const needsProducerId = raisesEpoch && isExhausted(current, request)
   if (needsProducerId && newProducerId === NO_PRODUCER_ID) return NEEDS_PRODUCER_ID
+
   return {
     ...current,
     state: isCommit ? 'PrepareCommit' : 'PrepareAbort',
@@ -290,9 +302,9 @@ function decide(current: TransactionMetadata, request: EndRequest): Step | typeo
 }
 
 /**
- * The coordinator aborts an ongoing transaction after its timeout, or because another producer takes the id. The epoch increases, so that
- * the producer is fenced; it may reach the maximum, which no producer has. From transaction.version 2 on a producer with the previous epoch
- * may continue, so that it needs a new producer id after the maximum.
+ * Aborts an ongoing transaction after its timeout, or because another producer takes the id. The epoch increases, so
+ * that the producer is fenced. From transaction.version 2 on the producer may continue afterwards, so it needs a new
+ * producer id when the epochs are exhausted.
  */
 export function fence(
   current: TransactionMetadata,
@@ -302,6 +314,7 @@ export function fence(
   const { producerEpoch } = current
   const needsProducerId = transactionVersion >= EPOCH_BUMP_VERSION && isExhausted(current, request)
   if (needsProducerId && newProducerId === undefined) return NEEDS_PRODUCER_ID
+
   return {
     ...current,
     state: 'PrepareAbort',

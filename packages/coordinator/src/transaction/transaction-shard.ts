@@ -1,7 +1,8 @@
-// One partition of `__transaction_state` as a state machine. `transactions` has the state from the log and is changed only by replay. A
-// decided transaction leaves work: its markers are written to its partitions, then its completion to the log. That work starts when the
-// decision is committed, and again after the coordinator was loaded.
-// In Apache Kafka: TransactionStateManager.
+// One partition of `__transaction_state` as a state machine. In Apache Kafka: TransactionStateManager.
+//
+// `transactions` has the state from the log, and only replay changes it. A transaction is decided when its state is
+// PrepareCommit or PrepareAbort. Then its markers are written to its partitions, and its completion to the log. That
+// work starts when the decision is committed, and again after the coordinator was loaded.
 import { TimelineMap } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import type { CoordinatorResult, CoordinatorShard, ShardEnvironment } from '../runtime/shard.ts'
@@ -73,7 +74,7 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
   readonly #finishing = new Map<string, TransactionMetadata>()
   /** Requests that wait for the end of a transaction, by transactional id. */
   readonly #waiting = new Map<string, (() => void)[]>()
-  /** Spares a search through all ids for each refused request. */
+  /** The owners that had no idle id a moment ago. It spares a search through all ids for each refused request. */
   #withoutIdleIds = { sinceMs: 0, owners: new Set<string>() }
   #warnedAtMs = Number.NEGATIVE_INFINITY
   #isLoaded = false
@@ -108,6 +109,7 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
       this.memory.remove(transactionalId)
       return
     }
+
     const before = this.transactions.set(transactionalId, metadata)
     this.memory.add(transactionalId, partitionBytes(metadata) - partitionBytes(before))
   }
@@ -117,8 +119,9 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
 
   onLoaded(): void {
     this.#isLoaded = true
-    for (const [transactionalId, metadata] of this.transactions.entries())
+    for (const [transactionalId, metadata] of this.transactions.entries()) {
       if (isDecided(metadata)) this.#finishLater(transactionalId, 0)
+    }
     this.#scheduleAborts()
     this.#scheduleExpiration()
   }
@@ -145,12 +148,14 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
   whenFinished(transactionalId: string): Promise<void> {
     const metadata = this.transactions.get(transactionalId)
     if (metadata === undefined || !isDecided(metadata)) return Promise.resolve()
+
     return new Promise((resolve) => {
       const waiting = this.#waiting.get(transactionalId)
       if (waiting !== undefined) {
         waiting.push(resolve)
         return
       }
+
       this.#waiting.set(transactionalId, [resolve])
       this.environment.timers.schedule(`wait ${transactionalId}`, FINISH_WAIT_MS, () => {
         this.#wake(transactionalId)
@@ -188,10 +193,12 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
     })
   }
 
+  /** Writes the markers of a decided transaction, unless that is under way. */
   #finish(transactionalId: string): void {
     const decided = this.transactions.get(transactionalId)
     if (decided === undefined || !isDecided(decided) || this.#finishing.get(transactionalId) === decided) return
     this.#finishing.set(transactionalId, decided)
+
     const marker = {
       producerId: decided.producerId,
       producerEpoch: decided.producerEpoch,
@@ -199,6 +206,7 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
       coordinatorEpoch: this.environment.leaderEpoch(),
       transactionVersion: decided.clientVersion
     }
+
     const isWanted = () => this.#isLoaded && this.#finishing.get(transactionalId) === decided
     this.environment.tasks.start(
       transactionalId,
@@ -207,6 +215,7 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
     )
   }
 
+  /** Writes the completion when all markers are written; otherwise tries them again. */
   #complete(
     transactionalId: string,
     decided: TransactionMetadata,
@@ -214,6 +223,7 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
   ): TransactionResult<void> {
     this.#finishing.delete(transactionalId)
     if (this.transactions.get(transactionalId) !== decided) return DONE
+
     if (outcome.status === 'rejected') {
       const id = JSON.stringify(transactionalId)
       this.environment.logger.log(
@@ -225,6 +235,7 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
       this.#finishLater(transactionalId, RETRY_MS)
       return DONE
     }
+
     return {
       records: [this.#record(transactionalId, complete(decided, this.environment.now()))],
       response: undefined,
@@ -249,6 +260,7 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
     const records: TransactionRecord[] = []
     for (const [transactionalId, metadata] of this.transactions.entries()) {
       if (metadata.state !== 'Ongoing' || metadata.startMs + metadata.timeoutMs >= now) continue
+
       const id = JSON.stringify(transactionalId)
       this.environment.logger.log(
         'INFO',
@@ -263,6 +275,7 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
       if (fenced === NEEDS_PRODUCER_ID) this.#abortWithNewId(transactionalId, metadata)
       else records.push(this.#record(transactionalId, fenced))
     }
+
     return {
       records,
       response: undefined,
@@ -273,7 +286,7 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
     }
   }
 
-  /** The epochs of the producer have run out. Without a new id the abort is tried again at the next check of the timeouts. */
+  /** Aborts for a producer whose epochs have run out. If no new id is available, the next check tries again. */
   #abortWithNewId(transactionalId: string, open: TransactionMetadata): void {
     this.environment.tasks.start(
       transactionalId,
@@ -283,6 +296,7 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
           this.environment.logger.log('WARN', LOGGER, 'No block of producer ids is available', outcome.reason)
           return DONE
         }
+
         if (this.transactions.get(transactionalId) !== open) return DONE
         const { transactionVersion, producerIdMin } = this
         const fenced = fence(open, {
@@ -307,36 +321,44 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
   #expire(): TransactionResult<void> {
     const before = this.environment.now() - this.#config.idExpirationMs
     const records: TransactionRecord[] = []
-    for (const [transactionalId, metadata] of this.transactions.entries())
+    for (const [transactionalId, metadata] of this.transactions.entries()) {
       if (isIdleSince(metadata, before)) records.push(this.#record(transactionalId, null))
+    }
     return { records, response: undefined, isSplittable: true }
   }
 
   /**
-   * Tombstones for some of the owner's idle ids, before their time. Fencing holds as after any expiration: a producer id is never given out
-   * again, so a producer of a removed id can neither add partitions nor end a transaction. Ids that were used once go first, because a job
-   * that takes an id for each checkpoint never returns to them, while a rarely used producer would fail.
+   * Returns tombstones for some of the owner's idle ids, before their time, because memory is short.
+   * Fencing holds as after any expiration: a producer id is never given out again, so the producer of a removed id can
+   * neither add partitions nor end a transaction.
    */
   expireEarly(owner: string): TransactionRecord[] {
     const now = this.environment.now()
-    if (Math.abs(now - this.#withoutIdleIds.sinceMs) >= RETRY_MS)
-      this.#withoutIdleIds = { sinceMs: now, owners: new Set() }
+    const isSearchOutdated = Math.abs(now - this.#withoutIdleIds.sinceMs) >= RETRY_MS
+    if (isSearchOutdated) this.#withoutIdleIds = { sinceMs: now, owners: new Set() }
     if (this.#withoutIdleIds.owners.has(owner)) return []
-    const idle: [string, TransactionMetadata][] = []
-    for (const entry of this.transactions.entries())
-      if (isIdleSince(entry[1], now - EARLY_IDLE_MS) && this.memory.owner(entry[0]) === owner) idle.push(entry)
+
+    const idle: { transactionalId: string; wasReused: boolean; updatedMs: number }[] = []
+    for (const [transactionalId, metadata] of this.transactions.entries()) {
+      if (!isIdleSince(metadata, now - EARLY_IDLE_MS) || this.memory.owner(transactionalId) !== owner) continue
+      idle.push({ transactionalId, wasReused: metadata.producerEpoch > 1, updatedMs: metadata.updatedMs })
+    }
     if (idle.length === 0) this.#withoutIdleIds.owners.add(owner)
-    const wasReused = ({ producerEpoch }: TransactionMetadata) => Number(producerEpoch > 1)
-    const expired = idle
-      .sort(([, a], [, b]) => wasReused(a) - wasReused(b) || a.updatedMs - b.updatedMs)
-      .slice(0, Math.min(EARLY_COUNT_MAX, Math.ceil(idle.length * EARLY_SHARE)))
+
+    // Ids that were used once go first: a job that takes an id for each checkpoint never returns to them, whereas a
+    // rarely used producer would fail.
+    idle.sort((a, b) => Number(a.wasReused) - Number(b.wasReused) || a.updatedMs - b.updatedMs)
+    const expired = idle.slice(0, Math.min(EARLY_COUNT_MAX, Math.ceil(idle.length * EARLY_SHARE)))
+
     if (expired.length > 0 && Math.abs(now - this.#warnedAtMs) >= WARNING_INTERVAL_MS) {
       this.#warnedAtMs = now
-      const minutes = Math.round((now - expired[0][1].updatedMs) / 60_000)
-      const what = `Transactional ids of ${owner || 'earlier coordinators'} expire after ${minutes} idle minutes, because memory is short`
-      this.environment.logger.log('WARN', LOGGER, `${what}: a larger heap (--max-old-space-size) keeps them longer`)
+      const minutes = Math.round((now - expired[0].updatedMs) / 60_000)
+      const message =
+        `Transactional ids of ${owner || 'earlier coordinators'} expire after ${minutes} idle minutes, ` +
+        'because memory is short: a larger heap (--max-old-space-size) keeps them longer'
+      this.environment.logger.log('WARN', LOGGER, message)
     }
-    return expired.map(([transactionalId]) => this.#record(transactionalId, null))
+    return expired.map(({ transactionalId }) => this.#record(transactionalId, null))
   }
 }
 
@@ -352,7 +374,8 @@ const USUAL_BYTES = 1_000
 /** The memory for partitions beyond that of a usual transaction, which the estimate for its id includes. */
 export function partitionBytes(metadata: TransactionMetadata | undefined): number {
   let bytes = 0
-  for (const [topic, partitions] of metadata?.partitions ?? [])
+  for (const [topic, partitions] of metadata?.partitions ?? []) {
     bytes += TOPIC_BYTES + topic.length + PARTITION_BYTES * partitions.length
+  }
   return Math.max(0, bytes - USUAL_BYTES)
 }

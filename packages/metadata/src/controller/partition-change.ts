@@ -1,5 +1,6 @@
-// Computes one PartitionChangeRecord when the ISR, the replicas or the brokers of a partition change: new ISR and ELR (KIP-966), leader,
-// end of a reassignment. A pure function: the same input gives the same record. Every change of an existing partition goes through here.
+// Computes the PartitionChangeRecord for a change of a partition's ISR, replicas or brokers: the new ISR, the eligible
+// leader replicas (ELR, KIP-966), the leader, and the end of a reassignment. In Apache Kafka: PartitionChangeBuilder.
+// It is a pure function, and every change of an existing partition goes through it.
 import type { Uuid } from '@odradek/base'
 import type { Input, MetadataVersionLevel, PartitionChangeRecord } from '@odradek/protocol'
 import {
@@ -38,7 +39,7 @@ export interface PartitionChange {
   readonly targetLeaderRecoveryState?: number
   /** A replica that may have lost unsynced records, and therefore cannot be in the ELR. */
   readonly uncleanShutdownReplica?: number
-  /** True when that replica has lost its directory too. It is then neither the last in-sync replica nor the last known leader. */
+  /** True when that replica has lost its directory too, and so cannot stay in the ISR or be the last known leader. */
   readonly isDirectoryLost?: boolean
   /** The replica that leads when none of ISR and ELR can: see unclean-recovery.ts. */
   readonly recoveredLeader?: number
@@ -67,25 +68,28 @@ export function partitionChangeRecord(change: PartitionChange): MetadataRecord |
   }
   completeReassignment(targets)
   populateElr(change, targets)
+
+  // A leader in the record starts a new leader epoch, even if it is the same broker.
   const fields: ChangeFields = {}
   elect(change, targets, fields)
-  // A removed replica must learn its removal from a new leader epoch.
-  if (fields.leader === undefined && !includesAll(targets.replicas, partition.replicas))
-    fields.leader = partition.leader
+  // A removed replica learns of its removal from a new leader epoch.
+  const removesReplicas = !includesAll(targets.replicas, partition.replicas)
+  if (fields.leader === undefined && removesReplicas) fields.leader = partition.leader
+
   setElr(change, targets, fields)
-  if (
-    fields.isr === undefined &&
-    (targets.isr.length > 0 || change.isElrEnabled || change.isDirectoryLost === true) &&
-    !isSame(targets.isr, partition.isr)
-  )
-    fields.isr = targets.isr
+  // Without an ELR, the last member stays in the ISR, so that it can be elected again.
+  const mayStoreIsr = targets.isr.length > 0 || change.isElrEnabled || change.isDirectoryLost === true
+  if (fields.isr === undefined && mayStoreIsr && !isSame(targets.isr, partition.isr)) fields.isr = targets.isr
   if (change.metadataVersion.leaderEpochBumpOnIsrShrink && fields.leader === undefined && fields.isr !== undefined) {
-    if (!includesAll(fields.isr as readonly number[], partition.isr)) fields.leader = partition.leader
+    const shrinksIsr = !includesAll(fields.isr as readonly number[], partition.isr)
+    if (shrinksIsr) fields.leader = partition.leader
   }
+
   setLastKnownLeader(change, fields)
   setAssignment(change, targets, fields)
   const recoveryState = change.targetLeaderRecoveryState ?? partition.leaderRecoveryState
   if (recoveryState !== partition.leaderRecoveryState) fields.leaderRecoveryState = recoveryState
+
   if (Object.keys(fields).length === 0) return undefined
   return metadataRecord('PartitionChangeRecord', change.metadataVersion.partitionChangeRecord, {
     topicId: change.topicId,
@@ -95,16 +99,18 @@ export function partitionChangeRecord(change: PartitionChange): MetadataRecord |
 }
 
 /**
- * A reassignment ends when its new replicas are in sync. One that lowers the replication factor waits for all remaining replicas, because
- * the new ones do not make up for those that leave.
+ * Ends a reassignment whose new replicas are in sync. One that lowers the replication factor waits for all remaining
+ * replicas, because the new ones do not make up for those that leave.
  */
 function completeReassignment(targets: Targets): void {
   if (targets.removing.length === 0 && targets.adding.length === 0) return
+
   const isr = targets.isr.filter((replica) => !targets.removing.includes(replica))
   const replicas = targets.replicas.filter((replica) => !targets.removing.includes(replica))
   const added = replicas.filter((replica) => targets.adding.includes(replica))
   const awaited = targets.removing.length > added.length ? replicas : added
   if (isr.length === 0 || replicas.length === 0 || !includesAll(isr, awaited)) return
+
   targets.isr = isr
   targets.replicas = replicas
   targets.removing = []
@@ -118,8 +124,9 @@ function populateElr(change: PartitionChange, targets: Targets): void {
     targets.elr = []
     return
   }
+
   const candidates = [...new Set([...targets.elr, ...change.partition.isr])].sort((a, b) => a - b)
-  // A replica that a cancelled reassignment removes deletes its log, and would be empty if a later one added it again.
+  // A replica that a cancelled reassignment removes deletes its log, so it is not eligible.
   const keepsRecords = (replica: number): boolean =>
     targets.replicas.includes(replica) && replica !== change.uncleanShutdownReplica
   targets.elr = candidates.filter((replica) => !targets.isr.includes(replica) && keepsRecords(replica))
@@ -129,11 +136,13 @@ function elect(change: PartitionChange, targets: Targets, fields: ChangeFields):
   const { partition } = change
   const { leader, isUnclean } = electedLeader(change, targets)
   if (leader === partition.leader) return
+
   if (targets.elr.includes(leader)) {
     targets.isr = [leader]
     // A leader that commits alone leaves the other eligible replicas behind.
     targets.elr = change.minIsr > 1 ? targets.elr.filter((replica) => replica !== leader) : []
   }
+
   fields.leader = leader
   if (isUnclean) {
     fields.isr = [leader]
@@ -141,16 +150,19 @@ function elect(change: PartitionChange, targets: Targets, fields: ChangeFields):
   }
 }
 
+/** Chooses the preferred replica if asked for, else the current leader, else any clean one, else an unclean one. */
 function electedLeader(change: PartitionChange, targets: Targets): { leader: number; isUnclean: boolean } {
   const { partition } = change
   const canLead = (replica: number): boolean =>
     (targets.isr.includes(replica) || (targets.isr.length === 0 && targets.elr.includes(replica))) &&
     change.isAcceptableLeader(replica)
+
   const preferred = targets.replicas[0]
   if (change.election === 'preferred' && canLead(preferred)) return { leader: preferred, isUnclean: false }
   if (canLead(partition.leader)) return { leader: partition.leader, isUnclean: false }
   const online = targets.replicas.find(canLead)
   if (online !== undefined) return { leader: online, isUnclean: false }
+
   const unclean = uncleanCandidates(change, targets).find((replica) => change.isAcceptableLeader(replica))
   return unclean === undefined ? { leader: NO_LEADER, isUnclean: false } : { leader: unclean, isUnclean: true }
 }
@@ -172,17 +184,17 @@ function setElr(change: PartitionChange, targets: Targets, fields: ChangeFields)
   if (!isSame(targets.elr, change.partition.elr)) fields.eligibleLeaderReplicas = targets.elr
 }
 
-/** Stores the last leader of a partition without one, as long as it has its directory: it has every committed record that was synced. */
+/** Remembers the last leader of a partition without one, because it has every committed record that was synced. */
 function setLastKnownLeader(change: PartitionChange, fields: ChangeFields): void {
   if (!change.isElrEnabled) return
   const { lastKnownElr, leader } = change.partition
-  if (
-    change.isDirectoryLost === true &&
-    [leader, ...lastKnownElr].includes(change.uncleanShutdownReplica ?? Number.NaN)
-  ) {
+  const hasLostDirectory =
+    change.isDirectoryLost === true && [leader, ...lastKnownElr].includes(change.uncleanShutdownReplica ?? Number.NaN)
+  if (hasLostDirectory) {
     if (lastKnownElr.length > 0) fields.lastKnownElr = []
     return
   }
+
   if (fields.leader === undefined) return
   if (fields.leader === NO_LEADER && leader !== NO_LEADER && lastKnownElr.length === 0) fields.lastKnownElr = [leader]
   else if (fields.leader >= 0 && lastKnownElr.length > 0) fields.lastKnownElr = []

@@ -1,6 +1,7 @@
-// A task: the nodes and stores of a subtopology for one partition. Its input are records and the time, its output are records. Its methods
-// are synchronous: work that has to wait stays in its agenda (agenda.ts), and drivers (the runtime, the test driver) call `advance` for it.
-// A failure that is not skipped cancels all pending work.
+// A task: the nodes and stores of a subtopology for one partition. It takes records and the time, and sends records.
+//
+// Its methods are synchronous. Work that has to wait stays in its agenda (agenda.ts), and a driver (the runtime or the
+// test driver) calls `advance` for it. A failure that is not skipped cancels all pending work.
 import { assert, LONG_MAX, OdradekError } from '@odradek/base'
 import { describeRecord, failOnInvalidTimestamp } from '../dsl/repartition.ts'
 import { messageOf, processingFailed, requireSettled, topologyInvalid } from '../errors.ts'
@@ -78,8 +79,8 @@ export interface TaskOptions {
   /** Called for each record that was skipped. */
   readonly onDropped?: (node: string, reason: string, record: RecordContext) => void
   /**
-   * Throws, unless the record is to be skipped, and may return a dead letter. `record` is undefined when a punctuation failed, `node` when
-   * the record could not be read.
+   * Throws, unless the record is to be skipped, and may return a dead letter. `record` is undefined when a punctuation
+   * failed, and `node` when the record could not be read.
    */
   readonly onFailure?: (
     failure: OdradekError,
@@ -124,6 +125,7 @@ export class StreamTask {
     this.partition = Number(id.slice(id.indexOf('_') + 1))
     this.options = options
     this.#idleTime = idleAdvanceMs < 0 ? undefined : new IdleTime(idleAdvanceMs)
+
     this.agenda = new Agenda({
       origin: this.origin,
       callsMax,
@@ -132,6 +134,7 @@ export class StreamTask {
       areKeysIndependent: options.processorWrapper === undefined && areKeysIndependent(topology),
       onFailure: (error, node) => this.failed(error, node)
     })
+
     this.written = new WrittenSerdes(options.serdes)
     const host = {
       written: this.written,
@@ -143,6 +146,7 @@ export class StreamTask {
     this.#stores = new TaskStores(connectedStores(topology, nodes, id === GLOBAL), host, options)
     this.gates = new Gates(nodes, (store) => this.#stores.isCached(store))
     this.#nodes = runNodes(nodes, this)
+
     this.queues = new RecordQueues((topic) => this.#queueSource(topic), {
       unreadable: (record, error) => {
         const message = `${describeRecord(record)} cannot be read: ${messageOf(error)}`
@@ -158,18 +162,21 @@ export class StreamTask {
   start(): void {
     const idleTime = this.#idleTime === undefined ? -1 : (this.metadata.get(IDLE_TIME) ?? -1)
     this.#idleTime?.onRecord(Math.max(idleTime, this.streamTime), this.options.now())
+
     this.#run(() => {
       this.#beginAt(-1)
       for (const processor of this.#nodes.processors) processor.start()
+
       const preparing = this.written.prepare()
-      if (preparing !== undefined)
+      if (preparing !== undefined) {
         this.agenda.await(preparing, { gate: this.gates.barrier, key: NO_KEY, isExclusive: true, onResult() {} })
+      }
       // Windows that the clock has closed must not open again.
       if (idleTime >= 0) this.#advanceStreamTime(idleTime)
     })
   }
 
-  /** Serdes of a schema registry have to fetch the schemas of the records before these are added. undefined when none is missing. */
+  /** Fetches the schemas that a registry's serdes need for these records. Returns undefined when none is missing. */
   load(topic: string, records: readonly RawRecord[]): Promise<void> | undefined {
     return loadSchemas(this.queues.findSource(topic), topic, records)
   }
@@ -187,16 +194,20 @@ export class StreamTask {
   process(): boolean {
     const { agenda, origin, queues } = this
     if (!this.canProcess) return false
+
     agenda.isRunning = true
     try {
       const next = queues.take()
       if (next === undefined) return false
+
       const { raw, source, context, key, value } = next
-      agenda.sequence = ++this.#sequence
+      this.#sequence++
+      agenda.sequence = this.#sequence
       origin.record = context
       origin.raw = raw
       origin.streamTime = queues.streamTime
       this.options.observer?.consumed(next, queues.streamTime)
+
       this.#idleTime?.onRecord(context.timestamp, this.options.now())
       source.node.process(new StreamRecord(key, value, context.timestamp, context.headers))
       this.#afterRecord()
@@ -231,6 +242,7 @@ export class StreamTask {
   followWallClock(caughtUpAgoMs: () => number): void {
     const idleTime = this.#idleTime
     if (idleTime === undefined || this.#isCancelled) return
+
     const nowMs = this.options.now()
     const agoMs = caughtUpAgoMs()
     if (this.queues.hasRecords || agoMs === Number.POSITIVE_INFINITY) idleTime.onActivity(nowMs)
@@ -280,6 +292,7 @@ export class StreamTask {
         failures.push(error)
       }
     }
+
     const closeStores = (): undefined => {
       this.#stores.close()
       if (failures.length > 0) throw failures[0]
@@ -329,6 +342,7 @@ export class StreamTask {
     const scheduled = this.#punctuations[type].schedule({ owner, time, intervalMs }, (timestamp) => {
       // The calls of a punctuator that takes longer than its interval must not pile up.
       if (isWaiting && type === 'WALL_CLOCK_TIME') return
+
       isWaiting = true
       this.#beginAt(timestamp, type === 'STREAM_TIME' ? timestamp : this.streamTime)
       this.agenda.enter(owner.gate, () => {
@@ -343,6 +357,7 @@ export class StreamTask {
   failed(error: unknown, node: string): void {
     // A child node has already reported this failure.
     if (error instanceof OdradekError && error.code === 'PROCESSING_FAILED') throw error
+
     const { record } = this.origin
     const where = record.topic === null ? 'a punctuation' : describeRecord(record)
     this.#fail(processingFailed(`${node} failed on ${where}: ${messageOf(error)}`, error), this.origin.input(), node)
@@ -354,12 +369,14 @@ export class StreamTask {
     if (deadLetter !== undefined) this.agenda.enter(this.gates.last, () => this.send(deadLetter))
   }
 
+  /** Runs work of the driver. A failure cancels the task's pending work. */
   #run<T>(action: () => T): T {
     assert(!this.agenda.isRunning, 'the driver of a task is not called by its nodes')
     this.agenda.isRunning = true
     // New work comes after the last record, whichever step has run last.
     this.agenda.sequence = this.#sequence
     this.origin.streamTime = this.streamTime
+
     try {
       return action()
     } catch (error) {
@@ -382,16 +399,20 @@ export class StreamTask {
     this.origin.streamTime = streamTime
   }
 
+  /** Calls the punctuators that are due by stream time, and flushes a full cache. */
   #afterRecord(): void {
     const { agenda, streamTime } = this
     const punctuations = this.#punctuations.STREAM_TIME
-    if (punctuations.next <= streamTime)
+    if (punctuations.next <= streamTime) {
       agenda.enter(this.gates.barrier, () => this.#punctuate(() => punctuations.call(streamTime)))
-    else if (!agenda.isEmpty)
+    } else if (!agenda.isEmpty) {
       // A processor that has yet to get the record may schedule a punctuation that is due at once.
-      for (const processor of this.#nodes.ofUser)
-        if (agenda.mustWait(processor.gate, NO_KEY))
-          agenda.defer(processor.gate, NO_KEY, () => punctuations.call(streamTime, processor))
+      for (const processor of this.#nodes.ofUser) {
+        if (!agenda.mustWait(processor.gate, NO_KEY)) continue
+        agenda.defer(processor.gate, NO_KEY, () => punctuations.call(streamTime, processor))
+      }
+    }
+
     if (!this.#isFlushPending && this.#stores.isCacheFull) this.#flush()
   }
 
@@ -402,11 +423,13 @@ export class StreamTask {
 
   #flush(): void {
     const { agenda, gates } = this
-    if (agenda.isEmpty && !this.#stores.hasHeldChanges) this.#stores.flushUncached()
-    else {
-      this.#isFlushPending = true
-      agenda.enter(gates.flush, () => agenda.runLoop(gates.flush, NO_KEY, this.#flushPieces()))
+    if (agenda.isEmpty && !this.#stores.hasHeldChanges) {
+      this.#stores.flushUncached()
+      return
     }
+
+    this.#isFlushPending = true
+    agenda.enter(gates.flush, () => agenda.runLoop(gates.flush, NO_KEY, this.#flushPieces()))
   }
 
   *#flushPieces(): Generator<void> {
@@ -414,12 +437,14 @@ export class StreamTask {
     this.#isFlushPending = false
   }
 
-  /** An operator learns the time after the operators before it have forwarded all their changes. */
+  /** Moves stream time without a record. An operator learns it after those before it have forwarded their changes. */
   #advanceStreamTime(time: number): void {
     const { agenda, gates } = this
     this.queues.streamTime = Math.max(this.streamTime, time)
     this.metadata.set(IDLE_TIME, time)
-    agenda.sequence = ++this.#sequence
+    this.#sequence++
+    agenda.sequence = this.#sequence
+
     for (const processor of this.#nodes.processors) {
       if (!processor.hasOwnTime) continue
       agenda.enter(gates.barrier, () => {
@@ -431,7 +456,7 @@ export class StreamTask {
     this.#afterRecord()
   }
 
-  /** A store that is written after an `await` belongs to the record of that call. */
+  /** The record that a write to the store belongs to. After an `await`, that is the record of the waiting call. */
   #originOfStore(store: string): Origin {
     if (this.agenda.isRunning || this.agenda.isEmpty) return this.origin
     return this.#nodes.processors.find((processor) => processor.isCallingWith(store))?.origin ?? this.origin
@@ -449,7 +474,7 @@ export class StreamTask {
   }
 }
 
-/** Takes a `Date`, a bigint and fractions too. As in Java, a failure of the extractor always stops the application. */
+/** Makes the extractor return whole milliseconds. As in Java, its failure always stops the application. */
 function inWholeMs(extract: TimestampExtractor): TimestampExtractor {
   if (extract === failOnInvalidTimestamp) return extract
   return (record, partitionTime) => {
@@ -473,9 +498,10 @@ export function sourceFor(
   topic: string,
   nameOf: (name: string) => string
 ): SourceNode | undefined {
-  for (const node of nodes)
-    if (node.kind === 'source' && (node.topics.some((name) => nameOf(name) === topic) || matches(node.pattern, topic)))
-      return node
+  for (const node of nodes) {
+    if (node.kind !== 'source') continue
+    if (node.topics.some((name) => nameOf(name) === topic) || matches(node.pattern, topic)) return node
+  }
   return undefined
 }
 
@@ -485,11 +511,12 @@ export function connectedStores(
   isGlobal = false
 ): Set<StoreBuilder> {
   const builders = new Set<StoreBuilder>()
-  for (const node of nodes)
-    if (node.kind === 'processor')
-      for (const name of node.stores) {
-        const builder = topology.stores.get(name) ?? (isGlobal ? topology.globalStores.get(name) : undefined)
-        if (builder !== undefined) builders.add(builder)
-      }
+  for (const node of nodes) {
+    if (node.kind !== 'processor') continue
+    for (const name of node.stores) {
+      const builder = topology.stores.get(name) ?? (isGlobal ? topology.globalStores.get(name) : undefined)
+      if (builder !== undefined) builders.add(builder)
+    }
+  }
   return builders
 }
