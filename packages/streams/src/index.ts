@@ -5,11 +5,11 @@ checkOptionNames()
 
 export {
   type ApplicationState,
-  type AssignableMember,
   type RackAwareOptimizationParams,
   TaskAssignmentUtils,
   type TaskAssignor
 } from './assignment/assign-tasks.ts'
+export type { AssignableMember } from './assignment/assignable-member.ts'
 export type {
   CogroupedKStream,
   SessionWindowedCogroupedKStream,
@@ -81,10 +81,12 @@ export type {
   StreamsMetrics,
   StreamsSensor
 } from './processor/own-metrics.ts'
+export type { FailedRecord } from './processor/record.ts'
 export { type FixedKeyRecord, type RecordContext, StreamRecord } from './processor/record.ts'
 export { currentSignal } from './processor/stream-functions.ts'
 export type { Joiner } from './processor/stream-join.ts'
 export type { ValueTransformerWithKey } from './processor/table-functions.ts'
+export type { TaskId } from './processor/task-id.ts'
 export {
   type AppConfigs,
   type Cancellable,
@@ -99,7 +101,6 @@ export {
   type RecordMetadata,
   type StreamFunction,
   type StreamPartitioner,
-  type TaskId,
   type TimestampExtractor,
   type TopicNameExtractor
 } from './processor/types.ts'
@@ -195,7 +196,6 @@ export {
   TopologyTestDriver,
   type TopologyTestDriverOptions
 } from './testing/topology-test-driver.ts'
-export type { FailedRecord } from './thread/failed-records.ts'
 export type { DescribedNode, DescribedSubtopology, TopologyDescription } from './topology/describe.ts'
 export { type SinkOptions, type SourceOptions, type StoreFeed, Topology } from './topology/topology.ts'
 export type { OffsetReset } from './topology/topology-builder.ts'

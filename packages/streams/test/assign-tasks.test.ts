@@ -1,12 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import {
-  type AssignableMember,
-  assignStandbys,
-  assignTasks,
-  TaskAssignmentUtils
-} from '../src/assignment/assign-tasks.ts'
-import type { TaskId } from '../src/processor/types.ts'
+import { assignStandbys, assignTasks, TaskAssignmentUtils } from '../src/assignment/assign-tasks.ts'
+import type { AssignableMember } from '../src/assignment/assignable-member.ts'
+import type { TaskId } from '../src/processor/task-id.ts'
 
 const member = (id: string, owned: readonly TaskId[] = [], processId = id): AssignableMember => ({
   id,

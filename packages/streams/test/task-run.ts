@@ -1,8 +1,9 @@
 // One task with all nodes of a topology, for tests that decide on commits, time and storage themselves.
 import { string } from '@odradek/client'
 import { OwnMetrics } from '../src/processor/own-metrics.ts'
-import type { OutgoingRecord } from '../src/processor/running-nodes.ts'
-import { StreamTask, type TaskOptions } from '../src/processor/task.ts'
+import type { OutgoingRecord } from '../src/processor/record.ts'
+import { StreamTask } from '../src/processor/task.ts'
+import type { TaskOptions } from '../src/processor/task-options.ts'
 import { MemoryStorage, type TaskStorage } from '../src/state/task-storage.ts'
 import type { Topology } from '../src/topology/topology.ts'
 

@@ -1,21 +1,10 @@
 // Distributes tasks evenly over the members. Tasks stay where they are if possible, because a task that moves has to restore its stores.
 
 import { topologyInvalid } from '../errors.ts'
-import type { TaskId } from '../processor/types.ts'
+import type { TaskId } from '../processor/task-id.ts'
 import { exchangeByRack, type RackCosts } from './assign-by-rack.ts'
+import type { AssignableMember } from './assignable-member.ts'
 import { parseTaskId } from './subscription-info.ts'
-
-export interface AssignableMember {
-  readonly id: string
-  readonly processId: string
-  /** The current tasks of the member. */
-  readonly owned: ReadonlySet<TaskId>
-  /** Tasks whose state exists in the process of the member. */
-  readonly state: ReadonlySet<TaskId>
-  /** `client.rack` of its instance. */
-  readonly rack?: string
-  readonly clientTags?: ReadonlyMap<string, string>
-}
 
 export interface ApplicationState {
   readonly members: readonly AssignableMember[]

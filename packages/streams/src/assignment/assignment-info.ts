@@ -1,7 +1,7 @@
 // The data that the assigning member sends to the others: AssignmentInfo of the Java library, in its format.
 import { DecodeError, formatAddress, LONG_MAX, splitAddress } from '@odradek/base'
 import type { TopicPartition } from '@odradek/client'
-import type { TaskId } from '../processor/types.ts'
+import type { TaskId } from '../processor/task-id.ts'
 import { longBytes, readLong } from '../state/bytes.ts'
 import { formatTaskId, LATEST_VERSION, parseTaskId } from './subscription-info.ts'
 

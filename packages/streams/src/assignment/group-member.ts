@@ -1,6 +1,7 @@
 // The membership of a thread in the application's group. Classic: the members assign the tasks, in the format of the Java library
 // (streams-assignor.ts). Streams (KIP-1071): the coordinator assigns them and creates the internal topics.
 
+import type { Uuid } from '@odradek/base'
 import { formatAddress, splitAddress } from '@odradek/base'
 import {
   type Consumer,
@@ -13,12 +14,21 @@ import {
   type StreamsTasks
 } from '@odradek/client'
 import { ErrorCode } from '@odradek/protocol'
-import type { TaskId } from '../processor/types.ts'
+import type { TaskId } from '../processor/task-id.ts'
 import { listEndOffsets } from '../restore/restorer.ts'
-import type { ThreadHost } from '../thread/stream-thread.ts'
+import type { TasksHost } from '../thread/thread-tasks.ts'
 import { AssignmentError, type AssignmentInfo } from './assignment-info.ts'
 import { groupTopology } from './group-topology.ts'
 import { StreamsAssignor } from './streams-assignor.ts'
+import type { TopicsPlan } from './topics-plan.ts'
+
+/** What a member uses of its instance of the application. */
+export interface MemberHost extends TasksHost {
+  readonly processId: Uuid
+  prepare(counts: ReadonlyMap<string, number>): Promise<TopicsPlan>
+  /** Called when the group has distributed the partitions over the instances. */
+  onAssignment(info: Pick<AssignmentInfo, 'partitionsByHost' | 'standbyPartitionsByHost'>): void
+}
 
 /** The content of an assignment other than its partitions. */
 export interface GroupNews {
@@ -55,7 +65,7 @@ const ASKING_MS = 1_000
 /** All members wait while the leader asks for the ends of the changelogs. */
 const ENDS_MS = 5_000
 
-export function groupMember(host: ThreadHost, events: MemberEvents): GroupMember {
+export function groupMember(host: MemberHost, events: MemberEvents): GroupMember {
   const { settings } = host.options
   if (settings['group.protocol'] === 'streams') {
     const application = new GroupApplication(host, events)
@@ -138,12 +148,12 @@ class GroupApplication implements StreamsApplication {
   readonly endpoint: StreamsEndpoint | undefined
   readonly clientTags: StreamsApplication['clientTags']
   wantsShutdown = false
-  readonly #host: ThreadHost
+  readonly #host: MemberHost
   readonly #events: MemberEvents
   #missingSinceMs: number | undefined
   #missingTags: string | undefined
 
-  constructor(host: ThreadHost, events: MemberEvents) {
+  constructor(host: MemberHost, events: MemberEvents) {
     const { options, topology, processId } = host
     this.processId = processId
     this.clientTags = options.clientTags

@@ -12,17 +12,11 @@ import {
 import type { ConsumerAssignor, TopicPartition } from '@odradek/client'
 
 import type { World } from '@odradek/world'
-import type { TaskId } from '../processor/types.ts'
+import type { TaskId } from '../processor/task-id.ts'
 import type { ReadOptions } from '../runtime/options.ts'
 import type { RackCosts } from './assign-by-rack.ts'
-import {
-  type AssignableMember,
-  assignBy,
-  assignStandbys,
-  assignTasks,
-  delayMoves,
-  type WarmUpOptions
-} from './assign-tasks.ts'
+import { assignBy, assignStandbys, assignTasks, delayMoves, type WarmUpOptions } from './assign-tasks.ts'
+import type { AssignableMember } from './assignable-member.ts'
 import {
   AssignmentError,
   type AssignmentInfo,

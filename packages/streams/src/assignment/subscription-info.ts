@@ -1,7 +1,7 @@
 // The data that a member sends to the assigning one: SubscriptionInfo of the Java library, in its format.
 import { type Uuid, ZERO_UUID } from '@odradek/base'
 import { SubscriptionInfoData } from '@odradek/protocol'
-import type { TaskId } from '../processor/types.ts'
+import type { TaskId } from '../processor/task-id.ts'
 
 export const LATEST_VERSION = 11
 

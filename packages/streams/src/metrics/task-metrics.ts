@@ -2,10 +2,10 @@
 // `metrics.recording.level=DEBUG`.
 import type { ClientMetric, Sensor } from '@odradek/client/world'
 import { counted, type MetricScope, spread } from '../processor/own-metrics.ts'
+import type { OutgoingRecord } from '../processor/record.ts'
 import type { QueuedRecord } from '../processor/record-queues.ts'
-import type { OutgoingRecord } from '../processor/running-nodes.ts'
-import type { TaskObserver } from '../processor/task.ts'
-import type { TaskId } from '../processor/types.ts'
+import type { TaskId } from '../processor/task-id.ts'
+import type { TaskObserver } from '../processor/task-options.ts'
 import type { ChangeCache } from '../state/change-cache.ts'
 import { KeyValueBase } from '../state/key-value-store.ts'
 import { SessionBase } from '../state/session-store.ts'

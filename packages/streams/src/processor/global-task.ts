@@ -3,7 +3,8 @@ import type { StateStore } from '../state/state-store.ts'
 import type { TaskStorage } from '../state/task-storage.ts'
 import type { NodeGroup, SourceNode } from '../topology/topology-builder.ts'
 import type { RawRecord } from './record.ts'
-import { GLOBAL, StreamTask, type TaskOptions } from './task.ts'
+import { GLOBAL, StreamTask } from './task.ts'
+import type { TaskOptions } from './task-options.ts'
 
 export type GlobalOptions = Omit<TaskOptions, 'id' | 'nodes' | 'globalStores' | 'send' | 'openStorage' | 'onReady'>
 

@@ -4,8 +4,7 @@ import { Heap } from '@odradek/base'
 import type { Serde, TopicPartition } from '@odradek/client'
 import { requireSettled } from '../errors.ts'
 import type { RawRecord, RecordContext } from './record.ts'
-import type { RunningNode } from './running-nodes.ts'
-import type { TimestampExtractor } from './types.ts'
+import type { RunningNode, TimestampExtractor } from './types.ts'
 
 export interface QueueSource {
   readonly node: RunningNode

@@ -105,3 +105,25 @@ export class Origin {
     return { ...this.record, topic, key: null, value: null, ...this.raw }
   }
 }
+
+export interface FailedRecord {
+  /** The raw record; undefined when a punctuation failed. */
+  readonly record: RawRecord | undefined
+  /** The name of the processor or sink; undefined when the record could not be read. */
+  readonly node: string | undefined
+  /** The brokers have refused the record for this topic. With `exactly_once_v2` that always ends the transaction. */
+  readonly refusedBy?: string
+}
+
+/** A list sends a copy to each partition; undefined leaves the choice to the key. */
+export type PartitionChoice = (partitionCount: number) => number | readonly number[] | undefined
+
+export interface OutgoingRecord {
+  readonly topic: string
+  readonly partition?: ReturnType<PartitionChoice> | PartitionChoice
+  readonly key: Buffer | null
+  readonly value: Buffer | null
+  /** null means the time of sending. */
+  readonly timestamp: number | null
+  readonly headers: readonly RecordHeader[]
+}

@@ -1,7 +1,7 @@
 // The running nodes of one task. Each has its own context, so that records forwarded by a processor always go to its own children.
+
 import { LONG_MAX } from '@odradek/base'
 import type { Serde, Serializer } from '@odradek/client'
-import type { RecordHeader } from '@odradek/protocol'
 import {
   isThenable,
   messageOf,
@@ -10,48 +10,56 @@ import {
   storeUnavailable,
   topologyInvalid
 } from '../errors.ts'
-import { forRecordValues, resolveSerde, toNullableBytes } from '../serdes/serde-source.ts'
+import { type DefaultSerdes, forRecordValues, resolveSerde, toNullableBytes } from '../serdes/serde-source.ts'
 import { isWindowedSerde } from '../serdes/windowed.ts'
+import type { WrittenSerdes } from '../serdes/written-serdes.ts'
 import type { StateStore } from '../state/state-store.ts'
 import { hashKey, placingSerde } from '../topology/key-placement.ts'
 import type { ProcessorNode, SinkNode, TopologyNode } from '../topology/topology-builder.ts'
 import type { Agenda, Step } from './agenda.ts'
-import type { Gate } from './gates.ts'
+import type { Gate, Gates } from './gates.ts'
 import { ArrayLoop, iterableLoop } from './loops.ts'
 import type { StreamsMetrics } from './own-metrics.ts'
 import { NO_KEY } from './pending-steps.ts'
-import type { Origin, RecordBytes, RecordContext, StreamRecord } from './record.ts'
-import type { StreamTask } from './task.ts'
+import type { Origin, OutgoingRecord, PartitionChoice, RecordBytes, RecordContext, StreamRecord } from './record.ts'
+import type { TaskId } from './task-id.ts'
+import type { TaskOptions } from './task-options.ts'
+import type { TaskStores } from './task-stores.ts'
+import type { RunningNode } from './types.ts'
 import {
   type AppConfigs,
   type Cancellable,
-  type DefaultSerdes,
   getFrom,
   type Processor,
   type PunctuationType,
   type TaskContext,
-  type TaskId,
   type TimedProcessor,
   taskStateDir,
   withPrefix
 } from './types.ts'
 
-/** A list sends a copy to each partition; undefined leaves the choice to the key. */
-export type PartitionChoice = (partitionCount: number) => number | readonly number[] | undefined
-
-export interface OutgoingRecord {
-  readonly topic: string
-  readonly partition?: ReturnType<PartitionChoice> | PartitionChoice
-  readonly key: Buffer | null
-  readonly value: Buffer | null
-  /** null means the time of sending. */
-  readonly timestamp: number | null
-  readonly headers: readonly RecordHeader[]
-}
-
-export interface RunningNode {
-  readonly name: string
-  process(record: StreamRecord): void
+/** What the nodes use of their task. */
+export interface NodeHost {
+  readonly id: TaskId
+  readonly options: TaskOptions
+  readonly metadata: Map<string, number>
+  readonly origin: Origin
+  readonly agenda: Agenda
+  readonly gates: Gates
+  readonly written: WrittenSerdes
+  readonly isCancelled: boolean
+  wantsCommit: boolean
+  topicName(name: string): string
+  store(name: string): StateStore | undefined
+  caches(): ReturnType<TaskStores['caches']>
+  node(name: string): RunningNode
+  send(record: OutgoingRecord, sink?: string): void
+  schedule(
+    owner: RunningProcessor,
+    when: { intervalMs: number; type: PunctuationType; startMs: number | undefined },
+    callback: (timestamp: number) => void
+  ): Cancellable
+  failed(error: unknown, node: string): void
 }
 
 export class RunningProcessor implements RunningNode, TaskContext {
@@ -64,7 +72,7 @@ export class RunningProcessor implements RunningNode, TaskContext {
   readonly metadata: Map<string, number>
   readonly emitIntervalMs: number
   readonly #node: ProcessorNode
-  readonly #task: StreamTask
+  readonly #task: NodeHost
   readonly #agenda: Agenda
   readonly #supplied: TimedProcessor
   readonly #processor: Processor
@@ -74,7 +82,7 @@ export class RunningProcessor implements RunningNode, TaskContext {
   /** The last result of a processor inside a wrapper, which may not return it. */
   #wrappedResult: unknown
 
-  constructor(node: ProcessorNode, task: StreamTask) {
+  constructor(node: ProcessorNode, task: NodeHost) {
     const { applicationId, serdes, emitIntervalMs, processorWrapper } = task.options
     this.name = node.name
     this.gate = task.gates.get(node.name)
@@ -379,7 +387,7 @@ class RunningSource implements RunningNode {
 class RunningSink implements RunningNode {
   readonly name: string
   readonly #node: SinkNode
-  readonly #task: StreamTask
+  readonly #task: NodeHost
   readonly #gate: Gate
   readonly #key: Serde<unknown>
   readonly #value: Serializer<unknown>
@@ -387,7 +395,7 @@ class RunningSink implements RunningNode {
   /** undefined: the producer finds the partition from the bytes of the key. */
   readonly #placing: Serializer<unknown> | undefined
 
-  constructor(node: SinkNode, task: StreamTask) {
+  constructor(node: SinkNode, task: NodeHost) {
     this.name = node.name
     this.#node = node
     this.#task = task
@@ -464,7 +472,7 @@ export interface RunningNodes {
   readonly ofUser: readonly RunningProcessor[]
 }
 
-export function runNodes(nodes: readonly TopologyNode[], task: StreamTask): RunningNodes {
+export function runNodes(nodes: readonly TopologyNode[], task: NodeHost): RunningNodes {
   const running = new Map<string, RunningNode & { readonly children?: RunningNode[] }>()
   const sources = new Map<string, RunningNode>()
   const processors: RunningProcessor[] = []

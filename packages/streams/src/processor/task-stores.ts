@@ -6,12 +6,9 @@ import type { SortedBytes } from '../state/sorted-bytes.ts'
 import type { StateStore, StoreBuilder } from '../state/state-store.ts'
 import { SuppressBuffer } from '../state/suppress-buffer.ts'
 import type { TopologyBuilder } from '../topology/topology-builder.ts'
+import type { OutgoingRecord } from './record.ts'
 import { noHeaders, type Origin } from './record.ts'
-import type { OutgoingRecord } from './running-nodes.ts'
-import type { TaskOptions } from './task.ts'
-
-/** Opens the storage of a store. `part` names one of several maps; `isRestorable`: a topic has the content of the store. */
-export type OpenStorage = (store: StoreBuilder, part: string | undefined, isRestorable: boolean) => SortedBytes
+import type { TaskOptions } from './task-options.ts'
 
 export interface StoreHost {
   readonly partition: number

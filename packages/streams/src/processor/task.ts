@@ -2,101 +2,35 @@
 //
 // Its methods are synchronous. Work that has to wait stays in its agenda (agenda.ts), and a driver (the runtime or the
 // test driver) calls `advance` for it. A failure that is not skipped cancels all pending work.
+
 import { assert, LONG_MAX, OdradekError } from '@odradek/base'
 import { describeRecord, failOnInvalidTimestamp } from '../dsl/repartition.ts'
 import { messageOf, processingFailed, requireSettled, topologyInvalid } from '../errors.ts'
 import { loadSchemas } from '../serdes/load-schemas.ts'
 import { resolveSerde } from '../serdes/serde-source.ts'
 import { WrittenSerdes } from '../serdes/written-serdes.ts'
-import type { CacheBudget } from '../state/change-cache.ts'
-import type { DslStores, StateStore, StoreBuilder } from '../state/state-store.ts'
+import type { StateStore, StoreBuilder } from '../state/state-store.ts'
 import { matches, type SourceNode, type TopologyBuilder, type TopologyNode } from '../topology/topology-builder.ts'
-import { Agenda, type Pace } from './agenda.ts'
+import { Agenda } from './agenda.ts'
 import { areKeysIndependent, Gates } from './gates.ts'
 import { IdleTime } from './idle-time.ts'
-import type { StreamsMetrics } from './own-metrics.ts'
 import { NO_KEY } from './pending-steps.ts'
 import { Punctuations } from './punctuations.ts'
-import { noHeaders, Origin, type RawRecord, type RecordContext, StreamRecord } from './record.ts'
-import { type QueuedRecord, type QueueSource, RecordQueues } from './record-queues.ts'
-import {
-  type OutgoingRecord,
-  type RunningNode,
-  type RunningNodes,
-  type RunningProcessor,
-  runNodes
-} from './running-nodes.ts'
-import { type OpenStorage, TaskStores } from './task-stores.ts'
-import type {
-  AppConfigs,
-  Cancellable,
-  DefaultSerdes,
-  Processor,
-  ProcessorWrapper,
-  PunctuationType,
-  TaskId,
-  TimestampExtractor
-} from './types.ts'
-
-/** Counts the records of sources and sinks. */
-export interface TaskObserver {
-  consumed(record: QueuedRecord, streamTime: number): void
-  produced(sink: string, record: OutgoingRecord): void
-  /** Calls `punctuate`, which returns whether a punctuation was due. */
-  timePunctuation(punctuate: () => boolean): void
-}
-
-export interface TaskOptions {
-  readonly id: TaskId
-  readonly applicationId: string
-  readonly appConfigs: AppConfigs
-  readonly metrics: StreamsMetrics
-  readonly topology: TopologyBuilder
-  readonly nodes: readonly TopologyNode[]
-  readonly serdes: DefaultSerdes
-  readonly timestampExtractor?: TimestampExtractor
-  readonly emitIntervalMs: number
-  /** The largest number of async calls under way. */
-  readonly callsMax: number
-  /** Stream time follows the wall clock after this time without records. Default -1: never. */
-  readonly idleAdvanceMs?: number
-  readonly processorWrapper?: ProcessorWrapper
-  /** Stores of global tables. */
-  readonly globalStores: { get(name: string): StateStore | undefined }
-  readonly dslStores?: DslStores
-  readonly openStorage: OpenStorage
-  /** Default: every change of a store is forwarded immediately. */
-  readonly cache?: CacheBudget
-  readonly observer?: TaskObserver
-  /** The running processors of all tasks that have an `init`. */
-  readonly started?: WeakSet<Processor>
-  /** Default: time pauses no work. */
-  readonly pace?: Pace
-  readonly now: () => number
-  readonly send: (record: OutgoingRecord) => void
-  /** Called when `advance` has new work. */
-  readonly onReady: () => void
-  /** Called for each record that was skipped. */
-  readonly onDropped?: (node: string, reason: string, record: RecordContext) => void
-  /**
-   * Throws, unless the record is to be skipped, and may return a dead letter. `record` is undefined when a punctuation
-   * failed, and `node` when the record could not be read.
-   */
-  readonly onFailure?: (
-    failure: OdradekError,
-    record: RawRecord | undefined,
-    node: string | undefined
-  ) => OutgoingRecord | undefined
-  /** Caches keep the bytes of the input with each change, for `onFailure`. */
-  readonly keepsRawRecords?: boolean
-}
+import { noHeaders, Origin, type OutgoingRecord, type RawRecord, StreamRecord } from './record.ts'
+import { type QueueSource, RecordQueues } from './record-queues.ts'
+import type { NodeHost } from './running-nodes.ts'
+import { type RunningNodes, type RunningProcessor, runNodes } from './running-nodes.ts'
+import type { TaskId } from './task-id.ts'
+import type { TaskOptions } from './task-options.ts'
+import { TaskStores } from './task-stores.ts'
+import type { Cancellable, PunctuationType, RunningNode, TimestampExtractor } from './types.ts'
 
 /** Id of the task that fills global stores. */
 export const GLOBAL: TaskId = '-1_-1'
 /** The name in the metadata of offsets for the stream time that the wall clock has caused. No store can have it. */
 const IDLE_TIME = '#idle'
 
-export class StreamTask {
+export class StreamTask implements NodeHost {
   readonly id: TaskId
   readonly partition: number
   readonly options: TaskOptions

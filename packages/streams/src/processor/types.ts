@@ -1,11 +1,11 @@
 // The Processor API: the interfaces for users to implement, and those that Kafka Streams provides.
+
 import type { Serde } from '@odradek/client'
+import type { DefaultSerdes } from '../serdes/serde-source.ts'
 import type { StateStore, StoreBuilder } from '../state/state-store.ts'
 import type { StreamsMetrics } from './own-metrics.ts'
 import type { FixedKeyRecord, RecordBytes, RecordContext, StreamRecord } from './record.ts'
-
-/** Subtopology and partition: `0_1`. */
-export type TaskId = `${number}_${number}`
+import type { TaskId } from './task-id.ts'
 
 /** A function of a stream, which may return anything that `await` accepts. */
 export type StreamFunction<K, V, T> = (key: K, value: V) => T | PromiseLike<T>
@@ -131,16 +131,6 @@ export type StreamPartitioner<K = unknown, V = unknown> = (
 /** The topic for a record that leaves the topology. */
 export type TopicNameExtractor<K = unknown, V = unknown> = (key: K, value: V, context: RecordContext) => string
 
-/** The serdes of the application, for keys and values without their own. */
-export interface DefaultSerdes {
-  readonly key?: Serde<unknown>
-  readonly value?: Serde<unknown>
-  /** Internal: the serdes are for a topic of the program, not for a store or an internal topic. */
-  readonly isUserTopic?: boolean
-  /** Internal: is told each serde that a sink or a store takes, also inside the serde of a window or a change. */
-  readonly onResolved?: (serde: Serde<unknown>, kind: 'key' | 'value') => void
-}
-
 /** The context of the DSL's own processors. */
 export interface TaskContext<KOut = unknown, VOut = unknown> extends ProcessorContext<KOut, VOut> {
   readonly signal: AbortSignal
@@ -226,4 +216,9 @@ export function getFrom<P>(supplier: Supplier<P>): P {
 
 export function supplierStores(supplier: Supplier<unknown>): readonly StoreBuilder[] {
   return typeof supplier === 'function' ? [] : (supplier.stores?.() ?? [])
+}
+
+export interface RunningNode {
+  readonly name: string
+  process(record: StreamRecord): void
 }

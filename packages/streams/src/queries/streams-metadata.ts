@@ -2,7 +2,8 @@
 import { partitionKey, type Serializer, type TopicPartition } from '@odradek/client'
 import type { AssignmentInfo, PartitionsByHost } from '../assignment/assignment-info.ts'
 import type { TopicsPlan } from '../assignment/topics-plan.ts'
-import type { DefaultSerdes, TaskId } from '../processor/types.ts'
+import type { TaskId } from '../processor/task-id.ts'
+import type { DefaultSerdes } from '../serdes/serde-source.ts'
 import { hashKey, placingSerde } from '../topology/key-placement.ts'
 import type { NodeGroup, TopologyBuilder } from '../topology/topology-builder.ts'
 

@@ -1,7 +1,7 @@
 // Keeps the stores of standbys up to date: one consumer for the changelogs of all of them. The position of a store belongs to its task, so
 // the loop can be stopped and started whenever the set of standbys changes.
 import { type Consumer, KafkaError, partitionKey, type TopicPartition } from '@odradek/client'
-import type { TaskId } from '../processor/types.ts'
+import type { TaskId } from '../processor/task-id.ts'
 import { type CommittedOffsets, committedTime } from '../thread/offset-metadata.ts'
 import { isRecoverable } from '../thread/record-collector.ts'
 import { applyRecords, type ChangelogHost, changelogReader, type Restoration, seekToStores } from './restorer.ts'

@@ -12,10 +12,10 @@ import type {
 } from '@odradek/client'
 import { adminConfigDefinitions, consumerConfigDefinitions, producerConfigDefinitions } from '@odradek/config'
 import type { TaskAssignor } from '../assignment/assign-tasks.ts'
+import type { FailedRecord } from '../processor/record.ts'
 import type { AppConfigs, ProcessorWrapper, TimestampExtractor } from '../processor/types.ts'
 import type { DslStores } from '../state/state-store.ts'
 import { BuiltInDslStoreSuppliers, chooseStore, type DslStoreSuppliers } from '../state/stores.ts'
-import type { FailedRecord } from '../thread/failed-records.ts'
 import { invalid, mergeAppConfigs, type SettingName, type StreamsSettings, streamsSettings } from './settings.ts'
 
 type CamelCase<S extends string> = S extends `${infer Head}.${infer Tail}` ? `${Head}${Capitalize<CamelCase<Tail>>}` : S

@@ -3,7 +3,7 @@
 import { json, type Serde, type Serializer } from '@odradek/client'
 import { jsonDetails, parseBuffer, serializeValue } from '@odradek/client/world'
 import { requireSettled } from '../errors.ts'
-import type { DefaultSerdes } from '../processor/types.ts'
+
 import { withoutDrift } from './drifting-serdes.ts'
 import { storedKeys, storedValues } from './stored-json.ts'
 
@@ -133,4 +133,14 @@ export function toNullableBytes<T>(serde: Serializer<T>, value: T | null | undef
 
 export function fromNullableBytes<T>(serde: Serde<T>, bytes: Buffer | null, topic: string): T | null {
   return bytes === null ? null : serde.deserialize(bytes, topic)
+}
+
+/** The serdes of the application, for keys and values without their own. */
+export interface DefaultSerdes {
+  readonly key?: Serde<unknown>
+  readonly value?: Serde<unknown>
+  /** Internal: the serdes are for a topic of the program, not for a store or an internal topic. */
+  readonly isUserTopic?: boolean
+  /** Internal: is told each serde that a sink or a store takes, also inside the serde of a window or a change. */
+  readonly onResolved?: (serde: Serde<unknown>, kind: 'key' | 'value') => void
 }

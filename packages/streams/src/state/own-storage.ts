@@ -1,7 +1,7 @@
 // Stores of the user under the stores of this package, which add serdes, cache and changelog. Such a store gets changes only after Kafka
 // has committed them, and then a checkpoint: it is never ahead of its changelog, and needs no transactions of its own.
 import { ignoreRejection, isThenable, storeUnavailable, topologyInvalid } from '../errors.ts'
-import type { TaskId } from '../processor/types.ts'
+import type { TaskId } from '../processor/task-id.ts'
 import { fromLatin1, toLatin1 } from './bytes.ts'
 import { DiskBytes, type DiskMap } from './disk/disk-bytes.ts'
 import { BY_TIME } from './segments.ts'

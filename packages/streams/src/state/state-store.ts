@@ -1,7 +1,8 @@
 // The interface between tasks and stores. Users implement StateStore for their own stores.
 import type { RecordHeader } from '@odradek/protocol'
 import type { RecordContext } from '../processor/record.ts'
-import type { DefaultSerdes, TaskId } from '../processor/types.ts'
+import type { TaskId } from '../processor/task-id.ts'
+import type { DefaultSerdes } from '../serdes/serde-source.ts'
 import type { ChangeCache } from './change-cache.ts'
 import type { SortedBytes } from './sorted-bytes.ts'
 

@@ -3,18 +3,18 @@
 import { storeUnavailable } from '../errors.ts'
 import { OwnMetrics, type StreamsMetrics } from '../processor/own-metrics.ts'
 import { noHeaders, type StreamRecord } from '../processor/record.ts'
+import type { TaskId } from '../processor/task-id.ts'
 import {
   type AppConfigs,
   type Cancellable,
-  type DefaultSerdes,
   type ProcessorContext,
   type PunctuationType,
   type RecordMetadata,
-  type TaskId,
   taskStateDir,
   withPrefix
 } from '../processor/types.ts'
 import { mergeAppConfigs } from '../runtime/settings.ts'
+import type { DefaultSerdes } from '../serdes/serde-source.ts'
 import { MemoryBytes } from '../state/sorted-bytes.ts'
 import type { StateStore, StoreBuilder } from '../state/state-store.ts'
 

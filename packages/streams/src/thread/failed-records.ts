@@ -1,18 +1,9 @@
 // Handles records that cannot be read, processed or written: the decision, and the record for the dead letter topic (KIP-1034).
+
 import type { OdradekError } from '@odradek/base'
 import { ignoreRejection, isThenable, processingFailed } from '../errors.ts'
-import type { RawRecord } from '../processor/record.ts'
-import type { OutgoingRecord } from '../processor/running-nodes.ts'
+import type { FailedRecord, OutgoingRecord, RawRecord } from '../processor/record.ts'
 import type { ReadOptions } from '../runtime/options.ts'
-
-export interface FailedRecord {
-  /** The raw record; undefined when a punctuation failed. */
-  readonly record: RawRecord | undefined
-  /** The name of the processor or sink; undefined when the record could not be read. */
-  readonly node: string | undefined
-  /** The brokers have refused the record for this topic. With `exactly_once_v2` that always ends the transaction. */
-  readonly refusedBy?: string
-}
 
 const ADVICE = 'To go on without such records, set onRecordFailure or errorsDeadLetterQueueTopicName'
 

@@ -12,7 +12,7 @@ import {
 } from '@odradek/client'
 import { ErrorCode } from '@odradek/protocol'
 import { processingFailed } from '../errors.ts'
-import type { OutgoingRecord } from '../processor/running-nodes.ts'
+import type { OutgoingRecord } from '../processor/record.ts'
 import type { ReadOptions } from '../runtime/options.ts'
 import { decideOnFailure, handlesFailures } from './failed-records.ts'
 

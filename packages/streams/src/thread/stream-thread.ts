@@ -1,15 +1,15 @@
 // One loop of an application: polls, passes records to the tasks, processes and commits. The assignment only changes inside poll, so that
 // no record is processed meanwhile. A commit waits for the records that have been begun, and polls while these make progress.
+
 import type { Uuid } from '@odradek/base'
 import { type CallOptions, type Consumer, KafkaError, partitionKey, type TopicPartition } from '@odradek/client'
 import { ErrorCode } from '@odradek/protocol'
-import type { AssignmentInfo } from '../assignment/assignment-info.ts'
+import type { MemberHost } from '../assignment/group-member.ts'
 import { type GroupMember, type GroupNews, groupMember, missingTopics } from '../assignment/group-member.ts'
-import type { TopicsPlan } from '../assignment/topics-plan.ts'
 import { ThreadMetrics } from '../metrics/thread-metrics.ts'
 import type { RawRecord } from '../processor/record.ts'
 import { type StreamTask, sourceFor } from '../processor/task.ts'
-import type { TaskId } from '../processor/types.ts'
+import type { TaskId } from '../processor/task-id.ts'
 import { DeletedTopicsWatch } from './deleted-topics.ts'
 import { decodeOffsetMetadata, encodeOffsetMetadata } from './offset-metadata.ts'
 import { isRecoverable, memberLost, type OffsetToCommit, RecordCollector } from './record-collector.ts'
@@ -17,22 +17,18 @@ import { SinkPartitions } from './sink-partitions.ts'
 import { seekToStart } from './start-offsets.ts'
 import { TaskExecutor } from './task-executor.ts'
 import { canCommit, isEnding, nextState, type ThreadEvent, type ThreadState } from './thread-state.ts'
-import { type Slot, type TasksEvents, type TasksHost, ThreadTasks } from './thread-tasks.ts'
+import { type Slot, type TasksEvents, ThreadTasks } from './thread-tasks.ts'
 import { SLICE_MS, TimeSlices } from './time-slices.ts'
 import { UpstreamWatch } from './upstream-watch.ts'
 
-export interface ThreadHost extends TasksHost {
-  readonly processId: Uuid
+export interface ThreadHost extends MemberHost {
   readonly clientId: string
-  prepare(counts: ReadonlyMap<string, number>): Promise<TopicsPlan>
   /** The longest time for which a thread of the instance has kept the event loop, which they share. */
   longestBlockMs(): number
   /** A thread of the instance is committing a transaction. */
   isInTransaction(): boolean
   /** Tasks were assigned, revoked or restored. */
   onChange(): void
-  /** Called when the group has distributed the partitions over the instances. */
-  onAssignment(info: Pick<AssignmentInfo, 'partitionsByHost' | 'standbyPartitionsByHost'>): void
   onCommitted(offsets: readonly OffsetToCommit[]): void
   /** Called when the loop has ended with an error. */
   onFailure(thread: StreamThread, error: unknown): void

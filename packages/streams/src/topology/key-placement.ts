@@ -4,7 +4,7 @@
 import { murmur2, toPositive } from '@odradek/base'
 import type { Serializer } from '@odradek/client'
 import { Windowed } from '../dsl/windows.ts'
-import type { DefaultSerdes } from '../processor/types.ts'
+import type { DefaultSerdes } from '../serdes/serde-source.ts'
 import { resolveSerde, toBytes } from '../serdes/serde-source.ts'
 import { isWindowedSerde } from '../serdes/windowed.ts'
 import type { TopologyBuilder } from './topology-builder.ts'

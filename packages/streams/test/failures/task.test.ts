@@ -12,7 +12,7 @@ import {
   Topology
 } from '../../src/index.ts'
 import { ObservedTime } from '../../src/processor/observed-time.ts'
-import type { TaskOptions } from '../../src/processor/task.ts'
+import type { TaskOptions } from '../../src/processor/task-options.ts'
 import { StoreBuilder } from '../../src/state/state-store.ts'
 import { TopologyTestDriver } from '../../src/testing/topology-test-driver.ts'
 import { TaskRun } from '../task-run.ts'

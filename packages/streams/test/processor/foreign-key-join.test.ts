@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { StreamsBuilder } from '../../src/index.ts'
-import type { OutgoingRecord } from '../../src/processor/running-nodes.ts'
+import type { OutgoingRecord } from '../../src/processor/record.ts'
 import { text } from '../failures/fake-cluster.ts'
 import { TaskRun } from '../task-run.ts'
 

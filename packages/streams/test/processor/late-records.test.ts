@@ -9,7 +9,7 @@ import {
   TimeWindows,
   type Topology
 } from '../../src/index.ts'
-import type { TaskOptions } from '../../src/processor/task.ts'
+import type { TaskOptions } from '../../src/processor/task-options.ts'
 import { text } from '../failures/fake-cluster.ts'
 import { TaskRun } from '../task-run.ts'
 

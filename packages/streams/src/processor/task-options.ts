@@ -1,0 +1,69 @@
+// What a driver gives a task: its part of the topology, its settings, and the functions that take its output.
+import type { OdradekError } from '@odradek/base'
+import type { DefaultSerdes } from '../serdes/serde-source.ts'
+import type { CacheBudget } from '../state/change-cache.ts'
+import type { SortedBytes } from '../state/sorted-bytes.ts'
+import type { DslStores, StateStore, StoreBuilder } from '../state/state-store.ts'
+import type { TopologyBuilder, TopologyNode } from '../topology/topology-builder.ts'
+import type { Pace } from './agenda.ts'
+import type { StreamsMetrics } from './own-metrics.ts'
+import type { OutgoingRecord, RawRecord, RecordContext } from './record.ts'
+import type { QueuedRecord } from './record-queues.ts'
+import type { TaskId } from './task-id.ts'
+import type { AppConfigs, Processor, ProcessorWrapper, TimestampExtractor } from './types.ts'
+
+/** Opens the storage of a store. `part` names one of several maps; `isRestorable`: a topic has the content of the store. */
+export type OpenStorage = (store: StoreBuilder, part: string | undefined, isRestorable: boolean) => SortedBytes
+
+/** Counts the records of sources and sinks. */
+export interface TaskObserver {
+  consumed(record: QueuedRecord, streamTime: number): void
+  produced(sink: string, record: OutgoingRecord): void
+  /** Calls `punctuate`, which returns whether a punctuation was due. */
+  timePunctuation(punctuate: () => boolean): void
+}
+
+export interface TaskOptions {
+  readonly id: TaskId
+  readonly applicationId: string
+  readonly appConfigs: AppConfigs
+  readonly metrics: StreamsMetrics
+  readonly topology: TopologyBuilder
+  readonly nodes: readonly TopologyNode[]
+  readonly serdes: DefaultSerdes
+  readonly timestampExtractor?: TimestampExtractor
+  readonly emitIntervalMs: number
+  /** The largest number of async calls under way. */
+  readonly callsMax: number
+  /** Stream time follows the wall clock after this time without records. Default -1: never. */
+  readonly idleAdvanceMs?: number
+  readonly processorWrapper?: ProcessorWrapper
+  /** Stores of global tables. */
+  readonly globalStores: { get(name: string): StateStore | undefined }
+  readonly dslStores?: DslStores
+  readonly openStorage: OpenStorage
+  /** Default: every change of a store is forwarded immediately. */
+  readonly cache?: CacheBudget
+  readonly observer?: TaskObserver
+  /** The running processors of all tasks that have an `init`. */
+  readonly started?: WeakSet<Processor>
+  /** Default: time pauses no work. */
+  readonly pace?: Pace
+  readonly now: () => number
+  readonly send: (record: OutgoingRecord) => void
+  /** Called when `advance` has new work. */
+  readonly onReady: () => void
+  /** Called for each record that was skipped. */
+  readonly onDropped?: (node: string, reason: string, record: RecordContext) => void
+  /**
+   * Throws, unless the record is to be skipped, and may return a dead letter. `record` is undefined when a punctuation
+   * failed, and `node` when the record could not be read.
+   */
+  readonly onFailure?: (
+    failure: OdradekError,
+    record: RawRecord | undefined,
+    node: string | undefined
+  ) => OutgoingRecord | undefined
+  /** Caches keep the bytes of the input with each change, for `onFailure`. */
+  readonly keepsRawRecords?: boolean
+}
