@@ -12,7 +12,7 @@ import { findImportCircles } from './circles.ts'
 export const linesMax = 700
 export const functionLinesMax = 70
 const root = join(import.meta.dirname, '../..')
-export const ratchetFile = join(root, 'ratchet.json')
+export const ratchetFile = join(import.meta.dirname, 'ratchet.json')
 
 /** By file: its lines, and those of its longest function, when they are too many. By package: its files in circles of imports. */
 export type Ratchet = Record<

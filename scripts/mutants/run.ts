@@ -5,15 +5,15 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
 import { createPrng } from '@odradek/base'
-import { allMutants } from './mutants/all.ts'
-import type { Mutant } from './mutants/mutant.ts'
+import { allMutants } from './all.ts'
+import type { Mutant } from './mutant.ts'
 
-const PRELOAD = pathToFileURL(join(import.meta.dirname, 'mutants', 'preload.ts')).href
+const PRELOAD = pathToFileURL(join(import.meta.dirname, 'preload.ts')).href
 const TIMEOUT_MS = 30 * 60_000
 
 function runSimulation(file: string, seeds: string, mutant?: Mutant) {
   return spawnSync(process.execPath, [...(mutant === undefined ? [] : ['--import', PRELOAD]), file], {
-    cwd: join(import.meta.dirname, '..'),
+    cwd: join(import.meta.dirname, '../..'),
     env: { ...process.env, SEEDS: seeds, ODRADEK_PLAIN_SWEEPS: '1', MUTANT: JSON.stringify(mutant) },
     encoding: 'utf8',
     maxBuffer: 2 ** 28,

@@ -8,17 +8,17 @@ import { parseArgs } from 'node:util'
 import { createPrng, type Prng } from '@odradek/base'
 import { Kafka } from '@odradek/client'
 import { TestNetwork } from '@odradek/testkit/hosts'
-import { type LoadName, loadSettings, loads } from '../test/cluster/loads/all.ts'
-import type { Load } from '../test/cluster/loads/clients.ts'
-import { flipBits } from './chaos/flipped-bits.ts'
-import { hostName, Machine } from './chaos/machines.ts'
-import { RealClients } from './chaos/real-clients.ts'
-import { Rereading } from './chaos/rereading.ts'
+import { type LoadName, loadSettings, loads } from '../../test/cluster/loads/all.ts'
+import type { Load } from '../../test/cluster/loads/clients.ts'
+import { flipBits } from './flipped-bits.ts'
+import { hostName, Machine } from './machines.ts'
+import { RealClients } from './real-clients.ts'
+import { Rereading } from './rereading.ts'
 
 const IDS = [1, 2, 3]
 const ROUND_MS = 20_000
 const IN_SYNC_MS = 120_000
-const NODE = join(import.meta.dirname, 'chaos', 'node.ts')
+const NODE = join(import.meta.dirname, 'node.ts')
 
 if (process.env.ODRADEK_CHAOS === undefined) {
   // Only the machine's root may mount a file system that can be frozen.

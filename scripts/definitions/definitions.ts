@@ -8,7 +8,7 @@ import { execFileSync } from 'node:child_process'
 import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { kafkaReleaseClassPath } from '../test/interop/support/toolchains.ts'
+import { kafkaReleaseClassPath } from '../../test/interop/support/toolchains.ts'
 
 type Row = Record<string, unknown>
 interface Facts {
@@ -27,7 +27,7 @@ if (version === undefined) {
   process.exit(2)
 }
 const release = version.replace(/\.\d+$/, '')
-const folder = join(import.meta.dirname, '../definitions')
+const folder = join(import.meta.dirname, '../../definitions')
 
 /** Fields that Kafka has renamed keep their names here, because programs use them. Names are not on the wire. */
 const keptNames: Readonly<Record<string, string>> = {
@@ -176,7 +176,7 @@ function compareSettings(kind: string, settings: readonly Row[]): string {
 }
 
 const classPath = kafkaReleaseClassPath(version)
-const source = join(import.meta.dirname, 'definitions/Facts.java')
+const source = join(import.meta.dirname, 'Facts.java')
 const facts = parse<Facts>(
   execFileSync('java', ['-XX:TieredStopAtLevel=1', '-cp', classPath, source], { encoding: 'utf8', maxBuffer: 64 << 20 })
 )
