@@ -1,7 +1,7 @@
 // Runs a node in this process until a signal ends it, for kafka-server-start and `odradek start`.
 //
-// SIGTERM, SIGINT and SIGHUP stop it cleanly, even during its start; another signal after more than a second ends the process at once. An
-// internal error of the node (world.halt) ends the process with exit code 1 immediately, so that nothing more is written.
+// SIGTERM, SIGINT and SIGHUP stop it cleanly, even during its start. Another signal after more than a second ends the
+// process at once. So does an internal error of the node (world.halt), with exit code 1, so that nothing more is written.
 import { existsSync, readFileSync } from 'node:fs'
 import { totalmem } from 'node:os'
 import { resolve } from 'node:path'
@@ -76,7 +76,7 @@ interface ServingNode {
 
 const LOGGER = 'kafka.server.KafkaConfig'
 
-/** Resolves to the exit code when the node has stopped. Rejects with an OdradekError that explains the solution when it does not start. */
+/** Resolves to the exit code when the node has stopped. If it does not start, the OdradekError says what to do. */
 export async function runServer(options: RunServerOptions): Promise<number> {
   const { config, warnings } = loadConfig(options)
   const hasJoined = options.disk === undefined && existsSync(resolve(config.metadataLogDir, JOINED_FILE))
@@ -90,22 +90,26 @@ export async function runServer(options: RunServerOptions): Promise<number> {
   })
   const watchesDisk = config.get('odradek.disk.stall.ms') > 0
   const world = createServerWorld({ logger, disk: options.disk, usesMachineFiles: true, watchesDisk })
-  // The supervisor of a node has said this for all of its brokers.
+
+  // On a node with several cores, the supervisor logs these once for all of its brokers.
   if (options.supervision === undefined) {
     for (const warning of [...logged.warnings, ...warnings]) logger.log('WARN', LOGGER, warning)
     const variables = variablesInForce(process.env, options.overrides)
     if (variables.length > 0) logger.log('INFO', LOGGER, `The environment has settings: ${variables.join(', ')}`)
   }
+
   const cores = await planCores(world, config, options)
   await options.prepare?.(world, config)
+
   const stopped = nextSignal()
   announceServer()
   void stopped.then((signal) => {
     logger.log('INFO', LOGGER, `Terminating process due to signal ${signal}`)
     atNextSignal(() => process.exit(1))
   })
+
   if (cores !== undefined) return runCores(cores, options, logger, stopped)
-  const server = await startUnless(stopped, {
+  const server = await startUnlessInterrupted(stopped, {
     world,
     config,
     loggers: logger,
@@ -116,11 +120,13 @@ export async function runServer(options: RunServerOptions): Promise<number> {
     measureRuntime: () => createRuntimeMetrics(options.memoryShare)
   })
   if (server === undefined) return 0
+
   let services: NodeServices | undefined
   const endWatch = options.onServing !== undefined && config.isBroker ? watchSaturation(logger) : undefined
   try {
-    if (options.console !== false)
+    if (options.console !== false) {
       services = await openServices([planConsole(server)], options, logger, (event) => writeAudit(server, event))
+    }
     options.onStarted?.(server, services?.console, services?.registry)
     const address = server.listeners.find(({ isController }) => !isController) ?? server.listeners[0]
     options.onServing?.({ address, config, cores: 1, services })
@@ -132,7 +138,7 @@ export async function runServer(options: RunServerOptions): Promise<number> {
   return 0
 }
 
-/** For a joined node that is started without --join. It would otherwise delete records by the default retention. */
+/** Runs a joined node that is started without --join. With the default settings it could delete records too early. */
 async function runWithJoinedSettings(options: RunServerOptions, config: BrokerConfig): Promise<number> {
   const joined = await readJoined(nodeDisk, config.metadataLogDir)
   assert(joined !== undefined, 'the node has joined')
@@ -165,22 +171,25 @@ async function openServices(plans: readonly ConsolePlan[], options: RunServerOpt
   return services
 }
 
-/** Undefined when the node is one broker, which then runs in this process. */
+/** Plans a node with a broker on each of several cores. Undefined for a single broker, which runs in this process. */
 async function planCores(world: World, config: BrokerConfig, options: RunServerOptions): Promise<CoreNode | undefined> {
   if (!config.isBroker || options.supervision !== undefined) return undefined
   const isEphemeral = options.disk !== undefined
   const marked = isEphemeral ? [] : markedCores(config.metadataLogDir)
   if (configuredCores(config) === 1 && marked.length === 0) return undefined
-  if (options.onServing === undefined)
+  if (options.onServing === undefined) {
     throw new OdradekError(
       'CONFIG_INVALID',
       'A node with odradek.cores needs kafka-server-start or odradek start, without --brokers and zookeeper.connect'
     )
+  }
+
   const { countCores } = await import('./cores/settings.ts')
   const { usableCores } = await import('./cores/usable-cores.ts')
   const count = countCores(config, { cores: usableCores(), memoryBytes: memoryBytes() })
   const leaving = marked.filter((core) => core > count)
   if (count + leaving.length === 1) return undefined
+
   const { CoreNode } = await import('./cores/core-node.ts')
   return CoreNode.plan({ ...options, world, config, count, leaving, isEphemeral, memoryBytes: memoryBytes() })
 }
@@ -201,8 +210,8 @@ async function runCores(node: CoreNode, options: RunServerOptions, logger: Logge
   }
 }
 
-/** Undefined when the node was stopped during its start. */
-async function startUnless(
+/** Starts the node. Returns undefined when a signal stops it during its start. */
+async function startUnlessInterrupted(
   interrupted: Promise<unknown>,
   options: BrokerServerOptions
 ): Promise<BrokerServer | undefined> {
@@ -217,11 +226,12 @@ async function startUnless(
   }
 }
 
-/** Paths that are set become absolute: the node has no working folder. */
+/** Loads the settings, and makes the paths that are set absolute, because the node has no working folder. */
 export function loadConfig(options: RunServerOptions): { config: BrokerConfig; warnings: string[] } {
   const { properties, env = process.env, overrides } = options
   const sources = { properties, env, overrides, providers: createNodeProviderSources() }
   const { config } = loadBrokerConfig(sources)
+
   const absolute = new Map(options.overrides)
   for (const name of ['log.dir', 'log.dirs', 'metadata.log.dir'] as const) {
     const paths = [config.get(name)].flat()

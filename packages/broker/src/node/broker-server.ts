@@ -1,8 +1,8 @@
 // A node with the role of broker, controller or both, and the context of the handlers on its broker listeners.
 //
-// A start has two stages. `openNode` opens listeners, logs and metadata. The parts of the broker are built on that; it then registers,
-// catches up with the metadata, is unfenced, and finally reads requests. Stop: leave the cluster, answer the requests in progress, close
-// groups, metadata and logs, and mark the clean shutdown.
+// A start has two stages. `openNode` opens listeners, logs and metadata. The parts of the broker are built on that; it
+// then registers, catches up with the metadata, is unfenced, and finally reads requests. A stop leaves the cluster,
+// responds to the requests in progress, closes groups, metadata and logs, and marks the clean shutdown.
 
 import { formatAddress, OdradekError, RESPONSES } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
@@ -110,12 +110,13 @@ export class BrokerServer implements BrokerContext {
   readonly #membership: Membership | undefined
   #shutdown: Promise<void> | undefined
 
-  /** Resolves when the node serves clients. Rejects with an OdradekError that explains the solution, after everything was undone. */
+  /** Resolves when the node serves clients. If it cannot, it undoes everything and rejects with what to do. */
   static async start(options: BrokerServerOptions): Promise<BrokerServer> {
     const startup = new Startup(options.world.logger)
     options.interrupted?.then(() =>
       startup.refuse(new OdradekError('START_INTERRUPTED', 'The node was stopped before it had started'))
     )
+
     return startup.run(async () => {
       let membership: Membership | undefined
       const node = await openNode(options, startup, {
@@ -132,6 +133,7 @@ export class BrokerServer implements BrokerContext {
   private constructor(node: OpenNode, startup: Startup, { createBatchChecker }: BrokerServerOptions) {
     const { context, peerSecurity } = node
     const { world, config, nodeId } = context
+
     this.#node = node
     this.#startup = startup
     this.world = world
@@ -147,6 +149,7 @@ export class BrokerServer implements BrokerContext {
     this.quotas = context.quotas
     this.logs = node.logs
     this.peerSecurity = peerSecurity
+
     const image = () => this.image
     const cluster: ClusterView = {
       world,
@@ -157,6 +160,7 @@ export class BrokerServer implements BrokerContext {
         return image()
       }
     }
+
     this.telemetry = clientTelemetryFrom(world, config)
     this.replicas = new ReplicaManager(world, node.listeners.requestMemory)
     this.fetchSessions = new FetchSessionCache(
@@ -166,9 +170,12 @@ export class BrokerServer implements BrokerContext {
     )
     this.producerIds = new ProducerIds(() => this.#allocateProducerIds())
     this.schemaValidation = new SchemaValidation(world, createBatchChecker?.(this))
+
     const createTopics = this.#createTopics.bind(this)
     this.streamsTopics = new StreamsTopics({ world, createTopics })
     this.topicCreation = new TopicCreation({ world, config, createTopics })
+
+    // The coordinators of share groups, groups and transactions.
     const { replicas, producerIds, topicCreation } = this
     const sharing = new Sharing({ cluster, replicas, topicCreation })
     const groups = new GroupCoordinator({
@@ -186,10 +193,13 @@ export class BrokerServer implements BrokerContext {
     this.sharing = sharing
     this.groups = groups
     this.transactions = transactions
+
     this.history = new History({ cluster, replicas, groups, sharing })
     this.#membership = config.isBroker
       ? new Membership({ node, cluster, replicas, groups, transactions, sharing, topicCreation })
       : undefined
+
+    // A stop closes the parts in the reverse order of these calls.
     startup.onStop(() => this.telemetry?.close())
     startup.onStop(() => this.schemaValidation.close())
     startup.onStop(() => {
@@ -222,7 +232,7 @@ export class BrokerServer implements BrokerContext {
     return this.#membership?.scrubber
   }
 
-  /** Why a joined node holds back retention and compaction. */
+  /** The reason why a joined node holds back retention and compaction, if it does. */
   get settingsObstacle(): string | undefined {
     return this.#membership?.inheritedSettings?.obstacle
   }
@@ -291,14 +301,17 @@ export class BrokerServer implements BrokerContext {
 
   // ---- start
 
+  /** Joins the cluster, and opens the listeners for requests once the metadata is current. */
   async #serve({ measureRuntime, interceptor, remoteStorage, supervision }: BrokerServerOptions): Promise<void> {
     const { world } = this
     const { listeners, metrics } = this.#node
     const startup = this.#startup
     const membership = this.#membership
+
     // An operator needs the metrics most while a node waits for its quorum or recovers its logs.
     await this.#serveMetrics({ measureRuntime, supervision })
     startup.throwIfCancelled()
+
     if (membership !== undefined) {
       await membership.openRemoteStorage(remoteStorage)
       startup.throwIfCancelled()
@@ -310,6 +323,7 @@ export class BrokerServer implements BrokerContext {
             .then(() => supervision.onRegistered(this.clusterId, this.#voterAddresses()))
             .then(resolve)
         })
+
       await membership.join(startup, interceptor)
       if (mayServe !== undefined) await mayServe
       startup.throwIfCancelled()
@@ -317,8 +331,10 @@ export class BrokerServer implements BrokerContext {
       await membership.lifecycle.unfence()
       await membership.applier.whenApplied()
     }
+
     await this.authentication.listeners.whenCurrent()
     startup.throwIfCancelled()
+
     listeners.open(
       new Dispatcher<BrokerContext>({
         world,
@@ -329,10 +345,12 @@ export class BrokerServer implements BrokerContext {
         onDisconnected: (connectionId) => this.sharing.onDisconnected(connectionId)
       })
     )
-    // The client listeners close before the parts that they use. Controllers are informed about this node until the metadata is closed.
+
+    // The client listeners close before the parts that they use. Those for controllers stay until the metadata closes.
     startup.onStop(() => listeners.closeBrokers())
-    for (const { name, host, port } of this.listeners)
+    for (const { name, host, port } of this.listeners) {
       world.logger.log('INFO', SERVER_LOGGER, `Listening on ${name}://${host}:${port}`)
+    }
     world.logger.log('INFO', SERVER_LOGGER, `[KafkaRaftServer nodeId=${this.nodeId}] Kafka Server started`)
   }
 
@@ -347,11 +365,13 @@ export class BrokerServer implements BrokerContext {
     const { metrics, listeners } = this.#node
     const address = this.config.metricsListener
     if (metrics === undefined || address === undefined) return
+
     this.#startup.onStop(() => metrics.close())
     const runtime = measureRuntime?.() ?? (() => ({}))
     await metrics.serve({ broker: this, listeners, runtime, membership: this.#membership }, address).catch((error) => {
       throw bindError('odradek.metrics.listener', address, error)
     })
+
     if (supervision !== undefined && metrics.port !== undefined) return supervision.onMetricsPort(metrics.port)
     this.world.logger.log('INFO', SERVER_LOGGER, `Metrics at http://${address.host}:${metrics.port}/metrics`)
   }
@@ -359,7 +379,7 @@ export class BrokerServer implements BrokerContext {
   // ---- stop
 
   /**
-   * Can be called twice; resolves when everything is closed. `patienceMs` limits the wait for a controller that moves the partitions led
+   * Stops the node, and may be called twice. `patienceMs` limits the wait for a controller that moves the partitions led
    * here. It is short when the whole cluster stops, because the last brokers find no controller.
    */
   shutdown({ patienceMs }: { readonly patienceMs?: number } = {}): Promise<void> {
@@ -382,11 +402,10 @@ export class BrokerServer implements BrokerContext {
       brokerId: this.nodeId,
       brokerEpoch: this.#membership?.brokerEpoch ?? -1
     })
-    if (response.errorCode !== ErrorCode.NONE)
-      throw new OdradekError(
-        'PRODUCER_IDS_UNAVAILABLE',
-        `The controller returned no producer ids: error ${response.errorCode}`
-      )
+    if (response.errorCode !== ErrorCode.NONE) {
+      const message = `The controller returned no producer ids: error ${response.errorCode}`
+      throw new OdradekError('PRODUCER_IDS_UNAVAILABLE', message)
+    }
     return { firstProducerId: response.producerIdStart, size: response.producerIdLen }
   }
 

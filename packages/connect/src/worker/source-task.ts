@@ -1,5 +1,6 @@
-// Runs a task of a source: records are transformed, converted and sent, many at a time, and their offsets are remembered once all records
-// before them are acknowledged. After a crash records may be duplicated, but none is lost.
+// Runs a task of a source: transforms, converts and sends its records, many at a time. In Apache Kafka: WorkerSourceTask.
+//
+// An offset is stored only when all records before it are acknowledged. So a crash may repeat records, but loses none.
 
 import { SerialQueue } from '@odradek/base'
 import type { Producer, SendCallback } from '@odradek/client'
@@ -18,14 +19,15 @@ import { clientSettings, Gate, SOURCE_BATCHING, taskName } from './task.ts'
 import { TopicMaker } from './topic-maker.ts'
 import { endsWithin } from './waiting.ts'
 
-/** The source waits while more records are unacknowledged. Each takes more memory than its bytes, which `buffer.memory` limits. */
+/** The source waits while more records are unacknowledged. `buffer.memory` alone would miss what each costs beside its bytes. */
 const RECORDS_MAX = 10_000
-/** A source that ignores the signal for longer may be cancelled, so the offsets of its delivered records are stored at once. */
+/** After this wait for a stopping source, the offsets so far are stored, because the task may be cancelled next. */
 const STOP_MS = 1000
 const PRODUCE: FailedStage = { name: 'KAFKA_PRODUCE', type: 'org.apache.kafka.clients.producer.KafkaProducer' }
 const LOGGER = 'org.apache.kafka.connect.runtime.WorkerSourceTask'
 
-interface Sent {
+/** The records that the source gave at once. */
+interface SentGroup {
   /** The number of records that are neither acknowledged nor skipped, and one more until all are sent. */
   open: number
   /** The last offset of each partition. */
@@ -34,7 +36,7 @@ interface Sent {
   readonly size: number
 }
 
-/** `errors.tolerance` must not skip such a record, because the source would lose all that it reads until the cause is gone. */
+/** True for an error that every record would meet. `errors.tolerance` must not skip those, or it would skip them all. */
 function concernsAllRecords(error: Error): boolean {
   return error instanceof KafkaError && (error.retriable || /AUTHORIZATION|AUTHENTICATION|CLOSED/.test(error.code))
 }
@@ -52,7 +54,7 @@ export class SourceTask implements RunningTask {
   readonly #abort = new AbortController()
   readonly #listeners: ((partition: ConnectObject, offset: ConnectObject) => void)[] = []
   #onDelivered: ((record: SourceRecord, position: DeliveredPlace) => void) | undefined
-  readonly #sent: Sent[] = []
+  readonly #sent: SentGroup[] = []
   #sentSize = 0
   /** Offsets of acknowledged records that are not stored yet. */
   #offsets = new Map<string, SourceOffset>()
@@ -86,7 +88,9 @@ export class SourceTask implements RunningTask {
 
   async stop(): Promise<void> {
     this.#abort.abort()
-    if (!(await endsWithin(this.#host.world, this.ended, STOP_MS))) await this.#commit().catch(() => undefined)
+
+    const hasEnded = await endsWithin(this.#host.world, this.ended, STOP_MS)
+    if (!hasEnded) await this.#commit().catch(() => undefined)
     await this.ended
   }
 
@@ -104,8 +108,9 @@ export class SourceTask implements RunningTask {
       timer = world.timers.schedule(intervalMs, commit)
     }
     let timer = world.timers.schedule(intervalMs, commit)
-    // A source that hangs never reaches the end of this function.
+    // The timer ends with the signal, because a source that hangs never reaches the end of this function.
     this.#abort.signal.addEventListener('abort', () => timer.cancel())
+
     let failure: Error | undefined
     try {
       await this.#readAll()
@@ -113,9 +118,11 @@ export class SourceTask implements RunningTask {
       const { aborted, reason } = this.#abort.signal
       if (!aborted || error !== reason) failure = error as Error
     }
+
+    // Also after a failure, store the offsets of what was delivered.
     this.#abort.abort()
     try {
-      await this.#settle(0)
+      await this.#awaitAcks(0)
     } catch (error) {
       failure ??= error as Error
     }
@@ -147,6 +154,7 @@ export class SourceTask implements RunningTask {
       },
       log
     }
+
     return readSource({
       world,
       gate: this.#gate,
@@ -155,7 +163,7 @@ export class SourceTask implements RunningTask {
       read: () => this.#connector.read(context),
       take: (records) => this.#send(records),
       settle: async () => {
-        await this.#settle(0)
+        await this.#awaitAcks(0)
         await this.#commit()
         this.#listeners.length = 0
       },
@@ -163,56 +171,68 @@ export class SourceTask implements RunningTask {
     })
   }
 
-  /** Results arrive by callback, because a promise for each record would cost more than the record. */
+  /** Sends one group of records. Results arrive by callback, because a promise would cost more than a record. */
   async #send(records: readonly SourceRecord[]): Promise<void> {
-    const group: Sent = { open: 1, offsets: new Map(), size: Math.max(records.length, 1) }
+    const group: SentGroup = { open: 1, offsets: new Map(), size: Math.max(records.length, 1) }
     const finish = (): void => {
-      if (--group.open === 0) this.#progress()
+      group.open--
+      if (group.open === 0) this.#progress()
     }
     const onResult = (error: Error | null, record?: SourceRecord): void => {
       if (error === null) finish()
       else this.#onSendError(error, record, group).then(finish, (failure) => this.#fail(failure))
     }
+
     const needsRecord = this.#onDelivered !== undefined || this.#refusals.listener !== undefined
     const shared: SendCallback = (error) => onResult(error)
     let lastTopic: string | undefined
+
     for (const record of records) {
       if (this.#refusals.drops(record)) continue
       const converted = this.#records.convert(record, this.#abort.signal)
       const outgoing = converted instanceof Promise ? await converted : converted
       if (outgoing === undefined) continue
       if (this.#records.barrier.isBefore(record, outgoing.key)) await this.#records.barrier.wait(this.#producer)
+
       const { topic } = outgoing
       if (topic !== lastTopic) {
         if (this.#topics.isMissing(topic)) await this.#topics.ensure(topic)
         this.#host.onTopic(this.#id, topic)
         lastTopic = topic
       }
+
       if (this.#producer.isFull) await this.#producer.ready()
       group.open++
       this.#producer.send(topic, outgoing, needsRecord ? this.#withCommitCallback(record, onResult) : shared)
     }
+
     noteOffsets(group.offsets, records)
     for (const key of this.#refusals.partitions) group.offsets.delete(key)
     this.#sent.push(group)
     this.#sentSize += group.size
     finish()
-    if (!records.at(-1)?.storesOffsets) return await this.#settle(RECORDS_MAX)
+    if (!records.at(-1)?.storesOffsets) return await this.#awaitAcks(RECORDS_MAX)
 
-    await this.#settle(0)
+    await this.#awaitAcks(0)
     await this.#commit().catch((error) => this.#reportUnwritten(error))
   }
 
   /** Rejects unless the record is skipped, or its source will read it again. */
-  async #onSendError(error: Error, record: SourceRecord | undefined, group: Sent): Promise<void> {
+  async #onSendError(error: Error, record: SourceRecord | undefined, group: SentGroup): Promise<void> {
     const { failures } = this.#records
     const canSkip = !concernsAllRecords(error)
-    if (record !== undefined && this.#refusals.handles(error) && !(canSkip && failures.isTolerant)) {
-      const key = this.#refusals.add(record, error)
-      const at = this.#sent.indexOf(group)
-      if (at >= 0) for (const { offsets } of this.#sent.slice(at)) offsets.delete(key)
-    } else if (canSkip) await failures.report(PRODUCE, error, undefined)
-    else throw error
+    const isReadAgain = record !== undefined && this.#refusals.handles(error) && !(canSkip && failures.isTolerant)
+    if (!isReadAgain) {
+      if (!canSkip) throw error
+      await failures.report(PRODUCE, error, undefined)
+      return
+    }
+
+    // No offset from this group on may be stored for the record's partition.
+    const key = this.#refusals.add(record, error)
+    const index = this.#sent.indexOf(group)
+    if (index < 0) return
+    for (const { offsets } of this.#sent.slice(index)) offsets.delete(key)
   }
 
   #withCommitCallback(
@@ -240,7 +260,7 @@ export class SourceTask implements RunningTask {
     this.#progress()
   }
 
-  /** Offsets are stored in order, whichever group is acknowledged first. */
+  /** Takes the offsets of the groups that are acknowledged, in their order. */
   #progress(): void {
     while (this.#sent[0]?.open === 0) {
       for (const [partition, entry] of this.#sent[0].offsets) this.#offsets.set(partition, entry)
@@ -251,11 +271,12 @@ export class SourceTask implements RunningTask {
   }
 
   /** Waits until at most `recordsMax` records are unacknowledged; rejects when one was lost. */
-  async #settle(recordsMax: number): Promise<void> {
-    while (this.#sentSize > recordsMax && this.#failure === undefined)
+  async #awaitAcks(recordsMax: number): Promise<void> {
+    while (this.#sentSize > recordsMax && this.#failure === undefined) {
       await new Promise<void>((resolve) => {
         this.#onProgress = resolve
       })
+    }
     if (this.#failure !== undefined) throw this.#failure
   }
 
@@ -266,6 +287,7 @@ export class SourceTask implements RunningTask {
   async #writeOffsets(): Promise<void> {
     const entries = [...this.#offsets.values()]
     if (entries.length === 0 || this.#isCancelled) return
+
     const taken = this.#offsets
     this.#offsets = new Map()
     try {
@@ -276,6 +298,9 @@ export class SourceTask implements RunningTask {
       this.#offsets = new Map([...taken, ...this.#offsets])
       throw error
     }
-    for (const entry of entries) for (const listener of this.#listeners) listener(...committedObjects(entry))
+
+    for (const entry of entries) {
+      for (const listener of this.#listeners) listener(...committedObjects(entry))
+    }
   }
 }
