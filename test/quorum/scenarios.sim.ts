@@ -3,7 +3,9 @@
 import assert from 'node:assert/strict'
 import { type BackupOptions, backUp, openArchive } from '@odradek/backup'
 import { Admin, Cluster } from '@odradek/client/admin'
+import { loadBrokerConfig } from '@odradek/config'
 import { Console } from '@odradek/console'
+import { formatStorage } from '@odradek/metadata'
 import { recoverQuorum } from '@odradek/metadata/recovery'
 import { examineCluster } from '@odradek/operations/checkup'
 import { planJoin, planReplicationFactor } from '@odradek/operations/tasks'
@@ -16,6 +18,7 @@ import { Site } from '../operations/site.ts'
 import { DATA, Disaster, METADATA, readValues } from './disaster.ts'
 
 const lost = [1, 2]
+const OTHER_CLUSTER_ID = 'AnotherClusterAAAAAAAA'
 
 function scenario(name: string, run: (site: Disaster) => Promise<void>): void {
   sweepSeeds(name, { seeds: 1, simulation: { onHalt: SimCluster.onHalt } }, async (sim) => {
@@ -322,6 +325,37 @@ scenario('old voters that run as a second cluster do not get into the backups', 
   await site.start(...lost)
 
   await assert.rejects(backUpFrom(site, 1), /Backup 1 is from after a recovery of the quorum/)
+})
+
+scenario('a client that has met the recovered cluster does not write to old voters', async (site) => {
+  await recoverAlone(site, 3)
+  await using kafka = site.connect(1, 2, 3)
+  await kafka.admin().describeCluster()
+  site.cluster.sim.network.partition(['broker1', 'broker2'], ['broker3'])
+  await site.start(...lost)
+  site.kill(3)
+  await site.pass(15_000)
+
+  await using fresh = site.connect(1)
+  await fresh.producer().send(TOPIC, { value: 'of a client that knows no better' })
+
+  const producer = kafka.producer({ maxBlockMs: 3000 })
+  await assert.rejects(producer.send(TOPIC, { value: 'misled' }), /has missed a recovery of the quorum/)
+
+  site.kill(...lost)
+  for (const id of [...lost, 3]) {
+    const world = site.shell(id)
+    const { config } = loadBrokerConfig({ properties: site.server(id).properties })
+    await world.disk.removeTree(DATA)
+    await formatStorage(world, { config, clusterId: OTHER_CLUSTER_ID })
+  }
+  site.cluster.sim.network.heal()
+  await site.start(...lost, 3)
+  assert.equal(
+    (await kafka.admin().describeCluster()).clusterId,
+    OTHER_CLUSTER_ID,
+    'a new cluster may have the addresses'
+  )
 })
 
 scenario('no pruning takes the last backup of a topic that a recovery has lost', async (site) => {

@@ -29,6 +29,7 @@ import type { FindBrokers } from './network/bootstrap.ts'
 import { Cluster } from './network/cluster.ts'
 import { type ClusterIdentity, clusterOptions, type NetworkSettings } from './network/cluster-options.ts'
 import { END_TIMEOUT_MS, workBudgetMs } from './network/ending.ts'
+import { KnownGeneration } from './network/generation.ts'
 import { worldOf } from './open-world.ts'
 import {
   type ClientOptions,
@@ -98,6 +99,8 @@ export class Kafka implements AsyncDisposable {
   readonly #world: World
   readonly #options: Record<string, unknown>
   readonly #security: TypedSecurity
+  readonly #brokers: string
+  readonly #generation = new KnownGeneration()
   readonly #findBrokers: FindBrokers | undefined
   readonly #socketFactory: SocketFactory | undefined
   readonly #clients = new Set<Closeable>()
@@ -110,7 +113,8 @@ export class Kafka implements AsyncDisposable {
     // A null or false value counts as not set: `tls: process.env.TLS && { … }`, `sasl: user ? { … } : null`.
     this.#security = { tls: tls || undefined, sasl: sasl || undefined }
     this.#options = mergeOptions(adminConfigDefinitions, settings, { 'bootstrap.servers': brokers })
-    resolveOptions('Kafka client', adminConfigDefinitions, this.#options, ownOptions)
+    const resolved = resolveOptions<AdminSettings>('Kafka client', adminConfigDefinitions, this.#options, ownOptions)
+    this.#brokers = String(resolved.settings['bootstrap.servers'])
     const given = worldOf({ world, logger: logger ?? undefined })
     this.#world = socketFactory ? withSocketFactory(given, socketFactory) : given
     this.#socketFactory = socketFactory
@@ -181,7 +185,10 @@ export class Kafka implements AsyncDisposable {
       throw invalidConfig(
         'socketFactory makes the whole connection: use tls.connect there, in place of the settings for TLS'
       )
-    const cluster = new Cluster({ ...options, findBrokers: this.#findBrokers })
+
+    // A client with addresses of its own is meant to reach whatever is there.
+    const generation = String(options.brokers) === this.#brokers ? this.#generation : undefined
+    const cluster = new Cluster({ ...options, findBrokers: this.#findBrokers, generation })
     startTelemetry(cluster, settings)
     return cluster
   }

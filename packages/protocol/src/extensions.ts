@@ -81,3 +81,9 @@ export function readShareWorker(request: Extensible): ShareWorker | undefined {
 export function hasExtension(message: Extensible, tag: ExtensionTag): boolean {
   return readExtension(message, tag) !== undefined
 }
+
+/**
+ * Each recovery of a quorum moves the metadata log to a higher multiple of this offset. So the epoch of the features in
+ * a response to ApiVersions, which is that offset, tells a broker's generation.
+ */
+export const IDS_PER_GENERATION = 1e12

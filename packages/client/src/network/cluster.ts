@@ -16,6 +16,7 @@ import type { CallOptions } from '../types.ts'
 import { type Endpoint, type FindBrokers, parseBrokers } from './bootstrap.ts'
 import { ConnectionPool, type PoolOptions, type Purpose } from './connection-pool.ts'
 import { CoordinatorCache, type CoordinatorKind } from './coordinators.ts'
+import { KnownGeneration } from './generation.ts'
 import {
   type ClusterMetadata,
   emptyMetadata,
@@ -31,6 +32,8 @@ export interface ClusterOptions {
   readonly world: World
   /** bootstrap.servers */
   readonly brokers: string | readonly string[]
+  /** The clients of one `Kafka` share it. */
+  readonly generation?: KnownGeneration
   readonly findBrokers?: FindBrokers
   /** client.dns.lookup=resolve_canonical_bootstrap_servers_only */
   readonly usesCanonicalNames?: boolean
@@ -175,6 +178,7 @@ export class Cluster {
       reconnectBackoff: { initialMs: options.reconnectBackoffMs ?? 50, maxMs: options.reconnectBackoffMaxMs ?? 1_000 },
       connectTimeout: { initialMs: options.connectTimeoutMs ?? 10_000, maxMs: options.connectTimeoutMaxMs ?? 30_000 },
       metrics: this.networkMetrics,
+      generation: options.generation ?? new KnownGeneration(),
       clusterId: () => (checksCluster && this.#metadata.clusterId) || undefined,
       onFailure: () => this.invalidate()
     })

@@ -8,6 +8,7 @@ import type { World } from '@odradek/world'
 import { closedError, toKafkaError } from '../errors.ts'
 import type { NetworkMetrics } from '../metrics/network-metrics.ts'
 import type { Endpoint } from './bootstrap.ts'
+import type { KnownGeneration } from './generation.ts'
 import { type Backoff, backoffMs, sleep, unlessAborted } from './retry.ts'
 
 export type Purpose = 'data' | 'coordinator'
@@ -21,6 +22,7 @@ export interface PoolOptions {
   readonly reconnectBackoff: Backoff
   readonly connectTimeout: Backoff
   readonly metrics: NetworkMetrics
+  readonly generation: KnownGeneration
   /** The cluster that a broker must belong to (KIP-1242); undefined when it is unknown or not checked. */
   readonly clusterId: () => string | undefined
   /** A connection that could not be opened, or that closed unexpectedly. */
@@ -118,6 +120,17 @@ export class ConnectionPool {
     return this.#canCheck && clusterId !== undefined && nodeId !== undefined ? { clusterId, nodeId } : undefined
   }
 
+  /** Rejects for a broker from before a recovery. Otherwise the connections to other generations end. */
+  async #changeGeneration(connection: ClientConnection): Promise<void> {
+    await this.#options.generation.adopt(connection, this.#closing.signal)
+
+    for (const slot of this.#slots.values()) {
+      if (slot.connection === undefined || !this.#options.generation.differsFrom(slot.connection)) continue
+      slot.connection.destroy()
+      this.#options.onFailure()
+    }
+  }
+
   async #open(endpoint: Endpoint, slot: Slot): Promise<ClientConnection> {
     const { world, reconnectBackoff, connectTimeout, metrics } = this.#options
     const address = `${endpoint.host}:${endpoint.port}`
@@ -138,6 +151,7 @@ export class ConnectionPool {
         observer,
         expectedBroker: this.#expectedBroker(slot)
       })
+      if (this.#options.generation.differsFrom(connection)) await this.#changeGeneration(connection)
       this.#canCheck = (connection.apiVersions.ranges.get(ApiKey.API_VERSIONS)?.max ?? 0) >= CHECKING_VERSION
       slot.failures = 0
       slot.connection = connection

@@ -5,9 +5,9 @@
 // A node may be recovered that has never met an earlier recovery. So the nodes take turns at the numbers, and two of
 // them do not choose the same one.
 import type { Uuid } from '@odradek/base'
+import { IDS_PER_GENERATION } from '@odradek/protocol'
 import type { MetadataImage } from '../image/metadata-image.ts'
 
-const IDS_PER_GENERATION = 1e12
 const EPOCHS_PER_GENERATION = 1e6
 
 /** A prime, so that ids such as 100, 200 and 300 get different turns. */

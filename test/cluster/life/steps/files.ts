@@ -103,9 +103,11 @@ const loseEvidence: Step = {
     await backUpWith(life, { isFull: life.random.chance(0.3) })
 
     // The operator says what becomes of deleted records only after a refusal.
-    const wish = life.random.fork(String(life.now)).pick([before, after])
-    const isRestored =
-      (await restoresMoment(life, name, { moment: wish.moment })) || (await restoresMoment(life, name, wish))
+    let isRestored = true
+    for (const wish of [before, after]) {
+      const needsNoChoice = await restoresMoment(life, name, { moment: wish.moment })
+      if (!needsNoChoice && !(await restoresMoment(life, name, wish))) isRestored = false
+    }
     if (goBack !== undefined) await backUpWith(life, { keep: { count: 1 } })
     return isRestored || goBack !== undefined ? 'done' : 'refused'
   }

@@ -1,0 +1,39 @@
+// Keeps a client that has met a recovered cluster away from the brokers that have missed its recovery. Old voters that
+// return and reach only each other go on under the same cluster id, and would acknowledge records that nobody reads.
+import { ApiKey, ErrorCode, IDS_PER_GENERATION, MetadataRequest, MetadataResponse } from '@odradek/protocol'
+import type { ClientConnection } from '@odradek/transport'
+import { KafkaError } from '../errors.ts'
+
+export class KnownGeneration {
+  #generation = 0
+  #clusterId: string | null = null
+
+  /** False also for a controller, and for a broker that does not say how far its metadata is. */
+  differsFrom(connection: ClientConnection): boolean {
+    const theirs = readGeneration(connection)
+    return theirs >= 0 && theirs !== this.#generation && connection.apiVersions.ranges.has(ApiKey.METADATA)
+  }
+
+  /** Takes the broker's generation as the known one, or closes the connection and rejects. */
+  async adopt(connection: ClientConnection, signal: AbortSignal): Promise<void> {
+    try {
+      const theirs = readGeneration(connection)
+      const { clusterId } = await connection.send(MetadataRequest, MetadataResponse, { topics: [] }, { signal })
+
+      // Another cluster may have taken over the address, as for the restore of a backup.
+      if (theirs < this.#generation && clusterId === this.#clusterId) {
+        const message = `${connection.address} has missed a recovery of the quorum: stop that node, or restart this client to use it`
+        throw new KafkaError(ErrorCode.BROKER_NOT_AVAILABLE, { message, retriable: true })
+      }
+      this.#generation = theirs
+      this.#clusterId = clusterId
+    } catch (error) {
+      connection.destroy()
+      throw error
+    }
+  }
+}
+
+function readGeneration({ apiVersions }: ClientConnection): number {
+  return Math.floor(apiVersions.finalizedFeaturesEpoch / IDS_PER_GENERATION)
+}
