@@ -81,6 +81,58 @@ scenario('a transaction takes the records of its function and its tx, and no oth
   assert.deepEqual(await readCommitted(cluster), ['k=lent', 'k=own'])
 })
 
+scenario('a transaction beyond its time limit fails with that cause, and the next one works', async (fixture) => {
+  const { cluster, kafka } = fixture
+  const producer = kafka.producer({ transactionalId: 'api', transactionTimeoutMs: 1000 })
+  const order = (value: string, durationMs: number) =>
+    producer.transaction(async (tx) => {
+      await tx.send('orders', { key: 'k', value })
+      await cluster.sleep(durationMs)
+    })
+
+  await assert.rejects(order('slow', 15_000), /aborted.*transaction.timeout.ms \(1000 ms\)/)
+  await order('quick', 0)
+
+  // A producer that was replaced in the meantime stays fenced.
+  const replaced = assert.rejects(order('replaced', 20_000), { code: 'PRODUCER_FENCED' })
+  await cluster.sleep(15_000)
+  await kafka.producer({ transactionalId: 'api' }).initTransactions()
+  await replaced
+  await assert.rejects(order('fenced', 0), { code: 'PRODUCER_FENCED' })
+  assert.deepEqual(await readCommitted(cluster), ['k=quick'])
+})
+
+scenario('close() lets the running transaction of a consumer commit, and begins no other', async (fixture) => {
+  const { cluster, kafka } = fixture
+  await cluster.send('orders', [
+    ['k', 'a'],
+    ['k', 'b']
+  ])
+  const options = { groupId: 'g', autoOffsetReset: 'earliest', enableAutoCommit: false, maxPollRecords: 1 } as const
+  const consumer = kafka.consumer(options)
+  consumer.subscribe('orders')
+
+  const begun = Promise.withResolvers<void>()
+  const transform = () =>
+    kafka.transaction(
+      consumer,
+      async ({ send }) => {
+        begun.resolve()
+        await cluster.sleep(3000)
+        await send('orders', { key: 'k', value: 'result' })
+      },
+      { timeoutMs: 20_000 }
+    )
+  const running = transform()
+  await begun.promise
+  const closed = kafka.close()
+
+  assert.equal(await running, 1)
+  await assert.rejects(transform(), { code: 'CLIENT_CLOSED' })
+  await closed
+  assert.deepEqual(await readCommitted(cluster), ['k=a', 'k=b', 'k=result'])
+})
+
 scenario('a second transaction of one consumer is refused', async ({ cluster, kafka }) => {
   await cluster.send('orders', [['k', 'a']])
   const consumer = kafka.consumer({ groupId: 'g', autoOffsetReset: 'earliest', enableAutoCommit: false })

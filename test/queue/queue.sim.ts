@@ -108,6 +108,20 @@ scenario('a delayed job survives trims, and runs at its time', async ({ queue, s
   assert.deepEqual(done.slice(10), ['later'])
 })
 
+scenario('a handler passes the key and headers of a delayed job on to the next one', async ({ queue, sleep }) => {
+  const followers: Job<string>[] = []
+  await queue.add('first', { delayMs: 1000, headers: { trace: 't' } })
+  void queue.work((job) =>
+    job.value === 'first' ? queue.add('next', { key: job.key, headers: job.headers }) : followers.push(job)
+  )
+  await sleep(5000)
+
+  assert.deepEqual(
+    followers.map(({ key, headers }) => ({ key, headers })),
+    [{ key: null, headers: [{ key: 'trace', value: Buffer.from('t') }] }]
+  )
+})
+
 scenario('an attempt fails at its time limit, also if the handler then returns', async ({ queue, sleep, now }) => {
   const startsMs: number[] = []
   const finals: boolean[] = []

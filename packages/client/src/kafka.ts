@@ -244,7 +244,7 @@ export class Kafka implements AsyncDisposable {
       if (client instanceof Producer) client.flush().catch(() => {})
     }
     const readers = [...this.#clients].filter((client) => client instanceof Consumer || client instanceof ShareConsumer)
-    await Promise.all(readers.map((reader) => reader.close({ timeoutMs })))
+    await Promise.all(readers.map((reader) => this.#closeReader(reader, timeoutMs)))
 
     // A function that runs in a transaction gets the same time as a handler.
     const workMs = Math.max(0, workDeadlineMs - clock.monotonicMs())
@@ -262,6 +262,18 @@ export class Kafka implements AsyncDisposable {
       [...this.#clients].map((client) => (client instanceof Producer ? client.close(limit) : client.close()))
     )
     this.#clients.clear()
+  }
+
+  /** Lets a running `transaction` of the consumer finish first, within the same time. */
+  async #closeReader(reader: Consumer | ShareConsumer, timeoutMs: number | undefined): Promise<void> {
+    const work = this.#works.get(reader)
+    if (work === undefined) return reader.close({ timeoutMs })
+
+    const { clock } = this.#world
+    const limitMs = timeoutMs ?? END_TIMEOUT_MS
+    const deadlineMs = clock.monotonicMs() + limitMs
+    await work.stop(workBudgetMs(limitMs))
+    await reader.close({ timeoutMs: Math.max(0, deadlineMs - clock.monotonicMs()) })
   }
 
   [Symbol.asyncDispose](): Promise<void> {

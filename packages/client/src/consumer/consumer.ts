@@ -3,6 +3,7 @@
 // inside `poll`. One poll at a time. Commits never skip unfinished records, which `unfinished` of each partition lists.
 import type { ConsumerSettings } from '@odradek/config'
 import type { World } from '@odradek/world'
+import { listConsumerGroupOffsets } from '../admin/group-offsets.ts'
 import { publish } from '../diagnostics.ts'
 import { closedError, illegalState, type KafkaError } from '../errors.ts'
 import type { DeadLetterSender } from '../failures/copies.ts'
@@ -21,9 +22,9 @@ import { type ConsumerAssignor, resolveAssignors } from './assignors/index.ts'
 import { Commits } from './commits.ts'
 import { ConsumerMetrics } from './consumer-metrics.ts'
 import { ConsumerRecords, type Taken } from './consumer-records.ts'
-import { type ConsumerEngine, checkDeserializer, type TakeOptions, Turn, timeUp, topicTypes } from './engine.ts'
-import type { Deserializers } from './fetched-records.ts'
+import { type ConsumerEngine, type TakeOptions, Turn, timeUp } from './engine.ts'
 import { Fetcher, fetcherSettings } from './fetcher.ts'
+import { withFormerRetryTopics } from './former-retry-topics.ts'
 import { Handover } from './handover.ts'
 import { ConsumerInterceptors } from './interceptors.ts'
 import { type Isolation, listLogOffsets, offsetsForTimes } from './log-offsets.ts'
@@ -37,11 +38,12 @@ import { PollWait } from './poll-wait.ts'
 import { Positions } from './positions.ts'
 import type { ConsumerRecord } from './record.ts'
 import { parseResetStrategy } from './reset-strategy.ts'
-import { type RetryTopicsRun, withRetryTopics } from './retry-topics.ts'
+import { withRetryTopics } from './retry-topics.ts'
 import { type Handler, runHandlers } from './run.ts'
 import { type RunOptions, valid } from './run-options.ts'
 import { RecordStream, type StreamOptions } from './stream.ts'
 import { Subscriber, type SubscribeTo } from './subscriber.ts'
+import { TopicDeserializers } from './topic-deserializers.ts'
 import type {
   CloseOptions,
   CommitCallback,
@@ -73,12 +75,10 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   /** enable.auto.commit, in a group. */
   readonly commitsAutomatically: boolean
   readonly #interceptors: ConsumerInterceptors
-  readonly #defaults: Deserializers<K, V>
-  readonly #topics = new Map<string, Deserializers<K, V>>()
+  readonly #deserializers: TopicDeserializers<K, V>
   readonly #assignors: readonly ConsumerAssignor[]
   readonly #deadLetters: (() => DeadLetterSender) | undefined
   readonly #handover: Handover
-  #retries: RetryTopicsRun | undefined
   readonly #wait: PollWait
   #isPolling = false
   #isKickDue = false
@@ -103,10 +103,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     this.#closing = new Closing(cluster, settings['max.poll.interval.ms'])
     this.#gave = new Turn(cluster.world)
     this.#settings = settings
-    this.#defaults = {
-      key: checkDeserializer<K>('key.deserializer', settings['key.deserializer']),
-      value: checkDeserializer<V>('value.deserializer', settings['value.deserializer'])
-    }
+    this.#deserializers = new TopicDeserializers(settings)
     this.#deadLetters = init.deadLetters
     this.#interceptors = new ConsumerInterceptors(settings['interceptor.classes'], cluster.world.logger)
     this.#assignors = resolveAssignors(settings['partition.assignment.strategy'])
@@ -131,7 +128,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     this.#commits = new Commits({ cluster, settings, assignment: this.#assignment, store: this.#offsets, usesPoll })
     this.commitsAutomatically = this.#commits.isAutomatic
     const strategy = parseResetStrategy(settings['auto.offset.reset'])
-    const resetStrategyFor = (topic: string) => this.#retries?.resetStrategyFor(topic) ?? strategy
+    const resetStrategyFor = (topic: string) => this.#deserializers.retries?.resetStrategyFor(topic) ?? strategy
     this.#positions = new Positions({
       cluster,
       offsets: this.#offsets,
@@ -172,12 +169,13 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     if (this.#membership === undefined)
       throw invalidConfig('To subscribe, give a group.id; without one, assign partitions')
     if (this.#subscriber.isManual) throw illegalState('Partitions were assigned with assign(): unsubscribe first')
-    const retries = this.#retries
+    const { retries } = this.#deserializers
     this.#subscriber.subscribe(to as SubscribeTo, retries && ((names) => retries.expand(names)))
     this.#handover.listener = listener
-    const assigned = new Set(this.#assignment.list().map(({ topic }) => topic))
-    for (const name of this.#topics.keys()) if (!assigned.has(name)) this.#topics.delete(name)
-    for (const [name, types] of topicTypes<K, V>(to, retries)) this.#topics.set(name, types)
+    this.#deserializers.subscribe(
+      to,
+      this.#assignment.list().map(({ topic }) => topic)
+    )
     this.#armPollTimer()
     this.#wait.wake()
   }
@@ -218,7 +216,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       this.#subscriber.unsubscribe()
       this.#assignment.replace([])
       this.#handover.listener = {}
-      this.#retries = undefined
+      this.#deserializers.retries = undefined
       this.#fetcher.sweep()
       this.#wait.wake()
     }
@@ -260,17 +258,20 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     handler: Handler<NoInfer<SK>, NoInfer<SV>>,
     options: RunOptions = {}
   ): Promise<void> {
-    return withRetryTopics(
-      this.#cluster,
-      this.#settings['group.id'] ?? '',
-      to as SubscribeTo | undefined,
-      valid(options),
-      (retries) => {
-        this.#retries = retries
-        if (to !== undefined) this.subscribe(to as SubscribeTo, options.listener)
-        return runHandlers<SK, SV>(this.#engine<SK, SV>(), handler, options, this.#deadLetters, retries)
-      }
-    )
+    const cluster = this.#cluster
+    const groupId = this.#settings['group.id'] ?? ''
+    const listGroupOffsets = async (signal: AbortSignal) => {
+      const [{ offsets }] = (await listConsumerGroupOffsets(cluster, [groupId], { signal })).values()
+      return [...offsets.values()].filter((offset) => offset !== null)
+    }
+
+    return withRetryTopics(cluster, groupId, to as SubscribeTo | undefined, valid(options), (retries) => {
+      this.#deserializers.retries = retries
+      if (to !== undefined) this.subscribe(to as SubscribeTo, options.listener)
+
+      const running = runHandlers<SK, SV>(this.#engine<SK, SV>(), handler, options, this.#deadLetters, retries)
+      return withFormerRetryTopics(running, { cluster, subscriber: this.#subscriber, retries, listGroupOffsets })
+    })
   }
 
   /**
@@ -481,6 +482,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       world: this.#world,
       maxPollRecords: this.#settings['max.poll.records'],
       groupId: this.#settings['group.id'] ?? '',
+      commitsAutomatically: this.commitsAutomatically,
       take: async (options) => {
         this.#enter()
         try {
@@ -525,7 +527,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       this.#commits.autoCommitWhenDue()
       this.#positions.update(true)
       this.#wait.throwPending()
-      const typesFor = (topic: string): Deserializers<K, V> => this.#topics.get(topic) ?? this.#defaults
+      const typesFor = this.#deserializers.find
       let found = max > 0 ? this.#fetcher.collect(max, typesFor, records, options.maxOf) : []
       this.#fetcher.pump()
       const loading = warmUp(records, found, typesFor)

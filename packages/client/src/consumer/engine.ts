@@ -4,11 +4,7 @@ import type { World } from '@odradek/world'
 import { KafkaError, toKafkaError } from '../errors.ts'
 import type { Closing } from '../network/closing.ts'
 import type { Ending } from '../network/ending.ts'
-import { invalidConfig } from '../options.ts'
-import type { Deserializer } from '../serdes/serde.ts'
-import type { Topic } from '../topic.ts'
 import type { Taken } from './consumer-records.ts'
-import type { Deserializers } from './fetched-records.ts'
 import type { PartitionState } from './partition-state.ts'
 import type { ConsumerRecord } from './record.ts'
 
@@ -28,6 +24,7 @@ export interface ConsumerEngine<K, V> {
   readonly world: World
   readonly maxPollRecords: number
   readonly groupId: string
+  readonly commitsAutomatically: boolean
   take(options: TakeOptions): Promise<{ records: ConsumerRecord<K, V>[]; taken: Taken[] }>
   /** Called before partitions are revoked. */
   setDrain(drain: Drain | undefined): void
@@ -82,25 +79,4 @@ export function toListenerError(error: unknown): KafkaError {
     cause: error,
     retriable: false
   })
-}
-
-/** The serdes of typed topics, by name; retry topics have those of their original topic. */
-export function topicTypes<K, V>(
-  to: unknown,
-  retries?: { namesFor(topic: string): readonly string[] }
-): [string, Deserializers<K, V>][] {
-  const types: [string, Deserializers<K, V>][] = []
-  for (const each of Array.isArray(to) ? to : [to]) {
-    if (typeof each !== 'object' || each === null || !('name' in each) || !('key' in each)) continue
-    const { name, key, value } = each as Topic<K, V>
-    for (const like of [name, ...(retries?.namesFor(name) ?? [])]) types.push([like, { key, value }])
-  }
-  return types
-}
-
-/** Kafka's setting contains class names; here it is an object. */
-export function checkDeserializer<T>(name: string, given: unknown): Deserializer<T> | undefined {
-  if (given === null || given === undefined || given === '') return undefined
-  if (typeof given === 'object' && 'deserialize' in given) return given as Deserializer<T>
-  throw invalidConfig(`${name} is an object with a deserialize method, as string() and json() give`)
 }

@@ -18,6 +18,12 @@ import { type SubscribeTo, topicNames } from './subscriber.ts'
 type AnyRecord = ConsumerRecord<unknown, unknown>
 type Origin = Pick<AnyRecord, 'topic' | 'partition' | 'offset' | 'timestamp'>
 
+/** What a retry topic holds: the records of `origin` that have failed `attempt` times. */
+export interface RetryStage {
+  readonly origin: string
+  readonly attempt: number
+}
+
 const TOPICS_MAX = 100
 /** The longest delay that timers support. */
 const DELAY_MAX_MS = 2 ** 31 - 1
@@ -30,6 +36,7 @@ const header = {
   partition: 'retry.original.partition',
   offset: 'retry.original.offset',
   timestamp: 'retry.original.timestamp',
+  retryTopic: 'retry.topic',
   groupId: 'retry.group.id',
   attempt: 'retry.attempt',
   dueMs: 'retry.due.ms',
@@ -41,13 +48,17 @@ const headerNames: ReadonlySet<string> = new Set(Object.values(header))
 /** Retries a failed handler later, through a retry topic for each delay, while the run continues with the next record. */
 export function retryTopics(options: RetryTopicsOptions): RetryTopics {
   warnOfNames('retryTopics()', options, ['delaysMs', 'topic', 'create'])
-  const { delaysMs, topic = (name, attempt) => `${name}.retry.${attempt}`, create = false } = options
+  const { delaysMs, topic = defaultName, create = false } = options
   if (!Array.isArray(delaysMs) || delaysMs.length < 1 || delaysMs.length > TOPICS_MAX)
     throw invalidConfig(`delaysMs must have 1 to ${TOPICS_MAX} delays`)
   for (const delay of delaysMs)
     if (!Number.isInteger(delay) || delay < 0 || delay > DELAY_MAX_MS)
       throw invalidConfig(`A delay must be a whole number of ms from 0 to ${DELAY_MAX_MS}, not ${delay}`)
   return { delaysMs: [...delaysMs], topic, create }
+}
+
+function defaultName(topic: string, attempt: number): string {
+  return `${topic}.retry.${attempt}`
 }
 
 export function isRetryTopics(retry: object | undefined): retry is RetryTopics {
@@ -60,9 +71,13 @@ export function withRetryTopics(
   groupId: string,
   to: SubscribeTo | undefined,
   { retry, signal }: Pick<RunOptions, 'retry' | 'signal'>,
-  start: (retries: RetryTopicsRun | undefined) => Promise<void>
+  start: (retries: RetryTopicsRun) => Promise<void>
 ): Promise<void> {
-  if (!isRetryTopics(retry)) return start(undefined)
+  // A run without retry topics may still have to finish those of an earlier one.
+  if (!isRetryTopics(retry)) {
+    return start(new RetryTopicsRun(cluster, groupId, { delaysMs: [], topic: defaultName, create: false }))
+  }
+
   const retries = new RetryTopicsRun(cluster, groupId, retry)
   // Closing the consumer ends a run without an error, also while it creates its topics.
   return retries.prepare(to, signal).then(
@@ -76,7 +91,7 @@ export class RetryTopicsRun {
   readonly #cluster: Cluster
   readonly #groupId: string
   readonly #topics: RetryTopics
-  readonly #origins = new Map<string, { readonly origin: string; readonly attempt: number }>()
+  readonly #origins = new Map<string, RetryStage>()
   readonly #created = new Map<string, Promise<void>>()
   /** The retry topics of each topic, followed by those of an earlier run with more delays. */
   readonly #withFormer = new Map<string, string[]>()
@@ -141,13 +156,35 @@ export class RetryTopicsRun {
     }
   }
 
+  /**
+   * The stage of the record's topic, if the record is a copy that a run has written there. The headers alone do not
+   * show that, because a handler may pass them on to any topic. Copies of earlier versions do not name their topic.
+   */
+  readStage(record: AnyRecord): RetryStage | undefined {
+    const origin = record.header(header.topic)?.toString()
+    const attempt = parseHeaderNumber(record.header(header.attempt))
+    if (origin === undefined || attempt === undefined) return undefined
+
+    const writtenTo = record.header(header.retryTopic)?.toString() ?? defaultName(origin, attempt)
+    return writtenTo === record.topic ? { origin, attempt } : undefined
+  }
+
+  addFormer(topic: string, stage: RetryStage): void {
+    this.#origins.set(topic, stage)
+  }
+
+  /** The original topic of a retry topic; undefined for other topics. */
+  findOrigin(topic: string): string | undefined {
+    return this.#origins.get(topic)?.origin
+  }
+
   /** Starts at the earliest offset, so that records from before the first commit are not skipped. */
   resetStrategyFor(topic: string): ResetStrategy | undefined {
     return this.#origins.has(topic) ? { kind: 'earliest' } : undefined
   }
 
   /** All retry topics that the run reads for a topic. */
-  namesFor(topic: string): string[] {
+  #namesFor(topic: string): string[] {
     return this.#withFormer.get(topic) ?? this.#namesOfDelays(topic)
   }
 
@@ -157,12 +194,12 @@ export class RetryTopicsRun {
 
   /** Adds the retry topics. A pattern may match both: retry topics of another topic get none of their own. */
   expand(names: readonly string[]): string[] {
-    const retries = new Set(names.flatMap((name) => this.namesFor(name)))
+    const retries = new Set(names.flatMap((name) => this.#namesFor(name)))
     const origins = names.filter((name) => !retries.has(name))
     if (origins.length === 0 && names.length > 0) throw invalidConfig('A retry topic needs another name than its topic')
     const all = new Set(origins)
     for (const origin of origins) {
-      this.namesFor(origin).forEach((name, at) => {
+      this.#namesFor(origin).forEach((name, at) => {
         if (all.has(name))
           throw invalidConfig(`"${name}" would be the retry topic of two topics or attempts: each needs its own`)
         all.add(name)
@@ -253,7 +290,8 @@ export class RetryTopicsRun {
       { key: header.dueMs, value: String(this.#cluster.world.clock.now() + this.#topics.delaysMs[attempt - 1]) },
       { key: header.errorName, value: reason.name },
       { key: header.errorMessage, value: reason.message },
-      { key: header.timestamp, value: String(origin.timestamp) }
+      { key: header.timestamp, value: String(origin.timestamp) },
+      { key: header.retryTopic, value: topic }
     ]
     return { topic, key: record.rawKey, value: record.rawValue, headers }
   }

@@ -44,8 +44,8 @@ export interface RunOptions {
   /**
    * Retries in place (`backoff`) keep the order; `retryTopics` do not block other records. A `PermanentError` skips
    * them. A copy in a retry topic keeps key, value and headers, and gets the headers `retry.original.topic`,
-   * `.partition`, `.offset`, `.timestamp`, `retry.group.id`, `retry.attempt`, `retry.due.ms`, `retry.error.name` and
-   * `retry.error.message` (up to 1,000 characters).
+   * `.partition`, `.offset`, `.timestamp`, `retry.topic`, `retry.group.id`, `retry.attempt`, `retry.due.ms`,
+   * `retry.error.name` and `retry.error.message` (up to 1,000 characters).
    */
   readonly retry?: RetryPolicy | RetryTopics
   /**

@@ -8,6 +8,7 @@ import { endsWithin } from '../network/retry.ts'
 import { invalidConfig } from '../options.ts'
 import type { ConsumerEngine } from './engine.ts'
 import type { PartitionState } from './partition-state.ts'
+import { createReadAheadCheck, READS_AHEAD } from './read-ahead.ts'
 import type { ConsumerRecord } from './record.ts'
 import type { RebalanceListener } from './types.ts'
 
@@ -38,6 +39,7 @@ export class RecordStream<K = Buffer, V = Buffer>
   readonly #signal: AbortSignal | undefined
   readonly #isManual: boolean
   readonly #ownsSubscription: boolean
+  readonly #refuseReadAhead: (() => void) | undefined
   /** Records from the fetcher that are not delivered yet. */
   #pulled: Pulled<K, V>[] = []
   #at = 0
@@ -54,10 +56,17 @@ export class RecordStream<K = Buffer, V = Buffer>
     this.#signal = options.signal
     this.#isManual = options.ack === 'manual'
     this.#ownsSubscription = ownsSubscription
+    this.#refuseReadAhead = engine.commitsAutomatically && !this.#isManual ? createReadAheadCheck() : undefined
     engine.setDrain((states, limitMs) => this.#drain(states, limitMs))
   }
 
   async next(): Promise<IteratorResult<ConsumerRecord<K, V>, undefined>> {
+    try {
+      this.#refuseReadAhead?.()
+    } catch (error) {
+      await this.#endBy(error)
+    }
+
     this.#finishCurrent()
     this.#cameBack?.()
     for (;;) {
@@ -101,10 +110,7 @@ export class RecordStream<K = Buffer, V = Buffer>
   }
 
   #requireManual(): void {
-    if (!this.#isManual)
-      throw invalidConfig(
-        "Pipelines read ahead: create the stream with { ack: 'manual' } and call record.ack() when a record is finished"
-      )
+    if (!this.#isManual) throw invalidConfig(READS_AHEAD)
   }
 
   async #pull(): Promise<void> {
@@ -130,11 +136,14 @@ export class RecordStream<K = Buffer, V = Buffer>
       this.#pulled = pulled
       this.#at = 0
     } catch (error) {
-      if (signal?.aborted) return
-      // Closes the stream, because a loop does not close an iterator that throws.
-      await this.#end().catch(() => {})
-      throw error
+      if (!signal?.aborted) await this.#endBy(error)
     }
+  }
+
+  /** Closes the stream and throws, because a loop does not close an iterator that throws. */
+  async #endBy(error: unknown): Promise<never> {
+    await this.#end().catch(() => {})
+    throw error
   }
 
   #shift(): Pulled<K, V> | undefined {

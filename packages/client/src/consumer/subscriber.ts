@@ -33,6 +33,8 @@ export class Subscriber {
   readonly #stale = new Set<string>()
   readonly #stopListening: () => void
   #names: readonly string[] = []
+  /** The part of the names that `include` has added. */
+  #included: readonly string[] = []
   #expand: Expand = (names) => names
   #pattern: RegExp | undefined
   /** True until all topics have been loaded for the pattern. */
@@ -80,10 +82,27 @@ export class Subscriber {
     this.#isPatternNew = this.#pattern !== undefined
     this.#regex = isRegex(to) ? to.regex : undefined
     this.#names = names
+    this.#included = []
     if (this.#pattern === undefined) this.#announce()
     for (const name of this.#names) this.#stale.add(name)
     this.#stopTimer()
     this.#load()
+  }
+
+  /** True for a topic of the program's own subscription. The coordinator's pattern only shows in the assignment. */
+  hasOwn(topic: string): boolean {
+    const topics = this.#regex === undefined ? this.#names : this.#options.assignedTopics()
+    return topics.includes(topic) && !this.#included.includes(topic)
+  }
+
+  /** Subscribes to further topics, in place of those of an earlier call. */
+  include(topics: readonly string[]): void {
+    if (!this.isAutomatic || this.#leaving > 0 || this.#isClosed || topics.join() === this.#included.join()) return
+
+    this.#names = [...this.#names.filter((name) => !this.#included.includes(name)), ...topics].sort()
+    this.#included = topics
+    this.#announce()
+    for (const topic of topics) this.refresh(topic)
   }
 
   assign(partitions: readonly TopicPartition[]): void {
@@ -210,7 +229,7 @@ export class Subscriber {
       })
       .map(({ name }) => name)
       .sort()
-    const names = this.#expanded(matching)
+    const names = [...new Set([...this.#expanded(matching), ...this.#included])].sort()
     if (!this.#isPatternNew && names.join(' ') === this.#names.join(' ')) return
     this.#names = names
     this.#announce()

@@ -3,9 +3,10 @@
 // partitions that are assigned then.
 import { isError } from '@odradek/base'
 import type { World } from '@odradek/world'
-import { illegalState, KafkaError, toKafkaError } from '../errors.ts'
+import { closedError, illegalState, KafkaError, toKafkaError } from '../errors.ts'
 import { backoffMs, sleep } from '../network/retry.ts'
 import type { Producer, Transaction } from '../producer/producer.ts'
+import { UNTIL_IDLE } from '../producer/transaction-turns.ts'
 import { partitionKey, type TopicPartition } from '../types.ts'
 import type { Consumer } from './consumer.ts'
 import type { ConsumerRecords } from './consumer-records.ts'
@@ -47,6 +48,7 @@ export class TransactionalWork<K, V> {
   readonly #makeProducer: (transactionalId: string | undefined) => Producer
   #producer: Producer | undefined
   #isRunning = false
+  #isStopped = false
   /** The records of a commit that has failed and may have taken effect. */
   #inDoubt: ConsumerRecords<K, V> | undefined
 
@@ -54,6 +56,12 @@ export class TransactionalWork<K, V> {
     this.#consumer = consumer
     this.#world = world
     this.#makeProducer = makeProducer
+  }
+
+  /** Begins no further transaction, and waits for the running one, which needs its consumer until the commit. */
+  async stop(timeoutMs: number): Promise<void> {
+    this.#isStopped = true
+    await this.#producer?.[UNTIL_IDLE](timeoutMs)
   }
 
   async close(timeoutMs: number): Promise<void> {
@@ -65,6 +73,8 @@ export class TransactionalWork<K, V> {
     body: (transaction: ConsumeTransaction<K, V>) => Promise<unknown>,
     options: ConsumeTransactionOptions
   ): Promise<number> {
+    if (this.#isStopped) throw closedError()
+
     // Two calls would share the consumer's position, and one would commit the records of the other.
     if (this.#isRunning) throw illegalState('Another transaction of this consumer is running: await it first')
 
@@ -95,7 +105,7 @@ export class TransactionalWork<K, V> {
         throw error
       }
       const records = await this.#consumer.poll({ signal, timeoutMs })
-      if (records.isEmpty) return 0
+      if (records.isEmpty || this.#isStopped) return 0
       this.#producer ??= this.#makeProducer(options.transactionalId)
       let isCommitting = false
       try {

@@ -393,9 +393,7 @@ export class TransactionManager implements SenderTransactions {
       // Version 2 raises the epoch with each transaction; before it, a new epoch is requested after a possible loss of sequences.
       if (needsEpoch && !this.isVersion2) await this.#initProducerId(this.#current, options)
     } catch (error) {
-      // The transaction already ended with the other result, which is fatal for this producer, as in Java's client.
-      if (error instanceof KafkaError && error.errorCode === ErrorCode.INVALID_TXN_STATE) this.#becomeFatal(error)
-      throw this.#failedEnd(error)
+      throw this.#failedEnd(this.#explainEnd(error, isCommit))
     }
     this.#isStarted = false
     this.#needsEpoch = false
@@ -422,6 +420,20 @@ export class TransactionManager implements SenderTransactions {
   #failedInside(cause: unknown): unknown {
     const error = this.#fatalOrSame(cause)
     if (this.#isRunning) this.#becomeAbortable(toKafkaError(error))
+    return error
+  }
+
+  /** INVALID_TXN_STATE means that the transaction has already ended with the other result. */
+  #explainEnd(cause: unknown, isCommit: boolean): unknown {
+    if (!(cause instanceof KafkaError) || cause.errorCode !== ErrorCode.INVALID_TXN_STATE) return cause
+
+    // After a refused commit, an abort gets the new epoch, unless another producer has taken over.
+    const error = stateError(
+      isCommit
+        ? `The broker has aborted the transaction, as it does after transaction.timeout.ms (${this.#timeoutMs} ms)`
+        : 'The transaction cannot be aborted, and may be committed: create a new producer'
+    )
+    if (!isCommit) this.#becomeFatal(error)
     return error
   }
 

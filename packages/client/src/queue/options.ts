@@ -3,7 +3,7 @@ import { BACKLOG_LIMIT_MAX } from '@odradek/protocol'
 import { type NamesOf, requireNames, withTimeouts } from '../call-checks.ts'
 import { invalidConfig, quoted } from '../options.ts'
 import type { Transaction } from '../producer/producer.ts'
-import type { HeaderValue } from '../producer/types.ts'
+import type { Headers } from '../producer/types.ts'
 import type { Serde } from '../serdes/serde.ts'
 import type { CallOptions } from '../types.ts'
 import type { Job } from './jobs.ts'
@@ -21,7 +21,7 @@ export interface JobOptions {
   /** The key of the job's record. It gives no order, and removes no duplicates. */
   readonly key?: string | null
   /** The headers of the job's record. */
-  readonly headers?: Readonly<Record<string, HeaderValue>>
+  readonly headers?: Headers
   /** The job waits this long. Refused on Apache Kafka. */
   readonly delayMs?: number
   /** The job waits until this time: a Date, or ms since 1970. Refused on Apache Kafka. */

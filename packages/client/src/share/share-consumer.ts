@@ -4,21 +4,24 @@
 // As in the consumer, everything runs in one event loop, and there is one poll at a time. With implicit acknowledgement
 // the next poll, a commit or close accepts the records of the last poll. `run` and `stream` use a ShareWorker instead.
 import type { ShareConsumerSettings } from '@odradek/config'
+import { listShareGroupOffsets } from '../admin/share-groups.ts'
 import type { PollMetrics } from '../consumer/consumer-metrics.ts'
 import { ConsumerRecords, type Taken } from '../consumer/consumer-records.ts'
-import { checkDeserializer, Turn, topicTypes } from '../consumer/engine.ts'
-import type { Deserializers } from '../consumer/fetched-records.ts'
+import { Turn } from '../consumer/engine.ts'
+import { withFormerRetryTopics } from '../consumer/former-retry-topics.ts'
 import { PartitionState } from '../consumer/partition-state.ts'
 import { PollTimer } from '../consumer/poll-timer.ts'
 import { PollWait } from '../consumer/poll-wait.ts'
+import { createReadAheadCheck } from '../consumer/read-ahead.ts'
 import type { ConsumerRecord } from '../consumer/record.ts'
-import { type RetryTopicsRun, withRetryTopics } from '../consumer/retry-topics.ts'
+import { isRetryTopics, type RetryTopicsRun, withRetryTopics } from '../consumer/retry-topics.ts'
 import { Subscriber, type SubscribeTo } from '../consumer/subscriber.ts'
+import { TopicDeserializers } from '../consumer/topic-deserializers.ts'
 import type { PollOptions } from '../consumer/types.ts'
 import { untilLoaded, warmUp } from '../consumer/warm-up.ts'
 import { closedError, illegalState, type KafkaError, timedOut, toKafkaError } from '../errors.ts'
 import type { DeadLetterSender } from '../failures/copies.ts'
-import { Failures } from '../failures/failures.ts'
+import { BEFORE_DEAD_LETTER, Failures } from '../failures/failures.ts'
 import { MeasuredClient } from '../metrics/measured-client.ts'
 import { Closing } from '../network/closing.ts'
 import type { Cluster } from '../network/cluster.ts'
@@ -77,8 +80,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   readonly #cluster: Cluster
   readonly #metrics: PollMetrics
   readonly #settings: ShareConsumerSettings
-  readonly #defaults: Deserializers<K, V>
-  readonly #topics = new Map<string, Deserializers<K, V>>()
+  readonly #deserializers: TopicDeserializers<K, V>
   readonly #wait: PollWait
   readonly #membership: ShareMembership
   readonly #subscriber: Subscriber
@@ -106,10 +108,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     this.#deadLetters = deadLetters
     this.#createReader = createReader
     this.#closing = new Closing(cluster, settings['max.poll.interval.ms'])
-    this.#defaults = {
-      key: checkDeserializer<K>('key.deserializer', settings['key.deserializer']),
-      value: checkDeserializer<V>('value.deserializer', settings['value.deserializer'])
-    }
+    this.#deserializers = new TopicDeserializers(settings)
     this.#isImplicit = settings['share.acknowledgement.mode'].toLowerCase() === 'implicit'
     this.#wait = new PollWait(cluster.world)
     this.#pollTimer = new PollTimer(cluster.world, settings['max.poll.interval.ms'], () => this.#onPollTimeout())
@@ -145,7 +144,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
       allowsCreation: settings['allow.auto.create.topics'],
       excludesInternal: settings['exclude.internal.topics'],
       metadataMaxAgeMs: settings['metadata.max.age.ms'],
-      assignedTopics: () => this.#fetcher.assigned.flatMap(({ topicId }) => cluster.topicName(topicId) ?? []),
+      assignedTopics: () => this.#assignedTopics(),
       onSubscription: ({ topics }) => this.#membership.subscribe(topics),
       onMetadata: () => this.#fetcher.onChange(),
       onError
@@ -155,14 +154,9 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
 
   /** Subscribes by name or by typed topic. Replaces an earlier subscription. */
   subscribe(to: ShareSubscribeTo | readonly Topic<K, V, never, never>[]): void {
-    this.#subscribe(to, undefined)
-  }
-
-  #subscribe(to: unknown, retries: RetryTopicsRun | undefined): void {
     this.#ensureOpen()
-    const assigned = new Set(this.#fetcher.assigned.map(({ topicId }) => this.#cluster.topicName(topicId)))
-    for (const name of this.#topics.keys()) if (!assigned.has(name)) this.#topics.delete(name)
-    for (const [name, types] of topicTypes<K, V>(to, retries)) this.#topics.set(name, types)
+    const { retries } = this.#deserializers
+    this.#deserializers.subscribe(to, this.#assignedTopics())
     this.#subscriber.subscribe(to as SubscribeTo, retries && ((names) => retries.expand(names)))
     this.#pollTimer.restart()
     this.#wait.wake()
@@ -276,7 +270,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     this.#ensureOpen()
 
     await withRetryTopics(this.#cluster, this.#groupId, to as SubscribeTo | undefined, options, async (retries) => {
-      if (retries !== undefined) {
+      if (isRetryTopics(options.retry)) {
         const isStopped = () => this.#closed !== undefined || options.signal?.aborted
         await checkRetryTopics(this.#cluster, this.#groupId, untyped).catch((error) => {
           if (!isStopped()) throw error
@@ -284,8 +278,23 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
         if (isStopped()) return
       }
 
-      if (to !== undefined && !this.#isStreaming) this.#subscribe(to, retries)
-      await this.#run(handler as ShareHandler<unknown, unknown>, untyped, retries, to !== undefined)
+      this.#requireNoWork()
+      this.#deserializers.retries = retries
+      try {
+        if (to !== undefined) this.subscribe(to as ShareSubscribeTo)
+        const running = this.#run(handler as ShareHandler<unknown, unknown>, untyped, retries, to !== undefined)
+
+        // A queue has never had retry topics.
+        if (BEFORE_DEAD_LETTER in options) return await running
+        await withFormerRetryTopics(running, {
+          cluster: this.#cluster,
+          subscriber: this.#subscriber,
+          retries,
+          listGroupOffsets: (signal) => this.#listGroupOffsets(signal)
+        })
+      } finally {
+        this.#deserializers.retries = undefined
+      }
     })
   }
 
@@ -344,10 +353,11 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   ): AsyncGenerator<ConsumerRecord<K, V>, void, undefined> {
     if (this.#closed !== undefined) return
 
-    const runner = new StreamRunner({
-      isManual: options.ack === 'manual',
-      unacknowledgedMax: this.#settings['max.poll.records']
-    })
+    const isManual = options.ack === 'manual'
+    const refuseReadAhead = isManual ? undefined : createReadAheadCheck()
+    refuseReadAhead?.()
+
+    const runner = new StreamRunner({ isManual, unacknowledgedMax: this.#settings['max.poll.records'] })
     const work = this.#beginWork(runner, this.#createFailures({}, undefined), options)
     const { worker } = work
     void worker.stopped.then(() => runner.stop())
@@ -356,6 +366,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
       for (let record = await runner.next(); record !== undefined; record = await runner.next()) {
         this.#gave.mark()
         yield record as ConsumerRecord<K, V>
+        refuseReadAhead?.()
       }
     } finally {
       worker.stop()
@@ -378,7 +389,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   }
 
   #beginWork(runner: JobRunner, failures: Failures, { signal, deadLetter }: AnyRunOptions): Work {
-    if (this.#isStreaming) throw illegalState('Another stream or run of this consumer is running')
+    this.#requireNoWork()
     this.#requireReadable()
     this.#requireAcknowledged()
 
@@ -425,7 +436,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
       groupId: this.#groupId,
       memberId: this.#membership.memberId,
       topics: () => this.subscription(),
-      deserializersOf: (topic) => this.#topics.get(topic) ?? this.#defaults,
+      deserializersOf: this.#deserializers.find,
       createSender,
       createReader,
       onAck: (partition, offset) => this.#acknowledge(partition, offset, 'accept'),
@@ -434,7 +445,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   }
 
   #takeArrival(aside: Aside | undefined): Arrival | undefined {
-    const deserializersOf = (topic: string) => this.#topics.get(topic) ?? this.#defaults
+    const deserializersOf = this.#deserializers.find
     const arrived = takeClaimed(aside) ?? this.#fetcher.takeArrived(deserializersOf)
     if (arrived === undefined) {
       this.#metrics.polled()
@@ -493,6 +504,20 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
 
   // ---- internals
 
+  #assignedTopics(): string[] {
+    return this.#fetcher.assigned.flatMap(({ topicId }) => this.#cluster.topicName(topicId) ?? [])
+  }
+
+  async #listGroupOffsets(signal: AbortSignal) {
+    const [offsets] = (await listShareGroupOffsets(this.#cluster, [this.#groupId], { signal })).values()
+
+    // A partition has no offset until its first job is finished, so only its key names it.
+    return Array.from(offsets, ([key, known]) => {
+      const dash = key.lastIndexOf('-')
+      return { topic: key.slice(0, dash), partition: Number(key.slice(dash + 1)), offset: known?.startOffset ?? 0 }
+    })
+  }
+
   async #take(timeoutMs: number, signal: AbortSignal | undefined): Promise<ConsumerRecords<K, V>> {
     const deadlineMs = this.#deadline(timeoutMs)
     const responseMs = this.#deadline(this.#cluster.apiTimeoutMs)
@@ -510,7 +535,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
           this.#metrics.handedOut(records.length)
           this.#fetcher.wantNot()
           void this.#fetcher.flush(responseMs)
-          const loading = warmUp(records, taken, (topic) => this.#topics.get(topic) ?? this.#defaults)
+          const loading = warmUp(records, taken, this.#deserializers.find)
           const isClosed = (): boolean => this.#closed !== undefined || !this.#subscriber.isAutomatic
           const { requestTimeoutMs: waitMs } = this.#cluster
           if (loading !== undefined)
@@ -536,7 +561,11 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   #collect(records: ConsumerRecord<K, V>[]): Taken[] {
     const renewed = this.#fetcher.takeRenewed(records)
     if (renewed.length > 0) return renewed
-    return this.#fetcher.collect((topic) => this.#topics.get(topic) ?? this.#defaults, records)
+    return this.#fetcher.collect(this.#deserializers.find, records)
+  }
+
+  #requireNoWork(): void {
+    if (this.#isStreaming) throw illegalState('Another stream or run of this consumer is running')
   }
 
   #requireReadable(): void {

@@ -233,6 +233,7 @@ test('a record that fails waits in its retry topics while others continue, and e
     for (const [attempt, name] of ['a.retry.1', 'a.retry.2'].entries()) {
       const { 'retry.due.ms': dueMs, ...headers } = texts(scene.logs.get(name)?.[0])
       const reason = {
+        'retry.topic': name,
         'retry.attempt': `${attempt + 1}`,
         'retry.error.name': 'RangeError',
         'retry.error.message': message,
@@ -240,7 +241,7 @@ test('a record that fails waits in its retry topics while others continue, and e
       }
       assert.deepEqual(headers, { mine: 'kept', ...named('retry'), ...reason })
       assert.ok(Number(dueMs) > 0)
-      assert.equal(scene.logs.get(name)?.[0].headers.length, 10)
+      assert.equal(scene.logs.get(name)?.[0].headers.length, 11)
     }
     const dead = scene.logs.get('dlq')?.[0]
     assert.deepEqual(texts(dead), {

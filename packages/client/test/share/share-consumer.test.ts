@@ -39,6 +39,7 @@ class Group {
       assignment: { topicPartitions: [{ topicId: ID, partitions: [0] }] }
     }))
     fake.handlers.set(ApiKey.DESCRIBE_CONFIGS, () => ({ results: [{ resourceType: 32, resourceName: 'g' }] }))
+    fake.handlers.set(ApiKey.DESCRIBE_SHARE_GROUP_OFFSETS, () => ({ groups: [{ groupId: 'g' }] }))
     fake.handlers.set(ApiKey.SHARE_FETCH, ({ body }, broker) => this.#respond('fetch', body, broker))
     fake.handlers.set(ApiKey.SHARE_ACKNOWLEDGE, ({ body }, broker) => this.#respond('acknowledge', body, broker))
   }
