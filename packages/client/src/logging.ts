@@ -1,6 +1,6 @@
 // The destination of a client's log messages: standard error, or the logger of the program.
 import { isError } from '@odradek/base'
-import type { Logger, LogLevel } from '@odradek/world'
+import type { Logger, LogLevel, World } from '@odradek/world'
 
 /** The interface of console, pino, winston and most other loggers. Levels without a method are not logged. */
 export interface LogMethods {
@@ -38,4 +38,9 @@ export function toLogger(given: Logger | LogMethods = standardError): Logger {
 
 function isLogger(given: Logger | LogMethods): given is Logger {
   return 'isEnabled' in given && 'log' in given
+}
+
+/** Logs a warning of a consumer or of one of its parts. */
+export function warnAsConsumer({ world }: { readonly world: World }, message: string, error?: unknown): void {
+  world.logger.log('WARN', 'odradek.client.Consumer', message, error)
 }

@@ -7,9 +7,11 @@ import {
   IsolationLevel,
   ListOffsetsRequest,
   ListOffsetsResponse,
-  ListOffsetsTimestamp
+  ListOffsetsTimestamp,
+  MetadataRequest,
+  MetadataResponse
 } from '@odradek/protocol'
-import { errorForCode, type KafkaError } from '../errors.ts'
+import { errorForCode, illegalState, type KafkaError } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { invalidConfig } from '../options.ts'
 import { type CallOptions, type Named, partitionKey, type TopicPartition } from '../types.ts'
@@ -163,13 +165,13 @@ export function deleteRecords(
 }
 
 /**
- * Deletes only from the topic with the id of `guard`. Apache Kafka ignores the id, so `check` is awaited before each
- * request, also before a repeated one. A final KafkaError of it prevents the deletion.
+ * Deletes only from the topic with `topicId`. Apache Kafka ignores the id, so the leader is asked for it on the same
+ * connection before each request. Only a request that is held up on its way can then meet another topic.
  */
 export function deleteRecordsChecked(
   cluster: Cluster,
   partitions: readonly Named<RecordsToDelete>[],
-  guard: { readonly topicId: string; readonly check: (signal: AbortSignal) => Promise<void> } | undefined,
+  topicId: string | undefined,
   options: CallOptions
 ): KeyedResult<DeletedRecords> {
   const wanted = keyed<RecordsToDelete>(partitions)
@@ -186,11 +188,17 @@ export function deleteRecordsChecked(
         const topics = [...groupByTopic(wanted, keys)].map(([name, own]) => ({
           name,
           partitions: own.map(({ partition, beforeOffset }) => ({ partitionIndex: partition, offset: beforeOffset })),
-          unknownTaggedFields: guard && [extensionField(ExtensionTag.TOPIC_ID, Buffer.from(guard.topicId))]
+          unknownTaggedFields: topicId ? [extensionField(ExtensionTag.TOPIC_ID, Buffer.from(topicId))] : undefined
         }))
         const body = { topics, timeoutMs: cluster.requestTimeoutMs }
 
-        if (guard !== undefined) await guard.check(signal)
+        if (topicId !== undefined) {
+          const { name } = topics[0]
+          const asked = { topics: [{ name }], allowAutoTopicCreation: false }
+          const known = await cluster.attempt(target, MetadataRequest, MetadataResponse, asked, { signal })
+          if (known.topics[0].topicId !== topicId) throw illegalState(`The topic ${name} was deleted during the trim`)
+        }
+
         const response = await cluster.attempt(target, DeleteRecordsRequest, DeleteRecordsResponse, body, { signal })
         return response.topics.flatMap(({ name: topic, partitions: results }) =>
           results.map(

@@ -1,6 +1,8 @@
 // Decides which offsets a consumer commits and when: manual commits, and automatic ones of finished records. offsets.ts sends them.
+
 import type { ConsumerSettings } from '@odradek/config'
 import { closedError } from '../errors.ts'
+import { warnAsConsumer } from '../logging.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { invalidConfig } from '../options.ts'
 import { requireOffsets } from '../partition-checks.ts'
@@ -96,6 +98,6 @@ export class Commits {
   }
 
   #warn(message: string, error: unknown): void {
-    this.#options.cluster.world.logger.log('WARN', 'odradek.client.Consumer', message, error)
+    warnAsConsumer(this.#options.cluster, message, error)
   }
 }

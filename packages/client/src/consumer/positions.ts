@@ -5,6 +5,7 @@
 import { ErrorCode, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse } from '@odradek/protocol'
 import { listOffsets, type OffsetSpec } from '../admin/offsets.ts'
 import { KafkaError, toKafkaError } from '../errors.ts'
+import { warnAsConsumer } from '../logging.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { backoffMs, endsWithin } from '../network/retry.ts'
 import { addTo, partitionKey } from '../types.ts'
@@ -103,7 +104,7 @@ export class Positions {
     const topicId = cluster.topicId(state.topic)
     if (state.topicId === undefined || topicId === undefined || topicId === state.topicId) return
     const message = `${state.topic} was deleted and recreated: the earlier records of ${state.key} are gone`
-    cluster.world.logger.log('WARN', 'odradek.client.Consumer', message)
+    warnAsConsumer(cluster, message)
     state.validatedEpoch = -1
     if (resetStrategyFor(state.topic) === undefined) state.forgetPosition()
     else state.requestReset({ kind: 'earliest' })

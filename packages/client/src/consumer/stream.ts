@@ -1,8 +1,10 @@
 // Delivers records one by one on request, so that a slow reader also slows down fetching. A record is finished when the next one is
 // requested, or by `ack()` (with `ack: 'manual'` only then). Ending the loop by break or an error leaves the last record unfinished unless
 // it was acknowledged; then finished records are committed.
+
 import { Readable } from 'node:stream'
 import { ReadableStream } from 'node:stream/web'
+import { warnAsConsumer } from '../logging.ts'
 import { END_TIMEOUT_MS, type Ending } from '../network/ending.ts'
 import { endsWithin } from '../network/retry.ts'
 import { invalidConfig } from '../options.ts'
@@ -187,7 +189,7 @@ export class RecordStream<K = Buffer, V = Buffer>
     const waitMs = Math.round(this.#engine.closing.loopMs(limitMs))
     if (await endsWithin(this.#engine.world, promise, waitMs)) return
     const message = `The loop has not asked for its next record for ${waitMs} ms: its current record stays uncommitted`
-    this.#engine.world.logger.log('WARN', 'odradek.client.Consumer', message)
+    warnAsConsumer(this.#engine, message)
   }
 
   #end(): Promise<void> {

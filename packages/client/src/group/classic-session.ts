@@ -1,5 +1,6 @@
 // The requests of one member of a classic group, for any protocol type: join, sync, heartbeats and leave. classic-member.ts has the state
 // and the meaning of responses. The owner supplies the bytes of its protocol, and decides what a lost session means for its work.
+
 import { assert } from '@odradek/base'
 import {
   ErrorCode,
@@ -14,6 +15,7 @@ import {
 } from '@odradek/protocol'
 import type { TimerHandle } from '@odradek/world'
 import { KafkaError, toKafkaError } from '../errors.ts'
+import { warnAsConsumer } from '../logging.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { backoffMs, sleep } from '../network/retry.ts'
 import type { CallOptions } from '../types.ts'
@@ -141,7 +143,7 @@ export class ClassicSession {
     if (cluster.obstacle !== undefined) return
 
     const message = `The group ${groupId} waits for another member to rejoin. A member that ended without close() is awaited until its session times out (session.timeout.ms, here ${sessionTimeoutMs})`
-    cluster.world.logger.log('WARN', 'odradek.client.Consumer', message)
+    warnAsConsumer(cluster, message)
   }
 
   async #joinOnce<T>(steps: JoinSteps<T>, signal: AbortSignal): Promise<{ joined: T } | Verdict> {

@@ -1,7 +1,9 @@
 // The end of a client or of one of its activities: one deadline for running handlers, the last commit and leaving the group. Requests to
 // brokers end earlier when no broker has responded for a second.
+
 import type { TimerHandle } from '@odradek/world'
 import { timedOut, toKafkaError } from '../errors.ts'
+import { warnAsConsumer } from '../logging.ts'
 import type { Cluster } from './cluster.ts'
 
 /**
@@ -73,6 +75,6 @@ export class Ending {
     if (!this.signal.aborted || this.#isReported || undone === undefined) return
     this.#isReported = true
     const { message } = toKafkaError(this.signal.reason)
-    this.#cluster.world.logger.log('WARN', 'odradek.client.Consumer', `${undone}: ${message}`)
+    warnAsConsumer(this.#cluster, `${undone}: ${message}`)
   }
 }

@@ -1,9 +1,11 @@
 // The common part of consumer and streams groups, whose coordinator computes the assignment: heartbeats run in the background, and
 // partitions are revoked and assigned with their listeners inside poll.
+
 import { randomUuid } from '@odradek/base'
 import { ErrorCode, type MessageCodec } from '@odradek/protocol'
 import { KafkaError, toKafkaError } from '../../errors.ts'
 import { HeartbeatStandIn } from '../../group/heartbeat-stand-in.ts'
+import { warnAsConsumer } from '../../logging.ts'
 import type { Cluster } from '../../network/cluster.ts'
 import { backoffMs } from '../../network/retry.ts'
 import { type CallOptions, partitionKey, type TopicPartition } from '../../types.ts'
@@ -226,7 +228,7 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
     this.#warnAtMs = Infinity
     if (host.assigned().length > 0) return
     const message = `The group ${groupId} has given this member no partitions: its topics are missing, or other members have all of them. A member that ended without close() keeps its partitions until its session times out (45 s by default)`
-    cluster.world.logger.log('WARN', 'odradek.client.Consumer', message)
+    warnAsConsumer(cluster, message)
   }
 
   /** The coordinator sends each change only once, so the responses of the member and of the thread count in the order of their epochs. */
@@ -273,6 +275,6 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
   }
 
   #log(message: string, error: unknown): void {
-    this.#options.cluster.world.logger.log('WARN', 'odradek.client.Consumer', message, error)
+    warnAsConsumer(this.#options.cluster, message, error)
   }
 }

@@ -1,6 +1,7 @@
 // A consumer in a classic group. Requests run in the background (group/classic-session.ts); partitions are revoked and assigned and
 // listeners called only inside poll (`poll` returns that work). Eager assignors revoke everything before joining. Cooperative ones keep
 // their partitions, revoke those that the rebalance assigned to others, and then join again.
+
 import { compareText } from '@odradek/base'
 import {
   ConsumerProtocolAssignment,
@@ -16,6 +17,7 @@ import {
 import { closedError, KafkaError } from '../../errors.ts'
 import type { ClassicMember } from '../../group/classic-member.ts'
 import { type Assignments, ClassicSession } from '../../group/classic-session.ts'
+import { warnAsConsumer } from '../../logging.ts'
 import type { Cluster } from '../../network/cluster.ts'
 import { unlessAborted } from '../../network/retry.ts'
 import { partitionKey, type TopicPartition } from '../../types.ts'
@@ -335,7 +337,7 @@ export class ClassicMembership implements Membership {
   }
 
   #log(message: string, error: unknown): void {
-    this.#options.cluster.world.logger.log('WARN', 'odradek.client.Consumer', message, error)
+    warnAsConsumer(this.#options.cluster, message, error)
   }
 }
 

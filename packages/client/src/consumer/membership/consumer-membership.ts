@@ -3,6 +3,7 @@
 import { ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, ErrorCode } from '@odradek/protocol'
 import { toKafkaError } from '../../errors.ts'
 import type { HeartbeatStandIn } from '../../group/heartbeat-stand-in.ts'
+import { warnAsConsumer } from '../../logging.ts'
 import type { CallOptions, TopicPartition } from '../../types.ts'
 import { AssignedMembership, type AssignedMembershipOptions } from './assigned-membership.ts'
 import { ConsumerMember, type TopicIdPartitions } from './consumer-member.ts'
@@ -65,7 +66,7 @@ export class ConsumerMembership extends AssignedMembership<
   protected override onFirstRetry({ errorCode, errorMessage }: ConsumerGroupHeartbeatResponse): void {
     if (errorCode !== ErrorCode.UNRELEASED_INSTANCE_ID) return
     const text = `This member waits until its group.instance.id is free: ${errorMessage}`
-    this.#options.cluster.world.logger.log('WARN', 'odradek.client.Consumer', text)
+    warnAsConsumer(this.#options.cluster, text)
   }
 
   protected send(signal: AbortSignal): Promise<ConsumerGroupHeartbeatResponse> {
