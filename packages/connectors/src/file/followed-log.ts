@@ -199,16 +199,18 @@ export class FollowedLog {
       if (file !== undefined || track.held !== undefined) tracks.push(track)
       else if (inCopy === undefined) this.#forget(track)
     }
-    const lastWithText = tracks.findLastIndex(({ cursor }) => !isBlank(cursor))
+    const hasFixedPlace = ({ cursor }: Track): boolean =>
+      cursor.position > 0 || (!isBlank(cursor) && !matching.found.has(cursor))
+    const lastFixed = tracks.findLastIndex(hasFixedPlace)
     for (const cursor of matching.added) {
       cursor.isContinued = hasSameLive && !hasLostBlank && cursor.kind === 'rotated'
       tracks.push(createTrack(cursor))
     }
 
     for (const track of tracks) await this.#place(track, matching.found.get(track.cursor))
-    // A new file may be older than one that was known only while it was empty.
+    // A new file may be older than a known one of which nothing was read.
     const age = ({ file }: Track): number => (file === undefined ? -1 : files.indexOf(file))
-    const unread = tracks.splice(lastWithText + 1).sort((a, b) => age(a) - age(b))
+    const unread = tracks.splice(lastFixed + 1).sort((a, b) => age(a) - age(b))
     this.tracks = [...tracks, ...unread].sort(
       (a, b) => Number(a.cursor.kind === 'live') - Number(b.cursor.kind === 'live')
     )
