@@ -6,7 +6,15 @@ import { isDeepStrictEqual } from 'node:util'
 import { BrokerServer } from '@odradek/broker'
 import { Kafka } from '@odradek/client'
 import { loadBrokerConfig } from '@odradek/config'
-import { createTask, Plugins, type RunningTask, type Settings, type TaskHost, writeTo } from '@odradek/connect'
+import {
+  createTask,
+  OffsetStore,
+  Plugins,
+  type RunningTask,
+  type Settings,
+  type TaskHost,
+  writeTo
+} from '@odradek/connect'
 import { formatStorage } from '@odradek/metadata'
 import { sweepSeeds } from '@odradek/testkit'
 import { type HttpRequest, sleep } from '@odradek/world'
@@ -70,6 +78,7 @@ class Scenario {
   readonly #catalog: Settings
   readonly #settings: Settings
   readonly #upserts: boolean
+  readonly #offsets = new OffsetStore({ load: async () => new Map(), write: async () => undefined })
   readonly #world
   readonly #tasks = new Map<SimNode, RunningTask>()
   readonly #model = new Map<number, Record<string, unknown>>()
@@ -86,6 +95,7 @@ class Scenario {
       ...SINK,
       ...this.#catalog,
       'iceberg.tables.upsert-mode-enabled': String(upserts),
+      'errors.lost.records.until': '2100-01-01T00:00Z',
       'iceberg.buffer.bytes': this.#random.pick(['3000', '1000000', '1000000']),
       'iceberg.upkeep.deleted-percent': this.#random.pick(['0', '30', '100', '100'])
     }
@@ -156,9 +166,18 @@ class Scenario {
       return response
     })
     const kafka = new Kafka({ brokers: BROKERS, world })
-    const host: Partial<TaskHost> = { world, kafka, worker: WORKER, plugins: new Plugins(), onTopic: () => undefined }
+    const plugins = new Plugins()
+    const host: TaskHost = {
+      world,
+      kafka,
+      worker: WORKER,
+      plugins,
+      offsets: this.#offsets,
+      resolve: (given) => given,
+      onTopic: () => undefined
+    }
     const [settings, id] = [this.#settings, { connector: 'lake', task: 0 }]
-    const task = createTask(host as TaskHost, {
+    const task = createTask(host, {
       id,
       connector: icebergSink(world, ''),
       settings,

@@ -137,6 +137,29 @@ export interface SinkPartition {
   readonly partition: number
 }
 
+/** A topic that is created again has another id. Brokers before Kafka 3.1 give none. */
+export interface TopicIdentity {
+  readonly topic: string
+  readonly topicId?: string | undefined
+}
+
+export interface CopyState {
+  readonly table: string
+  readonly hasRows: boolean
+  /** From a table that stores the ids of its topics: whether it has only an earlier topic of this name. */
+  readonly hasEarlierTopic?: boolean
+  /** Whether anything but this topic's records removes its rows in ordinary use. */
+  readonly hasOtherWriters?: boolean
+}
+
+/** Lets a keyed copy notice that its topic was created again, or that its table was emptied while its offsets have stayed. */
+export interface CopyWatch {
+  /** Before records of the topic are written to the table. Throws at a loss that is not accepted. */
+  check(source: TopicIdentity, state: CopyState): Promise<void>
+  /** Before a commit that leaves the table empty, and after one that leaves rows. */
+  note(source: TopicIdentity, state: CopyState): Promise<void>
+}
+
 export interface SinkContext {
   readonly settings: Settings
   readonly signal: AbortSignal
@@ -150,6 +173,8 @@ export interface SinkContext {
   countPartitions?(topic: string): Promise<number>
   /** For a keyed copy: whether the record comes after all earlier ones of its topic's other partitions, and before all later ones. */
   isInOrder?(record: SinkRecord): Promise<boolean>
+  /** Only for a keyed copy. */
+  readonly copyWatch?: CopyWatch | undefined
   /** Resolves when the dead letters of all rejected records are stored. For a sink that keeps its offsets itself. */
   flushRejected?(): Promise<void>
   /** Releases all partitions, and delivers their records again from the committed offsets. Absent in `writeTo`. */
@@ -180,8 +205,8 @@ export interface Sink {
 /** A sink that keeps one row for each key. It gets the records of a topic in the order of time, and stops when some are lost. */
 export interface KeyedCopy {
   readonly appliesTombstones: boolean
-  /** How a user gets an empty copy, for messages: `empty its table`. */
-  readonly emptying: string
+  /** How a user gets an empty copy, for messages: `empty its table`. Without it, lost records only get a warning. */
+  readonly emptying?: string
 }
 
 export interface SinkConnector extends Plugin {

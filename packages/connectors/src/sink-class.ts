@@ -48,10 +48,12 @@ export function defineSink(
   {
     check,
     open,
+    keyedCopy,
     keepsValues = false
   }: {
     keepsValues?: boolean
     check(settings: Settings, origin: SettingsOrigin): unknown
+    keyedCopy?: SinkConnector['keyedCopy']
     open(context: SinkContext): Sink | Promise<Sink>
   }
 ): SinkConnector {
@@ -64,6 +66,7 @@ export function defineSink(
     settings: served,
     keepsValues,
     tasks: equalTasks,
+    keyedCopy: (given) => keyedCopy?.(withDefaults(sinkClass, given)),
     check: (given, { isStored = false } = {}) => {
       refuseUnsupported(sinkClass, given, { isStored })
       check(withDefaults(sinkClass, given), { isStored })

@@ -97,6 +97,37 @@ test('the index has the last record of each key through crashes, rewinds and top
   }
 })
 
+test('the index has the last record of each key through crashes, although keys move between partitions', async () => {
+  for (const seed of testSeeds(60)) {
+    const below = seeded(seed)
+    const index = createIndex()
+    const ends = [0, 0, 0]
+    const log = Array.from({ length: 30 }, (_, n) => {
+      const partition = below(3)
+      return { partition, offset: ends[partition]++, key: `k${below(5)}`, value: { n } }
+    })
+
+    const committed = [0, 0, 0]
+    for (let runs = 0; String(committed) !== String(ends); runs++) {
+      assert.ok(runs < 200, `seed ${seed}: the offsets are never committed`)
+      const run = await open({}, index.respond)
+      run.endOffsets = ends
+      const unread = log.filter(({ partition, offset }) => offset >= committed[partition])
+      const delivered = new Map<number, number>()
+      while (unread.length > 0) {
+        const records = unread.splice(0, 1 + below(4))
+        await run.write(records)
+        if (below(8) === 0) break
+        for (const { partition, offset } of records) delivered.set(partition, offset + 1)
+        for (const [partition, next] of delivered)
+          committed[partition] = run.sink.heldFrom?.({ topic: 't', partition }) ?? next
+      }
+    }
+    const expected = new Map(log.map(({ key, value }) => [key, JSON.stringify(value)]))
+    assert.deepEqual(index.documents(), expected, `seed ${seed}`)
+  }
+})
+
 test('a repeated record does not make a document older, and changes it when its transforms have changed', async () => {
   const index = createIndex()
   await (await open({}, index.respond)).write([1, 2].map((n) => ({ key: 'a', value: { n } })))
@@ -583,7 +614,11 @@ test('conflicts are kept apart by partition and by index, and requests have the 
   const [first, second] = [PARTITION, { ...PARTITION, partition: 1 }]
   const held = () => [first, second].map((partition) => run.sink.heldFrom?.(partition))
   await run.write(
-    [first, second, { topic: 'other', originalTopic: 't' }].map((place) => ({ ...place, key: 'a', value: {} }))
+    [first, { ...second, key: 'b' }, { topic: 'other', originalTopic: 't' }].map((place) => ({
+      key: 'a',
+      ...place,
+      value: {}
+    }))
   )
   assert.deepEqual(held(), [0, 1])
   run.sink.release?.([second])
@@ -603,14 +638,17 @@ test('a mapping is left alone when any index behind the name has a field beside 
 
 test('each partition of a request is judged by the end of its own log', async () => {
   const run = await open({}, results(conflictWith(5), conflictWith(5)))
-  const ends = [9, 2]
-  Object.defineProperty(run, 'endOffset', { get: () => ends.shift() })
-  const partitions = [PARTITION, { ...PARTITION, partition: 1 }]
-  await run.write(partitions.map((partition) => ({ ...partition, key: 'a', value: {} })))
+  run.endOffsets = [9, 2]
+  await run.write([0, 1].map((partition) => ({ partition, key: `k${partition}`, value: {} })))
   assert.deepEqual(
-    partitions.map((partition) => run.sink.heldFrom?.(partition)),
-    [0, undefined]
+    run
+      .bodies()
+      .slice(1)
+      .join()
+      .match(/"_id":"\w+"/g),
+    ['"_id":"k1"']
   )
+  assert.equal(run.sink.heldFrom?.(PARTITION), 0)
 })
 
 test('a duplicate is looked up in the backing index of its data stream', async () => {

@@ -28,7 +28,9 @@ export async function openSink(
     waitsMs: [] as number[],
     abort: new AbortController(),
     nowMs: 0,
-    endOffset: Number.POSITIVE_INFINITY
+    endOffset: Number.POSITIVE_INFINITY,
+    /** By partition, in place of `endOffset`. */
+    endOffsets: [] as number[]
   }
   const request = async (given: HttpRequest): Promise<HttpResponse> => {
     seen.requests.push(given)
@@ -46,7 +48,7 @@ export async function openSink(
       if (settings['errors.tolerance'] !== 'all') throw error
       seen.rejected.push(record.offset)
     },
-    endOffset: async () => seen.endOffset,
+    endOffset: async ({ partition }) => seen.endOffsets[partition] ?? seen.endOffset,
     log: (message) => void seen.warnings.push(message)
   })
   const write = async (given: readonly GivenRecord[]): Promise<void> => {

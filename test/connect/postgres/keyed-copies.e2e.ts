@@ -1,7 +1,10 @@
 // What a copy with one row for each key can trust of its topic: the PostgreSQL sink and the Iceberg sink in a worker, and `odradek table`.
 import assert from 'node:assert/strict'
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import type { TestContext } from 'node:test'
+import { murmur2 } from '@odradek/base'
 import { type ConnectObject, JsonConverter, type Schema } from '@odradek/connect'
 import { createNodeWorld } from '@odradek/world/node'
 import { startKafka } from 'odradek'
@@ -13,6 +16,12 @@ import { postgresTest, type TestDatabase } from './server.ts'
 const TOPIC = 'items'
 const SINKS = ['jdbc', 'lake'] as const
 const PATIENCE_MS = 60_000
+const COMPACTED = {
+  'cleanup.policy': 'compact',
+  'segment.ms': '1',
+  'delete.retention.ms': '1',
+  'min.cleanable.dirty.ratio': '0'
+}
 const converter = new JsonConverter({})
 const world = createNodeWorld()
 
@@ -40,6 +49,7 @@ async function setUp(database: TestDatabase, context: TestContext, topic: object
     'group.initial.rebalance.delay.ms': 0,
     'group.consumer.heartbeat.interval.ms': 100,
     'group.consumer.min.heartbeat.interval.ms': 100,
+    'auto.create.topics.enable': false,
     'log.cleaner.backoff.ms': 20
   }
   const broker = await startKafka({ config })
@@ -86,6 +96,23 @@ async function setUp(database: TestDatabase, context: TestContext, topic: object
       Promise.all(records.map((record) => producer.send(record))),
     expire: (offset: number, partition = 0) => admin.deleteRecords([{ topic: TOPIC, partition, beforeOffset: offset }]),
 
+    async recreate() {
+      await admin.deleteTopics([TOPIC])
+      await admin.createTopics([{ name: TOPIC, ...topic }])
+    },
+
+    /** Writes to the key `by` until the partition has no record of the other one. */
+    compactAway: (id: number, { by = 0, partition = 0 } = {}) =>
+      eventually(async () => {
+        await copies.send(toRecord(by, 0))
+        await using consumer = worker.kafka.consumer({ 'auto.offset.reset': 'earliest', 'fetch.max.wait.ms': 20 })
+        consumer.assign([{ topic: TOPIC, partition }])
+        const keys: string[] = []
+        do keys.push(...(await consumer.poll(100)).toArray().map(({ rawKey }) => String(rawKey)))
+        while (consumer.lag()[0].lag !== 0)
+        assert.ok(!keys.includes(String(toRecord(id, 0).key)))
+      }),
+
     failsWith: (name: string, cause: RegExp) =>
       eventually(async () => assert.match(await get(`${name}/status`), cause), PATIENCE_MS),
 
@@ -115,9 +142,11 @@ async function setUp(database: TestDatabase, context: TestContext, topic: object
 
     command: (...flags: string[]) => copies.table('--name', 'command', '--upsert', ...flags),
 
-    async table(...flags: string[]) {
+    table: (...flags: string[]) => copies.follow('-e', ...flags),
+
+    async follow(...flags: string[]) {
       let errors = ''
-      const code = await main(['table', TOPIC, '--to', worker.folder, '-e', ...flags], {
+      const code = await main(['table', TOPIC, '--to', worker.folder, ...flags], {
         out: () => undefined,
         err: (text) => (errors += text),
         drained: async () => true,
@@ -245,24 +274,8 @@ postgresTest("a new copy of a database's changes stops if their beginning has ex
 })
 
 postgresTest('a copy stops if compaction may have removed a tombstone ahead of it', async (database, context) => {
-  const configs = {
-    'cleanup.policy': 'compact',
-    'segment.ms': '1',
-    'delete.retention.ms': '1',
-    'min.cleanable.dirty.ratio': '0'
-  }
-  const copies = await setUp(database, context, { configs })
-  /** Writes to the key 0 until the topic has no record of the other one. */
-  const compactAway = (id: number) =>
-    eventually(async () => {
-      await copies.send(toRecord(0, 0))
-      await using consumer = copies.worker.kafka.consumer({ 'auto.offset.reset': 'earliest' })
-      consumer.assign([{ topic: TOPIC, partition: 0 }])
-      const keys: string[] = []
-      do keys.push(...(await consumer.poll(100)).toArray().map(({ rawKey }) => String(rawKey)))
-      while (consumer.lag()[0].lag !== 0)
-      assert.ok(!keys.includes(String(toRecord(id, 0).key)))
-    })
+  const copies = await setUp(database, context, { configs: COMPACTED })
+  const { compactAway } = copies
 
   await copies.send(toRecord(1, 0), toRecord(2, 0), toRecord(2, undefined))
   await compactAway(2)
@@ -361,3 +374,83 @@ postgresTest('a running sink waits for new partitions, which may have earlier re
   for (const name of SINKS) await copies.hasCommitted(name, 3)
   await copies.reach([{ id: 1, n: 1 }], { more })
 })
+
+const homeOf = (id: number, partitionCount: number): number =>
+  (murmur2(toRecord(id, 0).key as Buffer) & 0x7fffffff) % partitionCount
+
+postgresTest('the later record of a moved key wins, although its timestamp is earlier', async (database, context) => {
+  const copies = await setUp(database, context, { numPartitions: 4 })
+  const timestamp = Date.now()
+  const write = (n: number, partitionCount: number) =>
+    ids(20).map((id) => ({ ...toRecord(id, n), partition: homeOf(id, partitionCount), timestamp: timestamp - n }))
+
+  await copies.send(...write(0, 2))
+  await copies.send(...write(1, 4))
+  await copies.reach(ids(20).map((id) => ({ id, n: 1 })))
+})
+
+postgresTest(
+  'a new copy stops if compaction may have removed the tombstone of a moved key',
+  async (database, context) => {
+    const copies = await setUp(database, context, { numPartitions: 2, configs: COMPACTED })
+    const [deleted, other] = ids(20).filter((id) => homeOf(id, 2) === 1)
+    await copies.send({ ...toRecord(deleted, 0), partition: 0 }, toRecord(deleted, undefined))
+    await copies.compactAway(deleted, { by: other, partition: 1 })
+    await copies.refuse(/keys of items have got another partition or type/)
+  }
+)
+
+postgresTest('a copy stops at a topic that was created again, whether it runs or not', async (database, context) => {
+  const copies = await setUp(database, context)
+  const cause = /items was deleted and created again/
+  await copies.send(toRecord(0, 0))
+  await copies.reach([{ id: 0, n: 0 }])
+
+  await copies.recreate()
+  assert.match((await copies.command()).errors, cause)
+  await copies.send(toRecord(1, 0))
+  const more = await copies.refuse(cause)
+  const rows = ids(2).map((id) => ({ id, n: 0 }))
+  await copies.reach(rows, { more, flags: ['--accept-loss'] })
+
+  await copies.start()
+  const running = copies.follow('--name', 'command', '--upsert', '--interval', '0')
+  await copies.send(toRecord(2, 0))
+  for (const name of SINKS) await copies.hasCommitted(name, 2)
+  await eventually(async () => assert.equal((await copies.readLake('command')).length, 3))
+  await copies.recreate()
+  await copies.send(toRecord(3, 0))
+  assert.match((await running).errors, cause)
+  for (const name of SINKS) await copies.failsWith(name, cause)
+})
+
+postgresTest(
+  'a sink stops at a table that was emptied or dropped, but not by its own deletes',
+  async (database, context) => {
+    const copies = await setUp(database, context)
+    const cause = /was dropped or emptied, but the connector's offsets of items have stayed/
+    await copies.send(toRecord(0, 0))
+    await copies.start()
+    await copies.hasCommitted('jdbc', 1)
+    await copies.send(toRecord(0, undefined))
+    await copies.reach([])
+    await copies.send(toRecord(1, 0))
+    await copies.reach([{ id: 1, n: 0 }])
+
+    await database.sql(`DROP TABLE ${TOPIC}`)
+    rmSync(join(copies.worker.folder, 'lake'), { recursive: true })
+    await copies.send(toRecord(2, 0))
+    await copies.start()
+    for (const name of SINKS) await copies.failsWith(name, cause)
+    await copies.stop()
+    for (const name of SINKS) await copies.worker.request('DELETE', `/connectors/${name}/offsets`)
+    await copies.reach([1, 2].map((id) => ({ id, n: 0 })))
+
+    await copies.start()
+    await copies.send(toRecord(3, 0))
+    await copies.hasCommitted('jdbc', 5)
+    await database.sql(`TRUNCATE ${TOPIC}`)
+    await copies.send(toRecord(4, 0))
+    await copies.failsWith('jdbc', cause)
+  }
+)

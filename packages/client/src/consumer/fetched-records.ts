@@ -216,6 +216,7 @@ export class FetchedRecords {
       leaderEpoch,
       timestampType,
       isTransactional: batch.isTransactional,
+      producerId: batch.producerId,
       key,
       value,
       ...hooks

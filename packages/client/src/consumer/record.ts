@@ -13,6 +13,7 @@ export interface RecordSource<K, V> {
   readonly leaderEpoch: number
   readonly timestampType: TimestampType
   readonly isTransactional?: boolean
+  readonly producerId?: number
   readonly key: Deserializer<K> | undefined
   readonly value: Deserializer<V> | undefined
   readonly onAck: ((offset: number) => void) | undefined
@@ -92,6 +93,11 @@ export class ConsumerRecord<K = Buffer, V = Buffer> {
   /** Whether the record was written in a transaction, whose marker takes an offset of its own. */
   get isTransactional(): boolean {
     return this.source.isTransactional === true
+  }
+
+  /** -1 for a producer without idempotence. */
+  get producerId(): number {
+    return this.source.producerId ?? -1
   }
 
   /** A view into the response of the broker. */

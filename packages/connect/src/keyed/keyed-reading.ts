@@ -17,6 +17,7 @@ import { list, type Settings } from '../settings.ts'
 import { CLIENTS, clientSettings, type TaskHost } from '../worker/task.ts'
 import { type Checkpoint, type Loss, LossWatch, readTombstoneMs } from './loss-watch.ts'
 import { acceptsLoss, LOSS_SETTING, sharesTopics } from './settings.ts'
+import { TableNotes } from './table-notes.ts'
 import { TimeOrder } from './time-order.ts'
 import { hasOwnTimestamp } from './truncates.ts'
 import { wholeTopicsAssignor } from './whole-topics.ts'
@@ -30,6 +31,7 @@ const METADATA = 'odradek:'
 
 interface Options {
   readonly host: TaskHost
+  readonly connector: string
   readonly settings: Settings
   readonly copy: KeyedCopy
   readonly consumer: Consumer
@@ -56,6 +58,7 @@ export function withWholeTopics(consumer: Settings, connector: Settings): Consum
 
 export class KeyedReading {
   readonly losses: LossWatch
+  readonly notes: TableNotes
   readonly #options: Options
   readonly #admin: Admin
   readonly #order: TimeOrder
@@ -65,11 +68,13 @@ export class KeyedReading {
   readonly #warnings = new Set<string>()
   /** The topics that the task has had with all their partitions. */
   readonly #wholeTopics = new Set<string>()
+  /** The topics that the task has begun at the commits of an earlier one. */
+  readonly #continuedTopics = new Set<string>()
   #refreshAtMs = 0
   #positions = new Map<string, number>()
 
   constructor(options: Options) {
-    const { host, settings, consumer, asker, signal } = options
+    const { host, connector, settings, consumer, asker, signal } = options
     this.#options = options
 
     // A worker may have a login only for its consumers.
@@ -87,6 +92,14 @@ export class KeyedReading {
       consumer,
       beginningOffsets: (partitions) => asker.beginningOffsets(partitions, { signal }),
       readTombstoneMs: (topic) => this.#readTombstoneMs(topic),
+      onLoss: (loss) => this.#onLoss(loss),
+      warn: (message) => this.#warnOnce(message)
+    })
+    this.notes = new TableNotes({
+      offsets: host.offsets,
+      connector,
+      isWhole: (topic) => this.#wholeTopics.has(topic),
+      isContinued: (topic) => this.#continuedTopics.has(topic),
       onLoss: (loss) => this.#onLoss(loss),
       warn: (message) => this.#warnOnce(message)
     })
@@ -162,7 +175,11 @@ export class KeyedReading {
   revoke(partitions: readonly TopicPartition[]): void {
     this.#order.drop(partitions)
     this.losses.forget(partitions)
-    for (const { topic } of partitions) this.#wholeTopics.delete(topic)
+    this.notes.forget()
+    for (const { topic } of partitions) {
+      this.#wholeTopics.delete(topic)
+      this.#continuedTopics.delete(topic)
+    }
     for (const key of partitions.map(topicPartitionKey)) {
       this.#checkpoints.delete(key)
       this.#committed.delete(key)
@@ -184,6 +201,7 @@ export class KeyedReading {
       const key = topicPartitionKey(partition)
       const committed = offsets.get(key)
       if (committed !== undefined) this.#committed.set(key, committed)
+      if (committed?.offset && committed.metadata?.startsWith(METADATA)) this.#continuedTopics.add(partition.topic)
       return { ...partition, stored: committed && parseCheckpoint(committed) }
     })
     await this.losses.begin(partitions)
@@ -241,7 +259,9 @@ export class KeyedReading {
     const nowMs = host.world.clock.now()
     const reset = clientSettings(host.worker, settings, 'consumer')['auto.offset.reset'] ?? 'earliest'
     const startsLater = kind === 'snapshot' && reset.trim().toLowerCase() !== 'earliest'
-    if (startsLater || acceptsLoss(settings, nowMs)) {
+    // A table without deletes may be a staging table, which its users empty.
+    const isRoutine = !copy.appliesTombstones && (kind === 'emptied' || kind === 'recreated')
+    if (startsLater || isRoutine || copy.emptying === undefined || acceptsLoss(settings, nowMs)) {
       this.#warnOnce(cause)
       return
     }
@@ -250,11 +270,20 @@ export class KeyedReading {
     const wayOn = {
       changes: `${copy.emptying}, set ${consent}, and have the source send all rows again`,
       tombstones: `stop the connector, ${copy.emptying}, and delete the connector's offsets`,
-      snapshot: `set ${consent}, and have the source send all rows again`
+      snapshot: `set ${consent}, and have the source send all rows again`,
+      moved: 'have the source send all rows to a new topic, and copy that',
+      recreated: `${copy.emptying}, and have the source send all rows to the new topic`,
+      emptied: "stop the connector, and delete the connector's offsets"
     }
-    const asItIs =
-      kind === 'tombstones' ? `If no row was deleted, set ${consent}` : 'The setting alone accepts the loss'
-    throw new Error(`${cause}. For a true copy, ${wayOn[kind]}. ${asItIs}`)
+    const asItIs = {
+      changes: 'The setting alone accepts the loss',
+      snapshot: 'The setting alone accepts the loss',
+      tombstones: `If no row was deleted, set ${consent}`,
+      moved: `If no row was deleted since, set ${consent}`,
+      recreated: `To keep the rows, set ${consent}`,
+      emptied: `To go on without those rows, set ${consent}`
+    }
+    throw new Error(`${cause}. For a true copy, ${wayOn[kind]}. ${asItIs[kind]}`)
   }
 
   #waitAfter(error: unknown): never[] {
@@ -274,8 +303,8 @@ export class KeyedReading {
 
 const isTemporary = (error: unknown): error is KafkaError => error instanceof KafkaError && error.retriable
 
-const formatMetadata = ({ safeMs, isTransactional }: Checkpoint): string =>
-  METADATA + JSON.stringify({ safeMs, isTransactional })
+const formatMetadata = ({ safeMs, isTransactional, hasMovedKeys }: Checkpoint): string =>
+  METADATA + JSON.stringify({ safeMs, isTransactional, hasMovedKeys })
 
 /** The offsets of other releases, of Java's connectors and of an operator have no such metadata. */
 function parseCheckpoint({ offset, metadata = '' }: OffsetAndMetadata): Checkpoint {

@@ -1,8 +1,11 @@
-// Notices that a topic has lost records which a copy with one row for each key needs. There are three kinds of loss:
+// Notices that a topic has lost records which a copy with one row for each key needs. There are these kinds of loss:
 //
 //   changes     Retention or DeleteRecords has removed records after the copy's position.
 //   tombstones  Compaction has left a gap there, and the copy was behind for longer than delete.retention.ms.
 //   snapshot    A new copy reads the changes of a database, whose first records are gone. For other topics that is ordinary.
+//   moved       A compacted topic has gaps, and old records of keys that have moved since (moved-keys.ts).
+//   recreated   The copy has rows of an earlier topic with the same name (table-notes.ts).
+//   emptied     The copy has lost its rows, but not its position (table-notes.ts).
 //
 // The watch sees each record before the copy does. What it knows of a position is a checkpoint, which the copy stores.
 
@@ -10,6 +13,7 @@ import { topicPartitionKey } from '@odradek/base'
 import { type Admin, type ConsumerRecord, KafkaError, type TopicPartition } from '@odradek/client'
 import { isChangeEvent } from '../data/change-event.ts'
 import type { SchemaAndValue } from '../data/schema.ts'
+import { type MovableRecord, MovedKeys } from './moved-keys.ts'
 
 /** A new copy has this long for its first reading, however soon tombstones go. */
 const FIRST_READING_MS = 600_000
@@ -23,12 +27,19 @@ export interface Checkpoint {
   readonly safeMs?: number | undefined
   /** Whether the last record was in a transaction, so that a marker may follow it. Undefined if that is unknown. */
   readonly isTransactional?: boolean | undefined
+  /** Set while the copy has rows of moved keys, and has not reached the topic's end. */
+  readonly hasMovedKeys?: true | undefined
 }
 
 export interface Loss {
-  readonly kind: 'changes' | 'tombstones' | 'snapshot'
+  readonly kind: 'changes' | 'tombstones' | 'snapshot' | 'moved' | 'recreated' | 'emptied'
   readonly cause: string
 }
+
+export const recreatedTopicLoss = (topic: string, table: string): Loss => ({
+  kind: 'recreated',
+  cause: `${topic} was deleted and created again. The table ${table} has rows of the earlier topic, whose last changes it may lack, and which the new one may never delete`
+})
 
 export interface LossWatchOptions {
   readonly clock: { now(): number }
@@ -55,6 +66,11 @@ interface Progress extends TopicPartition {
   mayHaveJumped: boolean
   /** For a new copy: the log's start, until a record shows whether the topic is a database's. */
   missedBefore: number
+  /** Whether compaction has left a gap before the copy has reached the topic's end. */
+  hasGaps: boolean
+  hasMovedKeys: boolean
+  hasReachedEnd: boolean
+  isCatchingUp: boolean
   readonly firstSafeMs: number
   readonly trustedUntilMs: number
 }
@@ -65,6 +81,7 @@ export class LossWatch {
   readonly #tombstones = new Map<string, { readonly keptMs: number; readonly readAtMs: number }>()
   /** By topic: whether its records are the changes of a database. */
   readonly #isDatabase = new Map<string, boolean>()
+  readonly #movedKeys = new MovedKeys()
 
   constructor(options: LossWatchOptions) {
     this.#options = options
@@ -92,6 +109,10 @@ export class LossWatch {
         isTransactional: stored === undefined ? false : stored.isTransactional,
         start: start > next ? start : undefined,
         mayHaveJumped: false,
+        hasGaps: false,
+        hasMovedKeys: stored?.hasMovedKeys === true,
+        hasReachedEnd: false,
+        isCatchingUp: true,
         missedBefore: stored === undefined ? start : 0,
         trustedUntilMs: stored === undefined ? nowMs + FIRST_READING_MS : 0
       })
@@ -111,18 +132,21 @@ export class LossWatch {
   }
 
   /** Looks at the gaps before, between and after the records of a poll. */
-  async check(
-    records: readonly Pick<ConsumerRecord, 'topic' | 'partition' | 'offset' | 'timestamp' | 'isTransactional'>[]
-  ): Promise<void> {
+  async check(records: readonly (MovableRecord & Pick<ConsumerRecord, 'offset' | 'isTransactional'>)[]): Promise<void> {
     const { clock, consumer } = this.#options
     await this.#refresh()
     const nowMs = clock.now()
 
+    const catchingUp = this.#findCatchingUp()
     let progress: Progress | undefined
     for (const record of records) {
       if (progress?.partition !== record.partition || progress.topic !== record.topic)
         progress = this.#partitions.get(topicPartitionKey(record))
       if (progress === undefined) continue
+
+      const topic = catchingUp.get(record.topic)
+      if (topic !== undefined)
+        this.#movedKeys.see(record, { partitionCount: topic.partitions.length, horizonMs: nowMs - topic.keptMs })
 
       if (record.offset > progress.next) this.#checkGap(progress, record.offset, record.isTransactional)
       progress.next = record.offset + 1
@@ -136,8 +160,11 @@ export class LossWatch {
       if (progress === undefined) continue
 
       if (position.offset > progress.next) this.#checkGap(progress, position.offset, undefined)
-      if (position.offset === progress.next)
-        progress.safeMs = Math.max(progress.safeMs, nowMs - Math.ceil(consumer.caughtUpAgoMs(position)))
+      if (position.offset !== progress.next) continue
+
+      const caughtUpAtMs = nowMs - Math.ceil(consumer.caughtUpAgoMs(position))
+      progress.safeMs = Math.max(progress.safeMs, caughtUpAtMs)
+      progress.hasReachedEnd ||= Number.isFinite(caughtUpAtMs)
     }
   }
 
@@ -149,7 +176,9 @@ export class LossWatch {
   }
 
   /** After `see`, and before the copy gets those records. */
-  checkSnapshots(): void {
+  checkDecoded(): void {
+    for (const [topic, { partitions }] of this.#findCatchingUp()) this.#checkMovedKeys(topic, partitions)
+
     for (const [key, progress] of this.#partitions) {
       const isDatabase = progress.missedBefore > 0 ? this.#isDatabase.get(progress.topic) : undefined
       if (isDatabase === undefined) continue
@@ -167,13 +196,45 @@ export class LossWatch {
 
     const { next: offset, safeMs, isTransactional, topic } = progress
     const isCompacted = Number.isFinite(this.#tombstones.get(topic)?.keptMs)
-    return { offset, isTransactional, ...(isCompacted && { safeMs }) }
+    return { offset, isTransactional, ...(isCompacted && { safeMs }), ...movedKeysMark(progress) }
   }
 
   /** What holds for any offset that the copy has reached since `begin`. */
   earlierCheckpoint(partition: TopicPartition, offset: number): Checkpoint {
     const progress = this.#partitions.get(topicPartitionKey(partition))
-    return { offset, isTransactional: progress?.isTransactional, safeMs: progress?.firstSafeMs }
+    return {
+      offset,
+      isTransactional: progress?.isTransactional,
+      safeMs: progress?.firstSafeMs,
+      ...movedKeysMark(progress)
+    }
+  }
+
+  /** The compacted topics whose end the copy has yet to reach, or whose records up to there it has yet to check. */
+  #findCatchingUp(): Map<string, { keptMs: number; partitions: Progress[] }> {
+    const topics = new Map<string, { keptMs: number; partitions: Progress[] }>()
+    for (const [topic, partitions] of Map.groupBy(this.#partitions.values(), ({ topic }) => topic)) {
+      const keptMs = this.#tombstones.get(topic)?.keptMs ?? Number.POSITIVE_INFINITY
+      if (Number.isFinite(keptMs) && partitions.some(({ isCatchingUp }) => isCatchingUp))
+        topics.set(topic, { keptMs, partitions })
+    }
+    return topics
+  }
+
+  #checkMovedKeys(topic: string, partitions: readonly Progress[]): void {
+    const isDatabase = this.#isDatabase.get(topic) === true
+    const hasMovedKeys = this.#movedKeys.has(topic, { isDatabase }) || partitions.some((each) => each.hasMovedKeys)
+    if (hasMovedKeys && partitions.some(({ hasGaps }) => hasGaps)) {
+      const cause = `keys of ${topic} have got another partition or type, and the topic was compacted. Compaction keeps their earlier records, but not their tombstones, so the copy may get rows that were deleted`
+      this.#options.onLoss({ kind: 'moved', cause })
+    }
+
+    const isAtEnd = partitions.every(({ hasReachedEnd }) => hasReachedEnd)
+    if (isAtEnd) this.#movedKeys.forget(topic)
+    for (const progress of partitions) {
+      progress.hasMovedKeys = hasMovedKeys && !isAtEnd
+      progress.isCatchingUp = !isAtEnd
+    }
   }
 
   async #refresh(): Promise<void> {
@@ -222,10 +283,14 @@ export class LossWatch {
       onLoss({ kind: 'tombstones', cause })
     }
 
+    progress.hasGaps ||= !isMarker
     progress.next = end
     progress.start = undefined
   }
 }
+
+const movedKeysMark = (progress: Progress | undefined): Pick<Checkpoint, 'hasMovedKeys'> =>
+  progress?.hasMovedKeys ? { hasMovedKeys: true } : {}
 
 /** A client that may not read the topic's settings assumes no compaction, and says so. */
 export async function readTombstoneMs(

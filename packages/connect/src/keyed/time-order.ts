@@ -2,10 +2,12 @@
 // when its bytes change with its type or its name. A record that is read late would then overwrite a newer row.
 //
 // Each partition keeps its own order. A record waits until every other partition of its topic has a later one, or has reached its end.
+// Where the hashes of the keys show which record is the earlier one, they overrule the timestamps.
 
 import { topicPartitionKey } from '@odradek/base'
 import type { ConsumerRecord, TopicPartition } from '@odradek/client'
 import { keyForm } from './key-form.ts'
+import { KeyHomes, leastPartitionCount } from './key-homes.ts'
 
 /** A partition pauses while this much of it waits, or its share of the limit for all. */
 const PARTITION_BYTES_MAX = 2 << 20
@@ -13,6 +15,8 @@ const ALL_BYTES_MAX = 64 << 20
 const RECORD_BYTES = 200
 /** Where keys get another form, earlier records have this long to appear. A transaction ends in one partition after the other. */
 const SETTLE_MS = 500
+/** For so long a producer may not know of new partitions, which is the default of `metadata.max.age.ms`. */
+const STALE_PRODUCER_MS = 300_000
 
 /** What the merge asks of the consumer. */
 export interface OrderedLog {
@@ -23,7 +27,11 @@ export interface OrderedLog {
   findGrown(topics: readonly string[]): Promise<ReadonlySet<string>>
 }
 
-export type OrderedRecord = Pick<ConsumerRecord, 'topic' | 'partition' | 'offset' | 'timestamp' | 'rawKey' | 'rawValue'>
+export type OrderedRecord = Pick<
+  ConsumerRecord,
+  'topic' | 'partition' | 'offset' | 'timestamp' | 'rawKey' | 'rawValue'
+> &
+  Partial<Pick<ConsumerRecord, 'producerId'>>
 
 const sizeOf = ({ rawKey, rawValue }: OrderedRecord): number =>
   RECORD_BYTES + (rawKey?.length ?? 0) + (rawValue?.length ?? 0)
@@ -35,6 +43,9 @@ class Queue<Item extends OrderedRecord> {
   #records: Item[] = []
   #taken = 0
   #keyForm: string | undefined
+  #leastCount: number | undefined
+  /** The last waiting record from a time when the topic had fewer partitions, and how many it may have had. */
+  #displaced: { readonly record: Item; readonly counts: readonly number[] } | undefined
 
   constructor({ topic, partition }: TopicPartition) {
     this.source = { topic, partition }
@@ -48,12 +59,40 @@ class Queue<Item extends OrderedRecord> {
     return this.first?.timestamp ?? 0
   }
 
+  get #firstLeastCount(): number {
+    this.#leastCount ??= this.first === undefined ? 0 : leastPartitionCount(this.first)
+    return this.#leastCount
+  }
+
+  get hasDisplaced(): boolean {
+    return this.#displaced !== undefined
+  }
+
   get firstKeyForm(): string {
     this.#keyForm ??= keyForm(this.first?.rawKey ?? null)
     return this.#keyForm
   }
 
-  push(record: Item): void {
+  /** Whether a waiting record was written before the topic grew, and the first one of `queue` afterwards. */
+  hasEarlierThan(queue: Queue<Item>): boolean {
+    const other = queue.first
+    if (this.#displaced === undefined || other === undefined) return false
+    const { record, counts } = this.#displaced
+    if (queue.#firstLeastCount <= counts[counts.length - 1]) return false
+
+    const leadMs = record.timestamp - other.timestamp
+    const isSameProducer = (record.producerId ?? -1) >= 0 && record.producerId === other.producerId
+    const mayBeOfStaleProducer = !isSameProducer && leadMs >= 0 && leadMs <= STALE_PRODUCER_MS
+    return !mayBeOfStaleProducer
+  }
+
+  /** `formerCounts` are those of a displaced record. Its predecessors narrow them down. */
+  push(record: Item, formerCounts: readonly number[] | undefined): void {
+    if (formerCounts !== undefined) {
+      const common = formerCounts.filter((count) => this.#displaced?.counts.includes(count))
+      this.#displaced = { record, counts: common.length > 0 ? common : formerCounts }
+    }
+
     if (this.#taken > 0) this.#records = this.#records.slice(this.#taken)
     this.#taken = 0
     this.#records.push(record)
@@ -64,6 +103,8 @@ class Queue<Item extends OrderedRecord> {
     const record = this.#records[this.#taken++]
     this.bytes -= sizeOf(record)
     this.#keyForm = undefined
+    this.#leastCount = undefined
+    if (record === this.#displaced?.record) this.#displaced = undefined
     return record
   }
 }
@@ -79,6 +120,7 @@ export class TimeOrder<Item extends OrderedRecord = ConsumerRecord> {
   #grown: ReadonlySet<string> = new Set()
   /** By topic: the form of the last key that has passed. */
   readonly #keyForms = new Map<string, string>()
+  readonly #homes = new KeyHomes()
   /** The ends of `SETTLE_MS` ago, and those that become so. */
   #settled: ReadonlyMap<string, number> = new Map()
   #settling: { readonly ends: ReadonlyMap<string, number>; readonly atMs: number } | undefined
@@ -102,7 +144,7 @@ export class TimeOrder<Item extends OrderedRecord = ConsumerRecord> {
   /** Returns the records whose turn it is. After an error all polled records wait. */
   async merge(polled: readonly Item[]): Promise<readonly Item[]> {
     const assigned = Map.groupBy(this.#log.assignment(), ({ topic }) => topic)
-    for (const record of polled) this.#enqueue(record)
+    for (const record of polled) this.#enqueue(record, assigned.get(record.topic)?.length ?? 0)
     // After an empty poll, the log that is waited for may have become shorter.
     if (polled.length === 0) this.#ends = new Map()
     this.#settle()
@@ -136,11 +178,11 @@ export class TimeOrder<Item extends OrderedRecord = ConsumerRecord> {
     this.#ends = new Map()
   }
 
-  #enqueue(record: Item): void {
+  #enqueue(record: Item, partitionCount: number): void {
     const key = topicPartitionKey(record)
     const queue = this.#queues.get(key) ?? new Queue<Item>(record)
     this.#queues.set(key, queue)
-    queue.push(record)
+    queue.push(record, this.#homes.findFormerCounts(record, partitionCount))
 
     const isBeyondEnds = this.#ends.size > 0 && record.offset >= (this.#ends.get(key) ?? 0)
     if (isBeyondEnds) this.#ends = new Map()
@@ -162,6 +204,17 @@ export class TimeOrder<Item extends OrderedRecord = ConsumerRecord> {
     return unfinished
   }
 
+  /** The queues whose first records need not wait for displaced ones. */
+  #findReady(topic: string, open: readonly Queue<Item>[]): readonly Queue<Item>[] {
+    const behind = open.filter(({ hasDisplaced }) => hasDisplaced)
+    if (behind.length === 0 || this.#homes.isForeign(topic)) return open
+
+    const mustWait = (queue: Queue<Item>): boolean =>
+      behind.some((other) => other !== queue && other.hasEarlierThan(queue))
+    const ready = open.filter((queue) => !mustWait(queue))
+    return ready.length > 0 ? ready : open
+  }
+
   #takeAll(queue: Queue<Item>): Item[] {
     const passed: Item[] = []
     while (queue.first !== undefined) passed.push(queue.take())
@@ -179,7 +232,9 @@ export class TimeOrder<Item extends OrderedRecord = ConsumerRecord> {
       const form = this.#keyForms.get(topic)
       const precedes = (a: Queue<Item>, b: Queue<Item>): boolean =>
         a.firstMs === b.firstMs ? b.firstKeyForm !== form && a.firstKeyForm === form : a.firstMs < b.firstMs
-      const queue = open.reduce((earliest, each) => (precedes(each, earliest) ? each : earliest))
+      const queue = this.#findReady(topic, open).reduce((earliest, each) =>
+        precedes(each, earliest) ? each : earliest
+      )
 
       const key = topicPartitionKey(queue.source)
       const hasNewForm = form !== undefined && form !== queue.firstKeyForm

@@ -103,6 +103,7 @@ export class SinkTask implements RunningTask {
       copy &&
       new KeyedReading({
         host,
+        connector: id.connector,
         settings,
         copy,
         consumer: this.#consumer,
@@ -150,6 +151,7 @@ export class SinkTask implements RunningTask {
         },
         countPartitions: async (topic) => (await this.#consumer.partitionsFor(topic)).length,
         isInOrder: async (record) => (await this.#keyed?.isInOrder(Origin.of(record) ?? record)) === true,
+        copyWatch: this.#keyed?.notes,
         flushRejected: () => this.#deadLetters.flush(),
         rewind: () => this.#rewind(),
         createConsumer: (settings) => this.#createConsumer(settings),
@@ -289,7 +291,7 @@ export class SinkTask implements RunningTask {
       }
       if (found !== undefined) converted.push(found)
     }
-    this.#keyed?.losses.checkSnapshots()
+    this.#keyed?.losses.checkDecoded()
 
     // A sink that holds records may finish a file in the middle of these records, so the offset before them is no longer a safe start.
     if (this.#sink?.heldFrom !== undefined) for (const end of ends) this.#delivered.delete(topicPartitionKey(end))

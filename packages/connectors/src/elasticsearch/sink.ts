@@ -33,6 +33,12 @@ export function elasticsearchSinks(world: World, version: string): SinkConnector
     defineSink(sinkClass, version, {
       keepsValues: true,
       check: (settings) => [readOptions(settings, sinkClass), new Retries(world.clock, settings)],
+      keyedCopy: (settings) => {
+        const { idStrategy, dataStream, versionHeader } = readOptions(settings, sinkClass)
+        // No topic has an empty name, so `topic.key.ignore` is left out.
+        const needsOrder = idStrategy('') === 'record.key' && dataStream === undefined && versionHeader === undefined
+        return needsOrder ? { appliesTombstones: false } : undefined
+      },
       open: async (context) => {
         const options = readOptions(context.settings, sinkClass)
         const servers = new Servers(world, options, await loadHttpsOptions(world, options.ssl, options))
@@ -50,6 +56,11 @@ class ElasticsearchSink implements Sink {
   /** A retry brings all records again. Those that were written or rejected are left out, so that no dead letter is repeated. */
   readonly #finished = new WeakSet<SinkRecord>()
   readonly #conflicts = new Map<string, Conflicts>()
+  /**
+   * The first offsets of all partitions since a record is held. A restart delivers that record again, so the later ones of
+   * its key must come again too, wherever they are.
+   */
+  readonly #followers = new Map<string, number>()
   /** By topic. */
   readonly #indices = new Map<string, string>()
   #hasWarnedOfVersions = false
@@ -82,15 +93,22 @@ class ElasticsearchSink implements Sink {
       }
       await this.#sendAll(operations)
       if (this.#conflicts.size > 0) await this.#writeDueConflicts(records)
+      this.#holdFollowers(records)
     })
   }
 
   heldFrom(partition: SinkPartition): number | undefined {
-    return this.#conflicts.get(topicPartitionKey(partition))?.heldFrom
+    const key = topicPartitionKey(partition)
+    const offsets = [this.#conflicts.get(key)?.heldFrom, this.#followers.get(key)].filter((each) => each !== undefined)
+    return offsets.length === 0 ? undefined : Math.min(...offsets)
   }
 
   release(partitions: readonly SinkPartition[]): void {
-    for (const partition of partitions) this.#conflicts.delete(topicPartitionKey(partition))
+    for (const key of partitions.map(topicPartitionKey)) {
+      this.#conflicts.delete(key)
+      this.#followers.delete(key)
+    }
+    if (this.#conflicts.size === 0) this.#followers.clear()
   }
 
   /** The documents of a topic must not be divided between two indices when `topic.index.map` begins to take effect. */
@@ -107,6 +125,18 @@ class ElasticsearchSink implements Sink {
     if (this.#indices.size >= TOPICS_MAX) this.#indices.clear()
     this.#indices.set(topic, index)
     return index
+  }
+
+  #holdFollowers(records: readonly SinkRecord[]): void {
+    if (this.#conflicts.size === 0) {
+      this.#followers.clear()
+      return
+    }
+
+    for (const record of records) {
+      const key = topicPartitionKey(originalPartition(record))
+      this.#followers.set(key, Math.min(record.offset, this.#followers.get(key) ?? record.offset))
+    }
   }
 
   async #writeDueConflicts(records: readonly SinkRecord[]): Promise<void> {
@@ -163,8 +193,8 @@ class ElasticsearchSink implements Sink {
 
   #settle(operation: Operation): void {
     this.#finished.add(operation.record)
-    if (this.#conflicts.size > 0)
-      this.#conflicts.get(topicPartitionKey(originalPartition(operation.record)))?.settle(operation)
+    // The key may have moved, and the held record is the earlier one.
+    for (const conflicts of this.#conflicts.values()) conflicts.settle(operation)
   }
 
   async #onConflict({ operation, item }: Result, endOffsets: Map<string, number>): Promise<void> {
@@ -187,8 +217,8 @@ class ElasticsearchSink implements Sink {
       )
     const conflicts = this.#conflicts.get(key) ?? new Conflicts()
     this.#conflicts.set(key, conflicts)
+    this.#settle(operation)
     conflicts.hold(operation, { version, endOffset })
-    this.#finished.add(operation.record)
   }
 
   async #endOffset(partition: SinkPartition): Promise<number> {

@@ -43,6 +43,8 @@ export interface Track {
   headBytes?: Buffer
   /** The bytes from the position to the end of the file; undefined until it is read in its present state. */
   rest?: Buffer
+  /** The length of its text at the last reading, which a compression does not change. */
+  textLength?: number
   changedAtMs: number
 }
 

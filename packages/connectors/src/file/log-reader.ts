@@ -182,7 +182,8 @@ export class LogReader {
     }
     if (!content.isCompressed && recentEnd < end) return false
 
-    track.changedAtMs = this.#surroundings.world.clock.monotonicMs()
+    if (recentEnd !== track.textLength) track.changedAtMs = this.#surroundings.world.clock.monotonicMs()
+    track.textLength = recentEnd
     track.rest = splitter?.rest.subarray(this.#begunBytes.length) ?? NOTHING
     cursor.position = Math.max(cursor.position, recentEnd - track.rest.length)
     if (content.damage !== undefined) {

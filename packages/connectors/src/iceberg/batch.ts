@@ -56,6 +56,8 @@ export class Batch {
   /** Before the first record of a partition. */
   async begin(source: Source, { offset }: SinkRecord): Promise<void> {
     if (this.#ranges.has(source)) return
+    await this.#lake.context.copyWatch?.check(source, this.#offsets.copyState(source))
+
     const stored = this.#offsets.next(source)
     this.#ranges.set(source, { stored, next: stored })
     if (stored === 0) this.#earlierEnds.set(source, this.#offsets.earlierEnds(source))
@@ -147,6 +149,7 @@ export class Batch {
     await context.flushRejected?.()
     await this.table.refresh()
     await commitSnapshot(this.table, { branch, added: this.#files.splice(0), truncates: this.#truncates, check })
+    for (const source of this.#ranges.keys()) await context.copyWatch?.note(source, this.#offsets.copyState(source))
     return true
   }
 

@@ -4,8 +4,9 @@
 //   odradek.offsets.BRANCH.CONNECTOR = {"version":1,"commits":7,"topics":[{"name":"t","id":"…","offsets":{"0":42}}]}
 
 import { topicPartitionKey } from '@odradek/base'
-import type { Checkpoint, Settings, SinkPartition } from '@odradek/connect'
+import type { Checkpoint, CopyState, Settings, SinkPartition } from '@odradek/connect'
 import type { IcebergSettings } from './settings.ts'
+import { branchHead } from './table/metadata.ts'
 import { ConflictError, type Table } from './table/table.ts'
 
 const VERSION = 1
@@ -49,11 +50,13 @@ const findTopic = ({ topics }: Stored, { topic, topicId }: Source) =>
 export class TableOffsets {
   readonly property: string
   readonly #table: Table
+  readonly #settings: IcebergSettings
 
   constructor(table: Table, settings: IcebergSettings) {
     const branch = encodeURIComponent(settings.forTable(table.name).branch).replaceAll('.', '%2E')
     this.property = `odradek.offsets.${branch}.${settings.connector}`
     this.#table = table
+    this.#settings = settings
   }
 
   read(): Stored {
@@ -75,7 +78,12 @@ export class TableOffsets {
     if (next === undefined) return stored
 
     const safeMs = Math.max(stored?.safeMs ?? 0, latestMs?.[source.partition] ?? 0) || undefined
-    return { offset: Math.max(next, stored?.offset ?? 0), safeMs, isTransactional: stored?.isTransactional }
+    return {
+      offset: Math.max(next, stored?.offset ?? 0),
+      safeMs,
+      isTransactional: stored?.isTransactional,
+      hasMovedKeys: stored?.hasMovedKeys
+    }
   }
 
   /** The property with these checkpoints. Undefined if they tell nothing new. */
@@ -94,6 +102,26 @@ export class TableOffsets {
       isChanged = true
     }
     return isChanged ? { [this.property]: JSON.stringify(stored) } : undefined
+  }
+
+  /** A choice for restored records is one for all topics that are created again. */
+  copyState(source: Source): CopyState {
+    const { name, metadata } = this.#table
+    const hasChosen = this.#settings['iceberg.restored.records'] !== 'fail'
+    return {
+      table: name,
+      hasRows: branchHead(metadata, this.#settings.forTable(name).branch) !== undefined,
+      hasEarlierTopic: !hasChosen && this.#hasOnlyEarlierTopic(source)
+    }
+  }
+
+  /** Whether the table has records of an earlier topic with this name, and has not gone on with the present one. */
+  #hasOnlyEarlierTopic(source: Source): boolean {
+    const stored = this.read()
+    if (source.topicId === undefined || findTopic(stored, source) !== undefined) return false
+    return stored.topics.some(
+      ({ name, id, offsets }) => name === source.topic && id !== undefined && Object.keys(offsets).length > 0
+    )
   }
 
   earlierEnds({ topic, topicId, partition }: Source): EarlierEnd[] {

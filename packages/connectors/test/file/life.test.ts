@@ -11,7 +11,7 @@ import { Collector } from './collector.ts'
 
 const STEPS = 60
 const KEPT_FILES = 3
-const FORMER_FAILURES = [34, 76, 628]
+const FORMER_FAILURES = [34, 76, 628, 790]
 const HEADER = 'time,level,text'
 
 /** Yields wherever the source may run. */

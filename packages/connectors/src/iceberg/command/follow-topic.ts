@@ -79,6 +79,10 @@ async function open(world: World, options: FollowOptions): Promise<Run> {
     endOffset: async (partition) =>
       (await consumer.endOffsets([partition])).get(topicPartitionKey(partition)) ?? Infinity,
     checkpoint: (partition, offset) => reader.losses?.watch.earlierCheckpoint(partition, offset),
+    copyWatch: {
+      check: async (source, state) => reader.losses?.checkTopic(source, state),
+      note: async () => undefined
+    },
     rewind: () => reader.rewind()
   }
   const sink = (await connector.open(context)) as IcebergSink

@@ -3,7 +3,15 @@
 // A table of upserts stops at a loss. A table of appended rows goes on, since it would lose more while it waits, and its run fails at the end.
 
 import type { Admin, Consumer, TopicPartitionOffset } from '@odradek/client'
-import { type Loss, LossWatch, readTombstoneMs, type SinkPartition } from '@odradek/connect'
+import {
+  type CopyState,
+  type Loss,
+  LossWatch,
+  readTombstoneMs,
+  recreatedTopicLoss,
+  type SinkPartition,
+  type TopicIdentity
+} from '@odradek/connect'
 import type { TableRecord } from '../changes.ts'
 import { type Lake, loadTable } from '../lake.ts'
 import { type Source, TableOffsets } from '../offsets.ts'
@@ -17,7 +25,12 @@ const WAYS_ON = {
     'For a true copy, have the source send all rows again, and write a new table with --name NEW_TABLE --accept-loss. ' +
     'To go on in this table without those records, add --accept-loss',
   tombstones: 'For a true copy, write a new table with --name NEW_TABLE. To keep such rows, add --accept-loss',
-  snapshot: 'For a true copy, have the source send all rows again, and add --accept-loss'
+  snapshot: 'For a true copy, have the source send all rows again, and add --accept-loss',
+  moved:
+    'For a true copy, have the source send all rows to a new topic. If no row was deleted since, add --accept-loss',
+  recreated:
+    'For a true copy, write a new table with --name NEW_TABLE. To keep the rows, add --accept-loss. ' +
+    'If the topic was restored from a backup, add --sink iceberg.restored.records=skip'
 }
 
 export interface LossOptions {
@@ -69,7 +82,15 @@ export class TableLosses {
   async begin(partitions: readonly SinkPartition[]): Promise<void> {
     const { admin, topic } = this.#options
     const topicId = (await admin.describeTopics([topic])).get(topic)?.topicId
-    await this.#begin(partitions.map((partition) => ({ ...partition, topicId })))
+    const sources = partitions.map((partition) => ({ ...partition, topicId }))
+
+    // The new topic may have no record that would show it.
+    const offsets = await this.#begin(sources)
+    if (offsets !== undefined && sources.length > 0) this.checkTopic(sources[0], offsets.copyState(sources[0]))
+  }
+
+  checkTopic({ topic }: TopicIdentity, { table, hasRows, hasEarlierTopic }: CopyState): void {
+    if (hasRows && hasEarlierTopic) this.#onLoss(recreatedTopicLoss(topic, table))
   }
 
   /** Begins again if a record is of another topic with the same name. */
@@ -92,22 +113,26 @@ export class TableLosses {
 
     const table = await loadTable(this.#lake, this.#table)
     await table?.update(() => {
-      const updates = new TableOffsets(table, this.#lake.settings).withCheckpoints(new Map(settled))
+      const offsets = new TableOffsets(table, this.#lake.settings)
+      for (const [source] of settled) this.checkTopic(source, offsets.copyState(source))
+      const updates = offsets.withCheckpoints(new Map(settled))
       return updates === undefined ? [] : [{ action: 'set-properties', updates }]
     })
   }
 
-  async #begin(sources: readonly Source[]): Promise<void> {
+  async #begin(sources: readonly Source[]): Promise<TableOffsets | undefined> {
     const table = await loadTable(this.#lake, this.#table)
     const offsets = table && new TableOffsets(table, this.#lake.settings)
     await this.watch.begin(sources.map((source) => ({ ...source, stored: offsets?.checkpoint(source) })))
     for (const source of sources) this.#sources.set(source.partition, source)
+    return offsets
   }
 
   #onLoss(loss: Loss): void {
     const { kind, cause } = loss
     const { settings, world } = this.#lake
-    if (!settings.upserts && kind !== 'changes') return
+    // A table has its own offsets, so an emptied one begins again.
+    if (kind === 'emptied' || (!settings.upserts && kind !== 'changes')) return
 
     if (this.#options.isAccepted) {
       this.#warnOnce(cause)

@@ -5,7 +5,8 @@ import type { Consumer, ConsumerRecord } from '@odradek/client'
 export type TopicRecord = Pick<
   ConsumerRecord,
   'topic' | 'topicId' | 'partition' | 'offset' | 'timestamp' | 'rawKey' | 'rawValue' | 'headers' | 'isTransactional'
->
+> &
+  Partial<Pick<ConsumerRecord, 'producerId'>>
 
 type Positioning = 'assign' | 'assignment' | 'pause' | 'resume' | 'seekToBeginning' | 'position'
 type Searching = 'beginningOffsets' | 'endOffsets' | 'offsetsForTimes' | 'consumedOffsets' | 'caughtUpAgoMs'

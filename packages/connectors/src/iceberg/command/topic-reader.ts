@@ -179,7 +179,7 @@ export class TopicReader {
       records.push(await this.#decode(original))
       this.#count(original)
     }
-    this.losses?.watch.checkSnapshots()
+    this.losses?.watch.checkDecoded()
     return records
   }
 

@@ -6,6 +6,7 @@ import { DataError, equalTasks, isChangeEvent, list, RetriableError } from '@odr
 import type { World } from '@odradek/world'
 import { checkInstalled, PG } from '../../optional-package.ts'
 import { type Access, Database, loadDriver, quoteName, SqlError } from '../database.ts'
+import { WatchedCopies } from './sink-copies.ts'
 import { SINK_CLASSES } from './sink-dialect.ts'
 import { toRow } from './sink-rows.ts'
 import { readSinkSettings, SINK_DEFINITIONS, type SinkSettings } from './sink-settings.ts'
@@ -19,6 +20,13 @@ const ROW_FAULTS = /^(?:21|22|23|44|54|P0001|42701)/
 const STOP_MS = 3000
 const ROUTES_MAX = 10_000
 const WARNINGS_MAX = 1000
+
+interface Delivery {
+  readonly rows: readonly FittedRow[]
+  readonly faults: Map<SinkRecord, Error>
+  readonly unfilled: Set<FittedRow>
+  readonly copies: WatchedCopies | undefined
+}
 
 /** The input functions of some types, such as tsvector, report a bad value as a syntax error. */
 const isRowFault = (error: unknown): error is Error =>
@@ -179,20 +187,26 @@ class TableSink implements Sink {
       }
     }
 
+    const { copyWatch } = this.#context
+    const sharesTable = (record: SinkRecord): boolean => this.#sharesTable(record)
+    const copies = copyWatch && new WatchedCopies(database, copyWatch, { rows, sharesTable })
+    await copies?.beforeWrite()
+
     const unfilled = new Set<FittedRow>()
-    await this.#commit(database, records, { rows, faults, unfilled })
+    await this.#commit(database, records, { rows, faults, unfilled, copies })
     this.#unfilled.onWritten(
       records,
       faults.size === 0 ? rows : rows.filter(({ record }) => !faults.has(record)),
       unfilled
     )
+    await copies?.afterCommit()
   }
 
   /** Adds to `faults` and `unfilled`. */
   async #commit(
     database: Database,
     records: readonly SinkRecord[],
-    { rows, faults, unfilled }: { rows: FittedRow[]; faults: Map<SinkRecord, Error>; unfilled: Set<FittedRow> }
+    { rows, faults, unfilled, copies }: Delivery
   ): Promise<void> {
     const executeAll = async (some: readonly FittedRow[]): Promise<void> => {
       for (const run of groupIntoRuns(some, this.#settings.batchSize)) {
@@ -202,7 +216,8 @@ class TableSink implements Sink {
     }
 
     try {
-      if (faults.size === 0) return await inTransaction(database, () => executeAll(rows))
+      if (faults.size === 0)
+        return await inTransaction(database, () => executeAll(rows).then(() => copies?.beforeCommit()))
     } catch (error) {
       if (!isRowFault(error)) throw error
     }
@@ -228,6 +243,7 @@ class TableSink implements Sink {
         const fault = faults.get(record)
         if (fault !== undefined) await this.#context.reject(record, fault)
       }
+      await copies?.beforeCommit()
     })
   }
 }
