@@ -16,7 +16,7 @@ import { Code, errorText } from './refusal.ts'
 import { splitSubject } from './subjects.ts'
 
 export interface BatchChecksOptions {
-  readonly registry: SchemaRegistry
+  readonly registry: Pick<SchemaRegistry, 'alias' | 'idsByGuid' | 'subjectsById' | 'getById' | 'resolve'>
   readonly monotonicMs: () => number
   /** Runs work on schemas, which may never end. Returns false if it had to be stopped. */
   readonly runLimited: (work: () => void, topic: string) => boolean

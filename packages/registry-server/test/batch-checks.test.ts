@@ -17,15 +17,20 @@ function open() {
     runs: 0,
     failure: undefined as Error | undefined
   }
-  const registry = {
-    subjectsById: async () => ++state.requests && state.subjects,
+  const registry: ConstructorParameters<typeof BatchChecks>[0]['registry'] = {
+    subjectsById: async () => {
+      state.requests++
+      return state.subjects
+    },
     alias: async (subject: string) => (subject === 'alias-value' ? ':.c:s' : undefined),
     idsByGuid: async () => new Map([['.c', 1]]),
-    getById: async (_: unknown, { subject = '' }) => ({
+    getById: async (id, { subject = '' } = {}) => ({
+      id,
+      references: [],
       schemaType: 'AVRO',
       schema: subject.startsWith(':.c:') ? '"null"' : state.schema
     }),
-    resolve: async (found: object) => ({ ...found, imports: [] })
+    resolve: async (found) => ({ ...found, imports: [] })
   }
   const runLimited = (work: () => void) => {
     if (state.failure) throw state.failure
@@ -33,7 +38,7 @@ function open() {
     work()
     return true
   }
-  const checks = new BatchChecks({ registry: registry as never, monotonicMs: () => state.nowMs, runLimited })
+  const checks = new BatchChecks({ registry, monotonicMs: () => state.nowMs, runLimited })
   const errors = async (records: RecordInput[], given: Partial<SchemaRule>[] = [{}], topic = 't') => {
     const rules = given.map((rule): SchemaRule => ({ part: 'value', strategy: 'TopicName', decodes: false, ...rule }))
     const { recordErrors } = await checks.check({

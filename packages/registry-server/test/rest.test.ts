@@ -266,26 +266,6 @@ test('a huge schema and circular references are refused', async () => {
   )
 })
 
-test('a write whose commit is reported as failed, but has happened, is not decided again', async () => {
-  await expect(
-    open('commits'),
-    [one, two].map((each, at) => ['POST /subjects/s/versions', { version: at + 1 }, each])
-  )
-  await using unlucky = new Kafka({ brokers: broker.bootstrapServers })
-  const openProducer = unlucky.producer.bind(unlucky)
-  unlucky.producer = (options) => {
-    unlucky.producer = openProducer
-    const producer = openProducer(options)
-    const commit = producer.commitTransaction.bind(producer)
-    producer.commitTransaction = () => commit().then(() => Promise.reject(new Error('the response is lost')))
-    return producer
-  }
-  await expect(new Registry({ kafka: unlucky, topic: 'commits', world: createNodeWorld({ logLevel: 'OFF' }) }), [
-    ['DELETE /subjects/s/versions/latest', 2],
-    ['GET /subjects/s/versions', [1]]
-  ])
-})
-
 test('others read and write while a large schema is checked, which is then decided on their writes', async () => {
   const jobs = new Jobs()
   await jobs.load('AVRO')
@@ -392,29 +372,4 @@ test('a wrong request gets its own error, and changes nothing', async () => {
   await expect(new Registry({ kafka, topic: 'wrong', world: createNodeWorld(), canChangeMode: false }), [
     ['PUT /mode', 42205, { mode: 'READONLY' }]
   ])
-})
-
-test('a store that is refused, has lost records or has another writer fails the write at once', async (t) => {
-  const refused = Object.assign(new Error('refused'), { code: 'TOPIC_AUTHORIZATION_FAILED' })
-  const outcome = (values: [string, unknown][], errors: [string, Error][] = []) => ({
-    outcomes: async () => ({ values: new Map(values), errors: new Map(errors) })
-  })
-  await expect(open('faults'), [['POST /subjects/s/versions', { id: 1 }, one]])
-  const rows = [
-    ['faults', 'describeTopics', outcome([], [['faults', refused]]), /refused/],
-    ['unwritten', 'describeTransactions', outcome([], [['', refused]]), /refused/],
-    ['faults', 'describeClassicGroups', outcome([['schema-registry', { members: [{}] }]]), /Another registry/],
-    ['faults', 'listOffsets', new Map([['', { offset: 0 }]]), /has lost records/]
-  ] as const
-  for (const [topic, method, result, message] of rows) {
-    const admin = kafka.admin()
-    t.mock.method(kafka, 'admin', () => admin, { times: 1 })
-    const registry = open(topic)
-    await registry.load()
-    const { mock } = t.mock.method(admin, method, () => result)
-    const response = await call(registry, 'POST /subjects/s/versions', two)
-    assert.match(`${response.message}`, message)
-    assert.deepEqual([response.error_code, mock.callCount()], [50001, method === 'listOffsets' ? 2 : 1])
-    await registry.close()
-  }
 })

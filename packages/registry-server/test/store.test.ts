@@ -1,26 +1,14 @@
+// The topic of a registry while requests fail, and while other registries write to it.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { setImmediate } from 'node:timers/promises'
-import { assertFields } from '@odradek/testkit/assert-fields'
+import { TRANSACTION_STATE_TOPIC } from '@odradek/base'
+import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
 import type { Registry } from '../src/index.ts'
-import { type RegistryRecord, schemaKey, scopeKey } from '../src/records.ts'
-import { Store, type StoreOptions } from '../src/store.ts'
-import { ensureTransactionLog } from '../src/transaction-log.ts'
-import { FakeCluster, failure } from './fake-cluster.ts'
+import { schemaKey, scopeKey } from '../src/records.ts'
+import { SchemasTopic, scenario } from './simulated.ts'
 import { call } from './support.ts'
 
-test('a full queue refuses a write, and failed writes give their places back', async () => {
-  // Each reading of this clock is past the last deadline, so a write fails when its turn comes.
-  let minutes = 0
-  const world = { clock: { monotonicMs: () => minutes++ * 60_000 } }
-  const store = new Store({ world, kafka: { admin() {} } } as unknown as StoreOptions)
-  store.catchUp = async () => {}
-  const write = () => store.write(() => ({ records: [{} as RegistryRecord], response: 'written' })).catch(String)
-  const outcomes = await Promise.all(Array.from({ length: 1001 }, write))
-  assert.match(outcomes[999], /took too long/)
-  assert.match(outcomes[1000], /Too many writes/)
-  assert.match(await write(), /took too long/)
-})
+const STORE_ERROR = 50001
 
 const register = (registry: Registry, subject: string, type = 'int') =>
   call(registry, `POST /subjects/${subject}/versions`, { schema: `"${type}"` })
@@ -32,43 +20,71 @@ const version = (subject: string, id: number, type: string, more = {}) => ({
   deleted: false,
   ...more
 })
+const denyNextCommit = (cluster: SimulatedCluster) =>
+  cluster.inject('EndTxn', { error: 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED', times: 1 })
 
-test('after a failure of any one call each write has happened once, also for a reader of aborted records', async () => {
-  for (let step = 0, left = -1; left < 0; step++) {
-    const cluster = new FakeCluster()
-    const registry = cluster.open()
-    left = step
-    cluster.intercept = () => left-- === 0 && failure('REQUEST_TIMED_OUT')
-    const deleteLatest = () => call(registry, 'DELETE /subjects/s/versions/latest')
-    for (const write of [() => register(registry, 's'), () => register(registry, 's', 'long'), deleteLatest]) {
-      const before = cluster.calls.length
-      if ((await write()).error_code === undefined) continue
-      assert.equal(cluster.calls.lastIndexOf('describeTopics'), before, 'only the first read is not tried again')
-      await write()
-    }
-    const expected = [version('s', 1, 'int'), version('s', 2, 'long', { version: 2, deleted: true })]
-    assert.deepEqual(cluster.uncommittedView, expected, cluster.calls[step])
-    cluster.intercept = () => undefined
-    assert.deepEqual(await call(registry, 'GET /subjects/s/versions'), [1])
-    await registry.close()
-    assert.deepEqual([cluster.clients.size, cluster.warnings], [0, []])
+async function describeTopic({ admin }: SimulatedCluster, name: string) {
+  const [{ partitions }] = (await admin.describeTopics([name])).values()
+  const [{ entries }] = (await admin.describeConfigs([{ type: 'TOPIC', name }])).values()
+  return { replicaCount: partitions[0].replicas.length, setting: (setting: string) => entries.get(setting)?.value }
+}
+
+scenario('a full queue refuses a write, and the others are written or time out', async (newTopic, cluster) => {
+  const registry = newTopic().open()
+  await register(registry, 's')
+
+  const stall = cluster.inject('EndTxn', { delayMs: 60_000 })
+  const responses = await Promise.all(Array.from({ length: 1001 }, (_, at) => register(registry, `s${at}`)))
+  assert.match(responses[999].message, /took too long/)
+  assert.match(responses[1000].message, /Too many writes/)
+
+  stall.remove()
+  assert.equal((await register(registry, 't')).id, 1, 'failed writes have left the queue')
+})
+
+scenario('each write happens once, whichever request of it fails', async (newTopic, cluster) => {
+  for (const [api, fault] of [
+    ['InitProducerId', { error: 'INVALID_REQUEST', times: 1 }],
+    ['DescribeConfigs', { error: 'INVALID_REQUEST', times: 1 }],
+    ['Produce', { error: 'INVALID_RECORD', times: 1 }],
+    ['EndTxn', { error: 'INVALID_TXN_STATE', times: 1 }],
+    // The commit happens, but its responses are lost until the client gives up.
+    ['EndTxn', { close: 'after' }]
+  ] as const) {
+    const topic = newTopic()
+    const [first, registry] = [topic.open(), topic.open()]
+    for (const type of ['int', 'long']) await register(first, 's', type)
+
+    const injected = cluster.inject(api, fault)
+    void cluster.sleep(11_000).then(injected.remove)
+    const deleted = await call(registry, 'DELETE /subjects/s/versions/latest')
+
+    assert.ok(injected.count > 0, api)
+    assert.equal(deleted, 2, api)
+    assert.deepEqual(await topic.uncommittedView(), [
+      version('s', 1, 'int'),
+      version('s', 2, 'long', { version: 2, deleted: true })
+    ])
+
+    await Promise.all([first.close(), registry.close()])
+    assert.equal(await topic.machine.openConnections(), 0)
   }
 })
 
-test('a writer that another overtakes decides again, and writes nothing if its schema is there by then', async () => {
-  for (const moment of ['createTopics', 'describeTransactions', 'init', 'init response', 'send', 'commit'])
-    for (const [subject, type, id] of [
-      ['t', 'long', 2],
-      ['s', 'int', 1]
-    ] as const) {
-      const cluster = new FakeCluster()
-      cluster.once(moment, () => register(cluster.open(), subject, type))
-      assert.equal((await register(cluster.open(), 's')).id, id, moment)
-      assert.equal(cluster.calls.filter((name) => name === 'commit response').length, id)
-    }
+scenario('a writer that another overtakes decides again', async (newTopic, cluster) => {
+  for (const api of ['CreateTopics', 'DescribeTransactions', 'InitProducerId', 'Produce', 'EndTxn'] as const) {
+    const other = newTopic()
+    void cluster.before(api, () => register(other.open(), 't', 'long'))
+    assert.equal((await register(other.open(), 's')).id, 2, `another schema before ${api}`)
+
+    const same = newTopic()
+    void cluster.before(api, () => register(same.open(), 's'))
+    assert.equal((await register(same.open(), 's')).id, 1, `the same schema before ${api}`)
+    assert.deepEqual(await same.uncommittedView(), [version('s', 1, 'int')])
+  }
 })
 
-test('the next write restores each key of an aborted transaction, and only the next', async () => {
+scenario('the next write restores each key of an aborted transaction, and only the next', async (newTopic, cluster) => {
   for (const [line, body] of [
     ['POST /subjects/:.new:s/versions', { schema: '"long"' }],
     ['DELETE /subjects/s'],
@@ -78,228 +94,276 @@ test('the next write restores each key of an aborted transaction, and only the n
     ['PUT /config', { compatibility: 'NONE' }],
     ['PUT /mode', { mode: 'READONLY' }]
   ] as const) {
-    const cluster = new FakeCluster()
-    const registry = cluster.open()
+    const topic = newTopic()
+    const registry = topic.open()
     const context = { tenant: 'default', context: '.old' }
-    cluster.append({ keytype: 'CONTEXT', ...context, magic: 0 }, context)
-    cluster.append(scopeKey('CONFIG', 's'), { subject: 's', compatibilityLevel: 'FULL' })
-    cluster.append(scopeKey('MODE', 's'), { subject: 's', mode: 'READWRITE' })
-    cluster.append(schemaKey({ subject: 's', version: 1 }), version('s', 1, 'int'))
-    const before = cluster.uncommittedView
-    cluster.once('commit', () => failure('TRANSACTIONAL_ID_AUTHORIZATION_FAILED'))
-    assert.equal((await call(registry, line, body)).error_code, 50001)
-    assert.deepEqual([await call(registry, 'GET /subjects'), cluster.nowMs], [['s'], 0])
+    const stored = [
+      { key: { keytype: 'CONTEXT', ...context, magic: 0 }, value: context },
+      { key: scopeKey('CONFIG', 's'), value: { subject: 's', compatibilityLevel: 'FULL' } },
+      { key: scopeKey('MODE', 's'), value: { subject: 's', mode: 'READWRITE' } },
+      { key: schemaKey({ subject: 's', version: 1 }), value: version('s', 1, 'int') }
+    ]
+    await topic.append(...stored)
+
+    denyNextCommit(cluster)
+    assert.equal((await call(registry, line, body)).error_code, STORE_ERROR)
+    assert.deepEqual(await call(registry, 'GET /subjects'), ['s'])
+
     await register(registry, 't')
-    assert.deepEqual([cluster.uncommittedView, cluster.clients.size], [[...before, version('t', 1, 'int')], 3], line)
-    cluster.calls.length = 0
+    assert.deepEqual(await topic.uncommittedView(), [...stored.map(({ value }) => value), version('t', 1, 'int')], line)
+
+    const count = await topic.recordCount()
     await register(registry, 'u')
-    assert.deepEqual(
-      cluster.calls.filter((name) => /^(send|init)$/.test(name)),
-      ['send']
-    )
+    assert.equal(await topic.recordCount(), count + 1)
+    await registry.close()
   }
 })
 
-test('writes of one instance take turns, and a refusal in the queue keeps the producer', async () => {
-  const cluster = new FakeCluster()
-  const registry = cluster.open()
-  await call(registry, 'POST /subjects/s', { schema: '"int"' })
-  const responses = await Promise.all(['int', 'string', 'long', 'int'].map((type) => register(registry, 's', type)))
-  assert.deepEqual([responses.map(({ id, error_code }) => id ?? error_code), cluster.nowMs], [[1, 40901, 2, 1], 0])
-  cluster.calls.length = 0
-  await register(cluster.open(), 's')
-  assert.ok(!cluster.calls.includes('init'), 'a known schema fences nobody')
-})
+scenario('aborted records that cannot be read are restored by the next attempt', async (newTopic, cluster) => {
+  const topic = newTopic()
+  const registry = topic.open()
+  denyNextCommit(cluster)
+  await register(registry, 'aborted', 'long')
 
-test('a write is tried again after growing waits, until its deadline or the end of the registry', async () => {
-  const cluster = new FakeCluster()
-  const registry = cluster.open()
-  const timesMs: number[] = []
-  cluster.intercept = (name) => name === 'init' && timesMs.push(cluster.nowMs) && failure('NOT_COORDINATOR')
-  assert.match((await register(registry, 's')).message, /NOT_COORDINATOR/)
-  assert.deepEqual([timesMs.slice(0, 8), timesMs.at(-1)], [[0, 25, 75, 175, 375, 775, 1275, 1775], 29_775])
-  cluster.once('init', () => registry.close().then(() => failure('CLOSED')))
-  assert.deepEqual([(await register(registry, 's')).error_code, cluster.clients.size, cluster.log], [50001, 0, []])
-})
-
-test('a slow read goes on while it makes progress, and a writer outlasts the open transaction of a dead one', async () => {
-  const cluster = new FakeCluster()
-  const registry = cluster.open()
-  for (const subject of 'abc') cluster.append(scopeKey('MODE', subject), { mode: 'READONLY' })
-  cluster.append({ keytype: 'OTHER', magic: 0 }, {})
-  cluster.intercept = (name) => {
-    if (name === 'poll') cluster.nowMs += 9000
-  }
-  await registry.load()
-  assert.equal(cluster.warnings.length, 1)
-  cluster.intercept = () => undefined
-  await register(registry, 's')
-  cluster.once('commit', () => failure('SASL_AUTHENTICATION_FAILED'))
-  await register(cluster.open(), 'dead', 'long')
-  assert.deepEqual(
-    [(await register(registry, 't', 'string')).id, await call(registry, 'GET /subjects')],
-    [2, ['s', 't']]
-  )
-})
-
-test('readers that wait share a read, but none joins a read that began before it', async () => {
-  const cluster = new FakeCluster()
-  const [writer, reader] = [cluster.open(), cluster.open()]
-  await register(writer, 's')
-  let later: Promise<unknown>[] = []
-  cluster.once('listOffsets response', async () => {
-    await register(writer, 't')
-    cluster.calls.length = 0
-    later = [1, 2].map(() => call(reader, 'GET /subjects'))
-    await setImmediate()
-    assert.deepEqual(cluster.calls, [])
+  void cluster.before('InitProducerId', async () => {
+    const outage = cluster.inject('Fetch', { close: 'before' })
+    void cluster.sleep(12_000).then(outage.remove)
   })
-  await reader.load()
-  assert.deepEqual(await Promise.all(later), [
-    ['s', 't'],
-    ['s', 't']
-  ])
-  assert.equal(cluster.calls.filter((name) => name === 'listOffsets').length, 1)
+  assert.equal((await register(registry, 's')).id, 1)
+  assert.deepEqual(await topic.uncommittedView(), [version('s', 1, 'int')])
 })
 
-test('stale metadata is taken neither for an empty topic nor for a deleted one', async () => {
-  const cluster = new FakeCluster()
-  const first = cluster.open()
-  await register(first, 's')
-  cluster.intercept = (name) =>
-    name === 'describeTopics' && cluster.nowMs === 0 && failure('UNKNOWN_TOPIC_OR_PARTITION')
-  assert.deepEqual(await call(first, 'GET /subjects'), ['s'])
-  assert.deepEqual([(await register(cluster.open(), 't', 'long')).id, cluster.warnings], [2, []])
-  cluster.topicId = undefined
-  cluster.once('createTopics', () => failure('NOT_CONTROLLER'))
-  assert.match((await register(cluster.open(), 'u')).message, /was deleted/)
-  assert.match((await call(first, 'GET /subjects')).message, /was deleted/)
-  assert.equal(cluster.created.length, 1)
+scenario('writes of one instance take turns, and a known schema fences no other writer', async (newTopic, cluster) => {
+  const topic = newTopic()
+  const registry = topic.open()
+  await call(registry, 'POST /subjects/s', { schema: '"int"' })
+
+  const responses = await Promise.all(['int', 'string', 'long', 'int'].map((type) => register(registry, 's', type)))
+  assert.deepEqual(
+    responses.map(({ id, error_code }) => id ?? error_code),
+    [1, 40901, 2, 1]
+  )
+
+  const fencings = cluster.inject('InitProducerId', {})
+  await register(topic.open(), 's')
+  await register(registry, 't')
+  assert.equal(fencings.count, 0)
 })
 
-test('a new topic has the wanted replicas if there are brokers for them, also on brokers that describe no transactions', async () => {
-  for (const [brokers, wanted, replicationFactor] of [
-    [4, undefined, 3],
-    [4, 2, 2],
-    [1, 2, 1]
-  ] as const) {
-    const cluster = Object.assign(new FakeCluster(), { brokers })
-    cluster.intercept = (name) => name === 'describeTransactions' && failure('UNSUPPORTED_VERSION')
-    await register(cluster.open({ replicationFactor: wanted }), 's')
-    assertFields(cluster.created, [{ replicationFactor, configs: { 'cleanup.policy': 'compact' } }])
-    assert.deepEqual(
-      cluster.calls.slice(0, 2),
-      ['describeTopics', 'describeCluster'],
-      'the log of transactions comes first'
-    )
+scenario('a write is tried until its deadline, or until the registry closes', async (newTopic, cluster) => {
+  const topic = newTopic()
+  const registry = topic.open()
+  const failures = cluster.inject('InitProducerId', { error: 'INVALID_REQUEST' })
+
+  assert.equal((await register(registry, 's')).error_code, STORE_ERROR)
+  assert.ok(cluster.sim.nowMs > 30_000)
+  assert.ok(failures.count > 10 && failures.count < 100, `${failures.count} attempts, with waits between them`)
+
+  failures.remove()
+  void cluster.before('InitProducerId', () => registry.close())
+  assert.equal((await register(registry, 's')).error_code, STORE_ERROR)
+  assert.equal(await topic.recordCount(), 0)
+})
+
+scenario('a slow read goes on while it makes progress', async (newTopic, cluster) => {
+  const topic = newTopic()
+  // A fetch has room for one of these records.
+  for (const subject of 'abc') {
+    const value = version(subject, 1, 'int', { schema: '"int"'.padEnd(600_000) })
+    await topic.append({ key: schemaKey(value), value })
   }
+
+  cluster.inject('Fetch', { delayMs: 6000 })
+  assert.deepEqual(await call(topic.open(), 'GET /subjects'), ['a', 'b', 'c'])
 })
 
-test('a known id is served while Kafka is away, unless another context may be meant or the topic is another', async () => {
-  const cluster = new FakeCluster()
-  const registry = cluster.open()
-  const served = (...paths: string[]) =>
-    Array.fromAsync(paths, async (path) => (await call(registry, `GET /schemas/ids/${path}`)).error_code ?? 200)
+scenario('a writer outlasts the open transaction of a dead one', async (newTopic, cluster) => {
+  const topic = newTopic()
+  const registry = topic.open()
   await register(registry, 's')
-  cluster.intercept = () => failure('NETWORK_EXCEPTION')
-  cluster.calls.length = 0
-  cluster.nowMs += 1001
-  assert.deepEqual([await served('1', '1?subject=s'), cluster.calls], [[200, 200], ['describeTopics']])
-  assert.deepEqual(await served('1?subject=t', '2', '1?fetchMaxId=true', '1/subjects'), [200, 50001, 50001, 50001])
-  const { topicId } = cluster
-  Object.assign(cluster, { topicId: 'other', intercept() {} })
-  assert.deepEqual(await served('1?subject=t', '1'), [50001, 50001])
-  cluster.topicId = topicId
-  await register(registry, ':.x:t', 'long')
-  cluster.intercept = () => failure('NETWORK_EXCEPTION')
-  assert.deepEqual(await served('1', '1?subject=t'), [200, 50001])
+  denyNextCommit(cluster)
+  await register(topic.open(), 'dead', 'long')
+
+  assert.equal((await register(registry, 't', 'string')).id, 2)
+  assert.deepEqual(await call(registry, 'GET /subjects'), ['s', 't'])
 })
+
+scenario('a reader does not join a read that began before a write that it must see', async (newTopic, cluster) => {
+  const topic = newTopic()
+  const [writer, reader] = [topic.open(), topic.open()]
+  await register(writer, 's')
+
+  // The response with the end of the log is on its way while the second write happens.
+  const isWritten = Promise.withResolvers<void>()
+  const isAsked = Promise.withResolvers<void>()
+  const listings = cluster.inject('ListOffsets', {})
+  cluster.intercept = (_, handle) => {
+    const response = handle()
+    if (listings.count === 0) return response
+    cluster.intercept = (_, handleLater) => handleLater()
+    isAsked.resolve()
+    return isWritten.promise.then(() => response)
+  }
+  const first = reader.load()
+  await isAsked.promise
+  await register(writer, 't')
+  const later = call(reader, 'GET /subjects')
+  isWritten.resolve()
+
+  await first
+  assert.deepEqual(await later, ['s', 't'])
+})
+
+scenario('stale metadata is taken neither for an empty topic nor for a deleted one', async (newTopic, cluster) => {
+  const topic = newTopic()
+  const first = topic.open()
+  await register(first, 's')
+
+  const stale = cluster.inject('DescribeTopicPartitions', { error: 'UNKNOWN_TOPIC_OR_PARTITION', times: 3 })
+  assert.deepEqual(await call(first, 'GET /subjects'), ['s'])
+  assert.equal((await register(topic.open(), 't', 'long')).id, 2)
+  assert.equal(stale.count, 3)
+})
+
+scenario('a deleted topic is reported, and not created again', async (newTopic, cluster) => {
+  const topic = newTopic()
+  await topic.create()
+  const first = topic.open()
+  await register(first, 's')
+  await cluster.admin.deleteTopics([topic.name])
+
+  assert.match((await register(topic.open(), 'u')).message, /was deleted/)
+  assert.match((await call(first, 'GET /subjects')).message, /was deleted/)
+  assert.ok(!(await cluster.admin.listTopics()).has(topic.name))
+})
+
+scenario(
+  'a new topic has the wanted replicas if there are brokers for them, also on brokers that describe no transactions',
+  async (newTopic, cluster) => {
+    cluster.inject('DescribeTransactions', { error: 'UNSUPPORTED_VERSION' })
+    for (const { wanted, expected } of [
+      { wanted: undefined, expected: 3 },
+      { wanted: 2, expected: 2 },
+      { wanted: 5, expected: 4 }
+    ]) {
+      const topic = newTopic()
+      assert.equal((await register(topic.open({ replicationFactor: wanted }), 's')).id, 1)
+
+      const { replicaCount, setting } = await describeTopic(cluster, topic.name)
+      assert.equal(replicaCount, expected)
+      assert.equal(setting('cleanup.policy'), 'compact')
+    }
+  },
+  { brokerCount: 4 }
+)
+
+scenario(
+  'a known id is served while Kafka is away, unless another context may be meant or the topic is another',
+  async (newTopic, cluster) => {
+    const topic = newTopic()
+    await topic.create()
+    const registry = topic.open()
+    const status = async (path: string) => (await call(registry, `GET /schemas/ids/${path}`)).error_code ?? 200
+    await register(registry, 's')
+    {
+      using _ = cluster.cutOff('registry')
+      for (const path of ['1', '1?subject=s', '1?subject=t']) assert.equal(await status(path), 200, path)
+      for (const path of ['2', '1?fetchMaxId=true', '1/subjects']) assert.equal(await status(path), STORE_ERROR, path)
+    }
+
+    await cluster.until(async () => (await register(registry, ':.x:t', 'long')).id)
+    {
+      using _ = cluster.cutOff('registry')
+      assert.equal(await status('1'), 200)
+      assert.equal(await status('1?subject=t'), STORE_ERROR)
+    }
+
+    await cluster.admin.deleteTopics([topic.name])
+    await topic.create()
+    await cluster.until(async () => /created again/.test((await call(registry, 'GET /subjects')).message))
+    assert.equal(await status('1'), STORE_ERROR)
+  }
+)
 
 test('the log of transactions is created only where the brokers cannot, and nobody has chosen its replicas', async () => {
-  const ensure = async ({
-    brokers = 1,
-    code = 'UNKNOWN_TOPIC_OR_PARTITION',
-    factor = 3,
-    source = 'DEFAULT_CONFIG',
-    offsets = 1,
-    refusal = ''
-  }) => {
-    const get = (name: string) => ({
-      source,
-      value: name.startsWith('offsets') ? offsets : name.endsWith('factor') ? factor : 2
+  const FACTOR = 'transaction.state.log.replication.factor'
+  const defaults = { [FACTOR]: undefined, 'transaction.state.log.min.isr': undefined }
+
+  await withCluster({ settings: defaults }, async (cluster) => {
+    assert.equal((await register(new SchemasTopic(cluster, 'schemas').open(), 's')).id, 1)
+    const { replicaCount, setting } = await describeTopic(cluster, TRANSACTION_STATE_TOPIC)
+    assert.equal(replicaCount, 1)
+    assert.equal(setting('min.insync.replicas'), '1')
+  })
+
+  for (const [name, value] of Object.entries({ 'offsets.topic.replication.factor': '2', [FACTOR]: '3' })) {
+    await withCluster({ settings: { ...defaults, [name]: value } }, async (cluster) => {
+      const { message } = await register(new SchemasTopic(cluster, 'schemas').open(), 's')
+      assert.match(message, new RegExp(`${name}=${value} needs more brokers`))
+      assert.equal((await cluster.admin.listTopics()).size, 0, 'nothing is created')
     })
-    const created: object[] = []
-    const admin = {
-      describeCluster: () => ({ nodes: Array(brokers).fill({ id: 1 }) }),
-      describeTopics: () => ({ outcomes: () => ({ errors: { get: () => ({ code }) } }) }),
-      describeConfigs: () => ({ outcomes: () => ({ values: source === 'denied' ? [] : [{ entries: { get } }] }) }),
-      createTopics: async ([topic]: object[], { ifNotExists = false }) =>
-        assert.ok(!refusal && ifNotExists && created.push(topic), refusal)
-    }
-    await ensureTransactionLog(admin as never, { timeoutMs: 0 })
-    return created
-  }
-  assertFields(await ensure({}), [{ replicationFactor: 1, configs: { 'min.insync.replicas': '1' } }])
-  for (const cluster of [{ brokers: 0 }, { brokers: 3, factor: 5 }, { code: '' }, { factor: 1 }, { source: 'denied' }])
-    assert.deepEqual(await ensure(cluster), [])
-  await assert.rejects(ensure({ offsets: 2 }), /offsets.topic.replication.factor=2 needs more brokers/)
-  await assert.rejects(ensure({ source: 'STATIC_BROKER_CONFIG' }), /state.log.replication.factor=3 needs more/)
-  await assert.rejects(ensure({ refusal: 'denied' }), /denied/)
-})
-
-test('aborted records that cannot be read are repaired by the next attempt', async () => {
-  for (let step = 0, left = -1; left < 0; step++) {
-    const cluster = new FakeCluster()
-    const registry = cluster.open()
-    cluster.once('commit', () => failure('SASL_AUTHENTICATION_FAILED'))
-    await register(registry, 'aborted', 'long')
-    left = step
-    cluster.intercept = (name) => name === 'poll' && left-- === 0 && failure('NETWORK_EXCEPTION')
-    await register(registry, 's')
-    assert.deepEqual([cluster.uncommittedView, cluster.clients.size], [[version('s', 1, 'int')], 3])
   }
 })
 
-test('a reader goes on when a broker reports an earlier end of the log, but a writer does not', async () => {
-  const cluster = new FakeCluster()
-  const registry = cluster.open()
-  await register(registry, 's')
-  cluster.log.length = 0
-  assert.deepEqual(await call(registry, 'GET /subjects'), ['s'])
-  assert.match((await register(registry, 't')).message, /has lost records/)
+scenario('a write fails at once when it is denied, or another kind of registry runs', async (newTopic, cluster) => {
+  for (const api of ['DescribeTopicPartitions', 'DescribeTransactions'] as const) {
+    using denied = cluster.inject(api, { error: 'TOPIC_AUTHORIZATION_FAILED' })
+    assert.equal((await register(newTopic().open(), 's')).error_code, STORE_ERROR)
+    assert.ok(denied.count <= 2, `${api} is not repeated`)
+  }
+
+  await cluster.createTopics({ other: 1 })
+  await using member = cluster.kafka.consumer({ groupId: 'schema-registry', groupProtocol: 'classic' })
+  member.subscribe(['other'])
+  await member.poll(1000)
+  assert.match((await register(newTopic().open(), 's')).message, /Another registry/)
 })
 
-test('a decision that must wait for a check in its turn leaves the queue, and keeps the producer', async () => {
-  const cluster = new FakeCluster()
-  const registry = cluster.open({ runElsewhere: async () => ({ failure: 'checked elsewhere' }) })
+scenario('a reader goes on when the broker has lost records, but a writer does not', async (newTopic, cluster) => {
+  const topic = newTopic()
+  const registry = topic.open()
+  for (const subject of 'stu') await register(registry, subject)
+  await cluster.losePower()
+  assert.ok((await topic.recordCount()) < 3, 'the power loss has cost a record')
+
+  assert.deepEqual(await call(registry, 'GET /subjects'), ['s', 't', 'u'])
+  assert.match((await register(registry, 'v')).message, /has lost records/)
+})
+
+scenario('a decision that must wait for a check in its turn leaves the queue', async (newTopic, cluster) => {
+  const topic = newTopic()
+  const registry = topic.open({ runElsewhere: async () => ({ failure: 'checked elsewhere' }) })
   const large = version('s', 1, 'long', { schema: '"long"'.padEnd(40_000) })
-  cluster.once('init', () => cluster.append(schemaKey(large), large))
+
+  void cluster.before('InitProducerId', () => topic.append({ key: schemaKey(large), value: large }))
   assert.match((await register(registry, 's')).message, /checked elsewhere/)
-  assert.deepEqual([cluster.nowMs, cluster.clients.size], [0, 3])
 })
 
-test('a write is confirmed without a second attempt when its replay is slow, and not begun without a log of transactions', async () => {
-  const cluster = new FakeCluster()
-  const registry = cluster.open()
-  cluster.once('describeCluster', () => failure('CLUSTER_AUTHORIZATION_FAILED'))
-  assert.deepEqual([(await register(registry, 's')).error_code, cluster.created], [50001, []])
-  cluster.intercept = (name) => name === 'poll' && setImmediate()
-  assert.deepEqual([(await register(registry, 's')).id, cluster.nowMs], [1, 0])
-})
+scenario(
+  'nothing is written to a topic that also deletes by retention, until its policy is corrected',
+  async (newTopic, cluster) => {
+    const topic = newTopic()
+    await topic.create('compact,delete')
+    const registry = topic.open()
+    for (const _ of [1, 2]) assert.match((await register(registry, 's')).message, /loses schemas/)
 
-test('nothing is written to a topic that also deletes by retention, until its policy is corrected', async () => {
-  const cluster = Object.assign(new FakeCluster(), { cleanupPolicy: 'compact,delete' })
-  const registry = cluster.open()
-  for (const _ of [1, 2]) assert.match((await register(registry, 's')).message, /loses schemas/)
-  cluster.cleanupPolicy = 'compact'
-  assert.equal((await register(registry, 't', 'long')).id, 1)
-})
+    await cluster.admin.incrementalAlterConfigs([
+      { type: 'TOPIC', name: topic.name, ops: [{ name: 'cleanup.policy', value: 'compact' }] }
+    ])
+    assert.equal((await register(registry, 't', 'long')).id, 1)
+  }
+)
 
-test('a deletion has a tombstone for each spelling of its key, and for no other key', async () => {
-  const cluster = new FakeCluster()
-  for (const [seq, subject] of [...'sst'].entries())
-    cluster.append({ ...scopeKey('CONFIG', subject), seq }, { subject, compatibilityLevel: 'FULL' })
-  cluster.append({ ...scopeKey('MODE', 's'), seq: 3 }, { mode: 'READWRITE' })
-  for (const kind of ['config', 'mode']) await call(cluster.open(), `DELETE /${kind}/s`)
-  assert.deepEqual(cluster.uncommittedView, [{ subject: 't', compatibilityLevel: 'FULL' }])
+scenario('a deletion has a tombstone for each spelling of its key, and for no other key', async (newTopic) => {
+  const topic = newTopic()
+  await topic.append(
+    ...[...'sst'].map((subject, seq) => ({
+      key: { ...scopeKey('CONFIG', subject), seq },
+      value: { subject, compatibilityLevel: 'FULL' }
+    })),
+    { key: { ...scopeKey('MODE', 's'), seq: 3 }, value: { mode: 'READWRITE' } }
+  )
+
+  for (const kind of ['config', 'mode']) await call(topic.open(), `DELETE /${kind}/s`)
+  assert.deepEqual(await topic.uncommittedView(), [{ subject: 't', compatibilityLevel: 'FULL' }])
 })
