@@ -94,7 +94,8 @@ export class TopicRefresher {
       const found = await this.#topics.find()
       // The records of a topic that was deleted meanwhile still need their copy, because those of other topics wait behind them.
       const orphans = [...(this.#copied ?? [])].filter(([topic]) => this.#stalled.has(topic))
-      const ready = await this.#topics.createRemoteTopics(new Map([...orphans, ...found]))
+      const gone = new Set(orphans.map(([topic]) => topic).filter((topic) => !found.has(topic)))
+      const ready = await this.#topics.createRemoteTopics(new Map([...orphans, ...found]), gone)
       this.#copied = new Map([...(this.#copied ?? []), ...ready])
       this.#found = new Map([...ready].filter(([topic]) => found.has(topic)))
       for (const topic of this.#stalled) {

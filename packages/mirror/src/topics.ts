@@ -65,8 +65,11 @@ export class Topics {
     }
   }
 
-  /** Returns the topics that have a copy, with the number of partitions that can be copied. */
-  async createRemoteTopics(topics: ReadonlyMap<string, number>): Promise<Map<string, number>> {
+  /** Returns the topics that have a copy, with the number of partitions that can be copied. `gone` are no longer in the source. */
+  async createRemoteTopics(
+    topics: ReadonlyMap<string, number>,
+    gone: ReadonlySet<string> = new Set()
+  ): Promise<Map<string, number>> {
     const { policy, source } = this.#pair
     const existing = await this.#target.listTopics()
     const all = [...topics].map(([topic, partitions]) => ({
@@ -74,7 +77,10 @@ export class Topics {
       name: policy.remoteTopic(source, topic),
       partitions
     }))
-    const refused = await this.#create(all.filter(({ name }) => !existing.has(name)))
+    const refused = await this.#create(
+      all.filter(({ name }) => !existing.has(name)),
+      gone
+    )
     const copies = all.filter(({ topic }) => !refused.has(topic))
     const ready = new Map(copies.map(({ topic, partitions }) => [topic, partitions]))
     if (copies.length === 0) return ready
@@ -96,10 +102,15 @@ export class Topics {
   }
 
   /** Returns the topics whose copy was not created. */
-  async #create(missing: readonly { topic: string; name: string; partitions: number }[]): Promise<Set<string>> {
+  async #create(
+    missing: readonly { topic: string; name: string; partitions: number }[],
+    gone: ReadonlySet<string>
+  ): Promise<Set<string>> {
     if (missing.length === 0) return new Set()
     const replicationFactor = await this.#pair.replicationFactor(this.#target, 'replication.factor', REPLICAS)
-    const { configs, errors: unread } = await this.#readConfigs(missing.map(({ topic }) => topic))
+    // A deleted topic has no settings to wait for.
+    const originals = missing.map(({ topic }) => topic).filter((topic) => !gone.has(topic))
+    const { configs, errors: unread } = await this.#readConfigs(originals)
     // A copy with the default retention could lose records before it gets the settings of its topic.
     const isPostponed = (topic: string): boolean => unread.get(topic)?.retriable === true
     const wanted = missing
