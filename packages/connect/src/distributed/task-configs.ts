@@ -74,7 +74,7 @@ export class TaskConfigs {
       try {
         const tasks = await taskConfigs(connector, settings, (given) => checks.resolved(given))
         if (this.#createConnector(name, settings) === undefined) return
-        if (this.#isNew(name, settings, tasks)) await this.#publish(name, tasks)
+        if (this.#isNew(name, settings, tasks)) await this.#publish(name, settings, tasks)
         return
       } catch (error) {
         if (signal.aborted) return
@@ -112,9 +112,13 @@ export class TaskConfigs {
     return !tasks.every((task, id) => isSame(task, known.settings[id])) || !isSame(known.source ?? settings, settings)
   }
 
-  async #publish(name: string, tasks: readonly Settings[]): Promise<void> {
+  async #publish(name: string, settings: Settings, tasks: readonly Settings[]): Promise<void> {
     const { options, configs, group, keys, requests } = this.#options
-    if (group.isLeader) return requests.run(() => this.write(name, tasks))
+    if (group.isLeader) {
+      // Compare again in the queue. An earlier request may have written the same configs, and each write restarts the tasks.
+      return requests.run(() => (this.#isNew(name, settings, tasks) ? this.write(name, tasks) : undefined))
+    }
+
     const { leaderUrl } = group
     if (leaderUrl === undefined) throw new Error('no leader is known')
     const body = JSON.stringify(tasks)
