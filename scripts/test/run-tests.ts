@@ -43,7 +43,7 @@ process.on('exit', () => rmSync(runDir, { recursive: true, force: true }))
 const quickEndToEnd = /(house\/readme|odradek\/test\/(odradek|node-clients))\.e2e\.ts$/
 /** Unit tests that take several seconds each. */
 const slowUnits =
-  /\/(operations\/failure-paths|every-version|stalled-disk|test-controls|doctor|kafkajs-types|waiting-room|mirror|distributed|standalone|exactly-once|recreated|kept-state|first-start|share-groups|console-access|lifecycle\/cluster|quotas\/quotas|cluster\/transactions|parked-responses|odradek\/test\/cluster|house\/(unused|ratchet)|dead-letters|random-operations|records-bombs|server-heap|fetch\/(parking|fetch)|kafkajs\/test\/applications|connect\/https|secured-cluster|preferred-leaders|hostile\/bad-input|console\/test\/(changes|broker-metrics)|streams\/(streams|queries)|broker\/test\/disks\/damaged-files)\.test\.ts$/
+  /\/(operations\/failure-paths|every-version|stalled-disk|test-controls|doctor|kafkajs-types|waiting-room|mirror|distributed|standalone|exactly-once|kept-state|first-start|share-groups|console-access|lifecycle\/cluster|quotas\/quotas|cluster\/transactions|parked-responses|odradek\/test\/cluster|house\/(unused|ratchet)|dead-letters|random-operations|records-bombs|server-heap|fetch\/(parking|fetch)|kafkajs\/test\/applications|connect\/https|secured-cluster|preferred-leaders|hostile\/bad-input|console\/test\/(changes|broker-metrics)|streams\/(streams|queries)|broker\/test\/disks\/damaged-files)\.test\.ts$/
 /** Files of half a minute or more, whose names would let them start among the last. */
 const lateAndLong = /\/packages\/.*\/(command|tasks|transcripts|doubled-controller|leaks|lying-broker)\.(e2e|sim)\.ts$/
 

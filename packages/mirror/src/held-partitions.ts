@@ -12,6 +12,8 @@ const RETRY_MS = 2000
 /** A record that a transform drops is never delivered. */
 const DELIVERY_MS = 30_000
 
+type Reader = Pick<Consumer, 'pause' | 'resume' | 'seek'>
+
 interface Hold extends TopicPartition {
   /** The offset that the next try begins with. */
   next: number
@@ -34,10 +36,10 @@ const sourceOf = ({ partition }: SourceRecord): TopicPartition => ({
 
 export class HeldPartitions {
   readonly #clock: World['clock']
-  readonly #consumer: Consumer
+  readonly #consumer: Reader
   readonly #holds = new Map<string, Hold>()
 
-  constructor({ clock }: World, consumer: Consumer) {
+  constructor({ clock }: Pick<World, 'clock'>, consumer: Reader) {
     this.#clock = clock
     this.#consumer = consumer
   }

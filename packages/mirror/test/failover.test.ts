@@ -1,159 +1,151 @@
-// The connectors for checkpoints and heartbeats while a cluster is away or a topic is replaced.
+// The offsets of groups reach the other cluster, also while the source is lost or a topic is replaced.
 import assert from 'node:assert/strict'
-import { type TestContext, test } from 'node:test'
-import { mirrorCheckpoints } from '../src/checkpoints.ts'
-import { formatCheckpoint, formatOffsetSync, type KeyAndValue, parseCheckpoint } from '../src/formats.ts'
-import { mirrorHeartbeats } from '../src/heartbeats.ts'
-import { topicIdHeaders } from '../src/topic-ids.ts'
-import { CHECKPOINTS, FakeClusters, FIRST_ID, fakeTopic, SECOND_ID, SYNCS } from './fake-clusters.ts'
-import { failure } from './pairs.ts'
+import { parseCheckpoint } from '../src/formats.ts'
+import { CHECKPOINTS, type Flow, SYNCS, scenario } from './flow.ts'
 
-const AWAY = failure('AWAY', true)
-const EMITTING = { 'emit.checkpoints.interval.seconds': '1', 'emit.heartbeats.enabled': 'true' }
+const EMITTING = {
+  'emit.checkpoints.enabled': 'true',
+  'emit.checkpoints.interval.seconds': '1',
+  'refresh.groups.interval.seconds': '1',
+  'offset.lag.max': '0'
+}
 const SYNCING = { ...EMITTING, 'sync.group.offsets.enabled': 'true', 'sync.group.offsets.interval.seconds': '1' }
-const ALTER = 'east.alterConsumerGroupOffsets'
 
-/** The group g is at offset 2 of the topic a, whose copy has that record at 12. */
-function prepare(t: TestContext) {
-  const clusters = new FakeClusters(t)
-  const [syncs, checkpoints] = [fakeTopic(1), fakeTopic(1)]
-  clusters.west.set(SYNCS, syncs)
-  clusters.east.set(CHECKPOINTS, checkpoints).set('west.a', fakeTopic(20))
-  clusters.groups.set('g', { a: 2 })
-  const addSync = (downstreamOffset: number, topicId = FIRST_ID, topic = 'a', partition = 0) =>
-    syncs.records.push({
-      ...formatOffsetSync({ topic, partition, upstreamOffset: 2, downstreamOffset }),
-      headers: topicIdHeaders({ topicId })
-    })
-  const addCheckpoint = (group: string, downstreamOffset: number) =>
-    checkpoints.records.push({
-      ...formatCheckpoint({ group, topic: 'west.a', partition: 0, upstreamOffset: 2, downstreamOffset, metadata: 'm' }),
-      headers: topicIdHeaders({ topicId: FIRST_ID })
-    })
-  const published = () =>
-    clusters.yielded.map(
-      (record) => `${Object.values(parseCheckpoint(record as unknown as KeyAndValue))} ${record.headers?.[0].value}`
-    )
-  addSync(12)
-  return { clusters, addSync, addCheckpoint, published }
+const commit = ({ west }: Flow, group: string, topic: string, offset: number, partition = 0) =>
+  west.admin.alterConsumerGroupOffsets(group, [{ topic, partition, offset, metadata: 'm' }])
+
+/** The offsets of a group in east, by partition. */
+async function moved({ east }: Flow, group: string): Promise<Record<string, number | undefined>> {
+  const [{ offsets }] = (await east.admin.listConsumerGroupOffsets([group])).values()
+  return Object.fromEntries([...offsets].map(([name, committed]) => [name, committed?.offset]))
 }
 
-test('only consumer groups get checkpoints, for copied topics and known offsets, and none is moved unasked', async (t) => {
-  const { clusters, addSync, published } = prepare(t)
-  clusters.groups.set('g', { a: 1, b: 2, c: 2 })
-  for (const type of ['classic', 'consumer', 'share']) clusters.groups.set(`g:${type}`, { a: 2 })
-  clusters.east.set('west.b', fakeTopic(20))
-  for (const topic of ['b', 'c']) addSync(12, FIRST_ID, topic)
-  await clusters.run(mirrorCheckpoints, { ...EMITTING, topics: 'a,c', groups: 'g.*,unused' })
-  await clusters.pass(2000)
-  assert.deepEqual(
-    [published(), clusters.warnings.length],
-    [['classic', 'consumer'].map((type) => `g:${type},west.a,0,2,12,m ${FIRST_ID}`), 1]
-  )
-  clusters.hold('west.listGroups')
-  await clusters.pass(8000)
-  assert.deepEqual([clusters.count(ALTER), clusters.count('east.consumer.close')], [0, 1])
-})
-
-test('a restart publishes no checkpoint behind a stored one, unless its topic is new and has pairs', async (t) => {
-  const { clusters, addSync, addCheckpoint, published } = prepare(t)
-  addCheckpoint('g', 20)
-  clusters.slow('east.consumer.poll', 500)
-  await clusters.run(mirrorCheckpoints, EMITTING)
-  clusters.west.set('a', fakeTopic(3, SECOND_ID))
-  await clusters.pass(2000)
-  addSync(15, SECOND_ID)
-  await clusters.pass(2000)
-  assert.deepEqual(published(), [`g,west.a,0,2,15,m ${SECOND_ID}`])
-})
-
-for (const [isAtStart, group, offset] of [
-  [true, 'deleted', 5],
-  [false, 'g', 12]
-] as const)
-  test(`groups are moved five seconds after the source is lost, ${isAtStart ? 'by stored' : 'by the last'} checkpoints`, async (t) => {
-    const { clusters, addCheckpoint } = prepare(t)
-    addCheckpoint('deleted', 5)
-    if (isAtStart) clusters.fail('west.listTopics', AWAY, Number.POSITIVE_INFINITY)
-    await clusters.run(mirrorCheckpoints, SYNCING)
-    if (!isAtStart) await clusters.pass(4000)
-    assert.equal(clusters.count(ALTER) > 0, !isAtStart)
-    clusters.fail('west.listTopics', AWAY, Number.POSITIVE_INFINITY)
-    clusters.fail('east.listGroups')
-    clusters.clear()
-    await clusters.pass(3500)
-    assert.equal(clusters.count('east.listGroups'), 0)
-    await clusters.until(() => clusters.count(ALTER))
-    assert.deepEqual(
-      [clusters.args(ALTER), clusters.args(ALTER, 1)],
-      [[group], [[{ topic: 'west.a', partition: 0, offset, metadata: 'm' }]]]
-    )
-    assert.deepEqual([await clusters.stop(), clusters.world.pendingTimers], [undefined, 0])
-  })
-
-for (const [create, calls] of [
-  [
-    mirrorCheckpoints,
-    [
-      'east.listTopics',
-      'west.listTopics',
-      'west.consumer.endOffsets',
-      'west.listGroups',
-      'west.listConsumerGroupOffsets',
-      'east.listOffsets',
-      ALTER
-    ]
-  ],
-  [mirrorHeartbeats, ['east.listTopics', 'east.createTopics']]
-] as const) {
-  for (const call of calls)
-    for (const error of [AWAY, new Error('a bug')])
-      test(`${create.name} ${error === AWAY ? 'outlasts an outage' : 'ends with a bug'} in ${call}`, async (t) => {
-        const { clusters } = prepare(t)
-        clusters.fail(call, error)
-        await clusters.run(create, SYNCING)
-        await clusters.pass(4500)
-        assert.deepEqual([await clusters.stop(), clusters.yielded.length], error === AWAY ? [undefined, 1] : [error, 0])
-        assert.deepEqual([clusters.trace(/pair|done/), clusters.world.pendingTimers], [['pair.close', 'done'], 0])
-      })
-
-  test(`${create.name} sends nothing when it is disabled, and creates its topics compacted`, async (t) => {
-    const clusters = new FakeClusters(t)
-    await clusters.run(create, { 'emit.checkpoints.enabled': 'false' })
-    await clusters.run(create, { enabled: 'false' })
-    assert.deepEqual(clusters.trace(), [])
-    await clusters.run(create, EMITTING)
-    assert.deepEqual(
-      [...clusters.args('east.createTopics'), ...clusters.args('west.createTopics')].flat(),
-      (create === mirrorHeartbeats ? ['heartbeats'] : [CHECKPOINTS, SYNCS]).map((name) => ({
-        name,
-        numPartitions: 1,
-        replicationFactor: 1,
-        configs: { 'cleanup.policy': 'compact' }
-      }))
-    )
-  })
+/** Each is `group partition upstream>downstream`. */
+async function checkpoints({ east }: Flow): Promise<string[]> {
+  return (await east.read(CHECKPOINTS))
+    .map(({ rawKey, rawValue }) => parseCheckpoint({ key: rawKey ?? assert.fail(), value: rawValue ?? assert.fail() }))
+    .map((each) => `${each.group} ${each.topic}-${each.partition} ${each.upstreamOffset}>${each.downstreamOffset}`)
 }
 
-test('each partition and topic of a group is translated by its own pairs, within its own copy', async (t) => {
-  const { clusters, addSync, published } = prepare(t)
-  clusters.groups.set('g', { a: 2, 'a#1': 2, b: 2, 'b#1': 2 })
-  for (const [topic, partition, offset, end] of [
-    ['a', 1, 5, 5],
-    ['b', 0, 4, 9],
-    ['b', 1, 8, 7]
+const reach = (flow: Flow, checkpoint: string) =>
+  flow.east.until(async () => (await checkpoints(flow)).includes(checkpoint), 20_000)
+
+/** Gives a copy records of its own, as duplicates or markers of transactions do. */
+async function createCopyAhead({ east }: Flow, name: string, counts: number[]): Promise<void> {
+  await east.createTopics({ [name]: counts.length })
+  const records = counts.flatMap((length, partition) => Array.from({ length }, () => ({ partition, value: 'x' })))
+  await east.kafka.producer().sendBatch(name, records)
+}
+
+scenario('only selected groups get checkpoints, for copied topics, and none is moved unasked', async (flow) => {
+  for (const topic of ['a', 'private']) await flow.createTopic(topic, 'abc')
+  await createCopyAhead(flow, 'west.a', [10])
+  await commit(flow, 'g', 'a', 3)
+  await commit(flow, 'g', 'private', 3)
+  await commit(flow, 'other', 'a', 3)
+
+  await flow.start({ ...EMITTING, topics: 'a', groups: 'g' })
+  await reach(flow, 'g west.a-0 3>13')
+  await flow.west.sleep(2000)
+  assert.deepEqual(await checkpoints(flow), ['g west.a-0 3>13'])
+  assert.deepEqual(await moved(flow, 'g'), {})
+
+  for (const [cluster, name] of [
+    [flow.east, CHECKPOINTS],
+    [flow.west, SYNCS]
   ] as const) {
-    clusters.west.set(topic, fakeTopic())
-    clusters.east.set(`west.${topic}${partition === 0 ? '' : '#1'}`, fakeTopic(end))
-    addSync(offset, FIRST_ID, topic, partition)
+    const [{ entries }] = (await cluster.admin.describeConfigs([{ type: 'TOPIC', name }])).values()
+    assert.equal(entries.get('cleanup.policy')?.value, 'compact', name)
   }
-  await clusters.run(mirrorCheckpoints, SYNCING)
-  assert.deepEqual(
-    published(),
-    ['a,0,2,12', 'a,1,2,5', 'b,0,2,4'].map((text) => `g,west.${text},m ${FIRST_ID}`)
+})
+
+scenario('each partition and topic of a group is translated by its own pairs', async (flow) => {
+  for (const topic of ['a', 'b']) {
+    await flow.createTopic(topic, 'ab', 2)
+    await flow.send(topic, 'cd', 1)
+    for (const partition of [0, 1]) await commit(flow, 'g', topic, 2, partition)
+  }
+  await createCopyAhead(flow, 'west.a', [1, 2])
+  await createCopyAhead(flow, 'west.b', [3, 4])
+
+  await flow.start(SYNCING)
+  await flow.west.sleep(4000)
+  assert.deepEqual(await moved(flow, 'g'), { 'west.a-0': 3, 'west.a-1': 4, 'west.b-0': 5, 'west.b-1': 6 })
+})
+
+scenario(
+  'the groups of a replaced topic are translated with its own pairs only, also when its copy is new',
+  async (flow) => {
+    await createCopyAhead(flow, 'west.a', [5])
+    await flow.createTopic('a', 'a')
+    await flow.createTopic('other', 'ab')
+    await commit(flow, 'g', 'a', 1)
+    await commit(flow, 'g', 'other', 2)
+    const first = await flow.start(SYNCING)
+    await reach(flow, 'g west.a-0 1>6')
+    await reach(flow, 'g west.other-0 2>2')
+    await first.stop()
+
+    await flow.east.admin.deleteTopics(['west.a'])
+    await createCopyAhead(flow, 'west.a', [7])
+    await flow.createTopic('a', 'cde')
+    await commit(flow, 'g', 'a', 2)
+    await commit(flow, 'g', 'other', 1)
+
+    // Only the task that copies needs this request, so groups are translated before the new topic has a pair.
+    const fault = flow.west.inject('DescribeTopicPartitions', { error: 'LEADER_NOT_AVAILABLE' })
+    await flow.start(SYNCING)
+    await reach(flow, 'g west.other-0 1>1')
+    assert.deepEqual(await moved(flow, 'g'), { 'west.other-0': 2 })
+
+    fault.remove()
+    await reach(flow, 'g west.a-0 2>9')
+    await flow.east.until(async () => (await moved(flow, 'g'))['west.a-0'] === 9)
+  }
+)
+
+for (const isRestarted of [false, true]) {
+  scenario(
+    `the last checkpoint is applied when the source is lost ${isRestarted ? 'before the start' : 'later'}`,
+    async (flow) => {
+      const seldom = { ...SYNCING, 'sync.group.offsets.interval.seconds': '600', 'admin.timeout.ms': '8000' }
+      await flow.createTopic('a', 'ab')
+      const first = await flow.start(isRestarted ? EMITTING : seldom)
+      await flow.expectCopy('a', 'ab')
+      await commit(flow, 'g', 'a', 1)
+      await reach(flow, 'g west.a-0 1>1')
+      assert.deepEqual(await moved(flow, 'g'), {})
+
+      if (isRestarted) await first.stop()
+      flow.west.cutOff('west-1')
+      if (isRestarted) await flow.start(seldom)
+      await flow.east.until(async () => (await moved(flow, 'g'))['west.a-0'] === 1, 20_000)
+    }
   )
-  assert.deepEqual(
-    clusters.args<object[]>(ALTER, 1)[0].map((each) => String(Object.values(each))),
-    ['west.a,0,12,m', 'west.a,1,5,m', 'west.b,0,4,m']
-  )
+}
+
+scenario('groups are moved after an outage of each request that a translation needs', async (flow) => {
+  await flow.createTopic('a', 'abcdef')
+  const maker = await flow.start({ ...SYNCING, 'admin.timeout.ms': '500' })
+  await flow.expectCopy('a', 'abcdef')
+
+  const requests = [
+    [flow.west, 'ListGroups'],
+    [flow.west, 'OffsetFetch'],
+    [flow.east, 'ListGroups'],
+    [flow.east, 'OffsetFetch'],
+    [flow.east, 'OffsetCommit']
+  ] as const
+  for (const [at, [cluster, api]] of requests.entries()) {
+    const outage = cluster.inject(api, { close: 'before' })
+    await commit(flow, 'g', 'a', at + 2)
+    await flow.west.until(() => outage.count > 0)
+    await flow.west.sleep(1000)
+    outage.remove()
+    await flow.east.until(async () => (await moved(flow, 'g'))['west.a-0'] === at + 2)
+  }
+
+  assert.deepEqual(flow.machine.errors, [])
+  await maker.stop()
+  assert.equal(await flow.machine.openConnections(), 0)
 })

@@ -1,30 +1,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { setImmediate } from 'node:timers/promises'
-import { type Consumer, Kafka } from '@odradek/client'
 import { FakeCalls } from '@odradek/testkit/fake-calls'
 import { Deliveries } from '../src/deliveries.ts'
 import { HeldPartitions } from '../src/held-partitions.ts'
 import { listWarnings, parseRoutes } from '../src/index.ts'
-import { Pair } from '../src/pair.ts'
 import { Poller } from '../src/poller.ts'
 import { Schedule, untilStarted } from '../src/schedule.ts'
-import { statusOfFlow } from '../src/status.ts'
 import { TaskRestarts } from '../src/task-restarts.ts'
 import { Topics } from '../src/topics.ts'
-import { FIRST_ID, SECOND_ID } from './fake-clusters.ts'
 import { createPair, failure, outcomes, topics, world } from './pairs.ts'
-
-test('an error of a poll is logged once and ends no task, unless it is a bug', async () => {
-  const denied = failure('TOPIC_AUTHORIZATION_FAILED', false)
-  const results = [denied, ['record'], denied, new TypeError('bug')]
-  const poll = async () => (results[0] instanceof Error ? Promise.reject(results.shift()) : results.shift())
-  const warnings: string[] = []
-  const poller = new Poller(world, { poll } as unknown as Consumer, (message) => warnings.push(message))
-  const next = () => poller.poll({ timeoutMs: 0, signal: new AbortController().signal })
-  assert.deepEqual([await next(), await next(), await next(), warnings.length], [[], ['record'], [], 1])
-  await assert.rejects(next(), /bug/)
-})
 
 test('a partition that delivers nothing between two checks is reported once, also while others deliver', () => {
   const record = (topic: string, offset: number) => ({
@@ -108,7 +92,7 @@ test('a refused partition waits, is reported once, and goes on from its first re
     resume: () => calls.push('resume'),
     seek: (_: unknown, offset: number) => calls.push(`seek ${offset}`)
   }
-  const held = new HeldPartitions({ clock: { monotonicMs: () => nowMs } } as never, consumer as never)
+  const held = new HeldPartitions({ clock: { monotonicMs: () => nowMs, now: () => nowMs } }, consumer)
   const record = (offset: number, topic = 'a') => ({
     value: null,
     partition: { topic, partition: 0 },
@@ -186,79 +170,6 @@ test('only the partitions that a copy has are copied, and an outage does not cos
   }
 })
 
-test('the status names each open problem, also a cluster that is away', async (t) => {
-  const key = (partition: number, incident?: string) =>
-    JSON.stringify(['MirrorSourceConnector', { cluster: 'west', topic: 'a', partition, incident }])
-  const statuses = [
-    ['status-task-gone-0', { state: 'FAILED' }],
-    ['status-task-gone-0', null],
-    ['status-task-well-0', { state: 'RUNNING' }],
-    ['status-task-c-0', { state: 'FAILED', trace: 'why' }]
-  ]
-  const offsets = [
-    [key(0), { offset: 4 }],
-    [key(0, 'refusal'), { kind: 'refusal', offset: 5, reason: 'large' }],
-    [key(0).replace('west', 'north'), { offset: 0 }],
-    [key(0).replace('Source', 'Checkpoint'), { offset: 0 }],
-    [key(1, 'gap'), { kind: 'gap', atMs: 0 }],
-    [key(0, 'gap'), { kind: 'gap', from: 1, offset: 2, atMs: 1 }],
-    [key(2, 'refusal'), { kind: 'refusal', offset: 5, topicId: SECOND_ID }],
-    ...['{', 'null', '{}', '[]', '["MirrorSourceConnector",null]'].map((bad) => [bad, { offset: 0 }]),
-    [key(1), { offset: 9 }],
-    [key(1, 'refusal'), { kind: 'refusal', offset: 9 }]
-  ]
-  const admin = {
-    listTopics: () => ({ has: (name: string) => name !== 'west.a', keys: () => ['a'] }),
-    listGroups: () => [
-      { groupId: 'other', groupState: 'Stable' },
-      { groupId: 'west-mm2-odradek', groupState: 'Empty' }
-    ],
-    describeTopics: () => outcomes({ a: { topicId: FIRST_ID, partitions: [{}, {}] } })
-  }
-  const starts = new Map<string, number>()
-  t.mock.method(Pair.prototype, 'admin', () => admin)
-  t.mock.method(Pair.prototype, 'consumer', () => ({
-    beginningOffsets: () => starts,
-    endOffsets: () => ({ get: () => 7 })
-  }))
-  t.mock.method(
-    Pair.prototype,
-    'readInternalTopic',
-    async (_: unknown, topic: string, onRecord: (record: object) => void) => {
-      await setImmediate()
-      for (const rawValue of ['{', 'null']) onRecord({ rawKey: key(5), rawValue })
-      for (const [rawKey, value] of topic.includes('status') ? statuses : offsets)
-        onRecord({ rawKey, rawValue: value && JSON.stringify(value) })
-    }
-  )
-  const close = t.mock.method(Pair.prototype, 'close')
-  const status = await statusOfFlow(world, createPair({}).settings)
-  assert.match(
-    status.problems.join('\n'),
-    /^no process.*\nc-0 has failed.*\na-0 waits at offset 5.*\nthe offsets 1 to 2 of a-0.*\nwest.a does not exist yet\na-1 ends before.*$/
-  )
-  assert.equal(status.topics[0].lag, 2)
-  starts.set('a-0', 6)
-  admin.listGroups = () => ['other', 'west-mm2-odradek'].map((groupId) => ({ groupId, groupState: 'Stable' }))
-  const running = await statusOfFlow(world, createPair({}).settings)
-  assert.deepEqual([running.topics[0].lag, running.problems], [1, status.problems.slice(1)])
-  admin.listGroups = () => assert.fail('away')
-  assert.deepEqual(
-    [(await statusOfFlow(world, createPair({}).settings)).problems, close.mock.callCount()],
-    [['away'], 3]
-  )
-})
-
-test('an internal topic that cannot be read leaves no consumer', async (t) => {
-  const [pair, close] = [createPair({}), t.mock.fn()]
-  pair.consumer = () => ({ close, partitionsFor: () => assert.fail('away') }) as never
-  await assert.rejects(
-    pair.readInternalTopic(pair.sourceKafka, 'a', () => {}),
-    /away/
-  )
-  assert.equal(close.mock.callCount(), 1)
-})
-
 test('only a second failed poll in a row is followed by a pause, and each error has its own warning', async (t) => {
   const calls = new FakeCalls()
   const poller = new Poller(calls.world, { poll: calls.method('poll') }, () => calls.note('warning'))
@@ -276,7 +187,7 @@ test('a try follows the last delivery of the one before, and passes an offset th
   let nowMs = 0
   const seeks: number[] = []
   const consumer = { pause() {}, resume() {}, seek: (_: unknown, offset: number) => seeks.push(offset) }
-  const held = new HeldPartitions({ clock: { monotonicMs: () => nowMs } } as never, consumer as never)
+  const held = new HeldPartitions({ clock: { monotonicMs: () => nowMs, now: () => nowMs } }, consumer)
   const record = (offset: number) => ({ value: null, partition: { topic: 'a', partition: 0 }, offset: { offset } })
   const refuse = (offset: number, error?: Error) => held.onRefused({ record: record(offset), error, resume() {} })
   const attempt = (...offsets: number[]) => ({
@@ -308,26 +219,6 @@ test('a try follows the last delivery of the one before, and passes an offset th
   )
 })
 
-test("a pair's consumers neither commit nor create topics, its own topics are read committed, and both clusters are closed", async (t) => {
-  const calls = new FakeCalls()
-  const pair = createPair({ 'consumer.enable.auto.commit': 'true', 'consumer.auto.offset.reset': 'latest' })
-  const consumer = t.mock.method(Kafka.prototype, 'consumer', () =>
-    calls.client('consumer', { partitionsFor: () => assert.fail(), close() {} })
-  )
-  t.mock.method(Kafka.prototype, 'close', calls.method('close'))
-  await assert.rejects(calls.complete(pair.readInternalTopic(pair.sourceKafka, 'a', () => {})))
-  await calls.complete(pair.close())
-  assert.deepEqual(consumer.mock.calls[0].arguments, [
-    {
-      'auto.offset.reset': 'earliest',
-      'allow.auto.create.topics': false,
-      'isolation.level': 'read_committed',
-      'enable.auto.commit': false
-    }
-  ])
-  assert.deepEqual(calls.trace(/close|done/), ['consumer.close', 'done', 'close', '&close', 'done'])
-})
-
 test('a task that never runs for a minute is given up, however long its tries take together', () => {
   const restarts = new TaskRestarts()
   const decisions = [0, 50_000, 100_000, 150_000].map((nowMs) => {
@@ -340,8 +231,8 @@ test('a task that never runs for a minute is given up, however long its tries ta
 test('each try after a refusal has one record', () => {
   let nowMs = 0
   const held = new HeldPartitions(
-    { clock: { monotonicMs: () => nowMs } } as never,
-    { pause() {}, resume() {}, seek() {} } as never
+    { clock: { monotonicMs: () => nowMs, now: () => nowMs } },
+    { pause() {}, resume() {}, seek() {} }
   )
   const records = [0, 1, 2].map((offset) => ({
     value: null,

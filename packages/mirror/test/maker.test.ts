@@ -1,176 +1,109 @@
-// The stand-alone MirrorMaker, with a worker whose calls the test answers.
+// The stand-alone MirrorMaker as a process: its connectors, its start and stop, and the failures that end it.
 import assert from 'node:assert/strict'
-import { type TestContext, test } from 'node:test'
-import { Kafka } from '@odradek/client'
-import { DistributedHerder, type Settings } from '@odradek/connect'
-import { MirrorMaker, parseRoutes } from '../src/index.ts'
-import { FakeClusters, fakeTopic } from './fake-clusters.ts'
+import type { Settings } from '@odradek/connect'
+import { type Flow, scenario } from './flow.ts'
 
-const PROPERTIES = {
-  clusters: 'west,east',
-  'west.bootstrap.servers': '127.0.0.1:1',
-  'east.bootstrap.servers': '127.0.0.1:1',
-  'west->east.enabled': 'true',
-  'emit.heartbeats.enabled': 'false'
+const CONFIGS = 'mm2-odradek-configs.west.internal'
+const [SOURCE, CHECKPOINT] = ['MirrorSourceConnector', 'MirrorCheckpointConnector']
+
+async function runOnce(flow: Flow, settings: Settings): Promise<string[]> {
+  const maker = await flow.start(settings)
+  await flow.east.sleep(1500)
+  const connectors = maker.status().map(({ connector }) => connector)
+  await maker.stop()
+  return connectors.sort()
 }
-const [SOURCE, CHECKPOINT, HEARTBEAT] = ['Source', 'Checkpoint', 'Heartbeat'].map((kind) => `Mirror${kind}Connector`)
 
-function prepare(t: TestContext) {
-  const clusters = new FakeClusters(t)
-  const connectors = new Map<string, Settings>()
-  const tasks: { id: number; state: string; worker_id?: string; trace?: string }[] = []
-  const ended = Promise.withResolvers<Error>()
-  const methods = {
-    ...clusters.client('herder', {
-      configure: (settings: Settings) => connectors.set(settings.name, settings),
-      delete: (name: string) => connectors.delete(name),
-      restartTask() {},
-      stop() {}
-    }),
-    async start(this: DistributedHerder) {
-      await clusters.method('herder.start')()
-      this.options.onLead?.()
-    },
-    hasConnector: (settings: Settings) => JSON.stringify(connectors.get(settings.name)) === JSON.stringify(settings),
-    statusReport(this: DistributedHerder, name: string) {
-      if (name === SOURCE)
-        return {
-          connector: { state: 'RUNNING' },
-          tasks: tasks.map((task) => ({ worker_id: this.options.workerId, ...task }))
-        }
-      return undefined
+/** A first run writes the session key, so that the next writes to the config topic are those of connectors. */
+async function refuseConnectors(flow: Flow, times: number): Promise<void> {
+  await runOnce(flow, { topics: 'none' })
+  flow.east.inject('Produce', { error: 'INVALID_RECORD', clientId: 'west-mm2-odradek-configs', times })
+}
+
+scenario(
+  'the leader writes changed connectors and deletes disabled ones, and a password is no change',
+  async (flow) => {
+    const checkpoints = { 'emit.checkpoints.enabled': 'true' }
+    const countWrites = async () =>
+      (await flow.east.read(CONFIGS)).filter(({ rawKey }) => String(rawKey).startsWith('connector-')).length
+
+    assert.deepEqual(await runOnce(flow, checkpoints), [CHECKPOINT, SOURCE])
+    await runOnce(flow, { ...checkpoints, 'own.password': 'new' })
+    assert.equal(await countWrites(), 2)
+
+    assert.deepEqual(await runOnce(flow, {}), [SOURCE])
+    assert.equal(await countWrites(), 4)
+  }
+)
+
+scenario('a connector that cannot be written at first is written later', async (flow) => {
+  await refuseConnectors(flow, 4)
+  const maker = await flow.start({ 'emit.checkpoints.enabled': 'true' })
+  await flow.east.until(() => maker.status().some(({ connector }) => connector === CHECKPOINT))
+  assert.match(flow.machine.errors.join(), /could not be configured/)
+})
+
+scenario('a connector that can never be written ends the process', async (flow) => {
+  await refuseConnectors(flow, 100)
+  const maker = await flow.start()
+  assert.match(String(await maker.failure()), /west->east: MirrorSourceConnector could not be configured/)
+})
+
+scenario('a task that keeps failing is restarted three times, and then ends the process', async (flow) => {
+  await flow.createTopic('a')
+  await flow.west.kafka.producer().send('a', { value: 'x'.repeat(1000) })
+  const maker = await flow.start({ 'east.producer.max.request.size': '500' })
+
+  assert.match(String(await maker.failure()), /task 0 of MirrorSourceConnector keeps failing.*max\.request\.size/)
+  assert.equal(flow.warnings(/is started again/).length, 3)
+  assert.equal(maker.status()[0].state, 'FAILED')
+  assert.match(await flow.problems(), /MirrorSourceConnector-0 has failed.*max\.request\.size/)
+})
+
+scenario('a worker that its group refuses is a failure of the process', async (flow) => {
+  const maker = await flow.start()
+  for (const api of ['Heartbeat', 'JoinGroup'] as const) flow.east.inject(api, { error: 'GROUP_AUTHORIZATION_FAILED' })
+  assert.match(String(await maker.failure()), /authoriz/i)
+})
+
+scenario('a start that fails or is stopped leaves no worker and no clients', async (flow) => {
+  for (const api of ['CreateTopics', 'JoinGroup'] as const) {
+    using _ = flow.east.inject(api, { error: 'GROUP_AUTHORIZATION_FAILED' })
+    const maker = flow.create()
+    await assert.rejects(maker.start(), /authoriz/i)
+    await maker.stop()
+    assert.equal(await flow.machine.openConnections(), 0, api)
+  }
+
+  const joins = flow.east.inject('JoinGroup', {})
+  const stopped = flow.create()
+  await Promise.allSettled([stopped.start(), stopped.stop()])
+  assert.equal(await flow.machine.openConnections(), 0)
+  assert.equal(joins.count, 0)
+})
+
+scenario(
+  'a new flow with wrong settings creates nothing, and one that has run goes on with a misspelled setting',
+  async (flow) => {
+    const wrong: Settings[] = [
+      { 'topics.exlude': 'secret' },
+      { 'east.value.converter': 'JsonConverter' },
+      { topics: '(' },
+      { 'offset.lag.max': 'x' },
+      { 'topic.filter.class': 'Own' },
+      { 'replication.policy.class': 'Own' },
+      { clusters: 'west' },
+      { clusters: 'west,east,north' },
+      { 'west->east.enabled': 'false # later' },
+      { 'west->east.enabled': 'yes' }
+    ]
+    for (const settings of wrong) {
+      await assert.rejects(flow.start(settings), { name: 'ConfigException' }, JSON.stringify(settings))
     }
+    await assert.rejects(flow.start(wrong[0]), /did you mean topics\.exclude/)
+    assert.equal((await flow.east.admin.listTopics()).size, 0)
+
+    await runOnce(flow, {})
+    assert.deepEqual(await runOnce(flow, wrong[0]), [SOURCE])
   }
-  for (const [name, method] of Object.entries(methods))
-    t.mock.method(DistributedHerder.prototype, name as 'stop', method)
-  t.mock.getter(DistributedHerder.prototype, 'names', () => [...connectors.keys()])
-  t.mock.getter(DistributedHerder.prototype, 'ended', () => ended.promise)
-  t.mock.method(Kafka.prototype, 'close', clusters.method('kafka.close'))
-  t.mock.method(Kafka.prototype, 'consumer', () => ({}))
-  t.mock.method(Kafka.prototype, 'admin', () => ({
-    listTopics: async () => clusters.east,
-    [Symbol.asyncDispose]: clusters.method('admin.close')
-  }))
-  const create = (more: Settings = {}) => new MirrorMaker(clusters.world, '1', parseRoutes({ ...PROPERTIES, ...more }))
-  const start = async (more?: Settings) => {
-    const maker = create(more)
-    await clusters.complete(maker.start())
-    void maker.failure().then((error) => clusters.note('failure', error?.message))
-    await clusters.pass(100)
-    return maker
-  }
-  return { clusters, connectors, tasks, ended, create, start }
-}
-
-test('the leader writes changed connectors and deletes disabled ones, and a password is no change', async (t) => {
-  const { clusters, connectors, start } = prepare(t)
-  connectors.set(HEARTBEAT, {})
-  for (const [more, calls] of [
-    [{}, ['herder.configure', 'herder.configure', 'herder.delete']],
-    [{ 'own.password': 'new' }, []],
-    [{ 'emit.checkpoints.enabled': 'false' }, ['herder.configure', 'herder.delete']]
-  ] as const) {
-    clusters.clear()
-    await clusters.complete((await start(more)).stop())
-    assert.deepEqual(clusters.trace(/pair|herder|kafka/), [
-      'pair.close',
-      'herder.start',
-      ...calls,
-      'herder.stop',
-      'kafka.close'
-    ])
-    assert.deepEqual([clusters.trace().at(-1), clusters.world.pendingTimers], ['done', 0])
-  }
-  assert.deepEqual([...connectors.keys()], [SOURCE])
-})
-
-for (const times of [4, 5])
-  test(`a connector that cannot be written ${times} times ${times < 5 ? 'is written later' : 'ends the process'}`, async (t) => {
-    const { clusters, connectors, start } = prepare(t)
-    clusters.fail('herder.configure', new Error('away'), times)
-    await start()
-    assert.equal(clusters.count('herder.configure'), 1)
-    await clusters.pass(16_000)
-    assert.deepEqual(
-      [[...connectors.keys()], clusters.args('failure')],
-      times < 5 ? [[SOURCE, CHECKPOINT], []] : [[], [`west->east: ${SOURCE} could not be configured: away`]]
-    )
-  })
-
-test('only the failed tasks of this process are restarted, three times, also when a restart fails', async (t) => {
-  const { clusters, tasks, start } = prepare(t)
-  const maker = await start()
-  tasks.push(
-    { id: 0, state: 'RUNNING' },
-    { id: 1, state: 'FAILED', trace: 'bad\n  at f\nCaused by: worse' },
-    { id: 2, state: 'FAILED', worker_id: 'other' }
-  )
-  clusters.fail('herder.restartTask')
-  await clusters.pass(25_000)
-  assert.deepEqual(
-    [clusters.args('herder.restartTask', 1), clusters.args('failure')],
-    [[1, 1, 1], [`west->east: task 1 of ${SOURCE} keeps failing: bad Caused by: worse`]]
-  )
-  assert.deepEqual(maker.status(), [
-    { route: 'west->east', connector: SOURCE, state: 'FAILED', error: 'bad' },
-    { route: 'west->east', connector: CHECKPOINT, state: 'UNASSIGNED' }
-  ])
-})
-
-test('a worker that leaves its group is a failure of the process, and a stop ends the attempts to configure', async (t) => {
-  const { clusters, ended, start } = prepare(t)
-  clusters.fail('herder.configure')
-  const maker = await start()
-  ended.resolve(new Error('denied'))
-  await clusters.complete(maker.stop())
-  assert.deepEqual([clusters.args('failure'), clusters.count('herder.configure')], [['denied'], 1])
-})
-
-test('a start that fails or is stopped leaves no worker and no clients', async (t) => {
-  const { clusters, create } = prepare(t)
-  for (const call of ['east.createTopics', 'herder.start']) {
-    const maker = create()
-    clusters.clear()
-    clusters.fail(call)
-    await assert.rejects(clusters.complete(maker.start()), /fails/)
-    await clusters.complete(maker.stop())
-    assert.deepEqual(clusters.trace(/pair|herder|kafka/), [
-      'pair.close',
-      ...(call === 'herder.start' ? [call, 'herder.stop'] : []),
-      'kafka.close'
-    ])
-  }
-  clusters.clear()
-  const stopped = create()
-  await clusters.complete(Promise.all([stopped.start(), stopped.stop()]))
-  assert.deepEqual(clusters.trace(/herder/), [])
-})
-
-test('a new flow with wrong settings creates nothing, and one that has run goes on with a misspelled setting', async (t) => {
-  const { clusters, start } = prepare(t)
-  for (const more of [
-    { 'topics.exlude': 'secret' },
-    { 'east.value.converter': 'JsonConverter' },
-    { topics: '(' },
-    { 'offset.lag.max': 'x' },
-    { 'topic.filter.class': 'Own' },
-    { 'replication.policy.class': 'Own' },
-    { clusters: 'west' },
-    { clusters: 'west,east,north' },
-    { 'west->east.enabled': 'false # later' },
-    { 'west->east.enabled': 'yes' }
-  ] as Settings[])
-    await assert.rejects(start(more), { name: 'ConfigException' }, JSON.stringify(more))
-  assert.deepEqual([clusters.east.size, clusters.count('admin.close')], [0, 2])
-  clusters.east.set('mm2-odradek-configs.west.internal', fakeTopic())
-  await start({ 'topics.exlude': 'secret' })
-})
-
-test('the deletion of a disabled connector is repeated after a failure', async (t) => {
-  const { clusters, connectors, start } = prepare(t)
-  connectors.set(HEARTBEAT, {})
-  clusters.fail('herder.delete')
-  await start()
-  await clusters.pass(4000)
-  assert.deepEqual([...connectors.keys()], [SOURCE, CHECKPOINT])
-})
+)
