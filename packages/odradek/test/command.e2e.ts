@@ -104,7 +104,7 @@ describe('odradek start', () => {
     }
   })
 
-  test('loads nothing of the console before a visit, and has none with --console off', async () => {
+  test('loads nothing of the console before a visit or for the doctor, and has none with --console off', async () => {
     const hook = `import { registerHooks } from 'node:module'
 registerHooks({ resolve: (name, context, next) => (console.log('imports', name), next(name, context)) })`
     const node = await started(
@@ -115,7 +115,11 @@ registerHooks({ resolve: (name, context, next) => (console.log('imports', name),
       '--port',
       '0'
     )
+    const address = /(?:localhost|127\.0\.0\.1):\d+/.exec(node.output())![0]
+    const doctor = run(`--import=data:text/javascript,${encodeURIComponent(hook)}`, bin, 'doctor', '-b', address)
     await node.stop()
+    assert.match(doctor.stdout, /^imports @odradek\/operations\/checkup$/m)
+    assert.doesNotMatch(doctor.stdout, /^imports (@odradek\/(console|http)|ws)$/m)
     assert.match(node.output(), /^imports @odradek\/broker$.*^ {2}console +http:/ms)
     assert.doesNotMatch(node.output(), /^imports (@odradek\/(console|client|registry)|node:http|ws)$/m)
     const without = await started(bin, 'start', '--ephemeral', '--port', '0', '--console', 'off')

@@ -51,7 +51,7 @@ export async function doctor(argv: readonly string[], io: CommandIo): Promise<nu
 }
 
 async function examineTheCluster(args: Arguments, io: CommandIo): Promise<Checkup> {
-  const { clientsOf } = await import('@odradek/server/console')
+  const { clientsOf } = await import('@odradek/server/clients')
   const { describeLastBackup, examineCluster, giveUpRecords, scrubCluster, untilRejoined } = await import(
     '@odradek/operations/checkup'
   )

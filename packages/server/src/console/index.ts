@@ -1,6 +1,6 @@
+export { clientsOf } from '../services/clients.ts'
 export { readKeyStore } from '../services/key-store.ts'
 export { type ConsoleListener, DEFAULT_CONSOLE_ADDRESS, listenForConsole } from '../services/listener.ts'
-export { clientsOf } from './clients.ts'
 export { schemaClients } from './schemas.ts'
 export { createConsoleServer } from './server.ts'
 export { severalClusters } from './several-clusters.ts'

@@ -10,8 +10,8 @@ import {
 } from '@odradek/console'
 import { type Clients, Samples } from '@odradek/operations'
 import type { Logger } from '@odradek/world'
+import { clientsOf, ofAdmin, type Settings } from '../services/clients.ts'
 import { Logins } from '../services/logins.ts'
-import { clientsOf, ofAdmin, type Settings } from './clients.ts'
 import { type RegistryAccess, schemaClients } from './schemas.ts'
 
 export interface VisitOptions extends Omit<ConsoleOptions, 'clients'>, Pick<Clients, 'connectUrl'> {
