@@ -56,12 +56,28 @@ export interface DamagedRecords extends OffsetSpan {
 /** The replicas that gave no verdict during one attempt, with the reason. They are not asked again in it. */
 type Silent = Map<number, string>
 
+/** The other brokers, as far as a repair needs them. */
+export interface Peers {
+  /** Undefined while that broker is unknown or fenced. */
+  fetch(brokerId: number, request: FetchRequest): Promise<FetchResponse> | undefined
+  close(): void
+}
+
+function connectPeers(cluster: ClusterView): Peers {
+  const peers = new BrokerPeers(cluster, nodeClientId(cluster.nodeId, 'scrubber'))
+  return {
+    fetch: (id, request) =>
+      peers.get(id)?.request(FetchRequest, FetchResponse, request, { minVersion: FETCH_VERSION_MIN }),
+    close: () => peers.close()
+  }
+}
+
 export class Repairs {
   repairedCount = 0
   readonly #cluster: ClusterView
   readonly #replicas: ReplicaManager
   readonly #onChanged: () => void
-  readonly #peers: BrokerPeers
+  readonly #peers: Peers
   readonly #rounds = new SerialQueue()
   /** The logs that need work, with the last complaint about each. */
   readonly #logs = new Map<PartitionLog, string>()
@@ -71,11 +87,11 @@ export class Repairs {
   #delayMs = RETRY_MS_MIN
   #isClosed = false
 
-  constructor(cluster: ClusterView, replicas: ReplicaManager, onChanged: () => void) {
+  constructor(cluster: ClusterView, replicas: ReplicaManager, onChanged: () => void, peers = connectPeers(cluster)) {
     this.#cluster = cluster
     this.#replicas = replicas
     this.#onChanged = onChanged
-    this.#peers = new BrokerPeers(cluster, nodeClientId(cluster.nodeId, 'scrubber'))
+    this.#peers = peers
   }
 
   get damaged(): DamagedRecords[] {
@@ -305,9 +321,7 @@ export class Repairs {
       topics: [{ topic, topicId, partitions }]
     }
     try {
-      const response = await this.#peers
-        .get(nodeId)
-        ?.request(FetchRequest, FetchResponse, request, { minVersion: FETCH_VERSION_MIN })
+      const response = await this.#peers.fetch(nodeId, FetchRequest.create(request))
       const found = response?.responses[0]?.partitions[0]
       if (found !== undefined && VERDICTS.includes(found.errorCode)) return found.records ?? undefined
       silent.set(nodeId, found === undefined ? 'is not running' : refusalText(found.errorCode, topic))

@@ -10,7 +10,7 @@ import { sleep, type TimerHandle } from '@odradek/world'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import { counter, type Family, gauge } from '../metrics/prometheus-text.ts'
 import type { Partition } from './partition.ts'
-import { Repairs, SCRUB_LOGGER } from './repairs.ts'
+import { type Peers, Repairs, SCRUB_LOGGER } from './repairs.ts'
 import type { ReplicaManager } from './replica-manager.ts'
 
 /** The delay after the start, when a node has more important work. */
@@ -44,11 +44,11 @@ export class Scrubber {
   #timer: TimerHandle | undefined
   #unsubscribe: (() => void) | undefined
 
-  constructor(cluster: ClusterView, replicas: ReplicaManager, logs: LogManager, onChanged: () => void) {
+  constructor(cluster: ClusterView, replicas: ReplicaManager, logs: LogManager, onChanged: () => void, peers?: Peers) {
     this.#cluster = cluster
     this.#replicas = replicas
     this.#logs = logs
-    this.repairs = new Repairs(cluster, replicas, onChanged)
+    this.repairs = new Repairs(cluster, replicas, onChanged, peers)
   }
 
   get request(): string | null {

@@ -53,7 +53,10 @@ async function openFailover(placement: Placement = {}) {
     damaged: () =>
       log.damage.record(log.state.segments[0], [{ position: 0, endPosition: 1, startOffset: 0, endOffset: 1 }]),
     needed: () => Object.assign(partition, { minInsyncReplicas: 3 }),
-    unreplayed: () => Object.assign(log.damage, { skipped: [0] }),
+    unreplayed: () => {
+      log.node.onSuspect = () => {}
+      log.damage.requireReplay(0)
+    },
     refused: () => Object.assign(copied, { isRefused: true }),
     unwritten: () => Object.defineProperty(log, 'ackOffset', { value: 0, configurable: true }),
     truncating: () => Object.defineProperty(log, 'status', { value: 'truncating' }),

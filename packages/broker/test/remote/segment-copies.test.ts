@@ -1,6 +1,6 @@
 // The copier, the checks of its copies, and the deletion of local segments that relies on them.
 import assert from 'node:assert/strict'
-import { deleteOldSegments } from '@odradek/storage'
+import { deleteOldSegments, inspect, repairLog } from '@odradek/storage'
 import { deleteSegments } from '../../src/remote/delete-segments.ts'
 import { subtract } from '../../src/remote/lineage.ts'
 import { away, before, INTERVAL_MS, type Replica, replicaTest, span } from './replica.ts'
@@ -102,9 +102,11 @@ replicaTest('a segment is not copied before it is synced', 'ab|c', async (replic
 replicaTest('local segments go as far as they are wanted, copied and replayed', 'a|b_c|d|x|e', async (replica) => {
   await replica.copier.copyAll()
   assert.deepEqual([await deleteLocal(replica, 3), replica.offload.wantedOffset], [1, 0])
-  replica.log.damage.skipped = [4]
+  replica.log.node.onSuspect = () => {}
+  replica.log.damage.requireReplay(4)
   assert.equal(await deleteLocal(replica, 9), 4)
-  replica.log.damage.skipped = []
+  await inspect(replica.log, replica.log.damage.segments[0])
+  await repairLog(replica.log, { copies: [], givenUp: [] })
   replica.log.retainedFrom = () => 4
   assert.equal(await deleteLocal(replica, 9), 4)
   replica.log.retainedFrom = undefined

@@ -15,6 +15,7 @@ import { MissedRemovals } from '../../src/replica/missed-removals.ts'
 import type { Partition } from '../../src/replica/partition.ts'
 import type { TieredLeader } from '../../src/replica/replica-fetcher.ts'
 import { Replication } from '../../src/replica/replication.ts'
+import { damageBatch, startTorn } from '../support/damage.ts'
 import { appendTo, written } from '../support/partitions.ts'
 import {
   batchAt,
@@ -33,8 +34,9 @@ type Fetched = Partial<FetchResponse['responses'][number]['partitions'][number]>
 const { NONE, OFFSET_OUT_OF_RANGE, OFFSET_MOVED_TO_TIERED_STORAGE, NOT_LEADER_OR_FOLLOWER } = ErrorCode
 const OUT_OF_SYNC = { leader: 2, isr: [2, 3] }
 
-async function openFollower(placement: Placement & { records?: number } = {}, overrides = {}) {
+async function openFollower(placement: Placement & { records?: number; isTorn?: boolean } = {}, overrides = {}) {
   const node = await VirtualNode.open(overrides)
+  if (placement.isTorn) await startTorn(node, { records: 3, tornOffset: 1 })
   const { world } = node
   const lines: { host: string; isClosed: boolean }[] = []
   const waiting: ({ body: FetchRequest } & PromiseWithResolvers<object>)[] = []
@@ -82,7 +84,7 @@ async function openFollower(placement: Placement & { records?: number } = {}, ov
     connect,
     remote: () => remote
   })
-  const partition = await node.addReplica({ leader: 2, records: 3, ...placement }, replication)
+  const partition = await node.addReplica({ leader: 2, records: placement.isTorn ? 0 : 3, ...placement }, replication)
   await world.settle()
   const respond = (fetched: Fetched = {}, errorCode = 0) => {
     const partitions = [{ partitionIndex: 0, logStartOffset: 0, ...fetched }]
@@ -211,21 +213,21 @@ test("a full follower stops fetching, follows the leader's log start every ten s
   assert.deepEqual(range(), [3, 4])
 })
 
-test('a torn log, a replica that has stepped aside and one above its quota fetch nothing', async () => {
-  const damage = ({ log }: Follower) =>
-    log.damage.record(log.state.segments[0], [{ position: 0, endPosition: 1, startOffset: 0, endOffset: 1 }])
-  const tear = (follower: Follower) => {
-    damage(follower)
-    follower.log.damage.tornAbove = 0
-  }
+test('a torn log fetches nothing', async () => {
+  const { world, waiting } = await openFollower({ isTorn: true })
+  await world.advance(3000)
+  assert.equal(waiting.length, 0)
+})
+
+test('a replica that has stepped aside and one above its quota fetch nothing', async () => {
+  const damage = ({ log }: Follower) => damageBatch(log, 0)
   const throttle = ({ node, partition }: Follower) => {
     node.reconfigure({ 'follower.replication.throttled.rate': '30' })
     partition.throttles.asFollower = true
   }
   const move = ({ node }: Follower) =>
     node.reconfigure({ 'odradek.balance.enable': 'true', 'odradek.move.bytes.per.second': '30' })
-  const rows: [(follower: Follower) => void, Placement, fetchesNowAndLater: number[]][] = [
-    [tear, {}, [0, 0]],
+  const rows: [(follower: Follower) => unknown, Placement, fetchesNowAndLater: number[]][] = [
     [damage, {}, [1, 1]],
     [damage, OUT_OF_SYNC, [0, 0]],
     [throttle, {}, [1, 1]],
@@ -235,7 +237,7 @@ test('a torn log, a replica that has stepped aside and one above its quota fetch
   ]
   for (const [change, placement, expected] of rows) {
     const follower = await openFollower(placement)
-    change(follower)
+    await change(follower)
     await follower.respond({ records: batchAt(3) })
     const first = follower.waiting.length
     await follower.world.advance(3000)
@@ -323,7 +325,7 @@ test("a connection follows the leader's address, and ends with its last partitio
 })
 
 test('the controller learns the end of a leaderless log only when it is certain, and an uncertain log does not lead', async () => {
-  const { node, replication, partition, log, remote, lines } = await openFollower({ leader: -1 })
+  const { node, replication, partition, remote, lines } = await openFollower({ leader: -1 })
   await node.addReplica({ leader: -1, replicas: [1], partitionId: 1 }, replication)
   const ends = () => replication.leaderlessLogEnds().map(({ endOffset }) => endOffset)
   assert.deepEqual(replication.leaderlessLogEnds(), [
@@ -332,16 +334,11 @@ test('the controller learns the end of a leaderless log only when it is certain,
   const truncated = partition.truncateTo(2)
   assert.deepEqual(ends(), [LOG_END_PENDING])
   await truncated
-  log.damage.record(log.state.segments[0], [{ position: 0, endPosition: 1, startOffset: 0, endOffset: 1 }])
-  log.damage.tornAbove = 0
-  assert.deepEqual(ends(), [LOG_END_PENDING])
-  for (const [tornAbove, mayLead, isLeader] of [
-    [0, true, false],
-    [Infinity, false, false],
-    [Infinity, true, true],
-    [Infinity, false, true]
+  for (const [mayLead, isLeader] of [
+    [false, false],
+    [true, true],
+    [false, true]
   ] as const) {
-    log.damage.tornAbove = tornAbove
     remote.mayLead = () => mayLead
     node.place({ leaderEpoch: 4 })
     assert.deepEqual([partition.isLeader, ends(), lines], [isLeader, [], []])
@@ -349,6 +346,14 @@ test('the controller learns the end of a leaderless log only when it is certain,
   node.place({ leader: -1, leaderEpoch: 5 })
   partition.fail(ErrorCode.KAFKA_STORAGE_ERROR)
   assert.deepEqual(ends(), [])
+})
+
+test('a torn log neither reports its end nor leads', async () => {
+  const { node, replication, partition } = await openFollower({ leader: -1, isTorn: true })
+  assertFields(replication.leaderlessLogEnds(), [{ endOffset: LOG_END_PENDING }])
+
+  node.place({ leader: 1, leaderEpoch: 4 })
+  assert.equal(partition.isLeader, false)
 })
 
 test('only the running process of an active broker may join the ISR', async () => {

@@ -12,6 +12,7 @@ import { OffsetWaiters } from '../../src/replica/offset-waiters.ts'
 import { ReplicaEvents } from '../../src/replica/replica-events.ts'
 import { closestReplica } from '../../src/replica/replica-selector.ts'
 import { findQuota, isThrottled } from '../../src/replica/replication-quota.ts'
+import { damageBatch, repairWith, startTorn } from '../support/damage.ts'
 import { appendTo, committed, stallWrites, TestHost, written } from '../support/partitions.ts'
 import {
   batchAt,
@@ -187,18 +188,16 @@ test('the high watermark waits for a replica that is about to join, unless it is
 
 test('a replica outside the ISR holds back removals, and gets no damaged compacted log before it was asked for a copy', async () => {
   const { node, host, partition, log } = await openLeader({ replicas: [1, 2, 3], isr: [1, 3] })
-  const damage = () =>
-    log.damage.record(log.state.segments[0], [{ position: 0, endPosition: 1, startOffset: 0, endOffset: 1 }])
   const steps: [() => unknown, boolean][] = [
-    [damage, false],
+    [() => damageBatch(log, 0), false],
     [() => log.updateConfig({ ...log.config, isCompact: true }), true],
-    [() => Object.assign(log.damage, { askedReplicas: [2] }), false],
-    [() => log.damage.record(log.state.segments[0], []), false],
+    [() => repairWith(node, log, { 2: ErrorCode.CORRUPT_MESSAGE }), false],
+    [() => repairWith(node, log, { 2: ErrorCode.NONE }), false],
     [() => Object.assign(host.leaderQuota, { isExceeded: true }), false],
     [() => Object.assign(partition.throttles, { asLeader: true }), true]
   ]
   for (const [step, isHeldBack] of steps) {
-    step()
+    await step()
     assert.deepEqual(
       [partition.isHeldBack(2), partition.isHeldBack(3), log.removalHoldMs],
       [isHeldBack, false, REMOVAL_HOLD_MS]
@@ -349,16 +348,18 @@ test('a leader that may not begin its next epoch ends the earlier one', async ()
 
 test('a damaged replica steps aside while the others are just enough for min.insync.replicas, or its producers are wrong', async () => {
   const { partition, log } = await openLeader({ replicas: [1, 2, 3] })
-  log.damage.record(log.state.segments[0], [{ position: 0, endPosition: 1, startOffset: 0, endOffset: 1 }])
-  for (const [minIsr, skipped, stepsAside] of [
-    [2, [], true],
-    [3, [], false],
-    [3, [0], true]
-  ] as const) {
-    partition.reconfigure(log.config, minIsr)
-    log.damage.skipped = skipped
-    assert.equal(partition.stepsAsideForRepair, stepsAside)
-  }
+  await damageBatch(log, 0)
+  partition.reconfigure(log.config, 2)
+  assert.equal(partition.stepsAsideForRepair, true)
+
+  partition.reconfigure(log.config, 3)
+  assert.equal(partition.stepsAsideForRepair, false, 'the others would be too few')
+
+  const node = await VirtualNode.open()
+  await startTorn(node, { records: 3, tornOffset: 1 })
+  const skipped = await node.addReplica()
+  skipped.reconfigure(skipped.log.config, 3)
+  assert.equal(skipped.stepsAsideForRepair, true, 'it would refuse producers anyway')
 })
 
 test('a flood of events is summarized, except losses of committed records, and is logged again afterwards', async () => {

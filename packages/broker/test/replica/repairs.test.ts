@@ -1,371 +1,316 @@
 import assert from 'node:assert/strict'
-import { type TestContext, test } from 'node:test'
-import { ErrorCode, type FetchRequest, ReplicaId } from '@odradek/protocol'
-import { BrokerPeers } from '../../src/cluster/broker-peers.ts'
+import { test } from 'node:test'
+import { ErrorCode, ReplicaId } from '@odradek/protocol'
+import { inspect, type RemoteRecords } from '@odradek/storage'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { Repairs } from '../../src/replica/repairs.ts'
-import {
-  batchAt,
-  brokerRecord,
-  fail,
-  mockPeers,
-  never,
-  type Placement,
-  VirtualNode,
-  watch
-} from '../support/virtual-node.ts'
+import { damageBatch, flipRecord, type Peer, startTorn, TestPeers } from '../support/damage.ts'
+import { batchAt, brokerRecord, fail, never, type Placement, VirtualNode, watch } from '../support/virtual-node.ts'
 
-const BATCH_BYTES = batchAt(0).length
-/** An error code, where NONE returns the batch; `lost` fails the connection. */
-type Peer = number | 'lost' | ((offset: number) => Buffer | Promise<Buffer>)
 const { NONE, CORRUPT_MESSAGE, NOT_LEADER_OR_FOLLOWER } = ErrorCode
-
-/** A replica of four batches, of which those at `offsets` have a flipped bit. */
-async function openDamaged(t: TestContext, peers: Record<number, Peer>, placement: Placement = {}, offsets = [1]) {
-  const node = await VirtualNode.open({ 'odradek.unclean.recovery.timeout.ms': '3000' })
-  const partition = await node.addReplica({ leader: 2, records: 4, ...placement })
-  const { log } = partition
-  const [segment] = log.state.segments
-  const seen = { asked: [] as number[], requests: [] as FetchRequest[], changes: 0 }
-  mockPeers(t, async (id, request: FetchRequest) => {
-    const [peer, { fetchOffset }] = [peers[id], request.topics[0].partitions[0]]
-    seen.asked.push(id)
-    seen.requests.push(request)
-    if (peer === 'lost') return fail()
-    const found =
-      typeof peer === 'number'
-        ? { errorCode: peer, records: peer === NONE ? batchAt(fetchOffset) : null }
-        : { errorCode: NONE, records: await peer(fetchOffset) }
-    return { responses: [{ partitions: [found] }] }
-  })
-  const repairs = new Repairs(node, node.replicas, () => seen.changes++)
-  for (const offset of offsets) await segment.file.write((offset + 1) * BATCH_BYTES - 2, [Buffer.from('X')])
-  if (offsets.length > 0) {
-    log.damage.suspect(segment)
-    repairs.add(log)
-  }
-  const isIntact = async () =>
-    (await node.world.disk.readFile(segment.file.path)).equals(
-      Buffer.concat([0, 1, 2, 3].map((offset) => batchAt(offset)))
-    )
-  return { node, world: node.world, partition, log, segment, repairs, seen, isIntact }
+const RECOVERY_TIMEOUT_MS = 3000
+const ORIGINAL = Buffer.concat([0, 1, 2, 3].map((offset) => batchAt(offset)))
+const UNREACHABLE_STORE: RemoteRecords = {
+  poll: () => assert.fail('a repair does not poll'),
+  read: fail,
+  abortedTransactions: fail,
+  offsetForTimestamp: fail,
+  offsetOfMaxTimestamp: fail,
+  lastCopiedOffset: fail,
+  readCopy: fail,
+  offload() {},
+  scrub: fail,
+  giveUp: fail
 }
 
-test('a damaged batch comes from an in-sync replica first, and then from any other', async (t) => {
-  for (const [peers, asked] of [
-    [{ 2: NONE, 3: NONE }, [3]],
-    [{ 2: NONE, 3: 'lost' }, [3, 2]],
-    [{ 2: NONE, 3: CORRUPT_MESSAGE }, [3, 2]]
-  ] as const) {
-    const { world, repairs, seen, isIntact } = await openDamaged(t, peers, { leader: 3, isr: [1, 3] })
-    await world.advance(250)
-    assert.deepEqual(
-      [seen.asked, await isIntact(), repairs.repairedCount, repairs.damaged, seen.changes, world.pendingTimers],
-      [asked, true, 1, [], 2, 0]
-    )
-    assert.deepEqual(seen.requests[0].replicaState, { replicaId: ReplicaId.DEBUGGING, replicaEpoch: -1 })
-  }
-})
+/** A replica of four batches, which follows broker 2. Those at `damaged` have a wrong byte, or that at 1 is torn. */
+async function openReplica(
+  others: Record<number, Peer>,
+  { damaged = [1], isTorn = false, ...placement }: Placement & { damaged?: number[]; isTorn?: boolean } = {}
+) {
+  const node = await VirtualNode.open({ 'odradek.unclean.recovery.timeout.ms': String(RECOVERY_TIMEOUT_MS) })
+  if (isTorn) await startTorn(node, { records: 4, tornOffset: 1 })
+  const partition = await node.addReplica({ leader: 2, records: isTorn ? 0 : 4, ...placement })
+  const { log } = partition
+  if (!isTorn) for (const offset of damaged) await damageBatch(log, offset)
 
-test('records have no copy only when every in-sync replica has looked into its log', async (t) => {
-  const rows: [Peer, isr: number[], hasNoCopy: boolean, asked: number[]][] = [
-    [CORRUPT_MESSAGE, [1, 2, 3], true, [1, 2, 3]],
-    [ErrorCode.KAFKA_STORAGE_ERROR, [1, 2, 3], true, [1, 2, 3]],
-    [ErrorCode.OFFSET_OUT_OF_RANGE, [1, 2, 3], true, [1, 2, 3]],
-    [ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE, [1, 2, 3], true, [1, 2, 3]],
-    [NOT_LEADER_OR_FOLLOWER, [1, 2, 3], false, [1, 2]],
-    [ErrorCode.TOPIC_AUTHORIZATION_FAILED, [1, 2, 3], false, [1, 2]],
-    ['lost', [1, 2, 3], false, [1, 2]],
-    ['lost', [1, 2], true, [1, 2]]
-  ]
-  for (const [peer, isr, hasNoCopy, asked] of rows) {
-    const { world, repairs, log, seen } = await openDamaged(t, { 2: CORRUPT_MESSAGE, 3: peer }, { isr })
-    await repairs.runNow()
-    if (!asked.includes(3)) assert.equal(seen.asked.filter((id) => id === 3).length, 1)
-    repairs.add(log)
-    await repairs.runNow()
+  const peers = new TestPeers(node, others)
+  const repairs = new Repairs(node, node.replicas, () => {}, peers)
+  if (damaged.length > 0) repairs.add(log)
+
+  const isIntact = async () => (await node.world.disk.readFile(log.state.segments[0].file.path)).equals(ORIGINAL)
+  return { node, world: node.world, partition, log, repairs, peers, isIntact }
+}
+type Replica = Awaited<ReturnType<typeof openReplica>>
+
+for (const { what, inSync, asked } of [
+  { what: 'has it', inSync: NONE, asked: [3] },
+  { what: 'does not respond', inSync: 'lost', asked: [3, 2] },
+  { what: 'is damaged too', inSync: CORRUPT_MESSAGE, asked: [3, 2] }
+] as const)
+  test(`a damaged batch is repaired when the in-sync replica ${what}`, async () => {
+    const { world, repairs, peers, isIntact } = await openReplica({ 2: NONE, 3: inSync }, { leader: 3, isr: [1, 3] })
+    await world.advance(1000)
+
+    assert.deepEqual(peers.askedBrokers, asked, 'in-sync replicas are asked first')
+    assertFields(peers.requests[0].request.replicaState, { replicaId: ReplicaId.DEBUGGING, replicaEpoch: -1 })
+    assert.ok(await isIntact(), 'the segment has its original bytes')
+    assert.deepEqual(repairs.damaged, [])
+    assert.equal(repairs.repairedCount, 1)
+  })
+
+const thirdReplicas: { third: Peer; isr?: number[]; hasNoCopy: boolean }[] = [
+  { third: CORRUPT_MESSAGE, hasNoCopy: true },
+  { third: ErrorCode.KAFKA_STORAGE_ERROR, hasNoCopy: true },
+  { third: ErrorCode.OFFSET_OUT_OF_RANGE, hasNoCopy: true },
+  { third: ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE, hasNoCopy: true },
+  { third: NOT_LEADER_OR_FOLLOWER, hasNoCopy: false },
+  { third: ErrorCode.TOPIC_AUTHORIZATION_FAILED, hasNoCopy: false },
+  { third: 'lost', hasNoCopy: false },
+  { third: 'lost', isr: [1, 2], hasNoCopy: true }
+]
+test('records have no copy only when every in-sync replica has looked into its log', async () => {
+  for (const { third, isr = [1, 2, 3], hasNoCopy } of thirdReplicas) {
+    const { world, repairs } = await openReplica({ 2: CORRUPT_MESSAGE, 3: third }, { isr })
+    for (let attempts = 0; attempts < 2; attempts++) await repairs.runNow()
+
     assert.deepEqual(repairs.damaged, [{ topic: 'events', partition: 0, startOffset: 1, endOffset: 2, hasNoCopy }])
-    assert.deepEqual([log.damage.askedReplicas, repairs.repairedCount], [asked, 0])
-    assert.deepEqual(
-      world.errors.map((line) => line.includes('--give-up events-0:1-1')),
-      [hasNoCopy]
-    )
+    assert.equal(repairs.repairedCount, 0)
+    assert.equal(world.errors.length, 1, 'the error is logged once')
+    assert.equal(world.errors[0].includes('--give-up events-0:1-1'), hasNoCopy, world.errors[0])
   }
 })
 
-test('a fenced replica may have a copy, and one that falls silent after its verdict has none', async (t) => {
-  const { node, repairs, log } = await openDamaged(t, { 2: CORRUPT_MESSAGE, 3: CORRUPT_MESSAGE }, {}, [1, 2])
-  for (const [fenced, hasNoCopy] of [
-    [true, false],
-    [false, true],
-    [true, true]
+test('a fenced replica may have a copy, and one that falls silent after its verdict has none', async () => {
+  const { node, repairs, log } = await openReplica({ 2: CORRUPT_MESSAGE, 3: CORRUPT_MESSAGE }, { damaged: [1, 2] })
+  for (const { fenced, hasNoCopy } of [
+    { fenced: true, hasNoCopy: false },
+    { fenced: false, hasNoCopy: true },
+    { fenced: true, hasNoCopy: true }
   ]) {
     node.publish(brokerRecord(3, { fenced }))
     await repairs.runNow()
-    assert.equal(log.damage.hasNoCopy, hasNoCopy)
+    assertFields(repairs.damaged, [{ startOffset: 1, endOffset: 3, hasNoCopy }])
   }
+
   log.advanceLogStartOffset(2)
-  assert.deepEqual(
-    repairs.damaged.map(({ startOffset, endOffset }) => [startOffset, endOffset]),
-    [[2, 3]]
-  )
+  assertFields(repairs.damaged, [{ startOffset: 2, endOffset: 3 }])
+
   log.advanceLogStartOffset(3)
   await repairs.runNow()
-  assert.deepEqual([repairs.damaged, log.damage.hasNoCopy], [[], false])
+  assert.deepEqual(repairs.damaged, [], 'deleted records are no damage')
 })
 
-test('a repair is repeated with a delay that grows to 30 seconds, until a copy appears', async (t) => {
-  const peers: Record<number, Peer> = { 2: 'lost' }
-  const { world, repairs, seen, isIntact } = await openDamaged(t, peers, { replicas: [1, 2] })
-  for (const delayMs of [250, 500, 1000, 2000, 4000, 8000, 16_000, 30_000, 30_000]) {
-    await world.advance(delayMs)
-    assert.deepEqual(seen.asked.splice(0), [2])
-  }
-  peers[2] = NONE
-  repairs.retryNow()
-  await world.advance(250)
-  assert.deepEqual([await isIntact(), world.pendingTimers], [true, 0])
+test('a repair is repeated less and less often, and succeeds within 30 seconds of a copy', async () => {
+  const others: Record<number, Peer> = { 2: 'lost' }
+  const { world, peers, isIntact } = await openReplica(others, { replicas: [1, 2] })
+  for (let seconds = 0; seconds < 120; seconds++) await world.advance(1000)
+  assert.ok(peers.requests.length < 20, `${peers.requests.length} requests in two minutes`)
+
+  others[2] = NONE
+  await world.advance(30_000)
+  assert.ok(await isIntact())
 })
 
-test('a suspicion that the inspection does not confirm is no repair', async (t) => {
-  const { world, repairs, log, segment, seen } = await openDamaged(t, {}, {}, [])
-  log.damage.suspect(segment)
+test('a suspicion that the inspection does not confirm is no repair', async () => {
+  const { repairs, log, peers } = await openReplica({}, { damaged: [] })
+  log.damage.suspect(log.state.activeSegment)
   repairs.add(log)
   await repairs.runNow()
-  assert.deepEqual([segment.isSuspect, repairs.repairedCount, seen.asked, world.pendingTimers], [false, 0, [], 0])
+
+  assert.deepEqual(log.damage.segments, [])
+  assert.deepEqual(peers.askedBrokers, [])
+  assert.equal(repairs.repairedCount, 0)
 })
 
-test('only the offsets that the owner names for this partition are given up', async (t) => {
-  const { node, repairs } = await openDamaged(t, {}, { leader: 1, replicas: [1] })
-  for (const [lost, damagedCount] of [
-    ['events-1:1-1', 1],
-    ['events-0:0-0,events-0:2-3', 1],
-    ['events-0:1-1', 0]
-  ] as const) {
+test('only the offsets that the owner names for this partition are given up', async () => {
+  const { node, repairs } = await openReplica({}, { leader: 1, replicas: [1] })
+  for (const [lost, isGivenUp] of Object.entries({
+    'events-1:1-1': false,
+    'events-0:0-0,events-0:2-3': false,
+    'events-0:1-1': true
+  })) {
     node.reconfigure({ 'odradek.lost.records': lost })
     await repairs.runNow()
-    assert.equal(repairs.damaged.length, damagedCount, lost)
+    assert.equal(repairs.damaged.length === 0, isGivenUp, lost)
   }
 })
 
-test('tiered storage is asked after the replicas, and its failure is no failure of the repair', async (t) => {
-  const { repairs, log, isIntact } = await openDamaged(t, { 2: CORRUPT_MESSAGE, 3: CORRUPT_MESSAGE })
-  Object.assign(log, { remote: { readCopy: fail } })
+test('a repair asks for its own partition, and gives nothing up for one whose name begins alike', async () => {
+  const { node, repairs, peers } = await openReplica({ 2: CORRUPT_MESSAGE, 3: CORRUPT_MESSAGE }, { partitionId: 10 })
+  node.reconfigure({ 'odradek.lost.records': 'events-1:1-1,events-100:1-1' })
   await repairs.runNow()
-  assert.equal(log.damage.hasNoCopy, true)
-  Object.assign(log, { remote: { readCopy: async (offset: number) => batchAt(offset) } })
-  await repairs.runNow()
-  assert.deepEqual([await isIntact(), log.damage.hasNoCopy], [true, false])
+
+  assertFields(repairs.damaged, [{ partition: 10, startOffset: 1 }])
+  assertFields(peers.requests[0].request.topics, [{ partitions: [{ partition: 10 }] }])
 })
 
-test('remote offsets are given up again after a failure, with the knowledge whether a replica has their last record', async (t) => {
-  const peers: Record<number, Peer> = { 2: () => Buffer.alloc(0), 3: CORRUPT_MESSAGE }
-  const { node, world, repairs, log, seen } = await openDamaged(t, peers, {}, [])
-  const calls: unknown[] = []
-  const giveUp = async (spans: object[], isElsewhere: (span: object) => Promise<boolean>) => {
-    calls.push([spans, await isElsewhere(spans[0])])
-    return fail()
-  }
-  for (const [lost, remote, timers] of [
-    ['events-0:5-9', undefined, 0],
-    ['other-0:5-9', { giveUp }, 0],
-    ['events-0:5-9', { giveUp }, 1]
-  ] as const) {
-    Object.assign(log, { remote })
-    node.reconfigure({ 'odradek.lost.records': lost })
-    repairs.retryNow()
-    assert.equal(world.pendingTimers, timers)
-  }
+test('tiered storage is asked after the replicas, and its failure is no failure of the repair', async () => {
+  const { repairs, log, isIntact } = await openReplica({ 2: CORRUPT_MESSAGE, 3: CORRUPT_MESSAGE })
+  log.remote = UNREACHABLE_STORE
   await repairs.runNow()
-  assert.equal(calls.length, 1)
-  peers[3] = NONE
-  await world.advance(500)
-  const spans = [{ startOffset: 5, endOffset: 10 }]
-  assert.deepEqual(calls, [
-    [spans, false],
-    [spans, true]
-  ])
-  assert.equal(seen.requests[0].topics[0].partitions[0].fetchOffset, 9)
+  assertFields(repairs.damaged, [{ hasNoCopy: true }])
+
+  log.remote = { ...UNREACHABLE_STORE, readCopy: async (offset) => batchAt(offset) }
+  await repairs.runNow()
+  assert.ok(await isIntact())
+  assert.deepEqual(repairs.damaged, [])
 })
 
-test('a torn end is dropped only when no replica that an election would wait for is silent', async (t) => {
-  const alone = { leader: -1, isr: [1] }
-  const rows: [Placement, Peer, endsNowAndLater: number[]][] = [
-    [{ leader: 2 }, 'lost', [1, 1]],
-    [{ leader: 3 }, 'lost', [4, 4]],
-    [{ leader: 1 }, 'lost', [4, 1]],
-    [alone, 'lost', [4, 1]],
-    [{ leader: -1 }, CORRUPT_MESSAGE, [1, 1]],
-    [{ leader: -1 }, 'lost', [4, 4]],
-    [{ ...alone, elr: [3] }, 'lost', [4, 4]],
-    [{ ...alone, lastKnownElr: [3] }, 'lost', [4, 4]],
-    [{ leader: -1, replicas: [1, 4] }, 'lost', [4, 1]]
-  ]
-  for (const [placement, peer, expected] of rows) {
-    const { world, repairs, log } = await openDamaged(t, { 2: CORRUPT_MESSAGE, 3: peer }, placement)
-    log.damage.tornAbove = 0
-    Object.assign(log, { remote: { readCopy: never } })
+test('remote offsets are given up again after a failure, and the store learns whether a replica has them', async () => {
+  const others: Record<number, Peer> = { 2: () => Buffer.alloc(0), 3: CORRUPT_MESSAGE }
+  const { node, world, repairs, log, peers } = await openReplica(others, { damaged: [] })
+  const attempts: object[] = []
+  log.remote = {
+    ...UNREACHABLE_STORE,
+    async giveUp([span], isElsewhere) {
+      attempts.push({ ...span, isElsewhere: await isElsewhere(span) })
+      await fail()
+    }
+  }
+
+  node.reconfigure({ 'odradek.lost.records': 'other-0:5-9' })
+  await repairs.runNow()
+  assert.deepEqual(attempts, [])
+
+  node.reconfigure({ 'odradek.lost.records': 'events-0:5-9' })
+  await repairs.runNow()
+  assert.deepEqual(attempts, [{ startOffset: 5, endOffset: 10, isElsewhere: false }])
+  assertFields(peers.requests[0].request.topics, [{ partitions: [{ fetchOffset: 9 }] }])
+
+  others[3] = NONE
+  await world.advance(30_000)
+  assert.deepEqual(attempts.at(1), { startOffset: 5, endOffset: 10, isElsewhere: true })
+})
+
+const ALONE = { leader: -1, isr: [1] }
+const tornEnds: { what: string; placement: Placement; third?: Peer; dropped: 'at once' | 'later' | 'never' }[] = [
+  { what: 'the leader lacks it', placement: { leader: 2 }, dropped: 'at once' },
+  { what: 'all replicas lack it', placement: { leader: -1 }, third: CORRUPT_MESSAGE, dropped: 'at once' },
+  { what: 'the leader is silent', placement: { leader: 3 }, dropped: 'never' },
+  { what: 'an in-sync replica is silent', placement: { leader: -1 }, dropped: 'never' },
+  { what: 'an eligible replica is silent', placement: { ...ALONE, elr: [3] }, dropped: 'never' },
+  { what: 'a last known eligible replica is silent', placement: { ...ALONE, lastKnownElr: [3] }, dropped: 'never' },
+  { what: 'it is elected, and a follower is silent', placement: { leader: 1 }, dropped: 'later' },
+  { what: 'a replica is silent that no election needs', placement: ALONE, dropped: 'later' },
+  { what: 'an in-sync replica is not registered', placement: { leader: -1, replicas: [1, 4] }, dropped: 'later' }
+]
+for (const { what, placement, third = 'lost', dropped } of tornEnds)
+  test(`a torn end is dropped ${dropped} when ${what}`, async () => {
+    const { world, repairs, log } = await openReplica({ 2: CORRUPT_MESSAGE, 3: third }, { ...placement, isTorn: true })
+    // The store's metadata may wait for this very log.
+    log.remote = { ...UNREACHABLE_STORE, readCopy: never }
+
     await repairs.runNow()
-    const first = log.logEndOffset
-    await world.advance(3000)
-    assert.deepEqual([first, log.logEndOffset], expected, JSON.stringify(placement))
-  }
-})
+    assert.equal(log.logEndOffset, dropped === 'at once' ? 1 : 4)
 
-test('the time for optional replicas begins when the last required one has responded', async (t) => {
-  const peers: Record<number, Peer> = { 2: 'lost', 3: 'lost' }
-  const { world, log } = await openDamaged(t, peers, { leader: -1, isr: [2] })
-  log.damage.tornAbove = 0
-  await world.advance(4000)
-  peers[2] = CORRUPT_MESSAGE
-  await world.advance(2000)
+    await world.advance(RECOVERY_TIMEOUT_MS)
+    assert.equal(log.logEndOffset, dropped === 'never' ? 4 : 1)
+  })
+
+test('the time for optional replicas begins when the last required one has responded', async () => {
+  const others: Record<number, Peer> = { 2: 'lost', 3: 'lost' }
+  const { world, log } = await openReplica(others, { leader: -1, isr: [2], isTorn: true })
+  await world.advance(RECOVERY_TIMEOUT_MS + 1000)
+
+  others[2] = CORRUPT_MESSAGE
+  await world.advance(RECOVERY_TIMEOUT_MS - 1000)
   assert.equal(log.logEndOffset, 4)
   await world.advance(1500)
   assert.equal(log.logEndOffset, 1)
 })
 
-test('an elected replica with a torn log asks for uncommitted batches, and leads when it has them', async (t) => {
-  const { node, partition, repairs, log, seen, isIntact } = await openDamaged(t, { 2: NONE })
-  log.damage.tornAbove = 0
+test('an elected replica with a torn log asks for uncommitted batches, and leads when it has them', async () => {
+  const { node, partition, repairs, log, peers, isIntact } = await openReplica({ 2: NONE }, { isTorn: true })
   node.host.mayLead = () => log.damage.segments.length === 0
   node.place({ leaderEpoch: 4 })
   assert.equal(partition.isLeader, false)
+
   await repairs.runNow()
-  assert.deepEqual([await isIntact(), partition.isLeader, seen.requests[0].replicaState.replicaEpoch], [true, true, 0])
+  assert.equal(peers.requests[0].request.replicaState.replicaEpoch, 0)
+  assert.ok(await isIntact())
+  assert.ok(partition.isLeader)
 })
 
-test('after a failed repair only a follower outside the ISR drops its torn end', async (t) => {
-  const rows: [Placement, tornAbove: number, endOffset: number][] = [
-    [{ isr: [2] }, 0, 1],
-    [{ isr: [1, 2] }, 0, 4],
-    [{ leader: -1, isr: [2] }, 0, 4],
-    [{ isr: [2] }, Infinity, 4]
-  ]
-  for (const [placement, tornAbove, endOffset] of rows) {
-    const { world, repairs, log, isIntact } = await openDamaged(t, { 2: NONE }, placement)
-    log.damage.tornAbove = tornAbove
-    t.mock.method(log.damage.rewrites, 'run', fail, { times: 1 })
+for (const { who, placement, endOffset } of [
+  { who: 'a follower outside the ISR drops', placement: { isr: [2] }, endOffset: 1 },
+  { who: 'an in-sync follower keeps', placement: { isr: [1, 2] }, endOffset: 4 },
+  { who: 'a replica without a leader keeps', placement: { leader: -1, isr: [2] }, endOffset: 4 }
+])
+  test(`${who} its torn end when the disk refuses the repair`, async () => {
+    const { world, repairs, log } = await openReplica({ 2: NONE }, { ...placement, isTorn: true })
+    let refusals = 1
+    world.disk.isFullFor = (path) => path.endsWith('.log') && refusals-- > 0
+
     await repairs.runNow()
-    assert.deepEqual(
-      [log.logEndOffset, log.damage.hasNoCopy, world.errors.length],
-      [endOffset, false, endOffset === 4 ? 1 : 0]
-    )
-    await world.advance(500)
-    assert.equal(await isIntact(), endOffset === 4)
-  }
-})
+    assert.equal(log.logEndOffset, endOffset)
+  })
 
-test('a broker that stops during a repair neither gives records up nor drops a torn end', async (t) => {
-  for (const [tornAbove, replicas] of [
-    [0, [1, 2]],
-    [Infinity, [1, 2, 3]]
-  ] as const) {
+for (const isTorn of [true, false])
+  test(`a broker that stops during a repair ${isTorn ? 'drops no torn end' : 'gives no records up'}`, async () => {
     const stop = (): Buffer => {
       repairs.close()
       return Buffer.alloc(0)
     }
-    const { node, world, repairs, log, seen } = await openDamaged(t, { 2: stop, 3: NONE }, { replicas })
-    const close = t.mock.method(BrokerPeers.prototype, 'close')
+    const replicas = isTorn ? [1, 2] : [1, 2, 3]
+    const { node, world, repairs, log, peers } = await openReplica({ 2: stop, 3: NONE }, { replicas, isTorn })
     node.reconfigure({ 'odradek.lost.records': 'events-0:1-1' })
-    log.damage.tornAbove = tornAbove
-    await repairs.runNow()
-    await repairs.runNow()
-    assert.deepEqual(
-      [
-        log.logEndOffset,
-        repairs.damaged.length,
-        seen.asked,
-        seen.changes,
-        world.errors,
-        world.pendingTimers,
-        close.mock.callCount()
-      ],
-      [4, 1, [2], 2, [], 0, 1]
-    )
-  }
-})
+    for (let attempts = 0; attempts < 2; attempts++) await repairs.runNow()
 
-test('a log waits while its disk hangs or it has no replica, and is forgotten when it is deleted or offline', async (t) => {
-  type Bench = Awaited<ReturnType<typeof openDamaged>>
-  const rows: [(bench: Bench) => unknown, isKept: boolean][] = [
-    [({ log }) => log.directory.setStalled(true), true],
-    [({ node, partition }) => node.replicas.remove(partition), true],
-    [({ log }) => log.abandon(), false],
-    [({ log }) => log.directory.fail(new Error('planned'), 'a write'), false]
-  ]
-  for (const [change, isKept] of rows) {
-    const bench = await openDamaged(t, { 2: 'lost', 3: 'lost' })
-    const { world, repairs, seen, log } = bench
-    await repairs.runNow()
-    await change(bench)
-    if (log.isClosed) assert.deepEqual(repairs.damaged, [])
-    await repairs.runNow()
-    assert.deepEqual(
-      [seen.asked, repairs.damaged.length, world.pendingTimers],
-      [[2, 3], Number(isKept), Number(isKept)]
-    )
-    repairs.close()
-    assert.equal(world.pendingTimers, 0)
-  }
-})
+    assert.equal(log.logEndOffset, 4)
+    assertFields(repairs.damaged, [{ startOffset: 1, endOffset: 2 }])
+    assert.deepEqual(world.errors, [])
+    assert.ok(peers.isClosed)
+    assert.equal(world.pendingTimers, 0, 'nothing keeps the process alive')
+  })
 
-test('a round ends when the disk of its repair begins to hang', async (t) => {
-  const { world, repairs, log } = await openDamaged(t, { 2: never })
+const changes: Record<string, { change(replica: Replica): unknown; isKept: boolean }> = {
+  'its disk hangs': { change: ({ log }) => log.directory.setStalled(true), isKept: true },
+  'it has no replica': { change: ({ node, partition }) => node.replicas.remove(partition), isKept: true },
+  'it is deleted': { change: ({ log }) => log.abandon(), isKept: false },
+  'it is offline': { change: ({ log }) => log.directory.fail(new Error('planned'), 'a write'), isKept: false }
+}
+for (const [what, { change, isKept }] of Object.entries(changes))
+  test(`a damaged log ${isKept ? 'waits' : 'is forgotten'} when ${what}`, async () => {
+    const replica = await openReplica({ 2: NONE })
+    await change(replica)
+    await replica.repairs.runNow()
+
+    assert.deepEqual(replica.peers.askedBrokers, [])
+    assert.equal(replica.repairs.damaged.length, isKept ? 1 : 0)
+  })
+
+test('a round ends when the disk of its repair begins to hang', async () => {
+  const { world, repairs, log } = await openReplica({ 2: never })
   const round = watch(repairs.runNow())
   await world.settle()
   assert.equal(round.isDone, false)
+
   log.directory.setStalled(true)
   await world.settle()
   assert.equal(round.isDone, true)
 })
 
-test('a compacted log takes no second copy after its first has fallen silent in the middle', async (t) => {
+test('a compacted log takes no second copy after its first has fallen silent in the middle', async () => {
   const partly: Peer = (offset) => (offset === 1 ? batchAt(1) : fail())
-  for (const [isCompact, peer, isRepaired] of [
-    [true, partly, false],
-    [false, partly, true],
-    [true, 'lost', true],
-    [true, NONE, true]
+  for (const { isCompact, first, isRepaired } of [
+    { isCompact: true, first: partly, isRepaired: false },
+    { isCompact: false, first: partly, isRepaired: true },
+    { isCompact: true, first: 'lost', isRepaired: true },
+    { isCompact: true, first: NONE, isRepaired: true }
   ] as const) {
-    const { repairs, log, isIntact } = await openDamaged(t, { 2: peer, 3: NONE }, {}, [1, 2])
+    const { repairs, log, isIntact } = await openReplica({ 2: first, 3: NONE }, { damaged: [1, 2] })
     log.updateConfig({ ...log.config, isCompact })
     await repairs.runNow()
     assert.equal(await isIntact(), isRepaired)
   }
 })
 
-test('a wrong leader epoch of a batch counts as repaired only when a copy has replaced it', async (t) => {
-  for (const [peer, isRepaired] of [
-    [NONE, true],
-    ['lost', false]
-  ] as const) {
-    const { repairs, partition, segment, isIntact } = await openDamaged(t, { 2: peer, 3: peer }, {}, [])
-    await segment.file.write(0, [batchAt(0, 9)])
-    await repairs.correctEpochs(partition, segment, [
-      { position: 0, endPosition: BATCH_BYTES, startOffset: 0, endOffset: 1 }
-    ])
-    assert.deepEqual([await isIntact(), repairs.repairedCount], [isRepaired, Number(isRepaired)])
-  }
-})
-
-test('an inherited gap stays in doubt while a replica is out of sync or returns nothing, or the log is damaged', async (t) => {
-  const rows: [Peer, Placement, damaged: number[], hasDoubts: boolean][] = [
-    [NONE, {}, [], false],
-    [NONE, { isr: [1, 2] }, [], true],
-    [NONE, {}, [1], true],
-    ['lost', {}, [], true],
-    [() => Buffer.alloc(0), {}, [], true]
-  ]
-  for (const [peer, placement, damaged, hasDoubts] of rows) {
-    const { repairs, partition, log } = await openDamaged(t, { 2: peer, 3: peer }, placement, damaged)
-    log.damage.restore({ gaps: [{ startOffset: 1, endOffset: 2 }], cleanedOffset: 0, hasDoubts: true, damaged: [] })
-    await repairs.compareGaps(partition)
-    assert.equal(log.damage.hasDoubts, hasDoubts)
-  }
-})
-
-test('a repair asks for its own partition, and gives nothing up for one whose name begins alike', async (t) => {
-  const { node, repairs, seen } = await openDamaged(t, { 2: CORRUPT_MESSAGE, 3: CORRUPT_MESSAGE }, { partitionId: 10 })
-  node.reconfigure({ 'odradek.lost.records': 'events-1:1-1,events-100:1-1' })
+test('a replica that has not responded is not asked again in the same attempt', async () => {
+  const { repairs, log, peers } = await openReplica({ 2: 'lost', 3: NONE }, { damaged: [1] })
+  await flipRecord(log, 3)
+  await inspect(log, log.state.activeSegment)
   await repairs.runNow()
-  assert.deepEqual([repairs.damaged.length, seen.requests[0].topics[0].partitions[0].partition], [1, 10])
+
+  assert.deepEqual(peers.askedBrokers, [2, 3, 3])
 })

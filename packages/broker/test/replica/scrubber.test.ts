@@ -1,159 +1,213 @@
 import assert from 'node:assert/strict'
-import { type TestContext, test } from 'node:test'
+import { test } from 'node:test'
+import { ErrorCode } from '@odradek/protocol'
 import type { PartitionLog } from '@odradek/storage'
-import type { Partition } from '../../src/replica/partition.ts'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { Scrubber } from '../../src/replica/scrubber.ts'
-import { createWorld, fail, VirtualNode } from '../support/virtual-node.ts'
+import { damageBatch, flipRecord, type Peer, restartLogs, TestPeers } from '../support/damage.ts'
+import { batchAt, createWorld, type Placement, VirtualNode } from '../support/virtual-node.ts'
 
+const { NONE, CORRUPT_MESSAGE } = ErrorCode
 const HOUR_MS = 3_600_000
 const FIRST_MS = 600_000
 const PROGRESS = '/data/.odradek_scrub'
-
-/** Two logs, each with segments at offsets 0 and 1. `checked` names the segments that were read. */
-async function openScrubber(t: TestContext, overrides = {}) {
-  const node = await VirtualNode.open({ 'odradek.scrub.interval.ms': String(HOUR_MS), ...overrides })
-  const logs: PartitionLog[] = []
-  for (const partitionId of [0, 1]) {
-    const { log } = await node.addReplica({ partitionId, records: 1 })
-    await log.runTask(async () => void log.roll(1))
-    logs.push(log)
-  }
-  const scrubber = new Scrubber(node, node.replicas, node.logs, () => undefined)
-  const checked: string[] = []
-  const correct = t.mock.method(
-    scrubber.repairs,
-    'correctEpochs',
-    async ({ partition }: Partition, { baseOffset }: { baseOffset: number }) =>
-      void checked.push(`${partition}:${baseOffset}`)
-  )
-  const progress = () => node.world.disk.readFile(PROGRESS).then(String, () => undefined)
-  return { node, world: node.world, logs, scrubber, checked, correct, progress }
-}
-
+const WITHOUT_PASSES = { 'odradek.scrub.bytes.per.second': '0' }
+/** The segments of `openScrubber`, as partition and base offset. */
 const ALL = ['0:0', '0:1', '1:0', '1:1']
 
-test('a start continues the noted pass, and begins a new one when it is due or the note is useless', async (t) => {
-  const nowMs = createWorld().clock.now()
-  const rows: [string, string[], startedMs: number][] = [
-    [`${nowMs} events-0 1\n`, ALL.slice(1), nowMs],
-    ['5 events-1 0\n', ALL.slice(2), 5],
-    [`${nowMs}\n`, [], nowMs],
-    [`${nowMs - HOUR_MS}\n`, ALL, nowMs + FIRST_MS],
-    [`${nowMs + 9 * HOUR_MS}\n`, ALL, nowMs + FIRST_MS],
-    [`${nowMs} even`, ALL, nowMs + FIRST_MS]
-  ]
-  for (const [note, expected, startedMs] of rows) {
-    const { world, scrubber, checked, progress } = await openScrubber(t)
+/** Appends batches that each have a segment of their own. */
+async function writeSegments(log: PartitionLog, count: number): Promise<void> {
+  for (let offset = 0; offset < count; offset++) {
+    await log.runTask(async () => log.roll(1))
+    log.append(batchAt(offset), { origin: 'replication', now: 1, leaderEpoch: 3 })
+    await log.flush()
+  }
+  log.updateHighWatermark(count)
+}
+
+/** Logs with segments at offsets 0 and 1, whose other replica is `peer`. */
+async function openScrubber({ peer = CORRUPT_MESSAGE as Peer, partitions = [0, 1], settings = {} } = {}) {
+  const node = await VirtualNode.open({ 'odradek.scrub.interval.ms': String(HOUR_MS), ...settings })
+  const logs: PartitionLog[] = []
+  for (const partitionId of partitions) {
+    const { log } = await node.addReplica({ partitionId, replicas: [1, 2] })
+    await writeSegments(log, 2)
+    logs.push(log)
+  }
+  const peers = new TestPeers(node, { 2: peer })
+  const scrubber = new Scrubber(node, node.replicas, node.logs, () => {}, peers)
+  return { node, world: node.world, logs, scrubber, peers }
+}
+
+/** Each batch gets a wrong leader epoch, so the requests to the other replica show which segments a pass has read. */
+async function openWatched(options: Parameters<typeof openScrubber>[0] = {}) {
+  const opened = await openScrubber(options)
+  const { logs, peers, world } = opened
+  for (const { file, baseOffset } of logs.flatMap(({ state }) => state.segments)) {
+    await file.write(0, [batchAt(baseOffset, 9)])
+  }
+
+  const checked = () =>
+    peers.requests
+      .map(({ request }) => request.topics[0].partitions[0])
+      .map(({ partition, fetchOffset }) => `${partition}:${fetchOffset}`)
+  const progress = () => world.disk.readFile(PROGRESS).then(String)
+  return { ...opened, checked, progress }
+}
+
+const nowMs = createWorld().clock.now()
+const NEW_PASS = { expected: ALL, startedMs: nowMs + FIRST_MS }
+for (const { what, note, expected, startedMs } of [
+  { what: 'continues a pass in a log', note: `${nowMs} events-0 1\n`, expected: ALL.slice(1), startedMs: nowMs },
+  { what: 'continues an overdue pass', note: '5 events-1 0\n', expected: ALL.slice(2), startedMs: 5 },
+  { what: 'does not repeat a recent pass', note: `${nowMs}\n`, expected: [], startedMs: nowMs },
+  { what: 'begins a pass that is due', note: `${nowMs - HOUR_MS}\n`, ...NEW_PASS },
+  { what: 'begins a pass after the clock was set back', note: `${nowMs + 9 * HOUR_MS}\n`, ...NEW_PASS },
+  { what: 'begins a pass when its note is cut off', note: `${nowMs} even`, ...NEW_PASS }
+])
+  test(`a start ${what}`, async () => {
+    const { world, scrubber, checked, progress } = await openWatched()
     await world.disk.writeFileAtomic(PROGRESS, Buffer.from(note))
     scrubber.start()
     await world.advance(FIRST_MS + 1000)
-    assert.deepEqual([checked, await progress()], [expected, `${startedMs}\n`])
-  }
-})
 
-test('a pass is repeated in each interval, also on a disk without room for its note, until the broker stops', async (t) => {
-  const { node, world, scrubber, checked } = await openScrubber(t)
+    assert.deepEqual(checked(), expected)
+    assert.equal(await progress(), `${startedMs}\n`)
+  })
+
+test('a pass is repeated in each interval, also without room for its note, until the broker stops', async () => {
+  const { node, world, scrubber, checked } = await openWatched()
   world.disk.isFullFor = (path) => path.includes('scrub')
   scrubber.start()
   await world.advance(FIRST_MS + HOUR_MS + 1000)
+
   scrubber.close()
   node.reconfigure({ 'odradek.scrub.request': 'late' })
   await world.settle()
-  assert.deepEqual([checked, world.pendingTimers, scrubber.served], [[...ALL, ...ALL], 0, undefined])
+
+  assert.deepEqual(checked(), [...ALL, ...ALL])
+  assert.equal(scrubber.served, undefined)
+  assert.equal(world.pendingTimers, 0, 'nothing keeps the process alive')
 })
 
-test('a pass keeps to its rate, and a stop leaves its position in the note', async (t) => {
-  const { world, scrubber, checked, progress } = await openScrubber(t, { 'odradek.scrub.bytes.per.second': '1' })
+test('a pass keeps to its rate, and a stop leaves its position in the note', async () => {
+  const settings = { 'odradek.scrub.bytes.per.second': '1' }
+  const { world, scrubber, checked, progress } = await openWatched({ settings })
   const startedMs = world.clock.now() + FIRST_MS
   scrubber.start()
   await world.advance(FIRST_MS + 100_000)
   scrubber.close()
   await world.settle()
-  assert.deepEqual([checked, await progress(), world.pendingTimers], [ALL.slice(0, 2), `${startedMs} events-0 1\n`, 0])
+
+  assert.deepEqual(checked(), ['0:0'], 'a segment has 71 bytes')
+  assert.equal(await progress(), `${startedMs} events-0 1\n`)
 })
 
-test('a requested pass reports the logs that it could not check, and its repairs', async (t) => {
-  const { node, world, logs, scrubber, checked, correct } = await openScrubber(t, {
-    'odradek.scrub.bytes.per.second': '0'
-  })
-  t.mock.method(scrubber.repairs, 'runNow', () => world.settle().then(() => void scrubber.repairs.repairedCount++))
-  const retry = t.mock.method(scrubber.repairs, 'retryNow')
-  node.reconfigure({ 'odradek.scrub.request': 'old' })
-  scrubber.start()
-  node.reconfigure({ 'odradek.scrub.request': 'old', 'odradek.lost.records': 'a-0:0-0' })
-  await world.advance(HOUR_MS)
-  assert.deepEqual(
-    [scrubber.served, checked, retry.mock.callCount()],
-    [{ request: 'old', failures: 2, repairs: 0 }, [], 1]
-  )
-  const rows: [() => unknown, failures: number][] = [
-    [() => undefined, 0],
-    [() => correct.mock.mockImplementationOnce(fail), 1],
-    [() => logs[0].directory.setStalled(true), 2],
-    [() => logs[0].directory.setStalled(false), 0],
-    [() => Object.assign(logs[0], { remote: { scrub: fail } }), 1],
-    [() => logs[0].abandon(), 0],
-    [() => logs[1].directory.fail(new Error('planned'), 'a write'), 2]
-  ]
-  for (const [index, [change, failures]] of rows.entries()) {
-    await change()
-    node.reconfigure({ 'odradek.scrub.request': `r${index}` })
-    await world.settle()
-    await world.settle()
-    assert.deepEqual(scrubber.served, { request: `r${index}`, failures, repairs: 1 })
-  }
-})
-
-test('damage that the start, a reader or the cleaner has met goes to the repairs', async (t) => {
-  const { node, world, logs, scrubber, correct } = await openScrubber(t)
-  const add = t.mock.method(scrubber.repairs, 'add')
-  const [segment] = logs[0].state.segments
-  logs[1].damage.suspect(logs[1].state.segments[0])
-  scrubber.start()
-  logs[0].damage.suspect(segment)
-  node.logs.node.onSuspect?.({ topic: 'gone', partition: 0 })
-  assert.deepEqual(
-    add.mock.calls.map(({ arguments: [log] }) => log.name),
-    ['events-1', 'events-0']
-  )
-  correct.mock.mockImplementation(fail)
-  await node.logs.node.correctEpochs?.({ topic: 'gone', partition: 0 }, segment, [])
-  await assert.rejects(async () => node.logs.node.correctEpochs?.(logs[0].topicPartition, segment, []), /planned/)
-  scrubber.close()
-  assert.equal(world.pendingTimers, 0)
-})
-
-test('inherited gaps are compared until their doubts end, their log closes or the broker stops', async (t) => {
-  for (const ending of ['settled', 'closed', 'stopped']) {
-    const { world, logs, scrubber } = await openScrubber(t, { 'odradek.scrub.bytes.per.second': '0' })
-    const compared: number[] = []
-    t.mock.method(scrubber.repairs, 'compareGaps', async ({ partition }: Partition) => void compared.push(partition))
-    logs[1].damage.hasDoubts = true
-    scrubber.start()
-    await world.advance(2000)
-    assert.deepEqual(compared, [1, 1])
-    if (ending === 'settled') logs[1].damage.hasDoubts = false
-    else if (ending === 'closed') await logs[1].abandon()
-    else scrubber.close()
-    await world.advance(2000)
-    assert.equal(world.pendingTimers, 0, ending)
-  }
-})
-
-test('a pass takes the logs in the order of their names, which its note relies on', async (t) => {
-  const { node, scrubber, checked } = await openScrubber(t)
-  for (const partitionId of [2, 10]) await node.addReplica({ partitionId })
+test('a pass takes the logs in the order of their names, which its note relies on', async () => {
+  const { scrubber, checked } = await openWatched({ partitions: [1, 2, 10] })
   await scrubber.scrub()
-  assert.deepEqual(checked, [...ALL, '10:0', '2:0'])
+  assert.deepEqual(checked(), ['1:0', '1:1', '10:0', '10:1', '2:0', '2:1'])
 })
 
-test('the gaps of one log are still compared when those of another are settled', async (t) => {
-  const { world, logs, scrubber } = await openScrubber(t)
-  const compare = t.mock.method(scrubber.repairs, 'compareGaps', async () => {
-    logs[0].damage.hasDoubts = false
-  })
-  for (const { damage } of logs) damage.hasDoubts = true
+test('a wrong leader epoch of a batch counts as repaired only when a copy has replaced it', async () => {
+  for (const { peer, epoch, repairs } of [
+    { peer: NONE, epoch: 3, repairs: 2 },
+    { peer: 'lost', epoch: 9, repairs: 0 }
+  ] as const) {
+    const { world, logs, scrubber } = await openWatched({ peer, partitions: [0] })
+    await scrubber.scrub()
+
+    assert.deepEqual(await world.disk.readFile(logs[0].state.segments[0].file.path), batchAt(0, epoch))
+    assert.equal(scrubber.repairs.repairedCount, repairs)
+  }
+})
+
+test('a requested pass reports its repairs, and the logs that it could not check', async () => {
+  const { node, world, logs, scrubber } = await openScrubber({ peer: NONE, settings: WITHOUT_PASSES })
+  const request = async (name: string) => {
+    node.reconfigure({ 'odradek.scrub.request': name })
+    await world.advance(1000)
+    return scrubber.served
+  }
+  await request('old')
   scrubber.start()
-  await world.advance(2000)
-  assert.equal(compare.mock.callCount(), 3)
+  assert.deepEqual(await request('old'), { request: 'old', failures: 2, repairs: 0 }, 'from before the start')
+
+  await flipRecord(logs[1], 0)
+  assert.deepEqual(await request('damaged'), { request: 'damaged', failures: 0, repairs: 1 })
+
+  logs[0].directory.setStalled(true)
+  assertFields(await request('stalled'), { failures: 2 })
+  logs[0].directory.setStalled(false)
+
+  await logs[0].abandon()
+  assertFields(await request('deleted'), { failures: 0 })
+
+  logs[1].directory.fail(new Error('planned'), 'a write')
+  assertFields(await request('offline'), { failures: 2 })
+})
+
+test('damage that the start or a reader has met is repaired without a pass', async () => {
+  const { world, logs, scrubber } = await openScrubber({ peer: NONE, settings: WITHOUT_PASSES })
+  await damageBatch(logs[1], 0)
+  scrubber.start()
+
+  await flipRecord(logs[0], 0)
+  logs[0].tail.clear()
+  assertFields(await logs[0].read(0, { maxBytes: 100, checksCrcs: true }), { errorCode: CORRUPT_MESSAGE })
+
+  await world.advance(1000)
+  assert.equal(scrubber.repairs.repairedCount, 2)
+})
+
+/** Compacted logs whose second of three segments was lost before they had notes. Their scrubber is started. */
+async function inheritGaps(others: Record<number, Peer>, placements: Placement[] = [{}]) {
+  const node = await VirtualNode.open({ ...WITHOUT_PASSES, 'log.cleanup.policy': 'compact' })
+  const lost: string[] = []
+  for (const partition of placements.keys()) {
+    const log = await node.createLog({ partition })
+    await writeSegments(log, 3)
+    lost.push(log.state.segments[1].file.path, `${log.path}/odradek-segments`)
+  }
+  const meanwhile = () => Promise.all(lost.map((path) => node.world.disk.unlink(path)))
+  await restartLogs(node, { clean: true, meanwhile })
+
+  const logs: PartitionLog[] = []
+  for (const [partitionId, placement] of placements.entries()) {
+    const { log } = await node.addReplica({ partitionId, ...placement })
+    log.updateHighWatermark(3)
+    logs.push(log)
+  }
+  const scrubber = new Scrubber(node, node.replicas, node.logs, () => {}, new TestPeers(node, others))
+  scrubber.start()
+  return { node, world: node.world, logs, scrubber }
+}
+
+const comparisons: { what: string; peer: Peer; placement?: Placement; isFilled: boolean }[] = [
+  { what: 'all replicas have its records', peer: NONE, isFilled: true },
+  { what: 'a replica is out of sync', peer: NONE, placement: { isr: [1, 2] }, isFilled: false },
+  { what: 'a replica does not respond', peer: 'lost', isFilled: false },
+  { what: 'a replica returns nothing', peer: () => Buffer.alloc(0), isFilled: false }
+]
+for (const { what, peer, placement = {}, isFilled } of comparisons)
+  test(`an inherited gap ${isFilled ? 'is filled' : 'stays unverified'} when ${what}`, async () => {
+    const { world, logs, scrubber } = await inheritGaps({ 2: NONE, 3: peer }, [placement])
+    await world.advance(3000)
+
+    assert.equal(scrubber.repairs.repairedCount, isFilled ? 1 : 0)
+    assert.equal(logs[0].damage.hasDoubts, !isFilled)
+
+    scrubber.close()
+    await world.settle()
+    if (!isFilled) assert.equal(world.pendingTimers, 0, 'a stop ends the comparisons')
+  })
+
+test('the gaps of one log are still compared when those of another are settled', async () => {
+  const { node, world, scrubber } = await inheritGaps({ 2: NONE, 3: NONE }, [{}, { isr: [1, 2] }])
+  await world.advance(3000)
+  assert.equal(scrubber.repairs.repairedCount, 1)
+
+  node.place({ partitionId: 1 })
+  await world.advance(10_000)
+  assert.equal(scrubber.repairs.repairedCount, 2)
 })

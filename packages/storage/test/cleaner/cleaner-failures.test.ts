@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { Cleaner } from '../../src/cleaner/cleaner.ts'
 import { compareGaps } from '../../src/index.ts'
-import { before, COMPACT, copyOf, diskError, pathAt, type Replica, replicaTest } from '../damage/replica.ts'
+import { COMPACT, copyOf, diskError, pathAt, type Replica, replicaTest } from '../damage/replica.ts'
 
 const UNMERGED = { ...COMPACT, segmentBytes: 150, minCleanableDirtyRatio: 0 }
 const fail = (code: string, path?: string) => () => Promise.reject(diskError(code, path))
@@ -14,7 +14,11 @@ const events: Record<
 > = {
   'a stop': [(replica, cleaner) => replica.sleep(100).then(() => cleaner.stop()), 'online', 0],
   'a truncation': [({ log }) => log.truncateTo(3).then(fail('EBADF')), 'online', 0],
-  'the end of the log': [({ log }) => log.abandon().then(fail('EBADF')), 'online', 0],
+  'the deletion of the log': [
+    ({ log, manager }) => manager.delete(log.topicPartition).then(fail('EBADF')),
+    'online',
+    0
+  ],
   'a lower high watermark': [({ log }) => log.updateHighWatermark(3), 'online', 0],
   'a suspicion': [({ log, segments }) => log.damage.suspect(segments[1]), 'online', 1],
   'an unreadable segment': [fail('EIO', pathAt(2)), 'online', 1],
@@ -30,24 +34,28 @@ for (const [what, [cause, directory, uncleanable]] of Object.entries(events))
       async (replica) => {
         const { log } = replica
         const cleaner = new Cleaner(replica.manager)
-        before(log, 'abortedTransactions', () => cause(replica, cleaner), 1 + swaps)
-        await cleaner.runOnce()
-        assert.deepEqual(
-          [
-            log.directory.state,
-            cleaner.stats.uncleanable().length,
-            log.state.cleanedOffset,
-            replica.files(/cleaned|swap/)
-          ],
-          [directory, uncleanable, 0, []]
+        // The first read of a segment collects its keys, and the second one cleans it.
+        replica.before({ operation: 'read', path: swaps === 0 ? /0\.log$/ : /2\.log$/, skip: 1 }, () =>
+          cause(replica, cleaner)
         )
+        await cleaner.runOnce()
+        assert.equal(log.directory.state, directory)
+        assert.equal(cleaner.stats.uncleanable().length, uncleanable)
+        assert.equal(log.state.cleanedOffset, 0, 'the next pass begins at the start again')
+        assert.deepEqual(replica.files(/topic-0\/.*(cleaned|swap)/), [])
         assert.equal(replica.segments[0].size, swaps === 0 ? 140 : 70)
       },
       UNMERGED
     )
 
+async function damageAndRepair(replica: Replica): Promise<void> {
+  replica.flip(1)
+  await replica.inspect()
+  await replica.repair(['aab'])
+}
+
 for (const [what, code, cure] of [
-  ['a repair', 'CORRUPT_MESSAGE', ({ log }: Replica) => log.damage.repairCount++],
+  ['a repair', 'CORRUPT_MESSAGE', damageAndRepair],
   ['five minutes', 'ENOSPC', (replica: Replica) => replica.sleep(301_000)],
   ['more room', 'ENOSPC', ({ log }: Replica) => log.directory.setRoom(2000)]
 ] as const)
@@ -57,15 +65,14 @@ for (const [what, code, cure] of [
     async (replica) => {
       const cleaner = new Cleaner(replica.manager)
       replica.log.directory.setRoom(1000)
-      before(replica.log, 'abortedTransactions', fail(code))
+      replica.before({ operation: 'open', path: /cleaned$/ }, fail(code))
       for (let rounds = 0; rounds < 2; rounds++) await cleaner.runOnce()
-      assert.deepEqual(
-        [await replica.read(), cleaner.stats.uncleanable()],
-        ['aab', [{ directory: '/data', dirtyBytes: 140 }]]
-      )
+      assert.equal(await replica.read(), 'aab')
+      assert.deepEqual(cleaner.stats.uncleanable(), [{ directory: '/data', dirtyBytes: 140 }])
       await cure(replica)
       await cleaner.runOnce()
-      assert.deepEqual([await replica.read(), cleaner.stats.uncleanable()], ['_ab', []])
+      assert.equal(await replica.read(), '_ab')
+      assert.deepEqual(cleaner.stats.uncleanable(), [])
     },
     COMPACT
   )
@@ -80,10 +87,10 @@ replicaTest(
     log.directory.setRoom(139)
     log.updateConfig({ ...log.config, segmentBytes: 1 })
     await clean(replica)
-    assert.deepEqual(
-      [await replica.read(), log.state.cleanedOffset, replica.files(/cleaned|4.log.deleted/), log.isWritable],
-      ['abdC_ef', 4, [], true]
-    )
+    assert.equal(await replica.read(), 'abdC_ef')
+    assert.equal(log.state.cleanedOffset, 4)
+    assert.deepEqual(replica.files(/cleaned|4.log.deleted/), [])
+    assert.equal(log.isWritable, true)
     log.directory.setRoom(Infinity)
     assert.equal(await clean(replica), 'abd__ef')
   },
@@ -103,7 +110,8 @@ for (const [what, harm] of Object.entries<(replica: Replica) => void>({
       const [segment] = replica.segments
       harm(replica)
       await new Cleaner(replica.manager).runOnce()
-      assert.deepEqual([segment.isSuspect, segment.isRemoved], [true, false])
+      assert.equal(segment.isSuspect, true)
+      assert.equal(segment.isRemoved, false)
     },
     COMPACT
   )
@@ -121,10 +129,9 @@ for (const [text, expected] of Object.entries({
       replica.log.updateConfig({ ...replica.config, segmentBytes: 1 })
       assert.equal(await clean(replica), expected)
       await replica.restart()
-      assert.deepEqual(
-        [await replica.read(), replica.isReported, replica.log.damage.hasDoubts],
-        [expected, false, false]
-      )
+      assert.deepEqual(await replica.read(), expected)
+      assert.equal(replica.isReported, false)
+      assert.equal(replica.log.damage.hasDoubts, false)
     },
     COMPACT
   )
@@ -158,7 +165,8 @@ for (const [ms, state] of [
       files.rename = (from, to) =>
         to === pathAt(0) && world.clock.monotonicMs() < untilMs ? fail('ENOSPC')() : rename(from, to)
       await new Cleaner(replica.manager).runOnce()
-      assert.deepEqual([replica.log.directory.state, replica.files(/log.deleted/)], [state, []])
+      assert.deepEqual(replica.log.directory.state, state)
+      assert.deepEqual(replica.files(/log.deleted/), [])
       await replica.restart()
       assert.equal(await replica.read(), '_ab')
     },
@@ -173,7 +181,9 @@ replicaTest(
     for (const position of [70 + 66, 70 + 7, 140 + 7]) {
       replica.node.storage.flipBit(pathAt(0), position)
       await new Cleaner(replica.manager).runOnce()
-      assert.deepEqual([segment.isSuspect, segment.isRemoved, replica.log.state.cleanedOffset], [true, false, 0])
+      assert.equal(segment.isSuspect, true)
+      assert.equal(segment.isRemoved, false)
+      assert.equal(replica.log.state.cleanedOffset, 0)
       replica.node.storage.flipBit(pathAt(0), position)
       await replica.inspect()
     }
@@ -217,10 +227,8 @@ replicaTest(
     ]) {
       log.directory.setRoom(roomBytes)
       await cleaner.runOnce()
-      assert.deepEqual(
-        [log.state.cleanedOffset, cleaner.stats.uncleanable().length],
-        [cleanedOffset, Number(cleanedOffset === 0)]
-      )
+      assert.deepEqual(log.state.cleanedOffset, cleanedOffset)
+      assert.equal(cleaner.stats.uncleanable().length, Number(cleanedOffset === 0))
     }
   },
   COMPACT
@@ -241,7 +249,8 @@ for (const moment of ['before', 'during'])
         }
       ])
       await replica.restart()
-      assert.deepEqual([cleaned, await replica.read()], ['a___de', 'a??_de'])
+      assert.equal(cleaned, 'a___de')
+      assert.equal(await replica.read(), 'a??_de')
     },
     COMPACT
   )

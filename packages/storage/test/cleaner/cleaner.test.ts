@@ -103,7 +103,9 @@ for (let step = 0; step < 9; step++) {
       for (let i = 0; i < 5; i++) await new Promise((resolve) => setImmediate(resolve))
     }
     await clean()
-    assert.deepEqual([await during, await readAt15(), log.directory.isOffline], [[0, 16], [0, 16], false])
+    assert.deepEqual(await during, [0, 16])
+    assert.deepEqual(await readAt15(), [0, 16])
+    assert.equal(log.directory.isOffline, false)
   })
 }
 
@@ -132,7 +134,10 @@ test('a batch keeps its offsets when records inside it are removed', async () =>
   await clean()
   assert.deepEqual(await content(log), ['1:b=1', '2:a=2', '4:c=2', '5:d=1'])
   const [first, second] = iterateBatches(await bytesOf(log))
-  assert.deepEqual([first.baseOffset, first.lastOffset, second.baseOffset, second.lastOffset], [0, 3, 4, 5])
+  assert.equal(first.baseOffset, 0)
+  assert.equal(first.lastOffset, 3)
+  assert.equal(second.baseOffset, 4)
+  assert.equal(second.lastOffset, 5)
 })
 
 async function bytesOf(log: PartitionLog): Promise<Buffer> {
@@ -191,7 +196,8 @@ test('a log is cleaned when its dirty ratio is reached, or when a dirty record i
   clock.now += DAY_MS + 1
   await clean()
   assert.equal(log.state.cleanedOffset, 21, 'overdue')
-  assert.deepEqual([stats.dirtyRatioMax, stats.lastPass.overdueMs], [0, 1])
+  assert.equal(stats.dirtyRatioMax, 0)
+  assert.equal(stats.lastPass.overdueMs, 1)
 })
 
 test('records of aborted transactions are removed, their markers after the delete horizon', async () => {
@@ -408,7 +414,9 @@ test('segments that were deleted during the cleaning do not come back', async ()
     bases,
     [...new Set(bases)].sort((a, b) => a - b)
   )
-  assert.deepEqual([bases[0], log.logStartOffset, log.logEndOffset], [4, 4, 8])
+  assert.equal(bases[0], 4)
+  assert.equal(log.logStartOffset, 4)
+  assert.equal(log.logEndOffset, 8)
   await clean()
   assert.deepEqual((await content(log)).sort(), ['4:k2=1', '6:k3=1', '7:same=3'])
 })

@@ -20,7 +20,8 @@ replicaTest(
   async (replica) => {
     await clean(replica)
     await replica.restart()
-    assert.deepEqual([await replica.read(), await replica.aborted()], ['-ab~c', '0-3'])
+    assert.equal(await replica.read(), '-ab~c')
+    assert.equal(await replica.aborted(), '0-3')
   },
   EAGER
 )

@@ -37,7 +37,8 @@ test('keys with the same hash are told apart', () => {
   keys.put(one, 0, 4, 5)
   assert.equal(keys.get(other, 0, 4), -1)
   keys.put(other, 0, 4, 6)
-  assert.deepEqual([keys.get(one, 0, 4), keys.get(other, 0, 4)], [5, 6])
+  assert.equal(keys.get(one, 0, 4), 5)
+  assert.equal(keys.get(other, 0, 4), 6)
 })
 
 test('a map is full when its keys and 44 bytes for each need about its limit', () => {

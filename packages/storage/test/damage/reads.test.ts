@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict'
 import { ErrorCode } from '@odradek/protocol'
 import { deleteOldSegments } from '../../src/index.ts'
-import { before, diskError, pathAt, type Replica, replicaTest } from './replica.ts'
+import { diskError, pathAt, type Replica, replicaTest } from './replica.ts'
 
 const { NONE, CORRUPT_MESSAGE, KAFKA_STORAGE_ERROR, OFFSET_OUT_OF_RANGE } = ErrorCode
 const read = async ({ log }: Replica, offset: number) => {
   const { errorCode, nextOffset } = await log.read(offset, { maxBytes: 1000, minOneBatch: true })
-  return [errorCode, nextOffset]
+  return { errorCode, nextOffset }
 }
 
 const harms: Record<string, (replica: Replica) => unknown> = {
@@ -20,16 +20,15 @@ const harms: Record<string, (replica: Replica) => unknown> = {
 for (const [what, harm] of Object.entries(harms))
   replicaTest(`${what} fails a read and raises a suspicion`, 'ab|cd|e', async (replica) => {
     harm(replica)
-    assert.deepEqual(
-      [await read(replica, 2), replica.suspicions, replica.log.isWritable],
-      [[CORRUPT_MESSAGE, 2], 1, true]
-    )
+    assert.deepEqual(await read(replica, 2), { errorCode: CORRUPT_MESSAGE, nextOffset: 2 })
+    assert.equal(replica.suspicions, 1)
+    assert.ok(replica.log.isWritable)
   })
 
 replicaTest('the CRCs are checked for a reader that asks for one offset a fourth time', 'abc', async (replica) => {
   replica.flip(2)
   const codes: number[] = []
-  for (const offset of [0, 1, 2, 2, 2, 2]) codes.push((await read(replica, offset))[0])
+  for (const offset of [0, 1, 2, 2, 2, 2]) codes.push((await read(replica, offset)).errorCode)
   assert.deepEqual(codes, [NONE, NONE, NONE, NONE, NONE, CORRUPT_MESSAGE])
 })
 
@@ -50,15 +49,14 @@ for (const indexIntervalBytes of [1, 4096])
       const search = async (offset: number) => (await log.offsetForTimestamp(first + offset))?.offset
       for (const offset of [3, 2]) replica.flip(offset, { byte: 10 })
       await replica.inspect()
-      assert.deepEqual(
-        [await read(replica, 0), await read(replica, 2), await read(replica, 4)],
-        [
-          [NONE, 2],
-          [CORRUPT_MESSAGE, 2],
-          [NONE, 5]
-        ]
-      )
-      assert.deepEqual([await search(1), await search(3), await search(5)], [1, 2, 5])
+
+      assert.deepEqual(await read(replica, 0), { errorCode: NONE, nextOffset: 2 })
+      assert.deepEqual(await read(replica, 2), { errorCode: CORRUPT_MESSAGE, nextOffset: 2 })
+      assert.deepEqual(await read(replica, 4), { errorCode: NONE, nextOffset: 5 })
+
+      assert.equal(await search(1), 1)
+      assert.equal(await search(3), 2, 'the record may be anywhere in the damaged range')
+      assert.equal(await search(5), 5)
       for (const offset of [3, 4]) {
         log.advanceLogStartOffset(offset)
         assert.equal(await search(0), offset)
@@ -73,10 +71,12 @@ replicaTest(
   async (replica) => {
     await replica.restart('clean', () => replica.remove(3))
     const { log } = replica
-    assert.deepEqual([await log.abortedTransactions(0, 2), await log.abortedTransactions(4, 5)], [[], []])
+    assert.deepEqual(await log.abortedTransactions(0, 2), [], 'before the open transaction')
+    assert.deepEqual(await log.abortedTransactions(4, 5), [], 'after the hole')
     await assert.rejects(replica.aborted(), /at offset 2 is in a missing segment/)
-    log.damage.requireReplay(4)
-    await assert.rejects(async () => log.abortedTransactions(4, 5), /unknown until its repair/)
+
+    await replica.restart('clean', () => replica.remove(4, ['.snapshot']).then(() => replica.remove(5, ['.snapshot'])))
+    await assert.rejects(async () => replica.log.abortedTransactions(4, 5), /unknown until its repair/)
   }
 )
 
@@ -92,7 +92,7 @@ replicaTest(
   }
 )
 
-for (const [what, change, expected] of [
+for (const [what, change, [errorCode, nextOffset]] of [
   ['a truncation before it', ({ log }: Replica) => log.truncateTo(0), [OFFSET_OUT_OF_RANGE, 1]],
   ['a truncation to it', ({ log }: Replica) => log.truncateTo(1), [NONE, 1]],
   ['a truncation after it', ({ log }: Replica) => log.truncateTo(2), [NONE, 2]],
@@ -104,14 +104,15 @@ for (const [what, change, expected] of [
     `a read that fails during ${what} has the result of a later one`,
     'abc|d',
     async (replica) => {
-      before(replica.segments[0].file, 'read', async () => {
+      replica.before({ operation: 'read', path: /log$/ }, async () => {
         await change(replica)
         throw diskError('EBADF')
       })
-      assert.deepEqual(
-        [await read(replica, 1), await read(replica, 1), replica.halts, replica.suspicions],
-        [expected, expected, Number(what === 'a failed disk'), 0]
-      )
+
+      assert.deepEqual(await read(replica, 1), { errorCode, nextOffset }, 'the read that fails')
+      assert.deepEqual(await read(replica, 1), { errorCode, nextOffset }, 'a later read')
+      assert.equal(replica.halts, what === 'a failed disk' ? 1 : 0)
+      assert.equal(replica.suspicions, 0)
     },
     { retentionBytes: 1 }
   )
@@ -150,7 +151,8 @@ for (const [what, position] of Object.entries({ version: 0, 'first offset': 16 }
     const { storage } = replica.node
     const intact = Buffer.from(storage.peek(pathAt(0, '.txnindex')))
     await replica.restart('clean', () => storage.flipBit(pathAt(0, '.txnindex'), position))
-    assert.deepEqual([await replica.aborted(), storage.peek(pathAt(0, '.txnindex'))], ['0-1', intact])
+    assert.equal(await replica.aborted(), '0-1')
+    assert.deepEqual(storage.peek(pathAt(0, '.txnindex')), intact)
   })
 
 replicaTest('a truncation does not follow an index entry that points past its offset', 'abcd|e', async (replica) => {
@@ -170,10 +172,12 @@ for (const path of [/0\.index$/, /0\.timeindex$/])
       async (replica) => {
         await replica.restart('clean', () => replica.remove(0, ['.index']))
         replica.node.storage.failNext({ operation, path, code: 'ENOSPC', times: 2 })
-        assert.deepEqual([await read(replica, 2), replica.log.directory.isOffline], [[NONE, 3], false])
+        assert.deepEqual(await read(replica, 2), { errorCode: NONE, nextOffset: 3 })
+        assert.equal(replica.log.directory.isOffline, false)
         await assert.rejects(replica.write('e'), { code: 'ENOSPC' })
         assert.deepEqual(replica.files(path), [])
         await replica.restart('kill')
-        assert.deepEqual([(await replica.log.offsetForTimestamp(1))?.offset, await replica.read()], [0, 'abcde'])
+        assert.equal((await replica.log.offsetForTimestamp(1))?.offset, 0)
+        assert.equal(await replica.read(), 'abcde')
       }
     )

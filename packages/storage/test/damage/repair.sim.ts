@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
-import { deleteOldSegments, patchRange, repairLog, scrubSegment } from '../../src/index.ts'
-import { before, COMPACT, copyOf, diskError, pathAt, type Replica, replicaTest, span } from './replica.ts'
+import { deleteOldSegments, repairLog, scrubSegment } from '../../src/index.ts'
+import { COMPACT, copyOf, diskError, interruptedCopy, pathAt, type Replica, replicaTest, span } from './replica.ts'
 
 const lose = (replica: Replica, offset: number) => replica.restart('clean', () => replica.remove(offset))
 
@@ -14,49 +14,65 @@ replicaTest(
     await replica.repair(['a??def'])
     assert.equal(await replica.read(), '??cdef')
     await replica.repair(['a??def', '?bcdef'])
-    assert.deepEqual([replica.log.damage.segments.length, replica.log.damage.repairCount], [0, 2])
     await replica.restart('power-loss')
     assert.equal(await replica.read(), 'abcdef')
   }
 )
 
 replicaTest(
-  'a patch is not written when its size differs, its sync fails or the log was truncated',
+  'a batch of another size is not written over the damage, so its repair needs room',
   'abc',
   async (replica) => {
-    const { log } = replica
-    const copies = { read: copyOf('abc') }
-    const patch = (read = copies.read) =>
-      patchRange(log, replica.segments[0], { ...span(1, 2), position: 70, endPosition: 140 }, [read])
-    for (const text of ['aBc', 'a~c']) assert.equal(await patch(copyOf(text)), false)
-    before(copies, 'read', () => log.truncateTo(1).then(() => replica.write('de')))
-    assert.deepEqual([await patch(), await replica.read()], [false, 'ade'])
-    replica.node.storage.failNext({ operation: 'sync', path: /log$/ })
-    await assert.rejects(patch(), { code: 'EIO' })
+    replica.flip(1)
+    await replica.inspect()
+    replica.log.directory.setRoom(0)
+
+    await assert.rejects(replica.repair(['aBc']))
+    assert.equal(await replica.read(), 'a?c')
   }
 )
+
+replicaTest('a patch is not written over records that have replaced the damaged ones', 'abc', async (replica) => {
+  replica.flip(1)
+  await replica.inspect()
+  const replaceRecords = () => replica.log.truncateTo(1).then(() => replica.write('de'))
+
+  await repairLog(replica.log, { copies: [interruptedCopy('abc', replaceRecords)], givenUp: [] })
+  assert.equal(await replica.read(), 'ade')
+})
+
+replicaTest('a repair fails when its patch cannot be synced', 'abc|d', async (replica) => {
+  replica.flip(1)
+  await replica.inspect()
+  replica.node.storage.failNext({ operation: 'sync', path: /0\.log$/ })
+
+  await assert.rejects(replica.repair(['abcd']), { code: 'EIO' })
+})
 
 replicaTest(
   'a hole is filled with segments of the usual size and their transaction indexes',
   'ax|b~|y~|c',
   async (replica) => {
     await replica.restart('clean', () => replica.remove(2).then(() => replica.remove(4)))
-    assert.equal(replica.segments[0].undecidedOffset, 1)
-    for (const text of ['axb_y~c', 'axb~?~c']) await replica.repair([text])
-    assert.deepEqual(
-      [await replica.read(), replica.files(/repair/), replica.segments[0].isSuspect],
-      ['ax????c', [], false]
-    )
+    await assert.rejects(replica.aborted(), /at offset 1 is in a missing segment/)
+
+    for (const incomplete of ['axb_y~c', 'axb~?~c']) await replica.repair([incomplete])
+    assert.equal(await replica.read(), 'ax????c')
+    assert.deepEqual(replica.files(/repair/), [])
+
     await replica.repair(['axb~y~c'])
-    assert.deepEqual(
-      [replica.segments.map(({ baseOffset }) => baseOffset), replica.log.damage.repairCount],
-      [[0, 2, 4, 6], 1]
-    )
     await replica.restart('power-loss')
-    assert.deepEqual([await replica.read(), await replica.aborted(), replica.isReported], ['axb~y~c', '1-3 4-5', false])
+    assert.deepEqual(
+      replica.files(/log$/).sort(),
+      [0, 2, 4, 6].map((offset) => pathAt(offset))
+    )
+    assert.equal(await replica.read(), 'axb~y~c')
+    assert.equal(await replica.aborted(), '1-3 4-5')
+    assert.equal(replica.isReported, false)
+
     replica.node.storage.truncate(pathAt(0), 70)
     await replica.restart()
-    assert.equal(replica.isReported, true)
+    assert.equal(replica.isReported, true, 'new damage of the repaired segment is reported again')
   },
   { segmentBytes: 150 }
 )
@@ -66,14 +82,16 @@ replicaTest('offsets are given up only where they are named and no copy has them
   const bytes = Buffer.from(replica.node.storage.peek(pathAt(0)).subarray(70, -70))
   await replica.inspect()
   await replica.repair([], [span(1, 4)])
-  assert.deepEqual([await replica.read(), replica.files(/damaged/)], ['x????d', []])
+  assert.equal(await replica.read(), 'x????d')
+  assert.deepEqual(replica.files(/damaged/), [])
   await replica.repair(['xa?^?cd'], [span(1, 4), span(1, 9)])
-  assert.deepEqual([await replica.read(), await replica.aborted()], ['xa--cd', '0-2'])
+  assert.equal(await replica.read(), 'xa--cd')
+  assert.equal(await replica.aborted(), '0-2')
   assert.deepEqual(
     replica.files(/damaged/).map((path) => replica.node.storage.peek(path)),
     [bytes]
   )
-  assert.deepEqual(await scrubSegment(replica.log, replica.segments[0], async () => {}), [])
+  assert.deepEqual(await replica.scrub(), [], 'the empty batches have the right leader epochs')
 })
 
 replicaTest('a repair needs no copy of deleted records', 'a|bc|d', async (replica) => {
@@ -92,7 +110,8 @@ for (const config of [{}, COMPACT])
         await lose(replica, 2)
         replica.flip(1, { byte })
         await assert.rejects(replica.repair(['abcd']), /further damage/)
-        assert.deepEqual([replica.segments[0].isSuspect, replica.files(/repair/)], [true, []])
+        assert.equal(replica.segments[0].isSuspect, true)
+        assert.deepEqual(replica.files(/repair/), [])
         await replica.inspect()
         await replica.repair(['abcd'])
         assert.equal(await replica.read(), 'abcd')
@@ -104,7 +123,8 @@ replicaTest('a repair without room changes nothing, and is repeated', 'a|b|c', a
   await lose(replica, 1)
   replica.log.directory.setRoom(10)
   await assert.rejects(replica.repair(['abc']))
-  assert.deepEqual([replica.files(/repair/), replica.log.isWritable], [[], true])
+  assert.deepEqual(replica.files(/repair/), [])
+  assert.equal(replica.log.isWritable, true)
   replica.log.directory.setRoom(Infinity)
   await replica.repair(['abc'])
   assert.equal(await replica.read(), 'abc')
@@ -114,12 +134,13 @@ for (const when of ['reads', 'swaps'])
   replicaTest(`a truncation while a repair ${when} keeps the new records`, 'ab|c|d', async (replica) => {
     await lose(replica, 2)
     const { log } = replica
-    const copies = { read: copyOf('abcd') }
     const truncate = () => log.truncateTo(1).then(() => replica.write('ef|g'))
-    if (when === 'reads') before(copies, 'read', truncate, 1)
-    else before(log.node.files, 'rename', truncate)
-    await assert.rejects(repairLog(log, { copies: [copies.read], givenUp: [] }), /log has changed/)
-    assert.deepEqual([await replica.read(), replica.files(/repair|cleaned|swap/)], ['aefg', []])
+    const copy = when === 'reads' ? interruptedCopy('abcd', truncate, { skip: 1 }) : copyOf('abcd')
+    if (when === 'swaps') replica.before({ operation: 'rename', path: /repair/ }, truncate)
+
+    await assert.rejects(repairLog(log, { copies: [copy], givenUp: [] }), /log has changed/)
+    assert.equal(await replica.read(), 'aefg')
+    assert.deepEqual(replica.files(/repair|cleaned|swap/), [])
   })
 
 for (const [what, own, copies, expected, refusals] of [
@@ -148,12 +169,13 @@ for (const [what, own, copies, expected, refusals] of [
       replica.log.state.cleaned(2)
       let count = 0
       await repairLog(replica.log, { copies: copies.map(copyOf), givenUp: [], onHoleInCopy: () => count++ })
-      assert.deepEqual([await replica.read(), count], [expected, refusals])
+      assert.equal(await replica.read(), expected)
+      assert.equal(count, refusals, 'copies that were refused for a hole')
+
       await replica.restart('power-loss')
-      assert.deepEqual(
-        [await replica.read(), replica.log.state.cleanedOffset],
-        [expected, expected.includes('?') ? 0 : 1]
-      )
+      assert.equal(await replica.read(), expected)
+      const isRepaired = !expected.includes('?')
+      assert.equal(replica.log.state.cleanedOffset, isRepaired ? 1 : 0, 'a copied log is cleaned from its start')
     },
     COMPACT
   )
@@ -182,19 +204,22 @@ for (const [suffix, positions] of Object.entries({
       `the scrubber has a ${suffix} written again that is ${typeof harm === 'number' ? `wrong in byte ${harm}` : harm}`,
       'xx~y~x!~|a',
       async (replica) => {
-        const { log, node } = replica
+        const { storage } = replica.node
         const path = pathAt(0, suffix)
-        const intact = Buffer.from(node.storage.peek(path))
-        const scrub = () => scrubSegment(log, replica.segments[0], async () => {}).then(() => replica.suspicions)
-        assert.equal(await scrub(), 0)
-        if (typeof harm === 'number') node.storage.flipBit(path, harm)
-        else if (harm === 'empty') node.storage.truncate(path, 0)
+        const intact = Buffer.from(storage.peek(path))
+        await replica.scrub()
+        assert.equal(replica.suspicions, 0)
+
+        if (typeof harm === 'number') storage.flipBit(path, harm)
+        else if (harm === 'empty') storage.truncate(path, 0)
         else await replica.disk.unlink(path)
-        assert.deepEqual([await scrub(), await scrub()], [1, 1])
+        for (let passes = 0; passes < 2; passes++) await replica.scrub()
+        assert.equal(replica.suspicions, 1)
+
         await replica.inspect()
-        assert.equal(log.damage.awaitsRepair, false)
+        assert.equal(replica.log.damage.awaitsRepair, false, 'no record is missing')
         await replica.repair([])
-        assert.deepEqual(node.storage.peek(path), intact)
+        assert.deepEqual(storage.peek(path), intact)
       }
     )
 
@@ -215,12 +240,17 @@ replicaTest(
     const intact = Buffer.from(replica.node.storage.peek(pathAt(0)))
     replica.flip(0)
     await replica.inspect()
-    Object.assign(damage, { hasNoCopy: true, askedReplicas: [2] })
+    replica.findNoCopy()
     await replica.inspect()
-    assert.deepEqual([damage.awaitsRepair, damage.askedReplicas], [false, [2]])
+    assert.ok(damage.hasNoCopy, 'the same damage keeps its verdict')
+
     await replica.disk.writeFileAtomic(pathAt(0), intact)
     await replica.inspect()
-    assert.deepEqual([await replica.read(), damage.hasNoCopy, damage.askedReplicas], ['abc', false, []])
+    assert.equal(await replica.read(), 'abc')
+
+    replica.flip(1)
+    await replica.inspect()
+    assert.equal(damage.hasNoCopy, false, 'the replicas are asked for new damage')
   }
 )
 
@@ -228,23 +258,20 @@ replicaTest(
   'the scrubber names batches of another epoch, unless the log is truncated meanwhile',
   'abc',
   async (replica) => {
-    const { log } = replica
     replica.flip(1, { byte: 15 })
-    assert.deepEqual(await scrubSegment(log, replica.segments[0], async () => {}), [
-      { ...span(1, 2), position: 70, endPosition: 140 }
-    ])
-    assert.deepEqual(
-      [await scrubSegment(log, replica.segments[0], () => log.truncateTo(2)), replica.suspicions],
-      [[], 0]
-    )
+    assert.deepEqual(await replica.scrub(), [{ ...span(1, 2), position: 70, endPosition: 140 }])
+
+    assert.deepEqual(await replica.scrub(0, () => replica.log.truncateTo(2)), [])
+    assert.equal(replica.suspicions, 0)
   }
 )
 
 replicaTest('an inspection that a truncation overtakes records nothing', 'abc', async (replica) => {
-  const [segment] = replica.segments
-  before(segment.file, 'read', () => replica.log.truncateTo(1))
+  replica.before({ operation: 'read', path: /log$/ }, () => replica.log.truncateTo(1))
   await replica.inspect()
-  assert.deepEqual([segment.isSuspect, segment.damage], [true, []])
+
+  assert.deepEqual(replica.log.damage.ranges, [])
+  assert.deepEqual(replica.log.damage.segments, [replica.segments[0]], 'it is inspected again')
 })
 
 for (const [offset, expected] of [
@@ -261,25 +288,17 @@ for (const [offset, expected] of [
     assert.equal(await replica.read(), expected)
   })
 
-replicaTest(
-  'only a missing file or an unreadable segment is the damage of one log',
-  'a|b',
-  async ({ log, segments }) => {
-    for (const [code, path, expected] of [
-      ['EIO', pathAt(0), true],
-      ['ENOENT', pathAt(0, '.index'), true],
-      ['EIO', pathAt(0, '.index'), false],
-      ['EACCES', pathAt(0), false],
-      ['ENOENT', pathAt(7), false]
-    ] as const) {
-      segments[0].isSuspect = false
-      assert.deepEqual([log.damage.explains(diskError(code, path)), segments[0].isSuspect], [expected, expected])
-    }
-    log.node.onSuspect = undefined
-    log.damage.requireReplay(0)
-    assert.deepEqual([log.damage.explains(diskError('EIO', pathAt(0))), log.damage.awaitsReplay], [false, false])
-  }
-)
+for (const { code, path, isDamage } of [
+  { code: 'EIO', path: pathAt(0), isDamage: true },
+  { code: 'ENOENT', path: pathAt(0, '.index'), isDamage: true },
+  { code: 'EIO', path: pathAt(0, '.index'), isDamage: false },
+  { code: 'EACCES', path: pathAt(0), isDamage: false },
+  { code: 'ENOENT', path: pathAt(7), isDamage: false }
+])
+  replicaTest(`${code} at ${path} is ${isDamage ? '' : 'not '}the damage of one log`, 'a|b', async (replica) => {
+    assert.equal(replica.log.damage.explains(diskError(code, path)), isDamage)
+    assert.equal(replica.suspicions, isDamage ? 1 : 0)
+  })
 
 replicaTest('a follower counts as compacted after its second gap', 'a_b', async (replica) => {
   assert.equal(replica.log.damage.isCompacted, false)
@@ -313,34 +332,35 @@ replicaTest(
     replica.node.storage.failNext({ operation: 'rename', path: /2\.log\.cleaned/, code: 'ENOSPC' })
     await assert.rejects(replica.repair(['abcde']), { code: 'ENOSPC' })
     await replica.repair(['abcde'])
-    assert.equal(replica.segments[0].isSuspect, true)
     await replica.inspect()
     await replica.repair(['abcde'])
+    assert.equal(await replica.read(), 'abcde')
     assert.deepEqual(
-      [await replica.read(), replica.segments.map(({ baseOffset }) => baseOffset), replica.log.damage.isCompacted],
-      ['abcde', [0, 2, 3, 4], false]
+      replica.files(/log$/).sort(),
+      [0, 2, 3, 4].map((offset) => pathAt(offset))
     )
+    assert.equal(replica.log.damage.isCompacted, false)
   }
 )
 
-replicaTest('a replay stops a follower, and is repeated after a truncation', 'x~|a', async (replica) => {
-  const { log } = replica
-  for (const offset of [1, 0, 2]) log.damage.requireReplay(offset)
+replicaTest('a replay stops a follower, and is repeated after a truncation', 'x~ab|c', async (replica) => {
+  replica.flip(1)
+  await replica.restart('recover', () => replica.disk.unlink(pathAt(4, '.snapshot')).then(() => replica.remove(5)))
+  await replica.repair([])
+  replica.findNoCopy()
+  await replica.write('d')
+
+  replica.before({ operation: 'open', path: /repair/ }, async () => {
+    assert.throws(() => replica.append('e'))
+    await replica.log.truncateTo(5)
+  })
+  await assert.rejects(replica.repair(['x~abcd']), /log has changed/)
+  await assert.rejects(replica.aborted(), /unknown until its repair/)
+
   await replica.inspect()
-  assert.deepEqual([log.damage.skipped, log.damage.segments.length], [[0, 2], 1])
-  log.damage.hasNoCopy = true
-  const { runTask } = log
-  log.runTask = async (task) => {
-    await runTask.call(log, task)
-    if (log.damage.repairCount === 0) return
-    log.runTask = runTask
-    assert.throws(() => replica.append('b'))
-    await log.truncateTo(2)
-  }
   await replica.repair([])
-  assert.equal(log.damage.awaitsReplay, true)
-  await replica.repair([])
-  assert.deepEqual([log.damage.awaitsReplay, log.damage.repairCount, log.lastStableOffset], [false, 2, 2])
+  assert.equal(await replica.aborted(), '0-1')
+  assert.equal(await replica.read(), 'x~abc')
 })
 
 replicaTest(

@@ -16,15 +16,20 @@ import { sleep } from '@odradek/world'
 import type { SimNode, Simulation } from '@odradek/world/sim'
 import type { StorageLimits } from '../../src/directory/log-directory.ts'
 import {
+  type DamagedRange,
+  type FindOwner,
   inspect,
   type LogConfig,
   LogManager,
   offsetName,
   type PartitionLog,
   type ReadCopy,
-  repairLog
+  type RemoteRecords,
+  repairLog,
+  scrubSegment
 } from '../../src/index.ts'
 import { parseEndTxnMarker } from '../../src/producers/control-record.ts'
+import { type DiskCall, DiskHooks } from '../hooked-disk.ts'
 import { createLog, logConfig, TOPIC_ID } from '../support.ts'
 
 const TIME = 4_000_000_000_000
@@ -34,18 +39,26 @@ export const COMPACT = { isCompact: true }
 export const TIER = { isCopying: true, localRetentionMs: -1, localRetentionBytes: 1, copyLagMs: 0, copyLagBytes: 0 }
 export const TIERED = { isRemoteStorageEnabled: true, tier: TIER }
 
+/** The last call of the disk before a log that starts above offset 0 is swapped for its copy in /other. */
+export const BEFORE_SWAP: DiskCall = { operation: 'write', path: /other.log-start/ }
+
+const unavailable = () => Promise.reject(new Error('the store has no records'))
+export const EMPTY_STORE: RemoteRecords = {
+  poll: () => assert.fail('the store has no records'),
+  read: unavailable,
+  abortedTransactions: unavailable,
+  offsetForTimestamp: unavailable,
+  offsetOfMaxTimestamp: unavailable,
+  lastCopiedOffset: async () => -1,
+  readCopy: async () => undefined,
+  offload() {},
+  async scrub() {},
+  async giveUp() {}
+}
+
 export const span = (startOffset: number, endOffset: number) => ({ startOffset, endOffset })
 export const pathAt = (offset: number, suffix = '.log'): string => `${FOLDER}/${offsetName(offset)}${suffix}`
 export const diskError = (code: string, path?: string): Error => Object.assign(new Error(code), { code, path })
-
-/** Runs `step` before the next call of a method, or before the one after `skipped` calls. A step that fails takes its place. */
-export function before<T extends object>(owner: T, name: keyof T, step: () => unknown, skipped = 0): void {
-  const method = owner[name] as (...all: unknown[]) => unknown
-  owner[name] = (async (...all: unknown[]) => {
-    if (skipped-- === 0) await step()
-    return method.apply(owner, all)
-  }) as never
-}
 
 /** A number stands for the start of a segment. */
 function* parse(text: string, baseOffset = 0, partitionLeaderEpoch = 0): Generator<Buffer | number> {
@@ -84,6 +97,16 @@ export function copyOf(text: string): ReadCopy {
   }
 }
 
+/** Like `copyOf`, and runs `step` during the read that follows `skip` others. */
+export function interruptedCopy(text: string, step: () => Promise<unknown>, { skip = 0 } = {}): ReadCopy {
+  const read = copyOf(text)
+  let reads = 0
+  return async (offset) => {
+    if (reads++ === skip) await step()
+    return read(offset)
+  }
+}
+
 function toLetter(batch: RecordBatch, at = batch.baseOffset): string {
   if (batch.count === 0) return '-'
   if (batch.isControl) return parseEndTxnMarker(batch)?.isAbort ? '~' : '!'
@@ -93,12 +116,14 @@ function toLetter(batch: RecordBatch, at = batch.baseOffset): string {
 
 export class Replica {
   readonly node: SimNode
+  readonly hooks = new DiskHooks()
   config: LogConfig
   manager!: LogManager
   log!: PartitionLog
   logDirs = ['/data']
   limits: Partial<StorageLimits> = {}
-  replicaCount = 2
+  /** What the metadata says at the next start, where that differs from two replicas in the log's directory. */
+  owner: Partial<NonNullable<ReturnType<FindOwner>>> = {}
   /** Apache Kafka has run before the next start. */
   isInherited = false
   /** The last start has reported a loss to the controller. */
@@ -132,10 +157,10 @@ export class Replica {
 
   async start(): Promise<void> {
     const configFor = () => this.config
-    const owner = { topicId: TOPIC_ID, directoryId: this.log?.directory.directoryId, replicaCount: this.replicaCount }
+    const owner = { topicId: TOPIC_ID, directoryId: this.log?.directory.directoryId, replicaCount: 2, ...this.owner }
     this.isReported = false
     this.manager = await LogManager.open({
-      world: { ...this.node.world, halt: () => this.halts++ as never },
+      world: { ...this.node.world, disk: this.hooks.wrap(this.disk), halt: () => void this.halts++ },
       logDirs: this.logDirs,
       limits: this.limits,
       nodeId: 1,
@@ -234,6 +259,21 @@ export class Replica {
     return repairLog(this.log, { copies: copies.map(copyOf), givenUp })
   }
 
+  /** Runs `step` before such a call of the disk. The test fails if that call never comes. */
+  before(call: DiskCall, step: () => unknown): void {
+    this.hooks.before(call, step)
+  }
+
+  /** Reads a segment as the scrubber does. Returns the batches whose leader epoch differs from the log's. */
+  scrub(index = 0, pace: () => Promise<void> = async () => {}): Promise<DamagedRange[]> {
+    return scrubSegment(this.log, this.segments[index], pace)
+  }
+
+  /** A repair has asked both replicas in vain, as `Repairs` notes it. */
+  findNoCopy(): void {
+    Object.assign(this.log.damage, { hasNoCopy: true, askedReplicas: [1, 2] })
+  }
+
   files(pattern: RegExp): string[] {
     return this.node.storage.list().filter((path) => pattern.test(path))
   }
@@ -250,8 +290,11 @@ export function replicaTest(
   config: Partial<LogConfig> = {}
 ): void {
   test(name, async () => {
-    await simulate({ seed: 1, disk: { slowChance: 0 } }, (sim) =>
-      sim.complete(Replica.open(sim, text, config).then(steps), { maxEvents: 50_000 })
-    )
+    const run = async (sim: Simulation): Promise<void> => {
+      const replica = await Replica.open(sim, text, config)
+      await steps(replica)
+      assert.deepEqual(replica.hooks.unreached, [], 'each call of the disk that the test waits for has come')
+    }
+    await simulate({ seed: 1, disk: { slowChance: 0 } }, (sim) => sim.complete(run(sim), { maxEvents: 50_000 }))
   })
 }

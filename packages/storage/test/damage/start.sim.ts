@@ -1,6 +1,6 @@
 // What the start of a replicated log finds and reports.
 import assert from 'node:assert/strict'
-import { compareGaps, deleteOldSegments, dropTornEnd, scrubSegment } from '../../src/index.ts'
+import { compareGaps, deleteOldSegments, dropTornEnd } from '../../src/index.ts'
 import { COMPACT, copyOf, FOLDER, pathAt, type Replica, replicaTest, span, TIERED } from './replica.ts'
 
 const EPOCHS = `${FOLDER}/leader-epoch-checkpoint`
@@ -24,7 +24,7 @@ const firstSegments: Record<
     (replica) => Promise.all(replica.files(/checkpoint$/).map((path) => replica.disk.unlink(path))),
     'cde'
   ],
-  'from the only replica': ['clean', (replica) => Object.assign(replica, { replicaCount: 1 }), 'cde'],
+  'from the only replica': ['clean', (replica) => Object.assign(replica.owner, { replicaCount: 1 }), 'cde'],
   'in an interrupted retention': [
     'recover',
     ({ config, disk }) => {
@@ -42,7 +42,8 @@ const firstSegments: Record<
 for (const [what, [how, change, expected]] of Object.entries(firstSegments))
   replicaTest(`a first segment that is gone ${what} leaves ${expected}`, 'ab|cd|e', async (replica) => {
     await replica.restart(how, () => replica.remove(0).then(() => change(replica)))
-    assert.deepEqual([await replica.read(), replica.isReported], [expected, expected !== 'cde'])
+    assert.deepEqual(await replica.read(), expected)
+    assert.deepEqual(replica.isReported, expected !== 'cde')
     await replica.repair(['abcde'])
     assert.equal(await replica.read(), expected.replace('??', 'ab'))
   })
@@ -50,11 +51,13 @@ for (const [what, [how, change, expected]] of Object.entries(firstSegments))
 replicaTest('lost leader epochs make no hole of deleted records', 'ab|cd|e', async (replica) => {
   replica.log.advanceLogStartOffset(2)
   await replica.restart('clean', () => replica.remove(0).then(() => replica.disk.unlink(EPOCHS)))
-  assert.deepEqual([await replica.read(), replica.isReported], ['cde', false])
+  assert.equal(await replica.read(), 'cde')
+  assert.equal(replica.isReported, false)
   await replica.restart('clean', () =>
     Promise.all([EPOCHS, '/data/log-start-offset-checkpoint'].map((path) => replica.disk.unlink(path)))
   )
-  assert.deepEqual([await replica.read(), replica.isReported], ['cde', false])
+  assert.equal(await replica.read(), 'cde')
+  assert.equal(replica.isReported, false)
 })
 
 for (const [offset, bit] of [
@@ -72,11 +75,11 @@ for (const [offset, bit] of [
         replica.flip(offset, { byte: 15, bit })
         await replica.restart('kill', () => hasFile || replica.disk.unlink(EPOCHS))
         assert.equal(replica.epochs, '0@0 1@3')
-        const doubts = await scrubSegment(replica.log, replica.segments[0], async () => {})
+        const mismatches = await replica.scrub()
         // The others are left to a comparison with another replica.
         const isCorrected = offset <= 1 || offset === 5
         assert.deepEqual(
-          doubts.map(({ startOffset }) => startOffset),
+          mismatches.map(({ startOffset }) => startOffset),
           isCorrected ? [] : [offset]
         )
       }
@@ -95,10 +98,9 @@ for (const config of [{}, COMPACT])
         replica.node.storage.truncate(pathAt(2), size)
         for (const isReported of [true, false]) {
           await replica.restart()
-          assert.deepEqual(
-            [replica.isReported, replica.log.damage.awaitsRepair, await replica.read()],
-            [isReported, true, expected]
-          )
+          assert.equal(replica.isReported, isReported)
+          assert.equal(replica.log.damage.awaitsRepair, true)
+          assert.deepEqual(await replica.read(), expected)
         }
       },
       config
@@ -108,10 +110,8 @@ replicaTest('damage within a segment is still known after a restart', 'abc|d', a
   replica.flip(0)
   await replica.inspect()
   await replica.restart()
-  assert.deepEqual(
-    [replica.isReported, replica.log.damage.ranges],
-    [false, [{ ...span(0, 1), position: 0, endPosition: 70 }]]
-  )
+  assert.equal(replica.isReported, false)
+  assert.deepEqual(replica.log.damage.ranges, [{ ...span(0, 1), position: 0, endPosition: 70 }])
 })
 
 for (const [text, isHole] of Object.entries({
@@ -121,15 +121,15 @@ for (const [text, isHole] of Object.entries({
   'ab|cd_|e_f|g': false
 }))
   replicaTest(`the gap of ${text} is ${isHole ? 'a hole' : 'one of compaction'}`, '', async (replica) => {
-    replica.log.damage.beforeCopy = () => {}
     await replica.write(text)
+    await replica.disk.unlink(NOTES).catch(() => undefined)
     for (const isReported of [isHole, false]) {
       await replica.restart()
       const { awaitsRepair, hasDoubts, isCompacted } = replica.log.damage
-      assert.deepEqual(
-        [replica.isReported, awaitsRepair, hasDoubts, isCompacted],
-        [isReported, isHole, !isHole, !isHole]
-      )
+      assert.equal(replica.isReported, isReported)
+      assert.equal(awaitsRepair, isHole)
+      assert.equal(hasDoubts, !isHole)
+      assert.equal(isCompacted, !isHole)
     }
   })
 
@@ -145,7 +145,8 @@ for (const [what, change] of Object.entries(staleNotes))
     'ab|cd|e',
     async (replica) => {
       await replica.restart('clean', () => replica.remove(2).then(() => change(replica)))
-      assert.deepEqual([await replica.read(), replica.log.damage.gaps], ['ab__e', [span(2, 4)]])
+      assert.equal(await replica.read(), 'ab__e')
+      assert.deepEqual(replica.log.damage.gaps, [span(2, 4)])
     },
     COMPACT
   )
@@ -168,15 +169,15 @@ for (const [isCompact, copies, expected] of [
       replica.isInherited = true
       await replica.restart('clean', () => replica.remove(1).then(() => replica.remove(4)))
       await assert.rejects(compareGaps(replica.log, [() => Promise.reject(new Error('away'))]), /away/)
-      assert.deepEqual([replica.isReported, replica.log.damage.hasDoubts], [false, true])
+      assert.equal(replica.isReported, false)
+      assert.equal(replica.log.damage.hasDoubts, true)
       await compareGaps(replica.log, copies.map(copyOf))
       const needsReplay = String(copies).includes('x') && expected.includes('?')
-      assert.deepEqual(
-        [replica.suspicions, replica.files(/skipped/).length],
-        [Number(expected.includes('?')), Number(needsReplay)]
-      )
+      assert.equal(replica.suspicions, Number(expected.includes('?')))
+      assert.equal(replica.files(/skipped/).length, Number(needsReplay))
       await replica.restart()
-      assert.deepEqual([await replica.read(), replica.log.damage.hasDoubts], [expected, false])
+      assert.deepEqual(await replica.read(), expected)
+      assert.equal(replica.log.damage.hasDoubts, false)
     },
     { isCompact }
   )
@@ -187,20 +188,22 @@ replicaTest(
   async (replica) => {
     replica.flip(2)
     await replica.restart('recover')
-    assert.deepEqual([replica.isReported, replica.log.damage.tornOffset], [true, undefined])
+    assert.equal(replica.isReported, true)
+    assert.equal(replica.log.damage.tornOffset, undefined)
     await replica.repair([])
     await replica.restart()
-    assert.deepEqual([replica.isReported, await replica.read()], [false, 'ax?y!xb'])
+    assert.equal(replica.isReported, false)
+    assert.equal(await replica.read(), 'ax?y!xb')
     assert.throws(() => replica.append('c'))
-    replica.log.damage.hasNoCopy = true
+    replica.findNoCopy()
     await replica.write('c')
     await replica.repair(['ax~y!xb'])
     for (let starts = 0; starts < 2; starts++) {
       const { damage, lastStableOffset } = replica.log
-      assert.deepEqual(
-        [await replica.aborted(), lastStableOffset, damage.awaitsReplay, damage.hasNoCopy],
-        ['1-2', 5, false, false]
-      )
+      assert.equal(await replica.aborted(), '1-2')
+      assert.equal(lastStableOffset, 5)
+      assert.equal(damage.awaitsReplay, false)
+      assert.equal(damage.hasNoCopy, false)
       await replica.restart()
     }
   }
@@ -215,9 +218,11 @@ for (const [what, harm] of Object.entries<(replica: Replica) => unknown>({
       await harm(replica)
       for (const path of replica.files(/snapshot$/)) await replica.disk.unlink(path)
     })
-    assert.deepEqual([replica.log.damage.awaitsReplay, replica.log.damage.tornOffset], [true, undefined])
+    assert.equal(replica.log.damage.awaitsReplay, true)
+    assert.equal(replica.log.damage.tornOffset, undefined)
     await replica.repair(['x~ay!b'])
-    assert.deepEqual([await replica.aborted(), replica.log.damage.awaitsRepair], ['0-1', false])
+    assert.equal(await replica.aborted(), '0-1')
+    assert.equal(replica.log.damage.awaitsRepair, false)
   })
 
 for (const [what, harm] of Object.entries<(replica: Replica) => unknown>({
@@ -231,12 +236,14 @@ for (const [what, harm] of Object.entries<(replica: Replica) => unknown>({
       async (replica) => {
         await replica.restart('kill', () => harm(replica))
         await replica.repair([], [span(0, 5)])
-        assert.deepEqual([replica.log.damage.tornOffset, replica.isReported], [1, false])
+        assert.equal(replica.log.damage.tornOffset, 1)
+        assert.equal(replica.isReported, false)
         await (hasCopy ? replica.repair(['a^bcde']) : dropTornEnd(replica.log))
         await replica.inspect()
         await replica.repair([])
         await replica.write('f')
-        assert.deepEqual([await replica.read(), replica.files(/damaged|skipped/)], [hasCopy ? 'abcdef' : 'af', []])
+        assert.deepEqual(await replica.read(), hasCopy ? 'abcdef' : 'af')
+        assert.deepEqual(replica.files(/damaged|skipped/), [])
         replica.flip(0)
         await replica.inspect()
         assert.equal(replica.log.damage.tornOffset, undefined)
@@ -252,7 +259,8 @@ replicaTest(
     await replica.restart('clean', () =>
       Promise.all(replica.files(/log-start/).map((path) => replica.disk.unlink(path)))
     )
-    assert.deepEqual([replica.log.logStartOffset, replica.isReported], [2, false])
+    assert.equal(replica.log.logStartOffset, 2)
+    assert.equal(replica.isReported, false)
   },
   { retentionBytes: 0 }
 )
@@ -263,7 +271,8 @@ replicaTest(
   async (replica) => {
     await replica.restart('clean', () => replica.disk.unlink(EPOCHS))
     await replica.restart('clean', () => replica.remove(0))
-    assert.deepEqual([await replica.read(), replica.isReported], ['?bc', true])
+    assert.equal(await replica.read(), '?bc')
+    assert.equal(replica.isReported, true)
   }
 )
 
@@ -296,7 +305,8 @@ for (const [what, lost, expected] of [
       await replica.restart('clean', () =>
         Promise.all([replica.remove(0), replica.remove(1, ['.log']), replica.remove(2, [...lost])])
       )
-      assert.deepEqual([replica.log.localLogStartOffset, replica.isReported], [expected, expected === 1])
+      assert.deepEqual(replica.log.localLogStartOffset, expected)
+      assert.deepEqual(replica.isReported, expected === 1)
     },
     TIERED
   )
@@ -309,7 +319,8 @@ replicaTest(
     await replica.restart()
     await replica.restart('power-loss')
     await replica.restart('clean', () => replica.flip(0, { byte: 6 }))
-    assert.deepEqual([await replica.read(), replica.isReported], ['??b_cd', true])
+    assert.equal(await replica.read(), '??b_cd')
+    assert.equal(replica.isReported, true)
   },
   COMPACT
 )

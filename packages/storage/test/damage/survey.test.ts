@@ -39,17 +39,17 @@ test('any changed byte outside of the leader epoch spoils its own batch, and at 
 test('the batches between a gap and damage are trusted only in a compacted log', async () => {
   const bytes = Buffer.concat(encode('a_bcde'))
   bytes[3 * BATCH_BYTES + 62] ^= 1
-  assert.deepEqual(
-    [await survey(bytes, 6), await survey(bytes, 6, { isCompacted: true })],
-    [[[1, 4, 1, 5]], [[3, 4, 4, 5]]]
-  )
+  assert.deepEqual(await survey(bytes, 6), [[1, 4, 1, 5]])
+  assert.deepEqual(await survey(bytes, 6, { isCompacted: true }), [[3, 4, 4, 5]])
 })
 
 test('a segment has at most 1000 ranges, of which the last takes in all further damage', async () => {
   const bytes = Buffer.concat(encode('a'.repeat(2010)))
   for (let at = 62; at < bytes.length; at += 2 * BATCH_BYTES) bytes[at] ^= 1
   const ranges = await survey(bytes, 2010)
-  assert.deepEqual([ranges.length, ranges[1], ranges[999]], [1000, [2, 3, 2, 3], [1998, 2009, 1998, 2009]])
+  assert.equal(ranges.length, 1000)
+  assert.deepEqual(ranges[1], [2, 3, 2, 3])
+  assert.deepEqual(ranges[999], [1998, 2009, 1998, 2009])
 })
 
 test('a missing or unreadable file is damage, and any other error is none', async () => {

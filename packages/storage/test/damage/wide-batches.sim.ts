@@ -26,7 +26,8 @@ for (const [what, offset, byte, expected] of [
         replica.flip(offset, { byte })
         await clean(replica)
         await assert.rejects(prepareCopy(log, segment), /is damaged/)
-        assert.deepEqual([segment.isRemoved, await findOffsetGaps(log, segment)], [false, []])
+        assert.equal(segment.isRemoved, false)
+        assert.deepEqual(await findOffsetGaps(log, segment), [])
         await replica.inspect()
         assert.equal(await replica.read(), expected)
         await replica.repair([TEXT])
@@ -41,7 +42,8 @@ for (const [what, offset, byte, expected] of [
       async (replica) => {
         replica.flip(offset, { byte })
         await replica.restart('kill')
-        assert.deepEqual([await replica.read(), replica.log.damage.awaitsRepair], ['abcdefghij', false])
+        assert.equal(await replica.read(), 'abcdefghij')
+        assert.equal(replica.log.damage.awaitsRepair, false)
       },
       COMPACT
     )
@@ -56,9 +58,10 @@ replicaTest(
     await replica.repair(['a(bc)(def)'])
     assert.equal(await replica.read(), 'a????f')
     await replica.repair(['a(bc)(de)f'])
+    assert.equal(await replica.read(), 'abcdef')
     assert.deepEqual(
-      [await replica.read(), replica.segments.map(({ baseOffset }) => baseOffset)],
-      ['abcdef', [0, 1, 3, 5]]
+      replica.segments.map(({ baseOffset }) => baseOffset),
+      [0, 1, 3, 5]
     )
   },
   { segmentBytes: 100 }
@@ -70,9 +73,10 @@ replicaTest('each range that is given up keeps its own markers and bytes', 'x~ay
   await replica.repair([], [span(2, 9)])
   assert.equal(await replica.read(), 'x??y~?cd')
   await replica.repair([], [span(1, 3), span(5, 6)])
+  assert.equal(await replica.read(), 'x--y~-cd')
   assert.deepEqual(
-    [await replica.read(), replica.segments[0].abortedTxns?.map(({ lastOffset }) => lastOffset)],
-    ['x--y~-cd', [1, 4]]
+    replica.segments[0].abortedTxns?.map(({ lastOffset }) => lastOffset),
+    [1, 4]
   )
   assert.deepEqual(
     replica.files(/damaged/).map((path) => path.split('.')[0]),
@@ -85,7 +89,8 @@ replicaTest('a torn end that was synced and never committed is kept in a file', 
   await replica.restart('recover', () => replica.flip(1))
   await dropTornEnd(replica.log)
   const sizes = replica.files(/damaged/).map((path) => replica.node.storage.peek(path).length)
-  assert.deepEqual([await replica.read(), sizes], ['a', [79 + 70]])
+  assert.equal(await replica.read(), 'a')
+  assert.deepEqual(sizes, [79 + 70])
 })
 
 replicaTest(
@@ -111,7 +116,8 @@ replicaTest(
     await scrubSegment(replica.log, replica.segments[0], async () => {})
     await replica.inspect()
     await replica.repair([])
-    assert.deepEqual([files(), replica.suspicions], [written, 1])
+    assert.deepEqual(files(), written)
+    assert.equal(replica.suspicions, 1)
   }
 )
 
@@ -121,7 +127,8 @@ replicaTest(
   async (replica) => {
     const { manager, log } = replica
     manager.updateSettings({ cleaner: { ...manager.settings.cleaner, dedupeBufferBytes: 40 } })
-    assert.deepEqual([await clean(replica), log.state.cleanedOffset], ['__c__de', 6])
+    assert.equal(await clean(replica), '__c__de')
+    assert.equal(log.state.cleanedOffset, 6)
   },
   { ...COMPACT, minCleanableDirtyRatio: 0, deleteRetentionMs: 0 }
 )
@@ -149,7 +156,8 @@ replicaTest(
     append(log, batchOf(['no key']))
     await replica.write('a|b')
     log.updateConfig({ ...log.config, ...COMPACT })
-    assert.deepEqual([await clean(replica), await replica.aborted()], ['k--~~_ab', '2-3 1-4'])
+    assert.equal(await clean(replica), 'k--~~_ab')
+    assert.equal(await replica.aborted(), '2-3 1-4')
   }
 )
 
@@ -187,7 +195,8 @@ replicaTest(
     await replica.log.damage.note()
     await replica.write('|c')
     await replica.restart()
-    assert.deepEqual([await replica.read(), replica.isReported], ['a_c', false])
+    assert.equal(await replica.read(), 'a_c')
+    assert.equal(replica.isReported, false)
   },
   COMPACT
 )

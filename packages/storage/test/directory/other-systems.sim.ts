@@ -106,7 +106,8 @@ test('retention (KAFKA-1194), compaction, a move and a deletion (KAFKA-6203, KAF
     }
     await manager.move(first('topic'), '/b')
     await manager.whenMoved(first('topic'))
-    assert.deepEqual([log.path, await values(log)], ['/b/topic-0', ['4']])
+    assert.equal(log.path, '/b/topic-0')
+    assert.deepEqual(await values(log), ['4'])
     isReading = false
     await reading
     log.updateConfig(logConfig({ retentionMs: 1 }))

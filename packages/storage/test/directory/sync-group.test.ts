@@ -20,5 +20,6 @@ test('thousands of logs are synced a few at a time, each once, and later request
   for (const log of logs) group.request(log)
   while (synced.length < 3001) await new Promise(setImmediate)
   assert.ok(most > 1 && most <= 64, `${most} at once`)
-  assert.deepEqual([new Set(synced).size, synced.at(-1)], [3000, 0])
+  assert.equal(new Set(synced).size, 3000)
+  assert.equal(synced.at(-1), 0)
 })

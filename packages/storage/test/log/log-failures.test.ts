@@ -9,8 +9,8 @@ import {
   recoverLocalEpochs
 } from '../../src/index.ts'
 import {
-  before,
   diskError,
+  EMPTY_STORE,
   encode,
   FOLDER,
   pathAt,
@@ -50,7 +50,7 @@ replicaTest(
     fill(replica, /log$/)
     replica.append('x^b|c')
     await assert.rejects(log.writer.whenWritten(3), { code: 'ENOSPC' })
-    before(log.state.segments[0].file, 'truncate', () => Promise.reject(diskError('ENOSPC')))
+    replica.node.storage.failNext({ operation: 'truncate', path: /log$/, code: 'ENOSPC' })
     await replica.sleep(500)
     await assert.rejects(log.truncateTo(0), UNUSABLE)
     await assert.rejects(log.complete(), UNUSABLE)
@@ -60,7 +60,9 @@ replicaTest(
     log.onDirectoryWritable()
     await replica.sleep(500)
     await replica.write('de')
-    assert.deepEqual([events, replica.epochs, log.lastStableOffset], [['failed', 'truncated', 3], '0@0', 3])
+    assert.deepEqual(events, ['failed', 'truncated', 3])
+    assert.equal(replica.epochs, '0@0')
+    assert.equal(log.lastStableOffset, 3)
     await replica.restart('power-loss')
     assert.equal(await replica.read(), 'ade')
   }
@@ -70,14 +72,17 @@ replicaTest('a failed directory acknowledges and changes nothing more, and never
   const { log, manager } = replica
   const { directory } = log
   const events = listen(replica)
-  before(replica.segments[0].file, 'write', () => directory.fail(diskError('EIO'), 'another log'))
+  replica.before({ operation: 'write', path: /log$/ }, () => directory.fail(diskError('EIO'), 'another log'))
   replica.append('b|c')
   await assert.rejects(log.writer.whenWritten(3), { code: 'EIO' })
   directory.fail(diskError('EIO'), 'again')
   directory.setReadOnly('it is full')
   directory.setWritable()
   await assert.rejects(log.flush(), UNUSABLE)
-  assert.deepEqual([events, directory.state, replica.halts, [...manager.logs()]], [['failed'], 'offline', 1, []])
+  assert.deepEqual(events, ['failed'])
+  assert.equal(directory.state, 'offline')
+  assert.equal(replica.halts, 1)
+  assert.deepEqual([...manager.logs()], [])
   await manager.shutdown({ clean: true })
   assert.deepEqual(replica.files(/cleanshutdown|2\.log/), [])
 })
@@ -85,10 +90,11 @@ replicaTest('a failed directory acknowledges and changes nothing more, and never
 replicaTest('a log that is closed during a truncation stays closed', 'ab', async (replica) => {
   const { log } = replica
   const events = listen(replica)
-  before(log.directory, 'keepLoweredOffsets', () => void log.abandon())
+  replica.before({ operation: 'syncDir' }, () => void log.abandon())
   await log.truncateTo(1)
   await assert.rejects(log.flush(), UNUSABLE)
-  assert.deepEqual([events, log.directory.logs.size], [[], 0])
+  assert.deepEqual(events, [])
+  assert.equal(log.directory.logs.size, 0)
 })
 
 replicaTest(
@@ -100,7 +106,8 @@ replicaTest(
     for (let times = 0; times < 2; times++) fill(replica, /leader-epoch/)
     replica.append('^c')
     await replica.sleep(500)
-    assert.deepEqual([events, log.directory.state], [[], 'readOnly'])
+    assert.deepEqual(events, [])
+    assert.equal(log.directory.state, 'readOnly')
     log.directory.setWritable()
     await replica.sleep(500)
     fill(replica, /log-start/)
@@ -109,7 +116,8 @@ replicaTest(
     log.directory.setWritable()
     await replica.sleep(500)
     await replica.restart('power-loss')
-    assert.deepEqual([events, await replica.read()], [[3], 'bc'])
+    assert.deepEqual(events, [3])
+    assert.equal(await replica.read(), 'bc')
   },
   { durability: 'sync' }
 )
@@ -129,7 +137,8 @@ for (const offset of [0, 1, 2, 3, 4, 5, 6])
     assert.equal(log.lastStableOffset, offset < 4 ? offset - (offset % 2) : offset)
     replica.append('x~e')
     await log.flush()
-    assert.deepEqual([await replica.read(), events], [`${text.slice(0, offset)}x~e`, ['truncated', offset + 3]])
+    assert.deepEqual(await replica.read(), `${text.slice(0, offset)}x~e`)
+    assert.deepEqual(events, ['truncated', offset + 3])
     await replica.write('|f')
     await replica.restart()
     const written = files()
@@ -139,7 +148,7 @@ for (const offset of [0, 1, 2, 3, 4, 5, 6])
   })
 
 replicaTest('a transaction whose marker is being truncated is open at once', 'x!a', async (replica) => {
-  before(replica.segments[0].file, 'truncate', () => assert.equal(replica.log.lastStableOffset, 0))
+  replica.before({ operation: 'truncate', path: /log$/ }, () => assert.equal(replica.log.lastStableOffset, 0))
   await replica.log.truncateTo(1)
 })
 
@@ -151,7 +160,8 @@ replicaTest(
     await replica.log.truncateTo(3)
     await replica.inspect()
     await replica.repair([])
-    assert.deepEqual([replica.log.damage.skipped, replica.files(/skipped/).length], [[0], 1])
+    assert.deepEqual(replica.files(/skipped/), [pathAt(0, '.skipped')])
+    await assert.rejects(replica.aborted(), /unknown until its repair/)
   }
 )
 
@@ -191,7 +201,8 @@ replicaTest(
       epochs: [...log.leaderEpochs],
       producerSnapshot: await producerSnapshotAt(log, 3)
     })
-    assert.deepEqual([replica.epochs, log.lastStableOffset], ['1@1 2@2', 2])
+    assert.equal(replica.epochs, '1@1 2@2')
+    assert.equal(log.lastStableOffset, 2)
     log.prependEpochs([
       { epoch: 0, startOffset: 0 },
       { epoch: 7, startOffset: 1 }
@@ -199,7 +210,8 @@ replicaTest(
     assert.equal(replica.epochs, '1@1 2@2')
     log.updateConfig({ ...config, retentionBytes: 0, tier: { ...TIER, isCopying: false } })
     await replica.write('e|f')
-    assert.deepEqual([await deleteOldSegments(log), offsets(replica)], [0, [1, 3, 5]])
+    assert.equal(await deleteOldSegments(log), 0)
+    assert.deepEqual(offsets(replica), [1, 3, 5])
     log.updateConfig({ ...config, tier: undefined })
     assert.deepEqual(offsets(replica), [3, 3, 5])
   },
@@ -212,7 +224,7 @@ replicaTest(
   async (replica) => {
     const { log } = replica
     const asked: number[] = []
-    log.remote = { offload: (offset: number) => asked.push(offset) } as never
+    log.remote = { ...EMPTY_STORE, offload: (offset) => asked.push(offset) }
     for (const offset of [0, 1]) {
       log.state.copied(offset)
       await deleteOldSegments(log)
@@ -220,7 +232,8 @@ replicaTest(
     await log.whenIdle()
     replica.node.storage.stall(61_000)
     await deleteOldSegments(log, { copies: [{ ...span(0, 1), seenMs: log.node.world.clock.monotonicMs() }] })
-    assert.deepEqual([asked, replica.segments.length], [[1], 3])
+    assert.deepEqual(asked, [1])
+    assert.equal(replica.segments.length, 3)
   },
   { ...TIERED, tier: { ...TIER, localRetentionBytes: 0 } }
 )
@@ -248,9 +261,11 @@ replicaTest(
     node.storage.failNext({ operation: 'rename', path: /\.index/, code: 'ENOSPC' })
     await deleteOldSegments(log)
     await replica.sleep(100)
-    assert.deepEqual([await replica.read(), replica.files(/00\./)], ['bc', []])
+    assert.equal(await replica.read(), 'bc')
+    assert.deepEqual(replica.files(/00\./), [])
     log.updateHighWatermark(3)
-    assert.deepEqual([await deleteOldSegments(log), await deleteOldSegments(log)], [2, 0])
+    assert.equal(await deleteOldSegments(log), 2)
+    assert.equal(await deleteOldSegments(log), 0)
     node.storage.failNext({ operation: 'unlink', path: /deleted/ })
     await replica.sleep(61_000)
     assert.equal(log.directory.state, 'offline')
@@ -265,7 +280,8 @@ replicaTest(
     await replica.restart('clean', () =>
       replica.disk.writeFileAtomic(pathAt(0, '.timeindex'), Buffer.alloc(12).fill(1, 7, 8))
     )
-    assert.deepEqual([await deleteOldSegments(replica.log), replica.suspicions], [0, 1])
+    assert.equal(await deleteOldSegments(replica.log), 0)
+    assert.equal(replica.suspicions, 1)
   },
   { retentionMs: 60_000 }
 )
@@ -278,7 +294,8 @@ replicaTest(
     const [segment] = replica.segments
     log.replaceEpochs([])
     await recoverLocalEpochs(log)
-    assert.deepEqual([replica.epochs, await findOffsetGaps(log, segment)], ['0@0 1@1 2@3', [span(1, 2), span(3, 4)]])
+    assert.equal(replica.epochs, '0@0 1@1 2@3')
+    assert.deepEqual(await findOffsetGaps(log, segment), [span(1, 2), span(3, 4)])
     for (const bit of [1, 2]) {
       replica.node.storage.flipBit(pathAt(0), 77, bit)
       assert.deepEqual(await findOffsetGaps(log, segment), [])
@@ -314,7 +331,9 @@ replicaTest('truncated offsets no longer count as copied, cleaned or deleted', '
   state.cleaned(3)
   log.advanceLogStartOffset(2)
   await log.truncateTo(1)
-  assert.deepEqual([state.copiedEndOffset, state.cleanedOffset, state.logStartOffset], [1, 1, 1])
+  assert.equal(state.copiedEndOffset, 1)
+  assert.equal(state.cleanedOffset, 1)
+  assert.equal(state.logStartOffset, 1)
 })
 
 replicaTest(

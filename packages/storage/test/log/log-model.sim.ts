@@ -148,10 +148,11 @@ function compareState(model: Model): void {
   const stable = (txns: AbortedTxn[]) => Math.min(log.highWatermark, ...txns.map(({ firstOffset }) => firstOffset))
   // A snapshot does not say which of its markers are committed.
   assert.ok(stable(unstable) <= log.lastStableOffset && log.lastStableOffset <= stable(open))
-  assert.deepEqual(
-    [log.logStartOffset, log.logEndOffset, log.isWritable, isReported, suspicions],
-    [model.startOffset, batches.at(-1)?.nextOffset, true, false, 0]
-  )
+  assert.deepEqual(log.logStartOffset, model.startOffset)
+  assert.deepEqual(log.logEndOffset, batches.at(-1)?.nextOffset)
+  assert.equal(log.isWritable, true)
+  assert.equal(isReported, false)
+  assert.equal(suspicions, 0)
   assert.deepEqual(
     log.leaderEpochs,
     Array.from(

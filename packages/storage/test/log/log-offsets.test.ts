@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { ErrorCode } from '@odradek/protocol'
 import { writeHighWatermarks, writeRecoveryPoints } from '../../src/directory/directory-files.ts'
 import { deleteOldSegments } from '../../src/index.ts'
-import { before, diskError, encode, type Replica, replicaTest, span, TIER, TIERED } from '../damage/replica.ts'
+import { diskError, encode, pathAt, type Replica, replicaTest, span, TIER, TIERED } from '../damage/replica.ts'
 import { batchOf } from '../support.ts'
 
 const offsets = ({ log: { state } }: Replica) => [
@@ -21,7 +21,7 @@ async function spread(replica: Replica): Promise<void> {
   replica.append('x!')
   await replica.sleep(100)
   assert.equal(replica.log.updateHighWatermark(3), 3)
-  before(replica.segments[0].file, 'write', () => replica.sleep(1000))
+  replica.before({ operation: 'write', path: /log$/ }, () => replica.sleep(1000))
   replica.append('ef')
 }
 
@@ -33,10 +33,10 @@ replicaTest(
     const { log } = replica
     for (const offset of [0, 3, 4])
       assert.equal((await log.read(offset, { maxBytes: 1000, endOffset: 6 })).nextOffset, 4)
-    assert.deepEqual(
-      [log.ackOffset, log.lastStableOffset, log.directory.unwrittenBytes(), log.advanceLogStartOffset(4)],
-      [4, 2, 140, false]
-    )
+    assert.equal(log.ackOffset, 4)
+    assert.equal(log.lastStableOffset, 2)
+    assert.equal(log.directory.unwrittenBytes(), 140)
+    assert.equal(log.advanceLogStartOffset(4), false)
   }
 )
 
@@ -47,20 +47,23 @@ replicaTest(
     await spread(replica)
     await Promise.all([writeRecoveryPoints, writeHighWatermarks].map((write) => write(replica.log.directory)))
     await replica.restart('kill')
-    assert.deepEqual([offsets(replica), replica.log.lastStableOffset], [[2, 2, 3, 4, 4], 2])
+    assert.deepEqual(offsets(replica), [2, 2, 3, 4, 4])
+    assert.equal(replica.log.lastStableOffset, 2)
   }
 )
 
 replicaTest('a clean stop syncs uncommitted records, which stay uncommitted', 'ab', async (replica) => {
   await spread(replica)
   await replica.restart()
-  assert.deepEqual([offsets(replica), checkpoint(replica, 'recovery-point')], [[6, 6, 3, 6, 6], 6])
+  assert.deepEqual(offsets(replica), [6, 6, 3, 6, 6])
+  assert.equal(checkpoint(replica, 'recovery-point'), 6)
 })
 
 replicaTest('a truncation neither syncs nor commits the records that it leaves', 'ab', async (replica) => {
   await spread(replica)
   await replica.log.truncateTo(5)
-  assert.deepEqual([offsets(replica), replica.log.lastStableOffset], [[2, 2, 3, 5, 5], 2])
+  assert.deepEqual(offsets(replica), [2, 2, 3, 5, 5])
+  assert.equal(replica.log.lastStableOffset, 2)
 })
 
 replicaTest('a truncation whose remaining records meet a full disk ends at the written ones', 'ab', async (replica) => {
@@ -77,29 +80,26 @@ replicaTest('a replay has the uncommitted batches too, and commits none', 'ab', 
   log.damage.requireReplay(3)
   await replica.inspect()
   await replica.repair([])
-  assert.deepEqual(
-    [log.damage.repairCount, log.lastStableOffset, log.state.producers.ongoingTxns, log.state.snapshots],
-    [1, 2, [], [6]]
-  )
+  assert.deepEqual(replica.files(/skipped/), [], 'the replay has ended')
+  assert.equal(log.lastStableOffset, 2, 'the marker above the high watermark does not count yet')
+  assert.deepEqual(replica.files(/snapshot$/), [pathAt(6, '.snapshot')])
 })
 
 replicaTest(
   'records that are written during a sync are acknowledged after the next one',
   'a',
   async (replica) => {
-    const {
-      log,
-      segments: [{ file }]
-    } = replica
+    const { log } = replica
     const acknowledged: number[] = []
     log.setListener({ onWritten: (offset) => acknowledged.push(offset), onFailed() {} })
-    before(file, 'write', () => replica.append('c'))
-    before(file, 'write', () => replica.sleep(100), 1)
-    before(file, 'sync', () => replica.sleep(200))
-    before(file, 'sync', () => Promise.reject(diskError('EIO')), 1)
+    replica.before({ operation: 'write', path: /log$/ }, () => replica.append('c'))
+    replica.before({ operation: 'write', path: /log$/, skip: 1 }, () => replica.sleep(100))
+    replica.before({ operation: 'sync', path: /log$/ }, () => replica.sleep(200))
+    replica.before({ operation: 'sync', path: /log$/, skip: 1 }, () => Promise.reject(diskError('EIO')))
     replica.append('b')
     await replica.sleep(1000)
-    assert.deepEqual([acknowledged, offsets(replica)], [[2], [2, 2, 1, 3, 3]])
+    assert.deepEqual(acknowledged, [2])
+    assert.deepEqual(offsets(replica), [2, 2, 1, 3, 3])
   },
   { durability: 'sync' }
 )
@@ -137,15 +137,11 @@ replicaTest(
   async ({ log }) => {
     const append = (text: string, origin: 'raft' | 'replication') =>
       log.append(encode(text)[0], { origin, leaderEpoch: 0, now: 0 }).errorCode
-    assert.deepEqual(
-      [append('(ab)', 'replication'), append('(ab)', 'raft')],
-      [ErrorCode.INVALID_RECORD, ErrorCode.INVALID_RECORD]
-    )
+    assert.equal(append('(ab)', 'replication'), ErrorCode.INVALID_RECORD)
+    assert.equal(append('(ab)', 'raft'), ErrorCode.INVALID_RECORD)
     log.directory.setReadOnly('it is full')
-    assert.deepEqual(
-      [append('_b', 'replication'), append('_b', 'raft')],
-      [ErrorCode.KAFKA_STORAGE_ERROR, ErrorCode.NONE]
-    )
+    assert.equal(append('_b', 'replication'), ErrorCode.KAFKA_STORAGE_ERROR)
+    assert.equal(append('_b', 'raft'), ErrorCode.NONE)
     const truncation = log.truncateTo(1)
     assert.equal(append('__c', 'raft'), ErrorCode.KAFKA_STORAGE_ERROR)
     await truncation
@@ -158,7 +154,7 @@ replicaTest(
   async (replica) => {
     const { log } = replica
     log.state.copied(2)
-    before(replica.segments[0].file, 'read', () => deleteOldSegments(log, { unwanted: [span(0, 2)] }))
+    replica.before({ operation: 'read', path: /log$/ }, () => deleteOldSegments(log, { unwanted: [span(0, 2)] }))
     assert.equal((await log.read(0, { maxBytes: 100 })).errorCode, ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE)
     log.advanceLogStartOffset(1)
     const results = [0, 0, 5].map((baseSequence) =>
@@ -170,13 +166,11 @@ replicaTest(
     )
     await replica.sleep(100)
     assert.deepEqual(
-      [
-        results.map(({ logStartOffset }) => logStartOffset),
-        checkpoint(replica, 'log-start'),
-        log.updateHighWatermark(0)
-      ],
-      [[1, 1, 1], 1, 2]
+      results.map(({ logStartOffset }) => logStartOffset),
+      [1, 1, 1]
     )
+    assert.equal(checkpoint(replica, 'log-start'), 1)
+    assert.equal(log.updateHighWatermark(0), 2)
   },
   TIERED
 )
@@ -225,17 +219,19 @@ replicaTest('a transaction above the high watermark makes no uncommitted record 
 
 replicaTest('records that replace as many truncated bytes are synced', 'ab', async (replica) => {
   await replica.log.truncateTo(1)
-  before(replica.segments[0].file, 'sync', () => Promise.reject(diskError('EIO')))
+  replica.before({ operation: 'sync', path: /log$/ }, () => Promise.reject(diskError('EIO')))
   await assert.rejects(replica.write('c'))
 })
 
 replicaTest('an abort that replaces a truncated one survives a power loss', 'xa~|b', async (replica) => {
   await replica.log.truncateTo(1)
   await replica.write('~a|c')
-  assert.deepEqual([replica.segments[0].areIndexesSynced, await replica.aborted()], [true, '0-1'])
+  assert.equal(replica.segments[0].areIndexesSynced, true)
+  assert.equal(await replica.aborted(), '0-1')
   await writeRecoveryPoints(replica.log.directory)
   await replica.restart('power-loss')
-  assert.deepEqual([await replica.read(), await replica.aborted()], ['x~ac', '0-1'])
+  assert.equal(await replica.read(), 'x~ac')
+  assert.equal(await replica.aborted(), '0-1')
 })
 
 for (const [code, state] of [
@@ -247,7 +243,7 @@ for (const [code, state] of [
     'a|b',
     async (replica) => {
       await deleteOldSegments(replica.log)
-      before(replica.log.node.world.disk, 'unlink', () =>
+      replica.before({ operation: 'unlink' }, () =>
         Promise.reject(Object.assign(diskError(code), { syscall: 'unlink' }))
       )
       await replica.sleep(2000)

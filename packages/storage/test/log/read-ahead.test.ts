@@ -52,7 +52,8 @@ test('the next range of a sequential reader is read in advance, once', async () 
   reads.length = 0
   for (let offset = 0; offset < 10; offset++) {
     const result = await log.read(offset, one)
-    assert.deepEqual([result.errorCode, result.nextOffset], [0, offset + 1])
+    assert.equal(result.errorCode, 0)
+    assert.deepEqual(result.nextOffset, offset + 1)
     result.release?.()
     await turn()
     // the first read shows no pattern yet; from the second on one more range is being read
@@ -96,12 +97,14 @@ test('a range that could not be read in advance is read again on request', async
   reads.length = 0
   for (const offset of [0, 1, 2]) {
     const result = await log.read(offset, one)
-    assert.deepEqual([result.errorCode, result.nextOffset], [0, offset + 1])
+    assert.equal(result.errorCode, 0)
+    assert.deepEqual(result.nextOffset, offset + 1)
     result.release?.()
     await turn()
   }
   // the third read failed, and the fourth reads the same range again
-  assert.deepEqual([reads.length, reads[2] === reads[3]], [5, true])
+  assert.equal(reads.length, 5)
+  assert.equal(reads[2] === reads[3], true)
   await manager.shutdown({ clean: false })
 })
 
@@ -160,9 +163,12 @@ test('a read with no room for the next batch reads nothing, and keeps the range 
   await turn()
   reads.length = 0
   const none = await log.read(2, { maxBytes: SIZE })
-  assert.deepEqual([none.sizeInBytes, none.nextOffset, reads], [0, 2, []])
+  assert.equal(none.sizeInBytes, 0)
+  assert.equal(none.nextOffset, 2)
+  assert.deepEqual(reads, [])
   const next = await log.read(2, { maxBytes: SIZE + 200 })
-  assert.deepEqual([next.nextOffset, reads], [3, [3 * next.sizeInBytes]])
+  assert.equal(next.nextOffset, 3)
+  assert.deepEqual(reads, [3 * next.sizeInBytes])
   // A reader without a known position learns the size of the batch from its first read.
   await turn()
   reads.length = 0

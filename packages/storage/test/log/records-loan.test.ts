@@ -30,10 +30,13 @@ const large = 'x'.repeat(2000)
 
 test('a log borrows records only after much was appended and a time has passed without a reader', async (t) => {
   const { log, time, lend } = await setUp(t)
-  assert.deepEqual([lend('a'), lend(large), lend('b')], [false, false, true])
+  assert.equal(lend('a'), false)
+  assert.equal(lend(large), false)
+  assert.equal(lend('b'), true)
   await settle(log)
   assert.deepEqual(await values(log), ['a', large, 'b'])
-  assert.deepEqual([lend(large), lend('c')], [false, false])
+  assert.equal(lend(large), false)
+  assert.equal(lend('c'), false)
   time.ms += 5_000
   await log.writer.between(async () => assert.equal(lend('for a move'), false))
   assert.equal(lend('d'), true)

@@ -52,7 +52,8 @@ test('when every record is too old the active segment is deleted too, and the ne
   clock.now = NOW + 60_000
   assert.equal(await deleteOldSegments(log), 3)
   assert.deepEqual(basesOf(log), [6])
-  assert.deepEqual([log.logStartOffset, log.logEndOffset], [6, 6])
+  assert.equal(log.logStartOffset, 6)
+  assert.equal(log.logEndOffset, 6)
   assert.equal(append(log, batchOf(['next'])).baseOffset, 6)
   assert.equal(await deleteOldSegments(log), 0, 'nothing of an empty log')
 })
@@ -146,7 +147,8 @@ for (const clean of [true, false]) {
     const again = await openManager(world, { config })
     opened.push(again)
     const reopened = again.get({ topic: 'topic', partition: 0 })!
-    assert.deepEqual([reopened.logStartOffset, reopened.logEndOffset], [4, 4])
+    assert.equal(reopened.logStartOffset, 4)
+    assert.equal(reopened.logEndOffset, 4)
     assert.equal(append(reopened, batchOf(['next'])).baseOffset, 4)
   })
 }

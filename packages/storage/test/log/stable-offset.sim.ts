@@ -23,7 +23,8 @@ sweepSeeds('a truncation never shows an open transaction', { seeds: 4 }, async (
   await sim.complete(settle(log))
   sim.addInvariant('R1', () => assert.equal(log.lastStableOffset, 1))
   await sim.complete(log.truncateTo(7))
-  assert.deepEqual([log.highWatermark, log.lastStableOffset], [7, 1])
+  assert.equal(log.highWatermark, 7)
+  assert.equal(log.lastStableOffset, 1)
 })
 
 sweepSeeds(
@@ -38,7 +39,8 @@ sweepSeeds(
     sim.addInvariant('R1', () => assert.ok(log.lastStableOffset <= 60))
     const history = { logStartOffset: 10, epochs: [{ epoch: 2, startOffset: 0 }], producerSnapshot }
     await sim.complete(log.truncateFullyAndStartAt(100, history))
-    assert.deepEqual([log.highWatermark, log.lastStableOffset], [100, 60])
+    assert.equal(log.highWatermark, 100)
+    assert.equal(log.lastStableOffset, 60)
   }
 )
 
@@ -57,7 +59,8 @@ sweepSeeds(
     assert.equal(log.lastStableOffset, 4)
     sim.addInvariant('R1', () => assert.ok(log.lastStableOffset === 1 || log.logEndOffset === 4))
     await sim.complete(log.truncateTo(2))
-    assert.deepEqual([log.highWatermark, log.lastStableOffset], [2, 1])
+    assert.equal(log.highWatermark, 2)
+    assert.equal(log.lastStableOffset, 1)
   }
 )
 

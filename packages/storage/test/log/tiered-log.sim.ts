@@ -79,7 +79,9 @@ sweepSeeds('no truncation gives up the remote records', { seeds: 1 }, async (sim
   await sim.complete(log.truncateTo(2))
   assert.deepEqual(history(log), { logStartOffset: 0, localLogStartOffset: 2, firstEpoch: 0, lastSequence: 1 })
   await sim.complete(log.truncateTo(1))
-  assert.deepEqual([log.logStartOffset, log.logEndOffset, log.state.copiedEndOffset], [0, 0, 0])
+  assert.equal(log.logStartOffset, 0)
+  assert.equal(log.logEndOffset, 0)
+  assert.equal(log.state.copiedEndOffset, 0)
 })
 
 /** Segments at offsets 0 to 3, each in its own leader epoch. The first has a transaction that stays open. */

@@ -37,7 +37,9 @@ test('a log truncated at any offset continues from there with the remaining stat
       'not while it is cut'
     )
     await cut
-    assert.deepEqual([log.logEndOffset, log.state.writtenOffset, log.highWatermark], [offset, offset, offset])
+    assert.deepEqual(log.logEndOffset, offset)
+    assert.deepEqual(log.state.writtenOffset, offset)
+    assert.deepEqual(log.highWatermark, offset)
     assert.ok(log.leaderEpochs.every(({ startOffset }) => startOffset < offset || offset === 0))
     const next = batchOf(['new'], { producerId: 1, producerEpoch: 0, baseSequence: offset, timestamp: NOW + 100 })
     assert.equal(append(log, next).baseOffset, offset)
@@ -75,10 +77,10 @@ test('a truncation inside a transaction reopens it and forgets its abort', async
 test('a log that restarts at an offset is empty there and keeps no old state', async () => {
   const { log, manager, world, config } = await filled()
   await log.truncateFullyAndStartAt(1000)
-  assert.deepEqual(
-    [log.logStartOffset, log.logEndOffset, log.highWatermark, log.state.segments.length],
-    [1000, 1000, 1000, 1]
-  )
+  assert.equal(log.logStartOffset, 1000)
+  assert.equal(log.logEndOffset, 1000)
+  assert.equal(log.highWatermark, 1000)
+  assert.equal(log.state.segments.length, 1)
   assert.deepEqual(log.leaderEpochs, [])
   assert.deepEqual(log.activeProducers(), [])
   assert.equal(append(log, batchOf(['first'])).baseOffset, 1000)
@@ -86,7 +88,8 @@ test('a log that restarts at an offset is empty there and keeps no old state', a
   await manager.shutdown({ clean: true })
   const again = await openManager(world, { config })
   const reopened = again.get({ topic: 'topic', partition: 0 })!
-  assert.deepEqual([reopened.logStartOffset, reopened.logEndOffset], [1000, 1001])
+  assert.equal(reopened.logStartOffset, 1000)
+  assert.equal(reopened.logEndOffset, 1001)
   await again.shutdown({ clean: true })
 })
 
@@ -107,7 +110,8 @@ test('a truncation keeps earlier records that were not written yet', async () =>
   const log = await createLog(manager)
   for (let i = 0; i < 10; i++) append(log, batchOf([`value-${i}`]))
   await log.truncateTo(5)
-  assert.deepEqual([log.logEndOffset, log.state.writtenOffset], [5, 5])
+  assert.equal(log.logEndOffset, 5)
+  assert.equal(log.state.writtenOffset, 5)
   assert.deepEqual(await values(log), ['value-0', 'value-1', 'value-2', 'value-3', 'value-4'])
   await manager.shutdown({ clean: true })
 })
@@ -128,7 +132,8 @@ test('a restart after a truncation to a later start finds that start', async () 
   await manager.shutdown({ clean: false })
   const again = await openManager(world, { config })
   const reopened = again.get({ topic: 'topic', partition: 0 })!
-  assert.deepEqual([reopened.logStartOffset, reopened.logEndOffset], [1000, 1000])
+  assert.equal(reopened.logStartOffset, 1000)
+  assert.equal(reopened.logEndOffset, 1000)
   await again.shutdown({ clean: true })
 })
 

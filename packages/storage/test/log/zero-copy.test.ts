@@ -133,8 +133,10 @@ describe('zero copy', { skip }, () => {
     log.tail.clear()
     const options = { maxBytes: 1024 * KB, takesRegion: true }
     const [below, above] = [await log.read(0, options), await log.read(4, options)]
-    assert.deepEqual([below.region?.length, below.nextOffset], [below.sizeInBytes, 4])
-    assert.deepEqual([above.region, above.nextOffset], [undefined, 5])
+    assert.deepEqual(below.region?.length, below.sizeInBytes)
+    assert.equal(below.nextOffset, 4)
+    assert.equal(above.region, undefined)
+    assert.equal(above.nextOffset, 5)
     below.release?.()
   })
 
@@ -225,7 +227,8 @@ describe('zero copy', { skip }, () => {
     const { log } = await filledLog(t, Array(20).fill(60 * KB))
     const { region, bytes } = await regionOf(log, 1 << 30)
     const cache = log.state.activeSegment.file.pageCache!
-    assert.deepEqual([cache.has(0, region.length), cache.has(0, region.length + 4096 * KB)], [true, false])
+    assert.equal(cache.has(0, region.length), true)
+    assert.equal(cache.has(0, region.length + 4096 * KB), false)
     t.mock.method(cache, 'has', () => false)
     const sendfile = t.mock.method((cache as unknown as { calls: { sendfile(): number } }).calls, 'sendfile')
     const { write, socket, receive } = await connection(t)

@@ -1,7 +1,7 @@
 // Scheduled jobs and moves beside disks that fail, fill up or hang.
 import assert from 'node:assert/strict'
 import { deleteOldSegments } from '../../src/index.ts'
-import { before, COMPACT, diskError, pathAt, type Replica, replicaTest, span } from '../damage/replica.ts'
+import { BEFORE_SWAP, COMPACT, diskError, pathAt, type Replica, replicaTest, span } from '../damage/replica.ts'
 import { createLog } from '../support.ts'
 
 const fail = (code: string, path?: string) => () => Promise.reject(diskError(code, path))
@@ -15,24 +15,25 @@ for (const [what, cause, state] of [
   ['a failed disk', fail('EROFS'), 'offline'],
   ['a full disk', fail('ENOSPC'), 'readOnly'],
   ['a missing segment', fail('ENOENT', pathAt(0)), 'online'],
-  ['a truncation', ({ log }: Replica) => log.truncateTo(1).then(fail('EBADF')), 'online'],
+  ['a truncation', ({ log }: Replica) => log.truncateFullyAndStartAt(9).then(fail('EBADF')), 'online'],
   ['a deletion', ({ log }: Replica) => log.abandon().then(fail('EBADF')), 'online']
 ] as const)
   replicaTest(
-    `a job that fails by ${what} leaves the directory ${state}`,
-    'ab',
+    `a check of the retention that fails by ${what} leaves the directory ${state}`,
+    'ab|c',
     async (replica) => {
-      const { manager, log } = replica
-      replica.append('c')
-      before(log, 'flush', () => cause(replica))
-      manager.updateSettings({ flushSchedulerMs: 1000 })
-      manager.start()
-      await replica.sleep(1500)
-      assert.equal(log.directory.state, 'online')
-      await replica.sleep(1000)
-      assert.deepEqual([log.directory.state, replica.halts], [state, Number(state === 'offline')])
+      // Without its time index, the age of the first segment must be read from its batches.
+      await replica.restart('clean', () => replica.remove(0, ['.timeindex']))
+      const failure = Promise.withResolvers<void>()
+      replica.before({ operation: 'read', path: /0\.log$/ }, () => cause(replica).finally(failure.resolve))
+      replica.manager.start()
+      await failure.promise
+      await replica.sleep(1)
+
+      assert.equal(replica.log.directory.state, state)
+      assert.equal(replica.halts, state === 'offline' ? 1 : 0, 'a node halts with its last directory')
     },
-    { flushMs: 1500 }
+    { retentionMs: 1e15 }
   )
 
 replicaTest('high watermarks that a full disk has refused are written when it has room', 'ab', async (replica) => {
@@ -56,7 +57,8 @@ replicaTest(
       await replica.sleep(seen.length === 0 ? 2000 : 5000)
       seen.push(log.isWritable)
     }
-    assert.deepEqual([seen, replica.files(/probe/)], [[true, false, false, false, false, true], []])
+    assert.deepEqual(seen, [true, false, false, false, false, true])
+    assert.deepEqual(replica.files(/probe/), [])
   }
 )
 
@@ -95,7 +97,8 @@ replicaTest(
     assert.deepEqual(ran, [0])
     add(1)
     await replica.sleep(2000)
-    assert.deepEqual([ran, replica.halts], [[0], 1])
+    assert.deepEqual(ran, [0])
+    assert.equal(replica.halts, 1)
   }
 )
 
@@ -115,9 +118,10 @@ replicaTest(
 
 replicaTest('a deleted folder keeps its files until its new name is synced', 'a', async (replica) => {
   await replica.manager.delete(replica.log.topicPartition)
-  before(replica.log.directory, 'syncNames', fail('EIO'))
+  replica.node.storage.failNext({ operation: 'syncDir', path: /^.data$/ })
   await replica.sleep(61_000)
-  assert.deepEqual([replica.files(/-delete\/.*log$/).length, states(replica)], [1, 'offline'])
+  assert.equal(replica.files(/-delete\/.*log$/).length, 1)
+  assert.equal(states(replica), 'offline')
 })
 
 const obstacles: Record<string, (replica: Replica) => unknown> = {
@@ -129,7 +133,7 @@ const obstacles: Record<string, (replica: Replica) => unknown> = {
   'no room for its start offset': ({ node }) =>
     node.storage.failNext({ operation: 'write', path: /other.log-start/, code: 'ENOSPC' }),
   'a disk that fills before its last records': (replica) =>
-    before(replica.log.writer, 'between', () => {
+    replica.before(BEFORE_SWAP, () => {
       replica.append('d')
       replica.manager.liveDirectories[1].setReadOnly('it is full')
     })
@@ -143,21 +147,22 @@ for (const [what, cause] of Object.entries(obstacles))
     cause(replica)
     await replica.move().catch(({ code }) => assert.equal(code, 'ENOSPC'))
     const left = manager.liveDirectories.map(({ logs, inTransit }) => logs.size + inTransit.size)
-    assert.deepEqual(
-      [log.directory.path, log.isWritable, left, replica.files(/future|-delete/)],
-      ['/data', true, [1, 0], []]
-    )
+    assert.equal(log.directory.path, '/data')
+    assert.equal(log.isWritable, true)
+    assert.deepEqual(left, [1, 0])
+    assert.deepEqual(replica.files(/future|-delete/), [])
   })
 
 for (const [what, change, expected] of [
   ['grows', (replica: Replica) => replica.append('d'), 'abcd'],
   ['grows beyond its tail', (replica: Replica) => replica.write('d'), 'abcd'],
-  ['replaces records', (replica: Replica) => replica.log.truncateTo(1).then(() => replica.write('ef')), 'aef'],
+  ['replaces records', (replica: Replica) => replica.log.truncateTo(2).then(() => replica.write('ef')), 'aef'],
   ['starts anew', (replica: Replica) => replica.log.truncateFullyAndStartAt(9).then(() => replica.write('g')), 'g']
 ] as const)
-  replicaTest(`a log that ${what} just before the end of its move arrives as ${expected}`, 'abc', async (replica) => {
+  replicaTest(`a log that ${what} just before the end of its move arrives as ${expected}`, 'zabc', async (replica) => {
     await replica.addDirectory()
-    before(replica.log, 'runTask', () => change(replica))
+    replica.log.advanceLogStartOffset(1)
+    replica.before(BEFORE_SWAP, () => change(replica))
     await replica.move()
     await replica.sleep(61_000)
     assert.deepEqual(replica.files(/data.topic/), [])
@@ -171,7 +176,8 @@ replicaTest('two requests for one move make one copy', 'abc', async (replica) =>
   await Promise.all([1, 2].map(() => manager.move(log.topicPartition, '/other')))
   assert.equal(manager.liveDirectories[1].logs.size, 1)
   await Promise.all([1, 2].map(() => manager.move(log.topicPartition, '/data')))
-  assert.deepEqual([log.directory.path, replica.files(/other.topic/)], ['/data', []])
+  assert.equal(log.directory.path, '/data')
+  assert.deepEqual(replica.files(/other.topic/), [])
 })
 
 replicaTest(
@@ -181,13 +187,13 @@ replicaTest(
     await replica.addDirectory()
     const { log } = replica
     log.state.copied(2)
-    before(log, 'read', () => deleteOldSegments(log, { unwanted: [span(0, 2)] }))
+    replica.before({ operation: 'read', path: /0\.log$/ }, () => deleteOldSegments(log, { unwanted: [span(0, 2)] }))
     await replica.move()
     await replica.restart()
-    assert.deepEqual(
-      [replica.log.directory.path, await replica.read(), replica.epochs, replica.log.lastStableOffset],
-      ['/other', '??b', '0@0 1@1', 0]
-    )
+    assert.equal(replica.log.directory.path, '/other')
+    assert.equal(await replica.read(), '??b')
+    assert.equal(replica.epochs, '0@0 1@1')
+    assert.equal(replica.log.lastStableOffset, 0)
   },
   {
     isRemoteStorageEnabled: true,
@@ -211,9 +217,7 @@ replicaTest(
       ]
     )
     manager.liveDirectories[0].fail(diskError('EIO'), 'a write')
-    assert.deepEqual(
-      [log.isWritable, String(replica.node.storage.peek(`${log.path}/leader-epoch-checkpoint`))],
-      [true, '0\n3\n0 0\n1 1\n5 2\n']
-    )
+    assert.equal(log.isWritable, true)
+    assert.equal(String(replica.node.storage.peek(`${log.path}/leader-epoch-checkpoint`)), '0\n3\n0 0\n1 1\n5 2\n')
   }
 )

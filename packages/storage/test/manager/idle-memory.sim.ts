@@ -34,9 +34,11 @@ test('a node keeps its buffers under load, and nothing refers to them 40 s after
     }
     // The reader leaves a range that was read ahead.
     for (const offset of [0, 2]) (await sim.complete(Promise.resolve(log.read(offset, { maxBytes: MIB })))).release?.()
-    assert.deepEqual([tail.sizeInBytes, ahead.usedBytes], [6 * MIB, MIB])
+    assert.deepEqual(tail.sizeInBytes, 6 * MIB)
+    assert.deepEqual(ahead.usedBytes, MIB)
     await sim.advance(40_000)
-    assert.deepEqual([tail.sizeInBytes, ahead.usedBytes], [2 * MIB, 0])
+    assert.deepEqual(tail.sizeInBytes, 2 * MIB)
+    assert.equal(ahead.usedBytes, 0)
     buffers.take = take
     kept = { manager, log }
     assert.equal((await sim.complete(readAll(log, { from: 17 }))).length, 3)
@@ -45,5 +47,6 @@ test('a node keeps its buffers under load, and nothing refers to them 40 s after
   await setImmediate()
   collectGarbage()
   const alive = new Set(used.flatMap((buffer) => buffer.deref() ?? []))
-  assert.deepEqual([alive.size, kept !== undefined], [1, true])
+  assert.equal(alive.size, 1)
+  assert.equal(kept !== undefined, true)
 })

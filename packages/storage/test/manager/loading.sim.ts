@@ -1,10 +1,8 @@
 // Which logs and records a start accepts.
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
 import { findRemoteData, formatPartitionMetadata, LogManager } from '../../src/index.ts'
 import { openLog } from '../../src/manager/log-loader.ts'
-import { findLostRecords } from '../../src/manager/lost-records.ts'
-import { before, COMPACT, diskError, encode, FOLDER, pathAt, type Replica, replicaTest } from '../damage/replica.ts'
+import { COMPACT, encode, FOLDER, pathAt, type Replica, replicaTest } from '../damage/replica.ts'
 import { createLog, openManager, TOPIC_ID } from '../support.ts'
 
 const OTHER_ID = 'AAAAAAAAAAAAAAAAAAAAAg'
@@ -21,32 +19,32 @@ async function putLog(replica: Replica, folder: string, text: string, topicId = 
   await put(replica, `${folder}/partition.metadata`, formatPartitionMetadata(topicId))
 }
 
-test('a replica is reported when it lacks records that this directory should have, and others may', () => {
-  const directory = { directoryId: 'here', node: { world: { logger: { log() {} } } } }
-  const isLost = ([log, owner, offset = 5]: [object | undefined, object?, number?]): boolean =>
-    findLostRecords({
-      directory,
-      checkpoints: { recoveryPoints: new Map([['topic-0', offset]]), highWatermarks: new Map() },
-      logs: new Map([['topic-0', log && { directory, topicId: TOPIC_ID, logEndOffset: 4, damage: {}, ...log }]]),
-      findOwner: () => ({ topicId: TOPIC_ID, directoryId: 'here', replicaCount: 2, ...owner })
-    } as never).length > 0
-  const lost: Parameters<typeof isLost>[0][] = [
-    [undefined],
-    [undefined, { directoryId: 'none', isWithdrawn: true }],
-    [{}],
-    [{ topicId: undefined }],
-    [{ damage: { isNewAtStart: true } }, {}, 0]
-  ]
-  const others: typeof lost = [
-    [undefined, {}, 0],
-    [undefined, { directoryId: 'there' }],
-    [{}, { replicaCount: 1 }],
-    [{ topicId: OTHER_ID }],
-    [{ directory: {} }],
-    [{}, {}, 4]
-  ]
-  assert.deepEqual([...lost, ...others].filter(isLost), lost)
-})
+const loseFolder = (replica: Replica) => replica.disk.removeTree(FOLDER)
+const loseEnd = (replica: Replica) => replica.node.storage.truncate(pathAt(0), 70)
+
+for (const { what, text = 'ab', harm, owner = {}, isReported } of [
+  { what: 'has lost its folder', harm: loseFolder, isReported: true },
+  { what: 'has lost its end', harm: loseEnd, isReported: true },
+  {
+    what: 'was withdrawn and has lost its folder',
+    harm: loseFolder,
+    owner: { directoryId: OTHER_ID, isWithdrawn: true },
+    isReported: true
+  },
+  { what: 'is whole', harm: () => {}, isReported: false },
+  { what: 'has lost an empty log', text: '', harm: loseFolder, isReported: false },
+  { what: 'belongs in another directory', harm: loseFolder, owner: { directoryId: OTHER_ID }, isReported: false },
+  { what: 'is the only one', harm: loseEnd, owner: { replicaCount: 1 }, isReported: false }
+])
+  replicaTest(
+    `a replica that ${what} is ${isReported ? '' : 'not '}reported to the controller`,
+    text,
+    async (replica) => {
+      replica.owner = owner
+      await replica.restart('clean', () => harm(replica))
+      assert.equal(replica.isReported, isReported)
+    }
+  )
 
 for (const [own, other, otherId, expected] of [
   ['a', 'bc', TOPIC_ID, 'a'],
@@ -61,10 +59,9 @@ for (const [own, other, otherId, expected] of [
       await replica.addDirectory()
       const { manager, log } = replica
       await manager.retire(manager.duplicates()[0], 'stray')
-      assert.deepEqual(
-        [await replica.read(), manager.duplicates(), manager.get(log.topicPartition) === log],
-        [expected, [], true]
-      )
+      assert.deepEqual(await replica.read(), expected)
+      assert.deepEqual(manager.duplicates(), [])
+      assert.equal(manager.get(log.topicPartition) === log, true)
     }
   )
 
@@ -79,19 +76,19 @@ for (const [what, text, topicId, marker, expected] of [
     if (marker) await put(replica, `${FUTURE}/odradek-moved`, `${topicId} ${encode(text).length}`)
     await replica.addDirectory()
     await replica.manager.whenMoved(replica.log.topicPartition)
-    assert.deepEqual([`${replica.log.directory.path} ${await replica.read()}`, replica.files(/future/)], [expected, []])
+    assert.deepEqual(`${replica.log.directory.path} ${await replica.read()}`, expected)
+    assert.deepEqual(replica.files(/future/), [])
   })
 
 replicaTest('a copy does not become the log beside a directory that cannot be opened', 'ab', async (replica) => {
   await putLog(replica, FUTURE, 'a')
   await replica.manager.shutdown({ clean: true })
   await assert.rejects(openManager(replica.node.world), { code: 'STORAGE_WRONG_NODE' })
-  before(replica.disk, 'lock', () => Promise.reject(diskError('EIO')))
+  replica.node.storage.failNext({ operation: 'lock' })
   const manager = await openManager(replica.node.world, { logDirs: ['/data', '/other'], clusterId: TOPIC_ID })
-  assert.deepEqual(
-    [[...manager.logs()], manager.liveDirectories.length, replica.files(/cleanshutdown/).length],
-    [[], 1, 1]
-  )
+  assert.deepEqual([...manager.logs()], [])
+  assert.equal(manager.liveDirectories.length, 1)
+  assert.equal(replica.files(/cleanshutdown/).length, 1)
 })
 
 replicaTest('a stop during the loading reports no loss and changes no checkpoint', 'ab', async (replica) => {
@@ -123,12 +120,13 @@ for (const [code, state] of Object.entries({ ENAMETOOLONG: 'online', ENOSPC: 're
   replicaTest(
     `a log that ${code} keeps from being created leaves its directory ${state}`,
     '',
-    async ({ log: { directory }, manager }) => {
-      before(directory.folders, 'create', () => Promise.reject(diskError(code)))
+    async ({ log: { directory }, manager, node }) => {
+      node.storage.failNext({ operation: 'mkdir', path: /new-0/, code })
       await assert.rejects(createLog(manager, undefined, 'new'), {
         code: state === 'online' ? 'STORAGE_NO_DIRECTORY' : code
       })
-      assert.deepEqual([directory.state, directory.logsInMaking], [state, 0])
+      assert.deepEqual(directory.state, state)
+      assert.equal(directory.logsInMaking, 0)
     }
   )
 
@@ -136,10 +134,8 @@ replicaTest('a log whose deletion has failed can be created in another directory
   await replica.addDirectory()
   replica.node.storage.failNext({ operation: 'rename', path: /-delete/ })
   await assert.rejects(replica.manager.delete(replica.log.topicPartition), { code: 'EIO' })
-  assert.deepEqual(
-    [replica.log.directory.state, (await createLog(replica.manager)).directory.path],
-    ['offline', '/other']
-  )
+  assert.equal(replica.log.directory.state, 'offline')
+  assert.equal((await createLog(replica.manager)).directory.path, '/other')
 })
 
 replicaTest(
@@ -175,7 +171,8 @@ for (const [how, epochsStart, expected] of [
           put(replica, `${FOLDER}/leader-epoch-checkpoint`, `0\n1\n0 ${epochsStart}\n`)
         )
       )
-      assert.deepEqual([await replica.read(), replica.epochs], [expected, `0@${4 - expected.length}`])
+      assert.deepEqual(await replica.read(), expected)
+      assert.deepEqual(replica.epochs, `0@${4 - expected.length}`)
     }
   )
 
@@ -185,12 +182,11 @@ for (const [what, change, expected] of [
   ['a log that was once cleaned', (replica: Replica) => checkpoint(replica, 'cleaner', 2), 'a_b']
 ] as const)
   replicaTest(`recovery leaves ${expected} of ${what} with a gap`, 'a_|b', async (replica) => {
-    replica.replicaCount = 1
+    replica.owner = { replicaCount: 1 }
     await replica.restart('kill', () => change(replica))
-    assert.deepEqual(
-      [await replica.read(), replica.files(/damaged/).length, replica.log.state.activeSegment.isSealed],
-      [expected, Number(expected === 'a'), false]
-    )
+    assert.deepEqual(await replica.read(), expected)
+    assert.equal(replica.files(/damaged/).length, Number(expected === 'a'))
+    assert.equal(replica.log.state.activeSegment.isSealed, false)
   })
 
 for (const [replicaCount, name, isKept] of [
@@ -202,20 +198,22 @@ for (const [replicaCount, name, isKept] of [
     `one of ${replicaCount} replicas ${isKept ? 'keeps' : 'drops'} a torn batch below its ${name} checkpoint`,
     'ab',
     async (replica) => {
-      replica.replicaCount = replicaCount
+      replica.owner = { replicaCount }
       replica.node.storage.truncate(pathAt(0), 100)
       await replica.restart('kill', () => checkpoint(replica, name, 2))
-      assert.deepEqual([await replica.read(), replica.files(/damaged/).length], ['a', Number(isKept)])
+      assert.equal(await replica.read(), 'a')
+      assert.equal(replica.files(/damaged/).length, Number(isKept))
     }
   )
 
 replicaTest('a full disk stops no recovery that would keep damaged bytes', 'ab|c', async (replica) => {
-  replica.replicaCount = 1
+  replica.owner = { replicaCount: 1 }
   replica.flip(1)
   for (const operation of ['rename', 'write'] as const)
     replica.node.storage.failNext({ operation, path: /damaged/, code: 'ENOSPC' })
   await replica.restart('kill')
-  assert.deepEqual([await replica.read(), replica.files(/damaged|2\.log/)], ['a', []])
+  assert.equal(await replica.read(), 'a')
+  assert.deepEqual(replica.files(/damaged|2\.log/), [])
 })
 
 replicaTest(
@@ -225,7 +223,9 @@ replicaTest(
     replica.flip(1)
     replica.node.storage.failNext({ operation: 'sync', path: /skipped/, code: 'ENOSPC' })
     await replica.restart('kill', () => checkpoint(replica, 'replication', 3))
-    assert.deepEqual([replica.log.highWatermark, replica.isReported, replica.files(/skipped$/)], [1, false, []])
+    assert.equal(replica.log.highWatermark, 1)
+    assert.equal(replica.isReported, false)
+    assert.deepEqual(replica.files(/skipped$/), [])
     await replica.log.flush()
     assert.equal(replica.files(/skipped$/).length, 1)
   }
@@ -238,7 +238,8 @@ replicaTest(
     for (const offset of [2, 3]) replica.flip(offset, { byte: 6, bit: 3 - offset })
     await replica.restart('kill', () => put(replica, pathAt(0), Buffer.concat([...encode('a'), Buffer.alloc(9, 1)])))
     await replica.repair(['abcd^e'])
-    assert.deepEqual([await replica.read(), replica.epochs], ['abcde', '0@0 1@4'])
+    assert.equal(await replica.read(), 'abcde')
+    assert.equal(replica.epochs, '0@0 1@4')
   }
 )
 
@@ -284,9 +285,11 @@ replicaTest('a log that begins after its start offset may have remote records', 
   const find = async (topic: string, isTiered = false) =>
     (await findRemoteData(replica.disk, ['/gone', '/data'], new Set([topic]), isTiered))?.path
   await replica.remove(0)
-  assert.deepEqual([await find('topic'), await find('other')], [FOLDER, undefined])
+  assert.deepEqual(await find('topic'), FOLDER)
+  assert.equal(await find('other'), undefined)
   await checkpoint(replica, 'log-start', 1)
-  assert.deepEqual([await find('topic'), await find('topic', true)], [undefined, FOLDER])
+  assert.equal(await find('topic'), undefined)
+  assert.deepEqual(await find('topic', true), FOLDER)
   await replica.disk.mkdir('/data/remote-log-index-cache')
   assert.equal(await find('topic'), FOLDER)
 })
@@ -316,7 +319,8 @@ replicaTest(
     await checkpoint(replica, 'cleaner', 2)
     await replica.addDirectory()
     await replica.manager.whenMoved(replica.log.topicPartition)
-    assert.deepEqual([await replica.read(), replica.log.state.cleanedOffset], ['abc', 0])
+    assert.equal(await replica.read(), 'abc')
+    assert.equal(replica.log.state.cleanedOffset, 0)
   }
 )
 
@@ -340,5 +344,6 @@ replicaTest('a start fails without a change when the leader epochs cannot be rea
 
 replicaTest('an interrupted swap replaces only the segments within its offsets', 'a|b|c|d', async (replica) => {
   await replica.restart('kill', () => put(replica, pathAt(1, '.log.swap'), Buffer.concat(encode('_ef'))))
-  assert.deepEqual([await replica.read(), replica.segments.length], ['aefd', 3])
+  assert.equal(await replica.read(), 'aefd')
+  assert.equal(replica.segments.length, 3)
 })

@@ -347,7 +347,8 @@ for (const threads of [1, 3]) {
       }
     })
     const manager = await openManager({ ...world, disk }, { settings: logManagerSettingsFrom(config) })
-    assert.deepEqual([most, [...manager.logs()].length], [threads * 4, 40])
+    assert.deepEqual(most, threads * 4)
+    assert.equal([...manager.logs()].length, 40)
     await manager.shutdown({ clean: true })
   })
 }
@@ -480,9 +481,10 @@ test('unknown files in a directory are left alone', async () => {
   for (const path of files) await world.disk.writeFileAtomic(path, Buffer.from('x'))
   for (const path of folders) await world.disk.mkdir(path)
   const again = await openManager(world)
+  assert.equal(again.directories()[0].isOffline, false)
   assert.deepEqual(
-    [again.directories()[0].isOffline, [...again.logs()].map(({ name, logEndOffset }) => [name, logEndOffset])],
-    [false, [['topic-0', 2]]]
+    [...again.logs()].map(({ name, logEndOffset }) => [name, logEndOffset]),
+    [['topic-0', 2]]
   )
   for (const path of [...files, ...folders]) assert.equal(await world.disk.exists(path), true, path)
   assert.deepEqual(

@@ -161,7 +161,8 @@ test("the copy of a recreated topic's old log is not used for the new one", asyn
   await settle(log)
   await manager.whenMoved(TP)
   log.tail.clear()
-  assert.deepEqual([log.directory.path, await values(log)], [A, ['new']])
+  assert.deepEqual(log.directory.path, A)
+  assert.deepEqual(await values(log), ['new'])
   assert.deepEqual(
     (await world.disk.readdir(B)).filter((name) => name.startsWith('topic')),
     []
@@ -211,7 +212,8 @@ test('a log is not cleaned while it moves, and afterwards from the point where i
   log.state.cleaned(3) // like a pass that was running
   manager.settings.moveMaxBytesPerSecond = Number.MAX_VALUE
   await manager.whenMoved(TP)
-  assert.deepEqual([log.directory.path, log.state.cleanedOffset], [B, 2])
+  assert.deepEqual(log.directory.path, B)
+  assert.equal(log.state.cleanedOffset, 2)
   await put('4')
   await cleaner.runOnce()
   log.tail.clear()
@@ -263,6 +265,7 @@ test('a copy waits with its start offset while the directory of its original is 
   assert.equal(without.get(TP), undefined, 'the copy may be incomplete')
   await without.shutdown({ clean: true })
   const manager = await openTwo(world)
-  assert.deepEqual([manager.get(TP)?.logStartOffset, manager.get(TP)?.logEndOffset], [1, 2])
+  assert.equal(manager.get(TP)?.logStartOffset, 1)
+  assert.equal(manager.get(TP)?.logEndOffset, 2)
   await manager.shutdown({ clean: true })
 })

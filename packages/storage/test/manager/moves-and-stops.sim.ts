@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict'
 import { watchOpenFiles } from '@odradek/testkit'
 import { deleteOldSegments } from '../../src/index.ts'
-import { before, diskError, type Replica, replicaTest, span, TIERED } from '../damage/replica.ts'
+import { BEFORE_SWAP, diskError, type Replica, replicaTest, span, TIERED } from '../damage/replica.ts'
+import type { DiskCall } from '../hooked-disk.ts'
 import { createLog, logConfig, TOPIC_ID } from '../support.ts'
 
 const states = ({ manager }: Replica) =>
@@ -18,8 +19,7 @@ async function beginMove(replica: Replica): Promise<void> {
 
 for (const [what, cause] of Object.entries<(replica: Replica) => unknown>({
   'cannot be renamed': ({ node }) => node.storage.failNext({ operation: 'rename', path: /other.*-delete/ }),
-  'cannot be synced': ({ manager }) =>
-    before(manager.liveDirectories[1], 'syncNames', () => Promise.reject(diskError('EIO'))),
+  'cannot be synced': ({ node }) => node.storage.failNext({ operation: 'syncDir', path: /^.other$/ }),
   'is offline': ({ manager }) => manager.liveDirectories[1].fail(diskError('EIO'), 'a write')
 }))
   replicaTest(`a deleted log whose copy ${what} does not come back in a new topic`, 'a|b', async (replica) => {
@@ -32,10 +32,9 @@ for (const [what, cause] of Object.entries<(replica: Replica) => unknown>({
       config,
       directory: '/data'
     })
-    assert.deepEqual(
-      [next.logEndOffset, states(replica), replica.files(/other.*log$/).length],
-      [0, ['online', 'offline'], 1]
-    )
+    assert.equal(next.logEndOffset, 0)
+    assert.deepEqual(states(replica), ['online', 'offline'])
+    assert.equal(replica.files(/other.*log$/).length, 1)
   })
 
 for (const index of [0, 1])
@@ -47,10 +46,10 @@ for (const index of [0, 1])
       const { manager, log } = replica
       manager.liveDirectories[index].fail(diskError('EIO'), 'a write')
       await replica.sleep(2000)
-      assert.deepEqual(
-        [manager.isMoving(log), log.path, manager.liveDirectories.length, replica.files(/future.*log$/).length],
-        [false, '/data/topic-0', 1, 1]
-      )
+      assert.equal(manager.isMoving(log), false)
+      assert.equal(log.path, '/data/topic-0')
+      assert.equal(manager.liveDirectories.length, 1)
+      assert.equal(replica.files(/future.*log$/).length, 1)
     }
   )
 
@@ -58,17 +57,22 @@ replicaTest('a move that is cancelled during its swap is followed by a move back
   await replica.addDirectory()
   const { manager, log } = replica
   const back = Promise.withResolvers<void>()
-  before(log, 'moveFolder', () => back.resolve(manager.move(log.topicPartition, '/data')))
+  replica.before({ operation: 'rename', path: /-future$/ }, () =>
+    back.resolve(manager.move(log.topicPartition, '/data'))
+  )
   await replica.move()
   await back.promise
   await manager.whenMoved(log.topicPartition)
-  assert.deepEqual([log.path, await replica.read(), states(replica)], ['/data/topic-0', 'ab', ['online', 'online']])
+  assert.equal(log.path, '/data/topic-0')
+  assert.equal(await replica.read(), 'ab')
+  assert.deepEqual(states(replica), ['online', 'online'])
 })
 
 replicaTest('a move that is cancelled just before its swap does not happen', 'ab', async (replica) => {
   await replica.addDirectory()
   const { manager, log } = replica
-  before(log.writer, 'between', () => void manager.move(log.topicPartition, '/data'))
+  log.advanceLogStartOffset(1)
+  replica.before(BEFORE_SWAP, () => void manager.move(log.topicPartition, '/data'))
   await replica.move()
   assert.equal(log.path, '/data/topic-0')
 })
@@ -88,23 +92,27 @@ replicaTest(
 for (const isFull of [false, true])
   replicaTest(
     `records that arrive while both writers pause ${isFull ? 'stay beside a full copy' : 'are written in the new folder'}`,
-    'a',
+    'za',
     async (replica) => {
       await replica.addDirectory()
       const { manager, log } = replica
-      await manager.move(log.topicPartition, '/other')
-      const [future] = manager.futures()
-      before(future.writer, 'between', () => {
-        replica.append('b^c')
-        if (isFull) future.directory.setReadOnly('it is full')
+      log.advanceLogStartOffset(1)
+      // The copy syncs `b` while the writer of the log pauses, and `c` arrives meanwhile.
+      replica.before(BEFORE_SWAP, () => {
+        replica.append('b')
+        replica.before({ operation: 'sync', path: /future.*log$/ }, () => {
+          replica.append('^c')
+          if (isFull) manager.liveDirectories[1].setReadOnly('it is full')
+        })
       })
-      await manager.whenMoved(log.topicPartition)
+      await replica.move()
       await log.flush()
       await replica.restart('power-loss')
-      assert.deepEqual(
-        [replica.log.directory.path, await replica.read(), replica.epochs, replica.files(/future/)],
-        [isFull ? '/data' : '/other', 'abc', '0@0 1@2', []]
-      )
+
+      assert.equal(replica.log.directory.path, isFull ? '/data' : '/other')
+      assert.equal(await replica.read(), 'abc')
+      assert.equal(replica.epochs, '0@1 1@3')
+      assert.deepEqual(replica.files(/future/), [])
     },
     { segmentBytes: 100 }
   )
@@ -118,18 +126,18 @@ replicaTest('a log that becomes tiered during its move arrives with its open tra
   await deleteOldSegments(log, { unwanted: [span(0, 2)] })
   await manager.whenMoved(log.topicPartition)
   await replica.restart('kill')
-  assert.deepEqual([replica.log.directory.path, replica.log.lastStableOffset], ['/other', 1])
+  assert.equal(replica.log.directory.path, '/other')
+  assert.equal(replica.log.lastStableOffset, 1)
 })
 
-for (const [what, [owner, method, begin]] of Object.entries<
-  [(replica: Replica) => object, string, (replica: Replica) => Promise<unknown>]
->({
-  'the start of a move': [({ log }) => log.node.world.disk, 'mkdir', (replica) => replica.move()],
-  'the swap of a move': [({ log }) => log, 'moveFolder', (replica) => replica.move()],
-  'a deletion': [({ log }) => log.node.files, 'rename', ({ manager, log }) => manager.delete(log.topicPartition)],
-  'a truncation': [({ segments }) => segments[0].file, 'truncate', ({ log }) => log.truncateTo(1)],
-  'a write': [({ segments }) => segments[0].file, 'write', async (replica) => replica.append('c')]
-}))
+const slowSteps: Record<string, [call: DiskCall, begin: (replica: Replica) => Promise<unknown>]> = {
+  'the start of a move': [{ operation: 'mkdir' }, (replica) => replica.move()],
+  'the swap of a move': [{ operation: 'rename', path: /-future$/ }, (replica) => replica.move()],
+  'a deletion': [{ operation: 'rename' }, ({ manager, log }) => manager.delete(log.topicPartition)],
+  'a truncation': [{ operation: 'truncate' }, ({ log }) => log.truncateTo(1)],
+  'a write': [{ operation: 'write', path: /log$/ }, async (replica) => replica.append('c')]
+}
+for (const [what, [call, begin]] of Object.entries(slowSteps))
   for (const clean of [true, false])
     replicaTest(
       `a ${clean ? 'clean' : 'hasty'} stop waits for ${what}, and nothing touches the disk after it`,
@@ -138,17 +146,17 @@ for (const [what, [owner, method, begin]] of Object.entries<
         const openFiles = watchOpenFiles(replica.disk, /topic-0/)
         await replica.addDirectory()
         const { manager, node, log } = replica
-        before(owner(replica), method as never, () => replica.sleep(5000))
+        replica.before(call, () => replica.sleep(5000))
         const work = begin(replica)
         await replica.sleep(1000)
         await manager.shutdown({ clean })
         const late: string[] = []
         node.storage.submit = ({ operation, path }) => void late.push(`${operation} ${path}`)
         await replica.sleep(100_000)
-        assert.deepEqual(
-          [late, openFiles(), replica.files(/cleanshutdown/).length, log.tail.firstOffset],
-          [[], [], clean ? 2 : 0, Infinity]
-        )
+        assert.deepEqual(late, [])
+        assert.deepEqual(openFiles(), [])
+        assert.deepEqual(replica.files(/cleanshutdown/).length, clean ? 2 : 0)
+        assert.equal(log.tail.firstOffset, Infinity)
         await work
       }
     )
@@ -177,9 +185,9 @@ replicaTest('an offline directory without logs gets no mark of a clean stop', ''
 replicaTest(
   'a metadata log is refused in a failed directory, and beside one in another directory',
   '',
-  async ({ manager, log, disk }) => {
+  async ({ manager, node, disk }) => {
     const open = () => manager.openMetadataLog('/metadata', logConfig(), TOPIC_ID)
-    before(log.node.world.disk, 'lock', () => Promise.reject(diskError('EIO')))
+    node.storage.failNext({ operation: 'lock' })
     await assert.rejects(open, { code: 'STORAGE_NO_DIRECTORY' })
     await disk.mkdir('/data/__cluster_metadata-0')
     await assert.rejects(open, { code: 'STORAGE_METADATA_ELSEWHERE' })

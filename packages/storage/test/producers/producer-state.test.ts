@@ -145,14 +145,14 @@ test('sequences go on after a marker of the same epoch, and start again with a n
   const accepted = (producerEpoch: number) =>
     [0, 1, 2].filter((sequence) => check(state, batch(9, sequence, { producerEpoch })) === ErrorCode.NONE)
   state.apply(batch(0, 0, { count: 2 }))
-  assert.deepEqual(
-    [state.findDuplicate(batch(2, 1)), state.apply(marker(2, 0)), accepted(0)],
-    [undefined, undefined, [2]]
-  )
+  assert.equal(state.findDuplicate(batch(2, 1)), undefined)
+  assert.equal(state.apply(marker(2, 0)), undefined)
+  assert.deepEqual(accepted(0), [2])
   state.apply(batch(3, 0, { producerEpoch: 1 }))
   assert.equal(state.findDuplicate(batch(4, 0, { producerEpoch: 1, count: 2 })), undefined)
   state.apply(marker(4, 2))
-  assert.deepEqual([accepted(1), accepted(2)], [[], [0]])
+  assert.deepEqual(accepted(1), [])
+  assert.deepEqual(accepted(2), [0])
   assert.equal(state.checkData(batch(5, 7, { producerEpoch: 3 }), false), undefined)
   assert.equal(state.checkMarker(marker(5, 1), 0, 2)?.errorCode, ErrorCode.INVALID_PRODUCER_EPOCH)
   state.apply(batch(5, 2147483647, { producerEpoch: 3 }))
@@ -183,10 +183,11 @@ test('a transaction is unstable until its marker is committed, and a snapshot re
   state.load([], 7)
   const other = new ProducerState()
   other.replace(state)
-  assert.deepEqual(
-    [other.size, other.firstUnstableOffset, other.mapEndOffset, other.snapshotOffset, other.loadedSnapshotOffset],
-    [0, undefined, 7, 7, 7]
-  )
+  assert.equal(other.size, 0)
+  assert.equal(other.firstUnstableOffset, undefined)
+  assert.equal(other.mapEndOffset, 7)
+  assert.equal(other.snapshotOffset, 7)
+  assert.equal(other.loadedSnapshotOffset, 7)
 })
 
 test('a producer is idle by its last batch, and never by the offsets of a log that was truncated since', () => {

@@ -164,7 +164,7 @@ const operations: Record<string, Operation> = {
   'a recovery that ends the log': {
     text: 'ab|c|d',
     prepare(replica) {
-      replica.replicaCount = 1
+      replica.owner = { replicaCount: 1 }
       replica.flip(1)
       kill(replica)
     },

@@ -93,13 +93,8 @@ test('a swap that a full disk has interrupted does not replace the segments of a
       await new Cleaner(manager).runOnce()
       await manager.shutdown({ clean: true })
       const again = (await openManager(node.world, OPTIONS)).get(TP)!
-      assert.deepEqual(
-        [await values(again, { maxBytes: 1 }), await values(again, { from: 7 })],
-        [
-          ['a2', 'b2', 'd1', 'c2'],
-          ['d1', 'c2']
-        ]
-      )
+      assert.deepEqual(await values(again, { maxBytes: 1 }), ['a2', 'b2', 'd1', 'c2'])
+      assert.deepEqual(await values(again, { from: 7 }), ['d1', 'c2'])
     }
     await sim.complete(run())
   })
@@ -178,7 +173,9 @@ test('the cleaner stops short of the reserve, and frees a full disk with the seg
     const cleaner = new Cleaner(manager)
     directory.setRoom(510, 1000)
     await sim.complete(cleaner.runOnce())
-    assert.deepEqual([directory.state, log.sizeInBytes, cleaner.stats.uncleanable().length], ['online', sizeInBytes, 1])
+    assert.equal(directory.state, 'online')
+    assert.deepEqual(log.sizeInBytes, sizeInBytes)
+    assert.equal(cleaner.stats.uncleanable().length, 1)
     const { ioBytes } = cleaner.stats
     await sim.complete(cleaner.runOnce())
     assert.equal(cleaner.stats.ioBytes, ioBytes)

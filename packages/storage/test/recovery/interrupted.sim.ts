@@ -299,7 +299,8 @@ for (const kind of ['kill', 'power-loss'] as const) {
       await sim.complete(rig.deleteBelow(5))
       await sim.complete(rig.crashAndOpen(kind))
       await sim.complete(rig.manager.whenMoved(TP))
-      assert.deepEqual([rig.log.directory.path, await sim.complete(values(rig.log))], ['/b', WRITTEN.slice(5)])
+      assert.equal(rig.log.directory.path, '/b')
+      assert.deepEqual(await sim.complete(values(rig.log)), WRITTEN.slice(5))
     }
   )
 }
@@ -315,7 +316,8 @@ withRig('a log does not move to a directory that has no room for its start offse
   const { path } = rig.log
   await rig.crashAndOpen('kill')
   await rig.manager.whenMoved(TP)
-  assert.deepEqual([path, await values(rig.log)], [FOLDER, WRITTEN.slice(5)])
+  assert.deepEqual(path, FOLDER)
+  assert.deepEqual(await values(rig.log), WRITTEN.slice(5))
 })
 
 withRig('a move that fails on a full disk removes its copy, and can be requested again', { seeds: 3 }, async (rig) => {
@@ -324,11 +326,13 @@ withRig('a move that fails on a full disk removes its copy, and can be requested
   rig.node.storage.failNext({ operation: 'write', path: /-future\/\d+\.log$/, code: 'ENOSPC' })
   await rig.manager.move(TP, '/b')
   await rig.manager.whenMoved(TP)
-  assert.deepEqual([rig.log.path, inTarget()], [FOLDER, []])
+  assert.deepEqual(rig.log.path, FOLDER)
+  assert.deepEqual(inTarget(), [])
   rig.manager.liveDirectories[1].setWritable()
   await rig.manager.move(TP, '/b')
   await rig.manager.whenMoved(TP)
-  assert.deepEqual([inTarget(), await values(rig.log)], [['/b/topic-0/'], WRITTEN])
+  assert.deepEqual(inTarget(), ['/b/topic-0/'])
+  assert.deepEqual(await values(rig.log), WRITTEN)
 })
 
 sweepSeeds('a move does not continue with records that its log has replaced', { seeds: 1 }, async (sim) => {
@@ -344,7 +348,8 @@ sweepSeeds('a move does not continue with records that its log has replaced', { 
     assert.ok(future.logEndOffset >= 4, 'the throttled move has not noticed the truncation')
     await rig.crashAndOpen('kill')
     await rig.manager.whenMoved(TP)
-    assert.deepEqual([rig.log.directory.path, (await values(rig.log)).join('')], ['/b', '0bcdefgh'])
+    assert.equal(rig.log.directory.path, '/b')
+    assert.equal((await values(rig.log)).join(''), '0bcdefgh')
   }
   await sim.complete(run())
 })

@@ -79,10 +79,10 @@ for (const departure of ['delete', 'stray', 'a crash after the deletion'] as con
       node.crash('kill')
       manager = await sim.complete(openManager(node.restart(), { settings }))
       log = manager.get(TP)!
-      assert.deepEqual(
-        [log.logStartOffset, log.logEndOffset, log.state.recoveryPoint, log.state.cleanedOffset],
-        [0, 10, 0, 0]
-      )
+      assert.equal(log.logStartOffset, 0)
+      assert.equal(log.logEndOffset, 10)
+      assert.equal(log.state.recoveryPoint, 0)
+      assert.equal(log.state.cleanedOffset, 0)
       await sim.complete(manager.shutdown({ clean: true }))
     })
   })
@@ -97,7 +97,8 @@ sweepSeeds('records flushed to a new log survive a power loss, and so does its f
   node.crash('power-loss')
   const again = await sim.complete(openManager(node.restart()))
   const reopened = again.get(TP)
-  assert.deepEqual([reopened?.logEndOffset, reopened?.topicId], [1, log.topicId])
+  assert.equal(reopened?.logEndOffset, 1)
+  assert.deepEqual(reopened?.topicId, log.topicId)
   await sim.complete(again.shutdown({ clean: true }))
 })
 

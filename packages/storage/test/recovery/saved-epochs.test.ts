@@ -31,7 +31,8 @@ async function epochsAtStart(world: World): Promise<unknown> {
 test('epochs that a recovery has read from the batches are still known after a clean stop', async () => {
   const world = await stoppedWithEpochs(false)
   await world.disk.writeFileAtomic(FILE, Buffer.from('0\n1\n2 0\n'), { sync: true })
-  assert.deepEqual([await epochsAtStart(world), await epochsAtStart(world)], [EPOCHS, EPOCHS])
+  assert.deepEqual(await epochsAtStart(world), EPOCHS)
+  assert.deepEqual(await epochsAtStart(world), EPOCHS)
 })
 
 for (const [damage, cause] of [

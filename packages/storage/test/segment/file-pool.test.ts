@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FilePool, LogFile } from '../../src/segment/file-pool.ts'
-import { before, diskError, pathAt, replicaTest } from '../damage/replica.ts'
+import { pathAt, replicaTest } from '../damage/replica.ts'
 import { memoryWorld } from '../support.ts'
 
 test('files above the limit are closed, the longest unused first, and reopened when needed', async () => {
@@ -47,7 +47,7 @@ replicaTest(
     for (const name of ['open', 'rename', 'unlink'] as const) {
       pool.closeIdle()
       assert.equal(pool.openCount, 0)
-      before(disk, name, () => Promise.reject(diskError('EIO')))
+      replica.node.storage.failNext({ operation: name })
       await assert.rejects(failing[name], { code: 'EIO' })
       if (name !== 'unlink') assert.equal(await file.size(), 70)
     }
@@ -69,17 +69,18 @@ for (const operation of ['truncate', 'write', 'sync', 'rename'] as const)
       await replica.sleep(100)
       replica.node.storage.failNext({ operation })
       await assert.rejects(file.truncate(70), { code: 'EIO' })
-      assert.deepEqual([await file.size(), replica.files(/prefix/)], [140, []])
+      assert.equal(await file.size(), 140)
+      assert.deepEqual(replica.files(/prefix/), [])
     }
   )
 
 replicaTest(
   'a file that is used again stays open, and one that is closed while it opens does not',
   '',
-  async ({ disk }) => {
-    const pool = new FilePool(disk, 2)
+  async ({ disk, hooks }) => {
+    const pool = new FilePool(hooks.wrap(disk), 2)
     const [busy, ...others] = [0, 1, 2, 3].map((name) => new LogFile(pool, `/data/${name}`, false))
-    before(disk, 'open', () => assert.fail('a file was opened twice'), 4)
+    hooks.before({ operation: 'open', path: /data.\d$/, skip: 4 }, () => assert.fail('a file was opened twice'))
     for (const other of others) {
       await busy.create()
       await other.create()

@@ -43,14 +43,14 @@ test('each index file gets what it lacks, and counts as durable only after its o
     segment.isNameSynced = true
     change()
     assert.equal(segment.areIndexFilesBehind, !writes[0].startsWith('txn'))
+    assert.deepEqual(await save({ sync: false, keepInMemory: true }), writes)
+    assert.equal(segment.areIndexesSynced, false)
+    assert.equal(segment.isNameSynced, !isNewFile)
     assert.deepEqual(
-      [await save({ sync: false, keepInMemory: true }), segment.areIndexesSynced, segment.isNameSynced],
-      [writes, false, !isNewFile]
+      await save({ sync: true, keepInMemory: true }),
+      writes.map((write) => write.replace(/ .*/, ' sync'))
     )
-    assert.deepEqual(
-      [await save({ sync: true, keepInMemory: true }), segment.areIndexesSynced],
-      [writes.map((write) => write.replace(/ .*/, ' sync')), true]
-    )
+    assert.equal(segment.areIndexesSynced, true)
   }
 })
 
@@ -73,10 +73,8 @@ test('a long list of aborted transactions stays in memory until its segment is s
   await save({ sync: false })
   assert.equal(segment.abortedTxns.length, 1002)
   await save({ sync: true })
-  assert.deepEqual(
-    [segment.abortedTxns, segment.txnBlocks],
-    [undefined, { entryCount: 1002, firsts: [10, 522].map(txnAt) }]
-  )
+  assert.equal(segment.abortedTxns, undefined)
+  assert.deepEqual(segment.txnBlocks, { entryCount: 1002, firsts: [10, 522].map(txnAt) })
 })
 
 test('a segment that recovery reads a second time starts like a new one', async () => {
@@ -96,10 +94,8 @@ test('the intact batches around an offset lie between the nearest damaged ranges
     endPosition: 10 * at + 10
   }))
   segment.damagedUntilMs = 9
-  assert.deepEqual(
-    [segment.intactAround(4), segment.largestTimestamp],
-    [{ from: 40, to: 50, next: segment.damage[2] }, 9]
-  )
+  assert.deepEqual(segment.intactAround(4), { from: 40, to: 50, next: segment.damage[2] })
+  assert.equal(segment.largestTimestamp, 9)
 })
 
 test('a segment rolls before an index overflows, in time for the cleaner, and by the clock without timestamps', () => {
@@ -111,25 +107,15 @@ test('a segment rolls before an index overflows, in time for the cleaner, and by
       now: 95,
       ...coming
     })
-  assert.deepEqual(
-    [
-      rolls({ segmentIndexBytes: 40 }),
-      rolls({ maxCompactionLagMs: 5 }),
-      rolls({}, { lastOffset: 2 ** 31 + 9 }),
-      rolls({}, { maxTimestamp: 140 })
-    ],
-    [false, false, false, false]
-  )
-  assert.deepEqual(
-    [
-      rolls({ segmentIndexBytes: 39 }),
-      rolls({ maxCompactionLagMs: 5, isCompact: true }),
-      rolls({}, { lastOffset: 2 ** 31 + 10 }),
-      rolls({}, { maxTimestamp: -1 }),
-      rolls({}, {}, openSegment(-1))
-    ],
-    [true, true, true, true, true]
-  )
+  assert.equal(rolls({ segmentIndexBytes: 40 }), false)
+  assert.equal(rolls({ maxCompactionLagMs: 5 }), false)
+  assert.equal(rolls({}, { lastOffset: 2 ** 31 + 9 }), false)
+  assert.equal(rolls({}, { maxTimestamp: 140 }), false)
+  assert.equal(rolls({ segmentIndexBytes: 39 }), true)
+  assert.equal(rolls({ maxCompactionLagMs: 5, isCompact: true }), true)
+  assert.equal(rolls({}, { lastOffset: 2 ** 31 + 10 }), true)
+  assert.equal(rolls({}, { maxTimestamp: -1 }), true)
+  assert.equal(rolls({}, {}, openSegment(-1)), true)
 })
 
 test('an index counts once for the cache, and not at all after its removal', () => {
@@ -155,7 +141,9 @@ test('indexes whose offsets go back, or that end within an entry, are refused', 
   )
   const times = (...numbers: number[]) =>
     openSegment().segment.times.load(Buffer.from(Int32Array.from(numbers).buffer).swap32())
-  assert.deepEqual([times(0, 1, 5, 0, 2, 5), times(0, 1, 5, 0, 2, 4), times(0, 1, -1)], [true, false, false])
+  assert.equal(times(0, 1, 5, 0, 2, 5), true)
+  assert.equal(times(0, 1, 5, 0, 2, 4), false)
+  assert.equal(times(0, 1, -1), false)
 })
 
 test('a scan ends at a torn batch and at an error of its visitor, and gives its buffers back', async (t) => {
