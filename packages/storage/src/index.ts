@@ -1,10 +1,10 @@
 export type { AppendOrigin } from '@odradek/protocol'
-export type { ReadCopy } from './damage/copies.ts'
-export { compareGaps } from './damage/inherited-gaps.ts'
-export { inspect, scrubSegment } from './damage/inspection.ts'
-export { dropTornEnd, patchRange, repairLog } from './damage/repair.ts'
+export { surveySegment } from './damage/detect/damaged-ranges.ts'
+export { compareGaps } from './damage/detect/inherited-gaps.ts'
+export { inspect, scrubSegment } from './damage/detect/inspection.ts'
+export type { ReadCopy } from './damage/repair/copies.ts'
+export { dropTornEnd, patchRange, repairLog } from './damage/repair/repair-log.ts'
 export { isHole, readSegmentNotes } from './damage/segment-notes.ts'
-export { surveySegment } from './damage/survey.ts'
 export type { EpochEntry, MetaProperties, OffsetEntry } from './directory/checkpoints.ts'
 export {
   formatEpochCheckpoint,

@@ -5,7 +5,7 @@
 import { deletableEnd } from '@odradek/base'
 import type { RecordBatch } from '@odradek/protocol'
 import { openRecords } from '@odradek/protocol'
-import { scrubSegment } from '../damage/inspection.ts'
+import { scrubSegment } from '../damage/detect/inspection.ts'
 import { decompressedBytesMax, defaultLogConfig } from '../log/log-config.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { parseEndTxnMarker } from '../producers/control-record.ts'

@@ -3,7 +3,7 @@
 
 import type { OffsetSpan } from '@odradek/base'
 import { ErrorCode, iterateBatches } from '@odradek/protocol'
-import { addDoubt } from '../damage/batch-epochs.ts'
+import { addDoubt } from '../damage/detect/batch-epochs.ts'
 import { type EpochEntry, formatEpochCheckpoint } from '../directory/checkpoints.ts'
 import { loadProducers } from '../producers/producer-rebuild.ts'
 import { ProducerState } from '../producers/producer-state.ts'

@@ -2,7 +2,7 @@
 // Runs as a task of the log while its status blocks appends. Producer state is rebuilt from the newest snapshot below
 // the cut and the batches after it.
 
-import { surveySegment } from '../damage/survey.ts'
+import { surveySegment } from '../damage/detect/damaged-ranges.ts'
 import { INDEX_SUFFIX, offsetName, SNAPSHOT_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX } from '../directory/layout.ts'
 import { loadProducers } from '../producers/producer-rebuild.ts'
 import { parseProducerSnapshot } from '../producers/producer-snapshot.ts'

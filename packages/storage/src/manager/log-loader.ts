@@ -4,8 +4,8 @@
 import { atMost } from '@odradek/base'
 
 import type { FileStat } from '@odradek/world'
-import { findHoles, type LogOrigin } from '../damage/holes.ts'
-import { inspect } from '../damage/inspection.ts'
+import { findHoles, type LogOrigin } from '../damage/detect/holes.ts'
+import { inspect } from '../damage/detect/inspection.ts'
 import { parseEpochCheckpoint, parsePartitionMetadata } from '../directory/checkpoints.ts'
 import { isDiskFull } from '../directory/disk-full.ts'
 import type { TopicPartition } from '../directory/layout.ts'

@@ -2,7 +2,7 @@
 // keeps the bytes that it removes from a log. Apache Kafka ignores the files with those bytes.
 
 import { BatchLayout } from '@odradek/protocol'
-import type { BatchPosition } from '../damage/batch-epochs.ts'
+import type { BatchPosition } from '../damage/detect/batch-epochs.ts'
 import { isDiskFull } from '../directory/disk-full.ts'
 import { DAMAGED_SUFFIX, offsetName } from '../directory/layout.ts'
 import { writeInt64 } from './batch-walk.ts'

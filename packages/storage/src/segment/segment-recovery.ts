@@ -1,10 +1,10 @@
 // Recovery after an unclean stop: scans segments batch by batch with CRC, rebuilds their indexes, the epoch cache and the
 // producer state, and ends the log before the first bad batch. Removed bytes that may be the last copy of committed records are kept.
-// In a replicated log, damage that intact batches follow is skipped instead, and left to damage/repair.ts.
+// In a replicated log, damage that intact batches follow is skipped instead, and left to damage/repair.
 
 import { type BufferPool, OdradekError } from '@odradek/base'
-import { RecoveredEpochs } from '../damage/batch-epochs.ts'
-import { surveySegment } from '../damage/survey.ts'
+import { RecoveredEpochs } from '../damage/detect/batch-epochs.ts'
+import { surveySegment } from '../damage/detect/damaged-ranges.ts'
 import {
   DAMAGED_SUFFIX,
   INDEX_SUFFIX,

@@ -22,8 +22,8 @@ import type { TimerHandle } from '@odradek/world'
 import { BrokerPeers } from '../cluster/broker-peers.ts'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import { nodeClientId } from '../cluster/node-client-id.ts'
-import type { Partition } from './partition.ts'
-import type { ReplicaManager } from './replica-manager.ts'
+import type { Partition } from '../replica/partition.ts'
+import type { ReplicaManager } from '../replica/replica-manager.ts'
 
 export const SCRUB_LOGGER = 'kafka.log.LogScrubber'
 const FETCH_BYTES = 1024 * 1024

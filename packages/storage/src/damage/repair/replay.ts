@@ -1,14 +1,14 @@
 // Recovery skips damaged batches, so the producers and the indexes that it builds lack them. A `.skipped` file says so
 // across restarts. When the batches are back, the segments from there on are written again with their indexes.
 
-import { offsetName, SKIPPED_SUFFIX } from '../directory/layout.ts'
-import { saveProducerSnapshot } from '../log/log-flush.ts'
-import { dropSnapshots } from '../log/log-truncate.ts'
-import type { PartitionLog } from '../log/partition-log.ts'
-import { loadProducers } from '../producers/producer-rebuild.ts'
-import { unlinkIfThere } from '../segment/segment-files.ts'
-import { scanBatches } from '../segment/segment-scan.ts'
-import { watchSegment } from './inspection.ts'
+import { offsetName, SKIPPED_SUFFIX } from '../../directory/layout.ts'
+import { saveProducerSnapshot } from '../../log/log-flush.ts'
+import { dropSnapshots } from '../../log/log-truncate.ts'
+import type { PartitionLog } from '../../log/partition-log.ts'
+import { loadProducers } from '../../producers/producer-rebuild.ts'
+import { unlinkIfThere } from '../../segment/segment-files.ts'
+import { scanBatches } from '../../segment/segment-scan.ts'
+import { watchSegment } from '../detect/inspection.ts'
 import { rewriteSegments } from './rewrite.ts'
 
 export async function replaySkipped(log: PartitionLog): Promise<void> {

@@ -3,17 +3,17 @@
 
 import type { OffsetSpan } from '@odradek/base'
 import type { RecordBatch } from '@odradek/protocol'
-import { SegmentOutput } from '../cleaner/segment-output.ts'
-import { swapSegments } from '../cleaner/segment-swap.ts'
-import { writeCleanerOffsets } from '../directory/directory-files.ts'
-import { CLEANED_SUFFIX, DELETED_SUFFIX, LOG_SUFFIX } from '../directory/layout.ts'
-import { producersAt } from '../log/log-tier.ts'
-import type { PartitionLog } from '../log/partition-log.ts'
-import type { ProducerState } from '../producers/producer-state.ts'
-import type { Segment } from '../segment/segment.ts'
-import { abortedTxnsIn } from '../segment/txn-index-files.ts'
+import { SegmentOutput } from '../../cleaner/segment-output.ts'
+import { swapSegments } from '../../cleaner/segment-swap.ts'
+import { writeCleanerOffsets } from '../../directory/directory-files.ts'
+import { CLEANED_SUFFIX, DELETED_SUFFIX, LOG_SUFFIX } from '../../directory/layout.ts'
+import { producersAt } from '../../log/log-tier.ts'
+import type { PartitionLog } from '../../log/partition-log.ts'
+import type { ProducerState } from '../../producers/producer-state.ts'
+import type { Segment } from '../../segment/segment.ts'
+import { abortedTxnsIn } from '../../segment/txn-index-files.ts'
+import { watchSegment } from '../detect/inspection.ts'
 import { NoCopy } from './copies.ts'
-import { watchSegment } from './inspection.ts'
 
 /** A start removes such files, in Apache Kafka too. A waiting `.cleaned` file would void the swaps of later segments. */
 const REPAIR_SUFFIX = `.repair${DELETED_SUFFIX}`

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { iterateBatches } from '@odradek/protocol'
-import { DroppedKeys } from '../../src/damage/dropped-keys.ts'
-import { COMPACT, encode, replicaTest } from './replica.ts'
+import { DroppedKeys } from '../../../src/damage/repair/dropped-keys.ts'
+import { COMPACT, encode, replicaTest } from '../replica.ts'
 
 for (const { what, own, copy, isHole, start = 0, damaged = [] } of [
   { what: 'a committed value before an abort of its producer', own: 'x!y~a|', copy: '_!y~a', isHole: true },

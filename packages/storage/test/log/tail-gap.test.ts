@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeBatch, iterateBatches } from '@odradek/protocol'
-import { LogTail, TailCache } from '../src/log/tail-cache.ts'
+import { LogTail, TailCache } from '../../src/log/tail-cache.ts'
 
 test('a read in a gap of a copied, compacted log continues with the next cached batch', () => {
   const tail = new LogTail(new TailCache(8 << 20), () => true)

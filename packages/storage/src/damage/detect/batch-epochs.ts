@@ -1,10 +1,10 @@
 // Compares the leader epochs of batches with those of their log.
 
 import type { RecordBatch } from '@odradek/protocol'
-import type { EpochEntry } from '../directory/checkpoints.ts'
-import type { EpochCache } from '../log/epoch-cache.ts'
-import type { LogStateView } from '../log/log-state.ts'
-import type { DamagedRange, Segment } from '../segment/segment.ts'
+import type { EpochEntry } from '../../directory/checkpoints.ts'
+import type { EpochCache } from '../../log/epoch-cache.ts'
+import type { LogStateView } from '../../log/log-state.ts'
+import type { DamagedRange, Segment } from '../../segment/segment.ts'
 
 const DOUBTS_MAX = 16
 

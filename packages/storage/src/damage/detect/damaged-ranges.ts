@@ -6,8 +6,8 @@
 
 import { type RecordBatch, RecordDecodeError, readBatchHeader } from '@odradek/protocol'
 import { type DiskFile, systemErrorCode } from '@odradek/world'
-import { batchSize, readInt64, WALK_BYTES } from '../segment/batch-walk.ts'
-import type { DamagedRange } from '../segment/segment.ts'
+import { batchSize, readInt64, WALK_BYTES } from '../../segment/batch-walk.ts'
+import type { DamagedRange } from '../../segment/segment.ts'
 
 export interface SurveyedFile {
   readonly file: Pick<DiskFile, 'read'>

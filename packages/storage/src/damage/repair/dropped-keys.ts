@@ -4,9 +4,9 @@
 
 import type { OffsetSpan } from '@odradek/base'
 import { forEachRecord, nextBatch, type RecordBatch } from '@odradek/protocol'
-import type { PartitionLog } from '../log/partition-log.ts'
-import { parseEndTxnMarker } from '../producers/control-record.ts'
-import { scanBatches } from '../segment/segment-scan.ts'
+import type { PartitionLog } from '../../log/partition-log.ts'
+import { parseEndTxnMarker } from '../../producers/control-record.ts'
+import { scanBatches } from '../../segment/segment-scan.ts'
 import type { ReadCopy } from './copies.ts'
 import { CLEANED_AFTER_COPY } from './rewrite.ts'
 

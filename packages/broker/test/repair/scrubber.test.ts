@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { ErrorCode } from '@odradek/protocol'
 import type { PartitionLog } from '@odradek/storage'
 import { assertFields } from '@odradek/testkit/assert-fields'
-import { Scrubber } from '../../src/replica/scrubber.ts'
+import { Scrubber } from '../../src/repair/scrubber.ts'
 import { damageBatch, flipRecord, type Peer, restartLogs, TestPeers } from '../support/damage.ts'
 import { batchAt, createWorld, type Placement, VirtualNode } from '../support/virtual-node.ts'
 

@@ -9,9 +9,9 @@ import { type LogManager, scrubSegment } from '@odradek/storage'
 import { sleep, type TimerHandle } from '@odradek/world'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import { counter, type Family, gauge } from '../metrics/prometheus-text.ts'
-import type { Partition } from './partition.ts'
+import type { Partition } from '../replica/partition.ts'
+import type { ReplicaManager } from '../replica/replica-manager.ts'
 import { type Peers, Repairs, SCRUB_LOGGER } from './repairs.ts'
-import type { ReplicaManager } from './replica-manager.ts'
 
 /** The delay after the start, when a node has more important work. */
 const FIRST_MS = 600_000

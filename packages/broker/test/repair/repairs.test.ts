@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { ErrorCode, ReplicaId } from '@odradek/protocol'
 import { inspect, type RemoteRecords } from '@odradek/storage'
 import { assertFields } from '@odradek/testkit/assert-fields'
-import { Repairs } from '../../src/replica/repairs.ts'
+import { Repairs } from '../../src/repair/repairs.ts'
 import { damageBatch, flipRecord, type Peer, startTorn, TestPeers } from '../support/damage.ts'
 import { batchAt, brokerRecord, fail, never, type Placement, VirtualNode, watch } from '../support/virtual-node.ts'
 

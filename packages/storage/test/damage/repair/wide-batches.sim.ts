@@ -1,9 +1,9 @@
 // Damage, repair and compaction of batches with several records, whose first and last offsets differ.
 import assert from 'node:assert/strict'
-import { Cleaner } from '../../src/cleaner/cleaner.ts'
-import { dropTornEnd, findOffsetGaps, prepareCopy, scrubSegment } from '../../src/index.ts'
-import { append, appendMarker, batchOf } from '../support.ts'
-import { COMPACT, pathAt, type Replica, replicaTest, span } from './replica.ts'
+import { Cleaner } from '../../../src/cleaner/cleaner.ts'
+import { dropTornEnd, findOffsetGaps, prepareCopy, scrubSegment } from '../../../src/index.ts'
+import { append, appendMarker, batchOf } from '../../support.ts'
+import { COMPACT, pathAt, type Replica, replicaTest, span } from '../replica.ts'
 
 const TEXT = '(abc)(def)(gh)|(ij)'
 const clean = (replica: Replica) => new Cleaner(replica.manager).runOnce().then(() => replica.read())

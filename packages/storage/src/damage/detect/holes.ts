@@ -3,14 +3,14 @@
 
 import { atMost, type OffsetSpan } from '@odradek/base'
 import { systemErrorCode } from '@odradek/world'
-import { INDEX_SUFFIX } from '../directory/layout.ts'
-import type { PartitionLog } from '../log/partition-log.ts'
-import { OFFSET_ENTRY_BYTES } from '../segment/offset-index.ts'
-import type { Segment } from '../segment/segment.ts'
-import { scanSegment } from '../segment/segment-scan.ts'
+import { INDEX_SUFFIX } from '../../directory/layout.ts'
+import type { PartitionLog } from '../../log/partition-log.ts'
+import { OFFSET_ENTRY_BYTES } from '../../segment/offset-index.ts'
+import type { Segment } from '../../segment/segment.ts'
+import { scanSegment } from '../../segment/segment-scan.ts'
+import { isHole, readSegmentNotes } from '../segment-notes.ts'
+import { surveySegment } from './damaged-ranges.ts'
 import { inspect } from './inspection.ts'
-import { isHole, readSegmentNotes } from './segment-notes.ts'
-import { surveySegment } from './survey.ts'
 
 const READS_MAX = 4
 

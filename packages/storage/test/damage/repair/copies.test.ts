@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeBatch } from '@odradek/protocol'
-import { copiedBatches, NoCopy } from '../src/damage/copies.ts'
-import { append, batchOf, createLog, memoryWorld, openManager } from './support.ts'
+import { copiedBatches, NoCopy } from '../../../src/damage/repair/copies.ts'
+import { append, batchOf, createLog, memoryWorld, openManager } from '../../support.ts'
 
 const batch = (baseOffset: number, value: string, { count = 1, partitionLeaderEpoch = 0 } = {}) =>
   encodeBatch({ baseOffset, partitionLeaderEpoch, records: Array(count).fill({ value }), timestamp: 1 })

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeBatch } from '@odradek/protocol'
 import { createDiskError } from '@odradek/world'
-import { surveySegment } from '../src/damage/survey.ts'
+import { surveySegment } from '../../../src/damage/detect/damaged-ranges.ts'
 
 const records = [{ key: null, value: Buffer.alloc(2930, 'v'), timestamp: 1, headers: [] }]
 const bytes = Buffer.concat([0, 1, 2, 3, 4].map((baseOffset) => encodeBatch({ baseOffset, records })))

@@ -3,10 +3,10 @@
 
 import type { OffsetSpan } from '@odradek/base'
 import { forEachRecord, type RecordBatch } from '@odradek/protocol'
-import { saveSkips } from '../log/log-flush.ts'
-import type { PartitionLog } from '../log/partition-log.ts'
-import { copiedBatches, type ReadCopy, unlessNoCopy } from './copies.ts'
-import { KEY_BYTES_MAX, KEYS_MAX, type Outcome, trackOutcome } from './dropped-keys.ts'
+import { saveSkips } from '../../log/log-flush.ts'
+import type { PartitionLog } from '../../log/partition-log.ts'
+import { copiedBatches, type ReadCopy, unlessNoCopy } from '../repair/copies.ts'
+import { KEY_BYTES_MAX, KEYS_MAX, type Outcome, trackOutcome } from '../repair/dropped-keys.ts'
 
 /** Turns the gaps that `copies` show to be holes into damage. Rejects when a copy does. */
 export async function compareGaps(log: PartitionLog, copies: readonly ReadCopy[]): Promise<void> {

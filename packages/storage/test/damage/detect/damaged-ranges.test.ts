@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { surveySegment } from '../../src/index.ts'
-import { diskError, encode } from './replica.ts'
+import { surveySegment } from '../../../src/index.ts'
+import { diskError, encode } from '../replica.ts'
 
 const BATCH_BYTES = 70
 

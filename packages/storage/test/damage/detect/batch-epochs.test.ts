@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createMemoryDisk } from '@odradek/world/node'
-import { RecoveredEpochs } from '../../src/damage/batch-epochs.ts'
-import { EpochCache } from '../../src/index.ts'
-import { FilePool, LogFile } from '../../src/segment/file-pool.ts'
-import { Segment } from '../../src/segment/segment.ts'
+import { RecoveredEpochs } from '../../../src/damage/detect/batch-epochs.ts'
+import { EpochCache } from '../../../src/index.ts'
+import { FilePool, LogFile } from '../../../src/segment/file-pool.ts'
+import { Segment } from '../../../src/segment/segment.ts'
 
 const segment = new Segment(0, new LogFile(new FilePool(createMemoryDisk()), '/0.log', false), 0)
 

@@ -3,8 +3,8 @@
 
 import type { OffsetSpan } from '@odradek/base'
 import { nextBatch, type RecordBatch, RecordDecodeError } from '@odradek/protocol'
-import type { PartitionLog } from '../log/partition-log.ts'
-import { hasEpochOf } from './batch-epochs.ts'
+import type { PartitionLog } from '../../log/partition-log.ts'
+import { hasEpochOf } from '../detect/batch-epochs.ts'
 
 /** Reads committed batches from `offset` on; undefined when this copy cannot. */
 export type ReadCopy = (offset: number) => Promise<Buffer | undefined>

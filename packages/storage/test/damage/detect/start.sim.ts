@@ -1,7 +1,7 @@
 // What the start of a replicated log finds and reports.
 import assert from 'node:assert/strict'
-import { compareGaps, deleteOldSegments, dropTornEnd } from '../../src/index.ts'
-import { COMPACT, copyOf, FOLDER, pathAt, type Replica, replicaTest, span, TIERED } from './replica.ts'
+import { compareGaps, deleteOldSegments, dropTornEnd } from '../../../src/index.ts'
+import { COMPACT, copyOf, FOLDER, pathAt, type Replica, replicaTest, span, TIERED } from '../replica.ts'
 
 const EPOCHS = `${FOLDER}/leader-epoch-checkpoint`
 const NOTES = `${FOLDER}/odradek-segments`

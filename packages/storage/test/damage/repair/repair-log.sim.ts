@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
-import { deleteOldSegments, repairLog, scrubSegment } from '../../src/index.ts'
-import { COMPACT, copyOf, diskError, interruptedCopy, pathAt, type Replica, replicaTest, span } from './replica.ts'
+import { deleteOldSegments, repairLog, scrubSegment } from '../../../src/index.ts'
+import { COMPACT, copyOf, diskError, interruptedCopy, pathAt, type Replica, replicaTest, span } from '../replica.ts'
 
 const lose = (replica: Replica, offset: number) => replica.restart('clean', () => replica.remove(offset))
 

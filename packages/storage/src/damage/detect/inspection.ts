@@ -2,14 +2,14 @@
 // only raises a suspicion. `inspect` reads again at once, so that a bit which flipped on its way from the disk is no
 // finding, and records the result in the segment.
 
-import { producersAt } from '../log/log-tier.ts'
-import type { PartitionLog } from '../log/partition-log.ts'
-import { LogFile } from '../segment/file-pool.ts'
-import type { DamagedRange, Segment } from '../segment/segment.ts'
+import { producersAt } from '../../log/log-tier.ts'
+import type { PartitionLog } from '../../log/partition-log.ts'
+import { LogFile } from '../../segment/file-pool.ts'
+import type { DamagedRange, Segment } from '../../segment/segment.ts'
+import { isHole } from '../segment-notes.ts'
 import { addDoubt } from './batch-epochs.ts'
+import { type SurveyedFile, surveySegment } from './damaged-ranges.ts'
 import { IndexCheck } from './index-check.ts'
-import { isHole } from './segment-notes.ts'
-import { type SurveyedFile, surveySegment } from './survey.ts'
 
 /** A range without offsets and bytes stands for intact batches whose files must be written again. */
 async function examine(log: PartitionLog, segment: Segment, file: SurveyedFile['file']) {

@@ -2,14 +2,14 @@
 // asks only whether a lookup could go wrong.
 
 import type { RecordBatch } from '@odradek/protocol'
-import { INDEX_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX } from '../directory/layout.ts'
-import { parseEndTxnMarker } from '../producers/control-record.ts'
-import { readInt32, readInt64 } from '../segment/batch-walk.ts'
-import { OFFSET_ENTRY_BYTES, usedEntries } from '../segment/offset-index.ts'
-import type { Segment } from '../segment/segment.ts'
-import { readIfThere, type SegmentHome } from '../segment/segment-files.ts'
-import { TIME_ENTRY_BYTES } from '../segment/time-index.ts'
-import { type AbortedTxn, parseAbortedTxns } from '../segment/txn-index.ts'
+import { INDEX_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX } from '../../directory/layout.ts'
+import { parseEndTxnMarker } from '../../producers/control-record.ts'
+import { readInt32, readInt64 } from '../../segment/batch-walk.ts'
+import { OFFSET_ENTRY_BYTES, usedEntries } from '../../segment/offset-index.ts'
+import type { Segment } from '../../segment/segment.ts'
+import { readIfThere, type SegmentHome } from '../../segment/segment-files.ts'
+import { TIME_ENTRY_BYTES } from '../../segment/time-index.ts'
+import { type AbortedTxn, parseAbortedTxns } from '../../segment/txn-index.ts'
 
 const EMPTY = Buffer.alloc(0)
 
