@@ -5,6 +5,7 @@ import { OdradekError, type OffsetSpan } from '@odradek/base'
 import { type Checkup, counted, createFinding, type Finding, isLow, sizeText } from '@odradek/operations/checkup'
 import { corePath, parseMarkers } from '@odradek/server/core-markers'
 import {
+  findDamagedRanges,
   isHole,
   META_PROPERTIES,
   METADATA_TOPIC,
@@ -12,8 +13,7 @@ import {
   partitionName,
   readCheckpointOffsets,
   readMetaProperties,
-  readSegmentNotes,
-  surveySegment
+  readSegmentNotes
 } from '@odradek/storage'
 import type { Disk } from '@odradek/world'
 
@@ -180,7 +180,7 @@ async function checkSegment(disk: Disk, segment: Segment, onRead: (bytes: number
   if (file === undefined) return []
   try {
     const { size } = await file.stat()
-    const { ranges, nextOffset, showsCompaction } = await surveySegment({ ...segment, file, size })
+    const { ranges, nextOffset, showsCompaction } = await findDamagedRanges({ ...segment, file, size })
     onRead(size)
     const missing = { startOffset: nextOffset, endOffset }
     const hasHole = (gaps !== undefined || !(isCompacted || showsCompaction)) && isHole(baseOffset, missing, gaps ?? [])

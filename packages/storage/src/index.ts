@@ -1,5 +1,5 @@
 export type { AppendOrigin } from '@odradek/protocol'
-export { surveySegment } from './damage/detect/damaged-ranges.ts'
+export { findDamagedRanges } from './damage/detect/damaged-ranges.ts'
 export { compareGaps } from './damage/detect/inherited-gaps.ts'
 export { inspect, scrubSegment } from './damage/detect/inspection.ts'
 export type { ReadCopy } from './damage/repair/copies.ts'

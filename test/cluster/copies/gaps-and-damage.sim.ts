@@ -146,8 +146,8 @@ incident(
     removeDeletedFiles(steps, 1)
     await steps.start(1)
     const { damage } = logOf(steps, 1)
-    assert.ok(damage.hasDoubts)
-    await steps.until(() => !damage.hasDoubts)
+    assert.ok(damage.hasUnverifiedGaps)
+    await steps.until(() => !damage.hasUnverifiedGaps)
     assert.deepEqual([damage.segments, damage.repairCount], [[], 0])
   }
 )

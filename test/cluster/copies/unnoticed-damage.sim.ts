@@ -46,7 +46,7 @@ async function assertLikeLeader(steps: Incident): Promise<void> {
   await transact(steps, 1, 'ABORT')
   for (const id of [1, 2]) await sim.complete(logOf(steps, id).runTask(async () => logOf(steps, id).roll(1)))
   await scrub(steps, 2)
-  await steps.until(() => logOf(steps, 2).damage.segments.length === 0 && !logOf(steps, 2).damage.hasDoubts)
+  await steps.until(() => logOf(steps, 2).damage.segments.length === 0 && !logOf(steps, 2).damage.hasUnverifiedGaps)
   await steps.assertInSync([1, 2], 10)
   const log = logOf(steps, 2)
   const aborted = await sim.complete(Promise.resolve(log.abortedTransactions(0, 10)))

@@ -116,7 +116,8 @@ export class Repairs {
   /** Resolves after an attempt at each log. */
   runNow(): Promise<void> {
     return this.#rounds.run(async () => {
-      for (const log of [...this.#logs.keys()]) if (!this.#isClosed) await log.directory.untilStalled(this.#attend(log))
+      for (const log of [...this.#logs.keys()])
+        if (!this.#isClosed) await log.directory.untilStalled(this.#tryRepair(log))
       for (const partition of this.#withRemoteLosses()) await this.#giveUpRemote(partition)
       const isAnyTorn = this.#logs.keys().some(({ damage }) => damage.tornOffset !== undefined)
       this.#delayMs = Math.min(2 * this.#delayMs, isAnyTorn ? TORN_RETRY_MS : RETRY_MS_MAX)
@@ -125,8 +126,8 @@ export class Repairs {
   }
 
   /** Replaces batches whose leader epoch is wrong according to both the log's own list and another copy. */
-  async correctEpochs(partition: Partition, segment: Segment, doubts: readonly DamagedRange[]): Promise<void> {
-    for (const range of doubts) {
+  async correctEpochs(partition: Partition, segment: Segment, epochMismatches: readonly DamagedRange[]): Promise<void> {
+    for (const range of epochMismatches) {
       if (!(await patchRange(partition.log, segment, range, this.#copies(partition, new Map())))) return
       this.#onRepaired(`${segment.file.path} had a damaged leader epoch at offset ${range.startOffset}`)
     }
@@ -158,13 +159,13 @@ export class Repairs {
       this.#timer = this.#cluster.world.timers.schedule(this.#delayMs, () => void this.runNow())
   }
 
-  async #attend(log: PartitionLog): Promise<void> {
+  async #tryRepair(log: PartitionLog): Promise<void> {
     const partition = this.#replicas.get(log.topicPartition.topic, log.topicPartition.partition)
     try {
       if (partition?.log === log && log.status === 'open' && !log.directory.isStalled) await this.#repair(partition)
     } catch (error) {
       if (log.status === 'open')
-        this.#complain(log, `${log.path} is damaged, and its repair is tried again: ${errorText(error)}`)
+        this.#logErrorOnce(log, `${log.path} is damaged, and its repair is tried again: ${errorText(error)}`)
     }
     if (partition?.log === log && partition.leaderId === this.#cluster.nodeId && !partition.isLeader && !log.isClosed)
       partition.takeLateRole()
@@ -255,17 +256,17 @@ export class Repairs {
     log.damage.askedReplicas = replicas.filter((id) => !silent.has(id))
     log.damage.hasNoCopy ||= !isr.some((id) => silent.has(id))
     if (!log.damage.hasNoCopy) {
-      this.#complain(log, `${what} until they are repaired.${reasons}`)
+      this.#logErrorOnce(log, `${what} until they are repaired.${reasons}`)
       return
     }
     const names = spans
       .slice(0, NAMED_MAX)
       .map(({ startOffset, endOffset }) => `${log.name}:${startOffset}-${endOffset - 1}`)
     const remedy = `If you have the segment, stop the node and put it back. To continue without them: odradek doctor --give-up ${names.join(',')}`
-    this.#complain(log, `${what}, and no in-sync replica has them.${reasons} ${remedy}`)
+    this.#logErrorOnce(log, `${what}, and no in-sync replica has them.${reasons} ${remedy}`)
   }
 
-  #complain(log: PartitionLog, message: string): void {
+  #logErrorOnce(log: PartitionLog, message: string): void {
     if (this.#isClosed || this.#logs.get(log) === message) return
     this.#logs.set(log, message)
     this.#cluster.world.logger.log('ERROR', SCRUB_LOGGER, message)

@@ -61,9 +61,9 @@ export class Scrubber {
       const log = this.#logs.get(topicPartition)
       if (log !== undefined) this.repairs.add(log)
     }
-    this.#logs.node.correctEpochs = async ({ topic, partition }, segment, doubts) => {
+    this.#logs.node.correctEpochs = async ({ topic, partition }, segment, epochMismatches) => {
       const replica = this.#replicas.get(topic, partition)
-      if (replica !== undefined) await this.repairs.correctEpochs(replica, segment, doubts)
+      if (replica !== undefined) await this.repairs.correctEpochs(replica, segment, epochMismatches)
     }
     for (const log of this.#logs.logs()) if (log.damage.segments.length > 0) this.repairs.add(log)
     this.#compareGaps().catch(() => undefined)
@@ -112,12 +112,12 @@ export class Scrubber {
 
   /** Inherited gaps exist only at a start. */
   async #compareGaps(): Promise<void> {
-    const doubted = [...this.#logs.logs()].filter(({ damage }) => damage.hasDoubts)
-    const isLeft = (): boolean => doubted.some(({ damage, isClosed }) => damage.hasDoubts && !isClosed)
+    const unverified = [...this.#logs.logs()].filter(({ damage }) => damage.hasUnverifiedGaps)
+    const isLeft = (): boolean => unverified.some(({ damage, isClosed }) => damage.hasUnverifiedGaps && !isClosed)
     for (let delayMs = COMPARE_MS_MIN; isLeft(); delayMs = Math.min(1.5 * delayMs, COMPARE_MS_MAX)) {
       await sleep(this.#cluster.world, delayMs, this.#closing.signal)
       for (const partition of this.#partitions())
-        if (partition.log.damage.hasDoubts) await this.repairs.compareGaps(partition)
+        if (partition.log.damage.hasUnverifiedGaps) await this.repairs.compareGaps(partition)
     }
   }
 

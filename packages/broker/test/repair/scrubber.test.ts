@@ -195,7 +195,7 @@ for (const { what, peer, placement = {}, isFilled } of comparisons)
     await world.advance(3000)
 
     assert.equal(scrubber.repairs.repairedCount, isFilled ? 1 : 0)
-    assert.equal(logs[0].damage.hasDoubts, !isFilled)
+    assert.equal(logs[0].damage.hasUnverifiedGaps, !isFilled)
 
     scrubber.close()
     await world.settle()

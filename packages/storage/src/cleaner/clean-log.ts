@@ -192,8 +192,8 @@ function groupSegments(log: PartitionLog, segments: readonly Segment[]): Segment
   const { segmentIndexBytes } = log.config
   const segmentBytes = Math.min(log.config.segmentBytes, log.directory.backgroundRoomBytes)
   // A gap that may be a hole could no longer be found within a segment.
-  const doubted = log.damage.hasDoubts ? log.damage.gaps : []
-  const keptBases = new Set(doubted.map(({ endOffset }) => endOffset))
+  const unverified = log.damage.hasUnverifiedGaps ? log.damage.gaps : []
+  const keptBases = new Set(unverified.map(({ endOffset }) => endOffset))
   const groups: Segment[][] = []
   let bytes = 0
   let entries = 0

@@ -37,7 +37,7 @@ export class LogDamage {
   /** The recovery point that the start has found. */
   syncedAtStart = 0
   /** See inherited-gaps.ts. */
-  hasDoubts = false
+  hasUnverifiedGaps = false
   repairCount = 0
   /** A truncation voids what a running inspection or repair has read. */
   truncationCount = 0
@@ -167,7 +167,7 @@ export class LogDamage {
   /** Ends the doubts: `holes` are those of `gaps` that should have records. */
   settleGaps(holes: readonly OffsetSpan[]): void {
     const { state } = this.#log
-    this.hasDoubts = false
+    this.hasUnverifiedGaps = false
     // The cleaner may have noted a gap again since the comparison began.
     const ends = new Set(holes.map(({ endOffset }) => endOffset))
     this.#gaps = this.#gaps.filter(({ endOffset }) => !ends.has(endOffset))
@@ -175,7 +175,7 @@ export class LogDamage {
   }
 
   restore({ gaps, cleanedOffset, hasDoubts = false }: SegmentNotes): void {
-    this.hasDoubts = hasDoubts
+    this.hasUnverifiedGaps = hasDoubts
     this.#gaps = gaps
     this.#cleanedOffset = cleanedOffset
     this.#notedPath = this.#log.path
@@ -183,7 +183,7 @@ export class LogDamage {
 
   /** Runs in a task of the log, before the gaps exist. */
   async note(
-    { gaps = [], cleanedOffset = 0, hasDoubts = this.hasDoubts }: Partial<SegmentNotes> = {},
+    { gaps = [], cleanedOffset = 0, hasDoubts = this.hasUnverifiedGaps }: Partial<SegmentNotes> = {},
     sync = true
   ): Promise<void> {
     const { state, node, path } = this.#log
@@ -193,7 +193,7 @@ export class LogDamage {
       gaps.some(({ startOffset, endOffset }) => startOffset <= old.startOffset && old.endOffset <= endOffset)
     this.#gaps = [...this.#gaps.filter((gap) => endsSegment(gap) && !isReplaced(gap)), ...gaps]
     this.#cleanedOffset = Math.max(this.#cleanedOffset, state.cleanedOffset, cleanedOffset)
-    this.hasDoubts = hasDoubts
+    this.hasUnverifiedGaps = hasDoubts
     const damaged = state.segments.filter(({ damage }) => damage.length > 0).map(({ baseOffset }) => baseOffset)
     const notes = formatSegmentNotes({ cleanedOffset: this.#cleanedOffset, gaps: this.#gaps, hasDoubts, damaged })
     await node.world.disk.writeFileAtomic(`${path}/${SEGMENT_NOTES}`, notes, { sync })

@@ -67,7 +67,7 @@ export class StorageNode {
   /** Set by the broker, which inspects and repairs the suspect segments of the log. */
   onSuspect: ((topicPartition: TopicPartition) => void) | undefined
   /** Set by the broker, which compares these batches with those of other replicas. */
-  correctEpochs: ((of: TopicPartition, segment: Segment, doubts: DamagedRange[]) => Promise<void>) | undefined
+  correctEpochs: ((of: TopicPartition, segment: Segment, epochMismatches: DamagedRange[]) => Promise<void>) | undefined
   /** Gets the duration of each flush that had something to sync. */
   flushTimes: { record(durationMs: number, nowMs: number): void } | undefined
 

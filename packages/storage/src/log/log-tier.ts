@@ -3,7 +3,7 @@
 
 import type { OffsetSpan } from '@odradek/base'
 import { ErrorCode, iterateBatches } from '@odradek/protocol'
-import { addDoubt } from '../damage/detect/batch-epochs.ts'
+import { addEpochMismatch } from '../damage/detect/batch-epochs.ts'
 import { type EpochEntry, formatEpochCheckpoint } from '../directory/checkpoints.ts'
 import { loadProducers } from '../producers/producer-rebuild.ts'
 import { ProducerState } from '../producers/producer-state.ts'
@@ -148,11 +148,11 @@ export async function prepareCopy(
     throw new Error(`${segment.file.path} is damaged, and waits for its repair`)
   const rebuilt = new Segment(segment.baseOffset, segment.file, segment.lastModifiedMs)
   let nextOffset = segment.baseOffset
-  const doubts: DamagedRange[] = []
+  const epochMismatches: DamagedRange[] = []
   const range = { from: 0, to: segment.size, checkCrc: true, inBackground: log.node.world.timers }
   const { problem } = await scanSegment(segment.file, log.node.buffers, range, (batch) => {
     if (batch.baseOffset < nextOffset || batch.nextOffset > endOffset || log.isClosed) return false
-    addDoubt(doubts, log, batch, rebuilt.size)
+    addEpochMismatch(epochMismatches, log, batch, rebuilt.size)
     rebuilt.addBatch(
       batch.lastOffset,
       batch.maxTimestamp,
@@ -166,7 +166,7 @@ export async function prepareCopy(
     throw new Error(`${segment.file.path} is damaged: ${problem}`)
   }
   // Nothing could correct them once the replicas have deleted their segments.
-  if (doubts.length > 0) await log.node.correctEpochs?.(log.topicPartition, segment, doubts)
+  if (epochMismatches.length > 0) await log.node.correctEpochs?.(log.topicPartition, segment, epochMismatches)
   rebuilt.seal()
   const { txns } = await settled(log, () => abortedTxnsIn(log, state, segment, { from: 0, to: Infinity }))
   const indexes = {

@@ -2,7 +2,7 @@
 // Runs as a task of the log while its status blocks appends. Producer state is rebuilt from the newest snapshot below
 // the cut and the batches after it.
 
-import { surveySegment } from '../damage/detect/damaged-ranges.ts'
+import { findDamagedRanges } from '../damage/detect/damaged-ranges.ts'
 import { INDEX_SUFFIX, offsetName, SNAPSHOT_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX } from '../directory/layout.ts'
 import { loadProducers } from '../producers/producer-rebuild.ts'
 import { parseProducerSnapshot } from '../producers/producer-snapshot.ts'
@@ -67,7 +67,7 @@ async function inspectBefore({ state, damage }: PartitionLog, offset: number): P
   if (index < 0 || segment.baseOffset === offset) return
   const { file, baseOffset, writtenSize: size } = segment
   const endOffset = Math.min(state.segmentEnd(index), state.writtenOffset)
-  const { ranges, nextOffset } = await surveySegment({
+  const { ranges, nextOffset } = await findDamagedRanges({
     file,
     size,
     baseOffset,

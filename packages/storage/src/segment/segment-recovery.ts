@@ -4,7 +4,7 @@
 
 import { type BufferPool, OdradekError } from '@odradek/base'
 import { RecoveredEpochs } from '../damage/detect/batch-epochs.ts'
-import { surveySegment } from '../damage/detect/damaged-ranges.ts'
+import { findDamagedRanges } from '../damage/detect/damaged-ranges.ts'
 import {
   DAMAGED_SUFFIX,
   INDEX_SUFFIX,
@@ -89,8 +89,8 @@ export async function recoverSegments(
       next?.baseOffset ??
       (home.mayHaveGaps ? undefined : Math.max(home.recoveryPoint, home.highWatermark, home.required?.endOffset ?? 0))
     const isCorrected = isOutOfOrder && (await repairBaseOffsets(home, segment, { fileBytes, endOffset: knownEnd }))
-    const needsSurvey = isOutOfOrder && problem !== undefined && home.isRepairable && !misordered.includes(segment)
-    if (isCorrected || needsSurvey) {
+    const needsRanges = isOutOfOrder && problem !== undefined && home.isRepairable && !misordered.includes(segment)
+    if (isCorrected || needsRanges) {
       home.epochs.reset(epochs)
       segment.resumeAt(fileBytes, 0)
       return recoverSegments(home, first, isCorrected ? misordered : [...misordered, segment])
@@ -223,7 +223,7 @@ async function findSkippable(
   const { ranges, nextOffset } =
     intactEnd !== undefined
       ? { ranges: [] as DamagedRange[], nextOffset: intactEnd }
-      : await surveySegment({ file, size, baseOffset, endOffset, isCompacted: mayHaveGaps })
+      : await findDamagedRanges({ file, size, baseOffset, endOffset, isCompacted: mayHaveGaps })
   if (!mayHaveGaps && isShort(segment, nextOffset, later.at(0)))
     ranges.push({ position: size, endPosition: size, startOffset: nextOffset, endOffset })
   const isFollowed = later.some((one) => one.size > 0)

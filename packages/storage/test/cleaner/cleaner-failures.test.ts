@@ -131,7 +131,7 @@ for (const [text, expected] of Object.entries({
       await replica.restart()
       assert.deepEqual(await replica.read(), expected)
       assert.equal(replica.isReported, false)
-      assert.equal(replica.log.damage.hasDoubts, false)
+      assert.equal(replica.log.damage.hasUnverifiedGaps, false)
     },
     COMPACT
   )

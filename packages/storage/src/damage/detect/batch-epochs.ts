@@ -6,17 +6,22 @@ import type { EpochCache } from '../../log/epoch-cache.ts'
 import type { LogStateView } from '../../log/log-state.ts'
 import type { DamagedRange, Segment } from '../../segment/segment.ts'
 
-const DOUBTS_MAX = 16
+const MISMATCHES_MAX = 16
 
 interface Log {
   readonly state: LogStateView
 }
 
 /** Adds a batch whose leader epoch differs from leader-epoch-checkpoint. */
-export function addDoubt(doubts: DamagedRange[], log: Log, batch: RecordBatch, position: number): void {
-  if (doubts.length >= DOUBTS_MAX || hasEpochOf(log, batch)) return
+export function addEpochMismatch(
+  epochMismatches: DamagedRange[],
+  log: Log,
+  batch: RecordBatch,
+  position: number
+): void {
+  if (epochMismatches.length >= MISMATCHES_MAX || hasEpochOf(log, batch)) return
   const { sizeInBytes, baseOffset: startOffset, nextOffset: endOffset } = batch
-  doubts.push({ position, endPosition: position + sizeInBytes, startOffset, endOffset })
+  epochMismatches.push({ position, endPosition: position + sizeInBytes, startOffset, endOffset })
 }
 
 /** The CRC does not cover the leader epoch of a batch. True also where the log knows no epoch. */

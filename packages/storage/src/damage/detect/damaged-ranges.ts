@@ -9,7 +9,7 @@ import { type DiskFile, systemErrorCode } from '@odradek/world'
 import { batchSize, readInt64, WALK_BYTES } from '../../segment/batch-walk.ts'
 import type { DamagedRange } from '../../segment/segment.ts'
 
-export interface SurveyedFile {
+export interface ExaminedFile {
   readonly file: Pick<DiskFile, 'read'>
   readonly size: number
   readonly baseOffset: number
@@ -19,7 +19,7 @@ export interface SurveyedFile {
   readonly isCompacted: boolean
 }
 
-export interface Survey {
+export interface Findings {
   readonly ranges: DamagedRange[]
   /** The offset after the last batch or range. */
   readonly nextOffset: number
@@ -43,10 +43,10 @@ const MAGIC_AT = 16
 const BATCH_BYTES_MIN = 26
 
 /** `visit` gets each batch that looks intact; its bytes are valid until it returns. */
-export async function surveySegment(
-  segment: SurveyedFile,
+export async function findDamagedRanges(
+  segment: ExaminedFile,
   visit?: (batch: RecordBatch, position: number) => void
-): Promise<Survey> {
+): Promise<Findings> {
   const { size, endOffset } = segment
   const window = new Window(segment)
   const ranges: DamagedRange[] = []
@@ -93,12 +93,12 @@ function addRange(ranges: DamagedRange[], from: Boundary, to: Boundary): void {
 
 /** Some bytes of the file. Those that the disk cannot read are zeros. */
 class Window {
-  readonly #segment: SurveyedFile
+  readonly #segment: ExaminedFile
   #buffer = Buffer.alloc(0)
   #bytes = this.#buffer
   #position = 0
 
-  constructor(segment: SurveyedFile) {
+  constructor(segment: ExaminedFile) {
     this.#segment = segment
   }
 

@@ -9,7 +9,7 @@ import { OFFSET_ENTRY_BYTES } from '../../segment/offset-index.ts'
 import type { Segment } from '../../segment/segment.ts'
 import { scanSegment } from '../../segment/segment-scan.ts'
 import { isHole, readSegmentNotes } from '../segment-notes.ts'
-import { surveySegment } from './damaged-ranges.ts'
+import { findDamagedRanges } from './damaged-ranges.ts'
 import { inspect } from './inspection.ts'
 
 const READS_MAX = 4
@@ -41,10 +41,10 @@ export async function findHoles(log: PartitionLog, { cleanerOffset, isInherited 
     // Without notes the log is taken as it is. A follower has no cleaner offset for what its leader once compacted.
     else if (wasCompacted && isReadable) gaps.push(missing)
     else {
-      const survey = await surveySegment({ file, size, baseOffset, endOffset, isCompacted: true })
-      const gap = { startOffset: survey.nextOffset, endOffset }
-      if (survey.ranges.length > 0) segment.isSuspect = true
-      else if (wasCompacted || survey.showsCompaction) gaps.push(gap)
+      const found = await findDamagedRanges({ file, size, baseOffset, endOffset, isCompacted: true })
+      const gap = { startOffset: found.nextOffset, endOffset }
+      if (found.ranges.length > 0) segment.isSuspect = true
+      else if (wasCompacted || found.showsCompaction) gaps.push(gap)
       else unexplained.set(segment, gap)
     }
   })
@@ -85,14 +85,14 @@ async function showsCompactionNear({ state }: PartitionLog, gaps: ReadonlyMap<Se
   for (const [index, segment] of segments.entries()) {
     if (gaps.has(segment) || !(gaps.has(segments[index - 1]) || gaps.has(segments[index + 1]))) continue
     const { file, size, baseOffset } = segment
-    const survey = await surveySegment({
+    const found = await findDamagedRanges({
       file,
       size,
       baseOffset,
       endOffset: state.segmentEnd(index),
       isCompacted: true
     })
-    if (survey.ranges.length === 0 && survey.showsCompaction) return true
+    if (found.ranges.length === 0 && found.showsCompaction) return true
   }
   return false
 }

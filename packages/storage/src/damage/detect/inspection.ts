@@ -7,12 +7,12 @@ import type { PartitionLog } from '../../log/partition-log.ts'
 import { LogFile } from '../../segment/file-pool.ts'
 import type { DamagedRange, Segment } from '../../segment/segment.ts'
 import { isHole } from '../segment-notes.ts'
-import { addDoubt } from './batch-epochs.ts'
-import { type SurveyedFile, surveySegment } from './damaged-ranges.ts'
+import { addEpochMismatch } from './batch-epochs.ts'
+import { type ExaminedFile, findDamagedRanges } from './damaged-ranges.ts'
 import { IndexCheck } from './index-check.ts'
 
 /** A range without offsets and bytes stands for intact batches whose files must be written again. */
-async function examine(log: PartitionLog, segment: Segment, file: SurveyedFile['file']) {
+async function examine(log: PartitionLog, segment: Segment, file: ExaminedFile['file']) {
   const { state, damage } = log
   const { baseOffset, writtenSize: size } = segment
   const segmentEnd = state.segmentEnd(state.segmentIndexFor(baseOffset))
@@ -22,18 +22,18 @@ async function examine(log: PartitionLog, segment: Segment, file: SurveyedFile['
     isWhole && size > 0 && endOffset <= state.recoveryPoint && segment.areIndexesSynced
       ? await IndexCheck.open(log, segment)
       : undefined
-  const doubts: DamagedRange[] = []
-  const surveyed = { file, size, baseOffset, endOffset, isCompacted: damage.isCompacted }
-  const { ranges, nextOffset } = await surveySegment(surveyed, (batch, position) => {
+  const epochMismatches: DamagedRange[] = []
+  const examined = { file, size, baseOffset, endOffset, isCompacted: damage.isCompacted }
+  const { ranges, nextOffset } = await findDamagedRanges(examined, (batch, position) => {
     indexes?.pass(batch, position)
-    addDoubt(doubts, log, batch, position)
+    addEpochMismatch(epochMismatches, log, batch, position)
   })
   const end = { position: size, endPosition: size, startOffset: nextOffset, endOffset }
   if (isWhole && isHole(baseOffset, end, damage.gaps)) ranges.push(end)
   // The records of a deleted file can be read as long as it is open.
   const isUnlinked = size > 0 && !(await log.node.world.disk.exists(segment.file.path))
   if (isUnlinked || (ranges.length === 0 && indexes?.isRight === false)) ranges.push({ ...end, startOffset: endOffset })
-  return { ranges, doubts }
+  return { ranges, epochMismatches }
 }
 
 /** Returns a check that the segment still has the batches that it has now. */
@@ -63,10 +63,10 @@ export async function scrubSegment(
     return file.read(position, target, offset, length).finally(restoreCache)
   }
   try {
-    const { ranges, doubts } = await examine(log, segment, { read })
+    const { ranges, epochMismatches } = await examine(log, segment, { read })
     if (!isUnchanged()) return []
     if (ranges.length > 0) log.damage.suspect(segment)
-    return doubts
+    return epochMismatches
   } finally {
     await file.close()
   }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { surveySegment } from '../../../src/index.ts'
+import { findDamagedRanges } from '../../../src/index.ts'
 import { diskError, encode } from '../replica.ts'
 
 const BATCH_BYTES = 70
@@ -10,7 +10,13 @@ async function survey(bytes: Buffer, endOffset: number, { isCompacted = false, c
     if (code !== '') throw diskError(code)
     return bytes.copy(target, offset, position, position + length)
   }
-  const { ranges } = await surveySegment({ file: { read }, size: bytes.length, baseOffset: 0, endOffset, isCompacted })
+  const { ranges } = await findDamagedRanges({
+    file: { read },
+    size: bytes.length,
+    baseOffset: 0,
+    endOffset,
+    isCompacted
+  })
   return ranges.map((range) => [
     range.position / BATCH_BYTES,
     range.endPosition / BATCH_BYTES,

@@ -125,10 +125,10 @@ for (const [text, isHole] of Object.entries({
     await replica.disk.unlink(NOTES).catch(() => undefined)
     for (const isReported of [isHole, false]) {
       await replica.restart()
-      const { awaitsRepair, hasDoubts, isCompacted } = replica.log.damage
+      const { awaitsRepair, hasUnverifiedGaps, isCompacted } = replica.log.damage
       assert.equal(replica.isReported, isReported)
       assert.equal(awaitsRepair, isHole)
-      assert.equal(hasDoubts, !isHole)
+      assert.equal(hasUnverifiedGaps, !isHole)
       assert.equal(isCompacted, !isHole)
     }
   })
@@ -170,14 +170,14 @@ for (const [isCompact, copies, expected] of [
       await replica.restart('clean', () => replica.remove(1).then(() => replica.remove(4)))
       await assert.rejects(compareGaps(replica.log, [() => Promise.reject(new Error('away'))]), /away/)
       assert.equal(replica.isReported, false)
-      assert.equal(replica.log.damage.hasDoubts, true)
+      assert.equal(replica.log.damage.hasUnverifiedGaps, true)
       await compareGaps(replica.log, copies.map(copyOf))
       const needsReplay = String(copies).includes('x') && expected.includes('?')
       assert.equal(replica.suspicions, Number(expected.includes('?')))
       assert.equal(replica.files(/skipped/).length, Number(needsReplay))
       await replica.restart()
       assert.deepEqual(await replica.read(), expected)
-      assert.equal(replica.log.damage.hasDoubts, false)
+      assert.equal(replica.log.damage.hasUnverifiedGaps, false)
     },
     { isCompact }
   )
