@@ -184,7 +184,7 @@ scenario('a time is refused when a topic was both compacted and trimmed between 
   await site.backUp()
 
   await site.assertRefused({ ...COPY, asOfMs }, /orders-0 lacks records from offset 2 on/)
-  await site.restore({ ...COPY, asOfMs, isPartial: true, deletedRecords: 'restore' })
+  await site.restore({ ...COPY, asOfMs, isPartial: true, includesDeleted: true })
   assert.equal(await site.contents('copy'), '0:a 1:b 3:c2 4:d')
 })
 

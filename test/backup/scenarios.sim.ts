@@ -315,7 +315,7 @@ scenario('a time divides a batch, and brings back records that were deleted afte
   )
   await site.admin.deleteRecords([{ ...ORDERS, beforeOffset: 1 }])
   await site.backUp()
-  await site.restore({ ...ONLY, asOfMs, newName: 'then', deletedRecords: 'restore' })
+  await site.restore({ ...ONLY, asOfMs, newName: 'then', includesDeleted: true })
   assert.equal(await contents(site, 'then'), '0:a 1:at0')
 })
 

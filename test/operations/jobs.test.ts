@@ -115,14 +115,14 @@ const JOBS: [line: string, steps: string, last?: unknown[], more?: Tolerance][] 
   ],
   ['backup a --verify', 'verify'],
   [
-    'restore a --topic b --as c --as-of 2026-01-01T00:00:00Z --deleted-records skip --backup 2 --replication-factor 3 --config d=4 --skip-group e --dry-run',
+    'restore a --topic b --as c --as-of 2026-01-01T00:00:00Z --with-deleted --backup 2 --replication-factor 3 --config d=4 --skip-group e --dry-run',
     'restore',
     [
       {
         topics: ['b'],
         newName: 'c',
         asOfMs: Date.UTC(2026, 0),
-        deletedRecords: 'skip',
+        includesDeleted: true,
         backup: 2,
         replicationFactor: 3,
         configs: { d: '4' },

@@ -375,7 +375,7 @@ for (const removal of ['compaction', 'deletion']) {
 
     const asOfMs = await removeBob(site, removal)
     await site.backUp()
-    assert.equal(await restored(site, { asOfMs, deletedRecords: 'restore' }), 'ann=1 bob=1')
+    assert.equal(await restored(site, { asOfMs, includesDeleted: true }), 'ann=1 bob=1')
   })
 }
 
@@ -459,6 +459,31 @@ scenario(
   },
   ONE_NODE
 )
+
+for (const isTruncated of [false, true]) {
+  scenario(
+    `records that may have been erased by a time return only on request (truncated: ${isTruncated})`,
+    async (site) => {
+      await create(site)
+      await write(site, 'erased=1 a=1')
+      const goBack = await copyFiles(site)
+      await write(site, 'b=1')
+      await site.backUp()
+
+      if (isTruncated) await goBack()
+      await site.admin.deleteRecords([{ ...ORDERS, beforeOffset: 1 }])
+      const asOfMs = site.now
+      await site.sleep(1000)
+      await site.backUp()
+
+      const options = { asOfMs, isPartial: isTruncated }
+      await assert.rejects(restored(site, options), /orders-0: offsets 0 to 0\n--with-deleted/)
+      assert.equal(await restored(site, { ...options, includesDeleted: true }), 'erased=1 a=1 b=1')
+      assert.match(site.warnings.at(-1)!, /^orders-0: offsets 0 to 0 were deleted/)
+    },
+    ONE_NODE
+  )
+}
 
 for (const isFull of [false, true]) {
   scenario(`the last backup of lost records stays until it is given up (full: ${isFull})`, async (site) => {

@@ -4,7 +4,7 @@ import { OdradekError } from '@odradek/base'
 const SHOWN_MAX = 20
 
 /** The first texts, indented for a message, and the number of the others. */
-export function listLines(texts: readonly string[], ofOthers = ''): string[] {
+export function listLines(texts: readonly string[], ofOthers: string): string[] {
   const lines = texts.slice(0, SHOWN_MAX)
   if (texts.length > SHOWN_MAX) lines.push(`… and ${texts.length - SHOWN_MAX} more${ofOthers}.`)
   return lines.map((line) => `  ${line}`)

@@ -21,8 +21,8 @@ export interface LogAtTime extends LogToRestore {
   readonly mayMixHistories?: boolean
   /** The log went on after `endOffset`, and no backup has that part. */
   readonly endsEarly?: boolean
-  /** The records below may have been deleted by the time, and the user has not said what becomes of them. */
-  readonly undecidedBelow?: number
+  /** The records below were deleted by the next backup, and perhaps by the time. */
+  readonly deletedBelow?: number
 }
 
 interface Copies {
@@ -55,7 +55,11 @@ export async function findLogsAtTime(job: Job, source: Source): Promise<LogAtTim
       logs.push(alone(later))
     } else {
       const earlier = earlierLogs.at(later.partition)
-      logs.push(await joinCopies(job, { earlier, later, earlierNumber, asOfMs, isCompacted, hasOwnGaps }))
+      const log = await joinCopies(job, { earlier, later, earlierNumber, asOfMs, isCompacted, hasOwnGaps })
+      const deletedBelow = hasDeletedSince(log.startOffset, later)
+        ? Math.min(later.startOffset, log.endOffset)
+        : undefined
+      logs.push({ ...log, deletedBelow })
     }
   }
   return logs
@@ -113,7 +117,7 @@ async function joinCopies(job: Job, copies: Copies): Promise<LogAtTime> {
 }
 
 /** Nothing tells whether records were deleted before or after the time. A coordinator deletes only replaced ones. */
-export function hasDeletedSince(startOffset: number, later: SavedLog): boolean {
+function hasDeletedSince(startOffset: number, later: SavedLog): boolean {
   return startOffset < later.startOffset && !COORDINATOR_TOPICS.includes(later.topic)
 }
 

@@ -21,7 +21,6 @@ export function createMark({ manifest, topic, asOfMs }: Source, options: Restore
   const identity = [manifest.clusterId, topic.topicId, manifest.timeMs, asOfMs, options.topics?.toSorted()]
   // A run without --partial must not report as whole what one with it has begun.
   if (options.isPartial) identity.push('partial')
-  if (options.deletedRecords === 'skip') identity.push('without deleted')
 
   return restoreMark(crc32(identity.join(' ')))
 }

@@ -10,8 +10,8 @@ export interface RestoreOptions {
   /** Later backups are ignored. */
   readonly backup?: number
   readonly asOfMs?: number
-  /** What becomes of records that were deleted around `asOfMs`. Default: such a restore is refused. */
-  readonly deletedRecords?: 'restore' | 'skip'
+  /** Restores records that may have been deleted by `asOfMs`. Default: such a restore is refused. */
+  readonly includesDeleted?: boolean
   readonly replicationFactor?: number
   /** Settings of the topics that replace the saved ones. */
   readonly configs?: Configs

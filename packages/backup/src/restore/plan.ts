@@ -5,7 +5,7 @@ import type { Job } from '../job.ts'
 import { checkBrokersRestore } from '../leaders.ts'
 import { Brokers } from './brokers.ts'
 import { type Additions, planAdditions } from './cluster-settings.ts'
-import { checkDeletedAreDecided } from './deleted-records.ts'
+import { checkDeletedRecords } from './deleted-records.ts'
 import { Gaps } from './gaps.ts'
 import { checkGroups } from './groups.ts'
 import { createMark, type ExistingTopic, findExisting, takenError } from './marks.ts'
@@ -38,8 +38,8 @@ export async function planRestore(job: Job, options: RestoreOptions): Promise<Pl
   if (options.newName !== undefined && options.topics?.length !== 1) {
     throw new OdradekError('USAGE', '--as needs exactly one --topic.')
   }
-  if (options.deletedRecords !== undefined && options.asOfMs === undefined) {
-    throw new OdradekError('USAGE', '--deleted-records needs --as-of.')
+  if (options.includesDeleted && options.asOfMs === undefined) {
+    throw new OdradekError('USAGE', '--with-deleted needs --as-of.')
   }
   const planning = { ...job, options, gaps: new Gaps() }
 
@@ -80,7 +80,10 @@ export async function planRestore(job: Job, options: RestoreOptions): Promise<Pl
   }
 
   if (!options.isPartial) planning.gaps.throwIfAny()
-  checkDeletedAreDecided(topics.flatMap(({ selections }) => selections.map(({ log }) => log)))
+  checkDeletedRecords(
+    planning,
+    topics.flatMap(({ selections }) => selections.map(({ log }) => log))
+  )
   return { topics, positions, replication, additions, gaps: planning.gaps.texts }
 }
 

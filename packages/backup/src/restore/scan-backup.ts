@@ -3,7 +3,6 @@ import { GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC } from
 import type { RecordBatch } from '@odradek/protocol'
 import { findTopic, offsetCount } from '../archive/manifest.ts'
 import { runStep } from '../steps.ts'
-import { decideDeleted } from './deleted-records.ts'
 import { describeBackup } from './history.ts'
 import { findLogsAtTime, type LogAtTime } from './log-at-time.ts'
 import type { Planning } from './options.ts'
@@ -25,11 +24,7 @@ export async function scanBackup(planning: Planning, sources: readonly Source[])
   const select = (logs: LogAtTime[]) => logs.map((log) => new Selection(log, commits))
 
   const selections: Selection<LogAtTime>[] = []
-  for (const source of sources) {
-    for (const log of await findLogsAtTime(planning, source)) {
-      selections.push(new Selection(await decideDeleted(planning, source, log), commits))
-    }
-  }
+  for (const source of sources) selections.push(...select(await findLogsAtTime(planning, source)))
   const ofConsumers = select(await findCoordinatorLogs(planning, sources[0], GROUP_METADATA_TOPIC))
   const ofShares = select(await findCoordinatorLogs(planning, sources[0], SHARE_STATE_TOPIC))
 

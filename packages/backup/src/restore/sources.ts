@@ -254,11 +254,11 @@ async function warnOfHolds(
   backups: readonly ListedBackup[]
 ): Promise<void> {
   const isWanted = (name: string) => (options.topics?.includes(name) ?? true) && !options.skippedTopics?.includes(name)
-  const restoredFrom = (name: string) => (sources.find(({ topic }) => topic.name === name)?.manifest ?? base).number
+  const oldestUsed = new Map(sources.map(({ topic, earlier, manifest }) => [topic.name, (earlier ?? manifest).number]))
 
   for (const held of backups.filter(({ isHeld }) => isHeld)) {
     const lost = await archive.readLostTopics(held)
-    const lacking = lost.filter((name) => isWanted(name) && restoredFrom(name) > held.number)
+    const lacking = lost.filter((name) => isWanted(name) && (oldestUsed.get(name) ?? base.number) > held.number)
     if (lacking.length === 0) continue
 
     const loss = `The cluster may have lost records of ${lacking.join(', ')}, which this restore then lacks too`

@@ -1,9 +1,9 @@
 // odradek restore: brings back topics or a whole cluster from a backup.
 import { tmpdir } from 'node:os'
 import { sep } from 'node:path'
-import { type RestoreOptions, restore as restoreFrom } from '@odradek/backup'
+import { restore as restoreFrom } from '@odradek/backup'
 import { counted } from '@odradek/base'
-import { type CommandSpec, outputOption, readArguments, usageError } from './support/arguments.ts'
+import { type CommandSpec, outputOption, readArguments } from './support/arguments.ts'
 import { withJob } from './support/backup-job.ts'
 import type { CommandIo } from './support/io.ts'
 import { outputForm, print } from './support/output.ts'
@@ -19,7 +19,7 @@ export const spec: CommandSpec = {
     topic: { value: 'NAME', isMany: true, help: 'only this topic (default: all, with settings, ACLs and quotas)' },
     as: { value: 'NAME', help: 'another name for the one topic' },
     'as-of': { value: 'TIME', help: 'leave out what came later: ISO 8601, or ms since 1970' },
-    'deleted-records': { value: 'restore|skip', help: 'records that were deleted before or after that time' },
+    'with-deleted': { help: 'also bring back records that may have been deleted by that time' },
     backup: { value: 'NUMBER', help: 'ignore later backups (default: the last one that has the topic)' },
     'replication-factor': { value: 'COUNT', help: 'replaces that of the backup' },
     config: { value: 'KEY=VALUE', isMany: true, help: 'replaces a setting of the restored topics' },
@@ -33,11 +33,6 @@ export const spec: CommandSpec = {
   }
 }
 
-function parseDeletedRecords(text: string | undefined): RestoreOptions['deletedRecords'] {
-  if (text === undefined || text === 'restore' || text === 'skip') return text
-  throw usageError(`--deleted-records takes restore or skip, not "${text}"`)
-}
-
 export async function restore(argv: readonly string[], io: CommandIo): Promise<number> {
   const args = readArguments(spec, argv, io)
   if (args === undefined) return 0
@@ -47,7 +42,7 @@ export async function restore(argv: readonly string[], io: CommandIo): Promise<n
     topics: args.has('topic') ? args.texts('topic') : undefined,
     newName: args.text('as'),
     asOfMs: asOf === undefined ? undefined : parseTime(asOf, '--as-of', warnTo(io)),
-    deletedRecords: parseDeletedRecords(args.text('deleted-records')),
+    includesDeleted: args.has('with-deleted'),
     backup: args.number('backup', 1),
     replicationFactor: args.number('replication-factor', 1),
     configs: args.pairs('config'),

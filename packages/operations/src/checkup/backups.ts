@@ -58,7 +58,8 @@ export async function heldBackupFindings({ admin }: Clients): Promise<Finding[]>
     what: `The cluster may have lost records that backup ${listed(numbers)} still has`,
     advice:
       'odradek backup LOCATION --list names the topics. Get them with odradek restore LOCATION --backup NUMBER --topic NAME ' +
-      '--as NEW. Then give that backup up: delete this object in its location, and run the next backup.'
+      '--as NEW. Then give that backup up: delete this object in its location, and run the next backup. ' +
+      `If this finding stays then, run: kafka-configs --alter --broker-defaults --delete-config ${HELD_BACKUPS_SETTING}`
   }))
 }
 

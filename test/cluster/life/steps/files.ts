@@ -95,19 +95,16 @@ const loseEvidence: Step = {
     }
 
     life.jump(1000)
-    const before = { moment: life.moment(), deletedRecords: 'restore' } as const
+    const before = life.moment()
     await removeLastRecord(life, name)
     life.jump(500)
-    const after = { moment: life.moment(), deletedRecords: 'skip' } as const
+    const after = life.moment()
     life.jump(500)
     await backUpWith(life, { isFull: life.random.chance(0.3) })
 
-    // The operator says what becomes of deleted records only after a refusal.
-    let isRestored = true
-    for (const wish of [before, after]) {
-      const needsNoChoice = await restoresMoment(life, name, { moment: wish.moment })
-      if (!needsNoChoice && !(await restoresMoment(life, name, wish))) isRestored = false
-    }
+    // A time after a deletion may be refused, and must not get the deleted records.
+    await restoresMoment(life, name, { moment: after })
+    const isRestored = await restoresMoment(life, name, { moment: before, includesDeleted: true })
     if (goBack !== undefined) await backUpWith(life, { keep: { count: 1 } })
     return isRestored || goBack !== undefined ? 'done' : 'refused'
   }

@@ -16,7 +16,7 @@ interface Wish {
   readonly location: string
 }
 
-const CHOICE = 'Add --deleted-records'
+const CHOICE = '--with-deleted brings them back'
 
 function drawWish(life: Life): Wish {
   const { random, backups, location } = life
@@ -27,7 +27,7 @@ function drawWish(life: Life): Wish {
 
   const options: Drawn<Omit<RestoreOptions, 'topics' | 'newName' | 'skippedTopics'>> = {
     asOfMs: asOf?.timeMs,
-    deletedRecords: undefined, // `restoresMoment` chooses it, where records are deleted.
+    includesDeleted: false, // `restoresMoment` asks for it, where records are deleted.
     backup: numbered?.number,
     replicationFactor: random.chance(0.3) ? 1 : undefined,
     configs: random.chance(0.2) ? { 'retention.ms': '-1' } : undefined,
@@ -101,7 +101,7 @@ async function attempt(life: Life, wish: Wish, isDryRun: boolean): Promise<Resul
 
     const isOfDamage = error.code === 'BACKUP_DAMAGED' && life.backups.some(({ mayBeDamaged }) => mayBeDamaged)
     const isIncomplete = error.code === 'BACKUP_REFUSED' && error.message.startsWith('The restore would be incomplete')
-    const needsChoice = error.message.includes(CHOICE) && options.deletedRecords === undefined
+    const needsChoice = error.message.includes(CHOICE) && !options.includesDeleted
     const isOfTime = (isIncomplete || needsChoice) && options.asOfMs !== undefined
     const isOfNamesake = isIncomplete && lacksNamesake(life, wish)
     if (!isOfDamage && !isOfTime && !isOfNamesake) throw error
@@ -221,9 +221,9 @@ const restoreTopic: Step = {
 export async function restoresMoment(
   life: Life,
   name: string,
-  { moment, deletedRecords }: { moment: Moment } & Pick<RestoreOptions, 'deletedRecords'>
+  { moment, includesDeleted }: { moment: Moment } & Pick<RestoreOptions, 'includesDeleted'>
 ): Promise<boolean> {
-  const options = { topics: [name], newName: 'copy', asOfMs: moment.timeMs, deletedRecords, isPartial: false }
+  const options = { topics: [name], newName: 'copy', asOfMs: moment.timeMs, includesDeleted, isPartial: false }
   const wish = { options, moment, location: life.location }
   if ((await carryOut(life, wish)) === undefined) return false
 
