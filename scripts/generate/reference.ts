@@ -1,14 +1,17 @@
 // Writes the pages of the reference that come from doc comments and from the definitions of connectors.
 //
 //   node scripts/generate/reference.ts [--check]
+
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { methodsPage, optionsPage } from '../reference/api-pages.ts'
 import { connectorSettingsPage } from '../reference/connector-settings-page.ts'
 import { errorsPage } from '../reference/errors-page.ts'
+import { extensionsPage } from '../reference/extensions-page.ts'
 
 const pages = {
   'docs/reference/errors.md': errorsPage(),
+  'docs/reference/extensions.md': extensionsPage(),
   'docs/reference/methods.md': methodsPage(),
   'docs/reference/options.md': optionsPage(),
   'docs/reference/connector-settings.md': connectorSettingsPage()

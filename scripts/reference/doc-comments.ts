@@ -11,11 +11,11 @@ export interface Member {
 const MEMBER =
   /^(?: {2}\/\*\*((?:(?!\*\/)[\s\S])*)\*\/\n)? {2}(?:(?:readonly|async|get|override) )*'?(\w[\w.]*)'?(?:\??[:(<]| =)/gm
 
-/** The public members of a class or interface of `packages/FILE`, without inherited ones. */
+/** The public members of a class, an interface or a constant object of `packages/FILE`, without inherited ones. */
 export function members(file: string, type: string): Member[] {
   const source = readFileSync(join(import.meta.dirname, '../../packages', file), 'utf8')
   const [body] =
-    new RegExp(`^(?:export )?(?:abstract )?(?:class|interface) ${type}\\b[\\s\\S]*?^}`, 'm').exec(source) ?? []
+    new RegExp(`^(?:export )?(?:abstract )?(?:class|interface|const) ${type}\\b[\\s\\S]*?^}`, 'm').exec(source) ?? []
   assert.ok(body !== undefined, `${file} has no ${type}`)
   const found = Array.from(body.matchAll(MEMBER), ([, doc = '', name]) => ({
     name,

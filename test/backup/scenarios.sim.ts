@@ -1,8 +1,7 @@
 // What users of other backup tools have reported, and each refusal.
 import assert from 'node:assert/strict'
 import { backUp, verify } from '@odradek/backup'
-import { restoreMark } from '@odradek/base'
-import { encodeBatch } from '@odradek/protocol'
+import { encodeBatch, restoreMark } from '@odradek/protocol'
 import { FolderStore } from '@odradek/remote/stores'
 import { sweepSeeds } from '@odradek/testkit'
 import { savedLogs } from '../../packages/backup/src/archive/manifest.ts'

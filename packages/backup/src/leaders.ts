@@ -1,10 +1,11 @@
 // Whole batches from and to the leader of a partition. Requests name the topic by its id where the broker can, so that
 // a topic that was created again is never taken for the old one.
-import { type BufferPool, OdradekError, RESTORE_ACKS, RESTORE_PROBE_PARTITION, type RestoringUser } from '@odradek/base'
+import { type BufferPool, OdradekError } from '@odradek/base'
 import { KafkaError } from '@odradek/client'
 import type { Cluster } from '@odradek/client/admin'
 import {
   ErrorCode,
+  ExtensionValue,
   FetchRequest,
   FetchResponse,
   iterateBatches,
@@ -12,7 +13,8 @@ import {
   OffsetForLeaderEpochResponse,
   ProduceRequest,
   ProduceResponse,
-  type RecordBatch
+  type RecordBatch,
+  type RestoringUser
 } from '@odradek/protocol'
 import type { SavedLog } from './archive/manifest.ts'
 
@@ -103,7 +105,7 @@ export function appendBatches(cluster: Cluster, log: LogName, records: Buffer): 
   const { topic: name, topicId, partition: index } = log
   const topicData = [{ name, topicId, partitionData: [{ index, records }] }]
   return atLeader(cluster, log, async (node, signal) => {
-    const request = { acks: RESTORE_ACKS, timeoutMs: cluster.requestTimeoutMs, topicData }
+    const request = { acks: ExtensionValue.RESTORE_ACKS, timeoutMs: cluster.requestTimeoutMs, topicData }
     const { responses } = await cluster.attempt({ node }, ProduceRequest, ProduceResponse, request, { signal })
     const [{ errorCode, errorMessage }] = responses[0].partitionResponses
     check(errorCode, `${name}-${index} cannot be restored`, errorMessage)
@@ -112,8 +114,12 @@ export function appendBatches(cluster: Cluster, log: LogName, records: Buffer): 
 
 /** Asks each broker whether it would take these topics from this client, and who that is. Nothing is written. */
 export async function checkBrokersRestore(cluster: Cluster, names: readonly string[]): Promise<RestoringUser[]> {
-  const partitionData = [{ index: RESTORE_PROBE_PARTITION, records: Buffer.alloc(0) }]
-  const request = { acks: RESTORE_ACKS, timeoutMs: 0, topicData: names.map((name) => ({ name, partitionData })) }
+  const partitionData = [{ index: ExtensionValue.RESTORE_PROBE_PARTITION, records: Buffer.alloc(0) }]
+  const request = {
+    acks: ExtensionValue.RESTORE_ACKS,
+    timeoutMs: 0,
+    topicData: names.map((name) => ({ name, partitionData }))
+  }
   const responses = await cluster.retry('Asking the brokers', {}, async (signal) => {
     const { nodes } = await cluster.metadata([], { refresh: true, signal })
     const options = { maxVersion: LAST_PRODUCE_BY_NAME, signal }

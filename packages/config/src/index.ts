@@ -36,7 +36,6 @@ export {
 } from './client-definitions.ts'
 export { inherit, isInheritanceCurrent, type SettingsReport, toSettingsReport } from './cluster/inherit.ts'
 export {
-  INHERITED_FILE,
   INHERITED_SETTING,
   type Inheritance,
   parseInheritance,

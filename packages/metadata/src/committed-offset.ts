@@ -1,10 +1,10 @@
 // The records of the metadata log that a controller must have at its next start.
 import type { BrokerConfig } from '@odradek/config'
-import { METADATA_TOPIC, partitionName, type RequiredRecords } from '@odradek/storage'
+import { COMMITTED_OFFSET_FILE, METADATA_TOPIC, partitionName, type RequiredRecords } from '@odradek/storage'
 import type { Disk } from '@odradek/world'
 import { isSingleNode } from './formatted-directories.ts'
 import { MetadataImage } from './image/metadata-image.ts'
-import { COMMITTED_OFFSET_FILE, CommittedOffsetWriter, readRequiredOffset } from './voter-files.ts'
+import { CommittedOffsetWriter, readRequiredOffset } from './voter-files.ts'
 
 export class CommittedOffsetFile extends CommittedOffsetWriter {
   #image = MetadataImage.EMPTY

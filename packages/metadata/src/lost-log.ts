@@ -1,8 +1,8 @@
 // Tells a controller whose metadata folder was deleted from a new one. The logs of topics show an earlier run too.
 import type { BrokerConfig } from '@odradek/config'
-import { METADATA_TOPIC, type PartitionLog, parsePartitionDirectory } from '@odradek/storage'
+import { LOST_LOG_FILE, METADATA_TOPIC, type PartitionLog, parsePartitionDirectory } from '@odradek/storage'
 import { isSingleNode } from './formatted-directories.ts'
-import { detectLostLog, LOST_LOG_FILE } from './voter-files.ts'
+import { detectLostLog } from './voter-files.ts'
 
 export { onLogCopied } from './voter-files.ts'
 

@@ -6,7 +6,7 @@
 // that leader.
 import { AssertionError, OdradekError } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
-import { encodeBatch } from '@odradek/protocol'
+import { CommandSetting, encodeBatch } from '@odradek/protocol'
 import type { TimerHandle, World } from '@odradek/world'
 import { activationRecords } from './controller/activation.ts'
 import { type ApiError, apiError, TIMED_OUT } from './controller/api-error.ts'
@@ -96,8 +96,7 @@ export class QuorumController {
       brokerSessionTimeoutMs: config.get('broker.session.timeout.ms'),
       uncleanRecoveryTimeoutMs: config.get('odradek.unclean.recovery.timeout.ms'),
       defaultPartitions: config.get('num.partitions'),
-      defaultReplicationFactor:
-        config.get('odradek.default.replication.factor') || config.get('default.replication.factor'),
+      defaultReplicationFactor: config.get(CommandSetting.DEFAULT_FACTOR) || config.get('default.replication.factor'),
       isTopicDeletionEnabled: config.get('delete.topic.enable'),
       supportedFeatures: supportedFeatures(config.get('unstable.feature.versions.enable')),
       configRules: new ConfigRules(config),

@@ -4,14 +4,9 @@
 // so only this offset tells damage from the end of a crash. An older value is still true, and the file needs no sync.
 // A file beside the folder tells a deleted one from a new one. A file inside keeps that finding until the log is copied.
 import { parseSnapshotFileName } from '@odradek/raft'
-import { offsetName, type PartitionLog } from '@odradek/storage'
+import { COMMITTED_OFFSET_FILE, HAS_RUN_FILE, LOST_LOG_FILE, offsetName, type PartitionLog } from '@odradek/storage'
 import type { Disk, DiskFile } from '@odradek/world'
 
-/** Not hidden, because a shell's `*` would leave it behind, and no voter of the next cluster would vote. */
-const HAS_RUN = 'odradek-controller'
-/** Written by every start, so that a folder which is merely still empty does not count as lost. */
-export const COMMITTED_OFFSET_FILE = 'committed-offset'
-export const LOST_LOG_FILE = 'odradek-lost-log'
 const LOGGER = 'org.apache.kafka.raft.KafkaRaftClient'
 const EMPTY = Buffer.alloc(0)
 
@@ -72,7 +67,7 @@ export async function detectLostLog(
 ): Promise<boolean> {
   const { disk } = log.node.world
   const names = await disk.readdir(log.path)
-  const hasRun = await disk.exists(`${log.directory.path}/${HAS_RUN}`)
+  const hasRun = await disk.exists(`${log.directory.path}/${HAS_RUN_FILE}`)
   const isNewFolder = isEmpty && !names.includes(COMMITTED_OFFSET_FILE)
   const isLost = isNewFolder && (hasRun || (await hasOtherTraces?.()) === true)
   if (isLost) await disk.writeFileAtomic(`${log.path}/${LOST_LOG_FILE}`, EMPTY)
@@ -80,8 +75,8 @@ export async function detectLostLog(
   if (!hasRun) {
     await disk.syncDir(log.directory.path)
     await disk
-      .writeFileAtomic(`${log.directory.path}/${HAS_RUN}`, EMPTY)
-      .catch((error: unknown) => log.directory.failUnlessFull(error, `writing ${HAS_RUN}`))
+      .writeFileAtomic(`${log.directory.path}/${HAS_RUN_FILE}`, EMPTY)
+      .catch((error: unknown) => log.directory.failUnlessFull(error, `writing ${HAS_RUN_FILE}`))
   }
   return isLost || names.includes(LOST_LOG_FILE)
 }

@@ -2,8 +2,6 @@
 
 export const DELIVER_AT_HEADER = 'deliverAt'
 
-/** The type of the control record that lists all records of a partition that still wait. */
-export const WAITING_LIST_TYPE = 0x4f46
 /** A time before this one, in 1973, was probably given in seconds instead of milliseconds. */
 const MS_MIN = 100_000_000_000
 /** The largest date in JavaScript and in most other languages. */

@@ -1,44 +1,320 @@
-// The tagged fields that Odradek adds to Kafka's messages. Each is optional: Apache Kafka skips a tag that it does not
-// know, and never sends one. docs/reference/extensions.md lists them, together with the additions that are no tags.
+// Everything that Odradek adds to Kafka's protocol: tagged fields, values with a meaning of their own, settings that are
+// commands, and metrics in DescribeConfigs. It adds no request of its own. storage/directory/own-files.ts lists the files.
+//
+// docs/reference/extensions.md is generated from the comments, so each entry says what it is, then "Writer:", "Reader:"
+// and "Without it:". A value also says what "Apache Kafka:" does with it; for the other lists that is the same throughout.
+// A broker reports the entries that it was built with (`listOwnExtensions`). An entry whose meaning changes needs a new name.
 import type { UnknownTaggedField } from './codec.ts'
 
 /** Apache Kafka numbers its tags from 0. A number is never used again: another layout of a field needs another tag. */
 export const ExtensionTag = {
-  /** BrokerHeartbeat request: the ends of the broker's logs, for partitions without a leader. */
+  /**
+   * BrokerHeartbeat request: the ends of logs whose partition has no leader.
+   * Writer: a broker. Reader: the controller.
+   * Without it: the controller cannot compare that broker's log with others.
+   */
   LOG_ENDS: 20_292,
-  /** BrokerRegistration request: the log directories that the broker has used before. */
+  /**
+   * BrokerRegistration request: the log directories that the broker has used before.
+   * Writer: a broker. Reader: the controller.
+   * Without it: a directory that returns counts as a new one.
+   */
   USED_DIRECTORIES: 20_293,
-  /** NoOpRecord: the reason for a decision of the controller. */
+  /**
+   * NoOpRecord: the reason for a decision of the controller.
+   * Writer: the controller. Reader: the events of the cluster.
+   * Without it: the event has no reason.
+   */
   CONTROLLER_NOTE: 20_300,
-  /** ApiVersions request to a controller: the address at which the end of the broker's process can be noticed. */
+  /**
+   * ApiVersions request: the address at which the end of the broker's process can be noticed.
+   * Writer: a broker. Reader: the controller.
+   * Without it: a dead broker is noticed when its session ends.
+   */
   BROKER_PROCESS: 20_301,
-  /** BrokerHeartbeat request: the sizes and the traffic of replicas, and the space on disks. */
+  /**
+   * BrokerHeartbeat request: the sizes and the traffic of replicas, and the space on disks.
+   * Writer: a broker. Reader: the controller.
+   * Without it: healing and balancing do not know that broker's load.
+   */
   LOAD_REPORT: 20_302,
-  /** BrokerHeartbeat request: what the broker has decided about its own disks. */
+  /**
+   * BrokerHeartbeat request: what the broker has decided about its own disks.
+   * Writer: a broker. Reader: the controller.
+   * Without it: the decisions are missing from the events.
+   */
   DISK_DECISIONS: 20_303,
   /**
-   * ShareGroupHeartbeat and ShareFetch requests: the member runs jobs. A ShareFetch response repeats it. On a batch of
-   * renewals: their delivery is stored, so that it counts under the next leader too.
+   * ShareGroupHeartbeat and ShareFetch requests: the member is a [worker](workers.md); empty, or the time at which it
+   * began (int64, ms). A ShareFetch response repeats it. On a batch of renewals: their delivery is stored, so that it
+   * counts under the next leader too.
+   * Writer: a share consumer. Reader: the coordinator and the leader.
+   * Without it: the member is treated as in Apache Kafka.
    */
   SHARE_WORKER: 20_310,
   /**
-   * An acknowledgement batch, empty: no handler has seen the records that it releases, so their delivery does not
-   * count. On the request that closes a share session it says so of all records that the member still holds.
+   * An acknowledgement batch, empty: no handler has seen the records that it releases. On the request that closes a
+   * share session it says so of all records that the member still holds.
+   * Writer: a share consumer. Reader: the leader.
+   * Without it: the release uses up a delivery.
    */
   SHARE_UNSEEN: 20_311,
-  /** A partition of a ListOffsets request and response: its delayed records, and those unfinished by a share group. */
+  /**
+   * A partition of a ListOffsets request and response: its delayed records, and those unfinished by a share group.
+   * Writer: the admin client asks, and the leader responds. Reader: the admin client.
+   * Without it: they cannot be counted or listed.
+   */
   BACKLOG: 20_312,
-  /** DescribeConfigs request, empty. The response has the node's time in ms since 1970, as an int64. */
+  /**
+   * DescribeConfigs request, empty. The response has the node's time (int64, ms).
+   * Writer: a queue asks, and any broker responds. Reader: the queue.
+   * Without it: a queue counts `delayMs` from the client's clock.
+   */
   CLOCK: 20_313,
-  /** A topic of a DeleteRecords request: its id as text. Nothing is deleted from another topic of that name. */
+  /**
+   * A topic of a DeleteRecords request: its id as text. Nothing is deleted from another topic of that name.
+   * Writer: the admin client. Reader: the leader.
+   * Without it: a late request deletes from a new topic of that name.
+   */
   TOPIC_ID: 20_314,
-  /** DescribeConfigs request, empty: a joined node reads a broker's settings, for which ClusterAction is enough. */
+  /**
+   * DescribeConfigs request, empty: a joined node reads a broker's settings.
+   * Writer: a joined node. Reader: a broker.
+   * Without it: the node needs DescribeConfigs on the cluster, beside ClusterAction.
+   */
   SETTINGS_FOR_NODE: 20_320,
-  /** Requests and responses between members of the quorum, a uint16: the generation of a recovered quorum. */
+  /**
+   * Fetch, Vote, BeginQuorumEpoch and EndQuorumEpoch of the quorum: the generation of a recovered quorum (uint16).
+   * Writer: a node of a recovered quorum. Reader: the other nodes.
+   * Without it: a node with metadata from before the recovery is refused, and does not learn why.
+   */
   QUORUM_GENERATION: 20_330
 } as const
 
 export type ExtensionTag = (typeof ExtensionTag)[keyof typeof ExtensionTag]
+
+/** Values of Kafka's own fields that have a further meaning. */
+export const ExtensionValue = {
+  /**
+   * `acks` in Produce: the batches keep their offsets.
+   * Writer: `odradek restore`. Reader: the leader.
+   * Without it: no restore is possible.
+   * Apache Kafka: refuses the request, and appends nothing.
+   */
+  RESTORE_ACKS: -21075,
+  /**
+   * The partition in such a request: it only asks whether the client may restore the topic.
+   * Writer: `odradek restore`. Reader: each broker.
+   * Without it: the restore is refused before it begins.
+   * Apache Kafka: refuses the request.
+   */
+  RESTORE_PROBE_PARTITION: -1,
+  /**
+   * The producer id of the marker that may end a restored log. No cluster gives out that many ids.
+   * Writer: `odradek restore`. Reader: the leader.
+   * Without it: the log would end before the offset at which its source ended.
+   * Apache Kafka: takes it for an ordinary marker.
+   */
+  RESTORE_PRODUCER_ID: 2 ** 52,
+  /**
+   * `retention.ms`, plus a 32-bit hash of the source: the topic is being restored, and takes no other writes.
+   * Writer: `odradek restore`. Reader: brokers, the controller and the doctor.
+   * Without it: the restore stops.
+   * Apache Kafka: reads it as 230,000 years.
+   */
+  RESTORE_MARK: 7_318_264_100_000_000,
+  /**
+   * The replica epoch in a Fetch of the replica id -2: the response also has batches above the high watermark.
+   * Writer: the repair of a torn log. Reader: any other replica.
+   * Without it: only committed batches can be repaired.
+   * Apache Kafka: ignores the epoch.
+   */
+  UNCOMMITTED_TOO: 0,
+  /**
+   * The type of a control record that holds records until their `deliverAt`.
+   * Writer: the leader. Reader: later leaders.
+   * Without it: those records are never delivered.
+   * Apache Kafka: stores and copies it, and delivers it to no consumer.
+   */
+  HELD_RECORDS: 0x4f44,
+  /**
+   * The type of a control record that lists held records which are delivered now.
+   * Writer: the leader. Reader: later leaders.
+   * Without it: those records are delivered again.
+   * Apache Kafka: stores and copies it, and delivers it to no consumer.
+   */
+  DELIVERED_RECORDS: 0x4f45,
+  /**
+   * The type of a control record that lists all records of a partition that still wait.
+   * Writer: the leader. Reader: later leaders, and the cleaner.
+   * Without it: a new leader reads more of the log.
+   * Apache Kafka: stores and copies it, and delivers it to no consumer.
+   */
+  WAITING_LIST: 0x4f46
+} as const
+
+/** Dynamic settings of brokers by which a tool gives a command or leaves a note. `config` defines them like any other. */
+export const CommandSetting = {
+  /**
+   * Each new value makes the brokers check all their logs at full speed.
+   * Writer: `odradek doctor --scrub`, for a moment. Reader: each broker.
+   * Without it: the logs are checked at the usual pace.
+   */
+  SCRUB: 'odradek.scrub.request',
+  /**
+   * Damaged records that are given up unless a copy has them.
+   * Writer: `odradek doctor --give-up`, for a moment. Reader: each broker.
+   * Without it: consumers keep stopping at the damage.
+   */
+  GIVE_UP: 'odradek.lost.records',
+  /**
+   * The throttled rates that a broker had before a task.
+   * Writer: a command with `--throttle`. Reader: the controller, when the moves have ended.
+   * Without it: the throttle of a killed command stays.
+   */
+  EARLIER_RATES: 'odradek.throttle.earlier.rates',
+  /**
+   * The replication factor of new topics, without a restart.
+   * Writer: `odradek cluster replicas`. Reader: brokers and the controller.
+   * Without it: the factors in the files of the nodes apply.
+   */
+  DEFAULT_FACTOR: 'odradek.default.replication.factor',
+  /**
+   * The time of the last good backup.
+   * Writer: `odradek backup`. Reader: the doctor, and the metrics of brokers.
+   * Without it: the doctor knows of no backup.
+   */
+  LAST_BACKUP: 'odradek.backup.last.ms',
+  /**
+   * The time of the newest backup in each location.
+   * Writer: `odradek backup`. Reader: the next backup.
+   * Without it: that backup has one sign less of whether the cluster has gone back to older files.
+   */
+  BACKUP_MARKS: 'odradek.backup.marks',
+  /**
+   * The backups that have records which the cluster has lost.
+   * Writer: `odradek backup`. Reader: the doctor.
+   * Without it: the doctor does not name them.
+   */
+  HELD_BACKUPS: 'odradek.backup.held'
+} as const
+
+/**
+ * Read-only entries of DescribeConfigs for a broker, with JSON as their value. They appear only when they are asked for
+ * by name: the prefix, the metric, and for some an argument, as in `odradek.figures.records:orders`.
+ */
+export const ClusterMetric = {
+  /**
+   * The broker's version, and the entries of these lists that it knows.
+   * Writer: each broker. Reader: `readExtensions`.
+   * Without it: the broker is Odradek 0.1 if it has `store`, and otherwise Apache Kafka.
+   */
+  EXTENSIONS: 'extensions',
+  /**
+   * The counts of topics, partitions and replicas.
+   * Writer: each broker. Reader: the console.
+   * Without it: the console lists all topics.
+   */
+  OVERVIEW: 'overview',
+  /**
+   * One page of the list of topics.
+   * Writer: each broker. Reader: the console.
+   * Without it: the console lists all topics.
+   */
+  TOPICS: 'topics',
+  /**
+   * The tiered partitions of a topic, or those that are held up or have lost records.
+   * Writer: each broker. Reader: the doctor and the console.
+   * Without it: that broker's tiered partitions are not shown or checked.
+   */
+  TIERED: 'tiered',
+  /**
+   * The state of the remote store, and the broker's mark in it.
+   * Writer: each broker. Reader: the doctor, and other brokers.
+   * Without it: that broker has no say in whether a store is the right one.
+   */
+  STORE: 'store',
+  /**
+   * When the broker last heard of a leader of the quorum, and the quorum's generation.
+   * Writer: each broker. Reader: the doctor, tasks and backups.
+   * Without it: a lost majority shows only as timeouts.
+   */
+  QUORUM: 'quorum',
+  /**
+   * Why a joined node holds back retention and compaction.
+   * Writer: each broker. Reader: the doctor.
+   * Without it: only that node's log says so.
+   */
+  INHERITED: 'inherited',
+  /**
+   * The damaged ranges of logs, and the last request that the scrubber has served.
+   * Writer: each broker. Reader: the doctor.
+   * Without it: that broker's damage is not reported.
+   */
+  DAMAGE: 'damage',
+  /**
+   * The topics with the most records a second.
+   * Writer: each broker. Reader: the console.
+   * Without it: the console measures it itself.
+   */
+  BUSIEST: 'busiest',
+  /**
+   * A day of records a second, of all topics or of one.
+   * Writer: each broker. Reader: the console.
+   * Without it: the console measures it itself.
+   */
+  RECORDS: 'records',
+  /**
+   * A day of the lag of all groups or of one.
+   * Writer: each broker. Reader: the console.
+   * Without it: the console measures it itself.
+   */
+  LAG: 'lag',
+  /**
+   * A day of the latency of requests.
+   * Writer: each broker. Reader: the console.
+   * Without it: the console measures it itself.
+   */
+  LATENCY: 'latency',
+  /**
+   * A day of received bytes.
+   * Writer: each broker. Reader: the console.
+   * Without it: there is no such chart.
+   */
+  BYTES_IN: 'bytesIn',
+  /**
+   * A day of sent bytes.
+   * Writer: each broker. Reader: the console.
+   * Without it: there is no such chart.
+   */
+  BYTES_OUT: 'bytesOut'
+} as const
+
+export type ClusterMetric = (typeof ClusterMetric)[keyof typeof ClusterMetric]
+
+export const METRIC_ENTRY_PREFIX = 'odradek.figures.'
+
+/** An entry of one of the lists above, as a broker names it. */
+export type Extension =
+  | `tag:${keyof typeof ExtensionTag}`
+  | `value:${keyof typeof ExtensionValue}`
+  | (typeof CommandSetting)[keyof typeof CommandSetting]
+  | `metric:${ClusterMetric}`
+
+/** The value of `ClusterMetric.EXTENSIONS`. A later release may name entries that this one does not know. */
+export interface ExtensionsReport {
+  readonly version: string
+  readonly extensions: readonly string[]
+}
+
+export function listOwnExtensions(): string[] {
+  return [
+    ...Object.keys(ExtensionTag).map((name) => `tag:${name}`),
+    ...Object.keys(ExtensionValue).map((name) => `value:${name}`),
+    ...Object.values(CommandSetting),
+    ...Object.values(ClusterMetric).map((metric) => `metric:${metric}`)
+  ]
+}
 
 interface Extensible {
   readonly unknownTaggedFields?: readonly UnknownTaggedField[] | undefined

@@ -16,6 +16,7 @@ import {
   logLevelsFrom,
   variablesInForce
 } from '@odradek/config'
+import { JOINED_FILE } from '@odradek/storage'
 import type { Disk, Logger, LogLevel, World } from '@odradek/world'
 import {
   atNextSignal,
@@ -31,7 +32,7 @@ import { type ConsoleAddress, type ConsolePlan, type NodeConsole, planConsole } 
 import type { CoreNode } from './cores/core-node.ts'
 import { markedCores } from './cores/markers.ts'
 import { watchSaturation } from './cores/saturation.ts'
-import { copyInheritedUntil, JOINED_FILE, readJoined } from './join/joined-files.ts'
+import { copyInheritedUntil, readJoined } from './join/joined-files.ts'
 import { type NodeServices, serveNodeServices } from './node-services.ts'
 import { type Audit, writeAudit } from './registry/audit.ts'
 import { createBatchChecker } from './registry/batch-checker.ts'

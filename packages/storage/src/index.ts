@@ -29,6 +29,7 @@ export {
 export { type LogBounds, readLogBounds } from './directory/log-bounds.ts'
 export type { LogDirectory, StorageLimits } from './directory/log-directory.ts'
 export { defaultStorageLimits } from './directory/log-directory.ts'
+export * from './directory/own-files.ts'
 export { findRemoteData } from './directory/remote-data.ts'
 export { SharedRun } from './directory/shared-run.ts'
 export { EpochCache } from './log/epoch-cache.ts'
@@ -43,7 +44,6 @@ export {
   type LogHistory,
   prepareCopy,
   producerSnapshotAt,
-  RECREATED_LOG_FILE,
   type RemoteLoad,
   type RemoteRead,
   type RemoteReadOptions,

@@ -1,10 +1,12 @@
 // Opens the folder of the log, and restores the tree from the newest snapshot and the log after it.
 import { DecodeError, OdradekError, randomUuid } from '@odradek/base'
-import { COMMITTED_OFFSET_FILE, detectLostLog, LOST_LOG_FILE, readRequiredOffset } from '@odradek/metadata/voter-files'
+import { detectLostLog, readRequiredOffset } from '@odradek/metadata/voter-files'
 import { decodeRecords, iterateBatches, type RecordBatch } from '@odradek/protocol'
 import { decodeSnapshot, isReplacedBy, type RaftLog, type SnapshotStore } from '@odradek/raft'
 import {
+  COMMITTED_OFFSET_FILE,
   defaultLogConfig,
+  LOST_LOG_FILE,
   LogManager,
   METADATA_TOPIC,
   type PartitionLog,

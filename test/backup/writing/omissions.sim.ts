@@ -1,7 +1,8 @@
 // A cluster that changes or fails during a backup, or that hides a part of itself.
+
 import assert from 'node:assert/strict'
-import { restoreMark } from '@odradek/base'
 import type { AclBinding } from '@odradek/client'
+import { restoreMark } from '@odradek/protocol'
 import type { Site } from '../site.ts'
 import {
   COMPACTED,

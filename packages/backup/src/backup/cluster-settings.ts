@@ -1,7 +1,9 @@
 // Reads the settings, ACLs and quotas that a backup saves.
+
 import type { ConfigEntry } from '@odradek/client'
 import { configResourceKey } from '@odradek/client/admin'
 import { BACKUP_MARKS_SETTING, HELD_BACKUPS_SETTING, LAST_BACKUP_SETTING } from '@odradek/operations/last-backup'
+import { CommandSetting } from '@odradek/protocol'
 import type { Configs, SavedSettings, SavedTopic } from '../archive/manifest.ts'
 import { TOPIC_DEFAULTS } from '../inheritance.ts'
 import type { Job } from '../job.ts'
@@ -13,7 +15,7 @@ const DEFAULTS = ['default.replication.factor', 'offsets.topic.replication.facto
 const CLUSTER = { type: 'BROKER', name: '' } as const
 const BROKER_TIMEOUT_MS = 5000
 const OF_BACKUPS = [LAST_BACKUP_SETTING, BACKUP_MARKS_SETTING, HELD_BACKUPS_SETTING]
-const REQUESTS_OF_DOCTOR = ['odradek.lost.records', 'odradek.scrub.request']
+const REQUESTS_OF_DOCTOR = [CommandSetting.GIVE_UP, CommandSetting.SCRUB]
 
 /** Throttles of moves, the times of backups and the doctor's requests do not apply to another cluster. */
 export const isOfThisCluster = (name: string): boolean =>
@@ -59,8 +61,8 @@ export async function readSettings(
 
   const ofCluster = resources.get(configResourceKey(CLUSTER))?.entries
   const lastBackup = ofCluster?.get(LAST_BACKUP_SETTING)?.value
-  const marks = ofCluster?.get('odradek.backup.marks')?.value
-  const holds = ofCluster?.get('odradek.backup.held')?.value
+  const marks = ofCluster?.get(CommandSetting.BACKUP_MARKS)?.value
+  const holds = ofCluster?.get(CommandSetting.HELD_BACKUPS)?.value
   return {
     holds: holds ? holds.split(',') : [],
     marks: marks ? marks.split(',').map(Number) : [],

@@ -3,8 +3,10 @@
 // A backup goes only in favour of later ones that replace it: they lack nothing that it has, unless the cluster is
 // proven to have deleted it. Its `.done` object goes first, so after a crash each listed backup is whole, and the rest is garbage that
 // the next run finds again.
-import { assert, atMost, errorText, isRestoreMark, OdradekError } from '@odradek/base'
+
+import { assert, atMost, errorText, OdradekError } from '@odradek/base'
 import { configResourceKey } from '@odradek/client/admin'
+import { isRestoreMark } from '@odradek/protocol'
 import { type ListedBackup, manifestName } from '../archive/archive.ts'
 import type { Lease } from '../archive/leases.ts'
 import {

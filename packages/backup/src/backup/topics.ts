@@ -1,7 +1,7 @@
 // Decides which topics a backup has, and names those that it leaves out.
+
 import {
   holdsBrokerState,
-  isRestoreMark,
   OdradekError,
   SCHEMAS_TOPIC,
   SHARE_STATE_TOPIC,
@@ -11,6 +11,7 @@ import {
 import { KafkaError, type TopicDescription } from '@odradek/client'
 import { configResourceKey } from '@odradek/client/admin'
 import { findTopicGap } from '@odradek/operations/whole-lists'
+import { isRestoreMark } from '@odradek/protocol'
 import { COORDINATOR_TOPICS, type LeftOut, type LeftOutTopic, type SavedTopic } from '../archive/manifest.ts'
 import type { Job } from '../job.ts'
 import { type ConfigEntries, topicSettings } from './cluster-settings.ts'

@@ -1,11 +1,13 @@
 // The settings of the running brokers that a restore writes to. A controller can have others, so each broker is asked.
+
 import type { ConfigEntry } from '@odradek/client'
+import { CommandSetting } from '@odradek/protocol'
 import type { Configs } from '../archive/manifest.ts'
 import { inheritFrom, toConfigs } from '../inheritance.ts'
 import type { Job } from '../job.ts'
 import { hasCode } from '../steps.ts'
 
-export const DEFAULT_FACTOR = 'odradek.default.replication.factor'
+export const DEFAULT_FACTOR = CommandSetting.DEFAULT_FACTOR
 export const MIN_ISR = 'min.insync.replicas'
 
 type Entries = readonly Pick<ConfigEntry, 'name' | 'value' | 'source'>[]

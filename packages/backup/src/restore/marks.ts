@@ -1,9 +1,11 @@
 // A restore writes only into topics that it has created. Until its last step they have a mark (base/src/restore.ts)
 // that names their source. The mark and the log end offsets are the whole progress, so it vanishes with the topic.
+
 import { crc32 } from 'node:zlib'
-import { isRestoreMark, OdradekError, restoreMark } from '@odradek/base'
+import { OdradekError } from '@odradek/base'
 import { KafkaError, type TopicDescription } from '@odradek/client'
 import { configResourceKey } from '@odradek/client/admin'
+import { isRestoreMark, restoreMark } from '@odradek/protocol'
 import type { Job } from '../job.ts'
 import { hasCode } from '../steps.ts'
 import type { RestoreOptions } from './options.ts'

@@ -3,11 +3,11 @@
 // Batches lose their producer, whose id another producer may have in this cluster, and so become plain records. Empty
 // batches, as compaction leaves them, take the offsets of all that is left out: the log has no gap that recovery or a
 // follower could take for damage. The batches depend only on the selection, so a second run continues the first.
-import { RESTORE_PRODUCER_ID } from '@odradek/base'
 import {
   BatchLayout,
   batchAttributes,
   decodeRecords,
+  ExtensionValue,
   encodeBatch,
   encodeEndTransactionMarker,
   NO_TIMESTAMP,
@@ -113,7 +113,7 @@ function relink(control: RecordBatch, { next, kept }: { next: RecordBatch; kept:
 
 /** Kafka's logs never end with an empty batch, but often with a marker, so that is what clients can step over. */
 function lastMarker(at: { baseOffset: number; timestamp: number }): RecordBatch {
-  const producer = { producerId: RESTORE_PRODUCER_ID, producerEpoch: 0, coordinatorEpoch: 0 }
+  const producer = { producerId: ExtensionValue.RESTORE_PRODUCER_ID, producerEpoch: 0, coordinatorEpoch: 0 }
   return new RecordBatch(encodeEndTransactionMarker({ type: 'COMMIT', ...producer, ...at }), 0)
 }
 

@@ -1,11 +1,11 @@
 // Asks for the rights that the last steps of a restore need, before its topics exist. A broker checks the right first,
 // so each request is sent for a partition that no topic has, or only to be validated.
-import { RESTORE_PROBE_PARTITION } from '@odradek/base'
 import { KafkaError } from '@odradek/client'
 import {
   DeleteRecordsRequest,
   DeleteRecordsResponse,
   ErrorCode,
+  ExtensionValue,
   IncrementalAlterConfigsRequest,
   IncrementalAlterConfigsResponse,
   OffsetCommitRequest,
@@ -18,7 +18,10 @@ const ANY_BROKER = { anyNode: true } as const
 const TOPIC_RESOURCE = 2
 const LAST_COMMIT_BY_NAME = 9
 
-const withoutPartition = (name: string) => ({ name, partitions: [{ partitionIndex: RESTORE_PROBE_PARTITION }] })
+const withoutPartition = (name: string) => ({
+  name,
+  partitions: [{ partitionIndex: ExtensionValue.RESTORE_PROBE_PARTITION }]
+})
 
 function check(errorCode: number, needed: { topic: string; right: string; group?: string }): void {
   const isOfGroup = errorCode === ErrorCode.GROUP_AUTHORIZATION_FAILED

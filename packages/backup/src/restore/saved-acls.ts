@@ -1,7 +1,7 @@
 // Saved ACLs take effect before the records that they protect, so they also bind the user who restores them.
-import { OdradekError, type RestoringUser } from '@odradek/base'
+import { OdradekError } from '@odradek/base'
 import type { AclBinding } from '@odradek/client'
-import { AclOperation, AclPermissionType, PatternType, ResourceType } from '@odradek/protocol'
+import { AclOperation, AclPermissionType, PatternType, ResourceType, type RestoringUser } from '@odradek/protocol'
 import { CLUSTER_NAME, Identity, parsePrincipal, StandardAuthorizer } from '@odradek/security'
 import type { Job } from '../job.ts'
 import type { Additions } from './cluster-settings.ts'

@@ -1,8 +1,8 @@
 // The topics that a restore creates.
 import { isDeepStrictEqual } from 'node:util'
-import { counted, OdradekError, RELEASED_SETTINGS } from '@odradek/base'
+import { counted, OdradekError } from '@odradek/base'
 import { KafkaError } from '@odradek/client'
-import { ErrorCode } from '@odradek/protocol'
+import { ErrorCode, RELEASED_SETTINGS } from '@odradek/protocol'
 import type { Configs } from '../archive/manifest.ts'
 import type { Job } from '../job.ts'
 import { type Brokers, MIN_ISR } from './brokers.ts'

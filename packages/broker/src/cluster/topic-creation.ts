@@ -4,6 +4,7 @@ import { REMOTE_LOG_METADATA_TOPIC } from '@odradek/base'
 import { type BrokerConfig, remoteLogMetadataSettings } from '@odradek/config'
 import type { ForwardedClient } from '@odradek/metadata'
 import {
+  CommandSetting,
   type CreateTopicsRequest,
   type CreateTopicsResponse,
   ErrorCode,
@@ -123,7 +124,7 @@ export class TopicCreation {
 /** A cluster that has grown from one node still has the factors of one in the settings of its nodes. */
 function newTopic(name: string, config: BrokerConfig): NewTopic {
   const topic = configuredTopic(name, config)
-  const replicationFactor = config.get('odradek.default.replication.factor')
+  const replicationFactor = config.get(CommandSetting.DEFAULT_FACTOR)
   if (replicationFactor === 0) return topic
   const value = replicationFactor < 3 ? '1' : '2'
   const configs = topic.configs?.map((one) => (one.name === 'min.insync.replicas' ? { ...one, value } : one))

@@ -4,12 +4,9 @@
 // HELD contains the records for one time. DELIVERED lists delivered ones, OPEN all that still wait. HELD and DELIVERED belong to the batch
 // after them, and count only if that batch exists: a crash may have left the first of the two alone.
 import { DecodeError } from '@odradek/base'
-import { decodeRecords, encodeBatch, type RecordBatch, WAITING_LIST_TYPE } from '@odradek/protocol'
+import { decodeRecords, ExtensionValue, encodeBatch, type RecordBatch } from '@odradek/protocol'
 
-/** Numbers far above those that Kafka gives to its control records. */
-const HELD = 0x4f44
-const DELIVERED = 0x4f45
-const OPEN = WAITING_LIST_TYPE
+const { HELD_RECORDS: HELD, DELIVERED_RECORDS: DELIVERED, WAITING_LIST: OPEN } = ExtensionValue
 
 const VERSION = 0
 const KEY_BYTES = 4

@@ -5,8 +5,15 @@
 // A log copies a batch, or borrows the request's memory until it is written. With acks=0 there is no response, and an
 // error closes the connection.
 
-import { RESTORE_ACKS, RESTORE_PROBE_PARTITION, type RestoringUser, type Uuid, ZERO_UUID } from '@odradek/base'
-import { ErrorCode, type Input, ProduceRequest, ProduceResponse } from '@odradek/protocol'
+import { type Uuid, ZERO_UUID } from '@odradek/base'
+import {
+  ErrorCode,
+  ExtensionValue,
+  type Input,
+  ProduceRequest,
+  ProduceResponse,
+  type RestoringUser
+} from '@odradek/protocol'
 import { CLUSTER_NAME } from '@odradek/security'
 import { type AppendResult, RecordsLoan } from '@odradek/storage'
 import {
@@ -66,7 +73,7 @@ export const produceHandler = defineHandler<BrokerContext, ProduceRequest, Produ
   handleProduce,
   {
     access: inOrder(
-      needs(ALTER, CLUSTER, ({ acks }) => (acks === RESTORE_ACKS ? CLUSTER_NAME : undefined)),
+      needs(ALTER, CLUSTER, ({ acks }) => (acks === ExtensionValue.RESTORE_ACKS ? CLUSTER_NAME : undefined)),
       needs(WRITE, TRANSACTIONAL_ID, ({ transactionalId }) => transactionalId),
       forEachItem('topicData', (topic, { gate, node }) => gate.codeFor(WRITE, TOPIC, resolveTopicName(node, topic)))
     ),
@@ -88,7 +95,7 @@ function handleProduce(broker: BrokerContext, given: ProduceRequest, context: Re
   const request = topicData === given.topicData ? given : { ...given, topicData: [...topicData] }
 
   const { acks } = request
-  if (acks === RESTORE_ACKS) return append(broker, request, context, {})
+  if (acks === ExtensionValue.RESTORE_ACKS) return append(broker, request, context, {})
   if (request.transactionalId === null && hasTransactionalRecords(request)) {
     return acks === 0 ? CLOSE_CONNECTION : failAll(request, ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, context)
   }
@@ -263,7 +270,7 @@ function appendPartition(broker: BrokerContext, append: PartitionAppend): Partit
   const { request, topicData, topic, data, context, now, waits, verified } = append
   const { index } = data
   const partition = topic?.partitions[index]
-  if (request.acks === RESTORE_ACKS) return restorePartition(broker, append, partition)
+  if (request.acks === ExtensionValue.RESTORE_ACKS) return restorePartition(broker, append, partition)
 
   const refusal = refuse(append, partition)
   if (refusal !== undefined) {
@@ -319,7 +326,8 @@ function restorePartition(
   partition: Partition | undefined
 ): PartitionResponse {
   const response = failed(index, ErrorCode.NONE)
-  if (index === RESTORE_PROBE_PARTITION) return { ...response, errorMessage: describeUser(broker, context) }
+  if (index === ExtensionValue.RESTORE_PROBE_PARTITION)
+    return { ...response, errorMessage: describeUser(broker, context) }
   if (partition === undefined) return failed(index, missingCode(broker, topicData, index, context))
 
   const refusal = appendRestored(partition, records, { now, loan })

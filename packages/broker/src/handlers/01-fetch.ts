@@ -5,7 +5,7 @@
 // again, with `isResumed`, and responds with what there is. fetch/read-partitions.ts does the reading.
 
 import { ZERO_UUID } from '@odradek/base'
-import { ErrorCode, FetchRequest, FetchResponse, type Input, ReplicaId } from '@odradek/protocol'
+import { ErrorCode, ExtensionValue, FetchRequest, FetchResponse, type Input, ReplicaId } from '@odradek/protocol'
 import { CLUSTER_NAME } from '@odradek/security'
 import type { FileRegion } from '@odradek/world'
 import { byHandler, CLUSTER, CLUSTER_ACTION, READ, TOPIC } from '../access/access.ts'
@@ -197,7 +197,8 @@ class Fetch {
     const mayBeFollower = follower === undefined && context.apiVersion >= FETCH_FROM_FOLLOWERS_VERSION
     const mayUseCloserReplica = mayBeFollower && request.rackId !== '' && isRackAware(broker.config)
     // A repair may read past the high watermark: after a crash of all replicas, none knows where it was.
-    const readsAll = request.replicaState.replicaEpoch >= 0 && isRepair(broker, request, context)
+    const readsAll =
+      request.replicaState.replicaEpoch >= ExtensionValue.UNCOMMITTED_TOO && isRepair(broker, request, context)
 
     this.#limits = {
       maxBytes,

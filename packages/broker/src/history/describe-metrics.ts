@@ -3,8 +3,10 @@
 // the console to measure by itself. The client needs DescribeConfigs on the cluster, and Describe on each topic and group that is counted
 // or named.
 
+import { VERSION } from '@odradek/base'
 import type { ConfigEntry } from '@odradek/config'
 import type { MetadataImage, MetadataNode } from '@odradek/metadata'
+import { ClusterMetric, type ExtensionsReport, listOwnExtensions, METRIC_ENTRY_PREFIX } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { DESCRIBE, GROUP, TOPIC } from '../access/access.ts'
 import type { Gate } from '../access/gate.ts'
@@ -24,8 +26,6 @@ interface HistorySources {
   readonly remote?: { status(): TieredStatus[]; storeStatus(): StoreStatus } | undefined
 }
 
-/** The name of a figure and its argument, as in `odradek.figures.records:orders`. */
-const METRIC_NAME = /^odradek\.figures\.(\w+)(?::(.*))?$/s
 const METRICS_MAX = 4
 /** The value of a setting has at most 32 KiB. */
 const DAMAGED_MAX = 80
@@ -41,7 +41,7 @@ export function describeClusterMetrics(
   gate: Gate | undefined
 ): ConfigEntry[] {
   if (node.history === undefined) return []
-  const wanted = names.filter((name) => METRIC_NAME.test(name)).slice(0, METRICS_MAX)
+  const wanted = names.filter((name) => name.startsWith(METRIC_ENTRY_PREFIX)).slice(0, METRICS_MAX)
   return wanted.flatMap((name) => {
     const metric = readClusterMetric(node, name, gate)
     if (metric === undefined) return []
@@ -81,33 +81,55 @@ function damageReport({ request, served, repairs }: Scrubber, gate: Gate | undef
   return { request, served, damaged: shown.slice(0, DAMAGED_MAX) }
 }
 
-function readClusterMetric(node: HistorySources, key: string, gate: Gate | undefined): object | undefined {
-  const { history, image } = node
-  const [, named, name]: readonly (string | undefined)[] = METRIC_NAME.exec(key) ?? []
-  if (named === 'overview') return clusterOverview(image, gate)
-  if (named === 'topics') return listTopicPage(image, gate, name ?? '')
-  if (named === 'tiered') return tieredPartitions(node, name, gate)
-  if (named === 'quorum') return node.metadata?.quorumContact
-  if (named === 'store') return node.remote?.storeStatus() ?? {}
-  if (named === 'inherited') return { obstacle: node.settingsObstacle }
-  if (named === 'damage') return node.scrubber && damageReport(node.scrubber, gate)
-  if (named === 'busiest')
-    return [...(history?.rates() ?? [])]
-      .filter(([topic]) => !topic.startsWith('__') && gate?.shows(DESCRIBE, TOPIC, topic) !== false)
-      .sort(([, a], [, b]) => b - a)
-      .slice(0, BUSIEST_MAX)
-  const kind = HISTORY_KINDS.find((one) => one === named)
-  if (
-    kind === undefined ||
-    (name !== undefined && gate?.shows(DESCRIBE, kind === 'lag' ? GROUP : TOPIC, name) === false)
-  )
-    return undefined
-  const series = history?.read(kind, name)
+/** Undefined for a metric that this broker does not have, or that the client may not see. */
+function readClusterMetric(node: HistorySources, entryName: string, gate: Gate | undefined): object | undefined {
+  const [metric, ...rest] = entryName.slice(METRIC_ENTRY_PREFIX.length).split(':')
+  const argument = rest.length === 0 ? undefined : rest.join(':')
+
+  switch (metric) {
+    case ClusterMetric.EXTENSIONS:
+      return { version: VERSION, extensions: listOwnExtensions() } satisfies ExtensionsReport
+    case ClusterMetric.OVERVIEW:
+      return clusterOverview(node.image, gate)
+    case ClusterMetric.TOPICS:
+      return listTopicPage(node.image, gate, argument ?? '')
+    case ClusterMetric.TIERED:
+      return tieredPartitions(node, argument, gate)
+    case ClusterMetric.QUORUM:
+      return node.metadata?.quorumContact
+    case ClusterMetric.STORE:
+      return node.remote?.storeStatus() ?? {}
+    case ClusterMetric.INHERITED:
+      return { obstacle: node.settingsObstacle }
+    case ClusterMetric.DAMAGE:
+      return node.scrubber && damageReport(node.scrubber, gate)
+    case ClusterMetric.BUSIEST:
+      return busiestTopics(node, gate)
+    default:
+      return readSeries(node, { metric, argument }, gate)
+  }
+}
+
+function busiestTopics({ history }: HistorySources, gate: Gate | undefined): object {
+  return [...(history?.rates() ?? [])]
+    .filter(([topic]) => !topic.startsWith('__') && gate?.shows(DESCRIBE, TOPIC, topic) !== false)
+    .sort(([, a], [, b]) => b - a)
+    .slice(0, BUSIEST_MAX)
+}
+
+/** A day of one metric. The argument is a group for the lag, and otherwise a topic. */
+function readSeries(
+  { history }: HistorySources,
+  { metric, argument }: { metric: string; argument: string | undefined },
+  gate: Gate | undefined
+): object | undefined {
+  const kind = HISTORY_KINDS.find((one) => one === metric)
+  const resourceType = kind === ClusterMetric.LAG ? GROUP : TOPIC
+  const isHidden = argument !== undefined && gate?.shows(DESCRIBE, resourceType, argument) === false
+  if (kind === undefined || isHidden) return undefined
+
+  const series = history?.read(kind, argument)
   // JSON writes NaN as null.
-  return (
-    series && {
-      ...series,
-      values: series.values.map((value) => (value < 1000 ? Number(value.toPrecision(4)) : Math.round(value)))
-    }
-  )
+  const rounded = (value: number) => (value < 1000 ? Number(value.toPrecision(4)) : Math.round(value))
+  return series && { ...series, values: series.values.map(rounded) }
 }

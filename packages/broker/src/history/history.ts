@@ -2,12 +2,19 @@
 // that are in memory anyway; it sends no requests and writes no files, so the history begins with each start.
 
 import { DaySeries, MINUTE_MS, type MinuteMetrics } from '@odradek/base'
+import { ClusterMetric } from '@odradek/protocol'
 import type { TimerHandle } from '@odradek/world'
 import type { Traffic } from '../metrics/traffic.ts'
 import type { LagSources } from './lags.ts'
 import { measureLags } from './lags.ts'
 
-export const HISTORY_KINDS = ['records', 'lag', 'latency', 'bytesIn', 'bytesOut'] as const
+export const HISTORY_KINDS = [
+  ClusterMetric.RECORDS,
+  ClusterMetric.LAG,
+  ClusterMetric.LATENCY,
+  ClusterMetric.BYTES_IN,
+  ClusterMetric.BYTES_OUT
+] as const
 export type HistoryKind = (typeof HISTORY_KINDS)[number]
 
 /** A timer may fire a little before the end of its minute, and a rate over a shorter time is mostly chance. */

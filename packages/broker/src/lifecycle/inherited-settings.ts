@@ -2,12 +2,12 @@
 //
 // Static settings change only with a restart, and every restart shows in the metadata as a new broker epoch. From that
 // moment until it has read the broker's settings again, this broker removes no records by an inherited value.
+
 import { errorText } from '@odradek/base'
 import {
   ConfigSource,
   clusterSettingNames,
   findInheritanceProblem,
-  INHERITED_FILE,
   INHERITED_SETTING,
   type Inheritance,
   inherit,
@@ -24,6 +24,7 @@ import {
   ExtensionTag,
   extensionField
 } from '@odradek/protocol'
+import { INHERITED_FILE } from '@odradek/storage'
 import { exactBackoffMs, type TimerHandle } from '@odradek/world'
 import { BrokerPeers } from '../cluster/broker-peers.ts'
 import type { ClusterView } from '../cluster/cluster-view.ts'

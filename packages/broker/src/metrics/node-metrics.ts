@@ -5,6 +5,7 @@
 import type { HostPort } from '@odradek/config'
 import type { GroupCoordinator } from '@odradek/coordinator'
 import type { MetadataNode } from '@odradek/metadata'
+import { CommandSetting } from '@odradek/protocol'
 import type { LogManager } from '@odradek/storage'
 import type { Listener } from '@odradek/world'
 import type { Authentication } from '../authentication/authentication.ts'
@@ -163,7 +164,7 @@ export class NodeMetrics {
     yield* shareFamilies(broker.sharing)
     yield* transactionFamilies(broker, transactionStates)
     yield* broker.scrubber?.metrics() ?? []
-    const backupMs = broker.config.get('odradek.backup.last.ms')
+    const backupMs = broker.config.get(CommandSetting.LAST_BACKUP)
     if (backupMs > 0) yield gauge('odradek_backup_age_seconds', Math.max(0, broker.world.clock.now() - backupMs) / 1000)
     const backupAgeMsMax = broker.config.get('odradek.backup.max.age.ms')
     if (backupAgeMsMax >= 0) yield gauge('odradek_backup_max_age_seconds', backupAgeMsMax / 1000)

@@ -1,8 +1,9 @@
 // Appends the batches of `odradek restore` at the offsets that they have. Only a topic with the mark of a restore takes
 // them, and it takes nothing else, so batches below the log end offset are repetitions. Followers fetch as always.
-import { isRestoreMark, RESTORE_PRODUCER_ID } from '@odradek/base'
 import {
   ErrorCode,
+  ExtensionValue,
+  isRestoreMark,
   iterateBatches,
   type RecordBatch,
   RecordDecodeError,
@@ -57,5 +58,7 @@ function readBatches(records: Buffer | null): RecordBatch[] {
 /** A batch with a producer could open a transaction that nobody ends, or fence a producer of this cluster. */
 function isRestorable(batch: RecordBatch): boolean {
   if (batch.magic !== 2 || batch.lastOffsetDelta < 0) return false
-  return batch.isTransactional ? batch.isControl && batch.producerId === RESTORE_PRODUCER_ID : !batch.hasProducerId
+  return batch.isTransactional
+    ? batch.isControl && batch.producerId === ExtensionValue.RESTORE_PRODUCER_ID
+    : !batch.hasProducerId
 }

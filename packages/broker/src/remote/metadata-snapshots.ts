@@ -2,9 +2,11 @@
 // partition of that topic, and its next start replays only the rest. A snapshot is a cache: one that is missing or damaged is passed over.
 //
 // The file has record batches. The first record is JSON, and the others are the present segments, each in its state.
+
 import { errorText, REMOTE_LOG_METADATA_TOPIC, topicIdPartitionKey } from '@odradek/base'
 import { decodeRecords, encodeBatch, forEachRecord, iterateBatches } from '@odradek/protocol'
 import { decodeRemoteLogMetadata, encodeRemoteLogMetadata, type RemoteSegment } from '@odradek/remote'
+import { remoteMetadataSnapshotName } from '@odradek/storage'
 import { sleep, systemErrorCode, type World } from '@odradek/world'
 import { RemoteSegments } from './remote-segments.ts'
 
@@ -116,7 +118,7 @@ export class MetadataSnapshots {
   }
 
   #path(index: number): string {
-    return `${this.#folder}/odradek-remote-metadata-${index}.snapshot`
+    return `${this.#folder}/${remoteMetadataSnapshotName(index)}`
   }
 
   #warn(index: number, what: string, error: unknown): void {

@@ -5,7 +5,7 @@
 // earlier segments. Without any, it has the marks of most brokers (store-mark.ts).
 import { errorText, REMOTE_LOG_METADATA_TOPIC, type Uuid } from '@odradek/base'
 import { CONFIG_RESOURCE_BROKER, hasRemoteStorageEnabled } from '@odradek/metadata'
-import { DescribeConfigsRequest, DescribeConfigsResponse } from '@odradek/protocol'
+import { ClusterMetric, DescribeConfigsRequest, DescribeConfigsResponse, METRIC_ENTRY_PREFIX } from '@odradek/protocol'
 import { isRemoteLoss, isRemoteNotFound, type RemoteSegment, type TopicIdPartition } from '@odradek/remote'
 import { sleep } from '@odradek/world'
 import type { MetadataTopicOptions } from './metadata-topic.ts'
@@ -231,7 +231,7 @@ export class StoreCheck {
   #askPeers(): Promise<Peer[]> {
     const { image, peers } = this.#cluster
     const ask = async (id: number): Promise<Peer> => {
-      const configurationKeys = ['odradek.figures.store']
+      const configurationKeys = [METRIC_ENTRY_PREFIX + ClusterMetric.STORE]
       const resources = [{ resourceType: CONFIG_RESOURCE_BROKER, resourceName: String(id), configurationKeys }]
       const response = await peers
         .get(id)

@@ -9,11 +9,10 @@
 // So does a broker that has moved. Both leave the mark alone for a day, in which a restarted original replaces it.
 import { OdradekError, REMOTE_LOG_METADATA_TOPIC, randomUuid, type Uuid } from '@odradek/base'
 import { imageGeneration, type MetadataImage } from '@odradek/metadata'
-import { META_PROPERTIES, SharedRun } from '@odradek/storage'
+import { META_PROPERTIES, REMOTE_MARKS_FILE, SharedRun } from '@odradek/storage'
 import { sleep, systemErrorCode } from '@odradek/world'
 import type { RemoteServices } from './remote-services.ts'
 
-const FILE = 'odradek-remote-marks'
 const UNKNOWN = '?'
 /** The right store keeps an older mark during starts with a mistyped one. */
 const MARKS_MAX = 256
@@ -161,7 +160,7 @@ export class StoreMark {
   }
 
   get #path(): string {
-    return `${this.#services.config.logDirs[0]}/${FILE}`
+    return `${this.#services.config.logDirs[0]}/${REMOTE_MARKS_FILE}`
   }
 
   #inTime<T>(work: Promise<T>): Promise<T> {

@@ -6,7 +6,15 @@
 // the owner gives the records up (odradek.lost.records).
 
 import { errorText, type OffsetSpan, SerialQueue } from '@odradek/base'
-import { ErrorCode, errorByCode, FetchRequest, FetchResponse, ReplicaId } from '@odradek/protocol'
+import {
+  CommandSetting,
+  ErrorCode,
+  ExtensionValue,
+  errorByCode,
+  FetchRequest,
+  FetchResponse,
+  ReplicaId
+} from '@odradek/protocol'
 import {
   compareGaps,
   type DamagedRange,
@@ -32,7 +40,7 @@ const FETCH_VERSION_MIN = 15
 /** Any replica answers it, and Odradek's also for ClusterAction instead of Read. */
 const REPLICA_STATE = { replicaId: ReplicaId.DEBUGGING, replicaEpoch: -1 }
 /** With an epoch, Odradek's replicas also return the batches above their high watermark. */
-const TORN_REPLICA_STATE = { ...REPLICA_STATE, replicaEpoch: 0 }
+const TORN_REPLICA_STATE = { ...REPLICA_STATE, replicaEpoch: ExtensionValue.UNCOMMITTED_TOO }
 /** A partition may have no leader until its torn logs are decided. */
 const TORN_RETRY_MS = 500
 const RETRY_MS_MIN = 250
@@ -223,7 +231,7 @@ export class Repairs {
   }
 
   #withRemoteLosses(): Partition[] {
-    if (this.#cluster.config.get('odradek.lost.records').length === 0) return []
+    if (this.#cluster.config.get(CommandSetting.GIVE_UP).length === 0) return []
     return [...this.#replicas.partitions()].filter(
       ({ log }) => log.remote !== undefined && this.#givenUp(log).length > 0
     )
@@ -273,7 +281,7 @@ export class Repairs {
   }
 
   #givenUp(log: PartitionLog): OffsetSpan[] {
-    return this.#cluster.config.get('odradek.lost.records').flatMap((entry) => {
+    return this.#cluster.config.get(CommandSetting.GIVE_UP).flatMap((entry) => {
       const [, name, first, last] = /^(.+):(\d+)-(\d+)$/.exec(entry) ?? []
       return name === log.name ? [{ startOffset: Number(first), endOffset: Number(last) + 1 }] : []
     })

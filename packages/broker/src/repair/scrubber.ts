@@ -5,7 +5,8 @@
 // every day still reaches the last one.
 
 import { errorText, SerialQueue } from '@odradek/base'
-import { type LogManager, scrubSegment } from '@odradek/storage'
+import { CommandSetting } from '@odradek/protocol'
+import { type LogManager, SCRUB_PROGRESS_FILE, scrubSegment } from '@odradek/storage'
 import { sleep, type TimerHandle } from '@odradek/world'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import { counter, type Family, gauge } from '../metrics/prometheus-text.ts'
@@ -21,8 +22,6 @@ const SAMPLES_MAX = 100
 const SAVE_MS = 60_000
 /** Timers are too coarse for shorter pauses. */
 const PAUSE_MS_MIN = 10
-/** Apache Kafka ignores files in a log directory. */
-const PROGRESS_FILE = '.odradek_scrub'
 
 interface Progress {
   /** The start of the pass, in ms since 1970. */
@@ -52,7 +51,7 @@ export class Scrubber {
   }
 
   get request(): string | null {
-    return this.#cluster.config.get('odradek.scrub.request')
+    return this.#cluster.config.get(CommandSetting.SCRUB)
   }
 
   start(): void {
@@ -225,7 +224,7 @@ export class Scrubber {
 
   get #progressPath(): string {
     const directory = this.#logs.liveDirectories.find(({ isStalled }) => !isStalled)
-    return `${directory?.path ?? this.#cluster.config.logDirs[0]}/${PROGRESS_FILE}`
+    return `${directory?.path ?? this.#cluster.config.logDirs[0]}/${SCRUB_PROGRESS_FILE}`
   }
 
   /** Without a readable file a new pass is due. */

@@ -2,13 +2,13 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { RESTORE_ACKS } from '@odradek/base'
 import { CONFIG_RESOURCE_BROKER, metadataRecord } from '@odradek/metadata'
 import {
   AclOperation,
   ApiKey,
   type CreateTopicsResponse,
   ErrorCode,
+  ExtensionValue,
   encodeRequestFrame,
   type MetadataResponse,
   UpdateFeaturesRequest
@@ -245,7 +245,7 @@ test('each part of a request needs its own permission, and only permitted parts 
     [createAclsHandler, { creations: [{}] }, ['ALTER kafka-cluster'], [], 1],
     [
       produceHandler,
-      { acks: RESTORE_ACKS, topicData: [{ name: 'events', partitionData: [{}] }] },
+      { acks: ExtensionValue.RESTORE_ACKS, topicData: [{ name: 'events', partitionData: [{}] }] },
       ['WRITE events'],
       [ErrorCode.CLUSTER_AUTHORIZATION_FAILED],
       0

@@ -1,8 +1,7 @@
 // Requests of which only one part is wrong, and the fields that handlers pass to coordinators for fencing.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { restoreMark } from '@odradek/base'
-import { ErrorCode, encodeBatch } from '@odradek/protocol'
+import { ErrorCode, encodeBatch, restoreMark } from '@odradek/protocol'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import type { Need } from '../../src/access/authorizer.ts'
 import { produceHandler } from '../../src/handlers/00-produce.ts'

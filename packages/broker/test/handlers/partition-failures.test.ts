@@ -2,15 +2,17 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FairShare, OdradekError, RESTORE_ACKS, RESTORE_PRODUCER_ID, restoreMark } from '@odradek/base'
+import { FairShare, OdradekError } from '@odradek/base'
 import {
   ApiKey,
   type DeleteRecordsResponse,
   type DescribeLogDirsResponse,
   ErrorCode,
+  ExtensionValue,
   encodeBatch,
   iterateBatches,
-  type ProduceResponse
+  type ProduceResponse,
+  restoreMark
 } from '@odradek/protocol'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { ReplicatedLog } from '../../src/groups/replicated-log.ts'
@@ -252,7 +254,7 @@ test('a restore takes only batches without a producer that continue a marked log
       ...fields
     })
     return callHandler(produceHandler, broker, {
-      acks: RESTORE_ACKS,
+      acks: ExtensionValue.RESTORE_ACKS,
       topicData: [{ topicId: TOPIC_ID, partitionData: [{ index, records }] }]
     }).then(errorCodesIn)
   }
@@ -263,7 +265,7 @@ test('a restore takes only batches without a producer that continue a marked log
     { baseOffset: 3 },
     producer,
     { ...producer, isTransactional: true, isControl: true },
-    { ...producer, producerId: RESTORE_PRODUCER_ID, isTransactional: true }
+    { ...producer, producerId: ExtensionValue.RESTORE_PRODUCER_ID, isTransactional: true }
   ])
     assert.deepEqual([await restore(fields), log.logEndOffset], [[ErrorCode.INVALID_RECORD], 2])
   const repeated = Promise.all([restore({}), restore({})])

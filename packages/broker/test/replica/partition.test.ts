@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { restoreMark } from '@odradek/base'
-import { ErrorCode, encodeBatch } from '@odradek/protocol'
+import { ErrorCode, encodeBatch, restoreMark } from '@odradek/protocol'
 import { ReplicatedLog } from '../../src/groups/replicated-log.ts'
 import { appendRestored } from '../../src/produce/restored-batches.ts'
 import type { Partition } from '../../src/replica/partition.ts'

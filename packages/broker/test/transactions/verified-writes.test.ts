@@ -1,8 +1,7 @@
 // Transactional records and offsets at a real log, with a coordinator whose responses the test gives.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { restoreMark } from '@odradek/base'
-import { ApiKey, ErrorCode, encodeBatch, type WriteTxnMarkersRequest } from '@odradek/protocol'
+import { ApiKey, ErrorCode, encodeBatch, restoreMark, type WriteTxnMarkersRequest } from '@odradek/protocol'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { produceHandler } from '../../src/handlers/00-produce.ts'
 import { addPartitionsToTxnHandler } from '../../src/handlers/24-add-partitions-to-txn.ts'

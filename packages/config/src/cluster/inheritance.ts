@@ -4,8 +4,6 @@ import { configInvalid } from '../config-error.ts'
 import { brokerConfigSynonyms } from '../definitions.ts'
 
 export const INHERITED_SETTING = 'odradek.inherited.settings'
-/** Keeps the value between starts, in the metadata directory. */
-export const INHERITED_FILE = 'inherited.json'
 
 export type SettingTexts = Readonly<Record<string, string>>
 

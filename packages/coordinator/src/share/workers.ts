@@ -1,4 +1,4 @@
-// Members that call themselves workers (docs/reference/extensions.md) read all partitions of their topics. With the
+// Members that call themselves workers (docs/reference/workers.md) read all partitions of their topics. With the
 // assignor's parts, the jobs of a busy or dead worker's partitions would wait while other workers are idle.
 //
 // Only the member's current assignment differs from Apache Kafka's. The target assignment stays that of the assignor.

@@ -1,7 +1,8 @@
 // Keeps the mark of a topic that is being restored: without it, half a topic would pass for a whole one. A broker checks
 // this too before it forwards a request, because its controller may be one of Apache Kafka.
-import { isRestoreMark, RELEASED_SETTINGS } from '@odradek/base'
+
 import type { AlterOp } from '@odradek/config'
+import { isRestoreMark, RELEASED_SETTINGS } from '@odradek/protocol'
 import { CONFIG_RESOURCE_TOPIC, type ConfigResource, type MetadataImage } from '../image/metadata-image.ts'
 import { type ApiError, apiError } from './api-error.ts'
 

@@ -3,15 +3,16 @@
 
 import { METADATA_TOPIC, randomUuid, type Uuid, ZERO_UUID } from '@odradek/base'
 import { countMachines, placeReplicas } from '@odradek/placement'
-import type {
-  CreatePartitionsRequest,
-  CreatePartitionsResponse,
-  CreateTopicsRequest,
-  CreateTopicsResponse,
-  DeleteTopicsRequest,
-  DeleteTopicsResponse
+import {
+  CommandSetting,
+  type CreatePartitionsRequest,
+  type CreatePartitionsResponse,
+  type CreateTopicsRequest,
+  type CreateTopicsResponse,
+  type DeleteTopicsRequest,
+  type DeleteTopicsResponse,
+  ErrorCode
 } from '@odradek/protocol'
-import { ErrorCode } from '@odradek/protocol'
 import { hasUncordonedDirectory, isActive } from '../image/cluster.ts'
 import { CONFIG_RESOURCE_BROKER, CONFIG_RESOURCE_TOPIC, type TopicImage } from '../image/metadata-image.ts'
 import {
@@ -218,7 +219,7 @@ function placedPartitions(state: ControllerState, topic: NewTopic): PartitionReg
   if (topic.numPartitions < -1 || topic.numPartitions === 0) {
     return apiError('INVALID_PARTITIONS', 'Number of partitions was set to an invalid non-positive value.')
   }
-  const ofCluster = Number(state.image.configs(CONFIG_RESOURCE_BROKER, '').get('odradek.default.replication.factor'))
+  const ofCluster = Number(state.image.configs(CONFIG_RESOURCE_BROKER, '').get(CommandSetting.DEFAULT_FACTOR))
   const replicationFactor =
     topic.replicationFactor === -1 ? ofCluster || state.options.defaultReplicationFactor : topic.replicationFactor
   const count = topic.numPartitions === -1 ? state.options.defaultPartitions : topic.numPartitions

@@ -1,18 +1,13 @@
 // Makes a stopped node the only voter of its cluster, by replacing its metadata log with one snapshot in Kafka's format.
 // The recovery is decided when that snapshot is on disk under its pending name. Every later step may be repeated.
+
 import { parseSnapshotFileName, snapshotFileName } from '@odradek/raft'
+import { RECOVERING_SUFFIX } from '@odradek/storage'
 import type { Disk, World } from '@odradek/world'
 import { encodeSnapshot } from '../snapshot-writer.ts'
 import { firstEpoch, firstId, generationAt, imageGeneration, isGivenUp } from './generation.ts'
 import { recoveredImage } from './recovered-image.ts'
-import {
-  clearSuperseded,
-  findPendingSnapshot,
-  keepOldFiles,
-  keptFolder,
-  metadataFolder,
-  PENDING_SUFFIX
-} from './recovery-files.ts'
+import { clearSuperseded, findPendingSnapshot, keepOldFiles, keptFolder, metadataFolder } from './recovery-files.ts'
 import { checkRecovery, isOvertaken, planRecovery, type RecoveryPlan, type RecoveryRequest } from './recovery-plan.ts'
 import { refused, whileStopped } from './stopped-node.ts'
 
@@ -54,7 +49,7 @@ export function recoverQuorum(world: World, request: RecoveryRequest): Promise<R
     if (!isDryRun) {
       if (await disk.mkdir(folders[0])) await disk.syncDir(directories[0])
       await disk.makePrivate?.(folders[0])
-      await disk.writeFileAtomic(`${folders[0]}/${snapshotName(generation)}${PENDING_SUFFIX}`, bytes)
+      await disk.writeFileAtomic(`${folders[0]}/${snapshotName(generation)}${RECOVERING_SUFFIX}`, bytes)
       await installSnapshot(disk, folders, generation)
     }
     return { state: 'recovered', plan, keptIn: keptFolder(folders[0], generation) }
@@ -77,7 +72,7 @@ function snapshotName(generation: number): string {
 async function installSnapshot(disk: Disk, folders: readonly string[], generation: number): Promise<void> {
   const [own, ...cores] = folders
   const name = snapshotName(generation)
-  const pending = `${own}/${name}${PENDING_SUFFIX}`
+  const pending = `${own}/${name}${RECOVERING_SUFFIX}`
 
   for (const folder of cores) {
     if (await disk.exists(`${folder}/${name}`)) continue

@@ -4,24 +4,26 @@
 //   odradek-superseded      the generation that was recovered without this voter, until `node rejoin`.
 //   before-recovery-<n>/    the files that generation n has replaced. Only an operator deletes them.
 import { METADATA_TOPIC, OdradekError } from '@odradek/base'
-import { partitionName } from '@odradek/storage'
+import {
+  BEFORE_RECOVERY_PREFIX,
+  LOST_LOG_FILE,
+  partitionName,
+  RECOVERING_SUFFIX,
+  SUPERSEDED_FILE
+} from '@odradek/storage'
 import type { Disk } from '@odradek/world'
-import { LOST_LOG_FILE } from '../voter-files.ts'
-
-export const PENDING_SUFFIX = '.recovering'
-const SUPERSEDED_FILE = 'odradek-superseded'
-const KEPT_PREFIX = 'before-recovery-'
 
 export const metadataFolder = (directory: string): string => `${directory}/${partitionName(METADATA_TOPIC, 0)}`
-export const keptFolder = (folder: string, generation: number): string => `${folder}/${KEPT_PREFIX}${generation}`
+export const keptFolder = (folder: string, generation: number): string =>
+  `${folder}/${BEFORE_RECOVERY_PREFIX}${generation}`
 
 export const listFolder = async (disk: Disk, folder: string): Promise<string[]> =>
   (await disk.exists(folder)) ? disk.readdir(folder) : []
 
 /** The name of the snapshot that an interrupted recovery was installing. */
 export async function findPendingSnapshot(disk: Disk, folder: string): Promise<string | undefined> {
-  const pending = (await listFolder(disk, folder)).find((name) => name.endsWith(PENDING_SUFFIX))
-  return pending?.slice(0, -PENDING_SUFFIX.length)
+  const pending = (await listFolder(disk, folder)).find((name) => name.endsWith(RECOVERING_SUFFIX))
+  return pending?.slice(0, -RECOVERING_SUFFIX.length)
 }
 
 export const supersededError = (): OdradekError =>
@@ -52,7 +54,7 @@ export async function checkRecoveryFiles(disk: Disk, directory: string): Promise
   // A folder that cannot be read is reported when its log is opened.
   const names = await listFolder(disk, metadataFolder(directory)).catch((): string[] => [])
 
-  if (names.some((name) => name.endsWith(PENDING_SUFFIX))) {
+  if (names.some((name) => name.endsWith(RECOVERING_SUFFIX))) {
     const message = `The recovery of the quorum in ${directory} was interrupted: run "odradek cluster recover" again`
     throw new OdradekError('RECOVERY_REFUSED', message)
   }
@@ -67,7 +69,8 @@ export async function keepOldFiles(disk: Disk, folder: string, generation: numbe
   await disk.removeTree(`${folder}/${LOST_LOG_FILE}`)
 
   for (const name of await disk.readdir(folder)) {
-    const isOfRecovery = name.startsWith(KEPT_PREFIX) || name.endsWith(PENDING_SUFFIX) || name === SUPERSEDED_FILE
+    const isOfRecovery =
+      name.startsWith(BEFORE_RECOVERY_PREFIX) || name.endsWith(RECOVERING_SUFFIX) || name === SUPERSEDED_FILE
     if (isOfRecovery || name === 'partition.metadata') continue
 
     // The first file of a name is the original. A second one was created after an interruption.

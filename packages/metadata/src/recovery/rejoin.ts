@@ -1,7 +1,7 @@
 // Prepares a voter of an earlier generation for the recovered cluster. It keeps the logs of its partitions, and becomes
 // a controller that has lost its metadata log: it does not vote until it has copied the leader's.
+import { LOST_LOG_FILE } from '@odradek/storage'
 import type { Disk } from '@odradek/world'
-import { LOST_LOG_FILE } from '../voter-files.ts'
 import { clearSuperseded, keepOldFiles, keptFolder, metadataFolder, readSuperseded } from './recovery-files.ts'
 import { readIdentity, refused, whileStopped } from './stopped-node.ts'
 

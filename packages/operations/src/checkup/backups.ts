@@ -1,5 +1,7 @@
 // Tells the age of the last good backup, warns when it is too old, and finds held backups and unfinished restores.
-import { counted, isRestoreMark } from '@odradek/base'
+
+import { counted } from '@odradek/base'
+import { isRestoreMark } from '@odradek/protocol'
 import type { Clients } from '../cluster/clients.ts'
 import { HELD_BACKUPS_SETTING, LAST_BACKUP_SETTING } from '../cluster/last-backup.ts'
 import { createFinding, type Finding, listed } from './finding.ts'

@@ -3,6 +3,7 @@
 
 import { OdradekError } from '@odradek/base'
 import type { Admin } from '@odradek/client'
+import { CommandSetting } from '@odradek/protocol'
 import { type MetricOptions, readClusterMetric } from '../cluster/broker-metrics.ts'
 import type { Clients } from '../cluster/clients.ts'
 import { readTroubledPartitions } from '../cluster/tiers.ts'
@@ -98,7 +99,7 @@ export async function scrubCluster(
     return 'it does not respond, or another request has replaced this one'
   }
   const brokers = await brokerIds(admin)
-  const reasons = await withSetting(admin, { name: 'odradek.scrub.request', value: request }, () =>
+  const reasons = await withSetting(admin, { name: CommandSetting.SCRUB, value: request }, () =>
     Promise.all(brokers.map(scrubbed))
   )
   const unchecked = reasons.flatMap((why, index) =>
@@ -144,7 +145,7 @@ export async function giveUpRecords(admin: Admin, ranges: readonly string[], pau
   const value = [
     ...new Set(overlaps.filter(({ startOffset, endOffset }) => startOffset < endOffset).map(rangeName))
   ].join(',')
-  await withSetting(admin, { name: 'odradek.lost.records', value }, async () => {
+  await withSetting(admin, { name: CommandSetting.GIVE_UP, value }, async () => {
     for (let polls = 0; polls < GIVE_UP_POLLS_MAX; polls++) {
       await pause()
       if (!(await readUnreadable(admin, brokers)).some((range) => ranges.includes(rangeName(range)))) return

@@ -1,7 +1,9 @@
 // Reads the metrics that a broker of Odradek keeps (broker/src/history/describe-metrics.ts). They travel as entries of
 // DescribeConfigs, so they need no further port, and the ACLs of the visitor apply.
+
 import type { OdradekError } from '@odradek/base'
 import type { Admin } from '@odradek/client'
+import { type ClusterMetric, METRIC_ENTRY_PREFIX } from '@odradek/protocol'
 
 /** A page does without the metrics of a broker that is slower than this. */
 const PAGE_TIMEOUT_MS = 2000
@@ -30,10 +32,10 @@ export async function isOdradekBroker(admin: Admin, id: number): Promise<boolean
 export async function readClusterMetric<T>(
   admin: Admin,
   brokers: readonly number[],
-  metric: string,
+  metric: ClusterMetric | `${ClusterMetric}:${string}`,
   { timeoutMs = PAGE_TIMEOUT_MS, onFailure }: MetricOptions = {}
 ): Promise<Map<number, T | undefined>> {
-  const key = `odradek.figures.${metric}`
+  const key = METRIC_ENTRY_PREFIX + metric
   const resources = brokers.map((id) => ({ type: 'BROKER' as const, name: String(id) }))
   const { values, errors } = await admin.describeConfigs(resources, { names: [key], timeoutMs }).outcomes()
 

@@ -1,11 +1,13 @@
 // What a cluster knows of its backups. These are dynamic settings of all brokers, so they outlast restarts, and go back
 // together with the metadata.
+
 import type { Admin } from '@odradek/client'
+import { CommandSetting } from '@odradek/protocol'
 import { readClusterMetric } from './broker-metrics.ts'
 
-export const LAST_BACKUP_SETTING = 'odradek.backup.last.ms'
-export const BACKUP_MARKS_SETTING = 'odradek.backup.marks'
-export const HELD_BACKUPS_SETTING = 'odradek.backup.held'
+export const LAST_BACKUP_SETTING = CommandSetting.LAST_BACKUP
+export const BACKUP_MARKS_SETTING = CommandSetting.BACKUP_MARKS
+export const HELD_BACKUPS_SETTING = CommandSetting.HELD_BACKUPS
 
 export interface BackupSettingChange {
   readonly name: string

@@ -1,6 +1,8 @@
 // Changes the replication factor of some topics, or of the whole cluster with its internal and future topics.
+
 import { counted } from '@odradek/base'
 import { coreNumber, countMachines, planReplicaCount } from '@odradek/placement'
+import { CommandSetting } from '@odradek/protocol'
 import { INTERNAL_TOPICS } from '../checkup/partitions.ts'
 import { isOdradekBroker } from '../cluster/broker-metrics.ts'
 import { Refusal } from '../refusal.ts'
@@ -18,7 +20,7 @@ export interface ReplicationChange {
   readonly minIsr?: number | undefined
 }
 
-const DEFAULT_FACTOR = 'odradek.default.replication.factor'
+const DEFAULT_FACTOR = CommandSetting.DEFAULT_FACTOR
 /** Stands for the topics that are created later. No topic has a space in its name. */
 const NEW_TOPICS = 'new topics'
 const isInternal = (topic: string): boolean =>

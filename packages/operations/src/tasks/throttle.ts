@@ -2,8 +2,10 @@
 // throttled replica counts even when it is in sync, so the lists of replicas are derived from the running reassignments.
 //
 // A broker of Odradek keeps its earlier rates in a setting. By that the controller ends the throttle of a killed task.
+
 import { topicPartitionKey } from '@odradek/base'
 import type { Admin } from '@odradek/client'
+import { CommandSetting } from '@odradek/protocol'
 import { ODRADEK_MARK } from '../cluster/broker-metrics.ts'
 import { BRIEFLY } from '../cluster/clients.ts'
 import { ownValue, setOrDelete, withoutDeleted, withoutSilent } from './layout.ts'
@@ -11,7 +13,7 @@ import type { Move } from './task.ts'
 
 const RATES = ['leader.replication.throttled.rate', 'follower.replication.throttled.rate']
 const LISTS = ['leader.replication.throttled.replicas', 'follower.replication.throttled.replicas']
-const EARLIER_RATES = 'odradek.throttle.earlier.rates'
+const EARLIER_RATES = CommandSetting.EARLIER_RATES
 
 export class Throttle {
   readonly #admin: Admin

@@ -1,10 +1,12 @@
 // The folder of a core lies beside each directory of its node, because Apache Kafka refuses a log directory with a
 // foreign folder in it. It ignores files, so a file in the node's directory records that the folder exists.
+
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { coreMarkerName } from '@odradek/storage'
 
 export const corePath = (path: string, core: number): string => (core === 1 ? path : `${path}-core-${core}`)
-export const markerPath = (directory: string, core: number): string => join(directory, `core-${core}.marker`)
+export const markerPath = (directory: string, core: number): string => join(directory, coreMarkerName(core))
 
 export const parseMarkers = (names: readonly string[]): number[] =>
   names.flatMap((name) => /^core-(\d+)\.marker$/.exec(name)?.[1] ?? []).map(Number)

@@ -1,7 +1,9 @@
 // What a joined node keeps in its metadata directory, so that it starts while the rest of the cluster is down.
 // The command writes joined.json. The broker renews inherited.json while it runs.
+
 import { errorText, METADATA_TOPIC, OdradekError } from '@odradek/base'
-import { INHERITED_FILE, type Inheritance, parseInheritance, type SettingTexts, settingScope } from '@odradek/config'
+import { type Inheritance, parseInheritance, type SettingTexts, settingScope } from '@odradek/config'
+import { INHERITED_FILE, JOINED_FILE } from '@odradek/storage'
 import { type Disk, sleep, type World } from '@odradek/world'
 
 export interface Joined {
@@ -15,7 +17,6 @@ export interface Joined {
   readonly inheritance: Inheritance
 }
 
-export const JOINED_FILE = 'joined.json'
 /** The id that `odradek start` gives the first node of a cluster. */
 const FIRST_NODE_ID = 1
 const COPY_INTERVAL_MS = 1000

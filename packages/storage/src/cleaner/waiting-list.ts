@@ -1,7 +1,7 @@
 // Limits the cleaning of a log with delayed records (docs/internals/delivery-at-a-time.md). A new leader finds them by
 // reading on from the last list of waiting records, and needs the batches after that list unchanged.
 
-import { decodeRecords, type RecordBatch, WAITING_LIST_TYPE } from '@odradek/protocol'
+import { decodeRecords, ExtensionValue, type RecordBatch } from '@odradek/protocol'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { scanBatches } from '../segment/segment-scan.ts'
 
@@ -25,5 +25,5 @@ function isWaitingList(batch: RecordBatch): boolean {
   if (!batch.isControl || batch.hasProducerId || !batch.isValid()) return false
 
   // The key of a control record is its version and its type.
-  return decodeRecords(batch).some(({ key }) => key?.length === 4 && key.readInt16BE(2) === WAITING_LIST_TYPE)
+  return decodeRecords(batch).some(({ key }) => key?.length === 4 && key.readInt16BE(2) === ExtensionValue.WAITING_LIST)
 }

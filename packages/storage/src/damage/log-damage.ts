@@ -5,9 +5,10 @@ import { type OffsetSpan, SerialQueue } from '@odradek/base'
 import type { RecordBatch } from '@odradek/protocol'
 import { type DiskError, systemErrorCode, type World } from '@odradek/world'
 import { METADATA_TOPIC, parseSegmentFile, type TopicPartition } from '../directory/layout.ts'
+import { SEGMENT_NOTES } from '../directory/own-files.ts'
 import type { LogStateView } from '../log/log-state.ts'
 import type { DamagedRange, Segment } from '../segment/segment.ts'
-import { formatSegmentNotes, SEGMENT_NOTES, type SegmentNotes } from './segment-notes.ts'
+import { formatSegmentNotes, type SegmentNotes } from './segment-notes.ts'
 
 interface DamagedLog {
   readonly topicPartition: TopicPartition

@@ -3,9 +3,9 @@
 
 import type { OffsetSpan } from '@odradek/base'
 import type { Disk } from '@odradek/world'
-import { CHECKED_DIRECTORIES, parsePartitionDirectory } from '../directory/layout.ts'
+import { parsePartitionDirectory } from '../directory/layout.ts'
+import { CHECKED_DIRECTORIES, SEGMENT_NOTES } from '../directory/own-files.ts'
 
-export const SEGMENT_NOTES = 'odradek-segments'
 const INT32_MAX = 2147483647
 
 export interface SegmentNotes {

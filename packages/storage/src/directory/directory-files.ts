@@ -18,13 +18,13 @@ import {
   FUTURE_SUFFIX,
   HIGH_WATERMARK_CHECKPOINT,
   LOG_START_OFFSET_CHECKPOINT,
-  LOG_START_OFFSET_COPY,
   META_PROPERTIES,
   METADATA_TOPIC,
   partitionName,
   RECOVERY_POINT_CHECKPOINT
 } from './layout.ts'
 import type { LogDirectory } from './log-directory.ts'
+import { LOG_START_OFFSET_COPY } from './own-files.ts'
 
 export async function readMetaProperties(disk: Disk, directory: string): Promise<MetaProperties | undefined> {
   const path = `${directory}/${META_PROPERTIES}`

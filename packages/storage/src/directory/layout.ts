@@ -1,4 +1,4 @@
-// Kafka's names of files and folders in a log directory, and their parser.
+// Kafka's names of files and folders in a log directory, and their parser. own-files.ts has those that Odradek adds.
 
 import type { Uuid } from '@odradek/base'
 import { writeUuid } from '@odradek/base'
@@ -11,10 +11,6 @@ export const TXN_INDEX_SUFFIX = '.txnindex'
 export const SNAPSHOT_SUFFIX = '.snapshot'
 export const DELETED_SUFFIX = '.deleted'
 export const CLEANED_SUFFIX = '.cleaned'
-/** Bytes that recovery has removed from a log. Only an operator deletes them. */
-export const DAMAGED_SUFFIX = '.damaged'
-/** An empty file beside a segment in which recovery has skipped damaged batches. */
-export const SKIPPED_SUFFIX = '.skipped'
 export const SWAP_SUFFIX = '.swap'
 /** The suffix of a new file until it replaces the old one in a single step. */
 export const TEMPORARY_SUFFIX = '.tmp'
@@ -25,12 +21,9 @@ export const LEADER_EPOCH_CHECKPOINT = 'leader-epoch-checkpoint'
 export const PARTITION_METADATA = 'partition.metadata'
 export const META_PROPERTIES = 'meta.properties'
 export const CLEAN_SHUTDOWN_FILE = '.kafka_cleanshutdown'
-/** In the folder of the metadata log. Apache Kafka and earlier releases remove it at their start, for its suffix. */
-export const CHECKED_DIRECTORIES = 'odradek-checked-directories.deleted'
 export const LOCK_FILE = '.lock'
 export const RECOVERY_POINT_CHECKPOINT = 'recovery-point-offset-checkpoint'
 export const LOG_START_OFFSET_CHECKPOINT = 'log-start-offset-checkpoint'
-export const LOG_START_OFFSET_COPY = 'log-start-offset-checkpoint.copy'
 export const HIGH_WATERMARK_CHECKPOINT = 'replication-offset-checkpoint'
 export const CLEANER_CHECKPOINT = 'cleaner-offset-checkpoint'
 export const CHECKPOINTS = [

@@ -3,6 +3,7 @@
 //
 // A log in use has its bounds in the checkpoints of its directory. A stray folder has checkpoints of its own, because
 // those of the directory may tell of a new topic with the same name.
+
 import { basename, dirname } from 'node:path'
 import type { OffsetSpan } from '@odradek/base'
 import type { Disk } from '@odradek/world'
@@ -10,11 +11,11 @@ import { formatOffsetCheckpoint, parseOffsetCheckpoint } from './checkpoints.ts'
 import {
   HIGH_WATERMARK_CHECKPOINT,
   LOG_START_OFFSET_CHECKPOINT,
-  LOG_START_OFFSET_COPY,
   parsePartitionDirectory,
   RECOVERY_POINT_CHECKPOINT,
   type TopicPartition
 } from './layout.ts'
+import { LOG_START_OFFSET_COPY } from './own-files.ts'
 
 /** Each is undefined if no file tells it. After a crash the log may go on beyond `endOffset`. */
 export interface LogBounds {

@@ -1,4 +1,3 @@
-import { isRestoreMark } from '@odradek/base'
 import {
   type BrokerConfig,
   hasRemoteStorage,
@@ -7,6 +6,7 @@ import {
   type TopicConfig,
   topicConfigDefinitions
 } from '@odradek/config'
+import { isRestoreMark } from '@odradek/protocol'
 import type { LogManagerSettings } from '../manager/log-settings.ts'
 import type { LogConfig, TierConfig } from './log-config.ts'
 

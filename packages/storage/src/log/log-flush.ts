@@ -3,13 +3,8 @@
 
 import type { Uuid } from '@odradek/base'
 import { formatEpochCheckpoint, formatPartitionMetadata } from '../directory/checkpoints.ts'
-import {
-  LEADER_EPOCH_CHECKPOINT,
-  offsetName,
-  PARTITION_METADATA,
-  SKIPPED_SUFFIX,
-  SNAPSHOT_SUFFIX
-} from '../directory/layout.ts'
+import { LEADER_EPOCH_CHECKPOINT, offsetName, PARTITION_METADATA, SNAPSHOT_SUFFIX } from '../directory/layout.ts'
+import { SKIPPED_SUFFIX } from '../directory/own-files.ts'
 import type { Segment } from '../segment/segment.ts'
 import type { LogStateView } from './log-state.ts'
 import type { PartitionLog } from './partition-log.ts'

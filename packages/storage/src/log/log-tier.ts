@@ -68,9 +68,6 @@ export interface SegmentIndexes {
   readonly leaderEpoch: Buffer
 }
 
-/** An empty file in the folder of a tiered log that was created in place of a missing one. */
-export const RECREATED_LOG_FILE = 'odradek-recreated'
-
 const READ_BYTES = 1024 * 1024
 /** Remote reads begin and end at entries of the offset index. */
 const INDEX_INTERVAL_BYTES_MAX = 64 * 1024

@@ -1,8 +1,8 @@
 // Opens the log in a partition's folder as the last process left it. After a clean stop the files are trusted, and only the data after the
 // last index entry is read. Otherwise every segment at or above the recovery point is scanned, its indexes are rebuilt, and the log ends
 // before the first bad batch that no replica can repair. Data below the recovery point is trusted, but checked when it is used.
-import { atMost } from '@odradek/base'
 
+import { atMost } from '@odradek/base'
 import type { FileStat } from '@odradek/world'
 import { findHoles, type LogOrigin } from '../damage/detect/holes.ts'
 import { inspect } from '../damage/detect/inspection.ts'
@@ -10,7 +10,6 @@ import { parseEpochCheckpoint, parsePartitionMetadata } from '../directory/check
 import { isDiskFull } from '../directory/disk-full.ts'
 import type { TopicPartition } from '../directory/layout.ts'
 import {
-  CHECKED_DIRECTORIES,
   CLEANED_SUFFIX,
   DELETED_SUFFIX,
   INDEX_SUFFIX,
@@ -20,7 +19,6 @@ import {
   PARTITION_METADATA,
   parseSegmentFile,
   SEGMENT_SUFFIXES,
-  SKIPPED_SUFFIX,
   SNAPSHOT_SUFFIX,
   SWAP_SUFFIX,
   TEMPORARY_SUFFIX,
@@ -28,6 +26,7 @@ import {
   TXN_INDEX_SUFFIX
 } from '../directory/layout.ts'
 import type { LogDirectory, StorageNode } from '../directory/log-directory.ts'
+import { CHECKED_DIRECTORIES, SKIPPED_SUFFIX } from '../directory/own-files.ts'
 import { EpochCache } from '../log/epoch-cache.ts'
 import { type LogConfig, localRetention } from '../log/log-config.ts'
 import { NOT_SAVED, saveEpochs, saveSkips } from '../log/log-flush.ts'

@@ -6,6 +6,7 @@ import { forgetDeparted, writeCleanerOffsets, writeLogStartOffsets } from '../di
 import type { TopicPartition } from '../directory/layout.ts'
 import { PARTITION_METADATA, parsePartitionDirectory, partitionName, renamedDirectory } from '../directory/layout.ts'
 import type { LogDirectory, StorageNode } from '../directory/log-directory.ts'
+import { MOVED_FILE } from '../directory/own-files.ts'
 import { savePartitionMetadata } from '../log/log-flush.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { removeInPlace, renameAway } from './log-folders.ts'
@@ -13,9 +14,6 @@ import { openLog } from './log-loader.ts'
 import { LogMove } from './log-move.ts'
 import type { LogScheduler } from './log-scheduler.ts'
 import { MoveThrottle } from './move-throttle.ts'
-
-/** In a complete copy whose original is removed without a rename. It has the topic id and the end offset. */
-const MOVED_FILE = 'odradek-moved'
 
 export class LogMoves {
   readonly #node: StorageNode

@@ -5,6 +5,7 @@ import { isFileInUse } from '@odradek/world'
 import { Cleaner, type CleanerStats } from '../cleaner/cleaner.ts'
 import { writeHighWatermarks, writeLogStartOffsets, writeRecoveryPoints } from '../directory/directory-files.ts'
 import type { LogDirectory } from '../directory/log-directory.ts'
+import { PROBE_FILE } from '../directory/own-files.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { deleteOldSegments } from '../log/retention.ts'
 import type { DelayedJobs } from './delayed-jobs.ts'
@@ -18,8 +19,6 @@ const INDEX_FILES_MS = 10_000
 const SPACE_CHECK_MS = 5000
 /** The largest reserved share of a disk, whatever the value of `odradek.disk.reserve.bytes` is. */
 const RESERVE_SHARE_MAX = 0.05
-/** Written and removed before a full directory accepts records again. Apache Kafka ignores files in a log directory. */
-const PROBE_FILE = '.odradek_probe'
 const PROBE_BYTES = 4096
 
 export class LogScheduler {

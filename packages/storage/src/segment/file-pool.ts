@@ -10,7 +10,7 @@ import {
   type PageCache,
   systemErrorCode
 } from '@odradek/world'
-import { DELETED_SUFFIX } from '../directory/layout.ts'
+import { PREFIX_COPY_SUFFIX } from '../directory/own-files.ts'
 
 export const OPEN_FILES_MAX = 512
 const COPY_BYTES = 1024 * 1024
@@ -171,8 +171,7 @@ export class LogFile {
    */
   async #replaceWithPrefix(size: number): Promise<void> {
     const { disk } = this.#pool
-    // Recovery removes files with this suffix, in Apache Kafka too.
-    const path = `${this.path}.prefix${DELETED_SUFFIX}`
+    const path = this.path + PREFIX_COPY_SUFFIX
     const copy = await disk.open(path, 'create')
     try {
       await copy.truncate(0)

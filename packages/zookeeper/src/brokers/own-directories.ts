@@ -7,13 +7,12 @@ import {
   type MetaProperties,
   parsePartitionDirectory,
   partitionName,
-  readMetaProperties
+  readMetaProperties,
+  ZOOKEEPER_MEMBER_FILE
 } from '@odradek/storage'
 import type { Disk } from '@odradek/world'
 import { parseJsonObject } from '../znodes.ts'
 import { MIGRATION_ADVICE, refused } from './broker-registry.ts'
-
-const MEMBER_FILE = 'zookeeper-member.json'
 
 export interface Member {
   /** A random id that tells this directory from an earlier one at the same path. */
@@ -54,20 +53,20 @@ export async function readOwnDirectories(disk: Disk, config: BrokerConfig): Prom
     else if (member?.directories?.includes(directory))
       throw refused(
         `${directory} was used at the last start and is empty: mount its disk. ` +
-          `If the disk was replaced, remove its path from ${metadataLogDir}/${MEMBER_FILE}.`
+          `If the disk was replaced, remove its path from ${metadataLogDir}/${ZOOKEEPER_MEMBER_FILE}.`
       )
   }
   const [first] = formatted.keys()
   if (first === undefined || member !== undefined) return { meta: formatted.get(first), member }
   if (!formatted.has(metadataLogDir)) throw metadataIsMissing(metadataLogDir, first)
   throw refused(
-    `${metadataLogDir} has no ${MEMBER_FILE}, so it belongs to a node without ZooKeeper: start it with a file that sets process.roles. ` +
+    `${metadataLogDir} has no ${ZOOKEEPER_MEMBER_FILE}, so it belongs to a node without ZooKeeper: start it with a file that sets process.roles. ` +
       'If the order of log.dirs has changed, restore it.'
   )
 }
 
 export async function writeMember(disk: Disk, { metadataLogDir }: BrokerConfig, member: Member): Promise<void> {
-  await disk.writeFileAtomic(`${metadataLogDir}/${MEMBER_FILE}`, Buffer.from(`${JSON.stringify(member)}\n`))
+  await disk.writeFileAtomic(`${metadataLogDir}/${ZOOKEEPER_MEMBER_FILE}`, Buffer.from(`${JSON.stringify(member)}\n`))
 }
 
 /** An interrupted formatting leaves the folder of the metadata log behind. */
@@ -79,7 +78,7 @@ async function hasLogs(disk: Disk, directory: string, isBegun: boolean): Promise
 }
 
 async function readMember(disk: Disk, directory: string): Promise<Member | undefined> {
-  const path = `${directory}/${MEMBER_FILE}`
+  const path = `${directory}/${ZOOKEEPER_MEMBER_FILE}`
   if (!(await disk.exists(path))) return undefined
   const {
     token,

@@ -9,6 +9,8 @@ import {
   META_PROPERTIES,
   METADATA_TOPIC,
   type MetaProperties,
+  MIGRATED_META_PROPERTIES,
+  MIGRATED_TOPIC_IDS,
   parseMetaProperties,
   parsePartitionDirectory,
   parsePartitionMetadata,
@@ -20,8 +22,6 @@ import { baseName } from '../znode-path.ts'
 import { clusterRecords } from './cluster-records.ts'
 import type { OldCluster } from './read-cluster.ts'
 
-/** The old meta.properties of a directory that was migrated; empty for a directory that had none. */
-const KEPT = `${META_PROPERTIES}.zookeeper`
 /**
  * With eligible leader replicas, a broker that is new to the quorum counts as one that lost its records, and leads nothing. The feature can
  * be turned on when all brokers have registered, as in an upgraded cluster.
@@ -29,8 +29,6 @@ const KEPT = `${META_PROPERTIES}.zookeeper`
 const WITHOUT_ELR: ReadonlyMap<string, number> = new Map([['eligible.leader.replicas.version', 0]])
 const METADATA_LOG = partitionName(METADATA_TOPIC, 0)
 const PARTITION_METADATA = 'partition.metadata'
-/** Lists the logs that got a topic id from the migration. The old cluster may later choose other ids, so an undo removes them. */
-const GIVEN_IDS = 'topic-ids.zookeeper'
 
 export interface MigrationOptions {
   readonly world: World
@@ -181,7 +179,7 @@ async function checkDirectories(world: World, config: BrokerConfig, { clusterId 
   const done: string[] = []
   let hasOld = false
   for (const directory of directories) {
-    const isBegun = await disk.exists(`${directory}/${KEPT}`)
+    const isBegun = await disk.exists(`${directory}/${MIGRATED_META_PROPERTIES}`)
     const current = await readMetaProperties(disk, directory)
     if (current?.version === 1 && !isBegun) throw refused(`${directory} belongs to a cluster without ZooKeeper.`)
     if (current?.version === 1) done.push(directory)
@@ -205,7 +203,7 @@ async function checkDirectories(world: World, config: BrokerConfig, { clusterId 
 }
 
 async function readKept({ disk }: World, directory: string): Promise<MetaProperties | undefined> {
-  const path = `${directory}/${KEPT}`
+  const path = `${directory}/${MIGRATED_META_PROPERTIES}`
   const bytes = (await disk.exists(path)) ? await disk.readFile(path) : undefined
   return bytes?.length ? parseMetaProperties(bytes, path) : undefined
 }
@@ -248,7 +246,7 @@ export async function migrateDirectories(
       await disk.writeFileAtomic(`${path}/${PARTITION_METADATA}`, formatPartitionMetadata(topicId))
     for (const directory of plan.directories) {
       const current = `${directory}/${META_PROPERTIES}`
-      const kept = `${directory}/${KEPT}`
+      const kept = `${directory}/${MIGRATED_META_PROPERTIES}`
       if ((await readMetaProperties(disk, directory))?.version === 0) await disk.rename(current, kept)
       else if (await disk.exists(kept)) await unformat(world, directory)
       else await disk.writeFileAtomic(kept, Buffer.alloc(0))
@@ -274,11 +272,11 @@ async function noteGivenIds(world: World, directory: string, { withoutId }: Migr
     .map(({ path }) => baseName(path))
   if (names.length === 0) return
   const all = new Set([...(await readGivenIds(world, directory)), ...names])
-  await world.disk.writeFileAtomic(`${directory}/${GIVEN_IDS}`, Buffer.from([...all].join('\n')))
+  await world.disk.writeFileAtomic(`${directory}/${MIGRATED_TOPIC_IDS}`, Buffer.from([...all].join('\n')))
 }
 
 async function readGivenIds({ disk }: World, directory: string): Promise<string[]> {
-  const path = `${directory}/${GIVEN_IDS}`
+  const path = `${directory}/${MIGRATED_TOPIC_IDS}`
   return (await disk.exists(path)) ? (await disk.readFile(path)).toString().split('\n') : []
 }
 
@@ -288,7 +286,10 @@ export async function undoMigration(world: World, config: BrokerConfig): Promise
   const directories = storageDirectories(config)
   const migrated: string[] = []
   for (const directory of directories)
-    if ((await disk.exists(`${directory}/${KEPT}`)) || (await disk.exists(`${directory}/${GIVEN_IDS}`)))
+    if (
+      (await disk.exists(`${directory}/${MIGRATED_META_PROPERTIES}`)) ||
+      (await disk.exists(`${directory}/${MIGRATED_TOPIC_IDS}`))
+    )
       migrated.push(directory)
   if (migrated.length === 0) throw refused('None of the log directories was migrated.')
   const locks = await lockAll(world, migrated)
@@ -298,12 +299,13 @@ export async function undoMigration(world: World, config: BrokerConfig): Promise
       throw refused(`The new cluster has run: ${used} has records and epochs that the old one does not know.`)
     for (const directory of migrated) {
       // A migration that stopped after the topic ids has left the old meta.properties in place.
-      if (await disk.exists(`${directory}/${KEPT}`)) await unformat(world, directory)
+      if (await disk.exists(`${directory}/${MIGRATED_META_PROPERTIES}`)) await unformat(world, directory)
       for (const name of await readGivenIds(world, directory))
         await disk.removeTree(`${directory}/${name}/${PARTITION_METADATA}`)
-      await disk.removeTree(`${directory}/${GIVEN_IDS}`)
-      if ((await readKept(world, directory)) === undefined) await disk.removeTree(`${directory}/${KEPT}`)
-      else await disk.rename(`${directory}/${KEPT}`, `${directory}/${META_PROPERTIES}`)
+      await disk.removeTree(`${directory}/${MIGRATED_TOPIC_IDS}`)
+      if ((await readKept(world, directory)) === undefined)
+        await disk.removeTree(`${directory}/${MIGRATED_META_PROPERTIES}`)
+      else await disk.rename(`${directory}/${MIGRATED_META_PROPERTIES}`, `${directory}/${META_PROPERTIES}`)
       await disk.syncDir(directory)
     }
   } finally {

@@ -1,5 +1,6 @@
 // Ends the throttle of a command that was killed. Such a command has noted each broker's earlier rates in a setting, so
 // the throttles of other tools are left alone as long as no broker has that.
+import { CommandSetting } from '@odradek/protocol'
 import { info } from '../../events/cluster-event.ts'
 import { noteRecord } from '../../events/notes.ts'
 import { CONFIG_RESOURCE_BROKER, CONFIG_RESOURCE_TOPIC, type MetadataImage } from '../../image/metadata-image.ts'
@@ -29,13 +30,13 @@ function findUnused(image: MetadataImage): { records: MetadataRecord[]; lists: s
   const lists: string[] = []
   const resources = [...image.configResources.values()]
   for (const broker of resources.filter(({ type }) => type === CONFIG_RESOURCE_BROKER)) {
-    const rates = broker.values.get('odradek.throttle.earlier.rates')?.split(',')
+    const rates = broker.values.get(CommandSetting.EARLIER_RATES)?.split(',')
     if (rates === undefined) continue
     for (const [index, side] of SIDES.entries()) {
       const rate = /^\d{1,18}$/.test(rates[index]) ? rates[index] : null
       records.push(configRecord(broker, { name: `${side}.replication.throttled.rate`, value: rate }))
     }
-    records.push(configRecord(broker, { name: 'odradek.throttle.earlier.rates', value: null }))
+    records.push(configRecord(broker, { name: CommandSetting.EARLIER_RATES, value: null }))
   }
   if (records.length === 0) return { records, lists }
   for (const topic of resources.filter(({ type }) => type === CONFIG_RESOURCE_TOPIC))

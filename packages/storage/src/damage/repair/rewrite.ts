@@ -1,12 +1,13 @@
 // Writes sealed segments again from given batches, with all their indexes, and swaps them in as the cleaner does.
 // Nothing is swapped before all are written. The damaged ones go last, so that a crash leaves the repair to be repeated.
 
+import { REPAIR_SUFFIX } from '../../directory/own-files.ts'
 import type { OffsetSpan } from '@odradek/base'
 import type { RecordBatch } from '@odradek/protocol'
 import { SegmentOutput } from '../../cleaner/segment-output.ts'
 import { swapSegments } from '../../cleaner/segment-swap.ts'
 import { writeCleanerOffsets } from '../../directory/directory-files.ts'
-import { CLEANED_SUFFIX, DELETED_SUFFIX, LOG_SUFFIX } from '../../directory/layout.ts'
+import { CLEANED_SUFFIX, LOG_SUFFIX } from '../../directory/layout.ts'
 import { producersAt } from '../../log/log-tier.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
 import type { ProducerState } from '../../producers/producer-state.ts'
@@ -15,8 +16,6 @@ import { abortedTxnsIn } from '../../segment/txn-index-files.ts'
 import { watchSegment } from '../detect/inspection.ts'
 import { NoCopy } from './copies.ts'
 
-/** A start removes such files, in Apache Kafka too. A waiting `.cleaned` file would void the swaps of later segments. */
-const REPAIR_SUFFIX = `.repair${DELETED_SUFFIX}`
 const SEGMENT_BYTES_MAX = 2147483647
 /** An offset above 0 keeps the entry of the cleaner's checkpoint, which tells recovery to expect gaps. */
 export const CLEANED_AFTER_COPY = 1

@@ -1,0 +1,278 @@
+// Every kind of file that Odradek adds to Kafka's in a log directory. layout.ts has Kafka's own names.
+//
+// A new kind needs a constant and a row here. docs/reference/extensions.md is generated from the rows, and the tests of
+// clusters fail on a file without one. Apache Kafka must be able to start on the directory: it ignores unknown files, but
+// refuses an unknown folder beside those of the partitions.
+import { DELETED_SUFFIX, LOG_START_OFFSET_CHECKPOINT, META_PROPERTIES } from './layout.ts'
+
+export const LOG_START_OFFSET_COPY = `${LOG_START_OFFSET_CHECKPOINT}.copy`
+export const SCRUB_PROGRESS_FILE = '.odradek_scrub'
+export const PROBE_FILE = '.odradek_probe'
+export const REMOTE_MARKS_FILE = 'odradek-remote-marks'
+export const remoteMetadataSnapshotName = (partition: number | string): string =>
+  `odradek-remote-metadata-${partition}.snapshot`
+export const coreMarkerName = (core: number | string): string => `core-${core}.marker`
+/** Not hidden, because a shell's `*` would leave it behind, and no voter of the next cluster would vote. */
+export const HAS_RUN_FILE = 'odradek-controller'
+export const JOINED_FILE = 'joined.json'
+export const INHERITED_FILE = 'inherited.json'
+export const ZOOKEEPER_MEMBER_FILE = 'zookeeper-member.json'
+export const MIGRATED_META_PROPERTIES = `${META_PROPERTIES}.zookeeper`
+export const MIGRATED_TOPIC_IDS = 'topic-ids.zookeeper'
+
+export const SEGMENT_NOTES = 'odradek-segments'
+export const SKIPPED_SUFFIX = '.skipped'
+export const DAMAGED_SUFFIX = '.damaged'
+/** Not `.cleaned`, because a waiting file with that suffix would void the swaps of later segments. */
+export const REPAIR_SUFFIX = `.repair${DELETED_SUFFIX}`
+export const PREFIX_COPY_SUFFIX = `.prefix${DELETED_SUFFIX}`
+export const MOVED_FILE = 'odradek-moved'
+export const RECREATED_LOG_FILE = 'odradek-recreated'
+
+export const COMMITTED_OFFSET_FILE = 'committed-offset'
+export const LOST_LOG_FILE = 'odradek-lost-log'
+export const CHECKED_DIRECTORIES = `odradek-checked-directories${DELETED_SUFFIX}`
+export const RECOVERING_SUFFIX = '.recovering'
+export const SUPERSEDED_FILE = 'odradek-superseded'
+export const BEFORE_RECOVERY_PREFIX = 'before-recovery-'
+
+export interface OwnFile {
+  /** `<word>` stands for any text. */
+  readonly name: string
+  /** The log directory itself, the folder of any partition, or that of the metadata log. */
+  readonly folder: 'directory' | 'partition' | 'metadata'
+  readonly content: string
+  readonly writer: string
+  readonly reader: string
+  /** What follows when the file is deleted. */
+  readonly loss: string
+  readonly apacheKafka: 'ignores it' | 'removes it at its start'
+}
+
+export const OWN_FILES: readonly OwnFile[] = [
+  {
+    name: LOG_START_OFFSET_COPY,
+    folder: 'directory',
+    content: "a second copy of Kafka's checkpoint",
+    writer: 'each checkpoint of start offsets',
+    reader: 'a start',
+    loss: 'deleted records return if the checkpoint is damaged too',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: SCRUB_PROGRESS_FILE,
+    folder: 'directory',
+    content: 'how far the current pass over all logs has come',
+    writer: 'the scrubber',
+    reader: 'the scrubber, after a start',
+    loss: 'a new pass begins',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: PROBE_FILE,
+    folder: 'directory',
+    content: 'zeros, removed at once',
+    writer: 'a full directory, before it accepts records again',
+    reader: 'none',
+    loss: 'nothing',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: REMOTE_MARKS_FILE,
+    folder: 'directory',
+    content: 'the marks that this broker has written into the remote store',
+    writer: 'each start with tiered storage',
+    reader: 'the broker, before it deletes remote segments',
+    loss: 'a restored copy of the broker can pass for the original',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: remoteMetadataSnapshotName('<partition>'),
+    folder: 'directory',
+    content: 'the replayed state of a partition of `__remote_log_metadata`',
+    writer: 'tiered storage',
+    reader: 'a start',
+    loss: 'the partition is replayed from its beginning',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: coreMarkerName('<core>'),
+    folder: 'directory',
+    content: 'that the broker of this core has a folder beside the directory',
+    writer: 'the first start with that many cores',
+    reader: 'a start',
+    loss: 'a missing folder of that core is taken for a new one',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: HAS_RUN_FILE,
+    folder: 'directory',
+    content: 'empty: a voter has run here',
+    writer: "a voter's first start",
+    reader: 'a start that finds no metadata log',
+    loss: 'only the logs of topics can tell a deleted metadata log from a new one',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: JOINED_FILE,
+    folder: 'directory',
+    content: "the node's id and roles, and the quorum's addresses",
+    writer: '`odradek start --join`',
+    reader: 'each later start',
+    loss: 'the node does not start as a joined one',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: INHERITED_FILE,
+    folder: 'directory',
+    content: "the cluster's settings",
+    writer: 'a joined broker, when they change',
+    reader: 'a start',
+    loss: 'retention and compaction wait until the settings are read from the cluster',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: ZOOKEEPER_MEMBER_FILE,
+    folder: 'directory',
+    content: "the directory's token, and the addresses of the quorum",
+    writer: 'a broker that meets the others in ZooKeeper',
+    reader: 'each later start',
+    loss: 'the directory is no longer known as that of a member',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: MIGRATED_META_PROPERTIES,
+    folder: 'directory',
+    content: 'the `meta.properties` from before a migration',
+    writer: '`odradek migrate`',
+    reader: 'its undoing',
+    loss: 'the migration cannot be undone',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: MIGRATED_TOPIC_IDS,
+    folder: 'directory',
+    content: 'the logs that got their topic id from a migration',
+    writer: '`odradek migrate`',
+    reader: 'its undoing',
+    loss: 'those logs keep ids that the old cluster does not know',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: SEGMENT_NOTES,
+    folder: 'partition',
+    content: 'the gaps that compaction has made between segments, and the damaged segments',
+    writer: 'the cleaner and repair',
+    reader: 'a start',
+    loss: "the log's own files no longer tell a gap of compaction from a lost segment",
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: `<offset>${SKIPPED_SUFFIX}`,
+    folder: 'partition',
+    content: 'empty: the producer state and the indexes lack damaged batches of this segment',
+    writer: 'recovery',
+    reader: 'a start',
+    loss: 'the producer state is not rebuilt after the repair',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: `<offset>.<time>${DAMAGED_SUFFIX}`,
+    folder: 'partition',
+    content: 'bytes that were removed from the log',
+    writer: 'recovery and repair',
+    reader: 'an operator, who also deletes it',
+    loss: 'those bytes are gone',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: `<segment file>${REPAIR_SUFFIX}`,
+    folder: 'partition',
+    content: 'a repaired segment, until it replaces the damaged one',
+    writer: 'repair',
+    reader: 'none: a start removes it',
+    loss: 'the repair is repeated',
+    apacheKafka: 'removes it at its start'
+  },
+  {
+    name: `<segment file>${PREFIX_COPY_SUFFIX}`,
+    folder: 'partition',
+    content: 'the part of a segment that a truncation keeps, while sockets still send the rest',
+    writer: 'a truncation',
+    reader: 'none: a start removes it',
+    loss: 'the truncation is repeated',
+    apacheKafka: 'removes it at its start'
+  },
+  {
+    name: MOVED_FILE,
+    folder: 'partition',
+    content: 'the topic id and end offset of a complete copy, whose original is removed without a rename',
+    writer: 'a move away from a full disk',
+    reader: 'a start',
+    loss: 'what a crash has left of the original passes for the log',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: RECREATED_LOG_FILE,
+    folder: 'partition',
+    content: 'empty: this tiered log replaces a missing one',
+    writer: 'the broker that creates the log',
+    reader: 'its first leadership, which removes it',
+    loss: 'the store is not searched for segments whose metadata was lost too',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: COMMITTED_OFFSET_FILE,
+    folder: 'metadata',
+    content: 'an offset below which the log is committed and synced',
+    writer: 'a voter',
+    reader: 'a start',
+    loss: 'a log that has lost committed records passes for one that a crash has ended',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: LOST_LOG_FILE,
+    folder: 'metadata',
+    content: 'empty: this voter has lost its log, and has not copied it yet',
+    writer: 'a start, and `odradek node rejoin`',
+    reader: 'a start',
+    loss: 'the voter takes part in elections without the log, which can lose metadata',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: CHECKED_DIRECTORIES,
+    folder: 'metadata',
+    content: `the log directories on which no other program has run since their \`${SEGMENT_NOTES}\` were written`,
+    writer: 'a start',
+    reader: 'the next start',
+    loss: 'the gaps of all logs are taken as they are, once',
+    apacheKafka: 'removes it at its start'
+  },
+  {
+    name: `<snapshot>${RECOVERING_SUFFIX}`,
+    folder: 'metadata',
+    content: 'the recovered metadata, until every old file has moved',
+    writer: '`odradek cluster recover`',
+    reader: 'the same command, which continues from it. A start refuses',
+    loss: 'the node can start on half a recovery',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: SUPERSEDED_FILE,
+    folder: 'metadata',
+    content: 'the generation of a quorum that was recovered without this voter',
+    writer: 'the voter that learns of it',
+    reader: 'a start, which refuses until `odradek node rejoin`',
+    loss: 'the voter runs on outdated metadata until it meets a recovered node again',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: `${BEFORE_RECOVERY_PREFIX}<generation>`,
+    folder: 'metadata',
+    content: 'a folder with the files that a recovery has replaced',
+    writer: '`odradek cluster recover` and `odradek node rejoin`',
+    reader: 'an operator, who also deletes it',
+    loss: 'the earlier metadata is gone',
+    apacheKafka: 'ignores it'
+  }
+]
