@@ -1,14 +1,17 @@
 // Builds a cluster of three with a release, and upgrades it node by node to this checkout and back, under a client's load.
 //
 //   node test/release/rolling-upgrade.ts CHECKOUT_OF_THE_RELEASE [FIRST_PORT]
+
 import assert from 'node:assert/strict'
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { appendFileSync, readFileSync, rmSync } from 'node:fs'
+import { appendFileSync, globSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
+import { VERSION } from '@odradek/base'
 import { Kafka } from '@odradek/client'
 import { eventually } from '@odradek/testkit'
+import { assertOnlyListedFiles } from '../cluster/unlisted-files.ts'
 import { temporaryDir } from '../interop/support/brokers.ts'
 import { repositoryRoot } from '../interop/support/toolchains.ts'
 
@@ -76,6 +79,33 @@ async function expectSetting(kafka: Kafka, name: string, value: number): Promise
   }
 }
 
+/** Asks with this checkout's command, which must also recognize nodes that do not know the question. */
+async function expectVersions(upgraded: readonly number[]): Promise<void> {
+  await eventually(async () => {
+    const lines = (await odradek(repositoryRoot, 'node', 'ls', '-o', 'json')).trim().split('\n')
+    const isUpgraded = lines
+      .map((line) => JSON.parse(line).version)
+      .map((version) => {
+        assert.match(version, /^(before )?\d/)
+        return version === VERSION
+      })
+    assert.deepEqual(
+      isUpgraded,
+      IDS.map((id) => upgraded.includes(id))
+    )
+  }, WAIT_MS)
+}
+
+/** A backup must not leave settings that old nodes hide: the next one takes those for secrets, or for lost metadata. */
+async function backUp(): Promise<void> {
+  const location = join(root, 'backups')
+  await odradek(repositoryRoot, 'backup', location)
+
+  const manifests = globSync(`${location}/backups/*.json`)
+  assert.ok(manifests.length > 0)
+  for (const file of manifests) assert.doesNotMatch(readFileSync(file, 'utf8'), /metadataSince|the setting odradek/)
+}
+
 /** A group reads what a producer writes. The result ends both, and compares every record. */
 function startLoad(kafka: Kafka): () => Promise<number> {
   const producer = kafka.producer()
@@ -127,8 +157,18 @@ await odradek(release, 'topic', 'create', 'orders', '-p', String(PARTITIONS))
 const kafka = new Kafka({ brokers: IDS.map(address) })
 const endLoad = startLoad(kafka)
 
+await expectVersions([])
+await backUp()
+await backUp()
+
 // A joined node goes first, so that it reads its settings from the release.
-for (const id of [2, 1, 3]) await restart(repositoryRoot, id)
+const upgraded: number[] = []
+for (const id of [2, 1, 3]) {
+  await restart(repositoryRoot, id)
+  upgraded.push(id)
+  await expectVersions(upgraded)
+  await backUp()
+}
 await expectSetting(kafka, 'log.retention.hours', 720)
 await expectSetting(kafka, 'log.cleaner.min.compaction.lag.ms', HOUR_MS)
 for (const id of [2, 3]) {
@@ -139,11 +179,14 @@ for (const id of [2, 3]) {
 await restart(repositoryRoot, 1, 1440)
 await expectSetting(kafka, 'log.retention.hours', 1440)
 await eventually(() => odradek(repositoryRoot, 'doctor'), WAIT_MS)
+for (const id of IDS)
+  assertOnlyListedFiles(readdirSync(join(root, `data-${id}`), { recursive: true, encoding: 'utf8' }))
 
 // The release reads only joined.json, which must have the longer retention too.
 for (const id of [3, 1, 2]) await restart(release, id, 1440)
 await expectSetting(kafka, 'log.retention.hours', 1440)
 await eventually(() => odradek(release, 'doctor'), WAIT_MS)
+await expectVersions([])
 
 console.log(`All ${await endLoad()} acknowledged records were read, each once and in order.`)
 await kafka.close()

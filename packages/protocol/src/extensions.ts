@@ -207,7 +207,7 @@ export const ClusterMetric = {
   /**
    * The broker's version, and the entries of these lists that it knows.
    * Writer: each broker. Reader: `readExtensions`.
-   * Without it: the broker is Odradek 0.1 if it has `store`, and otherwise Apache Kafka.
+   * Without it: the broker is an Odradek before 0.5.0 if it has `damage`, and otherwise Apache Kafka.
    */
   EXTENSIONS: 'extensions',
   /**

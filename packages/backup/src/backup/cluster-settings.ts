@@ -14,8 +14,8 @@ export type ConfigEntries = ReadonlyMap<string, ConfigEntry>
 const DEFAULTS = ['default.replication.factor', 'offsets.topic.replication.factor', 'odradek.durability']
 const CLUSTER = { type: 'BROKER', name: '' } as const
 const BROKER_TIMEOUT_MS = 5000
-const OF_BACKUPS = [LAST_BACKUP_SETTING, BACKUP_MARKS_SETTING, HELD_BACKUPS_SETTING]
-const REQUESTS_OF_DOCTOR = [CommandSetting.GIVE_UP, CommandSetting.SCRUB]
+const OF_BACKUPS: readonly string[] = [LAST_BACKUP_SETTING, BACKUP_MARKS_SETTING, HELD_BACKUPS_SETTING]
+const REQUESTS_OF_DOCTOR: readonly string[] = [CommandSetting.GIVE_UP, CommandSetting.SCRUB]
 
 /** Throttles of moves, the times of backups and the doctor's requests do not apply to another cluster. */
 export const isOfThisCluster = (name: string): boolean =>

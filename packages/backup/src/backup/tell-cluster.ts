@@ -48,7 +48,7 @@ export async function reportHolds(job: Job, known: readonly string[]): Promise<v
   ] as const
 
   for (const { op, names } of changes.filter(({ names }) => names.length > 0)) {
-    const change = { name: HELD_BACKUPS_SETTING, op, value: names.join() }
+    const change = { name: HELD_BACKUPS_SETTING, op, value: names.join() } as const
     await report(job, change, 'The doctor does not learn which backups are held')
   }
 }

@@ -1,6 +1,13 @@
 // odradek node: ls, may-stop, demote, remove, replace, rejoin.
 
-import { findStopObstacles, nodeRoles, planDemotion, planRemoval, readMembership } from '@odradek/operations/tasks'
+import {
+  findStopObstacles,
+  nodeRoles,
+  planDemotion,
+  planRemoval,
+  readMembership,
+  readNodeVersion
+} from '@odradek/operations/tasks'
 import { rejoin } from './recover.ts'
 import { moveOptions } from './replicas.ts'
 import { outputOption, runVerb, usageError, type Verb } from './support/arguments.ts'
@@ -23,15 +30,17 @@ const ls: Verb = {
   spec: { usage: 'node ls', about: 'Brokers and controllers, also those that are down.', options: outputOption },
   run: (args, io) =>
     withClients(args, io, (clients) =>
-      show(args, io, async () => ({
-        rows: (await readMembership(clients)).nodes.map((one) => ({
+      show(args, io, async () => {
+        const { nodes } = await readMembership(clients)
+        const rows = nodes.map(async (one) => ({
           node: one.id,
           address: one.address,
           roles: nodeRoles(one),
-          state: one.isRunning ? 'running' : 'down'
-        })),
-        columns: ['node', 'address', 'roles', 'state']
-      }))
+          state: one.isRunning ? 'running' : 'down',
+          version: await readNodeVersion(clients, one)
+        }))
+        return { rows: await Promise.all(rows), columns: ['node', 'address', 'roles', 'state', 'version'] }
+      })
     )
 }
 

@@ -8,21 +8,10 @@ import { type ClusterMetric, METRIC_ENTRY_PREFIX } from '@odradek/protocol'
 /** A page does without the metrics of a broker that is slower than this. */
 const PAGE_TIMEOUT_MS = 2000
 
-/** Every broker of Odradek describes this entry when it is asked for it by name, and Apache Kafka never does. */
-export const ODRADEK_MARK = 'odradek.figures.damage'
-
 export interface MetricOptions {
   readonly timeoutMs?: number
   /** Gets each broker that has refused or has not responded. */
   readonly onFailure?: (brokerId: number, error: OdradekError) => void
-}
-
-/** Whether the broker has the settings and metrics that Odradek adds. Rejects when it does not respond. */
-export async function isOdradekBroker(admin: Admin, id: number): Promise<boolean> {
-  const [{ entries }] = (
-    await admin.describeConfigs([{ type: 'BROKER', name: String(id) }], { names: [ODRADEK_MARK] })
-  ).values()
-  return entries.has(ODRADEK_MARK)
 }
 
 /**

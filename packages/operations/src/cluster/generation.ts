@@ -5,11 +5,21 @@ import { readClusterMetric } from './broker-metrics.ts'
 
 const TIMEOUT_MS = 5000
 
-/** 0 before the first recovery, and for Apache Kafka. Undefined when none of the brokers responds. */
+/**
+ * 0 before the first recovery, and for Apache Kafka. Undefined when the user may not ask.
+ * Rejects when none of the brokers responds.
+ */
 export async function readGeneration(admin: Admin, brokerIds: readonly number[]): Promise<number | undefined> {
+  let failure: Error | undefined
   const byBroker = await readClusterMetric<{ generation?: number }>(admin, brokerIds, 'quorum', {
-    timeoutMs: TIMEOUT_MS
+    timeoutMs: TIMEOUT_MS,
+    onFailure(_, error) {
+      if (error.code !== 'CLUSTER_AUTHORIZATION_FAILED') failure = error
+    }
   })
+
   const generations = Array.from(byBroker.values(), (contact) => contact?.generation ?? 0)
-  return generations.length === 0 ? undefined : Math.max(...generations)
+  if (generations.length > 0) return Math.max(...generations)
+  if (failure !== undefined) throw failure
+  return undefined
 }

@@ -3,27 +3,36 @@
 
 import type { Admin } from '@odradek/client'
 import { CommandSetting } from '@odradek/protocol'
-import { readClusterMetric } from './broker-metrics.ts'
+import { readExtensions } from './extensions.ts'
 
 export const LAST_BACKUP_SETTING = CommandSetting.LAST_BACKUP
 export const BACKUP_MARKS_SETTING = CommandSetting.BACKUP_MARKS
 export const HELD_BACKUPS_SETTING = CommandSetting.HELD_BACKUPS
 
 export interface BackupSettingChange {
-  readonly name: string
+  readonly name: typeof LAST_BACKUP_SETTING | typeof BACKUP_MARKS_SETTING | typeof HELD_BACKUPS_SETTING
   readonly op: 'SET' | 'APPEND' | 'SUBTRACT'
   readonly value: string
 }
 
-/** False for a cluster of Apache Kafka, which stays unchanged: it would store the setting, and never show its value. */
+const ASK_TIMEOUT_MS = 2000
+
+/**
+ * False when a broker does not know the setting, and the cluster then stays unchanged. Apache Kafka and earlier releases
+ * would hide its value, so the next backup would report a secret, or a lost mark. Rejects when no broker responds.
+ */
 export async function recordBackup(
-  admin: Admin,
+  admin: Pick<Admin, 'describeCluster' | 'describeConfigs' | 'incrementalAlterConfigs'>,
   change: BackupSettingChange,
   options: { timeoutMs: number }
 ): Promise<boolean> {
   const brokerIds = (await admin.describeCluster(options)).nodes.map(({ id }) => id)
-  const metrics = [...(await readClusterMetric(admin, brokerIds, 'store')).values()]
-  if (metrics.length > 0 && metrics.every((metric) => metric === undefined)) return false
+  const outcomes = await Promise.allSettled(
+    brokerIds.map((id) => readExtensions(admin, id, { timeoutMs: ASK_TIMEOUT_MS }))
+  )
+  const known = outcomes.flatMap((outcome) => (outcome.status === 'fulfilled' ? [outcome.value.has(change.name)] : []))
+  if (known.length === 0 && outcomes[0]?.status === 'rejected') throw outcomes[0].reason
+  if (known.includes(false)) return false
 
   const resources = [{ type: 'BROKER' as const, name: '', ops: [change] }]
   const { errors } = await admin.incrementalAlterConfigs(resources, options).outcomes()

@@ -17,7 +17,7 @@ export interface TieredPartition {
 async function readTiers(
   admin: Admin,
   brokers: readonly number[],
-  metric: string,
+  metric: 'tiered' | `tiered:${string}`,
   options?: MetricOptions
 ): Promise<TieredPartition[]> {
   return [...(await readClusterMetric<TieredPartition[]>(admin, brokers, metric, options)).values()].flatMap(

@@ -1,7 +1,7 @@
 export { requireMajority } from '../checkup/majority.ts'
 export { planBalancing } from './balance.ts'
 export { type Admission, claimNodeId, completeJoin, planJoin, quorumProperties, readInheritance } from './join.ts'
-export { nodeRoles, readMembership } from './nodes.ts'
+export { nodeRoles, readMembership, readNodeVersion } from './nodes.ts'
 export { planRemoval } from './remove-node.ts'
 export { planReplicationFactor } from './replication-factor.ts'
 export { findStopObstacles, planDemotion } from './stop-node.ts'

@@ -1,8 +1,10 @@
 // The nodes of a cluster: brokers and controllers under one id, with all the brokers of a machine's cores.
+
 import { formatAddress, type Uuid, ZERO_UUID } from '@odradek/base'
 import type { QuorumInfo, QuorumReplicaState } from '@odradek/client'
 import { machineId } from '@odradek/placement'
 import { timeOfLeader } from '../checkup/quorum.ts'
+import { readExtensions } from '../cluster/extensions.ts'
 import { Refusal } from '../refusal.ts'
 import type { TaskClients } from './task.ts'
 
@@ -25,6 +27,7 @@ export interface Membership {
 
 /** Voters fetch at least twice a second. */
 const SILENT_MS = 3000
+const VERSION_TIMEOUT_MS = 3000
 
 export async function readMembership({ admin }: TaskClients): Promise<Membership> {
   const { clusterId, nodes: registered } = await admin.describeCluster({ includeFencedBrokers: true })
@@ -50,6 +53,15 @@ export async function readMembership({ admin }: TaskClients): Promise<Membership
     !finalizedFeatures.get('kraft.version')?.maxVersionLevel ||
     quorum.voters.some(({ replicaDirectoryId }) => replicaDirectoryId === ZERO_UUID)
   return { clusterId, nodes, quorum, isStatic }
+}
+
+/** Empty for a node that is down or has no broker, and `unknown` when its broker does not respond or refuses. */
+export async function readNodeVersion({ admin }: TaskClients, { brokers, isRunning }: ClusterNode): Promise<string> {
+  if (!isRunning || brokers.length === 0) return ''
+  return await readExtensions(admin, brokers[0], { timeoutMs: VERSION_TIMEOUT_MS }).then(
+    ({ version }) => version,
+    () => 'unknown'
+  )
 }
 
 export function findNode({ nodes }: Membership, id: number): ClusterNode {

@@ -4,7 +4,7 @@ import { counted } from '@odradek/base'
 import { coreNumber, countMachines, planReplicaCount } from '@odradek/placement'
 import { CommandSetting } from '@odradek/protocol'
 import { INTERNAL_TOPICS } from '../checkup/partitions.ts'
-import { isOdradekBroker } from '../cluster/broker-metrics.ts'
+import { readExtensions } from '../cluster/extensions.ts'
 import { Refusal } from '../refusal.ts'
 import { listVisibleTopics, MIN_ISR, readBrokerSettings, readLayout, readMinimums } from './layout.ts'
 import { moveSteps, withRunningMoves } from './move-step.ts'
@@ -129,9 +129,12 @@ async function planSettings(clients: TaskClients, change: ReplicationChange, top
     setMinimum('', clusterMinimum, minIsr)
     minimums.set(NEW_TOPICS, minIsr ?? clusterMinimum)
 
-    if (!(await isOdradekBroker(admin, brokerId)))
+    const extensions = await readExtensions(admin, brokerId)
+    if (!extensions.has(DEFAULT_FACTOR)) {
       warnings.push(`For new topics, set default.replication.factor=${factor} in the files of the nodes.`)
-    else if (settings.get(DEFAULT_FACTOR)?.value !== String(factor)) before.push(set('', DEFAULT_FACTOR, factor))
+    } else if (settings.get(DEFAULT_FACTOR)?.value !== String(factor)) {
+      before.push(set('', DEFAULT_FACTOR, factor))
+    }
   }
   return { before, after, warnings, minimums }
 }

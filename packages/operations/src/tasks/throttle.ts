@@ -6,8 +6,8 @@
 import { topicPartitionKey } from '@odradek/base'
 import type { Admin } from '@odradek/client'
 import { CommandSetting } from '@odradek/protocol'
-import { ODRADEK_MARK } from '../cluster/broker-metrics.ts'
 import { BRIEFLY } from '../cluster/clients.ts'
+import { EXTENSION_ENTRIES, parseExtensions } from '../cluster/extensions.ts'
 import { ownValue, setOrDelete, withoutDeleted, withoutSilent } from './layout.ts'
 import type { Move } from './task.ts'
 
@@ -88,7 +88,7 @@ export class Throttle {
     const changes = lacking.map(({ name, entries }) => {
       const earlier = entries.get(EARLIER_RATES)?.value ?? RATES.map((one) => ownValue(entries.get(one))).join()
       this.#earlierRates.set(name, earlier)
-      const kept = entries.has(ODRADEK_MARK) ? [setOrDelete(EARLIER_RATES, earlier)] : []
+      const kept = parseExtensions({ entries }).has(EARLIER_RATES) ? [setOrDelete(EARLIER_RATES, earlier)] : []
       return { name, ops: [...RATES.map((one) => setOrDelete(one, rate)), ...kept] }
     })
     await this.#alterBrokers(changes)
@@ -97,7 +97,7 @@ export class Throttle {
   async #readBrokers() {
     const { nodes } = await this.#admin.describeCluster()
     const resources = nodes.map(({ id }) => ({ type: 'BROKER' as const, name: String(id) }))
-    const options = { names: [...RATES, EARLIER_RATES, ODRADEK_MARK], ...BRIEFLY }
+    const options = { names: [...RATES, EARLIER_RATES, ...EXTENSION_ENTRIES], ...BRIEFLY }
     return withoutSilent(await this.#admin.describeConfigs(resources, options).outcomes())
   }
 
