@@ -112,7 +112,7 @@ export async function markConstantsPure(lib) {
     })
 }
 
-const protocolEnums = ['ApiKey', 'BatchLayout', 'ErrorCode', 'ExtensionTag']
+const protocolEnums = ['ApiKey', 'BatchLayout', 'ErrorCode', 'ExtensionTag', 'ExtensionValue']
 
 /** Writes the numbers of those enums where they are used, as TypeScript does for a `const enum`, so that bundles need no names. */
 export async function inlineEnums(lib) {

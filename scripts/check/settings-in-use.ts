@@ -4,6 +4,7 @@ import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ConfigDefinition } from '@odradek/config'
 import { brokerConfigDefinitions, groupConfigDefinitions, topicConfigDefinitions } from '@odradek/config'
+import { CommandSetting } from '@odradek/protocol'
 import { effectsByProperty } from '../../packages/config/src/effects.ts'
 import { boundNames } from '../../packages/config/src/resource-configs.ts'
 
@@ -16,7 +17,8 @@ export function settingsInUse(): { broker: string[]; topic: string[]; group: str
   )
   // The broker asks the functions of this file, instead of reading their settings itself.
   files.push('packages/config/src/broker/remote-settings.ts')
-  const text = files.map((file) => readFileSync(join(root, file), 'utf8')).join('\n')
+  let text = files.map((file) => readFileSync(join(root, file), 'utf8')).join('\n')
+  for (const [key, name] of Object.entries(CommandSetting)) text = text.replaceAll(`CommandSetting.${key}`, `'${name}'`)
   const read = new Set(
     [
       ...text.matchAll(

@@ -150,7 +150,15 @@ export const ExtensionValue = {
    * Without it: a new leader reads more of the log.
    * Apache Kafka: stores and copies it, and delivers it to no consumer.
    */
-  WAITING_LIST: 0x4f46
+  WAITING_LIST: 0x4f46,
+  /**
+   * Each recovery of a quorum moves the metadata log to a higher multiple of this offset. So the epoch of the features
+   * in a response to ApiVersions, which is that offset, tells a broker's generation.
+   * Writer: `odradek cluster recover`. Reader: nodes, and Odradek's clients.
+   * Without it: a client can write to old voters that have missed the recovery.
+   * Apache Kafka: takes it for an ordinary offset.
+   */
+  IDS_PER_GENERATION: 1e12
 } as const
 
 /** Dynamic settings of brokers by which a tool gives a command or leaves a note. `config` defines them like any other. */
@@ -357,9 +365,3 @@ export function readShareWorker(request: Extensible): ShareWorker | undefined {
 export function hasExtension(message: Extensible, tag: ExtensionTag): boolean {
   return readExtension(message, tag) !== undefined
 }
-
-/**
- * Each recovery of a quorum moves the metadata log to a higher multiple of this offset. So the epoch of the features in
- * a response to ApiVersions, which is that offset, tells a broker's generation.
- */
-export const IDS_PER_GENERATION = 1e12

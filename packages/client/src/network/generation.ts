@@ -1,6 +1,6 @@
 // Keeps a client that has met a recovered cluster away from the brokers that have missed its recovery. Old voters that
 // return and reach only each other go on under the same cluster id, and would acknowledge records that nobody reads.
-import { ApiKey, ErrorCode, IDS_PER_GENERATION, MetadataRequest, MetadataResponse } from '@odradek/protocol'
+import { ApiKey, ErrorCode, ExtensionValue, MetadataRequest, MetadataResponse } from '@odradek/protocol'
 import type { ClientConnection } from '@odradek/transport'
 import { KafkaError } from '../errors.ts'
 
@@ -35,5 +35,5 @@ export class KnownGeneration {
 }
 
 function readGeneration({ apiVersions }: ClientConnection): number {
-  return Math.floor(apiVersions.finalizedFeaturesEpoch / IDS_PER_GENERATION)
+  return Math.floor(apiVersions.finalizedFeaturesEpoch / ExtensionValue.IDS_PER_GENERATION)
 }

@@ -4,8 +4,9 @@
 //
 // A node may be recovered that has never met an earlier recovery. So the nodes take turns at the numbers, and two of
 // them do not choose the same one.
+
 import type { Uuid } from '@odradek/base'
-import { IDS_PER_GENERATION } from '@odradek/protocol'
+import { ExtensionValue } from '@odradek/protocol'
 import type { MetadataImage } from '../image/metadata-image.ts'
 
 const EPOCHS_PER_GENERATION = 1e6
@@ -17,7 +18,7 @@ export const GENERATIONS_PER_ROUND = 101
 export const GENERATION_MAX = 2100
 
 /** The first offset of the metadata log, which bounds the broker epochs and the producer ids. */
-export const firstId = (generation: number): number => generation * IDS_PER_GENERATION
+export const firstId = (generation: number): number => generation * ExtensionValue.IDS_PER_GENERATION
 
 const CLOCK_START_MS = Date.UTC(2026, 0, 1)
 
@@ -27,13 +28,14 @@ const CLOCK_START_MS = Date.UTC(2026, 0, 1)
  */
 export function firstProducerId(generation: number, nowMs: number): number {
   const elapsedMs = Math.max(Math.floor(nowMs) - CLOCK_START_MS, 0)
-  return firstId(generation) + (elapsedMs % (0.9 * IDS_PER_GENERATION))
+  return firstId(generation) + (elapsedMs % (0.9 * ExtensionValue.IDS_PER_GENERATION))
 }
 
 /** The first epoch of the quorum, and the first leader epoch and partition epoch of every partition. */
 export const firstEpoch = (generation: number): number => generation * EPOCHS_PER_GENERATION
 
-export const generationAt = (offsetOrProducerId: number): number => Math.floor(offsetOrProducerId / IDS_PER_GENERATION)
+export const generationAt = (offsetOrProducerId: number): number =>
+  Math.floor(offsetOrProducerId / ExtensionValue.IDS_PER_GENERATION)
 
 export const epochGeneration = (epoch: number): number => Math.floor(Math.max(epoch, 0) / EPOCHS_PER_GENERATION)
 

@@ -2,11 +2,11 @@
 // producer state, and ends the log before the first bad batch. Removed bytes that may be the last copy of committed records are kept.
 // In a replicated log, damage that intact batches follow is skipped instead, and left to damage/repair.
 
-import { DAMAGED_SUFFIX } from '../directory/own-files.ts'
 import { type BufferPool, OdradekError } from '@odradek/base'
 import { RecoveredEpochs } from '../damage/detect/batch-epochs.ts'
 import { findDamagedRanges } from '../damage/detect/damaged-ranges.ts'
 import { INDEX_SUFFIX, offsetName, SNAPSHOT_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX } from '../directory/layout.ts'
+import { DAMAGED_SUFFIX } from '../directory/own-files.ts'
 import type { EpochCache } from '../log/epoch-cache.ts'
 import type { ProducerSource } from '../producers/producer-rebuild.ts'
 import { loadProducers } from '../producers/producer-rebuild.ts'

@@ -1,8 +1,8 @@
 // Recovery skips damaged batches, so the producers and the indexes that it builds lack them. A `.skipped` file says so
 // across restarts. When the batches are back, the segments from there on are written again with their indexes.
 
-import { SKIPPED_SUFFIX } from '../../directory/own-files.ts'
 import { offsetName } from '../../directory/layout.ts'
+import { SKIPPED_SUFFIX } from '../../directory/own-files.ts'
 import { saveProducerSnapshot } from '../../log/log-flush.ts'
 import { dropSnapshots } from '../../log/log-truncate.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'

@@ -1,13 +1,13 @@
 // Writes sealed segments again from given batches, with all their indexes, and swaps them in as the cleaner does.
 // Nothing is swapped before all are written. The damaged ones go last, so that a crash leaves the repair to be repeated.
 
-import { REPAIR_SUFFIX } from '../../directory/own-files.ts'
 import type { OffsetSpan } from '@odradek/base'
 import type { RecordBatch } from '@odradek/protocol'
 import { SegmentOutput } from '../../cleaner/segment-output.ts'
 import { swapSegments } from '../../cleaner/segment-swap.ts'
 import { writeCleanerOffsets } from '../../directory/directory-files.ts'
 import { CLEANED_SUFFIX, LOG_SUFFIX } from '../../directory/layout.ts'
+import { REPAIR_SUFFIX } from '../../directory/own-files.ts'
 import { producersAt } from '../../log/log-tier.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
 import type { ProducerState } from '../../producers/producer-state.ts'
