@@ -35,7 +35,7 @@ export const quorumMutants: MutantsBySimulation = {
     {
       name: 'remote segments of a forgotten topic are deleted',
       breaks: 'S1',
-      file: 'packages/broker/src/remote/orphaned-segments.ts',
+      file: 'packages/broker/src/remote/copy/orphaned-segments.ts',
       edits: [['all.length > 0 && all.every', 'all.length < 0 && all.every']]
     }
   ],

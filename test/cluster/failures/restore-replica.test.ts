@@ -2,9 +2,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng } from '@odradek/base'
 import { encodeBatch } from '@odradek/protocol'
-import { checkChunk, chunkExtent, divide } from '../../../packages/broker/src/remote/chunk-layout.ts'
-import { restoreReplica } from '../../../packages/broker/src/remote/restore-replica.ts'
-import { resumeLeader } from '../../../packages/broker/src/remote/resume-leader.ts'
+import { checkChunk, chunkExtent, divide } from '../../../packages/broker/src/remote/read/chunk-layout.ts'
+import { restoreReplica } from '../../../packages/broker/src/remote/read/restore-replica.ts'
+import { resumeLeader } from '../../../packages/broker/src/remote/read/resume-leader.ts'
 import { createSegment } from '../../../packages/remote/test/support.ts'
 
 const segment = createSegment(createPrng(1), { state: 'COPY_SEGMENT_FINISHED', sizeInBytes: 1_000 })

@@ -5,7 +5,7 @@ import { indexTypes, type RemoteSegment } from '@odradek/remote'
 import { SimulatedStore } from '@odradek/remote/sim'
 import type { PartitionLog } from '@odradek/storage'
 import type { Timers } from '@odradek/world'
-import { matchingEnd } from '../../../packages/broker/src/remote/lineage.ts'
+import { matchingEnd } from '../../../packages/broker/src/remote/metadata/lineage.ts'
 import type { SimCluster } from '../sim-cluster.ts'
 
 /** The simulated store has no checksums of its own, so its bits flip where the CRC of the last batch covers them. */

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { developmentProperties, loadBrokerConfig } from '@odradek/config'
 import { createSimulation } from '@odradek/world/sim'
-import { StoreMark } from '../../../packages/broker/src/remote/store-mark.ts'
+import { StoreMark } from '../../../packages/broker/src/remote/verify/store-mark.ts'
 
 test('a broker whose disk refused its new mark does not take itself for a clone at the next start', async (t) => {
   const sim = createSimulation({ seed: 1 })

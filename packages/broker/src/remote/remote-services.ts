@@ -5,7 +5,7 @@ import type { RemoteSegment, RemoteStorage } from '@odradek/remote'
 import type { RateLimitedLog } from '@odradek/transport'
 import { sleep, type World } from '@odradek/world'
 import { ReplicationQuota } from '../replica/replication-quota.ts'
-import type { RemoteLogMetadataManager } from './remote-log-metadata.ts'
+import type { RemoteLogMetadataManager } from './metadata/remote-log-metadata.ts'
 import type { RemoteTraffic } from './remote-metrics.ts'
 
 export interface RemoteServices {

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { VirtualWorld } from '@odradek/testkit/virtual-world'
-import { AbandonedCopies, deleteSegments } from '../../src/remote/delete-segments.ts'
-import { RemoteCache } from '../../src/remote/remote-cache.ts'
+import { AbandonedCopies, deleteSegments } from '../../src/remote/copy/delete-segments.ts'
+import { RemoteCache } from '../../src/remote/read/remote-cache.ts'
 import { RepeatedTask } from '../../src/remote/repeated-task.ts'
 import { scriptedCluster } from '../support/scripted-cluster.ts'
 

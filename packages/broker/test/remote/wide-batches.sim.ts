@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { iterateBatches } from '@odradek/protocol'
 import { parseAbortedTxns } from '@odradek/storage'
-import { isUnwanted } from '../../src/remote/expiry.ts'
-import { copiedEndOffset, isStored } from '../../src/remote/lineage.ts'
-import { restoreReplica } from '../../src/remote/restore-replica.ts'
+import { isUnwanted } from '../../src/remote/copy/expiry.ts'
+import { copiedEndOffset, isStored } from '../../src/remote/metadata/lineage.ts'
+import { restoreReplica } from '../../src/remote/read/restore-replica.ts'
 import { away, before, ID, offsetsIn, type Replica, replicaTest, span } from './replica.ts'
 
 const ONE = { maxBytes: 1, minOneBatch: true }

@@ -2,7 +2,7 @@
 // and ends calls that never return.
 import { type RemoteStorage, remoteUnavailable } from '@odradek/remote'
 import type { World } from '@odradek/world'
-import type { HeldUp } from './remote-metrics.ts'
+import type { HeldUp } from '../remote-metrics.ts'
 
 const SILENT_MS = 60_000
 /** Longer than the slowest request that the client of S3 waits for. */

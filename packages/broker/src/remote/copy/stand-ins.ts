@@ -11,9 +11,9 @@ import {
   parseProducerSnapshot,
   producerSnapshotAt
 } from '@odradek/storage'
-import { spansOver } from './lineage.ts'
-import type { RemoteSegments } from './remote-segments.ts'
-import type { SegmentChunks } from './segment-chunks.ts'
+import { spansOver } from '../metadata/lineage.ts'
+import type { RemoteSegments } from '../metadata/remote-segments.ts'
+import type { SegmentChunks } from '../read/segment-chunks.ts'
 
 const NOTHING = Buffer.alloc(0)
 const OFFSETS_MAX = 2 ** 31 - 1

@@ -8,11 +8,11 @@ import { CONFIG_RESOURCE_BROKER, hasRemoteStorageEnabled } from '@odradek/metada
 import { ClusterMetric, DescribeConfigsRequest, DescribeConfigsResponse, METRIC_ENTRY_PREFIX } from '@odradek/protocol'
 import { isRemoteLoss, isRemoteNotFound, type RemoteSegment, type TopicIdPartition } from '@odradek/remote'
 import { sleep } from '@odradek/world'
-import type { MetadataTopicOptions } from './metadata-topic.ts'
-import type { StoreStatus } from './remote-metrics.ts'
-import type { RemoteSegments } from './remote-segments.ts'
-import type { RemoteServices } from './remote-services.ts'
-import { RepeatedTask } from './repeated-task.ts'
+import type { MetadataTopicOptions } from '../metadata/metadata-topic.ts'
+import type { StoreStatus } from '../remote-metrics.ts'
+import type { RemoteSegments } from '../metadata/remote-segments.ts'
+import type { RemoteServices } from '../remote-services.ts'
+import { RepeatedTask } from '../repeated-task.ts'
 import { checkGeneration, StoreMark } from './store-mark.ts'
 
 /** A store that lacks so many segments is not searched further. */

@@ -16,12 +16,12 @@ import {
   type TimestampAndOffset
 } from '@odradek/storage'
 import { sleep } from '@odradek/world'
-import type { Partition } from '../replica/partition.ts'
+import type { Partition } from '../../replica/partition.ts'
 import { type Chunk, ENTRY_BYTES, type Extent, unitAt } from './chunk-layout.ts'
-import type { CopyChecks } from './copy-checks.ts'
-import { copiedEndOffset, type RemoteSpan, spansFrom, spansOver } from './lineage.ts'
-import type { RemoteSegments } from './remote-segments.ts'
-import type { RemoteServices } from './remote-services.ts'
+import type { CopyChecks } from '../verify/copy-checks.ts'
+import { copiedEndOffset, type RemoteSpan, spansFrom, spansOver } from '../metadata/lineage.ts'
+import type { RemoteSegments } from '../metadata/remote-segments.ts'
+import type { RemoteServices } from '../remote-services.ts'
 import type { SegmentChunks } from './segment-chunks.ts'
 
 /** The metadata of the partition. */

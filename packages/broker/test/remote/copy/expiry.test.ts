@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { RemoteLogMetadataCache } from '@odradek/remote'
 import { EpochCache, type PartitionLog } from '@odradek/storage'
-import { isObsolete, retainedStartOffset } from '../../src/remote/expiry.ts'
-import { replicaTest } from './replica.ts'
+import { isObsolete, retainedStartOffset } from '../../../src/remote/copy/expiry.ts'
+import { replicaTest } from '../replica.ts'
 
 test('missing records do not expire by the age of the records before them', () => {
   // `largestTimestamp` includes the hole at the end of the segment.

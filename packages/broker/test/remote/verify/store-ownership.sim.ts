@@ -1,10 +1,10 @@
 // Whether a broker may write to its store and delete from it.
 import assert from 'node:assert/strict'
-import { OrphanedSegments } from '../../src/remote/orphaned-segments.ts'
-import { StoreCheck } from '../../src/remote/store-check.ts'
-import { StoreMark } from '../../src/remote/store-mark.ts'
-import { WatchedStorage } from '../../src/remote/watched-storage.ts'
-import { away, before, ID, INTERVAL_MS, type Replica, replicaTest } from './replica.ts'
+import { OrphanedSegments } from '../../../src/remote/copy/orphaned-segments.ts'
+import { StoreCheck } from '../../../src/remote/verify/store-check.ts'
+import { StoreMark } from '../../../src/remote/verify/store-mark.ts'
+import { WatchedStorage } from '../../../src/remote/verify/watched-storage.ts'
+import { away, before, ID, INTERVAL_MS, type Replica, replicaTest } from '../replica.ts'
 
 const MARK = 'odradek-owner-cluster-1'
 const FILE = '/data/odradek-remote-marks'

@@ -16,7 +16,7 @@ import {
 import { ChunkMemory } from './chunk-memory.ts'
 import { RemoteCache } from './remote-cache.ts'
 import { indexParsers } from './remote-indexes.ts'
-import type { RemoteServices } from './remote-services.ts'
+import type { RemoteServices } from '../remote-services.ts'
 
 const CHUNK_BYTES_MAX = 2 * 1024 * 1024
 /** A small cache has smaller chunks. */

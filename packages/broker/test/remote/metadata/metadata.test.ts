@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode, encodeBatch } from '@odradek/protocol'
-import { MetadataTopic } from '../../src/remote/metadata-topic.ts'
-import { RemoteLogMetadataManager } from '../../src/remote/remote-log-metadata.ts'
-import { RemoteSegments } from '../../src/remote/remote-segments.ts'
-import { away, before, ID, replicaTest } from './replica.ts'
+import { MetadataTopic } from '../../../src/remote/metadata/metadata-topic.ts'
+import { RemoteLogMetadataManager } from '../../../src/remote/metadata/remote-log-metadata.ts'
+import { RemoteSegments } from '../../../src/remote/metadata/remote-segments.ts'
+import { away, before, ID, replicaTest } from '../replica.ts'
 
 const foreign = (value: Buffer | null, offsetDelta = 0) =>
   encodeBatch({ records: [{ value, offsetDelta }], timestamp: 1 })

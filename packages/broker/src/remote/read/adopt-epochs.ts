@@ -4,8 +4,8 @@
 // So does any replica whose own epochs hide remote records, because their file has no checksum.
 import type { Uuid } from '@odradek/base'
 import { EpochCache, type PartitionLog } from '@odradek/storage'
-import { copiedEndOffset, isStored, lastLeaderEpoch } from './lineage.ts'
-import type { RemoteSegments } from './remote-segments.ts'
+import { copiedEndOffset, isStored, lastLeaderEpoch } from '../metadata/lineage.ts'
+import type { RemoteSegments } from '../metadata/remote-segments.ts'
 import { fetchEpochs } from './restore-replica.ts'
 import type { SegmentChunks } from './segment-chunks.ts'
 

@@ -1,9 +1,9 @@
 // The copier, the checks of its copies, and the deletion of local segments that relies on them.
 import assert from 'node:assert/strict'
 import { deleteOldSegments, inspect, repairLog } from '@odradek/storage'
-import { deleteSegments } from '../../src/remote/delete-segments.ts'
-import { subtract } from '../../src/remote/lineage.ts'
-import { away, before, INTERVAL_MS, type Replica, replicaTest, span } from './replica.ts'
+import { deleteSegments } from '../../../src/remote/copy/delete-segments.ts'
+import { subtract } from '../../../src/remote/metadata/lineage.ts'
+import { away, before, INTERVAL_MS, type Replica, replicaTest, span } from '../replica.ts'
 
 async function deleteLocal({ offload, log }: Replica, wantedOffset: number): Promise<number> {
   offload.wantedOffset = wantedOffset

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeBatch } from '@odradek/protocol'
-import { checkChunk, chunkExtent, divide } from '../../src/remote/chunk-layout.ts'
+import { checkChunk, chunkExtent, divide } from '../../../src/remote/read/chunk-layout.ts'
 
 const BYTES = 69
 const leaderEpochs = [

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ChunkMemory } from '../../src/remote/chunk-memory.ts'
+import { ChunkMemory } from '../../../src/remote/read/chunk-memory.ts'
 
 test('the memory of a remote chunk is reused only after the cache and all responses have let go', () => {
   const memory = new ChunkMemory()

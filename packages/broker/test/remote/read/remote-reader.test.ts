@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { ErrorCode } from '@odradek/protocol'
 import type { RemoteRead, RemoteReadOptions } from '@odradek/storage'
-import { RemoteReader } from '../../src/remote/remote-reader.ts'
-import { away, before, ID, offsetsIn, type Replica, replicaTest, span } from './replica.ts'
+import { RemoteReader } from '../../../src/remote/read/remote-reader.ts'
+import { away, before, ID, offsetsIn, type Replica, replicaTest, span } from '../replica.ts'
 
 const ALL = { maxBytes: 10_000, minOneBatch: true }
 const COMMITTED = { ...ALL, needsAborted: true }

@@ -3,12 +3,12 @@
 import { assertDeletable, type DeletionGrounds, type OffsetSpan } from '@odradek/base'
 import type { RemoteSegment, TopicIdPartition } from '@odradek/remote'
 import { deleteOldSegments, findOffsetGaps, type PartitionLog, type Segment } from '@odradek/storage'
-import type { CopyChecks } from './copy-checks.ts'
+import type { CopyChecks } from '../verify/copy-checks.ts'
 import { deleteSegments } from './delete-segments.ts'
-import { copiedEndOffset, spanIn, spansFrom, spansOver, subtract } from './lineage.ts'
-import type { RemoteServices } from './remote-services.ts'
+import { copiedEndOffset, spanIn, spansFrom, spansOver, subtract } from '../metadata/lineage.ts'
+import type { RemoteServices } from '../remote-services.ts'
 import type { SegmentCopier } from './segment-copier.ts'
-import type { StoreCheck } from './store-check.ts'
+import type { StoreCheck } from '../verify/store-check.ts'
 
 interface Offloaded {
   readonly log: PartitionLog

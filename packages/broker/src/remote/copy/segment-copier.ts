@@ -4,10 +4,10 @@ import { assert, type OffsetSpan, randomUuid, type Uuid } from '@odradek/base'
 import type { LogSegmentData, RemoteSegment, TopicIdPartition } from '@odradek/remote'
 import { ensureMaxTimestamp, type PartitionLog, prepareCopy, type Segment, type TierConfig } from '@odradek/storage'
 import { segmentUpdate } from './delete-segments.ts'
-import { copiedEndOffset } from './lineage.ts'
-import type { RemoteServices } from './remote-services.ts'
+import { copiedEndOffset } from '../metadata/lineage.ts'
+import type { RemoteServices } from '../remote-services.ts'
 import type { StandIn } from './stand-ins.ts'
-import type { StoreCheck } from './store-check.ts'
+import type { StoreCheck } from '../verify/store-check.ts'
 
 interface CopiedLog {
   readonly log: PartitionLog

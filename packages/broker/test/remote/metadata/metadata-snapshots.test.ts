@@ -3,8 +3,8 @@ import { test } from 'node:test'
 import { createPrng, type Prng, randomUuid, topicIdPartitionKey } from '@odradek/base'
 import { type RemoteLogMetadata, type RemoteSegment, segmentStates } from '@odradek/remote'
 import { simulate } from '@odradek/testkit'
-import { MetadataSnapshots, type ReplayedMetadata } from '../../src/remote/metadata-snapshots.ts'
-import { RemoteSegments } from '../../src/remote/remote-segments.ts'
+import { MetadataSnapshots, type ReplayedMetadata } from '../../../src/remote/metadata/metadata-snapshots.ts'
+import { RemoteSegments } from '../../../src/remote/metadata/remote-segments.ts'
 
 function drawRecords(random: Prng): RemoteLogMetadata[] {
   const begun: RemoteSegment[] = []

@@ -2,7 +2,7 @@
 // Pure functions of the log and of the metadata; only the leader acts on them.
 import type { RemoteLogMetadataCache, RemoteSegment } from '@odradek/remote'
 import type { PartitionLog } from '@odradek/storage'
-import { firstKnownOffset, lastLeaderEpoch, type RemoteSpan, spanIn, spansFrom } from './lineage.ts'
+import { firstKnownOffset, lastLeaderEpoch, type RemoteSpan, spanIn, spansFrom } from '../metadata/lineage.ts'
 
 /** The start offset after retention. Segments below `overdueOffset` have had their turn to be copied, and expire without a copy. */
 export function retainedStartOffset(

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
-import { restoreReplica } from '../../src/remote/restore-replica.ts'
-import { away, before, type Replica, replicaTest } from './replica.ts'
+import { restoreReplica } from '../../../src/remote/read/restore-replica.ts'
+import { away, before, type Replica, replicaTest } from '../replica.ts'
 
 const EARLIEST_LOCAL = -4
 const SKIPS = 'follower.fetch.last.tiered.offset.enable'

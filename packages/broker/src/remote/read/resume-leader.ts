@@ -5,11 +5,11 @@
 // file, and its segments are then looked up in the store. Other logs never wait for the store unless they lack its records.
 import type { RemoteSegment, TopicIdPartition } from '@odradek/remote'
 import { EpochCache, RECREATED_LOG_FILE } from '@odradek/storage'
-import type { Partition } from '../replica/partition.ts'
-import { segmentUpdate } from './delete-segments.ts'
-import { lastLeaderEpoch, spansFrom } from './lineage.ts'
-import type { RemoteSegments } from './remote-segments.ts'
-import type { RemoteServices } from './remote-services.ts'
+import type { Partition } from '../../replica/partition.ts'
+import { segmentUpdate } from '../copy/delete-segments.ts'
+import { lastLeaderEpoch, spansFrom } from '../metadata/lineage.ts'
+import type { RemoteSegments } from '../metadata/remote-segments.ts'
+import type { RemoteServices } from '../remote-services.ts'
 import { fetchHistory } from './restore-replica.ts'
 import type { SegmentChunks } from './segment-chunks.ts'
 

@@ -2,7 +2,7 @@
 // later leader completes an interrupted one.
 import { assert } from '@odradek/base'
 import type { RemoteSegment, RemoteSegmentState, RemoteSegmentUpdate } from '@odradek/remote'
-import type { RemoteServices } from './remote-services.ts'
+import type { RemoteServices } from '../remote-services.ts'
 
 const SEGMENTS_AT_ONCE = 100
 

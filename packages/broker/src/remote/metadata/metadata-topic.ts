@@ -14,8 +14,8 @@ import {
 } from '@odradek/protocol'
 import type { PeerConnection } from '@odradek/transport'
 import type { World } from '@odradek/world'
-import type { Partition } from '../replica/partition.ts'
-import type { ReplicaManager } from '../replica/replica-manager.ts'
+import type { Partition } from '../../replica/partition.ts'
+import type { ReplicaManager } from '../../replica/replica-manager.ts'
 
 export interface MetadataTopicOptions {
   readonly world: World

@@ -11,7 +11,7 @@ import { OdradekError, REMOTE_LOG_METADATA_TOPIC, randomUuid, type Uuid } from '
 import { imageGeneration, type MetadataImage } from '@odradek/metadata'
 import { META_PROPERTIES, REMOTE_MARKS_FILE, SharedRun } from '@odradek/storage'
 import { sleep, systemErrorCode } from '@odradek/world'
-import type { RemoteServices } from './remote-services.ts'
+import type { RemoteServices } from '../remote-services.ts'
 
 const UNKNOWN = '?'
 /** The right store keeps an older mark during starts with a mistyped one. */
