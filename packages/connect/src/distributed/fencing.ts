@@ -55,6 +55,8 @@ export class Fencing {
       },
       fence: () => this.#askFor(name),
       verify: async () => {
+        // Create and check the connector's own topic. The task's producer could let the broker create it, without compaction.
+        if (store !== offsets.shared) await store.refresh()
         await this.#refresh()
         await requests.run(() => {
           if (configs.view.committedTasks(name)?.generation !== generation)
