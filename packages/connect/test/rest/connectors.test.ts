@@ -1,197 +1,258 @@
 // What standalone and distributed workers do with their connectors when tasks, connectors and requests fail.
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
-import { inspect } from 'node:util'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { DataError } from '../../src/data/schema.ts'
+import type { DistributedHerder } from '../../src/distributed/herder.ts'
+import type { StandaloneHerder } from '../../src/herder/standalone.ts'
+import type { OffsetBacking } from '../../src/offsets/offset-store.ts'
 import { handleRequest } from '../../src/rest/api.ts'
 import { ConfigError, type Settings } from '../../src/settings.ts'
-import { FakeCluster, REFERENCE, SOURCE } from '../distributed/fake-cluster.ts'
+import { ALL_RUNNING, REFERENCE, SOURCE, scenario, type Worker, type Workers } from '../distributed/workers.ts'
 
 const OFFSETS = [{ partition: { file: 'a' }, offset: { at: 1 } }]
 const RESTART = 'POST /connectors/c/restart?includeTasks=true'
 
-/** Each worker has the source c with two tasks. */
-function onBoth(name: string, run: (cluster: FakeCluster) => Promise<void>, worker?: Settings): void {
-  for (const mode of ['standalone', 'distributed'] as const)
-    test(`${mode}: ${name}`, async (t) => {
-      const cluster = new FakeCluster(t)
-      await cluster[mode](worker)
-      assert.equal(await cluster.put(), 201)
-      await run(cluster)
-    })
+/** The offsets file of a standalone worker. */
+class MemoryOffsets implements OffsetBacking {
+  isFailing = false
+
+  async load(): Promise<Map<string, Buffer>> {
+    return new Map()
+  }
+
+  async write(): Promise<void> {
+    if (this.isFailing) throw new Error('the disk is full')
+  }
 }
 
+interface Setup {
+  readonly worker: Worker<StandaloneHerder | DistributedHerder>
+  readonly workers: Workers
+  /** No offset can be stored until the result is disposed. */
+  failOffsets(): Disposable
+}
+
+/** Each worker has the source c with two tasks. */
+function onBoth(name: string, run: (setup: Setup) => Promise<void>, settings: Settings = {}): void {
+  for (const mode of ['standalone', 'distributed']) {
+    scenario(`${mode}: ${name}`, async (workers, cluster) => {
+      const file = new MemoryOffsets()
+      const worker = await (mode === 'standalone' ? workers.standalone(settings, file) : workers.start('w', settings))
+      const failOffsets = () => {
+        const fault = cluster.inject('Produce', { error: 'INVALID_RECORD', clientId: 'g-offsets' })
+        file.isFailing = true
+        return {
+          [Symbol.dispose]() {
+            file.isFailing = false
+            fault.remove()
+          }
+        }
+      }
+
+      assert.equal(await worker.put(), 201)
+      workers.takeEvents()
+      await run({ worker, workers, failOffsets })
+    })
+  }
+}
+
+const logged = ({ machine }: Setup['worker']): string => [...machine.warnings, ...machine.errors].join('\n')
+
 onBoth(
-  'a failed task stays failed through a pause, hides its secret, and is the only one that onlyFailed restarts',
-  async (cluster) => {
-    cluster.tasks[1].host.world.logger.log('WARN', '', 'as hunter2')
-    cluster.tasks[1].end(new Error('denied', { cause: new Error('for hunter2') }))
-    await cluster.pass(10)
-    await cluster.ask('PUT /connectors/c/pause')
-    assert.deepEqual([cluster.states(), cluster.tasks[0].isPaused], ['PAUSED PAUSED FAILED', true])
-    assert.ok(cluster.herder.connectorStatus('c').tasks[1].trace?.includes(`Caused by: Error: for ${REFERENCE}`))
-    assert.doesNotMatch(inspect([cluster.world.lines, cluster.herder.taskConfigs('c')], { depth: 5 }), /hunter2/)
-    assert.deepEqual(
-      [await cluster.ask('POST /connectors/c/restart?onlyFailed=true'), cluster.trace(/task/)],
-      [202, []]
-    )
-    assert.deepEqual([await cluster.ask('POST /connectors/c/restart'), cluster.trace(/task/)], [204, []])
-    await cluster.ask(`${RESTART}&onlyFailed=true`)
-    assert.deepEqual(
-      [cluster.trace(/task/), cluster.states(), cluster.tasks[1].isPaused],
-      [['task1.start'], 'PAUSED PAUSED PAUSED', true]
-    )
-    await cluster.ask('PUT /connectors/c/resume')
-    assert.deepEqual(
-      [cluster.trace(/task/), cluster.states(), cluster.tasks[1].isPaused],
-      [[], 'RUNNING RUNNING RUNNING', false]
-    )
+  'a failed task hides its secret, stays failed through a pause, and alone is restarted by onlyFailed',
+  async ({ worker, workers }) => {
+    workers.task('c-1').log('as hunter2', 'WARN')
+    await workers.feed('c-1', new Error('denied', { cause: new Error('for hunter2') }))
+    await worker.ask('PUT /connectors/c/pause')
+    assert.equal(worker.states(), 'PAUSED PAUSED FAILED')
+    assert.ok(worker.herder.connectorStatus('c').tasks[1].trace?.includes(`Caused by: Error: for ${REFERENCE}`))
+    assert.ok(logged(worker).includes(`as ${REFERENCE}`))
+    assert.doesNotMatch(logged(worker) + JSON.stringify(worker.herder.taskConfigs('c')), /hunter2/)
+
+    assert.equal(await worker.ask('POST /connectors/c/restart?onlyFailed=true'), 202)
+    assert.equal(await worker.ask('POST /connectors/c/restart'), 204)
+    assert.equal(worker.states(), 'PAUSED PAUSED FAILED', 'without includeTasks no task restarts')
+
+    await worker.ask(`${RESTART}&onlyFailed=true`)
+    assert.equal(worker.states(), 'PAUSED PAUSED PAUSED')
+    await worker.ask('PUT /connectors/c/resume')
+    assert.equal(worker.states(), ALL_RUNNING)
+    assert.deepEqual(workers.takeEvents(), ['c-1 stops', 'c-1 starts'])
   }
 )
 
-onBoth('a task has stopped before its successor starts', async (cluster) => {
-  for (const [line, body] of [
-    [RESTART],
-    ['POST /connectors/c/tasks/0/restart'],
-    ['PATCH /connectors/c/config', { a: 'b', name: 'c' }]
-  ] as const) {
-    assert.equal(await cluster.ask(line, body), line === RESTART ? 202 : body ? 200 : 204)
-    assert.deepEqual(
-      [cluster.trace(/task0/), cluster.states()],
-      [['task0.stop', 'task0.start'], 'RUNNING RUNNING RUNNING'],
-      line
-    )
+onBoth('a task has stopped before its successor starts, which has its own settings', async ({ worker, workers }) => {
+  for (const { line, body, status } of [
+    { line: RESTART, status: 202 },
+    { line: 'POST /connectors/c/tasks/0/restart', status: 204 },
+    { line: 'PATCH /connectors/c/config', body: { a: 'b', name: 'c', part: 'of the connector' }, status: 200 }
+  ]) {
+    assert.equal(await worker.ask(line, body), status)
+    assert.deepEqual(workers.takeEvents('c-0'), ['c-0 stops', 'c-0 starts'], line)
+    assert.equal(worker.states(), ALL_RUNNING)
   }
-  assertFields(cluster.tasks[0].settings, { a: 'b', url: 'db/hunter2' })
+  assertFields(workers.task('c-0').settings, { a: 'b', url: 'db/hunter2', part: '0' })
 })
 
-onBoth('a task that hangs is cancelled, and its late failure is not that of its successor', async (cluster) => {
-  const [{ end }] = cluster.tasks
-  cluster.hold('task0.stop')
-  await cluster.ask('POST /connectors/c/tasks/0/restart')
-  end(new Error('late'))
-  cluster.tasks[1].end()
-  await cluster.pass(100)
-  assert.deepEqual(
-    [cluster.trace(/cancel|start|done/), cluster.states()],
-    [['task0.cancel', 'task0.start', 'done'], 'RUNNING RUNNING RUNNING']
-  )
+onBoth(
+  'a task that hangs is given up, and its late failure is not that of its successor',
+  async ({ worker, workers }) => {
+    const hanging = workers.task('c-0')
+    hanging.stopMs = 2500
+    await worker.ask('POST /connectors/c/tasks/0/restart')
+    hanging.next.push(new Error('late'))
+    await workers.settle()
+
+    assert.deepEqual(workers.takeEvents(), ['c-0 starts', 'c-0 stops'])
+    assert.equal(worker.states(), ALL_RUNNING)
+    assert.match(logged(worker), /did not stop within 1000 ms/)
+  },
+  { 'task.shutdown.graceful.timeout.ms': '1000' }
+)
+
+onBoth(
+  'tasks beyond tasks.max fail their connector, and a failed division is repeated',
+  async ({ worker, workers }) => {
+    await worker.put({ count: '3' })
+    assert.match(worker.states(), /^FAILED/)
+    assert.ok(!workers.tasks.has('c-2'))
+    await worker.put({ count: '3', 'tasks.max.enforce': 'false' })
+    assert.equal(worker.states(), `RUNNING ${ALL_RUNNING}`)
+
+    workers.hooks.beforeTasks = () => Promise.reject(new Error('no access for hunter2'))
+    await worker.put({ 'tasks.max': '1' })
+    assert.match(logged(worker), /no access for|could not be divided/)
+    assert.doesNotMatch(logged(worker), /hunter2/)
+    workers.hooks.beforeTasks = undefined
+    await worker.ask('POST /connectors/c/restart')
+    assert.equal(worker.states(), 'RUNNING RUNNING')
+  }
+)
+
+onBoth('a stopped connector stays without tasks through changes and restarts', async ({ worker, workers }) => {
+  await worker.ask('PUT /connectors/c/stop')
+  assert.equal(await worker.put({ a: 'b' }), 200)
+  await worker.ask(RESTART)
+  assert.equal(worker.states(), 'STOPPED')
+  assert.deepEqual(workers.takeEvents('c-0'), ['c-0 stops'])
+
+  await worker.ask('PUT /connectors/c/resume')
+  assert.equal(worker.states(), ALL_RUNNING)
 })
 
-onBoth('a task that cannot start fails alone, and tasks beyond tasks.max fail their connector', async (cluster) => {
-  cluster.fail('task0.start')
-  await cluster.put({ a: 'b' })
-  assert.equal(cluster.states(), 'RUNNING FAILED RUNNING')
-  await cluster.put({ count: '3' })
-  assert.deepEqual([cluster.states().split(' ')[0], cluster.trace(/start/)], ['FAILED', []])
-  await cluster.put({ count: '3', 'tasks.max.enforce': 'false' })
-  assert.equal(cluster.states(), 'RUNNING RUNNING RUNNING RUNNING')
-})
+onBoth(
+  'a deleted connector leaves neither tasks, states nor topics to a new one of its name',
+  async ({ worker, workers }) => {
+    await workers.feed('c-0', { topic: 'old' })
+    await worker.ask('PUT /connectors/c/pause')
+    assert.deepEqual(worker.herder.activeTopics('c'), ['old'])
 
-onBoth('a connector that cannot name its tasks logs no secret, and gets them at its restart', async (cluster) => {
-  cluster.fail('divide', new Error('no access for hunter2'))
-  await cluster.put({ 'tasks.max': '1' })
-  assert.doesNotMatch(inspect(cluster.world.lines), /hunter2/)
-  await cluster.ask('POST /connectors/c/restart')
-  assert.equal(cluster.states(), 'RUNNING RUNNING')
-})
+    await worker.ask('DELETE /connectors/c')
+    assert.equal(workers.tasks.size, 0)
+    assert.throws(() => worker.states(), /No status found/)
 
-onBoth('a stopped connector stays without tasks through changes and restarts', async (cluster) => {
-  await cluster.ask('PUT /connectors/c/stop')
-  assert.deepEqual([cluster.trace(/task0/), cluster.states()], [['task0.stop'], 'STOPPED'])
-  assert.equal(await cluster.put({ a: 'b' }), 200)
-  await cluster.ask(RESTART)
-  assert.deepEqual([cluster.states(), cluster.trace(/task|divide/)], ['STOPPED', []])
-  await cluster.ask('PUT /connectors/c/resume')
-  assert.equal(cluster.states(), 'RUNNING RUNNING RUNNING')
-})
+    await worker.put({ 'tasks.max': '1' })
+    assert.equal(worker.states(), 'RUNNING RUNNING')
+    assert.deepEqual(worker.herder.activeTopics('c'), [])
 
-onBoth('a deleted connector leaves neither tasks, states nor topics to a new one of its name', async (cluster) => {
-  const [{ host, id }] = cluster.tasks
-  host.onTopic(id, 'old')
-  await cluster.ask('PUT /connectors/c/pause')
-  assert.deepEqual(cluster.herder.activeTopics('c'), ['old'])
-  await cluster.ask('DELETE /connectors/c')
-  assert.deepEqual([cluster.trace(/task0/), cluster.herder.names], [['task0.stop'], []])
-  assert.throws(() => cluster.states(), /No status found/)
-  await cluster.put({ 'tasks.max': '1' })
-  assert.deepEqual([cluster.states(), cluster.herder.activeTopics('c')], ['RUNNING RUNNING', []])
-  host.onTopic(id, 'new')
-  await cluster.pass(100)
-  await cluster.ask('PUT /connectors/c/topics/reset')
-  assert.deepEqual(cluster.herder.activeTopics('c'), [])
-})
+    await workers.feed('c-0', { topic: 'new' })
+    await worker.ask('PUT /connectors/c/topics/reset')
+    assert.deepEqual(worker.herder.activeTopics('c'), [])
+  }
+)
 
-onBoth('requests at the same time take effect one after the other', async (cluster) => {
-  const { herder } = cluster
+onBoth('requests at the same time take effect one after the other', async ({ worker, workers }) => {
+  const { herder } = worker
   const outcomes = async (...requests: Promise<unknown>[]) =>
-    (await cluster.complete(Promise.allSettled(requests))).map((each) => Object(each).reason?.status)
+    (await Promise.allSettled(requests)).map((each) => (each.status === 'fulfilled' ? 'done' : each.reason.status))
+
   await outcomes(herder.patch('c', { a: '1' }), herder.patch('c', { b: '2', login: null }))
   const { login: _, ...kept } = SOURCE
   assert.deepEqual(herder.connectorInfo('c').config, { ...kept, a: '1', b: '2' })
-  assert.deepEqual(await outcomes(herder.delete('c'), herder.patch('c', {}), herder.setTarget('c', 'STOPPED')), [
-    undefined,
-    404,
-    404
-  ])
+
+  const afterDeletion = outcomes(herder.delete('c'), herder.patch('c', {}), herder.setTarget('c', 'STOPPED'))
+  assert.deepEqual(await afterDeletion, ['done', 404, 404])
   assert.deepEqual(await outcomes(herder.create({ ...SOURCE, 'tasks.max': '0' }, 'RUNNING')), [400])
-  assert.deepEqual(await outcomes(herder.create(SOURCE, 'PAUSED'), herder.create(SOURCE, 'RUNNING')), [undefined, 409])
-  await cluster.pass(200)
-  assert.match(cluster.states(), /^PAUSED/)
+  assert.deepEqual(await outcomes(herder.create(SOURCE, 'PAUSED'), herder.create(SOURCE, 'RUNNING')), ['done', 409])
+  await workers.settle()
+  assert.match(worker.states(), /^PAUSED/)
 })
 
-onBoth('offsets change only when the connector is stopped, accepts them, and they are written', async (cluster) => {
-  const alter = () => cluster.ask('PATCH /connectors/c/offsets', { offsets: OFFSETS })
-  const stored = () => cluster.complete(cluster.herder.connectorOffsets('c'))
-  await cluster.complete(cluster.tasks[0].host.offsets.put('other', OFFSETS))
-  await cluster.ask('PUT /connectors/c/pause')
-  assert.equal(await alter(), 400)
-  await cluster.ask('PUT /connectors/c/stop')
-  for (const [call, status, error] of [
-    ['checkOffsets', 400, new DataError('bad')],
-    ['checkOffsets', 400, new ConfigError('bad')],
-    ['offsets.write', 500]
-  ] as const) {
-    cluster.fail(call, error)
-    assert.deepEqual([await alter(), await stored()], [status, []])
+onBoth(
+  'offsets change only when the connector is stopped, accepts them, and they are written',
+  async ({ worker, workers, failOffsets }) => {
+    const alter = (offsets: unknown = OFFSETS) => worker.request('PATCH /connectors/c/offsets', { offsets })
+    const reset = () => worker.request('DELETE /connectors/c/offsets')
+    const stored = (name = 'c') => worker.herder.connectorOffsets(name)
+    await worker.ask('POST /connectors', { name: 'other', config: { ...SOURCE, name: 'other', 'tasks.max': '1' } })
+    await workers.feed('other-0', {})
+
+    await worker.ask('PUT /connectors/c/pause')
+    assert.equal(await alter(), 400)
+    await worker.ask('PUT /connectors/c/stop')
+    for (const error of [new DataError('bad'), new ConfigError('bad')]) {
+      workers.hooks.checkOffsets = () => assert.fail(error)
+      assert.equal(await alter(), 400)
+    }
+    workers.hooks.checkOffsets = undefined
+    for (const offsets of [[], {}, [{ partition: 1 }], [{ partition: {}, offset: [] }]]) {
+      assert.equal(await alter(offsets), 400)
+    }
+    {
+      using _ = failOffsets()
+      assert.equal(await alter(), 500)
+    }
+    assert.deepEqual(await stored(), [])
+
+    assert.equal(await alter(), 200)
+    {
+      using _ = failOffsets()
+      assert.equal(await reset(), 500)
+    }
+    assert.deepEqual(await stored(), OFFSETS)
+
+    assert.equal(await reset(), 200)
+    assert.deepEqual(await stored(), [])
+    assert.deepEqual(await stored('other'), OFFSETS)
   }
-  assert.deepEqual([await alter(), await stored()], [200, OFFSETS])
-  for (const offsets of [[], {}, [{ partition: 1 }], [{ partition: {}, offset: [] }]])
-    assert.equal(await cluster.ask('PATCH /connectors/c/offsets', { offsets }), 400)
-  cluster.fail('offsets.write')
-  assert.deepEqual([await cluster.ask('DELETE /connectors/c/offsets'), await stored()], [500, OFFSETS])
-  assert.deepEqual([await cluster.ask('DELETE /connectors/c/offsets'), await stored()], [200, []])
-})
+)
 
-onBoth('the offsets of a sink are changed in its own group, and none when one is invalid', async (cluster) => {
-  await cluster.ask('PUT /connectors/c/stop')
-  await cluster.put({ 'connector.class': 'sink', topics: 'in', 'consumer.override.group.id': 'own' })
-  const valid = { partition: { kafka_topic: 'in', kafka_partition: 0 }, offset: { kafka_offset: 0 } }
-  const startMs = cluster.nowMs
-  assert.equal(
-    await cluster.ask('PATCH /connectors/c/offsets', { offsets: [valid, { partition: { kafka_partition: 1 } }] }),
-    400
-  )
-  assert.deepEqual([cluster.trace(/Group/), cluster.nowMs - startMs < 1000], [[], true])
-  await cluster.ask('PATCH /connectors/c/offsets', { offsets: [valid] })
-  assert.deepEqual(cluster.trace(/Group|close|done/), ['admin.alterConsumerGroupOffsets', 'admin.close', 'done'])
-  assert.deepEqual(cluster.args('admin.alterConsumerGroupOffsets', 1), [[{ topic: 'in', partition: 0, offset: 0 }]])
-  assert.deepEqual((await cluster.complete(cluster.herder.connectorOffsets('c')))[0].offset, { kafka_offset: 7 })
-  await cluster.ask('DELETE /connectors/c/offsets')
-  const deletion = 'admin.deleteConsumerGroupOffsets'
-  assert.deepEqual(cluster.trace(/Group|close|done/), [
-    'admin.listConsumerGroupOffsets',
-    'admin.close',
-    deletion,
-    'admin.close',
-    'done'
-  ])
-  assert.deepEqual(
-    [cluster.args(deletion), cluster.args(deletion, 1)],
-    [['own'], [[{ topic: 'in', partition: 1, offset: undefined }]]]
-  )
-})
+onBoth(
+  "a sink's offsets are changed in the group of its consumer, with its resolved secrets, and none when one is invalid",
+  async ({ worker, workers: { cluster } }) => {
+    const partition = (at: number) => ({ kafka_topic: 'in', kafka_partition: at })
+    const change = (at: number, offset: number | null) => ({
+      partition: partition(at),
+      offset: offset === null ? null : { kafka_offset: offset }
+    })
+    const alter = (...offsets: object[]) => worker.request('PATCH /connectors/c/offsets', { offsets })
+    const committed = async (group: string) => {
+      const [{ offsets }] = (await cluster.admin.listConsumerGroupOffsets([group])).values()
+      return Object.fromEntries([...offsets].map(([name, each]) => [name, each?.offset]))
+    }
+    const sink = { 'connector.class': 'sink', topics: 'in', 'admin.override.client.id': REFERENCE }
+    await cluster.createTopics({ in: 2 })
+    await cluster.admin.alterConsumerGroupOffsets('all', [{ topic: 'in', partition: 1, offset: 7 }])
+    await worker.ask('PUT /connectors/c/stop')
+    await worker.put(sink)
+
+    assert.equal(await alter(change(0, 0), { partition: { kafka_partition: 1 } }), 400)
+    assert.deepEqual(await worker.herder.connectorOffsets('c'), [change(1, 7)])
+
+    const commits = cluster.inject('OffsetCommit', { clientId: 'hunter2' })
+    assert.equal(await alter(change(0, 3), change(1, null)), 200)
+    assert.deepEqual(await committed('all'), { 'in-0': 3 })
+    assert.equal(commits.count, 1)
+
+    await worker.put({ ...sink, 'consumer.override.group.id': 'own' })
+    await alter(change(0, 4))
+    assert.deepEqual(await committed('own'), { 'in-0': 4 })
+    await worker.request('DELETE /connectors/c/offsets')
+    assert.deepEqual(await committed('own'), {})
+    assert.deepEqual(await committed('all'), { 'in-0': 3 })
+  },
+  { 'consumer.group.id': 'all' }
+)
 
 const REFUSED: readonly (readonly [status: number, line: string, body?: unknown])[] = [
   ...[
@@ -256,20 +317,20 @@ const REFUSED: readonly (readonly [status: number, line: string, body?: unknown]
 
 onBoth(
   'a refused request and a validation change nothing',
-  async (cluster) => {
-    for (const [status, line, body] of REFUSED)
-      assert.deepEqual(
-        [await cluster.ask(line, body), cluster.trace(/task|write/)],
-        [status, []],
-        `${line} ${JSON.stringify(body)}`
-      )
-    cluster.fail('validate')
-    assert.equal(await cluster.put({ a: 'b' }), 400)
+  async ({ worker, workers }) => {
+    const keys = await workers.configKeys()
+    for (const [status, line, body] of REFUSED) {
+      assert.equal(await worker.request(line, body), status, `${line} ${JSON.stringify(body)}`)
+    }
     const form = { method: 'PATCH', url: '/connectors/c/config', contentType: 'text/plain', body: '{"a":"b"}' }
-    assert.equal((await cluster.complete(handleRequest(cluster.herder, form))).status, 415)
-    cluster.fail('admin.describeCluster')
-    assert.deepEqual([await cluster.ask('GET /'), cluster.trace(/close|done/)], [500, ['admin.close', 'done']])
-    assert.deepEqual([cluster.herder.names, cluster.herder.connectorInfo('c').config], [['c'], SOURCE])
+    assert.equal((await handleRequest(worker.herder, form)).status, 415)
+    workers.hooks.check = () => assert.fail('the connector refuses')
+    assert.equal(await worker.put({ a: 'b' }), 400)
+
+    assert.deepEqual(workers.takeEvents(), [])
+    assert.deepEqual(await workers.configKeys(), keys)
+    assert.deepEqual(worker.herder.names, ['c'])
+    assert.deepEqual(worker.herder.connectorInfo('c').config, SOURCE)
   },
   {
     'topic.tracking.allow.reset': 'false',
@@ -280,52 +341,21 @@ onBoth(
 
 onBoth(
   'topics are not tracked when that is disabled',
-  async (cluster) => {
-    const [{ host, id }] = cluster.tasks
-    cluster.clear()
-    host.onTopic(id, 'out')
-    assert.deepEqual(
-      [
-        cluster.trace(),
-        await cluster.ask('GET /connectors/c/topics'),
-        await cluster.ask('PUT /connectors/c/topics/reset')
-      ],
-      [[], 403, 403]
-    )
+  async ({ worker, workers }) => {
+    await workers.feed('c-0', {})
+    const statuses = await workers.cluster.read('statuses')
+    assert.ok(!statuses.some(({ rawKey }) => String(rawKey).startsWith('status-topic-')))
+    assert.equal(await worker.request('GET /connectors/c/topics'), 403)
+    assert.equal(await worker.request('PUT /connectors/c/topics/reset'), 403)
   },
   { 'topic.tracking.enable': 'false' }
 )
 
-test('a standalone worker responds when its tasks have stopped or started', async (t) => {
-  const cluster = new FakeCluster(t)
-  cluster.fail('offsets.load')
-  await assert.rejects(cluster.standalone(), /load fails/)
-  const herder = await cluster.standalone()
-  for (const [line, ...calls] of [
-    ['PUT /connectors/c/config', 'task1.start'],
-    [RESTART, 'task1.stop', 'task1.start'],
-    ['PUT /connectors/c/stop', 'task1.stop'],
-    ['PUT /connectors/c/resume', 'task1.start'],
-    ['DELETE /connectors/c', 'task1.stop']
-  ]) {
-    await cluster.ask(line, SOURCE)
-    assert.deepEqual(cluster.trace(/task1|done/), [...calls, 'done'])
-  }
-  assert.equal(await cluster.ask('PUT /connectors/c/fence'), 404)
-  cluster.clear()
-  void herder.create(SOURCE, 'RUNNING')
-  await cluster.complete(herder.stop())
-  assert.deepEqual(cluster.trace(/task1|done/), ['task1.start', 'task1.stop', 'done'])
-})
+onBoth('requests for one connector leave the tasks, states and topics of another', async ({ worker, workers }) => {
+  await workers.feed('c-1', { topic: 'shared' })
+  const config = { ...SOURCE, name: 'c-1', 'tasks.max': '1' }
+  await worker.ask('POST /connectors', { name: 'c-1', config, initial_state: 'paused' })
 
-onBoth('requests for one connector leave the tasks, states and topics of another', async (cluster) => {
-  const [, other] = cluster.tasks
-  other.host.onTopic(other.id, 'shared')
-  await cluster.ask('POST /connectors', {
-    name: 'c-1',
-    config: { ...SOURCE, name: 'c-1', 'tasks.max': '1' },
-    initial_state: 'paused'
-  })
   for (const line of [
     'PUT /resume',
     'PUT /pause',
@@ -334,46 +364,31 @@ onBoth('requests for one connector leave the tasks, states and topics of another
     'PUT /stop',
     'DELETE '
   ]) {
-    assert.ok((await cluster.ask(line.replace(' ', ' /connectors/c-1'))) < 300, line)
-    assert.deepEqual(
-      [cluster.trace(/task1/), other.isPaused, cluster.states(), cluster.herder.activeTopics('c')],
-      [[], false, 'RUNNING RUNNING RUNNING', ['shared']],
-      line
-    )
+    assert.ok((await worker.ask(line.replace(' ', ' /connectors/c-1'))) < 300, line)
+    assert.deepEqual(workers.takeEvents('c-1 '), [], line)
+    assert.equal(worker.states(), ALL_RUNNING, line)
+    assert.deepEqual(worker.herder.activeTopics('c'), ['shared'], line)
   }
 })
 
-onBoth('each task has its own settings over those of its connector, also after a restart', async (cluster) => {
-  await cluster.put({ tables: 'ab' })
-  await cluster.ask('POST /connectors/c/tasks/1/restart')
-  assert.deepEqual(
-    cluster.tasks.map(({ settings }) => settings.tables),
-    ['a', 'b']
-  )
-})
+scenario(
+  'a standalone worker responds when its tasks have stopped, and does not start without its offsets',
+  async (workers) => {
+    const unreadable = { load: () => Promise.reject(new Error('unreadable')), async write() {} }
+    await assert.rejects(workers.standalone({}, unreadable), /unreadable/)
 
-onBoth(
-  "a sink's offsets are set, deleted and read in the group of its consumer, with its resolved secrets",
-  async (cluster) => {
-    await cluster.put({ 'connector.class': 'sink', topics: 'in', 'admin.override.client.id': REFERENCE })
-    await cluster.ask('PUT /connectors/c/stop')
-    const offsets = [{ kafka_offset: 0 }, null].map((offset, at) => ({
-      partition: { kafka_topic: 'in', kafka_partition: at },
-      offset
-    }))
-    assert.equal(await cluster.ask('PATCH /connectors/c/offsets', { offsets }), 200)
-    assert.deepEqual(
-      ['alter', 'delete'].map((verb) => [0, 1].flatMap((at) => cluster.args(`admin.${verb}ConsumerGroupOffsets`, at))),
-      [
-        ['all', [{ topic: 'in', partition: 0, offset: 0 }]],
-        ['all', [{ topic: 'in', partition: 1, offset: undefined }]]
-      ]
-    )
-    await cluster.complete(cluster.herder.connectorOffsets('c'))
-    assert.deepEqual(
-      cluster.args<Settings>('admin.new').map((each) => each['client.id']),
-      ['hunter2', 'hunter2']
-    )
-  },
-  { 'consumer.group.id': 'all' }
+    const worker = await workers.standalone({}, new MemoryOffsets())
+    await worker.put()
+    assert.equal(await worker.request('PUT /connectors/c/fence'), 404)
+    await worker.request('PUT /connectors/c/stop')
+    assert.equal(workers.tasks.size, 0)
+    await worker.ask('PUT /connectors/c/resume')
+    await worker.request('DELETE /connectors/c')
+    assert.equal(workers.tasks.size, 0)
+
+    void worker.herder.create(SOURCE, 'RUNNING')
+    await worker.herder.stop()
+    assert.equal(await worker.machine.openConnections(), 0)
+    assert.equal(workers.tasks.size, 0)
+  }
 )
