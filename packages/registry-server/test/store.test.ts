@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { TRANSACTION_STATE_TOPIC } from '@odradek/base'
+import { ApiKey } from '@odradek/protocol'
 import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
 import type { Registry } from '../src/index.ts'
 import { schemaKey, scopeKey } from '../src/records.ts'
@@ -190,22 +191,23 @@ scenario('a writer outlasts the open transaction of a dead one', async (newTopic
 
 scenario('a reader does not join a read that began before a write that it must see', async (newTopic, cluster) => {
   const topic = newTopic()
-  const [writer, reader] = [topic.open(), topic.open()]
+  const writer = topic.open()
+  const reader = topic.open({ kafka: cluster.connect(topic.machine.world, { clientId: 'reader' }) })
   await register(writer, 's')
 
-  // The response with the end of the log is on its way while the second write happens.
+  // The first record is on its way to the reader while the second write happens.
+  const isFetched = Promise.withResolvers<void>()
   const isWritten = Promise.withResolvers<void>()
-  const isAsked = Promise.withResolvers<void>()
-  const listings = cluster.inject('ListOffsets', {})
-  cluster.intercept = (_, handle) => {
-    const response = handle()
-    if (listings.count === 0) return response
-    cluster.intercept = (_, handleLater) => handleLater()
-    isAsked.resolve()
-    return isWritten.promise.then(() => response)
+  cluster.intercept = (request, handle) => {
+    if (request.clientId !== 'reader' || request.apiKey !== ApiKey.FETCH) return handle()
+    return Promise.resolve(handle()).then(async (response) => {
+      isFetched.resolve()
+      await isWritten.promise
+      return response
+    })
   }
   const first = reader.load()
-  await isAsked.promise
+  await isFetched.promise
   await register(writer, 't')
   const later = call(reader, 'GET /subjects')
   isWritten.resolve()

@@ -1,400 +1,480 @@
-// What a thread commits, repeats and writes to its stores when calls fail and partitions move.
+// What a thread commits, repeats and writes to its stores when requests fail and partitions move.
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
-import { type ProcessorContext, StreamsBuilder } from '../../src/index.ts'
-import { OwnStorage } from '../../src/state/own-storage.ts'
+import { keyValueStore, StreamRecord, StreamsBuilder, type StreamsOptions, Topology } from '../../src/index.ts'
 import { decodeOffsetMetadata, encodeOffsetMetadata } from '../../src/thread/offset-metadata.ts'
-import { CHANGELOG, CLASSIC, EXACTLY_ONCE, FakeCluster, kafkaError, text } from './fake-cluster.ts'
+import { exactlyOnce, text } from '../simulated.ts'
+import { App, CLASSIC, failureOf, scenario, TIMESTAMP } from './app.ts'
 
-const outcome = (cluster: FakeCluster) => [
-  cluster.values('out-0'),
-  cluster.committed.get('in-0')?.offset,
-  cluster.stored()
-]
-const NOTHING = [[], undefined, '@0']
+const TWO_PARTITIONS = { topics: { in: 2 } }
+const SELDOM = { commitIntervalMs: 60_000 }
+const GUARANTEES = [
+  { guarantee: 'at least once', options: {}, commit: 'OffsetCommit' },
+  { guarantee: 'exactly once', options: exactlyOnce, commit: 'TxnOffsetCommit' }
+] as const
 
-for (const [options, commit] of [
-  [{}, ['producer.flush', 'producer.flush', 'main.commitSync']],
-  [EXACTLY_ONCE, ['producer.sendOffsetsToTransaction', 'producer.commitTransaction']]
-] as const) {
-  test(`a revoked task is written and closed after ${commit.at(-1)}`, async (t) => {
-    const cluster = new FakeCluster(t)
-    const streams = await cluster.start(options)
-    await cluster.process('a', 'b')
-    await cluster.rebalance([])
-    assert.deepEqual(cluster.trace(/producer|commitSync|store|close/), [
-      ...commit,
-      'store.commit',
-      'processor.close',
-      'store.close'
-    ])
-    assert.deepEqual([outcome(cluster), streams.threads()[0].activeTasks], [[['a', 'ab'], 2, 'ab@2'], []])
+const limitRecords = ({ cluster }: App, name: string) =>
+  cluster.admin.incrementalAlterConfigs([{ type: 'TOPIC', name, ops: [{ name: 'max.message.bytes', value: '20' }] }])
+
+async function readMetadata({ cluster }: App, topic: string) {
+  const [{ offsets }] = (await cluster.admin.listConsumerGroupOffsets(['app'])).values()
+  return decodeOffsetMetadata(offsets.get(`${topic}-0`)?.metadata ?? undefined)
+}
+
+function withRepartition(): Topology {
+  const builder = new StreamsBuilder()
+  builder
+    .stream('in', text)
+    .repartition({ ...text, name: 'r', partitioner: (_topic, _key, value) => (value === 'x' ? 1 : 0) })
+    .to('out', text)
+  return builder.build()
+}
+
+for (const { guarantee, options, commit } of GUARANTEES) {
+  const seldom: StreamsOptions = { ...options, commitIntervalMs: 9000 }
+
+  scenario(
+    `a task that moves is committed, written and closed, and goes on elsewhere, ${guarantee}`,
+    async (app, cluster) => {
+      const first = await app.start(seldom)
+      for (const partition of [0, 1]) await app.process('ab', partition)
+      const other = new App(cluster, 'b')
+      const second = await other.start(seldom)
+      const [moved] = second.threads()[0].activeTasks
+      const partition = Number(moved.at(-1))
+
+      assert.equal(await cluster.committed('in', partition), 2)
+      assert.equal(app.stored(moved), 'ab@2')
+      assert.deepEqual(app.steps.slice(-2), ['processor.close', 'store.close'])
+      assert.ok(!first.threads()[0].activeTasks.includes(moved))
+
+      await other.process('c', partition)
+      assert.equal(second.keyValueStore('s', { partition }).get('k'), 'abc')
+    },
+    TWO_PARTITIONS
+  )
+
+  for (const moment of ['routine', 'revocation', 'close']) {
+    scenario(
+      `a denied commit at a ${moment} leaves the offset and the checkpoint, ${guarantee}`,
+      async (app, cluster) => {
+        const streams = await app.start(moment === 'routine' ? options : seldom)
+        cluster.inject(commit, { error: 'GROUP_AUTHORIZATION_FAILED' })
+        for (const partition of [0, 1]) await app.process('a', partition)
+        if (moment === 'revocation') void new App(cluster, 'b').create(seldom).start()
+        if (moment === 'close') await streams.close()
+        else await failureOf(app, streams)
+
+        assert.match(app.machine.errors.join(), /GROUP_AUTHORIZATION_FAILED/)
+        assert.equal(await cluster.committed('in'), undefined)
+        assert.match(app.stored(), /@0$/)
+        if (options === exactlyOnce) assert.deepEqual(await cluster.values('out'), [])
+      },
+      TWO_PARTITIONS
+    )
+  }
+
+  scenario(`the work of a lost task is not committed, and done again, ${guarantee}`, async (app, cluster) => {
+    const streams = await app.start(seldom)
+    await app.process('a')
+    cluster.inject('StreamsGroupHeartbeat', { error: 'UNKNOWN_MEMBER_ID', times: 1 })
+    await cluster.until(() => app.processed.length === 2)
+    assert.equal(await cluster.committed('in'), undefined)
+
+    await streams.close()
+    assert.equal(await cluster.committed('in'), 1)
+    if (options === exactlyOnce) assert.deepEqual(await cluster.values('out'), ['a'])
   })
 
-  for (const call of new Set(commit))
-    for (const moment of ['routine', 'revocation', 'close'])
-      test(`a denied ${call} at a ${moment} leaves the offset and the store`, async (t) => {
-        const cluster = new FakeCluster(t)
-        const streams = await cluster.start(options)
-        const denied = kafkaError('GROUP_AUTHORIZATION_FAILED')
-        await cluster.process('a')
-        cluster.fail(call, denied)
-        if (moment === 'revocation') await cluster.rebalance([])
-        if (moment === 'close') void streams.close()
-        await cluster.until(() => streams.state === (moment === 'close' ? 'NOT_RUNNING' : 'ERROR'))
-        assert.deepEqual(outcome(cluster).slice(1), [undefined, '@0'])
-        assert.equal(cluster.world.lines.find(({ level }) => level === 'ERROR')?.error, denied)
-        assert.deepEqual(
-          cluster.trace(/abort|producer.close/),
-          options === EXACTLY_ONCE ? ['producer.abortTransaction', 'producer.close'] : ['producer.close']
-        )
-      })
+  scenario(`no result is lost while the producer is full, ${guarantee}`, async (app, cluster) => {
+    await app.start({ ...options, producer: { bufferMemory: 4096, batchSize: 512 } })
+    const stall = cluster.inject('Produce', { delayMs: 2000, times: 1 })
+    await app.send('a'.repeat(200))
+    await cluster.sleep(1500)
+    assert.equal(stall.count, 1)
+    assert.equal(await cluster.committed('in'), undefined)
 
-  test(`the work of a lost task is dropped without ${commit.at(-1)}, and done again when it returns`, async (t) => {
-    const cluster = new FakeCluster(t)
-    await cluster.start(options)
-    await cluster.process('a')
-    await cluster.rebalance([], { isLost: true })
-    await cluster.pass(1500)
-    assert.deepEqual(outcome(cluster), NOTHING)
-    await cluster.rebalance(['in-0'])
-    await cluster.until(() => cluster.committed.size)
-    assert.deepEqual(cluster.values('out-0'), ['a'])
+    await app.untilCommitted(200)
+    assert.equal((await cluster.values('out')).length, 200)
+  })
+
+  for (const source of [['in', 'in2'], /in2?/]) {
+    const isNamed = Array.isArray(source)
+    scenario(
+      `a commit for a deleted topic of a ${isNamed ? 'list stops the application' : 'pattern ends'}, ${guarantee}`,
+      async (app, cluster) => {
+        const streams = await app.start({ ...options, ...CLASSIC, 'metadata.max.age.ms': 1000 }, app.topology(source))
+        void cluster.before(commit, () => cluster.admin.deleteTopics(['in2']))
+        await app.send('a', 'in2')
+        await app.send('b')
+
+        if (isNamed) return assert.match(await failureOf(app, streams), /in2|source topic/i)
+        await app.untilCommitted(1)
+        assert.equal(streams.error, undefined)
+      },
+      { topics: { in2: 1 } }
+    )
+  }
+}
+
+for (const api of ['InitProducerId', 'OffsetFetch', 'ListOffsets', 'TxnOffsetCommit'] as const) {
+  scenario(`each record counts once when ${api} times out after a fenced commit`, async (app, cluster) => {
+    const impatient = { 'request.timeout.ms': 1000, 'default.api.timeout.ms': 1000, 'max.block.ms': 1000 }
+    const streams = await app.start({ ...exactlyOnce, ...impatient, commitIntervalMs: 300 })
+    await app.send('a')
+    await app.untilCommitted(1)
+
+    const outage = Promise.withResolvers<number>()
+    void cluster.before('EndTxn', async () => {
+      const [{ transactionalId }] = await cluster.admin.listTransactions()
+      await cluster.admin.fenceProducers([transactionalId])
+      const fault = cluster.inject(api, { close: 'before' })
+      void cluster
+        .sleep(3000)
+        .then(fault.remove)
+        .then(() => outage.resolve(fault.count))
+    })
+    await app.send('bc')
+    await app.untilCommitted(3)
+    await streams.close()
+
+    assert.ok((await outage.promise) > 0)
+    assert.deepEqual(await cluster.values('out'), ['a', 'ab', 'abc'])
+    assert.match(app.stored(), /^abc@/)
   })
 }
 
-test('a fenced transaction is aborted before its task is restored, also when the old producer fails', async (t) => {
-  const cluster = new FakeCluster(t)
-  const streams = await cluster.start(EXACTLY_ONCE)
-  await cluster.process('a')
-  streams.onStateChange((state) => cluster.note(state))
-  cluster.slow('producer.initTransactions', 300)
-  cluster.fail('producer.commitTransaction', kafkaError('PRODUCER_FENCED'))
-  for (const call of ['producer.abortTransaction', 'producer.close']) cluster.fail(call)
-  await cluster.until(() => cluster.count('init'))
-  assert.deepEqual(cluster.trace(/processor|abort|producer.(close|new)|init|store.open|ING$/), [
-    'processor.close',
-    'REBALANCING',
-    'producer.abortTransaction',
-    'producer.close',
-    'producer.new',
-    'producer.initTransactions',
-    'store.open',
-    'init',
-    'RUNNING'
-  ])
-  await cluster.until(() => cluster.committed.size)
-  await cluster.complete(streams.close())
-  assert.deepEqual(outcome(cluster), [['a'], 1, 'a@1'])
-})
+scenario(
+  'without a committed offset, the lost work of each partition is repeated from its first record, not by the reset policy',
+  async (app, cluster) => {
+    await app.send('old', 'in', 1)
+    const streams = await app.start(exactlyOnce, app.topology('in', { offsetReset: 'latest' }))
+    await cluster.sleep(200)
+    const fenced = cluster.inject('EndTxn', { error: 'PRODUCER_FENCED', times: 2 })
+    await Promise.all([app.send('a'), app.send('xy', 'in', 1)])
+    await app.untilCommitted(1)
+    await app.untilCommitted(5, 'in', 1)
+    await streams.close()
 
-for (const call of [
-  'main.poll',
-  'main.position',
-  'offsets.committed',
-  'producer.initTransactions',
-  'producer.sendOffsetsToTransaction',
-  'restore.beginningOffsets',
-  'admin.listOffsets'
-])
-  test(`each record counts once when ${call} times out beside a fenced commit`, async (t) => {
-    const cluster = new FakeCluster(t)
-    const streams = await cluster.start({ ...EXACTLY_ONCE, commitIntervalMs: 300 })
-    await cluster.process('a')
-    await cluster.until(() => cluster.committed.size)
-    cluster.fail('producer.commitTransaction', kafkaError('INVALID_PRODUCER_EPOCH'))
-    cluster.fail(call, kafkaError('REQUEST_TIMED_OUT'))
-    cluster.append('in-0', 'b', 'c')
-    await cluster.until(() => cluster.committed.get('in-0')?.offset === 3)
-    await cluster.complete(streams.close())
-    assert.deepEqual(outcome(cluster), [['a', 'ab', 'abc'], 3, 'abc@3'])
-  })
+    assert.equal(fenced.count, 2)
+    assert.deepEqual((await cluster.values('out')).sort(), ['a', 'x', 'xy'])
+  },
+  TWO_PARTITIONS
+)
 
-test('without a committed offset, lost work is repeated from its first record and not by the reset policy', async (t) => {
-  const cluster = new FakeCluster(t)
-  cluster.append('in-0', 'old')
-  await cluster.start(EXACTLY_ONCE, cluster.topology('in', { offsetReset: 'latest' }))
-  await cluster.process('a', 'b')
-  await cluster.process('c')
-  cluster.fail('producer.commitTransaction', kafkaError('TRANSACTION_ABORTABLE'))
-  await cluster.until(() => cluster.committed.size)
-  assert.deepEqual(cluster.values('out-0'), ['a', 'ab', 'abc'])
-  await cluster.rebalance([])
-  cluster.committed.clear()
-  await cluster.rebalance(['in-0'])
-  await cluster.pass(1500)
-  assert.equal(cluster.log('out-0').length, 3, 'the policy applies again to a partition that returns')
-})
+scenario(
+  'offsets that a rebalance refuses are committed later, and the store is written only then',
+  async (app, cluster) => {
+    await app.start(CLASSIC)
+    const refusal = cluster.inject('OffsetCommit', { error: 'REBALANCE_IN_PROGRESS' })
+    await app.process('a')
+    await cluster.sleep(11_000)
+    assert.deepEqual(await cluster.values('out'), ['a'])
+    assert.match(app.stored(), /@0$/)
 
-test('a partition that is assigned while the work is lost opens after the new producer', async (t) => {
-  const cluster = new FakeCluster(t)
-  await cluster.start(EXACTLY_ONCE)
-  await cluster.process('a')
-  await cluster.rebalance(['in-0'], { isLost: true })
-  await cluster.until(() => cluster.committed.size)
-  assert.deepEqual(cluster.trace(/initTrans|store.open/), ['producer.initTransactions', 'store.open'])
-  assert.deepEqual(outcome(cluster), [['a'], 1, 'a@1'])
-})
-
-test('offsets that a rebalance refuses are committed later, and the store is written only then', async (t) => {
-  const cluster = new FakeCluster(t)
-  await cluster.start()
-  await cluster.process('a')
-  cluster.fail('main.commitSync', kafkaError('REBALANCE_IN_PROGRESS'))
-  await cluster.pass(1500)
-  assert.deepEqual(outcome(cluster), [['a'], undefined, '@0'])
-  await cluster.pass(3000)
-  assert.deepEqual([outcome(cluster), cluster.count('main.commitSync')], [[['a'], 1, 'a@1'], 2])
-})
-
-test('a result that times out is never skipped, and its failure does not outlast the restart', async (t) => {
-  const cluster = new FakeCluster(t)
-  await cluster.start({ onRecordFailure: () => 'continue' })
-  await cluster.process('a')
-  cluster.fail('send out', kafkaError('REQUEST_TIMED_OUT'))
-  await cluster.until(() => cluster.committed.size)
-  assert.deepEqual([cluster.count('process'), cluster.log('out-0').length], [2, 1])
-})
-
-for (const isRefused of [false, true])
-  test(`the offset of a refused result waits for its dead letter, which is ${isRefused ? 'refused' : 'written'}`, async (t) => {
-    const cluster = new FakeCluster(t)
-    const streams = await cluster.start({ errorsDeadLetterQueueTopicName: 'dead' })
-    await cluster.process('a')
-    for (const topic of isRefused ? ['out', 'dead'] : ['out'])
-      cluster.fail(`send ${topic}`, kafkaError('MESSAGE_TOO_LARGE'))
-    await cluster.pass(1500)
-    assert.deepEqual(
-      [cluster.trace(/send dead|commitSync/), cluster.values('dead-0'), streams.state],
-      isRefused ? [['send dead'], [], 'ERROR'] : [['send dead', 'main.commitSync'], ['a'], 'RUNNING']
-    )
-  })
-
-test('a transaction skips no refused result, whatever onRecordFailure says', async (t) => {
-  const cluster = new FakeCluster(t)
-  const streams = await cluster.start({ ...EXACTLY_ONCE, onRecordFailure: () => 'continue' })
-  await cluster.process('a')
-  cluster.fail('send out')
-  await cluster.until(() => streams.error)
-  assert.deepEqual([Object(streams.error).code, cluster.stored()], ['UNKNOWN_SERVER_ERROR', '@0'])
-})
-
-test('a record whose processor fails goes to the dead letter topic as it was read', async (t) => {
-  const cluster = new FakeCluster(t)
-  const streams = await cluster.start({ errorsDeadLetterQueueTopicName: 'dead' })
-  await cluster.process('a')
-  cluster.fail('process', new RangeError('bad'))
-  await cluster.process('b')
-  await cluster.complete(streams.close())
-  const [{ headers, ...letter }] = cluster.args<{ headers: { key: string; value: Buffer }[] }>('send dead')
-  assert.deepEqual(letter, { key: Buffer.from('k'), value: Buffer.from('b'), timestamp: 5, partition: undefined })
-  assert.deepEqual(
-    headers.map(({ key, value }) => `${key.split('.')[2]}=${String(value).split('\n')[0]}`),
-    ['exception=RangeError', 'stacktrace=RangeError: bad', 'message=bad', 'topic=in', 'partition=0', 'offset=1']
-  )
-})
-
-test('task.timeout.ms runs from the first failure after a commit or an idle time', async (t) => {
-  const cluster = new FakeCluster(t)
-  const streams = await cluster.start({ ...EXACTLY_ONCE, commitIntervalMs: 100, taskTimeoutMs: 1000 })
-  for (const call of ['main.poll', 'producer.commitTransaction', 'main.poll']) {
-    cluster.fail(call, kafkaError('REQUEST_TIMED_OUT'))
-    if (call !== 'main.poll') cluster.append('in-0', 'a')
-    await cluster.pass(1500)
-    assert.equal(streams.state, 'RUNNING')
+    refusal.remove()
+    await cluster.until(() => app.stored() === 'a@1')
+    assert.equal(await cluster.committed('in'), 1)
   }
-  cluster.fail('producer.commitTransaction', kafkaError('REQUEST_TIMED_OUT'), Number.POSITIVE_INFINITY)
-  await cluster.process('b')
-  await cluster.pass(900)
-  assert.equal(streams.error, undefined)
-  await cluster.pass(1500)
-  assert.match(String(streams.error), /within task.timeout.ms/)
-  assert.equal(Object(streams.error).retriable, false)
+)
+
+scenario('a result that times out is never skipped', async (app, cluster) => {
+  const producer = { deliveryTimeoutMs: 1000, requestTimeoutMs: 500, lingerMs: 0 }
+  await app.start({ onRecordFailure: () => 'continue', producer })
+  const outage = cluster.inject('Produce', { error: 'NOT_ENOUGH_REPLICAS' })
+  await app.process('a')
+  await cluster.sleep(3000)
+  assert.equal(await cluster.committed('in'), undefined)
+
+  outage.remove()
+  await app.untilCommitted(1)
+  assert.equal((await cluster.values('out')).length, 1)
 })
 
-test('a store is written every ten seconds, and at once when its changes need much memory', async (t) => {
-  const cluster = new FakeCluster(t)
-  await cluster.start({ pollMs: 500 })
-  await cluster.pass(1500)
-  await cluster.process('a')
-  await cluster.pass(2000)
-  assert.deepEqual(outcome(cluster), [['a'], 1, '@0'])
-  await cluster.pass(9000)
-  assert.equal(cluster.stored(), 'a@1')
-  await cluster.process('b')
-  t.mock.getter(OwnStorage.prototype, 'unwrittenBytes', () => 33_000_000)
-  await cluster.pass(600)
-  assert.equal(cluster.stored(), 'ab@2')
+scenario(
+  'the offset of a refused result waits for its dead letter, which keeps its headers',
+  async (app, cluster) => {
+    await limitRecords(app, 'out')
+    const streams = await app.start({ errorsDeadLetterQueueTopicName: 'dead' })
+    await cluster.kafka.producer().send('in', { value: 'a', headers: { h: 'v' } })
+    await app.untilCommitted(1)
+    const [letter] = await cluster.read('dead')
+    assert.equal(String(letter.rawValue), 'a')
+    assert.equal(String(letter.header('h')), 'v')
+
+    await limitRecords(app, 'dead')
+    await app.send('b')
+    await failureOf(app, streams)
+    assert.equal(await cluster.committed('in'), 1)
+  },
+  { topics: { dead: 1 } }
+)
+
+scenario('a transaction skips no refused result, whatever onRecordFailure says', async (app, cluster) => {
+  await limitRecords(app, 'out')
+  const streams = await app.start({ ...exactlyOnce, onRecordFailure: () => 'continue' })
+  await app.send('a')
+  await failureOf(app, streams)
+  assert.equal(await cluster.committed('in'), undefined)
 })
 
-test('a processor gets the commit that it asks for, with the times that its task had before', async (t) => {
-  const cluster = new FakeCluster(t)
-  const metadata = { partitionTime: 70, processors: new Map([['window', 60]]) }
-  cluster.committed.set('in-0', { offset: 0, metadata: encodeOffsetMetadata(metadata) })
-  await cluster.start({ commitIntervalMs: 60_000 })
-  const [context] = cluster.args<ProcessorContext>('init')
-  await cluster.process('a')
-  context.commit()
-  await cluster.pass(300)
-  await cluster.process('b')
-  await cluster.pass(300)
-  const committed = cluster.committed.get('in-0')
-  assert.deepEqual([committed?.offset, decodeOffsetMetadata(committed?.metadata)], [1, metadata])
-})
+scenario(
+  'a record whose processor fails goes to the dead letter topic as it was read',
+  async (app, cluster) => {
+    const streams = await app.start({ errorsDeadLetterQueueTopicName: 'dead' })
+    await app.process('a')
+    app.failOnce('process', new RangeError('bad'))
+    await app.process('b')
+    await streams.close()
 
-test('records that a paused application has fetched are limited, and not committed', async (t) => {
-  const cluster = Object.assign(new FakeCluster(t), { pollRecordsMax: 1 })
-  const deserialize = t.mock.fn(String)
-  const load = t.mock.fn()
-  const streams = cluster.create(
-    { bufferedRecordsPerPartition: 2 },
-    cluster.topology('in', { value: { ...text.value, deserialize, load } })
+    const [{ rawKey, rawValue, timestamp, headers }] = await cluster.read('dead')
+    assert.equal(`${rawKey}=${rawValue}`, 'k=b')
+    assert.equal(timestamp, TIMESTAMP)
+    assert.deepEqual(
+      headers.map(({ key, value }) => `${key.split('.')[2]}=${String(value).split('\n')[0]}`),
+      ['exception=RangeError', 'stacktrace=RangeError: bad', 'message=bad', 'topic=in', 'partition=0', 'offset=1']
+    )
+  },
+  { topics: { dead: 1 } }
+)
+
+scenario(
+  'the dead letter of a cached change has the bytes of its record',
+  async (app, cluster) => {
+    const builder = new StreamsBuilder()
+    builder
+      .table('in', { ...text, store: 's' })
+      .toStream()
+      .foreach(() => assert.fail())
+    await app.send('ab')
+    await app.start({ errorsDeadLetterQueueTopicName: 'dead' }, builder.build())
+    await app.untilCommitted(2)
+    assert.deepEqual(await cluster.values('dead'), ['b'])
+  },
+  { topics: { dead: 1 } }
+)
+
+scenario(
+  'task.timeout.ms runs from the first failure after a commit, although another partition is idle',
+  async (app, cluster) => {
+    const streams = await app.start({ ...exactlyOnce, commitIntervalMs: 100, taskTimeoutMs: 1000 })
+    for (const offset of [1, 2, 3]) {
+      cluster.inject('EndTxn', { error: 'PRODUCER_FENCED', times: 1 })
+      await app.send('a')
+      await app.untilCommitted(offset)
+      await cluster.sleep(1200)
+    }
+
+    cluster.inject('EndTxn', { error: 'PRODUCER_FENCED' })
+    await app.process('b')
+    await cluster.sleep(800)
+    assert.equal(streams.error, undefined)
+    assert.match(await failureOf(app, streams), /within task.timeout.ms.*transaction.timeout.ms/)
+  },
+  TWO_PARTITIONS
+)
+
+scenario(
+  'a store is written every ten seconds, and at each commit beside one without a changelog',
+  async (app, cluster) => {
+    const first = await app.start()
+    await cluster.sleep(1500)
+    await app.process('a')
+    await app.untilCommitted(1)
+    assert.match(app.stored(), /@0$/)
+    await cluster.until(() => app.stored() === 'a@1', 11_000)
+    await first.close()
+
+    await app.start({}, app.topology().addStateStore(keyValueStore('u', { ...text, logging: false }), 'p'))
+    await cluster.sleep(1500)
+    await app.process('b')
+    await cluster.until(() => app.stored() === 'ab@2', 1500)
+  }
+)
+
+scenario(
+  'a processor gets the commit that it asks for, which waits for the call of another task',
+  async (app, cluster) => {
+    const slow = () => ({ process: () => cluster.sleep(1000) })
+    await app.start(SELDOM, app.topology().addProcessor('slow', slow, 'p'))
+    await app.process('a', 1)
+    app.contexts[0].commit()
+    await cluster.sleep(500)
+    assert.equal(await cluster.committed('in', 1), undefined)
+
+    await cluster.sleep(1000)
+    assert.equal(await cluster.committed('in', 1), 1)
+  },
+  TWO_PARTITIONS
+)
+
+scenario(
+  'a task with two inputs goes on with the latest times of both',
+  async (app, cluster) => {
+    const times = (partitionTime: number, a: number, b: number) => ({
+      partitionTime,
+      processors: new Map(Object.entries({ a, b }))
+    })
+    await cluster.admin.alterConsumerGroupOffsets('app', [
+      { topic: 'in', partition: 0, offset: 0, metadata: encodeOffsetMetadata(times(70, 1, 4)) },
+      { topic: 'in2', partition: 0, offset: 0, metadata: encodeOffsetMetadata(times(20, 3, 2)) }
+    ])
+    const streams = await app.start({}, app.topology(['in', 'in2']))
+    await app.process('a')
+    await streams.close()
+
+    assert.deepEqual(await readMetadata(app, 'in'), times(70, 3, 4))
+    assert.deepEqual(await readMetadata(app, 'in2'), times(20, 3, 4))
+  },
+  { topics: { in2: 1 } }
+)
+
+scenario(
+  'max.task.idle.ms begins again each time that all partitions have had records',
+  async (app, cluster) => {
+    const streams = await app.start({ maxTaskIdleMs: 2000 }, app.topology(['in', 'in2']))
+    await app.send('a')
+    await cluster.sleep(1500)
+    assert.equal(app.processed.length, 0)
+    await cluster.sleep(1500)
+    assert.equal(app.processed.length, 1)
+
+    streams.pause()
+    await Promise.all([app.send('b'), app.send('c', 'in2')])
+    await cluster.sleep(1000)
+    streams.resume()
+    await cluster.sleep(1000)
+    assert.equal(app.processed.length, 2, 'the last record waits for the other partition')
+    await cluster.until(() => app.processed.length === 3, 3000)
+  },
+  { topics: { in2: 1 } }
+)
+
+scenario('records that a paused application has fetched are limited, and not committed', async (app, cluster) => {
+  let loadCount = 0
+  const value = { ...text.value, load: async () => void loadCount++ }
+  const streams = app.create(
+    { bufferedRecordsPerPartition: 2, consumer: { maxPollRecords: 1 } },
+    app.topology('in', { value })
   )
   streams.pause()
-  await cluster.complete(streams.start())
-  cluster.append('in-0', ...'abcde')
-  await cluster.pass(1500)
-  assert.deepEqual([load.mock.callCount(), outcome(cluster), streams.isPaused], [3, NOTHING, true])
+  await streams.start()
+  await app.send('abcde')
+  await cluster.sleep(2500)
+  assert.equal(loadCount, 3)
+  assert.deepEqual(app.processed, [])
+  assert.equal(await cluster.committed('in'), undefined)
+
   streams.resume()
-  await cluster.until(() => cluster.committed.get('in-0')?.offset === 5)
-  assert.equal(streams.isPaused, false)
+  await app.untilCommitted(5)
 })
 
-test('a record waits for a schema registry that is away, and does not count as unreadable', async (t) => {
-  const cluster = new FakeCluster(t)
-  const deserialize = (bytes: Buffer): string => {
-    cluster.note('read')
-    return String(bytes)
-  }
-  const value = { ...text.value, deserialize, load: cluster.method('load') }
-  await cluster.start({}, cluster.topology('in', { value }))
-  for (const [error, expected] of [
-    [kafkaError('REQUEST_TIMED_OUT'), ['load', 'load', 'read']],
-    [new Error('unknown id'), ['load', 'read']]
-  ]) {
-    cluster.fail('load', error)
-    await cluster.process('a')
-    assert.deepEqual(cluster.trace(/load|read/), expected)
-  }
-})
-
-for (const source of [['in', 'in2'], /in2?/])
-  for (const options of [{}, EXACTLY_ONCE])
-    test(`a commit for a deleted topic of ${source} ends, with ${JSON.stringify(options)}`, async (t) => {
-      const cluster = new FakeCluster(t)
-      const call = options === EXACTLY_ONCE ? 'producer.sendOffsetsToTransaction' : 'main.commitSync'
-      cluster.topics.set('in2', 1)
-      cluster.assignment.active.push('in2-0')
-      cluster.append('in2-0', 'a')
-      const streams = await cluster.start({ ...options, ...CLASSIC }, cluster.topology(source))
-      await cluster.process('b')
-      cluster.topics.delete('in2')
-      const release = cluster.hold(call)
-      await cluster.until(() => cluster.count(call))
-      await cluster.rebalance(['in-0'])
-      await cluster.pass(800)
-      release()
-      await cluster.pass(2000)
-      assert.deepEqual(
-        [streams.state, [...cluster.committed.keys()], cluster.count('producer.abortTransaction')],
-        [...(Array.isArray(source) ? ['ERROR', []] : ['RUNNING', ['in-0']]), Number(options === EXACTLY_ONCE)]
-      )
-      if (!Array.isArray(source))
-        assert.deepEqual(
-          cluster.args<{ topic: string }[]>(call)[1].map(({ topic }) => topic),
-          ['in']
-        )
+scenario(
+  'the markers after the last record are committed with it, and aborted records are never read',
+  async (app, cluster) => {
+    const producer = cluster.kafka.producer({ transactionalId: 'upstream' })
+    const aborted = producer.transaction(async (transaction) => {
+      await transaction.send('in', { key: 'k', value: 'x' })
+      throw new Error('aborted')
     })
+    await assert.rejects(aborted)
+    await producer.transaction((transaction) => transaction.send('in', { key: 'k', value: 'a' }))
 
-test('only committed records of repartition topics are deleted, and a failure of that stops nothing', async (t) => {
-  const cluster = new FakeCluster(t)
-  const builder = new StreamsBuilder()
-  builder
-    .stream('in', text)
-    .repartition({ ...text, name: 'r' })
-    .to('out', text)
-  cluster.assignment.active.push('app-r-repartition-0')
-  cluster.append('app-r-repartition-0', 'a')
-  cluster.append('in-0', 'b')
-  const streams = await cluster.start({ repartitionPurgeIntervalMs: 2500 }, builder.build())
-  cluster.fail('main.commitSync', kafkaError('REBALANCE_IN_PROGRESS'))
-  cluster.fail('admin.deleteRecords')
-  await cluster.pass(2500)
-  cluster.append('app-r-repartition-0', 'c')
-  await cluster.pass(2000)
-  assert.equal(cluster.count('admin.deleteRecords'), 1)
-  await cluster.pass(5000)
-  assert.deepEqual(
-    cluster.args('admin.deleteRecords'),
-    [2, 3].map((beforeOffset) => [{ topic: 'app-r-repartition', partition: 0, beforeOffset }])
-  )
-  assert.equal(streams.state, 'RUNNING')
-})
-
-test('a partitioner gets the count of the producer while the topic cannot be described, and learns of new partitions', async (t) => {
-  const cluster = new FakeCluster(t)
-  const partitioner = (_topic: string, _key: unknown, _value: unknown, count: number) => count - 1
-  cluster.fail('admin.describeTopics')
-  await cluster.start({}, cluster.topology().addSink('last', 'wide', 'source', { ...text, partitioner }))
-  for (const count of [1, 2, 3, 4]) {
-    cluster.topics.set('wide', count)
-    if (count === 4) cluster.fail('admin.describeTopics')
-    if (count > 2) await cluster.rebalance(['in-0'])
-    await cluster.process('a')
-    await cluster.pass(1100)
-    assert.deepEqual(
-      [cluster.values(`wide-${count - 1}`), cluster.count('producer.partitionsFor')],
-      [['a'], Number(count !== 3)]
-    )
+    await app.start({ ...exactlyOnce, consumer: { enableAutoCommit: true, isolationLevel: 'read_uncommitted' } })
+    await app.untilCommitted(4)
+    assert.deepEqual(app.processed, ['a'])
   }
-  assert.equal(cluster.log(CHANGELOG).length, 4)
+)
+
+scenario(
+  'each result of a punctuator is committed with an offset, and an idle thread begins no transaction',
+  async (app, cluster) => {
+    const streams = await app.start({ ...exactlyOnce, commitIntervalMs: 200 })
+    const [offsets, ends] = [cluster.inject('TxnOffsetCommit', {}), cluster.inject('EndTxn', {})]
+    const [context] = app.contexts
+    context.schedule(1000, 'WALL_CLOCK_TIME', (now) => context.forward(new StreamRecord('k', 'tick', now)))
+    await cluster.sleep(2700)
+    streams.pause()
+    await cluster.sleep(2000)
+
+    assert.deepEqual(await cluster.values('out'), ['tick', 'tick'])
+    assert.equal(offsets.count, 2, 'the offsets can fence a former owner')
+    assert.equal(ends.count, 2)
+  }
+)
+
+scenario('a punctuator that fails stops the application before any commit', async (app, cluster) => {
+  const streams = await app.start(SELDOM)
+  await app.process('a')
+  app.contexts[0].schedule(500, 'WALL_CLOCK_TIME', () => assert.fail('tick'))
+  assert.match(await failureOf(app, streams), /p failed on a punctuation: tick/)
+  assert.equal(await cluster.committed('in'), undefined)
 })
 
-test('each partition has its own first offset, committed offset and checkpoint, through two losses of work', async (t) => {
-  const cluster = new FakeCluster(t)
-  cluster.assignment.active.push('in-1')
-  cluster.append('in-1', 'old')
-  const streams = await cluster.start(EXACTLY_ONCE, cluster.topology('in', { offsetReset: 'latest' }))
-  cluster.append('in-0', 'a')
-  cluster.append('in-1', 'x', 'y')
-  cluster.fail('producer.commitTransaction', kafkaError('PRODUCER_FENCED'), 2)
-  await cluster.until(() => cluster.committed.size)
-  await cluster.rebalance(['in-1'])
-  await cluster.complete(streams.close())
-  assert.deepEqual(
-    [[...cluster.committed.values()].map(({ offset }) => offset), cluster.stored(), cluster.stored('0_1')],
-    [[1, 3], 'a@1', 'xy@2']
-  )
-})
+scenario(
+  'a source without a reset policy needs a committed offset, which is not committed again',
+  async (app, cluster) => {
+    const start = () => app.start({}, app.topology('in', { offsetReset: 'none' }))
+    await app.send('a')
+    await assert.rejects(start(), { code: 'OFFSET_OUT_OF_RANGE' })
 
-test('each partition of a repartition topic is deleted up to its own offset', async (t) => {
-  const cluster = new FakeCluster(t)
-  const builder = new StreamsBuilder()
-  builder
-    .stream('in', text)
-    .repartition({ ...text, name: 'r' })
-    .to('out', text)
-  cluster.assignment.active = ['app-r-repartition-0', 'app-r-repartition-1']
-  for (const [at, name] of cluster.assignment.active.entries()) cluster.append(name, ...'ab'.slice(at))
-  await cluster.start({}, builder.build())
-  await cluster.pass(1500)
-  assert.deepEqual(cluster.args('admin.deleteRecords'), [
-    [2, 1].map((beforeOffset, partition) => ({ topic: 'app-r-repartition', partition, beforeOffset }))
-  ])
-})
+    await cluster.admin.alterConsumerGroupOffsets('app', [{ topic: 'in', partition: 0, offset: 1 }])
+    const commits = cluster.inject('OffsetCommit', {})
+    await start()
+    await cluster.sleep(1500)
+    assert.equal(commits.count, 0)
+    assert.deepEqual(app.processed, [])
+  }
+)
 
-test('each topic that cannot be described gets its own count from the producer, and a list of partitions a copy for each', async (t) => {
-  const cluster = new FakeCluster(t)
-  const partitioner = (_topic: string, _key: unknown, _value: unknown, count: number) => [0, count - 1]
-  const topology = cluster.topology()
-  for (const topic of 'xy') topology.addSink(topic, topic, 'source', { ...text, partitioner })
-  cluster.topics.set('x', 2).set('y', 3)
-  cluster.fail('admin.describeTopics')
-  const streams = await cluster.start({}, topology)
-  await cluster.process('a')
-  await cluster.complete(streams.close())
-  assert.deepEqual(
-    ['x-0', 'x-1', 'y-0', 'y-1', 'y-2'].map((name) => cluster.log(name).length),
-    [1, 1, 1, 0, 1]
-  )
-})
+scenario(
+  'each partition of a repartition topic is deleted up to its committed offset, also after a failure',
+  async (app, cluster) => {
+    const partitions = [0, 1].map((partition) => ({ topic: 'app-r-repartition', partition }))
+    const starts = async () => [...(await cluster.kafka.consumer().beginningOffsets(partitions)).values()]
+    const streams = await app.start({ ...CLASSIC, repartitionPurgeIntervalMs: 1000 }, withRepartition())
+
+    const refusal = cluster.inject('OffsetCommit', { error: 'REBALANCE_IN_PROGRESS' })
+    await app.send('abx')
+    await cluster.sleep(3000)
+    assert.deepEqual(await starts(), [0, 0], 'records stay until their offsets are committed')
+
+    const failure = cluster.inject('DeleteRecords', { error: 'POLICY_VIOLATION', times: 1 })
+    refusal.remove()
+    await cluster.until(() => failure.count === 1)
+    await app.send('cx')
+    await cluster.until(async () => (await starts()).join() === '3,2')
+    assert.equal(streams.error, undefined)
+  },
+  TWO_PARTITIONS
+)
+
+scenario(
+  'a repartition topic is read from its start when other topics begin at their end',
+  async (app, cluster) => {
+    await app.send('i')
+    await app.send('r', 'app-r-repartition')
+    await app.start({ ...CLASSIC, consumer: { autoOffsetReset: 'latest' } }, withRepartition())
+    await app.untilCommitted(1, 'app-r-repartition')
+    assert.deepEqual(await cluster.values('out'), ['r'])
+  },
+  { topics: { 'app-r-repartition': 1 } }
+)
+
+scenario(
+  'a partitioner gets the count of each topic also while that cannot be described, and may choose several partitions',
+  async (app, cluster) => {
+    const partitioner = (_topic: string, _key: unknown, _value: unknown, count: number) => [0, count - 1]
+    const topology = new Topology().addSource('source', 'in', text)
+    for (const topic of 'xy') topology.addSink(topic, topic, 'source', { ...text, partitioner })
+    const denial = cluster.inject('DescribeTopicPartitions', { error: 'TOPIC_AUTHORIZATION_FAILED' })
+    await app.send('a')
+    await app.start({}, topology)
+    await app.untilCommitted(1)
+
+    const partitionsOf = async (topic: string) => (await cluster.read(topic)).map(({ partition }) => partition)
+    assert.ok(denial.count > 0)
+    assert.deepEqual(await partitionsOf('x'), [0, 1])
+    assert.deepEqual(await partitionsOf('y'), [0, 2])
+  },
+  { topics: { x: 2, y: 3 } }
+)

@@ -1,362 +1,332 @@
-// The start and the end of an application and its threads, when calls fail or hang.
+// The start and the end of an application and its threads, when requests or the user's code fail or hang.
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
-import { type ConsumerOptions, KafkaError } from '@odradek/client'
-import { assertFields } from '@odradek/testkit/assert-fields'
-import { AssignmentError } from '../../src/assignment/assignment-info.ts'
-import { decodeSubscriptionInfo, RUNS_HERE } from '../../src/assignment/subscription-info.ts'
-import { InternalTopics } from '../../src/runtime/internal-topics.ts'
-import { readOptions } from '../../src/runtime/options.ts'
-import { StateFolder } from '../../src/state/disk/state-folder.ts'
-import { CLASSIC, EXACTLY_ONCE, FakeCluster, kafkaError } from './fake-cluster.ts'
+import type { KafkaStreams, StreamsOptions } from '../../src/index.ts'
+import { exactlyOnce, text } from '../simulated.ts'
+import { App, CHANGELOG, CLASSIC, failureOf, scenario } from './app.ts'
 
-test('a close commits, then closes tasks, clients and folder in turn, once', async (t) => {
-  const cluster = new FakeCluster(t)
-  t.mock.method(StateFolder.prototype, 'close', cluster.method('folder.close'))
-  const streams = await cluster.start()
-  await cluster.process('a')
-  streams.onStateChange((state) => cluster.note(state))
-  await cluster.complete(Promise.all([streams.close({ timeoutMs: 60_000 }), streams.close()]))
-  assert.deepEqual(cluster.trace(/commitSync|close|_|done/), [
-    'PENDING_SHUTDOWN',
-    'main.commitSync',
-    ...['main', 'processor', 'store', 'offsets', 'producer', 'kafka', 'folder'].map((part) => `${part}.close`),
-    'NOT_RUNNING',
-    'done'
-  ])
-  assert.deepEqual([cluster.stored(), cluster.world.pendingTimers], ['a@1', 0])
-})
+const TWO_PARTITIONS = { topics: { in: 2 } }
+const SELDOM = { commitIntervalMs: 9000 }
+const PROTOCOLS = ['streams', 'classic'] as const
 
-for (const [groupInstanceId, given, expected] of [
-  [undefined, undefined, true],
-  [undefined, false, false],
-  ['static', undefined, false],
-  ['static', true, true]
-] as const)
-  test(`with the instance id ${groupInstanceId}, leaveGroup ${given} means ${expected}`, async (t) => {
-    const cluster = new FakeCluster(t)
-    const streams = await cluster.start({ consumer: { groupInstanceId } })
-    await cluster.complete(streams.close({ leaveGroup: given }))
-    assertFields(cluster.args('main.close'), [{ leaveGroup: expected }])
-    assert.equal(cluster.args<ConsumerOptions>('main.new')[0].groupInstanceId, groupInstanceId && 'static-1')
-  })
+const neverCloses = () => ({ process() {}, close: () => new Promise<void>(() => {}) })
 
-for (const call of ['producer.sendOffsetsToTransaction', 'main.position', 'slow.close'])
-  test(`a close gives up at its timeout while ${call} hangs`, async (t) => {
-    const cluster = new FakeCluster(t)
-    const slow = () => ({ process() {}, close: cluster.method('slow.close') })
-    const streams = await cluster.start(EXACTLY_ONCE, cluster.topology().addProcessor('slow', slow, 'source'))
-    await cluster.process('a')
-    cluster.hold('slow.close')
-    cluster.fail('producer.close')
-    const release = cluster.hold(call)
-    if (call === 'main.position') cluster.world.timers.schedule(400, release)
-    await cluster.complete(streams.close({ timeoutMs: 300 }))
-    assert.deepEqual(
-      [cluster.committed.size, cluster.args('producer.close')[0], cluster.trace(/abort|store.close/)],
-      [Number(call === 'slow.close'), { timeoutMs: 0 }, ['store.close']]
-    )
-    assert.equal(cluster.args<{ signal: AbortSignal }>('main.close')[0].signal.aborted, true)
-  })
+function watchStates(streams: KafkaStreams): string[] {
+  const states: string[] = []
+  streams.onStateChange((state) => void states.push(state))
+  return states
+}
 
-test('a thread that gives up during its restart waits for no new producer', async (t) => {
-  const cluster = new FakeCluster(t)
-  const streams = await cluster.start(EXACTLY_ONCE)
-  await cluster.process('a')
-  cluster.fail('producer.commitTransaction', kafkaError('REQUEST_TIMED_OUT'))
-  cluster.hold('producer.initTransactions')
-  cluster.world.timers.schedule(2000, cluster.hold('producer.abortTransaction'))
-  await cluster.until(() => cluster.count('producer.abortTransaction'))
-  await cluster.complete(streams.close({ timeoutMs: 100 }))
-  assert.deepEqual([cluster.committed.size, cluster.count('store.open')], [0, 0])
-})
+async function assertAllClosed(app: App): Promise<void> {
+  assert.equal(await app.machine.openConnections(), 0)
+  for (const [task, { isClosed }] of app.stores) assert.ok(isClosed, `the store of ${task} is closed`)
+}
 
-test('a failing close of a processor or a store spares the others, and the stores close last', async (t) => {
-  const cluster = new FakeCluster(t)
-  const topology = cluster.topology()
-  for (const name of ['quick', 'slow'])
-    topology.addProcessor(name, () => ({ process() {}, close: cluster.method(`${name}.close`) }), 'p')
-  const streams = await cluster.start({}, topology)
-  for (const part of ['processor', 'quick', 'store']) cluster.fail(`${part}.close`)
-  cluster.world.timers.schedule(500, cluster.hold('slow.close'))
-  await cluster.complete(streams.close())
-  assert.deepEqual(cluster.trace(/^(processor|slow|store|producer).close/), [
-    'processor.close',
-    'slow.close',
-    'store.close',
-    'producer.close'
-  ])
-  assert.match(cluster.world.errors.join('\n'), /^.*processor.close fails\n.*store.close fails$/)
-})
+scenario(
+  'a close commits, writes the stores, and closes processors, stores and clients, once',
+  async (app, cluster) => {
+    const streams = await app.start(SELDOM)
+    await app.process('a')
+    const states = watchStates(streams)
+    app.steps.length = 0
+    await Promise.all([streams.close({ timeoutMs: 60_000 }), streams.close()])
 
-test('a task that returns opens its store only when that is closed', async (t) => {
-  const cluster = new FakeCluster(t)
-  const streams = await cluster.start()
-  const release = cluster.hold('store.close')
-  await cluster.rebalance([])
-  await cluster.rebalance(['in-0'])
-  release()
-  await cluster.process('a')
-  assert.deepEqual([cluster.trace(/^store.(open|close)/), streams.state], [['store.open'], 'RUNNING'])
-})
+    assert.deepEqual(states, ['PENDING_SHUTDOWN', 'NOT_RUNNING'])
+    assert.deepEqual(app.steps, ['store.commit', 'processor.close', 'store.close'])
+    assert.equal(await cluster.committed('in'), 1)
+    assert.equal(app.stored(), 'a@1')
+    await assertAllClosed(app)
+  }
+)
 
-test('tasks and standbys whose folder another thread has wait for it, and lose no record', async (t) => {
-  const cluster = new FakeCluster(t)
-  const used = new Set(['0_0', '0_1'])
-  t.mock.method(StateFolder.prototype, 'isInUse', (id: string) => used.has(id))
-  cluster.assignment.standby = [1]
-  cluster.append('in-0', 'a')
-  const streams = cluster.create()
-  void streams.start()
-  for (const [id, expected] of [
-    ['', ['REBALANCING', 0, []]],
-    ['0_0', ['REBALANCING', 1, ['a']]],
-    ['0_1', ['RUNNING', 2, ['a']]]
-  ] as const) {
-    used.delete(id)
-    await cluster.pass(500)
-    assert.deepEqual([streams.state, cluster.count('store.open'), cluster.args('process')], expected)
+scenario('a close leaves the group unless the member is static, or as leaveGroup says', async (app, cluster) => {
+  for (const [at, { groupInstanceId, leaveGroup, memberCount }] of [
+    { memberCount: 0 },
+    { leaveGroup: false, memberCount: 1 },
+    { groupInstanceId: 'static', memberCount: 1 },
+    { groupInstanceId: 'static', leaveGroup: true, memberCount: 0 }
+  ].entries()) {
+    const applicationId = `app-${at}`
+    const streams = await app.start({ ...CLASSIC, applicationId, consumer: { groupInstanceId } })
+    await streams.close({ leaveGroup })
+
+    const [{ members }] = (await cluster.admin.describeClassicGroups([applicationId])).values()
+    assert.equal(members.length, memberCount, `instance id ${groupInstanceId}, leaveGroup ${leaveGroup}`)
   }
 })
 
-for (const call of [
-  'probe.listTopics',
-  'producer.initTransactions',
-  'main.poll',
-  'offsets.committed',
-  'admin.listOffsets',
-  'store.commit',
-  'init'
-])
-  test(`a start rejects with the failure of ${call}, after it has closed what it had opened`, async (t) => {
-    const cluster = new FakeCluster(t)
-    const streams = cluster.create(EXACTLY_ONCE)
-    streams.onStateChange((state) => cluster.note(state))
-    streams.onStateChange(() => assert.fail())
-    streams.onStateChange(async () => assert.fail())
-    cluster.fail(call)
-    await assert.rejects(cluster.complete(streams.start()), { message: `${call} fails` })
-    assert.deepEqual(cluster.trace(/^[A-Z]|kafka|done/), [
-      'REBALANCING',
-      'PENDING_ERROR',
-      'kafka.close',
-      'ERROR',
-      'done'
-    ])
-    const parts = (pattern: RegExp) =>
-      cluster
-        .trace(pattern)
-        .map((name) => name.replace(/&|\..*/g, ''))
-        .sort()
-    assert.deepEqual(parts(/(?<!kafka)\.close/), parts(/\.(new|open)/))
+scenario('a close gives up at its timeout while the commit hangs', async (app, cluster) => {
+  const streams = await app.start({ ...exactlyOnce, ...SELDOM })
+  await app.process('a')
+  cluster.inject('TxnOffsetCommit', { delayMs: 20_000 })
+
+  const startMs = cluster.sim.nowMs
+  await streams.close({ timeoutMs: 300 })
+  assert.ok(cluster.sim.nowMs - startMs < 1000)
+  assert.match(app.stored(), /@0$/)
+  assert.ok(app.stores.get('0_0')?.isClosed)
+})
+
+scenario('a close gives up at its timeout while a processor hangs, after the commit', async (app, cluster) => {
+  const streams = await app.start(SELDOM, app.topology().addProcessor('slow', neverCloses, 'source'))
+  await app.process('a')
+  await streams.close({ timeoutMs: 300 })
+  assert.equal(await cluster.committed('in'), 1)
+  await assertAllClosed(app)
+})
+
+scenario('a close gives up at its timeout while the start or a restart hangs', async (app, cluster) => {
+  for (const api of ['InitProducerId', 'OffsetFetch', 'ListOffsets'] as const) {
+    using hang = cluster.inject(api, { delayMs: 20_000 })
+    const streams = app.create({ ...exactlyOnce, applicationId: api })
+    const started = streams.start()
+    await cluster.until(() => hang.count > 0)
+
+    const startMs = cluster.sim.nowMs
+    await Promise.all([streams.close({ timeoutMs: 100 }), started])
+    assert.ok(cluster.sim.nowMs - startMs < 1000, api)
+    assert.equal(streams.state, 'NOT_RUNNING')
+  }
+})
+
+scenario(
+  'a failing close of a processor or a store spares the others, and the stores close last',
+  async (app, cluster) => {
+    let wasStoreOpen = false
+    const slow = () => ({
+      process() {},
+      async close() {
+        await cluster.sleep(500)
+        wasStoreOpen = !app.stores.get('0_0')?.isClosed
+      }
+    })
+    const streams = await app.start({}, app.topology().addProcessor('slow', slow, 'p'))
+    app.failOnce('processor.close')
+    app.failOnce('store.close')
+    await streams.close()
+
+    assert.ok(wasStoreOpen)
+    assert.match(app.machine.errors.join('\n'), /^.*processor.close fails\n.*store.close fails$/)
+    await assertAllClosed(app)
+  }
+)
+
+scenario('a lost task that returns opens its store only when that is closed', async (app, cluster) => {
+  const slow = () => ({ process() {}, close: () => cluster.sleep(2000) })
+  const streams = await app.start({}, app.topology().addProcessor('slow', slow, 'p'))
+  cluster.inject('StreamsGroupHeartbeat', { error: 'UNKNOWN_MEMBER_ID', times: 1 })
+  await cluster.until(() => app.contexts.length === 2)
+  await app.process('a')
+  assert.equal(streams.state, 'RUNNING')
+})
+
+scenario('a start rejects with its failure, after it has closed what it had opened', async (app, cluster) => {
+  const failures: Record<string, () => unknown> = {
+    InitProducerId: () =>
+      cluster.inject('InitProducerId', { error: 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED', times: 1 }),
+    Heartbeat: () => cluster.inject('StreamsGroupHeartbeat', { error: 'GROUP_AUTHORIZATION_FAILED', times: 1 }),
+    OffsetFetch: () => cluster.inject('OffsetFetch', { error: 'GROUP_AUTHORIZATION_FAILED', times: 1 }),
+    'store.commit': () => app.failOnce('store.commit'),
+    init: () => app.failOnce('init')
+  }
+  for (const [name, arrange] of Object.entries(failures)) {
+    const streams = app.create(exactlyOnce)
+    const states = watchStates(streams)
+    streams.onStateChange(() => assert.fail('a listener throws'))
+    streams.onStateChange(async () => assert.fail('a listener rejects'))
+    arrange()
+
+    await assert.rejects(streams.start(), /authoriz|fails/i, name)
+    assert.deepEqual(states, ['REBALANCING', 'PENDING_ERROR', 'ERROR'], name)
+    await assertAllClosed(app)
     for (const refused of [
       () => streams.start(),
       () => streams.clientInstanceIds(),
       async () => streams.addStreamThread()
-    ])
+    ]) {
       await assert.rejects(refused, { code: 'ILLEGAL_STATE' })
-  })
-
-test('a task that cannot be built closes its stores', async (t) => {
-  const cluster = new FakeCluster(t)
-  const topology = cluster.topology().addProcessor('bad', () => assert.fail('no processor'), 'p')
-  cluster.slow('store.close', 500)
-  await assert.rejects(cluster.start({}, topology), /no processor/)
-  assert.deepEqual(cluster.trace(/^store|main.close/), ['store.open', 'store.close', 'main.close'])
-})
-
-test('a start waits two seconds for a source topic, and not beyond a close', async (t) => {
-  const cluster = new FakeCluster(t)
-  cluster.topics.delete('in')
-  await assert.rejects(cluster.start(), { code: 'UNKNOWN_TOPIC_OR_PARTITION', retriable: false })
-  assert.equal(cluster.count('probe.listTopics'), 11)
-  const closed = cluster.create()
-  await cluster.complete(Promise.all([closed.start(), closed.close()]))
-  assert.deepEqual([closed.state, closed.error, cluster.count('probe.listTopics')], ['NOT_RUNNING', undefined, 12])
-  cluster.world.timers.schedule(1500, () => cluster.topics.set('in', 1))
-  assert.equal((await cluster.start()).state, 'RUNNING')
-})
-
-test('the folder gives the transactional id, loses unused stores only while all tasks run, and is deleted only at rest', async (t) => {
-  const cluster = new FakeCluster(t)
-  for (const name of ['start', 'deleteUnused', 'deleteAll'] as const)
-    t.mock.method(
-      StateFolder.prototype,
-      name,
-      cluster.method(name, () => 'earlier')
-    )
-  const streams = cluster.create(EXACTLY_ONCE)
-  await cluster.complete(streams.cleanUp())
-  cluster.world.timers.schedule(1500, cluster.hold('admin.listOffsets'))
-  await cluster.complete(streams.start())
-  await assert.rejects(streams.cleanUp(), { code: 'ILLEGAL_STATE' })
-  cluster.fail('deleteUnused')
-  await cluster.until(() => cluster.count('deleteUnused'))
-  await cluster.complete(streams.close())
-  await cluster.complete(streams.cleanUp())
-  assert.deepEqual(cluster.trace(/delete|done/), [
-    'deleteAll',
-    'done',
-    'done',
-    'deleteUnused',
-    'done',
-    'deleteAll',
-    'done'
-  ])
-  assert.deepEqual(cluster.args('producer.new'), ['app-earlier-1'])
-})
-
-test('a replaced thread commits nothing, and its successor repeats its records', async (t) => {
-  const cluster = new FakeCluster(t)
-  const streams = await cluster.start({ ...EXACTLY_ONCE, clientId: 'c', onThreadFailure: () => 'replaceThread' })
-  await cluster.process('a')
-  streams.onStateChange((state) => cluster.note(state))
-  cluster.fail('main.poll')
-  await cluster.until(() => cluster.committed.size)
-  assert.deepEqual(streams.threads(), [{ name: 'c-StreamThread-2', activeTasks: ['0_0'], standbyTasks: [] }])
-  assert.deepEqual(
-    [cluster.values('out-0'), cluster.trace(/ING$|main.close/)],
-    [['a'], ['REBALANCING', 'main.close', 'RUNNING']]
-  )
-  await cluster.process('b')
-  cluster.fail('producer.commitTransaction')
-  await cluster.complete(streams.close())
-  const failed = [...streams.metrics()].find(({ name }) => name === 'failed-stream-threads')
-  assert.deepEqual([cluster.count('main.new'), cluster.count('main.close'), failed?.value], [0, 1, 2])
-})
-
-for (const how of ['replaced', 'removed'])
-  test(`a close waits for a thread that is being ${how}, up to its timeout`, async (t) => {
-    const cluster = new FakeCluster(t)
-    const slow = () => ({ process() {}, close: cluster.method('slow.close') })
-    const topology = cluster.topology().addProcessor('slow', slow, 'p')
-    const streams = await cluster.start({ onThreadFailure: () => 'replaceThread' }, topology)
-    cluster.hold('slow.close')
-    cluster.assignment.active = []
-    if (how === 'replaced') cluster.fail('main.poll')
-    else void streams.removeStreamThread()
-    await cluster.pass(300)
-    await cluster.complete(streams.close({ timeoutMs: 500 }))
-    assert.deepEqual(cluster.trace(/^(store|kafka).close/), ['store.close', 'kafka.close'])
-  })
-
-test('a removed thread has committed when its name is returned', async (t) => {
-  const cluster = new FakeCluster(t)
-  const streams = await cluster.start({ clientId: 'c' })
-  await cluster.process('a')
-  assert.equal(await cluster.complete(streams.removeStreamThread()), 'c-StreamThread-1')
-  assert.deepEqual([cluster.stored(), streams.threads(), await streams.removeStreamThread()], ['a@1', [], undefined])
-})
-
-for (const [name, onThreadFailure, code, wantsShutdown] of [
-  ['shutdownApplication', () => 'shutdownApplication', 'BUG', true],
-  ['shutdownClient', () => 'shutdownClient', 'BUG', false],
-  ['a handler that throws', () => assert.fail(), 'BUG', false],
-  ['an async handler', async () => 'replaceThread', 'BUG', false],
-  ['the request of another instance', () => 'replaceThread', 'SHUTDOWN_REQUESTED', false]
-] as const)
-  test(`${name} stops ${wantsShutdown ? 'all instances' : 'this instance'}`, async (t) => {
-    const cluster = new FakeCluster(t)
-    const streams = await cluster.start({ onThreadFailure: onThreadFailure as never })
-    cluster.fail('main.poll', new KafkaError(-1, { code, retriable: false }))
-    await cluster.pass(500)
-    const [{ streamsApplication }] = cluster.args<ConsumerOptions>('main.new')
-    assert.deepEqual([streams.state, streamsApplication?.wantsShutdown], ['ERROR', wantsShutdown])
-  })
-
-test('the status of a streams group ends a thread, but a missing topic only after two heartbeats', async (t) => {
-  const cluster = new FakeCluster(t)
-  await cluster.start()
-  const [{ streamsApplication: application }] = cluster.args<ConsumerOptions>('main.new')
-  const [MISSING_TOPICS, WRONG_PARTITIONS, SHUTDOWN, MISSING_TAGS] = [1, 2, 4, 6]
-  for (const [statusCode, expected] of [
-    [SHUTDOWN, 'SHUTDOWN_REQUESTED'],
-    [WRONG_PARTITIONS, 'TOPOLOGY_INVALID'],
-    [MISSING_TOPICS],
-    [MISSING_TAGS],
-    [MISSING_TOPICS],
-    [MISSING_TOPICS],
-    [MISSING_TOPICS, 'UNKNOWN_TOPIC_OR_PARTITION']
-  ] as const) {
-    const error = application?.onStatus([{ statusCode, statusDetail: '' }], 100)
-    assert.deepEqual([error?.code, error?.retriable], [expected, expected && false])
-    await cluster.pass(100)
+    }
   }
+
+  const unbuildable = app.topology().addProcessor('bad', () => assert.fail('no processor'), 'p')
+  await assert.rejects(app.start({}, unbuildable), /no processor/)
+  await assertAllClosed(app)
 })
 
-for (const [errorCode, code] of [
-  [AssignmentError.INCOMPLETE_SOURCE_TOPIC_METADATA, 'UNKNOWN_TOPIC_OR_PARTITION'],
-  [AssignmentError.SHUTDOWN_REQUESTED, 'SHUTDOWN_REQUESTED'],
-  [3, 'UNKNOWN_SERVER_ERROR']
-] as const)
-  test(`error ${errorCode} in an assignment stops the instance with ${code}`, async (t) => {
-    const cluster = new FakeCluster(t)
-    cluster.info = { errorCode }
-    await assert.rejects(cluster.start(CLASSIC), { code, retriable: false })
-    assert.equal(cluster.count('main.poll'), 1)
+scenario('a start waits two seconds for a source topic, and not beyond a close', async (app, cluster) => {
+  await assert.rejects(app.start({}, app.topology('late')), { code: 'UNKNOWN_TOPIC_OR_PARTITION', retriable: false })
+
+  const closed = app.create({}, app.topology('late'))
+  await Promise.all([closed.start(), closed.close()])
+  assert.equal(closed.state, 'NOT_RUNNING')
+  assert.equal(closed.error, undefined)
+
+  void cluster.sleep(1500).then(() => cluster.createTopics({ late: 1 }))
+  await app.start({}, app.topology('late'))
+})
+
+scenario('the state is deleted only at rest', async (app) => {
+  const streams = app.create()
+  await streams.cleanUp()
+  await streams.start()
+  await assert.rejects(streams.cleanUp(), { code: 'ILLEGAL_STATE' })
+  await streams.close()
+  await streams.cleanUp()
+})
+
+scenario('a replaced thread commits nothing, and its successor repeats its records', async (app, cluster) => {
+  const streams = await app.start({ ...exactlyOnce, clientId: 'c', onThreadFailure: () => 'replaceThread' })
+  const states = watchStates(streams)
+  await app.process('a')
+  app.failOnce('process')
+  await app.send('b')
+  await app.untilCommitted(2)
+
+  assert.deepEqual(streams.threads(), [{ name: 'c-StreamThread-2', activeTasks: ['0_0'], standbyTasks: [] }])
+  assert.deepEqual(await cluster.values('out'), ['a', 'ab'])
+  assert.deepEqual(states, ['REBALANCING', 'RUNNING'])
+  assert.equal([...streams.metrics()].find(({ name }) => name === 'failed-stream-threads')?.value, 1)
+})
+
+scenario(
+  'two restorations that fail replace their thread once',
+  async (app, cluster) => {
+    const denial = cluster.inject('ListOffsets', { error: 'TOPIC_AUTHORIZATION_FAILED', times: 2 })
+    const streams = await app.start({ onThreadFailure: () => 'replaceThread' })
+    assert.equal(denial.count, 2)
+    assert.equal(streams.threads().length, 1)
+  },
+  TWO_PARTITIONS
+)
+
+scenario('a close waits for a thread that is being removed, up to its timeout', async (app, cluster) => {
+  const streams = await app.start({}, app.topology().addProcessor('slow', neverCloses, 'p'))
+  void streams.removeStreamThread()
+  await cluster.sleep(300)
+  await streams.close({ timeoutMs: 500 })
+  await assertAllClosed(app)
+})
+
+scenario(
+  'each thread has its own ids, and the last one is removed first, after its commit',
+  async (app, cluster) => {
+    const options = { ...exactlyOnce, ...CLASSIC, ...SELDOM, numStreamThreads: 2, clientId: 'c' }
+    const streams = await app.start({ ...options, consumer: { groupInstanceId: 'i' } })
+    for (const partition of [0, 1]) await app.process('a', partition)
+    const [{ members }] = (await cluster.admin.describeClassicGroups(['app'])).values()
+    assert.deepEqual(members.map(({ groupInstanceId }) => groupInstanceId).sort(), ['i-1', 'i-2'])
+    assert.equal((await cluster.admin.listTransactions()).length, 2)
+
+    for (const name of ['c-StreamThread-2', 'c-StreamThread-1', undefined]) {
+      assert.equal(await streams.removeStreamThread(), name)
+    }
+    assert.deepEqual(await cluster.values('out'), ['a', 'a'])
+  },
+  TWO_PARTITIONS
+)
+
+scenario(
+  'a thread commits its work when the failure of another one stops the application',
+  async (app, cluster) => {
+    const streams = await app.start({ ...SELDOM, numStreamThreads: 2 })
+    await app.process('a')
+    app.failOnce('process')
+    await app.send('b', 'in', 1)
+
+    assert.match(await failureOf(app, streams), /process fails/)
+    assert.equal(await cluster.committed('in', 0), 1)
+    assert.equal(await cluster.committed('in', 1), undefined)
+    assert.equal(app.stored('0_0'), 'a@1')
+    assert.match(app.stored('0_1'), /@0$/)
+  },
+  TWO_PARTITIONS
+)
+
+scenario(
+  'a processor that fails is reported once, after the calls of all tasks are aborted',
+  async (app) => {
+    const aborted: unknown[] = []
+    const onThreadFailure = () => {
+      aborted.push(...app.contexts.map(({ signal }) => signal?.aborted))
+      return 'shutdownClient' as const
+    }
+    const streams = await app.start({ onThreadFailure })
+    app.failOnce('process')
+    await app.send('a')
+    await failureOf(app, streams)
+    assert.deepEqual(aborted, [true, true])
+  },
+  TWO_PARTITIONS
+)
+
+/** Two instances have a task each, and the processor of the first fails. Returns the second. */
+async function failFirstOfTwo(app: App, options: StreamsOptions): Promise<KafkaStreams> {
+  const first = await app.start(options)
+  const second = await new App(app.cluster, 'b').start({ ...options, onThreadFailure: () => 'replaceThread' })
+  await app.cluster.until(() => first.state === 'RUNNING')
+  app.failOnce('process')
+  await app.send('a', 'in', Number(first.threads()[0].activeTasks[0].at(-1)))
+  assert.match(await failureOf(app, first), /process fails/)
+  return second
+}
+
+for (const groupProtocol of PROTOCOLS) {
+  scenario(
+    `shutdownApplication stops all instances of a ${groupProtocol} group, whatever their handlers say`,
+    async (app) => {
+      const second = await failFirstOfTwo(app, { groupProtocol, onThreadFailure: () => 'shutdownApplication' })
+      assert.match(await failureOf(app, second), /SHUTDOWN_REQUESTED/)
+    },
+    TWO_PARTITIONS
+  )
+
+  scenario(`a deleted source topic stops an instance of a ${groupProtocol} group`, async (app, cluster) => {
+    const streams = await app.start({ groupProtocol, 'metadata.max.age.ms': 1000 })
+    await cluster.admin.deleteTopics(['in'])
+    assert.match(await failureOf(app, streams), /UNKNOWN_TOPIC_OR_PARTITION/)
   })
 
-for (const isAnswered of [true, false])
-  test(`a classic group is asked to stop each second, ${isAnswered ? 'until it responds' : 'ten times'}`, async (t) => {
-    const cluster = new FakeCluster(t)
-    const streams = await cluster.start({ ...CLASSIC, onThreadFailure: () => 'shutdownApplication' })
-    cluster.fail('main.poll')
-    await cluster.pass(1500)
-    if (isAnswered) cluster.fail('main.poll')
-    await cluster.until(() => streams.state === 'ERROR')
-    assert.deepEqual(
-      [
-        cluster.args<Buffer>('enforceRebalance').map((bytes) => decodeSubscriptionInfo(bytes).errorCode),
-        cluster.count('store.close')
-      ],
-      [Array(isAnswered ? 2 : 10).fill(AssignmentError.SHUTDOWN_REQUESTED), 1]
-    )
-  })
-
-test('a scheduled rebalance comes once, and reports the stores of tasks, standbys and the folder', async (t) => {
-  const cluster = new FakeCluster(t)
-  t.mock.method(StateFolder.prototype, 'offsetSums', () => [
-    ['0_1', 9],
-    ['0_2', 7]
-  ])
-  cluster.info = { nextRebalanceMs: cluster.world.clock.now() + 500, standbyTasks: new Map([['0_1', []]]) }
-  cluster.append('app-s-changelog-1', 'a', 'b')
-  await cluster.start(CLASSIC)
-  await cluster.pass(1000)
-  assert.deepEqual(
-    cluster
-      .args<Buffer>('enforceRebalance')
-      .map((bytes) => Object.fromEntries(decodeSubscriptionInfo(bytes).taskOffsetSums)),
-    [{ '0_0': RUNS_HERE, '0_1': 2, '0_2': 7 }]
+  scenario(
+    `a changelog with another number of partitions than its task stops the start in a ${groupProtocol} group`,
+    (app) => assert.rejects(app.start({ groupProtocol }), /partitions/),
+    { topics: { [CHANGELOG]: 2 } }
   )
-})
 
-test('a changelog with another number of partitions than its task stops the start', async (t) => {
-  const cluster = new FakeCluster(t)
-  cluster.topics.set('app-s-changelog', 2)
-  await assert.rejects(cluster.start(CLASSIC), /has 2 partitions and needs 1/)
-  // A broker gives no number to a client that may not describe the topic.
-  cluster.topics.set('app-s-changelog', -1)
-  await cluster.start(CLASSIC)
-  assert.deepEqual(cluster.args('admin.createTopics', 1), Array(2).fill({ ifNotExists: true }))
-})
+  scenario(
+    `a key is found at the host that has its partition, and at its standby, in a ${groupProtocol} group`,
+    async (app, cluster) => {
+      const options = (host: string) => ({ groupProtocol, applicationServer: `${host}:1`, numStandbyReplicas: 1 })
+      const first = await app.start(options('a'))
+      const second = await new App(cluster, 'b').start(options('b'))
+      await cluster.until(() => second.threads()[0].activeTasks.length === 1)
+      await cluster.sleep(2000)
 
-test('a changelog is created after a failure, once, with its settings, and refused each time after its input has grown', async (t) => {
-  const cluster = new FakeCluster(t)
-  const name = 'app-s-changelog'
-  const admin = cluster.client('admin', { createTopics: () => new Map([[name, { numPartitions: 1 }]]) })
-  const topics = new InternalTopics(
-    admin as never,
-    cluster.topology().builder,
-    readOptions({ applicationId: 'app', replicationFactor: 3, ...CLASSIC })
+      const partition = Number(second.threads()[0].activeTasks[0].at(-1))
+      assert.deepEqual(
+        first.metadataForKey('s', 'k', () => partition),
+        { activeHost: 'b:1', standbyHosts: ['a:1'], partition }
+      )
+      assert.equal(first.metadataForKey('s', 'k', () => 1 - partition)?.activeHost, 'a:1')
+      assert.ok(first.metadataForKey('s', 'k', text.key))
+    },
+    { ...TWO_PARTITIONS, settings: { 'group.streams.num.standby.replicas': '1' } }
   )
-  const prepare = (count: number) => cluster.complete(topics.prepare(new Map([['in', count]])))
-  cluster.fail('admin.createTopics')
-  await assert.rejects(prepare(1), /fails/)
-  for (const _ of [1, 2]) await prepare(1)
-  assert.equal(cluster.count('admin.createTopics'), 2)
-  assertFields(cluster.args('admin.createTopics')[1], [
-    { name, numPartitions: 1, replicationFactor: 3, configs: { 'cleanup.policy': 'compact' } }
-  ])
-  for (const _ of [1, 2]) await assert.rejects(prepare(2), /has 1 partitions and needs 2/)
+}
+
+scenario(
+  'a handler that throws stops its own instance, and another one takes over',
+  async (app) => {
+    const second = await failFirstOfTwo(app, { onThreadFailure: () => assert.fail('the handler throws') })
+    await app.cluster.until(() => second.threads()[0].activeTasks.length === 2)
+  },
+  TWO_PARTITIONS
+)
+
+scenario('a changelog is compacted, and refused after its input has grown', async (app, cluster) => {
+  const first = await app.start(CLASSIC)
+  const [{ entries }] = (await cluster.admin.describeConfigs([{ type: 'TOPIC', name: CHANGELOG }])).values()
+  assert.equal(entries.get('cleanup.policy')?.value, 'compact')
+  await first.close()
+
+  await cluster.admin.createPartitions({ in: 2 })
+  await assert.rejects(app.start(CLASSIC), /has 1 partitions and needs 2/)
 })

@@ -1,329 +1,416 @@
 // Stores of tasks, standbys and global tables, whose changelogs fail, shrink or move while they are read.
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
-import { KeyQuery, keyValueStore, StreamsBuilder, Topology } from '../../src/index.ts'
-import { OwnStorage } from '../../src/state/own-storage.ts'
-import { CHANGELOG, FakeCluster, kafkaError, text } from './fake-cluster.ts'
+import { KafkaError } from '@odradek/client'
+import { ErrorCode } from '@odradek/protocol'
+import {
+  type KafkaStreams,
+  KeyQuery,
+  keyValueStore,
+  keyValueStoreWithHeaders,
+  StreamsBuilder,
+  type StreamsOptions,
+  Topology
+} from '../../src/index.ts'
+import { exactlyOnce, text } from '../simulated.ts'
+import { App, CHANGELOG, CLASSIC, failureOf, scenario, TIMESTAMP } from './app.ts'
 
-/** A listener of any kind, which notes its calls with their numbers. */
-const listener = (cluster: FakeCluster) =>
-  new Proxy(
-    {},
-    {
-      get:
-        (_, name: string) =>
-        (...args: unknown[]) =>
-          cluster.note([name, ...args.slice(2)].join(' '))
-    }
-  )
-
-test('a task neither runs nor answers queries before its store is restored and written', async (t) => {
-  const cluster = Object.assign(new FakeCluster(t), { pollRecordsMax: 2 })
-  cluster.append(CHANGELOG, 'a', 'ab', 'abc')
-  cluster.log(CHANGELOG).push({ key: null, value: null })
-  cluster.append('in-0', 'd')
-  const release = cluster.hold('restore.poll')
-  const streams = cluster.create({ stateRestoreListener: listener(cluster) })
-  void streams.start()
-  await cluster.pass(300)
-  const query = (more: object) =>
-    [...streams.query({ store: 's', query: KeyQuery.withKey('k'), ...more } as never).partitionResults.values()].map(
-      (each) => (each.isSuccess ? each.result : each.failureReason)
-    )
-  assert.throws(() => streams.keyValueStore('s').get('k'), /is being restored/)
-  assert.deepEqual(query({ requireActive: true, partitions: [0, 1] }), ['NOT_ACTIVE', 'NOT_PRESENT'])
-  assert.equal(streams.keyValueStore('s', { staleStores: true }).get('k'), undefined)
-  assert.deepEqual([streams.state, (await cluster.complete(streams.storeLags()))[0].lag], ['REBALANCING', 4])
-  release()
-  await cluster.until(() => cluster.count('process'))
-  assert.deepEqual(cluster.trace(/^on|store.(close|commit)|init/), [
-    'onRestoreStart 0 4',
-    'onBatchRestored 1 2',
-    'onBatchRestored 3 1',
-    'onRestoreEnd 3',
-    'restore.close',
-    'store.commit',
-    'init'
-  ])
-  assert.equal(cluster.stored(), 'abc@4')
-  assert.deepEqual(
-    [0, 1].flatMap((offset) => query({ position: new Map([['in', new Map([[0, offset]])]]) })),
-    ['abcd', 'NOT_UP_TO_BOUND']
-  )
-  assert.deepEqual(query({ query: { run: assert.fail } }), ['STORE_EXCEPTION'])
-})
-
-test('a commit without changes keeps the restored position, and a store beyond its changelog is emptied', async (t) => {
-  const cluster = new FakeCluster(t)
-  cluster.append(CHANGELOG, 'a', 'ab')
-  await cluster.complete((await cluster.start()).close())
-  cluster.clear()
-  await cluster.complete((await cluster.start()).close())
-  assert.deepEqual([cluster.stored(), cluster.count('restore.poll')], ['ab@2', 0])
-  cluster.log(CHANGELOG).length = 0
-  await cluster.start()
-  assert.deepEqual([cluster.stored(), cluster.args('store.commit')], ['@0', ['', '0']])
-})
-
-for (const [code, tries] of [
-  ['OFFSET_OUT_OF_RANGE', 5],
-  ['REQUEST_TIMED_OUT', 5],
-  ['TOPIC_AUTHORIZATION_FAILED', 1]
-] as const)
-  test(`a restoration ends after ${tries} times ${code}, and closes each consumer`, async (t) => {
-    const cluster = new FakeCluster(t)
-    cluster.append(CHANGELOG, 'a')
-    cluster.fail('restore.poll', kafkaError(code), 9)
-    await assert.rejects(cluster.start({ stateRestoreListener: listener(cluster) }), { code })
-    assert.deepEqual(cluster.trace(/restore.close|init|Suspended/), Array(tries).fill('restore.close'))
-  })
-
-for (const call of ['admin.listOffsets', 'restore.poll', 'restore.position', 'restore.close'])
-  test(`a task that is revoked during ${call} neither starts nor writes its store`, async (t) => {
-    const cluster = new FakeCluster(t)
-    cluster.append(CHANGELOG, 'a')
-    const release = cluster.hold(call)
-    const streams = cluster.create({ stateRestoreListener: listener(cluster) })
-    void streams.start()
-    await cluster.pass(100)
-    await cluster.rebalance([])
-    assert.equal(cluster.count('restore.close'), 1)
-    release()
-    await cluster.pass(100)
-    assert.deepEqual(
-      [streams.state, cluster.stored(), cluster.trace(/init|processor|Suspended/)],
-      ['RUNNING', '@', call.includes('.po') ? ['onRestoreSuspended 0'] : []]
-    )
-  })
-
-test('four tasks are restored at a time, and revoked ones leave their turns to the others', async (t) => {
-  const cluster = new FakeCluster(t)
-  const partitions = Array.from({ length: 10 }, (_, at) => `in-${at}`)
-  const release = cluster.hold('admin.listOffsets')
-  const started = cluster.create().start()
-  await cluster.rebalance(partitions)
-  assert.equal(cluster.count('restore.new'), 4)
-  await cluster.rebalance(partitions.slice(1, -1))
-  assert.equal(cluster.count('restore.new'), 5)
-  release()
-  await cluster.complete(started)
-  assert.deepEqual([cluster.count('restore.new'), cluster.count('init')], [9, 8])
-})
-
-test('a large restoration waits for each of its writes, and ends with one that fails', async (t) => {
-  const cluster = Object.assign(new FakeCluster(t), { pollRecordsMax: 1 })
-  t.mock.getter(OwnStorage.prototype, 'unwrittenBytes', () => 9_000_000)
-  t.mock.method(
-    OwnStorage.prototype,
-    'commitInBackground',
-    cluster.method('write', () => cluster.fail('write'))
-  )
-  cluster.append(CHANGELOG, ...'abc')
-  await assert.rejects(cluster.start(), /write fails/)
-  assert.deepEqual(cluster.trace(/write|restore.poll|init/), ['restore.poll', 'write', 'restore.poll', 'write'])
-})
-
-async function startStandby(cluster: FakeCluster, topology?: Topology) {
-  Object.assign(cluster.assignment, { active: [], standby: [0] })
-  cluster.append(CHANGELOG, 'a')
-  const streams = await cluster.start({ standbyUpdateListener: listener(cluster) }, topology)
-  await cluster.pass(200)
-  return streams
-}
-
-test('a promoted standby goes on with its store, while another one follows its changelog', async (t) => {
-  const cluster = new FakeCluster(t)
-  const streams = await startStandby(cluster)
-  assert.throws(() => streams.keyValueStore('s').get('k'), /No running task/)
-  cluster.append('app-s-changelog-1', 'x')
-  await cluster.rebalance([], { standby: [0, 1] })
-  await cluster.rebalance(['in-0'], { standby: [1] })
-  assert.deepEqual(cluster.trace(/^on|^store.close/), [
-    'onUpdateStart 0',
-    'onBatchLoaded 0 1',
-    'onUpdateStart 0',
-    'onBatchLoaded 0 1',
-    'onUpdateSuspended 1 PROMOTED'
-  ])
-  cluster.append('app-s-changelog-1', 'xy')
-  await cluster.process('b')
-  await cluster.pass(1500)
-  await cluster.complete(streams.close())
-  assert.deepEqual([cluster.stored(), cluster.stored('0_1')], ['ab@2', 'xy@2'])
-  assert.deepEqual(cluster.trace(/^on|(restore|offsets|processor).close/), [
-    'onBatchLoaded 1 1',
-    'onUpdateSuspended 2 MIGRATED',
-    'processor.close',
-    'restore.close',
-    'offsets.close'
-  ])
-})
-
-test('a standby outlasts temporary errors and the lost work of its thread, and is written when it moves', async (t) => {
-  const cluster = new FakeCluster(t)
-  const streams = await startStandby(cluster)
-  for (const code of ['OFFSET_OUT_OF_RANGE', 'REQUEST_TIMED_OUT'] as const) {
-    cluster.fail('restore.position', kafkaError(code), 3)
-    cluster.fail('main.poll', kafkaError('REQUEST_TIMED_OUT'))
-    cluster.append(CHANGELOG, code)
-    const read = () => streams.keyValueStore('s', { staleStores: true }).get('k')
-    await cluster.pass(250)
-    assert.notEqual(read(), code, 'each attempt follows a pause')
-    await cluster.until(() => read() === code)
-  }
-  await cluster.rebalance([])
-  assert.deepEqual(
-    [cluster.stored(), cluster.trace(/^store/)],
-    ['REQUEST_TIMED_OUT@3', ['store.open', 'store.commit', 'store.close']]
-  )
-})
-
-test('a standby is written every ten seconds, and when its changes need much memory', async (t) => {
-  const cluster = new FakeCluster(t)
-  await startStandby(cluster)
-  await cluster.pass(10_000)
-  cluster.append(CHANGELOG, 'b')
-  await cluster.pass(500)
-  assert.equal(cluster.stored(), 'a@1')
-  t.mock.getter(OwnStorage.prototype, 'unwrittenBytes', () => 9_000_000)
-  cluster.append(CHANGELOG, 'c')
-  await cluster.pass(200)
-  assert.equal(cluster.stored(), 'c@3')
-})
-
-test('a standby whose write has failed gets no checkpoint for the entries of that write', async (t) => {
-  const cluster = new FakeCluster(t)
-  const streams = await startStandby(cluster)
-  cluster.fail('store.commit')
-  await cluster.until(() => streams.state === 'ERROR')
-  assert.deepEqual([cluster.stores.get('0_0')?.checkpoint(), cluster.count('store.close')], [undefined, 1])
-})
-
-test('a table that is its own changelog is never ahead of the committed offset, as a standby or a task', async (t) => {
-  const cluster = new FakeCluster(t)
-  const builder = new StreamsBuilder()
-  builder
-    .table('in', { ...text, store: 's', storeSupplier: cluster.storeSupplier })
-    .toStream()
-    .to('out', text)
-  cluster.append('in-0', ...'abcd')
-  cluster.committed.set('in-0', { offset: 1 })
-  const streams = await startStandby(cluster, builder.build({ topologyOptimization: 'reuse.ktable.source.topics' }))
-  for (const [offset, value] of [
-    [2, 'a'],
-    [3, 'b']
-  ] as const) {
-    assert.equal(streams.keyValueStore('s', { staleStores: true }).get('k'), value)
-    cluster.committed.set('in-0', { offset })
-    if (offset === 2) await cluster.pass(1200)
-  }
-  await cluster.rebalance(['in-0'])
-  await cluster.pass(200)
-  await cluster.complete(streams.close())
-  assert.deepEqual([cluster.args('store.commit'), cluster.values('out-0')], [['2', '3', '4'], ['d']])
-})
-
+const WITH_CHANGELOG = { topics: { [CHANGELOG]: 1 } }
+const WITH_STANDBY = { settings: { 'group.streams.num.standby.replicas': '1' } }
 const GLOBAL = '-1_-1'
 
-function globalTopology(cluster: FakeCluster, supplier: () => object = cluster.appender): Topology {
-  const store = keyValueStore('s', { ...text, storeSupplier: cluster.storeSupplier })
+/** Listeners of restorations and standbys, which note their calls with their numbers. */
+function listen() {
+  const calls: string[] = []
+  const note =
+    (name: string) =>
+    (_partition: unknown, _store: string, ...more: unknown[]) =>
+      void calls.push([name, ...more].join(' '))
+  const options: StreamsOptions = {
+    stateRestoreListener: {
+      onRestoreStart: note('start'),
+      onBatchRestored: note('batch'),
+      onRestoreEnd: note('end'),
+      onRestoreSuspended: note('suspended')
+    },
+    standbyUpdateListener: {
+      onUpdateStart: note('follow'),
+      onBatchLoaded: note('load'),
+      onUpdateSuspended: note('leave')
+    }
+  }
+  return { calls, options }
+}
+
+const readStale = (streams: KafkaStreams, partition?: number) =>
+  streams.keyValueStore('s', { staleStores: true, partition }).get('k')
+
+/** Holds the fetches of changelogs until the result is disposed. */
+const stallRestoration = ({ cluster }: App) =>
+  cluster.inject('Fetch', { error: 'NOT_LEADER_OR_FOLLOWER', clientId: 'restore' })
+
+/** A table whose source topic is its changelog. */
+function sourceTable(app: App): Topology {
+  const builder = new StreamsBuilder()
+  builder
+    .table('in', { ...text, store: 's', storeSupplier: app.storeSupplier })
+    .toStream()
+    .to('out', text)
+  return builder.build({ topologyOptimization: 'reuse.ktable.source.topics' })
+}
+
+function globalStore(app: App, { topic = 'in', value = text.value } = {}): Topology {
+  const store = keyValueStore('s', { ...text, storeSupplier: app.storeSupplier })
   return new Topology().addGlobalStore(store, {
     ...text,
+    value,
     source: 'g',
-    topic: 'in',
+    topic,
     processor: 'p',
-    supplier: supplier as never
+    supplier: app.appender
   })
 }
 
-test('a global store is loaded and written before the start ends, and written again before it is closed', async (t) => {
-  const cluster = Object.assign(new FakeCluster(t), { pollRecordsMax: 2 })
-  cluster.topics.set('in', 2)
-  cluster.append('in-1', ...'abc')
-  const streams = await cluster.start({ stateRestoreListener: listener(cluster) }, globalTopology(cluster))
-  assert.deepEqual(cluster.trace(/^on|done/), [
-    'onRestoreStart 0 3',
-    'onBatchRestored 1 2',
-    'onBatchRestored 2 1',
-    'onRestoreEnd 3',
-    'done'
-  ])
-  await cluster.process('d')
-  assert.equal(cluster.stored(GLOBAL), 'abc@in:A 0 3')
-  await cluster.pass(10_200)
-  assert.equal(cluster.stored(GLOBAL), 'abcd@in:A 1 3')
-  await cluster.process('e')
-  cluster.clear()
-  cluster.fail('processor.close')
-  await cluster.complete(streams.close())
-  assert.deepEqual(cluster.trace(), [
-    'global.close',
-    'store.commit',
-    'processor.close',
-    'store.close',
-    'kafka.close',
-    'done'
-  ])
-  assert.equal(cluster.stored(GLOBAL), 'abcde@in:A 2 3')
+/** The content of a global store, and its offsets. */
+const storedGlobally = (app: App): string => app.stored(GLOBAL).replace(/@\S+ /, '@')
+
+scenario(
+  'a task neither runs nor answers queries before its store is restored and written',
+  async (app, cluster) => {
+    await app.sendValues(CHANGELOG, ['a', 'ab', 'abc'])
+    await cluster.kafka.producer().send(CHANGELOG, { key: null, value: null })
+    await app.send('d')
+    const stall = stallRestoration(app)
+    const { calls, options } = listen()
+    const streams = app.create({ ...options, 'restore.consumer.max.poll.records': 2 })
+    const query = (more: object) =>
+      [...streams.query({ store: 's', query: KeyQuery.withKey('k'), ...more }).partitionResults.values()].map((each) =>
+        each.isSuccess ? each.result : each.failureReason
+      )
+    const upTo = (offset: number) => ({ position: new Map([['in', new Map([[0, offset]])]]) })
+
+    void streams.start()
+    await cluster.until(() => stall.count > 0)
+    assert.throws(() => streams.keyValueStore('s').get('k'), /is being restored/)
+    assert.deepEqual(query({ requireActive: true, partitions: [0, 1] }), ['NOT_ACTIVE', 'NOT_PRESENT'])
+    assert.equal(readStale(streams), undefined)
+    assert.equal(streams.state, 'REBALANCING')
+    assert.equal((await streams.storeLags())[0].lag, 4)
+
+    stall.remove()
+    await cluster.until(() => app.processed.length > 0)
+    assert.deepEqual(calls, ['start 0 4', 'batch 1 2', 'batch 3 1', 'end 3'])
+    assert.deepEqual(app.steps, ['store.commit', 'init', 'process'])
+    assert.deepEqual(query(upTo(0)), ['abcd'])
+    assert.deepEqual(query(upTo(1)), ['NOT_UP_TO_BOUND'])
+    assert.deepEqual(query({ query: { run: assert.fail } }), ['STORE_EXCEPTION'])
+    assert.throws(() => streams.keyValueStore('x'), /no store named x/)
+  },
+  WITH_CHANGELOG
+)
+
+scenario(
+  'each store keeps its own checkpoint over restarts, and only one beyond its changelog is emptied',
+  async (app, cluster) => {
+    const storeSupplier = () => app.storeSupplier({ taskId: 'u' })
+    const run = async (options?: StreamsOptions) => {
+      const streams = await app.start(
+        options,
+        app.topology().addStateStore(keyValueStore('u', { ...text, storeSupplier }), 'p')
+      )
+      await streams.close()
+    }
+    await app.sendValues(CHANGELOG, ['a', 'ab'])
+    await app.send('xyz', 'app-u-changelog')
+    await run()
+    assert.equal(app.stored(), 'ab@2')
+    assert.equal(app.stored('u'), 'z@3')
+
+    await cluster.admin.deleteTopics(['app-u-changelog'])
+    const { calls, options } = listen()
+    await run(options)
+    assert.equal(app.stored(), 'ab@2')
+    assert.equal(app.stored('u'), '@0')
+    assert.ok(!calls.some((call) => call.startsWith('batch')), 'nothing is restored again')
+  },
+  { topics: { [CHANGELOG]: 1, 'app-u-changelog': 1 } }
+)
+
+scenario(
+  'a store is unavailable while one of its partitions is restored, and gets its headers from committed records',
+  async (app, cluster) => {
+    const producer = cluster.kafka.producer({ transactionalId: 'earlier' })
+    const record = { partition: 1, key: 'k', timestamp: TIMESTAMP, headers: { h: 'v' } }
+    await producer.transaction((transaction) => transaction.send('app-h-changelog', { ...record, value: 'a' }))
+    producer.beginTransaction()
+    await producer.send('app-h-changelog', { ...record, value: 'aborted' })
+    await producer.abortTransaction()
+
+    const stall = stallRestoration(app)
+    const streams = app.create(exactlyOnce, app.topology().addStateStore(keyValueStoreWithHeaders('h', text), 'p'))
+    const read = (partition?: number) => streams.keyValueStoreWithHeaders('h', { partition }).get('k')
+    const started = streams.start()
+    await cluster.until(() => app.contexts.length === 1)
+    assert.throws(read, /is being restored/)
+
+    stall.remove()
+    await started
+    assert.deepEqual(read(), { value: 'a', timestamp: TIMESTAMP, headers: [{ key: 'h', value: Buffer.from('v') }] })
+    assert.equal(read(0), undefined)
+  },
+  { topics: { in: 2, 'app-h-changelog': 2 } }
+)
+
+scenario(
+  'four tasks are restored at a time, and lost ones neither start nor write their stores',
+  async (app, cluster) => {
+    for (let partition = 0; partition < 6; partition++) await app.send('a', CHANGELOG, partition)
+    const stall = stallRestoration(app)
+    const { calls, options } = listen()
+    const started = app.create(options).start()
+    await cluster.sleep(2000)
+    assert.deepEqual(calls.splice(0), Array(4).fill('start 0 1'))
+
+    cluster.inject('StreamsGroupHeartbeat', { error: 'UNKNOWN_MEMBER_ID', times: 1 })
+    await cluster.until(() => calls.filter((call) => call === 'suspended 0').length === 4)
+    assert.deepEqual(new Set(app.steps), new Set(['store.close']))
+
+    stall.remove()
+    await started
+    await cluster.until(() => app.contexts.length === 6)
+    for (const task of app.stores.keys()) assert.equal(app.stored(task), 'a@1')
+  },
+  { topics: { in: 6, [CHANGELOG]: 6 } }
+)
+
+scenario(
+  'a large restoration writes its store on the way, and ends with a write that fails',
+  async (app, cluster) => {
+    const producer = cluster.kafka.producer()
+    for (let at = 0; at < 20; at++) await producer.send(CHANGELOG, { key: `k${at}`, value: Buffer.alloc(900_000) })
+    app.failOnce('store.commit')
+    await assert.rejects(app.start(), /store.commit fails/)
+    assert.ok((app.stores.get('0_0')?.entries.size ?? 0) < 20)
+    assert.equal(app.stores.get('0_0')?.checkpoint(), undefined)
+  },
+  WITH_CHANGELOG
+)
+
+scenario(
+  'records and stores wait for a schema registry that is away',
+  async (app, cluster) => {
+    let isAway = true
+    const loaded = new Set<string>()
+    const whenBack = async () => assert.ok(!isAway, new KafkaError(ErrorCode.REQUEST_TIMED_OUT))
+    const value = {
+      ...text.value,
+      prepareWriting: whenBack,
+      load: async (bytes: Buffer) => void loaded.add(await whenBack().then(() => String(bytes)))
+    }
+    const topology = new Topology()
+      .addSource('source', 'in', { ...text, value })
+      .addProcessor('p', app.appender, 'source')
+      .addStateStore(keyValueStore('s', { ...text, value, storeSupplier: app.storeSupplier }), 'p')
+    await app.send('a', CHANGELOG)
+
+    void cluster.sleep(2000).then(() => (isAway = false))
+    const streams = await app.start({}, topology)
+    assert.equal(app.stored(), 'a@1')
+    assert.ok(loaded.has('a'))
+
+    isAway = true
+    await app.send('b')
+    await cluster.sleep(2000)
+    assert.deepEqual(app.processed, [])
+    isAway = false
+    await app.untilCommitted(1)
+    assert.equal(streams.keyValueStore('s').get('k'), 'ab')
+  },
+  WITH_CHANGELOG
+)
+
+scenario(
+  'a standby follows its changelog, is written every ten seconds, and goes on with its store when it is promoted',
+  async (app, cluster) => {
+    const classic = { ...CLASSIC, numStandbyReplicas: 1 }
+    const active = await app.start(classic)
+    await app.process('a')
+    await app.untilCommitted(1)
+    const other = new App(cluster, 'b')
+    const { calls, options } = listen()
+    const standby = await other.start({ ...classic, ...options })
+    await cluster.until(() => readStale(standby) === 'a')
+    assert.throws(() => standby.keyValueStore('s').get('k'), /No running task/)
+    await cluster.until(() => other.stored() === 'a@1', 11_000)
+
+    await app.process('b')
+    await cluster.until(() => readStale(standby) === 'ab')
+    await active.close()
+    await other.process('c')
+    assert.equal(standby.keyValueStore('s').get('k'), 'abc')
+    assert.deepEqual(calls.slice(0, 4), ['follow 0', 'load 0 1', 'load 1 1', 'leave 2 PROMOTED'])
+    assert.ok(!other.steps.includes('store.close'))
+  }
+)
+
+scenario(
+  'a standby whose write has failed gets no checkpoint for the entries of that write',
+  async (app, cluster) => {
+    await app.start()
+    await app.process('a')
+    const other = new App(cluster, 'b')
+    const standby = await other.start()
+    other.failOnce('store.commit')
+
+    assert.match(await failureOf(other, standby), /store.commit fails/)
+    assert.equal(other.stores.get('0_0')?.checkpoint(), undefined)
+  },
+  WITH_STANDBY
+)
+
+scenario(
+  'a close does not wait for the requests of a standby',
+  async (app, cluster) => {
+    await app.start()
+    for (const api of ['OffsetFetch', 'ListOffsets'] as const) {
+      using hang = cluster.inject(api, { delayMs: 20_000, clientId: 'restore' })
+      const other = new App(cluster, api)
+      const standby = await other.start()
+      await cluster.until(() => hang.count > 0)
+
+      const startMs = cluster.sim.nowMs
+      await standby.close()
+      assert.ok(cluster.sim.nowMs - startMs < 2000, api)
+      assert.deepEqual(other.machine.errors, [])
+    }
+  },
+  WITH_STANDBY
+)
+
+scenario(
+  'each partition of a table that is its own changelog stays behind its committed offset, as a task or a standby',
+  async (app, cluster) => {
+    const start = async (instance: App) => {
+      const streams = instance.create({ ...CLASSIC, numStandbyReplicas: 1 }, sourceTable(instance))
+      streams.pause()
+      await streams.start()
+      return streams
+    }
+    for (const partition of [0, 1]) await app.send('abcd', 'in', partition)
+    const offsets = [0, 1].map((partition) => ({ topic: 'in', partition, offset: partition + 1 }))
+    await cluster.admin.alterConsumerGroupOffsets('app', offsets)
+
+    const instances = [await start(app), await start(new App(cluster, 'b'))]
+    await cluster.sleep(3000)
+    for (const streams of instances) {
+      assert.equal(readStale(streams, 0), 'a')
+      assert.equal(readStale(streams, 1), 'b')
+    }
+
+    for (const streams of instances) streams.resume()
+    await cluster.until(() =>
+      instances.every((streams) => readStale(streams, 0) === 'd' && readStale(streams, 1) === 'd')
+    )
+  },
+  { topics: { in: 2 } }
+)
+
+scenario(
+  'a global store is loaded and written before the start ends, every ten seconds, and before it is closed',
+  async (app, cluster) => {
+    await app.send('abc', 'in', 1)
+    const { calls, options } = listen()
+    const streams = await app.start(options, globalStore(app))
+    assert.deepEqual(calls, ['start 0 3', 'batch 2 3', 'end 3'])
+    assert.equal(storedGlobally(app), 'abc@0 3')
+
+    await app.process('d')
+    await cluster.until(() => storedGlobally(app) === 'abcd@1 3', 11_000)
+    await app.process('e')
+    app.failOnce('processor.close')
+    await streams.close()
+    assert.equal(storedGlobally(app), 'abcde@2 3')
+    assert.deepEqual(app.steps.slice(-3), ['store.commit', 'processor.close', 'store.close'])
+    assert.equal(await app.machine.openConnections(), 0)
+  },
+  { topics: { in: 2 } }
+)
+
+scenario(
+  'a global store goes on at its checkpoint, unless a partition has lost unread records or the topic is another',
+  async (app, cluster) => {
+    const restart = async () => {
+      await (await app.start({}, globalStore(app))).close()
+      return storedGlobally(app)
+    }
+    const deleteRecords = (beforeOffset: number) =>
+      cluster.admin.deleteRecords([{ topic: 'in', partition: 1, beforeOffset }])
+    await app.send('ab', 'in', 1)
+    await restart()
+
+    await app.send('c', 'in', 1)
+    await deleteRecords(2)
+    assert.equal(await restart(), 'abc@0 3')
+
+    await app.send('de', 'in', 1)
+    await deleteRecords(4)
+    assert.equal(await restart(), 'e@0 5')
+
+    await cluster.admin.deleteTopics(['in'])
+    await cluster.createTopics({ in: 2 })
+    await app.send('uvwxyz', 'in', 1)
+    assert.equal(await restart(), 'uvwxyz@0 6')
+  },
+  { topics: { in: 2 } }
+)
+
+for (const isSkipped of [false, true]) {
+  scenario(
+    `a global processor that fails ${isSkipped ? 'is skipped where that is enabled' : 'gets no checkpoint'}`,
+    async (app) => {
+      const options = {
+        onRecordFailure: () => 'continue' as const,
+        'processing.exception.handler.global.enabled': isSkipped
+      }
+      const streams = await app.start(options, globalStore(app))
+      app.failOnce('process')
+      await app.process('a')
+      await streams.close()
+
+      assert.equal(streams.state, isSkipped ? 'NOT_RUNNING' : 'ERROR')
+      assert.match(storedGlobally(app), isSkipped ? /^a@1$/ : /@0$/)
+    }
+  )
+}
+
+scenario(
+  'an unreadable record of a global store gets no dead letter, and the records before it no checkpoint',
+  async (app) => {
+    const deserialize = (bytes: Buffer) => (bytes.length === 1 ? String(bytes) : assert.fail('unreadable'))
+    const topology = globalStore(app, { value: { ...text.value, deserialize } })
+    const streams = await app.start({ onRecordFailure: () => 'deadLetter' }, topology)
+    await app.sendValues('in', ['a', 'bad'])
+    await failureOf(app, streams)
+    assert.match(storedGlobally(app), /@0$/)
+  }
+)
+
+scenario('a close while a global store is loaded checkpoints no record', async (app, cluster) => {
+  await app.send('a')
+  for (const api of ['ListOffsets', 'Fetch'] as const) {
+    using hang = cluster.inject(api, { delayMs: 3000 })
+    const streams = app.create({}, globalStore(app))
+    const started = streams.start()
+    await cluster.until(() => hang.count > 0)
+    await Promise.all([streams.close(), started])
+
+    assert.match(storedGlobally(app), /^@0?$/, api)
+    assert.ok(app.stores.get(GLOBAL)?.isClosed ?? true)
+    assert.deepEqual(app.machine.errors, [])
+  }
 })
 
-for (const [name, change, expected] of [
-  ['has grown', () => {}, 'abcd@in:A 4'],
-  ['begins at its checkpoint', (cluster) => cluster.starts.set('in-0', 2), 'abcd@in:A 4'],
-  ['ends at its checkpoint', (cluster) => cluster.log('in-0').splice(2), 'ab@in:A 2'],
-  ['begins after its checkpoint', (cluster) => cluster.starts.set('in-0', 3), 'd@in:A 4'],
-  ['ends before its checkpoint', (cluster) => cluster.log('in-0').splice(1), 'x@in:A 1'],
-  ['was created again', (cluster) => (cluster.topicId = 'B'), 'xycd@in:B 4']
-] as [string, (cluster: FakeCluster) => unknown, string][])
-  test(`a global store restarts with a topic that ${name}`, async (t) => {
-    const cluster = new FakeCluster(t)
-    cluster.append('in-0', ...'ab')
-    await cluster.complete((await cluster.start({}, globalTopology(cluster))).close())
-    cluster.log('in-0').length = 0
-    cluster.append('in-0', ...'xycd')
-    change(cluster)
-    await cluster.start({}, globalTopology(cluster))
-    assert.equal(cluster.stored(GLOBAL), expected)
-  })
-
-for (const isAsked of [false, true])
-  test(`a global processor that fails ${isAsked ? 'is skipped where that is enabled' : 'leaves its store unwritten'}`, async (t) => {
-    const cluster = new FakeCluster(t)
-    const streams = await cluster.start(
-      { onRecordFailure: () => 'continue', 'processing.exception.handler.global.enabled': isAsked },
-      globalTopology(cluster)
-    )
-    cluster.fail('process')
-    await cluster.process('a')
-    await cluster.complete(streams.close())
-    assert.deepEqual(
-      [streams.state, cluster.stored(GLOBAL)],
-      isAsked ? ['NOT_RUNNING', 'a@in:A 1'] : ['ERROR', '@in:A 0']
-    )
-  })
-
-for (const call of ['global.endOffsets', 'init', 'global.poll', 'process'])
-  test(`a close during ${call} of a global store checkpoints no record`, async (t) => {
-    const cluster = new FakeCluster(t)
-    const supplier = () => ({ init: cluster.method('init'), process: cluster.method('process') })
-    const streams = cluster.create({}, globalTopology(cluster, supplier))
-    cluster.append('in-0', 'a')
-    const release = cluster.hold(call)
-    const started = streams.start()
-    await cluster.pass(50)
-    await cluster.complete(streams.close())
-    release()
-    await cluster.complete(started)
-    assert.deepEqual(
-      [cluster.args('store.commit'), cluster.count('store.close'), cluster.count('process'), cluster.world.errors],
-      [call === 'global.poll' ? ['in:A 0'] : [], cluster.count('store.open'), Number(call === 'process'), []]
-    )
-  })
-
-test('a global table needs its topic, and waits a moment for it', async (t) => {
-  const cluster = new FakeCluster(t)
-  cluster.topics.delete('in')
-  await assert.rejects(cluster.start({}, globalTopology(cluster)), { code: 'TOPOLOGY_INVALID' })
-  cluster.world.timers.schedule(1000, () => cluster.topics.set('in', 1))
-  await cluster.start({}, globalTopology(cluster))
+scenario('a global store needs its topic, and waits a moment for it', async (app, cluster) => {
+  await assert.rejects(app.start({}, globalStore(app, { topic: 'late' })), { code: 'TOPOLOGY_INVALID' })
+  void cluster.sleep(1000).then(() => cluster.createTopics({ late: 1 }))
+  await app.start({}, globalStore(app, { topic: 'late' }))
 })

@@ -15,8 +15,8 @@ import { ObservedTime } from '../../src/processor/observed-time.ts'
 import type { TaskOptions } from '../../src/processor/task-options.ts'
 import { StoreBuilder } from '../../src/state/state-store.ts'
 import { TopologyTestDriver } from '../../src/testing/topology-test-driver.ts'
+import { text } from '../simulated.ts'
 import { TaskRun } from '../task-run.ts'
-import { text } from './fake-cluster.ts'
 
 type Context = ProcessorContext<string, string>
 type Process = (record: StreamRecord<string, string>, context: Context) => unknown

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { StreamsBuilder } from '../../src/index.ts'
 import type { OutgoingRecord } from '../../src/processor/record.ts'
-import { text } from '../failures/fake-cluster.ts'
+import { text } from '../simulated.ts'
 import { TaskRun } from '../task-run.ts'
 
 /** A value of L begins with its foreign key, or with `-` for none. The joiner fails when both values have a `!`. */

@@ -10,7 +10,7 @@ import {
   type Topology
 } from '../../src/index.ts'
 import type { TaskOptions } from '../../src/processor/task-options.ts'
-import { text } from '../failures/fake-cluster.ts'
+import { text } from '../simulated.ts'
 import { TaskRun } from '../task-run.ts'
 
 function start(topology: Topology, options: Partial<TaskOptions> = {}) {

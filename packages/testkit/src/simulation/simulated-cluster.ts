@@ -55,15 +55,19 @@ const SETTINGS = {
 /** Faults spare the client of the test, which has this id. */
 const TEST_CLIENT_ID = 'test'
 
-/** Starts a cluster, and runs the scenario to its end in virtual time. Only the scenario causes faults and long delays. */
+/** A simulation in which only the scenario causes faults and long delays. `SEEDS=7` gives it other short delays. */
+export const CALM = {
+  seed: Number(process.env.SEEDS) || 1,
+  network: { slowChance: 0, segmentBytes: [65_536, 65_536] },
+  disk: { slowChance: 0 }
+} as const
+
+/** Starts a cluster, and runs the scenario to its end in virtual time. */
 export async function withCluster(
   options: ClusterOptions,
   scenario: (cluster: SimulatedCluster) => Promise<void>
 ): Promise<void> {
-  const calm = { network: { slowChance: 0, segmentBytes: [65_536, 65_536] }, disk: { slowChance: 0 } } as const
-  await simulate({ seed: Number(process.env.SEEDS) || 1, ...calm }, (sim) =>
-    sim.complete(SimulatedCluster.create(sim, options).then(scenario))
-  )
+  await simulate(CALM, (sim) => sim.complete(SimulatedCluster.create(sim, options).then(scenario)))
 }
 
 export class SimulatedCluster {
