@@ -211,6 +211,20 @@ test('a cached manifest hides no loss from a check', async () => {
   await assert.rejects(storage.fetchSegment(small.segment, all, signal), { code: 'REMOTE_NOT_FOUND' })
 })
 
+test('a cached compressed chunk hides no loss from a check', async () => {
+  const bucket = new MemoryBucket()
+  const storage = await bucket.open({ 'compression.enabled': 'true' })
+  await storage.copySegment(small.segment, small.data, signal)
+  // A read of a part leaves the chunk in the cache for the next one.
+  const read = () => storage.fetchSegment(small.segment, { position: 0, length: 100 }, signal)
+  await read()
+  for (const key of bucket.objects.keys()) if (key.endsWith('.log')) bucket.objects.delete(key)
+  await assert.doesNotReject(read(), 'the chunk is cached')
+
+  storage.forget(small.segment)
+  await assert.rejects(read(), { code: 'REMOTE_NOT_FOUND' })
+})
+
 test('reads that run at the same time download a compressed chunk once', async () => {
   const bucket = new MemoryBucket()
   const storage = await bucket.open({ 'compression.enabled': 'true', 'chunk.size': '400' })
