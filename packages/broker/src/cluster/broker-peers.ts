@@ -3,7 +3,12 @@
 import { PeerConnection } from '@odradek/transport'
 import type { ClusterView } from './cluster-view.ts'
 
-export class BrokerPeers {
+export interface Peers {
+  get(nodeId: number): Pick<PeerConnection, 'request'> | undefined
+  close(): void
+}
+
+export class BrokerPeers implements Peers {
   readonly #cluster: ClusterView
   readonly #clientId: string
   readonly #lines = new Map<number, { readonly line: PeerConnection; readonly target: string }>()

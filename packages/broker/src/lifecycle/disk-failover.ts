@@ -33,7 +33,7 @@ export interface DiskFailoverOptions {
   readonly config: BrokerConfig
   readonly logs: LogManager
   readonly replicas: ReplicaManager
-  readonly assignments: DirectoryAssignments
+  readonly assignments: Pick<DirectoryAssignments, 'add'>
   readonly image: () => MetadataImage
   readonly onChecked: () => void
   /** Undefined until the broker replicates. */

@@ -4,7 +4,7 @@ import type { GroupCoordinator } from '@odradek/coordinator'
 import type { MetadataImage } from '@odradek/metadata'
 import { ErrorCode, ListOffsetsRequest, ListOffsetsResponse } from '@odradek/protocol'
 import type { World } from '@odradek/world'
-import type { BrokerPeers } from '../cluster/broker-peers.ts'
+import type { Peers } from '../cluster/broker-peers.ts'
 
 interface Sources {
   readonly world: World
@@ -18,7 +18,7 @@ const LATEST = -1
 const CONSUMER = -1
 
 /** The keys are `topic-partition`. */
-export async function remoteEnds(broker: Sources, peers: BrokerPeers): Promise<ReadonlyMap<string, number>> {
+export async function remoteEnds(broker: Sources, peers: Peers): Promise<ReadonlyMap<string, number>> {
   const ends = new Map<string, number>()
   const asked = Array.from(partitionsByLeader(broker), async ([leader, partitions]) => {
     const topics = Array.from(partitions, ([name, indexes]) => ({

@@ -8,22 +8,21 @@ import { openRemoteStorage, type RemoteStorage } from '@odradek/remote'
 import type { PartitionLog } from '@odradek/storage'
 import { RateLimitedLog } from '@odradek/transport'
 import type { Family } from '../metrics/prometheus-text.ts'
-import type { Partition } from '../replica/partition.ts'
 import type { TieredLeader } from '../replica/replica-fetcher.ts'
-import { CopyChecks } from './verify/copy-checks.ts'
 import { AbandonedCopies } from './copy/delete-segments.ts'
-import { MetadataTopic, type MetadataTopicOptions } from './metadata/metadata-topic.ts'
 import { type ClusterMetadata, OrphanedSegments } from './copy/orphaned-segments.ts'
-import { RemoteLogMetadataManager } from './metadata/remote-log-metadata.ts'
-import { RemoteTraffic, remoteFamilies, type StoreStatus, type TieredStatus } from './remote-metrics.ts'
-import { RemoteLimits, type RemoteServices } from './remote-services.ts'
-import { RepeatedTask } from './repeated-task.ts'
-import { restoreReplica } from './read/restore-replica.ts'
-import { SegmentChunks } from './read/segment-chunks.ts'
 import { SegmentCopier } from './copy/segment-copier.ts'
 import { SegmentOffload } from './copy/segment-offload.ts'
-import { StoreCheck } from './verify/store-check.ts'
+import { MetadataTopic, type MetadataTopicOptions } from './metadata/metadata-topic.ts'
+import { RemoteLogMetadataManager } from './metadata/remote-log-metadata.ts'
+import { restoreReplica } from './read/restore-replica.ts'
+import { SegmentChunks } from './read/segment-chunks.ts'
+import { RemoteTraffic, remoteFamilies, type StoreStatus, type TieredStatus } from './remote-metrics.ts'
+import { RemoteLimits, type RemoteServices, type TieredReplica } from './remote-services.ts'
+import { RepeatedTask } from './repeated-task.ts'
 import { TieredPartition } from './tiered-partition.ts'
+import { CopyChecks } from './verify/copy-checks.ts'
+import { StoreCheck } from './verify/store-check.ts'
 import { WatchedStorage } from './verify/watched-storage.ts'
 
 export interface RemoteLogManagerOptions extends MetadataTopicOptions {
@@ -43,9 +42,9 @@ export class RemoteLogManager {
   readonly #storeCheck: StoreCheck
   readonly #abandoned = new AbandonedCopies()
   readonly #closing = new AbortController()
-  readonly #tiered = new Map<Partition, TieredPartition>()
+  readonly #tiered = new Map<TieredReplica, TieredPartition>()
   /** The partitions of the metadata topic that this broker leads. */
-  readonly #sweeps = new Map<Partition, AbortController>()
+  readonly #sweeps = new Map<TieredReplica, AbortController>()
 
   static async open(options: RemoteLogManagerOptions): Promise<RemoteLogManager> {
     return new RemoteLogManager(options, options.storage ?? (await openRemoteStorage(options.config, options.world)))
@@ -90,7 +89,7 @@ export class RemoteLogManager {
   }
 
   /** Only an empty log waits (resume-leader.ts). The first leader of a partition has no predecessor, and no copy precedes the metadata topic. */
-  mayLead(partition: Partition): boolean {
+  mayLead(partition: TieredReplica): boolean {
     const { log, leaderEpoch } = partition
     if (log.config.tier === undefined || log.logStartOffset < log.logEndOffset) return true
     return (
@@ -99,7 +98,7 @@ export class RemoteLogManager {
   }
 
   /** Called whenever the role or the settings of a partition may have changed. */
-  updatePartition(partition: Partition): void {
+  updatePartition(partition: TieredReplica): void {
     if (this.#closing.signal.aborted) return
     this.#storeCheck.onReplica()
     if (partition.topic === REMOTE_LOG_METADATA_TOPIC) this.#placeSweep(partition)
@@ -121,7 +120,7 @@ export class RemoteLogManager {
     })
   }
 
-  #placeSweep(partition: Partition): void {
+  #placeSweep(partition: TieredReplica): void {
     const running = this.#sweeps.get(partition)
     if (partition.checkLeader() !== ErrorCode.NONE) {
       running?.abort()
@@ -135,7 +134,7 @@ export class RemoteLogManager {
   }
 
   /** For a follower that its leader has responded with OFFSET_MOVED_TO_TIERED_STORAGE. */
-  restore(partition: Partition, leader: TieredLeader): Promise<void> {
+  restore(partition: TieredReplica, leader: TieredLeader): Promise<void> {
     const services = this.#services
     return services.traffic.count(partition.topic, 'restore', () =>
       restoreReplica(services, this.#chunks, { partition, leader }, async () =>

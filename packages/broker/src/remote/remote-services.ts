@@ -1,9 +1,12 @@
 // The parts of tiered storage that all partitions of a broker share.
+
 import { Semaphore } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import type { RemoteSegment, RemoteStorage } from '@odradek/remote'
 import type { RateLimitedLog } from '@odradek/transport'
 import { sleep, type World } from '@odradek/world'
+import type { DelayedFetch } from '../fetch/delayed-fetch.ts'
+import type { Partition } from '../replica/partition.ts'
 import { ReplicationQuota } from '../replica/replication-quota.ts'
 import type { RemoteLogMetadataManager } from './metadata/remote-log-metadata.ts'
 import type { RemoteTraffic } from './remote-metrics.ts'
@@ -15,11 +18,28 @@ export interface RemoteServices {
   readonly metadata: RemoteLogMetadataManager
   readonly abandoned: { delete(services: RemoteServices, segment: RemoteSegment): Promise<void> }
   readonly traffic: RemoteTraffic
-  readonly log: RateLimitedLog
+  readonly log: Pick<RateLimitedLog, 'log'>
   readonly limits: RemoteLimits
   /** Aborts when the broker stops. */
   readonly closing: AbortSignal
 }
+
+/** What tiered storage uses of a replica. */
+export type TieredReplica = Pick<
+  Partition,
+  | 'topic'
+  | 'topicId'
+  | 'partition'
+  | 'log'
+  | 'errorCode'
+  | 'isLeader'
+  | 'leaderId'
+  | 'leaderEpoch'
+  | 'checkLeader'
+  | 'wakeFetches'
+  | 'takeLateRole'
+  | 'startAnewAt'
+> & { readonly fetchWaiters: ReadonlySet<Pick<DelayedFetch, 'end' | 'finish'>> }
 
 const QUOTA_CHECK_MS = 100
 

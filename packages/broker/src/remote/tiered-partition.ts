@@ -3,24 +3,23 @@
 import type { OffsetSpan } from '@odradek/base'
 import type { RemoteSegment, TopicIdPartition } from '@odradek/remote'
 import { recoverLocalEpochs } from '@odradek/storage'
-import type { Partition } from '../replica/partition.ts'
-import { EpochAdoption } from './read/adopt-epochs.ts'
-import { CopyChecks } from './verify/copy-checks.ts'
 import { deleteSegments } from './copy/delete-segments.ts'
 import { isObsolete, isUnwanted, retainedStartOffset, totalBytes } from './copy/expiry.ts'
-import { copiedEndOffset, firstKnownOffset, spansFrom, subtract } from './metadata/lineage.ts'
-import type { TieredStatus } from './remote-metrics.ts'
-import { RemoteReader, type SegmentSource } from './read/remote-reader.ts'
-import type { RemoteSegments } from './metadata/remote-segments.ts'
-import type { RemoteServices } from './remote-services.ts'
-import { RepeatedTask } from './repeated-task.ts'
-import { fetchEpochs } from './read/restore-replica.ts'
-import { resumeLeader } from './read/resume-leader.ts'
-import type { SegmentChunks } from './read/segment-chunks.ts'
 import { SegmentCopier } from './copy/segment-copier.ts'
 import { SegmentOffload } from './copy/segment-offload.ts'
 import { buildStandIns } from './copy/stand-ins.ts'
-import type { StoreCheck } from './verify/store-check.ts'
+import { copiedEndOffset, firstKnownOffset, spansFrom, subtract } from './metadata/lineage.ts'
+import type { RemoteSegments } from './metadata/remote-segments.ts'
+import { EpochAdoption } from './read/adopt-epochs.ts'
+import { RemoteReader, type SegmentSource } from './read/remote-reader.ts'
+import { fetchEpochs } from './read/restore-replica.ts'
+import { resumeLeader } from './read/resume-leader.ts'
+import type { SegmentChunks } from './read/segment-chunks.ts'
+import type { TieredStatus } from './remote-metrics.ts'
+import type { RemoteServices, TieredReplica } from './remote-services.ts'
+import { RepeatedTask } from './repeated-task.ts'
+import { CopyChecks } from './verify/copy-checks.ts'
+import type { StoreGuard } from './verify/store-check.ts'
 
 /** The copy of a former leader is left alone for this many task intervals. */
 const COPY_GRACE_INTERVALS = 10
@@ -50,8 +49,8 @@ export class TieredPartition implements SegmentSource {
   resumedEpoch = -1
   readonly #services: RemoteServices
   readonly #chunks: SegmentChunks
-  readonly #storeCheck: StoreCheck
-  readonly #partition: Partition
+  readonly #storeCheck: StoreGuard
+  readonly #partition: TieredReplica
   #role: Role
   #hasCaughtUp = false
   /** Done once in each role, because batches of old formats have no epochs to find. */
@@ -62,7 +61,7 @@ export class TieredPartition implements SegmentSource {
   #lost: readonly OffsetSpan[] = []
   #mayHaveGap = false
 
-  constructor(services: RemoteServices, chunks: SegmentChunks, storeCheck: StoreCheck, partition: Partition) {
+  constructor(services: RemoteServices, chunks: SegmentChunks, storeCheck: StoreGuard, partition: TieredReplica) {
     this.id = { topic: partition.topic, topicId: partition.topicId, partition: partition.partition }
     this.#services = services
     this.#chunks = chunks

@@ -18,7 +18,7 @@ import {
 import { readAnyTier } from '@odradek/storage'
 import { RateLimitedLog } from '@odradek/transport'
 import { backoffMs, sleep } from '@odradek/world'
-import type { BrokerPeers } from '../cluster/broker-peers.ts'
+import type { Peers } from '../cluster/broker-peers.ts'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import type { TopicCreation } from '../cluster/topic-creation.ts'
 import type { Partition } from '../replica/partition.ts'
@@ -66,11 +66,11 @@ export class DeadLetters {
   /** By group id, for the groups that wrote last. */
   readonly counts = new Map<string, DeadLetterCounts>()
   readonly #cluster: ClusterView
-  readonly #peers: BrokerPeers
-  readonly #topicCreation: TopicCreation
+  readonly #peers: Peers
+  readonly #topicCreation: Pick<TopicCreation, 'create'>
   readonly #log: RateLimitedLog
 
-  constructor(cluster: ClusterView, peers: BrokerPeers, topicCreation: TopicCreation) {
+  constructor(cluster: ClusterView, peers: Peers, topicCreation: Pick<TopicCreation, 'create'>) {
     this.#topicCreation = topicCreation
     this.#cluster = cluster
     this.#peers = peers

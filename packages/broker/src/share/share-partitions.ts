@@ -20,7 +20,7 @@ interface SharePartitionsOptions {
   readonly cluster: ClusterView
   readonly replicas: ReplicaManager
   readonly store: ShareStateStore
-  readonly deadLetters: DeadLetters
+  readonly deadLetters: Pick<DeadLetters, 'write'>
 }
 
 export class SharePartitions {
@@ -35,7 +35,7 @@ export class SharePartitions {
   readonly #cluster: ClusterView
   readonly #replicas: ReplicaManager
   readonly #store: ShareStateStore
-  readonly #deadLetters: DeadLetters
+  readonly #deadLetters: Pick<DeadLetters, 'write'>
   /** By group id, then by the name of the partition. */
   readonly #groups = new Map<string, Map<string, SharePartition>>()
 

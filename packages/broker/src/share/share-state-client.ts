@@ -25,16 +25,16 @@ import {
   WriteShareGroupStateResponse
 } from '@odradek/protocol'
 import { backoffMs, sleep } from '@odradek/world'
-import type { BrokerPeers } from '../cluster/broker-peers.ts'
+import type { Peers } from '../cluster/broker-peers.ts'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import { SHARE_STATE_TOPIC } from '../cluster/internal-topics.ts'
 import type { TopicCreation } from '../cluster/topic-creation.ts'
 
 interface ShareStateClientOptions {
   readonly cluster: ClusterView
-  readonly topicCreation: TopicCreation
+  readonly topicCreation: Pick<TopicCreation, 'create'>
   readonly coordinator: ShareCoordinator
-  readonly peers: BrokerPeers
+  readonly peers: Peers
 }
 
 const BACKOFF = { initialMs: 50, maxMs: 1_000 }
@@ -56,9 +56,9 @@ interface StateResponse<Result extends PartitionResult> {
 
 export class ShareStateClient implements ShareStateStore {
   readonly #cluster: ClusterView
-  readonly #topicCreation: TopicCreation
+  readonly #topicCreation: Pick<TopicCreation, 'create'>
   readonly #coordinator: ShareCoordinator
-  readonly #peers: BrokerPeers
+  readonly #peers: Peers
 
   constructor({ cluster, topicCreation, coordinator, peers }: ShareStateClientOptions) {
     this.#cluster = cluster

@@ -21,7 +21,7 @@ import { ShareStateClient } from './share-state-client.ts'
 interface SharingOptions {
   readonly cluster: ClusterView
   readonly replicas: ReplicaManager
-  readonly topicCreation: TopicCreation
+  readonly topicCreation: Pick<TopicCreation, 'create'>
 }
 
 const LATEST = -1

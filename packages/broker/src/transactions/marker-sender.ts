@@ -4,7 +4,7 @@
 import type { MarkerWriter, TransactionMarker, TransactionPartitions } from '@odradek/coordinator'
 import { ErrorCode, type Input, WriteTxnMarkersRequest, WriteTxnMarkersResponse } from '@odradek/protocol'
 import { backoffMs, sleep } from '@odradek/world'
-import type { BrokerPeers } from '../cluster/broker-peers.ts'
+import type { Peers } from '../cluster/broker-peers.ts'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import { RequestBatches } from '../cluster/request-batches.ts'
 
@@ -28,7 +28,7 @@ export class MarkerSender implements MarkerWriter {
     WriteTxnMarkersResponse | undefined
   >
 
-  constructor(cluster: ClusterView, peers: BrokerPeers, writeLocally: WriteMarker) {
+  constructor(cluster: ClusterView, peers: Peers, writeLocally: WriteMarker) {
     this.#writeLocally = writeLocally
     this.#cluster = cluster
     this.#batches = new RequestBatches({

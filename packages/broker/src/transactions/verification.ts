@@ -7,7 +7,7 @@
 import type { TransactionCoordinator, TransactionPartitions, TransactionWrite } from '@odradek/coordinator'
 import { AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, ErrorCode, type Input } from '@odradek/protocol'
 import type { TimeRecorder } from '@odradek/transport'
-import type { BrokerPeers } from '../cluster/broker-peers.ts'
+import type { Peers } from '../cluster/broker-peers.ts'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import { TRANSACTION_STATE_TOPIC } from '../cluster/internal-topics.ts'
 import { RequestBatches } from '../cluster/request-batches.ts'
@@ -38,21 +38,23 @@ export interface VerificationRequest extends Omit<TransactionWrite, 'partitions'
   readonly adds: boolean
 }
 
+type LocalCoordinator = Pick<TransactionCoordinator, 'partitionFor' | 'addPartitions' | 'verifyPartitions'>
+
 export class TransactionVerification {
   /** The number of partitions for which a coordinator has not confirmed the transaction. */
   failures = 0
   /** Gets the duration of each verification. */
   times: TimeRecorder | undefined
   readonly #cluster: ClusterView
-  readonly #coordinator: TransactionCoordinator
-  readonly #peers: BrokerPeers
+  readonly #coordinator: LocalCoordinator
+  readonly #peers: Peers
   readonly #batches: RequestBatches<
     Input<AddPartitionsToTxnRequest['transactions'][number]>,
     AddPartitionsToTxnResponse | undefined
   >
   readonly #guards = new WeakMap<Partition, Map<number, Set<Guard>>>()
 
-  constructor(cluster: ClusterView, peers: BrokerPeers, coordinator: TransactionCoordinator) {
+  constructor(cluster: ClusterView, peers: Peers, coordinator: LocalCoordinator) {
     this.#coordinator = coordinator
     this.#cluster = cluster
     this.#peers = peers

@@ -100,9 +100,13 @@ const contextOf = (apiKey: number, apiVersion: number, name: string): RequestCon
     identity: new Identity({ principal: { type: 'User', name }, host: '10.0.0.9', proof: 'PLAIN' })
   })
 
+type AnyHandler =
+  | Handler<never>
+  | NonNullable<ReturnType<ReturnType<typeof brokerHandlers | typeof controllerHandlers>['get']>>
+
 /** The response of the handler, decoded from its bytes, so that it has all fields. */
 async function respond(
-  handler: Handler<never> | undefined,
+  handler: AnyHandler | undefined,
   user: string,
   { version, body }: { version: number; body: object }
 ): Promise<object> {
@@ -123,7 +127,7 @@ async function respond(
 }
 
 async function ask(
-  handler: Handler<never> | undefined,
+  handler: AnyHandler | undefined,
   user: string,
   request: { version: number; body: object }
 ): Promise<string[]> {
@@ -143,7 +147,7 @@ const patterns: Readonly<Record<string, (name: string) => Partial<Creation>>> = 
   'for all names': () => ({ resourceName: '*' })
 }
 
-function testCase(handler: Handler<never>, { ways, version = handler.maxVersion, body, shows }: AccessCase): void {
+function testCase(handler: AnyHandler, { ways, version = handler.maxVersion, body, shows }: AccessCase): void {
   const { name } = handler.api
   const request = () => ({ version, body: body ?? requestBodies({ topicId })[name](version).good })
   const [first] = ways
@@ -196,11 +200,11 @@ function testCase(handler: Handler<never>, { ways, version = handler.maxVersion,
 describe('the permissions of a client', () => {
   for (const handler of brokerHandlers().values()) {
     const found = brokerAccess[handler.api.name]
-    if (found !== undefined) testCase(handler as unknown as Handler<never>, found)
+    if (found !== undefined) testCase(handler, found)
   }
   for (const handler of controllerHandlers().values()) {
     const found = controllerAccess[handler.api.name]
-    if (found !== undefined) testCase(handler as unknown as Handler<never>, found)
+    if (found !== undefined) testCase(handler, found)
   }
 
   test('lead to an error in every version of an answer when they are missing', async () => {
@@ -213,7 +217,7 @@ describe('the permissions of a client', () => {
       for (let asked = min; asked <= (version ?? handler.maxVersion); asked++) {
         const own = asked === handler.maxVersion || version !== undefined ? body : undefined
         const request = { version: asked, body: own ?? requestBodies({ topicId })[name](asked).good }
-        const found = await ask(handler as never, 'alice', request).catch((): string[] => [])
+        const found = await ask(handler, 'alice', request).catch((): string[] => [])
         if (!found.includes(codes[ways[0][0].type])) silent.push(`${name} v${asked}`)
       }
     }
@@ -239,7 +243,7 @@ test('are listed as authorized operations in answers to describe requests', asyn
   await clear()
   await create(entry({ operation: AclOperation.READ, type: ResourceType.TOPIC, name: 'topic' }, ALLOW))
   const body = { topics: [{ name: 'topic' }], includeTopicAuthorizedOperations: true }
-  const metadata = (await respond(brokerHandlers().get(3) as never, 'alice', { version: 12, body })) as {
+  const metadata = (await respond(brokerHandlers().get(3), 'alice', { version: 12, body })) as {
     topics: { topicAuthorizedOperations: number }[]
   }
   assert.equal(metadata.topics[0].topicAuthorizedOperations, (1 << AclOperation.READ) | (1 << AclOperation.DESCRIBE))
@@ -250,7 +254,7 @@ test('are checked for each topic of a request: refused topics get an error, the 
   await create(entry({ operation: AclOperation.DESCRIBE, type: ResourceType.TOPIC, name: 'topic' }, ALLOW))
   const of = (name: string) => ({ name, partitions: [{ partitionIndex: 0, timestamp: -1 }] })
   const body = { replicaId: -1, topics: [of('secret'), of('topic')] }
-  const { topics } = (await respond(brokerHandlers().get(2) as never, 'alice', { version: 7, body })) as {
+  const { topics } = (await respond(brokerHandlers().get(2), 'alice', { version: 7, body })) as {
     topics: { name: string; partitions: { errorCode: number }[] }[]
   }
   const found = Object.fromEntries(
@@ -262,7 +266,7 @@ test('are checked for each topic of a request: refused topics get an error, the 
 test('never let a client add an internal topic to its transaction, not even a super user', async () => {
   const topics = ['topic', '__consumer_offsets'].map((name) => ({ name, partitions: [0] }))
   const body = { v3AndBelowTransactionalId: 'inner', v3AndBelowTopics: topics }
-  assert.deepEqual(await ask(brokerHandlers().get(24) as never, 'admin', { version: 3, body }), [
+  assert.deepEqual(await ask(brokerHandlers().get(24), 'admin', { version: 3, body }), [
     'NONE',
     'OPERATION_NOT_ATTEMPTED',
     'TOPIC_AUTHORIZATION_FAILED'
@@ -277,7 +281,7 @@ test('hide the topics that a client may not describe, and keep it from creating 
     })
   )
   const names = async (topics: object[] | null, version = 12) => {
-    const found = (await respond(brokerHandlers().get(3) as never, 'alice', {
+    const found = (await respond(brokerHandlers().get(3), 'alice', {
       version,
       body: { topics, allowAutoTopicCreation: true }
     })) as {
@@ -298,7 +302,7 @@ test('are logged on refusal as Apache Kafka logs them, with the rule that decide
   await clear()
   await create(entry({ operation: AclOperation.READ, type: ResourceType.GROUP, name: 'group' }, DENY))
   broker.lines.length = 0
-  await ask(brokerHandlers().get(12) as never, 'alice', { version: 4, body: { groupId: 'group' } })
+  await ask(brokerHandlers().get(12), 'alice', { version: 4, body: { groupId: 'group' } })
   const line =
     'Principal = User:alice is Denied operation = READ from host = 10.0.0.9 on resource = Group:LITERAL:group for request = Heartbeat ' +
     'with resourceRefCount = 1 based on rule MatchingAcl(acl=StandardAcl(resourceType=GROUP, resourceName=group, patternType=LITERAL, ' +
@@ -324,7 +328,7 @@ test('limit a subscription by expression to the topics that the member may descr
       subscribedTopicRegex: 'top.*',
       topicPartitions: []
     }
-    const { errorCode, assignment } = (await respond(brokerHandlers().get(68) as never, 'alice', {
+    const { errorCode, assignment } = (await respond(brokerHandlers().get(68), 'alice', {
       version: 1,
       body
     })) as {
@@ -347,7 +351,7 @@ test('are logged at level DEBUG when a request is allowed', async () => {
   const resources = [{ resourceType: 8, resourceName: '1', configs }]
   const altered = await client.call(IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse, 1, { resources })
   assert.equal(altered.responses[0].errorCode, 0, altered.responses[0].errorMessage ?? '')
-  await ask(brokerHandlers().get(12) as never, 'alice', { version: 4, body: { groupId: 'group' } })
+  await ask(brokerHandlers().get(12), 'alice', { version: 4, body: { groupId: 'group' } })
   assert.match(broker.lines.join('\n'), /User:alice is Allowed operation = READ .* for request = Heartbeat/)
 })
 

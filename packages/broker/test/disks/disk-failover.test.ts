@@ -7,6 +7,7 @@ import { DiskFailover } from '../../src/lifecycle/disk-failover.ts'
 import { DiskWatchdog } from '../../src/lifecycle/disk-watchdog.ts'
 import { isMetadataStale, unlessMetadataHangs } from '../../src/lifecycle/stale-metadata.ts'
 import { CLOSE_CONNECTION, NO_RESPONSE } from '../../src/request/handler.ts'
+import { controllerWith } from '../support/peers.ts'
 import {
   brokerRecord,
   directoryOf,
@@ -41,7 +42,7 @@ async function openFailover(placement: Placement = {}) {
   const failover = new DiskFailover({
     ...node,
     image: () => node.image,
-    assignments: { add } as never,
+    assignments: { add },
     onChecked: () => checks.push(world.clock.monotonicMs()),
     fetchers: { all: () => [{ fetcher: { copied: [copied] } }] as never }
   })
@@ -220,7 +221,7 @@ test('directory assignments wait for a registration, go one request at a time, a
   }
   const assignments = new DirectoryAssignments({
     ...node,
-    metadata: Object.assign(node, { call }) as never,
+    metadata: Object.assign(node, controllerWith(call)),
     brokerEpoch: () => brokerEpoch
   })
   const add = (partition: number, directory?: object) =>
@@ -306,7 +307,7 @@ test('directory assignments that are refused after a stop are not sent again', a
   }
   const assignments = new DirectoryAssignments({
     ...node,
-    metadata: { image: node.image, call } as never,
+    metadata: { image: node.image, ...controllerWith(call) },
     brokerEpoch: () => 7
   })
   assignments.add({ topicId: TOPIC_ID, partition: 0, log: undefined })

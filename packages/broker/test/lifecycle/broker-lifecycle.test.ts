@@ -10,6 +10,7 @@ import { assertFields } from '@odradek/testkit/assert-fields'
 import { sleep } from '@odradek/world'
 import { BrokerLifecycle } from '../../src/lifecycle/broker-lifecycle.ts'
 import { DIRECTORY_DAMAGED, reportLostReplicas } from '../../src/lifecycle/lost-replicas.ts'
+import { controllerWith } from '../support/peers.ts'
 import {
   brokerRecord,
   fail,
@@ -58,7 +59,7 @@ function createLifecycle() {
   const lifecycle = new BrokerLifecycle({
     ...node,
     clusterId: 'test',
-    metadata: { call } as never,
+    metadata: controllerWith(call),
     listeners: () => [],
     features: new Map(),
     previousBrokerEpoch: 77,
@@ -289,7 +290,11 @@ test('lost replicas are reported as damaged and then in their directory, step by
           calls.push(`${node.world.clock.monotonicMs()} ${directories[0].id}`) % 2 === 1 ? NOT_CONTROLLER : NONE
       }
     }
-    const metadata = { image: node.image, call, whenCaughtUp: () => new Promise(() => calls.push('catch up')) } as never
+    const metadata = {
+      image: node.image,
+      ...controllerWith(call),
+      whenCaughtUp: () => new Promise<never>(() => calls.push('catch up'))
+    }
     const startup = { throwIfCancelled: () => assert.ok(calls.length < cancelledAfter) }
     const outcome = watch(
       reportLostReplicas({ ...node, metadata, brokerEpoch: 200, startup }, [

@@ -4,6 +4,7 @@ import { developmentProperties, loadBrokerConfig } from '@odradek/config'
 import { MetadataDelta, MetadataImage, metadataRecord } from '@odradek/metadata'
 import { createNodeWorld } from '@odradek/world/node'
 import { BrokerLifecycle } from '../../src/lifecycle/broker-lifecycle.ts'
+import { controllerWith } from '../support/peers.ts'
 
 test('a broker stops when another process has taken its id', async () => {
   const reasons: string[] = []
@@ -23,7 +24,7 @@ test('a broker stops when another process has taken its id', async () => {
     listeners: () => [],
     directories: () => [],
     appliedOffset: () => 0,
-    metadata: { call } as never
+    metadata: controllerWith(call)
   })
   const registeredAs = (incarnation: string, brokerEpoch: number): MetadataImage => {
     const delta = new MetadataDelta(MetadataImage.EMPTY)

@@ -1,7 +1,16 @@
 import assert from 'node:assert/strict'
-import { ErrorCode } from '@odradek/protocol'
+import {
+  ErrorCode,
+  FetchRequest,
+  FetchResponse,
+  ListOffsetsRequest,
+  ListOffsetsResponse,
+  ProduceRequest,
+  ProduceResponse
+} from '@odradek/protocol'
 import { REMOTE_LOG_METADATA_TOPIC } from '@odradek/remote'
 import { RemoteLogManager } from '../../src/remote/remote-log-manager.ts'
+import { answering, peersWith } from '../support/peers.ts'
 import { away, before, ID, INTERVAL_MS, type Replica, replicaTest } from './replica.ts'
 
 const EARLIEST_LOCAL = -4
@@ -18,30 +27,27 @@ async function openManager(replica: Replica) {
     topicById: () => (state.exists ? { name: ID.topic } : undefined),
     configs: () => new Map([['remote.storage.enable', String(state.exists)]])
   }
-  type Request = {
-    topicData?: { partitionData: { records: Buffer }[] }[]
-    topics?: { partitions: { fetchOffset?: number }[] }[]
-  }
-  const request = async (_: unknown, __: unknown, { topicData, topics }: Request) => {
-    if (topicData) await topic.append(0, topicData[0].partitionData[0].records)
-    const partitions = [
-      {
-        errorCode: 0,
-        offset: topic.end,
-        records: await topic.read(0, topics?.[0].partitions[0].fetchOffset ?? Infinity)
-      }
-    ]
-    return { responses: [{ partitions, partitionResponses: partitions }], topics: [{ partitions }] }
-  }
+  const peers = peersWith(
+    answering(ProduceRequest, ProduceResponse, async ({ topicData }) => {
+      await topic.append(0, topicData[0].partitionData[0].records ?? assert.fail())
+      return { responses: [{ partitionResponses: [{}] }] }
+    }),
+    answering(ListOffsetsRequest, ListOffsetsResponse, () => ({ topics: [{ partitions: [{ offset: topic.end }] }] })),
+    answering(FetchRequest, FetchResponse, async ({ topics }) => {
+      const records = await topic.read(0, topics[0].partitions[0].fetchOffset)
+      return { responses: [{ partitions: [{ records }] }] }
+    })
+  )
+  peers.close = () => void Object.assign(state, { isClosed: true })
   const manager = await RemoteLogManager.open({
     ...replica.services,
     image: () => image,
     cluster: { image, whenCaughtUp: async () => true },
     replicas: { get: (name: string) => (name === ID.topic ? partition : undefined) },
-    peers: { get: () => ({ request }), close: () => Object.assign(state, { isClosed: true }) }
+    peers
   } as never)
   const update = (changes = {}, ms = 400) => {
-    manager.updatePartition(Object.assign(partition, changes) as never)
+    manager.updatePartition(Object.assign(partition, changes))
     return replica.sleep(ms)
   }
   return { manager, state, update }
@@ -52,7 +58,7 @@ replicaTest(
   '',
   async (replica) => {
     const { manager, state, update } = await openManager(replica)
-    const mayLead = (leaderEpoch: number) => manager.mayLead(Object.assign(replica.partition, { leaderEpoch }) as never)
+    const mayLead = (leaderEpoch: number) => manager.mayLead(Object.assign(replica.partition, { leaderEpoch }))
     assert.deepEqual([0, 5].map(mayLead), [true, false])
     state.hasMetadata = false
     assert.equal(mayLead(5), true)
@@ -75,8 +81,8 @@ for (const isLeader of [true, false])
     async (replica) => {
       const { manager, state, update } = await openManager(replica)
       const lead = (errorCode: number) =>
-        manager.updatePartition(Object.assign(metadata, { checkLeader: () => errorCode }) as never)
-      const metadata = { topic: REMOTE_LOG_METADATA_TOPIC, partition: 0 }
+        manager.updatePartition(Object.assign(metadata, { checkLeader: () => errorCode }))
+      const metadata = { ...replica.partition, topic: REMOTE_LOG_METADATA_TOPIC, errorCode: -1 }
       for (const errorCode of [0, 0, ErrorCode.NOT_LEADER_OR_FOLLOWER]) lead(errorCode)
       await update({ isLeader: true })
       await update({ isLeader, leaderId: 1 })
@@ -149,13 +155,13 @@ replicaTest('a follower continues after the remote records only when the store h
   await update()
   await replica.copyFromPeer('a|b|c|')
   replica.flip(0, 0)
-  replica.settings['follower.fetch.last.tiered.offset.enable'] = true
+  replica.set('follower.fetch.last.tiered.offset.enable', true)
   const leader = {
     logStartOffset: 0,
     listOffset: async (time: number) => (time === EARLIEST_LOCAL ? 2 : 3),
     endOffsetForEpoch: async () => ({ epoch: 0, endOffset: 9 })
   }
-  const restore = () => manager.restore(replica.partition as never, leader as never)
+  const restore = () => manager.restore(replica.partition, leader)
   before(replica.storage, 'copySegment', away)
   await assert.rejects(restore, /away/)
   await restore()

@@ -2,9 +2,10 @@
 // A log is written as a text, with one offset for each letter. `|` rolls, and `^` begins a leader epoch. `x` and `y` are records of two
 // transactional producers, `X` and `Y` abort them, and `!` commits `x`. `_` is an offset that compaction has removed.
 // A digit is one batch with so many records.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { developmentProperties, loadBrokerConfig } from '@odradek/config'
+import { type BrokerConfig, developmentProperties, loadBrokerConfig } from '@odradek/config'
 import { encodeBatch, encodeEndTransactionMarker, iterateBatches } from '@odradek/protocol'
 import type { IndexType, RemoteSegment, RemoteSegmentState, RemoteStorage } from '@odradek/remote'
 import { SimulatedStore } from '@odradek/remote/sim'
@@ -20,20 +21,22 @@ import {
 import { simulate } from '@odradek/testkit'
 import { sleep, type World } from '@odradek/world'
 import type { SimNode, Simulation } from '@odradek/world/sim'
-import { CopyChecks } from '../../src/remote/verify/copy-checks.ts'
+import type { DelayedFetch } from '../../src/fetch/delayed-fetch.ts'
 import { AbandonedCopies, segmentUpdate } from '../../src/remote/copy/delete-segments.ts'
-import { RemoteLogMetadataManager } from '../../src/remote/metadata/remote-log-metadata.ts'
-import { RemoteTraffic } from '../../src/remote/remote-metrics.ts'
-import { RemoteLimits, type RemoteServices } from '../../src/remote/remote-services.ts'
-import { SegmentChunks } from '../../src/remote/read/segment-chunks.ts'
 import { SegmentCopier } from '../../src/remote/copy/segment-copier.ts'
 import { SegmentOffload } from '../../src/remote/copy/segment-offload.ts'
+import { type MetadataLog, RemoteLogMetadataManager } from '../../src/remote/metadata/remote-log-metadata.ts'
+import { SegmentChunks } from '../../src/remote/read/segment-chunks.ts'
+import { RemoteTraffic } from '../../src/remote/remote-metrics.ts'
+import { RemoteLimits, type RemoteServices } from '../../src/remote/remote-services.ts'
 import { TieredPartition } from '../../src/remote/tiered-partition.ts'
+import { CopyChecks } from '../../src/remote/verify/copy-checks.ts'
 
 export const ID = { topic: 'orders', partition: 0, topicId: 'XNkZ0VXkR3WP0739P1Z0EQ' }
 export const INTERVAL_MS = 30_000
 const TIER = { isCopying: true, localRetentionMs: -1, localRetentionBytes: 0, copyLagMs: 0, copyLagBytes: 0 }
-const { config: DEFAULTS } = loadBrokerConfig({ properties: developmentProperties({ port: 9092, dataDir: '/data' }) })
+/** A chunk has two batches, and a unit has one. */
+const SETTINGS = { 'odradek.remote.cache.bytes': String(64 * 160) }
 
 export const span = (startOffset: number, endOffset: number) => ({ startOffset, endOffset })
 export const away = (): Promise<never> => Promise.reject(new Error('away'))
@@ -49,7 +52,7 @@ export function before<T extends object>(owner: T, name: keyof T, step: () => un
   }) as never
 }
 
-class ArrayTopic {
+class ArrayTopic implements MetadataLog {
   id = 'AAAAAAAAAAAAAAAAAAAAAg'
   batches: Buffer[] = []
   start = 0
@@ -86,7 +89,8 @@ function createPartition(log: PartitionLog) {
     leaderId: 9,
     leaderEpoch: 5,
     events: [] as string[],
-    fetchWaiters: new Set<{ end: string; finish(): void }>(),
+    fetchWaiters: new Set<Pick<DelayedFetch, 'end' | 'finish'>>(),
+    checkLeader: (): number => 0,
     wakeFetches() {
       this.events.push('woken')
     },
@@ -95,6 +99,11 @@ function createPartition(log: PartitionLog) {
     },
     startAnewAt: (offset: number, history?: LogHistory) => log.truncateFullyAndStartAt(offset, history)
   }
+}
+
+function loadConfig(nodeId: number, settings: Record<string, string>): BrokerConfig {
+  const properties = developmentProperties({ port: 9092, host: 'here', dataDir: '/data' })
+  return loadBrokerConfig({ properties, overrides: { 'node.id': String(nodeId), ...settings } }).config
 }
 
 export class Replica {
@@ -111,8 +120,6 @@ export class Replica {
   readonly checks: CopyChecks
   readonly copier: SegmentCopier
   readonly offload: SegmentOffload
-  /** A chunk has two batches, and a unit has one. */
-  readonly settings: Record<string, unknown> = { 'odradek.remote.cache.bytes': 64 * 160 }
   readonly storeCheck = { checkBeforeCopy: async () => {}, checkLost: async () => {}, mayDelete: async () => true }
   /** Ends the leader epoch of `copier` and `offload`. */
   readonly ending = new AbortController()
@@ -123,6 +130,8 @@ export class Replica {
   epoch = 0
   timestampAt = (offset: number): number => 1000 + offset
   readonly #shared: Shared
+  readonly #settings: Record<string, string> = { ...SETTINGS }
+  #config: BrokerConfig
 
   static async open(shared: Shared, text: string): Promise<Replica> {
     const nodeId = shared.sim.nodes().length + 1
@@ -150,8 +159,10 @@ export class Replica {
   private constructor(shared: Shared, node: SimNode, nodeId: number, log: PartitionLog) {
     const { world } = node
     const closing = this.closing.signal
-    const get = (name: string) => this.settings[name] ?? DEFAULTS.get(name as never)
-    const config = { nodeId, get, logDirs: ['/data'], advertisedListeners: [{ host: 'here' }] } as never
+    this.#config = loadConfig(nodeId, this.#settings)
+    // The parts keep this object, and see each later setting through it.
+    const config = loadConfig(nodeId, this.#settings)
+    config.get = (name) => this.#config.get(name)
     this.#shared = shared
     this.node = node
     this.world = world
@@ -160,7 +171,7 @@ export class Replica {
     this.log = log
     this.partition = createPartition(log)
     this.storage = this.store.connect(world.timers)
-    this.metadata = new RemoteLogMetadataManager(world, this.topic as never, { folder: '/data', closing })
+    this.metadata = new RemoteLogMetadataManager(world, this.topic, { folder: '/data', closing })
     this.services = {
       world,
       config,
@@ -169,18 +180,24 @@ export class Replica {
       metadata: this.metadata,
       abandoned: new AbandonedCopies(),
       traffic: new RemoteTraffic(),
-      log: { log: (_: string, kind: string) => this.warnings.push(kind) } as never,
+      log: { log: (_: string, kind: string) => this.warnings.push(kind) },
       limits: new RemoteLimits(world, config)
     }
     const own = { log, partition: ID, signal: this.signal }
     this.chunks = new SegmentChunks(this.services)
     this.checks = new CopyChecks(this.services, this.chunks, { ...own, onSuspicion: () => this.suspicions++ })
-    this.copier = new SegmentCopier(this.services, this.storeCheck as never, own)
-    this.offload = new SegmentOffload(this.services, this.storeCheck as never, {
+    this.copier = new SegmentCopier(this.services, this.storeCheck, own)
+    this.offload = new SegmentOffload(this.services, this.storeCheck, {
       ...own,
       checks: this.checks,
       copier: this.copier
     })
+  }
+
+  /** Changes a setting of the broker. */
+  set(name: string, value: number | boolean): void {
+    this.#settings[name] = String(value)
+    this.#config = loadConfig(this.#config.nodeId, this.#settings)
   }
 
   get segments() {
@@ -298,7 +315,7 @@ export class Replica {
       isLeader: role === 'leader',
       leaderId: role === 'follower' ? 9 : this.services.config.nodeId
     })
-    return new TieredPartition(this.services, this.chunks, this.storeCheck as never, this.partition as never)
+    return new TieredPartition(this.services, this.chunks, this.storeCheck, this.partition)
   }
 
   sleep(ms = 400): Promise<void> {

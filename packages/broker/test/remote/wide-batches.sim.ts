@@ -154,8 +154,7 @@ replicaTest(
       listOffset: async () => 4,
       endOffsetForEpoch: async () => ({ epoch: 0, endOffset: 9 })
     }
-    const restore = (secure: () => Promise<void>) =>
-      restoreReplica(services, chunks, { partition, leader } as never, secure)
+    const restore = (secure: () => Promise<void>) => restoreReplica(services, chunks, { partition, leader }, secure)
     await assert.rejects(restore(away), /away/)
     replica.lose(0)
     await restore(async () => {})

@@ -17,6 +17,7 @@ import type { TieredLeader } from '../../src/replica/replica-fetcher.ts'
 import { Replication } from '../../src/replica/replication.ts'
 import { damageBatch, startTorn } from '../support/damage.ts'
 import { appendTo, written } from '../support/partitions.ts'
+import { controllerWith } from '../support/peers.ts'
 import {
   batchAt,
   brokerRecord,
@@ -79,7 +80,7 @@ async function openFollower(placement: Placement & { records?: number; isTorn?: 
     isrRequests[isrRequests.push({ body, ...Promise.withResolvers<object>() }) - 1].promise
   const replication = new Replication({
     ...node,
-    metadata: Object.assign(node, { call }) as never,
+    metadata: Object.assign(node, controllerWith(call)),
     brokerEpoch: () => node.image.brokers.get(1)?.epoch ?? -1,
     connect,
     remote: () => remote

@@ -1,16 +1,26 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ShareCoordinator, ShareStateStore } from '@odradek/coordinator'
-import { ErrorCode, encodeBatch } from '@odradek/protocol'
+import {
+  ErrorCode,
+  encodeBatch,
+  ProduceRequest,
+  ProduceResponse,
+  ReadShareGroupStateRequest,
+  ReadShareGroupStateResponse,
+  ReadShareGroupStateSummaryRequest,
+  ReadShareGroupStateSummaryResponse
+} from '@odradek/protocol'
 import { assertFields } from '@odradek/testkit/assert-fields'
-import type { TopicCreation } from '../../src/cluster/topic-creation.ts'
 import type { Partition } from '../../src/replica/partition.ts'
 import { DeadLetters } from '../../src/share/dead-letters.ts'
 import { SharePartition } from '../../src/share/share-partition.ts'
 import { shareSettings } from '../../src/share/share-settings.ts'
 import { ShareStateClient } from '../../src/share/share-state-client.ts'
 import { AcknowledgeType } from '../../src/share/shared-records.ts'
+import { answering, peersWith } from '../support/peers.ts'
 import { type Outcome, scriptedCluster } from '../support/scripted-cluster.ts'
+import { TOPIC_ID } from '../support/virtual-node.ts'
 
 const RANGE = { firstOffset: 0, lastOffset: 0 }
 
@@ -28,8 +38,17 @@ test('the state is asked for ten times while its coordinator is away, and once w
       }))
       if (requests === 0) bench.state.leader = -1
       const coordinator = { partitionFor: () => 0 } as unknown as ShareCoordinator
-      const client = new ShareStateClient({ ...bench, coordinator, topicCreation: {} as TopicCreation })
-      const read = await bench.finish(client[call]({ groupId: 'g', topicId: 'id', partition: 0 }, 0))
+      const peers = peersWith(
+        answering(ReadShareGroupStateRequest, ReadShareGroupStateResponse, bench.request),
+        answering(ReadShareGroupStateSummaryRequest, ReadShareGroupStateSummaryResponse, bench.request)
+      )
+      const client = new ShareStateClient({
+        ...bench,
+        peers,
+        coordinator,
+        topicCreation: { create: () => assert.fail() }
+      })
+      const read = await bench.finish(client[call]({ groupId: 'g', topicId: TOPIC_ID, partition: 0 }, 0))
       assert.deepEqual(
         [read.errorCode, read.state?.startOffset, bench.state.requests],
         [errorCode, errorCode === ErrorCode.NONE ? 5 : undefined, requests]
@@ -120,7 +139,7 @@ test('a dead letter is repeated while that can help, and one that is given up is
   ]
   for (const [script, changes, reason] of rows) {
     const { name, enable, creation, read: errorCode, isWanted, ...topic } = { ...usual, ...changes }
-    const { world, state, cluster, peers, finish } = scriptedCluster(
+    const { world, state, cluster, request, finish } = scriptedCluster(
       script,
       (errorCode) => ({ responses: [{ partitionResponses: [{ errorCode }] }] }),
       {
@@ -128,17 +147,16 @@ test('a dead letter is repeated while that can help, and one that is given up is
       }
     )
     Object.assign(state, topic)
-    state.configs = {
-      g: { 'errors.deadletterqueue.topic.name': name },
-      [name]: { 'errors.deadletterqueue.group.enable': enable }
-    }
+    state.groupConfigs = { g: { 'errors.deadletterqueue.topic.name': name } }
+    state.topicConfigs = { [name]: { 'errors.deadletterqueue.group.enable': enable } }
     const buffers = errorCode === 0 ? [encodeBatch({ records: [{ value: 'v' }], timestamp: 1 })] : []
     const log = {
       logStartOffset: 0,
       localLogStartOffset: 0,
       read: () => ({ errorCode, buffers, nextOffset: buffers.length })
     }
-    const letters = new DeadLetters(cluster, peers, { create: async () => new Map([[name, creation]]) } as never)
+    const peers = peersWith(answering(ProduceRequest, ProduceResponse, request))
+    const letters = new DeadLetters(cluster, peers, { create: async () => new Map([[name, creation]]) })
     const from = { topic: 't', partition: 0, log } as unknown as Partition
     await finish(letters.write('g', from, [{ ...RANGE, deliveryCount: 1, isRejected: true }], () => isWanted))
     assert.match(world.errors.join(), reason ?? /^$/)

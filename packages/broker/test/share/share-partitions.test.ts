@@ -51,14 +51,15 @@ async function openSharing(state: object = {}, settings: Record<string, string> 
       )
   }
   const deadLetters = {
-    write: (_group: string, _from: Partition, [letter]: DeadLetter[]) =>
-      note('bury', `${letter.firstOffset}-${letter.lastOffset}`)
+    async write(_group: string, _from: Partition, [letter]: readonly DeadLetter[]) {
+      await note('bury', `${letter.firstOffset}-${letter.lastOffset}`)
+    }
   }
   const partitions = new SharePartitions({
     cluster: node,
     replicas,
     store: store as never,
-    deadLetters: deadLetters as never
+    deadLetters
   })
   const broker = Object.assign(node, { sharing: { partitions }, ownEndpoint() {}, fetchBytesMax: () => 1 << 20 })
   const epochs: Record<string, number> = {}

@@ -43,7 +43,7 @@ async function openSharing(overrides = {}) {
     )
     return new Map()
   }
-  const sharing = new Sharing({ cluster: node, replicas: node.replicas, topicCreation: { create } as never })
+  const sharing = new Sharing({ cluster: node, replicas: node.replicas, topicCreation: { create } })
   return { node, world: node.world, sharing, creations, refusals }
 }
 

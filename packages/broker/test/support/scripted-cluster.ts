@@ -1,36 +1,55 @@
 // Broker 1 in virtual time, for parts that ask other brokers. Each topic has one partition, and a script answers for its leader.
-import { developmentProperties, loadBrokerConfig } from '@odradek/config'
-import { VirtualWorld } from '@odradek/testkit/virtual-world'
-import type { BrokerPeers } from '../../src/cluster/broker-peers.ts'
+import { SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC } from '@odradek/base'
+import { CONFIG_RESOURCE_GROUP, CONFIG_RESOURCE_TOPIC } from '@odradek/metadata'
 import type { ClusterView } from '../../src/cluster/cluster-view.ts'
+import { configRecord, idFor, partitionRecord, topicRecord, VirtualNode } from './virtual-node.ts'
 
 /** An error code, or a connection that fails. The last outcome of a script repeats. */
 export type Outcome = number | 'lost'
 
-export function scriptedCluster(script: readonly Outcome[], respond: (errorCode: number) => object, overrides = {}) {
-  const world = new VirtualWorld()
-  const state = { leader: 2, exists: true, requests: 0, configs: {} as Record<string, Record<string, string>> }
-  const image = {
-    topic: () => (state.exists ? { id: 'id', partitions: { size: 1 } } : undefined),
-    partition: () => (state.exists ? state : undefined),
-    configs: (_: number, name: string) => new Map(Object.entries(state.configs[name] ?? {}))
+type Configs = Record<string, Record<string, string>>
+
+const TOPICS = ['t', 'dlq.g', 'orders', TRANSACTION_STATE_TOPIC, SHARE_STATE_TOPIC]
+
+export function scriptedCluster<R>(script: readonly Outcome[], respond: (errorCode: number) => R, overrides = {}) {
+  const node = new VirtualNode(overrides)
+  const { world, config, nodeId, peerSecurity, image: withoutTopics } = node
+  const state = { leader: 2, exists: true, requests: 0, topicConfigs: {} as Configs, groupConfigs: {} as Configs }
+
+  const configRecords = (configs: Configs, type: number) =>
+    Object.entries(configs).flatMap(([resource, settings]) =>
+      Object.entries(settings).map(([name, value]) => configRecord(name, value, resource, type))
+    )
+  const topicRecords = (name: string, at: number) => {
+    const topicId = idFor(`topic${at}x`)
+    return [topicRecord(name, topicId), partitionRecord({ topicId, leader: state.leader })]
   }
-  const request = async () => {
+  const cluster: ClusterView = {
+    world,
+    config,
+    nodeId,
+    peerSecurity,
+    /** Follows `state`. */
+    get image() {
+      node.image = withoutTopics
+      node.publish(
+        ...(state.exists ? TOPICS.flatMap(topicRecords) : []),
+        ...configRecords(state.topicConfigs, CONFIG_RESOURCE_TOPIC),
+        ...configRecords(state.groupConfigs, CONFIG_RESOURCE_GROUP)
+      )
+      return node.image
+    }
+  }
+
+  const request = async (): Promise<R> => {
     const outcome = script[Math.min(state.requests++, script.length - 1)]
     if (outcome === 'lost') throw new Error('lost')
     return respond(outcome)
   }
-  const { config } = loadBrokerConfig({ properties: developmentProperties({ port: 0, dataDir: '/data' }), overrides })
-  return {
-    world,
-    state,
-    request,
-    cluster: { world, image, config, nodeId: 1 } as unknown as ClusterView,
-    peers: { get: (id: number) => (id < 0 ? undefined : { request }) } as unknown as BrokerPeers,
-    /** Rejects if the work takes more than two minutes. */
-    finish: <T>(work: Promise<T>): Promise<T> => {
-      const late = world.advance(120_000).then(() => Promise.reject(new Error('it never ends')))
-      return Promise.allSettled([late]).then(() => Promise.race([work, late]))
-    }
+  /** Rejects if the work takes more than two minutes. */
+  const finish = <T>(work: Promise<T>): Promise<T> => {
+    const late = world.advance(120_000).then(() => Promise.reject(new Error('it never ends')))
+    return Promise.allSettled([late]).then(() => Promise.race([work, late]))
   }
+  return { world, state, request, cluster, finish }
 }

@@ -1,7 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { TransactionCoordinator } from '@odradek/coordinator'
-import { ErrorCode, encodeBatch } from '@odradek/protocol'
+import {
+  AddPartitionsToTxnRequest,
+  AddPartitionsToTxnResponse,
+  ErrorCode,
+  encodeBatch,
+  WriteTxnMarkersRequest,
+  WriteTxnMarkersResponse
+} from '@odradek/protocol'
 import type { Partition } from '../../src/replica/partition.ts'
 import type { RequestContext } from '../../src/request/handler.ts'
 import { MarkerSender } from '../../src/transactions/marker-sender.ts'
@@ -9,6 +15,7 @@ import { verifyBatches } from '../../src/transactions/produce-verification.ts'
 import type { Transactions } from '../../src/transactions/transactions.ts'
 import { TransactionVerification } from '../../src/transactions/verification.ts'
 import { writeMarker } from '../../src/transactions/write-marker.ts'
+import { answering, COORDINATOR_ELSEWHERE, peersWith } from '../support/peers.ts'
 import { type Outcome, scriptedCluster } from '../support/scripted-cluster.ts'
 
 const marker = { producerId: 7, producerEpoch: 1, isCommit: true, coordinatorEpoch: 0, transactionVersion: 2 }
@@ -24,7 +31,8 @@ function openSender(script: Outcome[]) {
     topics: [{ name: 't', partitions: [{ partitionIndex: 0, errorCode }] }]
   })
   const bench = scriptedCluster(script, (errorCode) => ({ markers: [result(8, 0), result(7, errorCode)] }))
-  const sender = new MarkerSender(bench.cluster, bench.peers, async () => Number(script[bench.state.requests++]))
+  const peers = peersWith(answering(WriteTxnMarkersRequest, WriteTxnMarkersResponse, bench.request))
+  const sender = new MarkerSender(bench.cluster, peers, async () => Number(script[bench.state.requests++]))
   return { ...bench, sender, write: (isWanted = () => true) => sender.write(marker, new Map([['t', [0]]]), isWanted) }
 }
 
@@ -97,7 +105,7 @@ test('a batch that its coordinator has not confirmed is refused with an error th
   }
   for (const [outcome, expected, changes] of rows) {
     const given = { ...usual, ...changes }
-    const { cluster, peers, state } = scriptedCluster([outcome], (partitionErrorCode) => {
+    const { cluster, request, state } = scriptedCluster([outcome], (partitionErrorCode) => {
       const topicResults = [{ name: 't', resultsByPartition: [{ partitionIndex: 0, partitionErrorCode }] }]
       return {
         errorCode: given.errorCode,
@@ -105,9 +113,8 @@ test('a batch that its coordinator has not confirmed is refused with an error th
       }
     })
     state.leader = given.leader
-    const verification = new TransactionVerification(cluster, peers, {
-      partitionFor: () => 0
-    } as unknown as TransactionCoordinator)
+    const peers = peersWith(answering(AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, request))
+    const verification = new TransactionVerification(cluster, peers, COORDINATOR_ELSEWHERE)
     const batches = [batch(usual), batch(given)]
     const verified = await verifyBatches({ transactions: { verification } as Transactions }, 'id', batches, {
       apiVersion: given.apiVersion

@@ -1,33 +1,27 @@
 // Markers and verifications of many transactions share their requests, and each transaction gets its own result.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { TransactionCoordinator } from '@odradek/coordinator'
-import { type AddPartitionsToTxnRequest, ErrorCode, type WriteTxnMarkersRequest } from '@odradek/protocol'
-import { createNodeWorld } from '@odradek/world/node'
-import type { BrokerPeers } from '../../src/cluster/broker-peers.ts'
-import type { ClusterView } from '../../src/cluster/cluster-view.ts'
+import {
+  AddPartitionsToTxnRequest,
+  AddPartitionsToTxnResponse,
+  ErrorCode,
+  WriteTxnMarkersRequest,
+  WriteTxnMarkersResponse
+} from '@odradek/protocol'
 import type { Partition } from '../../src/replica/partition.ts'
 import { MarkerSender } from '../../src/transactions/marker-sender.ts'
 import { TransactionVerification } from '../../src/transactions/verification.ts'
+import { answering, COORDINATOR_ELSEWHERE, peersWith } from '../support/peers.ts'
+import { scriptedCluster } from '../support/scripted-cluster.ts'
 
 const PRODUCER_IDS = Array.from({ length: 100 }, (_, index) => index)
 const REFUSED = 50
 
-/** Broker 2 leads everything. */
-const cluster = {
-  nodeId: 1,
-  world: createNodeWorld({ logLevel: 'OFF' }),
-  image: { partition: () => ({ leader: 2 }) }
-} as unknown as ClusterView
-
-function peersWith<Request>(respond: (request: Request) => unknown): BrokerPeers {
-  const request = async (_request: unknown, _response: unknown, body: Request) => respond(body)
-  return { get: () => ({ request }) } as unknown as BrokerPeers
-}
-
 test('the markers of 100 transactions take two requests, and only a failed one is sent again', async () => {
+  const { cluster, finish } = scriptedCluster([], () => ({}))
   const requests: number[][] = []
-  const peers = peersWith(({ markers }: WriteTxnMarkersRequest) => {
+  const leader = answering(WriteTxnMarkersRequest, WriteTxnMarkersResponse, ({ markers }) => {
     requests.push(markers.map(({ producerId }) => producerId))
     const results = markers.map(({ producerId }) => {
       const errorCode = producerId === REFUSED && markers.length > 1 ? ErrorCode.NOT_ENOUGH_REPLICAS : ErrorCode.NONE
@@ -35,18 +29,21 @@ test('the markers of 100 transactions take two requests, and only a failed one i
     })
     return { markers: results }
   })
-  const sender = new MarkerSender(cluster, peers, () => assert.fail())
+  const sender = new MarkerSender(cluster, peersWith(leader), () => assert.fail())
   const marker = { producerEpoch: 0, isCommit: true, coordinatorEpoch: 0, transactionVersion: 2 }
-  await Promise.all(
-    PRODUCER_IDS.map((producerId) => sender.write({ ...marker, producerId }, new Map([['t', [0]]]), () => true))
+  await finish(
+    Promise.all(
+      PRODUCER_IDS.map((producerId) => sender.write({ ...marker, producerId }, new Map([['t', [0]]]), () => true))
+    )
   )
   assert.deepEqual(requests, [[0], PRODUCER_IDS.slice(1), [REFUSED]])
 })
 
 test('the verifications of 100 transactions take two requests, and only the refused one fails', async () => {
+  const { cluster } = scriptedCluster([], () => ({}))
   const sizes: number[] = []
   const expected = (producerId: number) => (producerId === REFUSED ? ErrorCode.INVALID_TXN_STATE : ErrorCode.NONE)
-  const peers = peersWith(({ transactions }: AddPartitionsToTxnRequest) => {
+  const coordinator = answering(AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, ({ transactions }) => {
     sizes.push(transactions.filter(({ verifyOnly }) => verifyOnly).length)
     const resultsByTransaction = transactions.map(({ transactionalId, producerId }) => {
       const resultsByPartition = [{ partitionIndex: 0, partitionErrorCode: expected(producerId) }]
@@ -54,8 +51,7 @@ test('the verifications of 100 transactions take two requests, and only the refu
     })
     return { errorCode: ErrorCode.NONE, resultsByTransaction }
   })
-  const coordinator = { partitionFor: () => 0 } as unknown as TransactionCoordinator
-  const verification = new TransactionVerification(cluster, peers, coordinator)
+  const verification = new TransactionVerification(cluster, peersWith(coordinator), COORDINATOR_ELSEWHERE)
   const write = {
     producerEpoch: 0,
     clientVersion: 0,

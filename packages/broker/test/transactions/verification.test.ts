@@ -1,15 +1,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { TransactionCoordinator } from '@odradek/coordinator'
 import { ErrorCode } from '@odradek/protocol'
-import type { BrokerPeers } from '../../src/cluster/broker-peers.ts'
-import type { ClusterView } from '../../src/cluster/cluster-view.ts'
 import type { Partition } from '../../src/replica/partition.ts'
 import { TransactionVerification } from '../../src/transactions/verification.ts'
+import { COORDINATOR_ELSEWHERE, peersWith } from '../support/peers.ts'
+import { VirtualNode } from '../support/virtual-node.ts'
 
 const partition = {} as Partition
 const open = (): TransactionVerification =>
-  new TransactionVerification({} as ClusterView, {} as BrokerPeers, {} as TransactionCoordinator)
+  new TransactionVerification(new VirtualNode(), peersWith(), COORDINATOR_ELSEWHERE)
 
 test('the late marker of a transaction leaves the verification of the next one valid', () => {
   const verification = open()

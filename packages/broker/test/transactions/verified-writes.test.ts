@@ -1,7 +1,7 @@
 // Transactional records and offsets at a real log, with a coordinator whose responses the test gives.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ApiKey, ErrorCode, encodeBatch, restoreMark, type WriteTxnMarkersRequest } from '@odradek/protocol'
+import { ApiKey, ErrorCode, encodeBatch, restoreMark, WriteTxnMarkersRequest, WriteTxnMarkersResponse } from '@odradek/protocol'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { produceHandler } from '../../src/handlers/00-produce.ts'
 import { addPartitionsToTxnHandler } from '../../src/handlers/24-add-partitions-to-txn.ts'
@@ -11,6 +11,7 @@ import type { RequestContext } from '../../src/request/request-context.ts'
 import { MarkerSender } from '../../src/transactions/marker-sender.ts'
 import { TransactionVerification } from '../../src/transactions/verification.ts'
 import { writeMarker } from '../../src/transactions/write-marker.ts'
+import { answering, peersWith } from '../support/peers.ts'
 import { callHandler, contextFor, errorCodesIn } from '../support/virtual-handlers.ts'
 import {
   fail,
@@ -45,7 +46,7 @@ async function openVerifying(overrides = {}) {
     addPartitions: () => ask('add'),
     verifyPartitions: () => ask('verify').then((code) => () => code)
   }
-  const verification = new TransactionVerification(node, {} as never, coordinator as never)
+  const verification = new TransactionVerification(node, peersWith(), coordinator)
   const commits: object[] = []
   const groups = {
     partitionFor: () => 0,
@@ -226,7 +227,7 @@ test('a marker is repeated only for the partitions that lack it, whatever the re
       }
     ]
   })
-  const request = async (_request: unknown, _response: unknown, { markers: [sent] }: WriteTxnMarkersRequest) => {
+  const leader = answering(WriteTxnMarkersRequest, WriteTxnMarkersResponse, ({ markers: [sent] }) => {
     assertFields(sent, {
       ...PRODUCER,
       transactionResult: false,
@@ -234,10 +235,8 @@ test('a marker is repeated only for the partitions that lack it, whatever the re
       transactionVersion: 1
     })
     return { markers: [result(8, [2, 3], () => NONE), result(7, sent.topics[0].partitionIndexes, write)] }
-  }
-  const sender = new MarkerSender(node, { get: () => ({ request }) } as never, async (_marker, _topic, index) =>
-    write(index)
-  )
+  })
+  const sender = new MarkerSender(node, peersWith(leader), async (_marker, _topic, index) => write(index))
   const done = watch(sender.write(MARKER, new Map([['events', [0, 1, 2, 3]]]), () => true))
   await node.world.advance(1000)
   assert.deepEqual([writes, done.isDone], [[0, 1, 2, 3, 1, 3], true])
@@ -315,11 +314,14 @@ test('a marker follows the leader of its partition, and ends with the topic', as
   const node = new VirtualNode()
   node.place({ leader: 2 })
   const asked: number[] = []
-  const get = (id: number) =>
-    void node.publish(asked.push(id) === 1 ? partitionRecord({ leader: 3 }) : removeTopicRecord())
+  const leader = answering(WriteTxnMarkersRequest, WriteTxnMarkersResponse, (_, id) => {
+    node.publish(asked.push(id) === 1 ? partitionRecord({ leader: 3 }) : removeTopicRecord())
+    return fail()
+  })
   const done = watch(
-    new MarkerSender(node, { get } as never, fail).write(MARKER, new Map([['events', [0]]]), () => true)
+    new MarkerSender(node, peersWith(leader), fail).write(MARKER, new Map([['events', [0]]]), () => true)
   )
   await node.world.advance(1000)
-  assert.deepEqual([asked, done], [[2, 3], { isDone: true, value: undefined }])
+  assert.deepEqual(asked, [2, 3])
+  assert.deepEqual(done, { isDone: true, value: undefined })
 })

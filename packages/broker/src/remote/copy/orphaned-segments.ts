@@ -4,11 +4,11 @@
 import type { MetadataImage } from '@odradek/metadata'
 import { hasRemoteStorageEnabled, predatesRecovery } from '@odradek/metadata'
 import type { RemoteSegment, TopicIdPartition } from '@odradek/remote'
-import { deleteSegments } from './delete-segments.ts'
 import { lastLeaderEpoch } from '../metadata/lineage.ts'
 import type { RemoteSegments } from '../metadata/remote-segments.ts'
 import type { RemoteServices } from '../remote-services.ts'
 import type { StoreCheck } from '../verify/store-check.ts'
+import { deleteSegments } from './delete-segments.ts'
 
 export interface ClusterMetadata {
   /** The newest one that this node has. */

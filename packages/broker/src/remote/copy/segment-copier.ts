@@ -3,11 +3,11 @@
 import { assert, type OffsetSpan, randomUuid, type Uuid } from '@odradek/base'
 import type { LogSegmentData, RemoteSegment, TopicIdPartition } from '@odradek/remote'
 import { ensureMaxTimestamp, type PartitionLog, prepareCopy, type Segment, type TierConfig } from '@odradek/storage'
-import { segmentUpdate } from './delete-segments.ts'
 import { copiedEndOffset } from '../metadata/lineage.ts'
 import type { RemoteServices } from '../remote-services.ts'
+import type { StoreGuard } from '../verify/store-check.ts'
+import { segmentUpdate } from './delete-segments.ts'
 import type { StandIn } from './stand-ins.ts'
-import type { StoreCheck } from '../verify/store-check.ts'
 
 interface CopiedLog {
   readonly log: PartitionLog
@@ -19,13 +19,13 @@ export class SegmentCopier {
   /** The running copies, by their ids. */
   readonly running = new Set<Uuid>()
   readonly #services: RemoteServices
-  readonly #storeCheck: StoreCheck
+  readonly #storeCheck: StoreGuard
   readonly #log: PartitionLog
   readonly #partition: TopicIdPartition
   /** Aborts when the leader epoch ends, after which the log may be truncated. */
   readonly #signal: AbortSignal
 
-  constructor(services: RemoteServices, storeCheck: StoreCheck, { log, partition, signal }: CopiedLog) {
+  constructor(services: RemoteServices, storeCheck: StoreGuard, { log, partition, signal }: CopiedLog) {
     this.#services = services
     this.#storeCheck = storeCheck
     this.#log = log

@@ -3,12 +3,12 @@
 import { assertDeletable, type DeletionGrounds, type OffsetSpan } from '@odradek/base'
 import type { RemoteSegment, TopicIdPartition } from '@odradek/remote'
 import { deleteOldSegments, findOffsetGaps, type PartitionLog, type Segment } from '@odradek/storage'
-import type { CopyChecks } from '../verify/copy-checks.ts'
-import { deleteSegments } from './delete-segments.ts'
 import { copiedEndOffset, spanIn, spansFrom, spansOver, subtract } from '../metadata/lineage.ts'
 import type { RemoteServices } from '../remote-services.ts'
+import type { CopyChecks } from '../verify/copy-checks.ts'
+import type { StoreGuard } from '../verify/store-check.ts'
+import { deleteSegments } from './delete-segments.ts'
 import type { SegmentCopier } from './segment-copier.ts'
-import type { StoreCheck } from '../verify/store-check.ts'
 
 interface Offloaded {
   readonly log: PartitionLog
@@ -23,12 +23,12 @@ export class SegmentOffload {
   wantedOffset = 0
   #securedOffset = 0
   readonly #services: RemoteServices
-  readonly #storeCheck: StoreCheck
+  readonly #storeCheck: StoreGuard
   readonly #replica: Offloaded
   /** A store that damages all it gets must not be sent the same segment for ever. */
   readonly #backoffs = new WeakMap<Segment, { readonly count: number; readonly untilMs: number }>()
 
-  constructor(services: RemoteServices, storeCheck: StoreCheck, replica: Offloaded) {
+  constructor(services: RemoteServices, storeCheck: StoreGuard, replica: Offloaded) {
     this.#services = services
     this.#storeCheck = storeCheck
     this.#replica = replica

@@ -1,5 +1,6 @@
 // Reads and writes the partitions of `__remote_log_metadata`: those that this broker leads directly, the others at their leaders, on the
 // inter-broker listener. Each call is one attempt, and rejects with the reason of its failure.
+
 import { REMOTE_LOG_METADATA_TOPIC } from '@odradek/base'
 import type { MetadataImage, TopicImage } from '@odradek/metadata'
 import {
@@ -12,8 +13,8 @@ import {
   ProduceRequest,
   ProduceResponse
 } from '@odradek/protocol'
-import type { PeerConnection } from '@odradek/transport'
 import type { World } from '@odradek/world'
+import type { Peers } from '../../cluster/broker-peers.ts'
 import type { Partition } from '../../replica/partition.ts'
 import type { ReplicaManager } from '../../replica/replica-manager.ts'
 
@@ -21,7 +22,7 @@ export interface MetadataTopicOptions {
   readonly world: World
   readonly replicas: Pick<ReplicaManager, 'get' | 'awaitAcks' | 'traffic'>
   readonly image: () => MetadataImage
-  readonly peers: { get(nodeId: number): Pick<PeerConnection, 'request'> | undefined; close(): void }
+  readonly peers: Peers
   /** Resolves to an error code for each topic that does not exist afterwards. */
   readonly createTopics: (names: readonly string[]) => Promise<ReadonlyMap<string, number>>
 }

@@ -35,9 +35,14 @@ const SNAPSHOT_RECORDS_MIN = 10_000
 /** The first byte of every record, of any release. */
 const FRAME_VERSION = 1
 
+/** What the replay uses of the metadata topic. */
+export interface MetadataLog extends Pick<MetadataTopic, 'append' | 'read' | 'startOffset' | 'endOffset'> {
+  open(): Promise<{ readonly id: string; readonly partitions: { readonly size: number } }>
+}
+
 export class RemoteLogMetadataManager {
   readonly #world: World
-  readonly #topic: MetadataTopic
+  readonly #topic: MetadataLog
   readonly #closing: AbortSignal
   readonly #log: RateLimitedLog
   readonly #snapshots: MetadataSnapshots
@@ -46,7 +51,7 @@ export class RemoteLogMetadataManager {
   /** Fixed for a topic id, because more partitions would hide the records. */
   #partitionCount = 0
 
-  constructor(world: World, topic: MetadataTopic, { folder, closing }: { folder: string; closing: AbortSignal }) {
+  constructor(world: World, topic: MetadataLog, { folder, closing }: { folder: string; closing: AbortSignal }) {
     this.#world = world
     this.#topic = topic
     this.#closing = closing

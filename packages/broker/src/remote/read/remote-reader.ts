@@ -16,12 +16,11 @@ import {
   type TimestampAndOffset
 } from '@odradek/storage'
 import { sleep } from '@odradek/world'
-import type { Partition } from '../../replica/partition.ts'
-import { type Chunk, ENTRY_BYTES, type Extent, unitAt } from './chunk-layout.ts'
-import type { CopyChecks } from '../verify/copy-checks.ts'
 import { copiedEndOffset, type RemoteSpan, spansFrom, spansOver } from '../metadata/lineage.ts'
 import type { RemoteSegments } from '../metadata/remote-segments.ts'
-import type { RemoteServices } from '../remote-services.ts'
+import type { RemoteServices, TieredReplica } from '../remote-services.ts'
+import type { CopyChecks } from '../verify/copy-checks.ts'
+import { type Chunk, ENTRY_BYTES, type Extent, unitAt } from './chunk-layout.ts'
 import type { SegmentChunks } from './segment-chunks.ts'
 
 /** The metadata of the partition. */
@@ -63,7 +62,7 @@ export class RemoteReader implements RemoteRecords {
   readonly #services: RemoteServices
   readonly #chunks: SegmentChunks
   readonly #source: SegmentSource
-  readonly #partition: Partition
+  readonly #partition: TieredReplica
   readonly #log: PartitionLog
   readonly #loads = new Map<number, { isDone: boolean }>()
   /** Offsets whose load has failed. The next fetch gets the error, and the one after it tries again. */
@@ -72,7 +71,7 @@ export class RemoteReader implements RemoteRecords {
   readonly #expectedOffsets = new Set<number>()
   #retryAtMs = 0
 
-  constructor(services: RemoteServices, chunks: SegmentChunks, source: SegmentSource, partition: Partition) {
+  constructor(services: RemoteServices, chunks: SegmentChunks, source: SegmentSource, partition: TieredReplica) {
     this.#services = services
     this.#chunks = chunks
     this.#source = source

@@ -4,12 +4,11 @@
 // remove that disk next. Earlier records were read back when the leader deleted or skipped them.
 import { isRemoteLoss, type RemoteSegment, remoteCorrupt } from '@odradek/remote'
 import { type LogHistory, parseProducerSnapshot } from '@odradek/storage'
-import type { Partition } from '../../replica/partition.ts'
 import type { TieredLeader } from '../../replica/replica-fetcher.ts'
 import { firstKnownOffset, lastLeaderEpoch, subtract } from '../metadata/lineage.ts'
+import type { RemoteServices, TieredReplica } from '../remote-services.ts'
 import { readBack } from '../verify/read-back.ts'
 import { indexParsers } from './remote-indexes.ts'
-import type { RemoteServices } from '../remote-services.ts'
 import type { SegmentChunks } from './segment-chunks.ts'
 
 const EARLIEST_LOCAL = -4
@@ -18,7 +17,7 @@ const EARLIEST_PENDING_UPLOAD = -6
 export async function restoreReplica(
   services: RemoteServices,
   chunks: SegmentChunks,
-  { partition, leader }: { partition: Partition; leader: TieredLeader },
+  { partition, leader }: { partition: TieredReplica; leader: TieredLeader },
   secureLocal: () => Promise<void>
 ): Promise<void> {
   const { metadata, config, world } = services

@@ -5,11 +5,10 @@
 // file, and its segments are then looked up in the store. Other logs never wait for the store unless they lack its records.
 import type { RemoteSegment, TopicIdPartition } from '@odradek/remote'
 import { EpochCache, RECREATED_LOG_FILE } from '@odradek/storage'
-import type { Partition } from '../../replica/partition.ts'
 import { segmentUpdate } from '../copy/delete-segments.ts'
 import { lastLeaderEpoch, spansFrom } from '../metadata/lineage.ts'
 import type { RemoteSegments } from '../metadata/remote-segments.ts'
-import type { RemoteServices } from '../remote-services.ts'
+import type { RemoteServices, TieredReplica } from '../remote-services.ts'
 import { fetchHistory } from './restore-replica.ts'
 import type { SegmentChunks } from './segment-chunks.ts'
 
@@ -20,7 +19,7 @@ const SEGMENTS_AT_ONCE = 500
 export async function resumeLeader(
   services: RemoteServices,
   chunks: Pick<SegmentChunks, 'fetchIndex'>,
-  partition: Partition,
+  partition: TieredReplica,
   signal: AbortSignal
 ): Promise<void> {
   const { metadata, world } = services
@@ -73,7 +72,7 @@ function firstStoredOffset(
   return first?.startOffset ?? logEndOffset
 }
 
-function describeResumption({ log }: Partition, offset: number): string {
+function describeResumption({ log }: TieredReplica, offset: number): string {
   const open = Array.from(log.state.producers.ongoingTxns, ({ firstOffset }) => firstOffset)
   return (
     `${log.name} was elected with an empty log, and continues at offset ${offset}, after its remote segments. Later records that were not copied are lost` +

@@ -3,6 +3,7 @@
 import { FairShare } from '@odradek/base'
 import { type IndexType, isRemoteNotFound, type RemoteSegment } from '@odradek/remote'
 import { type AbortedTxn, parseProducerSnapshot } from '@odradek/storage'
+import type { RemoteServices } from '../remote-services.ts'
 import {
   type Chunk,
   type ChunkLayout,
@@ -16,7 +17,6 @@ import {
 import { ChunkMemory } from './chunk-memory.ts'
 import { RemoteCache } from './remote-cache.ts'
 import { indexParsers } from './remote-indexes.ts'
-import type { RemoteServices } from '../remote-services.ts'
 
 const CHUNK_BYTES_MAX = 2 * 1024 * 1024
 /** A small cache has smaller chunks. */

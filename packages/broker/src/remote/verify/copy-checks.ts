@@ -12,10 +12,10 @@ import {
 import { isRemoteLoss, type RemoteSegment, type TopicIdPartition } from '@odradek/remote'
 import type { PartitionLog } from '@odradek/storage'
 import { type RemoteSpan, spanAt, spansOver, subtract } from '../metadata/lineage.ts'
-import { probe, type ReadBack, readBack } from './read-back.ts'
 import type { RemoteSegments } from '../metadata/remote-segments.ts'
-import type { RemoteServices } from '../remote-services.ts'
 import type { SegmentChunks } from '../read/segment-chunks.ts'
+import type { RemoteServices } from '../remote-services.ts'
+import { probe, type ReadBack, readBack } from './read-back.ts'
 
 /** Known faults that one round tries again, because the objects may have been brought back. */
 const RECHECKS_MAX = 16

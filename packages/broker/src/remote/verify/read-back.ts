@@ -2,11 +2,11 @@
 // and no finding about the copy.
 import { atMost, errorText, type OffsetSpan } from '@odradek/base'
 import { type IndexType, isRemoteLoss, isRemoteNotFound, type RemoteSegment } from '@odradek/remote'
-import { type ChunkLayout, chunkExtent, divide, type Extent, unitAt } from '../read/chunk-layout.ts'
 import { type RemoteSpan, subtract } from '../metadata/lineage.ts'
+import { type ChunkLayout, chunkExtent, divide, type Extent, unitAt } from '../read/chunk-layout.ts'
 import { indexParsers } from '../read/remote-indexes.ts'
-import type { RemoteServices } from '../remote-services.ts'
 import type { SegmentChunks } from '../read/segment-chunks.ts'
+import type { RemoteServices } from '../remote-services.ts'
 
 /** One request at a time is slower than a busy partition grows. */
 const REQUESTS_AT_ONCE = 4

@@ -9,9 +9,9 @@ import { ClusterMetric, DescribeConfigsRequest, DescribeConfigsResponse, METRIC_
 import { isRemoteLoss, isRemoteNotFound, type RemoteSegment, type TopicIdPartition } from '@odradek/remote'
 import { sleep } from '@odradek/world'
 import type { MetadataTopicOptions } from '../metadata/metadata-topic.ts'
-import type { StoreStatus } from '../remote-metrics.ts'
 import type { RemoteSegments } from '../metadata/remote-segments.ts'
-import type { RemoteServices } from '../remote-services.ts'
+import type { StoreStatus } from '../remote-metrics.ts'
+import type { RemoteServices, TieredReplica } from '../remote-services.ts'
 import { RepeatedTask } from '../repeated-task.ts'
 import { checkGeneration, StoreMark } from './store-mark.ts'
 
@@ -22,8 +22,13 @@ const MARK_WAITS_MAX = 10
 const MARK_WAIT_MS = 200
 const SAME_STORE = 'Give all brokers the same store, and move misplaced copies there'
 
-type Cluster = Pick<MetadataTopicOptions, 'image' | 'peers' | 'replicas'>
+type Cluster = Pick<MetadataTopicOptions, 'image' | 'peers'> & {
+  readonly replicas: { get(topic: string, partition: number): Pick<TieredReplica, 'log'> | undefined }
+}
 type Peer = StoreStatus & { readonly id: number }
+
+/** What a replica asks before it writes to the store, deletes from it, or gives up a local segment. */
+export type StoreGuard = Pick<StoreCheck, 'checkBeforeCopy' | 'checkLost' | 'mayDelete'>
 
 export class StoreCheck {
   readonly #services: RemoteServices

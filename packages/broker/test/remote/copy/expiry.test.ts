@@ -1,25 +1,14 @@
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
-import type { RemoteLogMetadataCache } from '@odradek/remote'
-import { EpochCache, type PartitionLog } from '@odradek/storage'
 import { isObsolete, retainedStartOffset } from '../../../src/remote/copy/expiry.ts'
 import { replicaTest } from '../replica.ts'
 
-test('missing records do not expire by the age of the records before them', () => {
+replicaTest('missing records do not expire by the age of the records before them', 'a|b', async ({ log, segments }) => {
+  log.updateConfig({ ...log.config, isDelete: true, retentionMs: 1000 })
   // `largestTimestamp` includes the hole at the end of the segment.
-  const segments = [{ baseOffset: 0, size: 100, maxTimestamp: 1000, largestTimestamp: 5000 }, { baseOffset: 10 }]
-  const offsets = { logStartOffset: 0, localLogStartOffset: 0, highWatermark: 10, lastStableOffset: 10 }
-  const log = {
-    ...offsets,
-    state: { ...offsets, segments, epochs: new EpochCache(), segmentIndexFor: () => 0, segmentEnd: () => 10 },
-    config: { isDelete: true, retentionMs: 1000, retentionBytes: -1 }
-  } as unknown as PartitionLog
-  const noCopies = {
-    firstSegmentFrom: () => undefined,
-    segmentAt: () => undefined
-  } as unknown as RemoteLogMetadataCache
-  assert.equal(retainedStartOffset(noCopies, log, { now: 3000, overdueOffset: 10 }), 0)
-  assert.equal(retainedStartOffset(noCopies, log, { now: 7000, overdueOffset: 10 }), 10)
+  Object.defineProperty(log.state.segments[0], 'largestTimestamp', { value: 5000 })
+
+  assert.equal(retainedStartOffset(segments, log, { now: 3000, overdueOffset: 1 }), 0)
+  assert.equal(retainedStartOffset(segments, log, { now: 7000, overdueOffset: 1 }), 1)
 })
 
 replicaTest(

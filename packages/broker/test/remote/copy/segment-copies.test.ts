@@ -38,7 +38,7 @@ const failures: Record<string, [cause: (replica: Replica) => unknown, error: Reg
   'its start is not recorded': [({ topic }) => before(topic, 'append', away), /away/],
   'the store is full': [({ store }) => Object.assign(store.conditions, { capacityBytes: 140 }), /full/],
   'its custom metadata is too long': [
-    ({ settings }) => Object.assign(settings, { 'remote.log.metadata.custom.metadata.max.bytes': 21 }),
+    (replica) => replica.set('remote.log.metadata.custom.metadata.max.bytes', 21),
     /exceeds/
   ],
   'a batch is damaged': [({ node, log }) => node.storage.flipBit(log.state.segments[0].file.path, 67), /damaged/],
@@ -81,8 +81,8 @@ replicaTest(
   'the copier passes a removed segment, repeats the record of an end, and keeps its quota',
   'ab|cd|ef|g',
   async (replica) => {
-    const { log, topic, settings, world } = replica
-    settings['remote.log.manager.copy.max.bytes.per.second'] = 10
+    const { log, topic, world } = replica
+    replica.set('remote.log.manager.copy.max.bytes.per.second', 10)
     before(replica.storeCheck, 'checkBeforeCopy', () => log.advanceLogStartOffset(2) && deleteOldSegments(log))
     replica.configure({}, { localRetentionBytes: -1 })
     before(topic, 'append', away, 1)

@@ -1,10 +1,21 @@
 // The replay of __remote_log_metadata, and the requests for its partitions.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ErrorCode, encodeBatch } from '@odradek/protocol'
+import {
+  ErrorCode,
+  encodeBatch,
+  FetchRequest,
+  FetchResponse,
+  ListOffsetsRequest,
+  ListOffsetsResponse,
+  ProduceRequest,
+  ProduceResponse
+} from '@odradek/protocol'
 import { MetadataTopic } from '../../../src/remote/metadata/metadata-topic.ts'
 import { RemoteLogMetadataManager } from '../../../src/remote/metadata/remote-log-metadata.ts'
 import { RemoteSegments } from '../../../src/remote/metadata/remote-segments.ts'
+import { answering, peersWith } from '../../support/peers.ts'
 import { away, before, ID, replicaTest } from '../replica.ts'
 
 const foreign = (value: Buffer | null, offsetDelta = 0) =>
@@ -98,7 +109,7 @@ replicaTest('a start uses a snapshot only if the topic has its last batch', 'a|'
   await replica.sleep()
   topic.start = 2
   const start = async () => {
-    const metadata = new RemoteLogMetadataManager(world, topic as never, { folder: '/data', closing: signal })
+    const metadata = new RemoteLogMetadataManager(world, topic, { folder: '/data', closing: signal })
     before(topic, 'read', away)
     await assert.rejects(metadata.catchUp(ID), /away/)
     return (await metadata.catchUp(ID)).finishedCount
@@ -108,6 +119,9 @@ replicaTest('a start uses a snapshot only if the topic has its last batch', 'a|'
   await topic.append(0, foreign(Buffer.from('other'), 11_000))
   assert.equal(await start(), 0)
 })
+
+/** The last version of Produce and Fetch that has the names of topics. */
+const BY_NAME = 12
 
 function openTopic(changes: object = {}) {
   const calls: string[] = []
@@ -146,11 +160,32 @@ function openTopic(changes: object = {}) {
     checkLeader: () => state.leaderError,
     append: () => ({ errorCode, lastOffset: 7 })
   }
-  const partitions = [{ errorCode, offset: 9, records: Buffer.from('of the peer') }]
-  const request = async (_: unknown, __: unknown, body: object) => {
+  const note = (body: object) =>
     calls.push(String(JSON.stringify(body).match(/(acks|currentLeaderEpoch|timestamp)":-?\d/g)).replaceAll('"', ''))
-    return { responses: [{ partitions, partitionResponses: partitions }], topics: [{ partitions }] }
-  }
+  const peers = peersWith(
+    answering(
+      ProduceRequest,
+      ProduceResponse,
+      (body) => {
+        note(body)
+        return { responses: [{ partitionResponses: [{ errorCode }] }] }
+      },
+      BY_NAME
+    ),
+    answering(ListOffsetsRequest, ListOffsetsResponse, (body) => {
+      note(body)
+      return { topics: [{ partitions: [{ errorCode, offset: 9 }] }] }
+    }),
+    answering(
+      FetchRequest,
+      FetchResponse,
+      (body) => {
+        note(body)
+        return { responses: [{ partitions: [{ errorCode, records: Buffer.from('of the peer') }] }] }
+      },
+      BY_NAME
+    )
+  )
   const awaitAcks = ([wait]: { offset: number; isForAll: boolean; onResult(code: number): void }[]) => {
     calls.push(`${wait.isForAll ? 'all have' : 'one has'} ${wait.offset}`)
     wait.onResult(state.acksError)
@@ -161,7 +196,7 @@ function openTopic(changes: object = {}) {
     image: () => ({
       topic: () => (state.exists ? { partitions: new Map([[0, { ...state, leaderEpoch: 3 }]]) } : undefined)
     }),
-    peers: { get: (id: number) => (id < 0 ? undefined : { request }) },
+    peers,
     createTopics: async ([name]: string[]) => new Map([[name, ErrorCode.INVALID_REPLICATION_FACTOR]])
   } as never)
   const useAll = async () => {
@@ -255,7 +290,7 @@ replicaTest(
     await metadata.catchUp(ID)
     await replica.sleep()
     topic.start = 4
-    const restarted = new RemoteLogMetadataManager(world, topic as never, { folder: '/data', closing: signal })
+    const restarted = new RemoteLogMetadataManager(world, topic, { folder: '/data', closing: signal })
     await restarted.catchUpAll(0)
     for (const manager of [metadata, restarted])
       assert.deepEqual(

@@ -1,14 +1,30 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeBatch } from '@odradek/protocol'
+import type { RemoteSegment } from '@odradek/remote'
 import { checkChunk, chunkExtent, divide } from '../../../src/remote/read/chunk-layout.ts'
+import { ID } from '../replica.ts'
 
 const BYTES = 69
 const leaderEpochs = [
   { leaderEpoch: 0, startOffset: 10 },
   { leaderEpoch: 1, startOffset: 13 }
 ]
-const segment = { startOffset: 10, endOffset: 19, sizeInBytes: 6 * BYTES, leaderEpochs } as never
+const segment: RemoteSegment = {
+  type: 'segment',
+  topicIdPartition: ID,
+  segmentId: ID.topicId,
+  brokerId: 1,
+  eventTimestampMs: 1,
+  startOffset: 10,
+  endOffset: 19,
+  maxTimestampMs: 1,
+  leaderEpochs,
+  sizeInBytes: 6 * BYTES,
+  customMetadata: null,
+  state: 'COPY_SEGMENT_FINISHED',
+  isTxnIndexEmpty: true
+}
 const index = (...numbers: number[]) => Buffer.from(Int32Array.from(numbers).buffer).swap32()
 
 test('an offset index that goes back or leaves its segment is damaged', () => {

@@ -11,6 +11,9 @@ function openReader(replica: Replica) {
   const source = {
     checks: replica.checks,
     gaps: 0,
+    offload: away,
+    scrub: away,
+    giveUp: away,
     segments: undefined as Replica['segments'] | undefined,
     onGap(): void {
       this.gaps++
@@ -20,7 +23,7 @@ function openReader(replica: Replica) {
       return this.segments
     }
   }
-  const reader = new RemoteReader(replica.services, replica.chunks, source as never, replica.partition as never)
+  const reader = new RemoteReader(replica.services, replica.chunks, source, replica.partition)
   /** Polls again after one load, as a fetch does. */
   const fetch = async (offset: number, options: RemoteReadOptions = ALL): Promise<RemoteRead> => {
     const first = reader.poll(offset, options)
@@ -52,9 +55,9 @@ replicaTest(
     await replica.tier()
     const { reader, fetch } = openReader(replica)
     const woken: string[] = []
-    for (const end of ['logEnd', 'highWatermark'])
+    for (const end of ['logEnd', 'highWatermark'] as const)
       replica.partition.fetchWaiters.add({ end, finish: () => woken.push(end) })
-    replica.settings['remote.log.reader.max.pending.tasks'] = 1
+    replica.set('remote.log.reader.max.pending.tasks', 1)
     const loads = [0, 0, 2].map((offset) => reader.poll(offset, ALL))
     await replica.sleep()
     assert.deepEqual([loads, woken], [[{ isDone: true }, { isDone: true }, { isDone: false }], ['highWatermark']])
@@ -346,8 +349,8 @@ replicaTest(
   'ab|cd|e',
   async (replica) => {
     await replica.tier()
-    const { chunks, services, settings } = replica
-    settings['remote.log.manager.fetch.max.bytes.per.second'] = 10
+    const { chunks, services } = replica
+    replica.set('remote.log.manager.fetch.max.bytes.per.second', 10)
     await openReader(replica).readAll()
     assert.ok(services.limits.fetchQuota.throttledMs > 10_000)
     for (let reads = 0; reads < 50; reads++) chunks.beginRead('busy')

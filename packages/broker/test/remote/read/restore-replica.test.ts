@@ -90,9 +90,9 @@ for (const [what, { copies = ['ab|^cx|!f|'], skips = false, change, expected }] 
       endOffsetForEpoch: async (epoch: number) => (epoch === 0 ? { epoch, endOffset: 2 } : { epoch: 1, endOffset: 7 })
     }
     for (const text of copies) await replica.copyFromPeer(text)
-    replica.settings[SKIPS] = skips
+    replica.set(SKIPS, skips)
     await change?.(replica, offsets)
-    const restoring = restoreReplica(services, chunks, { partition, leader } as never, away)
+    const restoring = restoreReplica(services, chunks, { partition, leader }, away)
     if (expected instanceof RegExp) return assert.rejects(restoring, expected)
     await restoring
     assert.deepEqual(

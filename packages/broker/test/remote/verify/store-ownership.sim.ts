@@ -1,9 +1,22 @@
 // Whether a broker may write to its store and delete from it.
+
 import assert from 'node:assert/strict'
+import { REMOTE_LOG_METADATA_TOPIC } from '@odradek/base'
+import { MetadataImage } from '@odradek/metadata'
+import { DescribeConfigsRequest, DescribeConfigsResponse } from '@odradek/protocol'
 import { OrphanedSegments } from '../../../src/remote/copy/orphaned-segments.ts'
 import { StoreCheck } from '../../../src/remote/verify/store-check.ts'
 import { StoreMark } from '../../../src/remote/verify/store-mark.ts'
 import { WatchedStorage } from '../../../src/remote/verify/watched-storage.ts'
+import { answering, peersWith } from '../../support/peers.ts'
+import {
+  brokerRecord,
+  configRecord,
+  topicRecord,
+  VirtualNode,
+  versionRecord,
+  WITH_DIRECTORIES
+} from '../../support/virtual-node.ts'
 import { away, before, ID, INTERVAL_MS, type Replica, replicaTest } from '../replica.ts'
 
 const MARK = 'odradek-owner-cluster-1'
@@ -90,23 +103,29 @@ replicaTest('a broker deletes nothing while its marks cannot be read', '', async
 /** The other brokers have the ids from 2 on. The store has the mark `same` for each. */
 function openCluster(replica: Replica, peers: (object | undefined)[] = []) {
   const state = { isTiered: true, exists: true, hasReplica: true, emptied: 0 }
-  const image = {
-    provenance: { offset: 0 },
-    brokers: new Map([0, ...peers].map((_, index) => [index + 1, {}])),
-    topicsById: new Map([[ID.topicId, { name: ID.topic }]]),
-    topic: () => ({ id: 'cluster' }),
-    topicById: () => (state.exists ? { name: ID.topic } : undefined),
-    configs: () => new Map([['remote.storage.enable', String(state.isTiered)]])
+  const node = new VirtualNode()
+  const image = (): MetadataImage => {
+    node.image = MetadataImage.EMPTY
+    node.publish(
+      versionRecord(WITH_DIRECTORIES),
+      ...[0, ...peers].map((_, index) => brokerRecord(index + 1)),
+      topicRecord(REMOTE_LOG_METADATA_TOPIC, 'cluster'),
+      ...(state.exists
+        ? [topicRecord(ID.topic, ID.topicId), configRecord('remote.storage.enable', String(state.isTiered), ID.topic)]
+        : [])
+    )
+    return node.image
   }
-  const respond = (status?: object) =>
-    status ? { results: [{ configs: [{ value: JSON.stringify(status) }] }] } : away()
+  const describe = answering(DescribeConfigsRequest, DescribeConfigsResponse, (_, id) =>
+    peers[id - 2] ? { results: [{ configs: [{ value: JSON.stringify(peers[id - 2]) }] }] } : away()
+  )
   const cluster = {
-    image: () => image,
-    peers: { get: (id: number) => ({ request: async () => respond(peers[id - 2]) }) },
+    image,
+    peers: peersWith(describe),
     replicas: { get: () => (state.hasReplica ? replica : undefined) }
   }
   for (const index of peers.keys()) replica.store.marks.set(`odradek-owner-cluster-${index + 2}`, 'same')
-  return { state, image, start: () => new StoreCheck(replica.services, cluster as never, () => state.emptied++) }
+  return { state, image, start: () => new StoreCheck(replica.services, cluster, () => state.emptied++) }
 }
 
 const [same, other] = [{ mark: 'same' }, { mark: 'other' }]
@@ -219,7 +238,12 @@ replicaTest('a store that is away at the start is reported until it works', '', 
 
 function openOrphans(replica: Replica) {
   const { state, image, start } = openCluster(replica)
-  const cluster = { image: image as never, whenCaughtUp: async () => true }
+  const cluster = {
+    get image() {
+      return image()
+    },
+    whenCaughtUp: async () => true
+  }
   return { state, start, cluster, orphans: new OrphanedSegments(replica.services, cluster, replica.storeCheck) }
 }
 
