@@ -7,6 +7,7 @@ import { DiskFailover } from '../../src/lifecycle/disk-failover.ts'
 import { DiskWatchdog } from '../../src/lifecycle/disk-watchdog.ts'
 import { isMetadataStale, unlessMetadataHangs } from '../../src/lifecycle/stale-metadata.ts'
 import { CLOSE_CONNECTION, NO_RESPONSE } from '../../src/request/handler.ts'
+import { openAll } from '../support/four-partitions.ts'
 import { controllerWith } from '../support/peers.ts'
 import {
   brokerRecord,
@@ -313,4 +314,30 @@ test('directory assignments that are refused after a stop are not sent again', a
   assignments.add({ topicId: TOPIC_ID, partition: 0, log: undefined })
   await node.world.advance(0)
   assert.equal(node.world.pendingTimers, 0)
+})
+
+test('all replicas of a full directory are withdrawn, each once, and one again for its new epoch', async () => {
+  const { node, world } = await openAll({ leader: 2 })
+  const sent: unknown[] = []
+  const call = async (_: string, { directories }: AssignReplicasToDirsRequest) => {
+    sent.push(directories[0].topics.map(({ partitions }) => partitions.length))
+    return { errorCode: ErrorCode.NONE }
+  }
+  const assignments = new DirectoryAssignments({
+    ...node,
+    metadata: { image: node.image, ...controllerWith(call) },
+    brokerEpoch: () => 200
+  })
+  node.logs.liveDirectories[0].setReadOnly('planned')
+  new DiskFailover({
+    ...node,
+    assignments,
+    image: () => node.image,
+    onChecked() {},
+    fetchers: { all: () => [] }
+  }).reviewSoon()
+  await world.advance(1000)
+  node.place({ leader: 3 })
+  await world.advance(2000)
+  assert.deepEqual(sent, [[2, 2], [1]])
 })

@@ -3,7 +3,10 @@ import { test } from 'node:test'
 import { COMPRESSION_TYPES, type EncodeBatchOptions, ErrorCode, encodeBatch, type RecordInput } from '@odradek/protocol'
 import { createNodeWorld } from '@odradek/world/node'
 import type { BatchCheck, BatchVerdict } from '../../src/index.ts'
+import type { RecordsRefusal } from '../../src/produce/produce-records.ts'
 import { SchemaValidation } from '../../src/produce/schema-validation.ts'
+import type { Partition } from '../../src/replica/partition.ts'
+import { FIRST, namesWhere, openAll } from '../support/four-partitions.ts'
 import { createTopic, fetchOne, produce, startBroker, valuesOf } from '../support/test-broker.ts'
 
 const framed = (id: number, text = '') => Buffer.concat([Buffer.of(0, 0, 0, 0, id), Buffer.from(text)])
@@ -163,4 +166,40 @@ test('the waiting batches of one owner leave room for the batches of others', as
   verdict.resolve(accept(1))
   assert.deepEqual(await Promise.all(further), [ErrorCode.NOT_ENOUGH_REPLICAS, undefined])
   assert.deepEqual(new Set([...(await Promise.all(waiting)), await check('a')]), new Set([undefined]))
+})
+
+test('a batch that awaits its schema holds up only later ones of its partition, producer and epoch, until it has passed', async () => {
+  const { world, partitions } = await openAll()
+  const validation = new SchemaValidation(world, undefined)
+  const [first] = partitions
+  const batch = (fields: object) =>
+    encodeBatch({
+      producerId: 7,
+      producerEpoch: 0,
+      baseSequence: 1,
+      timestamp: 1,
+      records: [{ value: 'v' }],
+      ...fields
+    })
+  const isRefused = (partition: Partition, fields = {}, refusal?: RecordsRefusal) =>
+    validation.refusal(partition, batch(fields), {
+      partition,
+      validated: { errorCode: ErrorCode.NONE } as never,
+      refusal
+    }) !== undefined
+  const earlier = { baseSequence: 0 }
+  validation.refusal(first, batch(earlier), undefined)
+  assert.deepEqual(
+    namesWhere(partitions, (one) => isRefused(one)),
+    [FIRST]
+  )
+  assert.equal(isRefused(first, { producerId: 8 }), false)
+  assert.equal(isRefused(first, { producerEpoch: 1 }), false)
+
+  const invalid = { errorCode: ErrorCode.INVALID_RECORD }
+  assert.equal(isRefused(first, earlier, invalid), true)
+  assert.equal(isRefused(first), false, 'a refused batch holds up no other')
+
+  first.append(batch(earlier), { origin: 'client', now: 1 })
+  assert.equal(isRefused(first, earlier, invalid), false, 'the log has this batch')
 })

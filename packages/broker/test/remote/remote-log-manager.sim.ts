@@ -32,7 +32,7 @@ async function openManager(replica: Replica) {
       await topic.append(0, topicData[0].partitionData[0].records ?? assert.fail())
       return { responses: [{ partitionResponses: [{}] }] }
     }),
-    answering(ListOffsetsRequest, ListOffsetsResponse, () => ({ topics: [{ partitions: [{ offset: topic.end }] }] })),
+    answering(ListOffsetsRequest, ListOffsetsResponse, async () => ({ topics: [{ partitions: [{ offset: await topic.endOffset() }] }] })),
     answering(FetchRequest, FetchResponse, async ({ topics }) => {
       const records = await topic.read(0, topics[0].partitions[0].fetchOffset)
       return { responses: [{ partitions: [{ records }] }] }
@@ -144,7 +144,7 @@ for (const end of ['the store works', 'the topic is deleted', 'the log is closed
 replicaTest('a removed replica that is assigned again during its check is not released', 'a', async (replica) => {
   const { manager } = await openManager(replica)
   let releases = 0
-  before(replica.topic, 'read', () => replica.ending.abort())
+  before(replica.topic, 'endOffset', () => replica.ending.abort())
   manager.secureRemoved(replica.log, replica.signal, () => releases++)
   await replica.sleep()
   assert.equal(releases, 0)

@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type BrokerConfig, developmentProperties, loadBrokerConfig } from '@odradek/config'
+import { type BrokerConfigName, type BrokerSettings, developmentProperties, loadBrokerConfig } from '@odradek/config'
 import { encodeBatch, encodeEndTransactionMarker, iterateBatches } from '@odradek/protocol'
 import type { IndexType, RemoteSegment, RemoteSegmentState, RemoteStorage } from '@odradek/remote'
 import { SimulatedStore } from '@odradek/remote/sim'
@@ -35,8 +35,6 @@ import { CopyChecks } from '../../src/remote/verify/copy-checks.ts'
 export const ID = { topic: 'orders', partition: 0, topicId: 'XNkZ0VXkR3WP0739P1Z0EQ' }
 export const INTERVAL_MS = 30_000
 const TIER = { isCopying: true, localRetentionMs: -1, localRetentionBytes: 0, copyLagMs: 0, copyLagBytes: 0 }
-/** A chunk has two batches, and a unit has one. */
-const SETTINGS = { 'odradek.remote.cache.bytes': String(64 * 160) }
 
 export const span = (startOffset: number, endOffset: number) => ({ startOffset, endOffset })
 export const away = (): Promise<never> => Promise.reject(new Error('away'))
@@ -101,11 +99,6 @@ function createPartition(log: PartitionLog) {
   }
 }
 
-function loadConfig(nodeId: number, settings: Record<string, string>): BrokerConfig {
-  const properties = developmentProperties({ port: 9092, host: 'here', dataDir: '/data' })
-  return loadBrokerConfig({ properties, overrides: { 'node.id': String(nodeId), ...settings } }).config
-}
-
 export class Replica {
   readonly node: SimNode
   readonly world: World
@@ -130,8 +123,10 @@ export class Replica {
   epoch = 0
   timestampAt = (offset: number): number => 1000 + offset
   readonly #shared: Shared
-  readonly #settings: Record<string, string> = { ...SETTINGS }
-  #config: BrokerConfig
+  /** A chunk has two batches, and a unit has one. A broker would refuse so small a cache. */
+  readonly #settings: { -readonly [K in BrokerConfigName]?: BrokerSettings[K] } = {
+    'odradek.remote.cache.bytes': 64 * 160
+  }
 
   static async open(shared: Shared, text: string): Promise<Replica> {
     const nodeId = shared.sim.nodes().length + 1
@@ -159,10 +154,10 @@ export class Replica {
   private constructor(shared: Shared, node: SimNode, nodeId: number, log: PartitionLog) {
     const { world } = node
     const closing = this.closing.signal
-    this.#config = loadConfig(nodeId, this.#settings)
-    // The parts keep this object, and see each later setting through it.
-    const config = loadConfig(nodeId, this.#settings)
-    config.get = (name) => this.#config.get(name)
+    const properties = developmentProperties({ port: 9092, host: 'here', dataDir: '/data' })
+    const { config } = loadBrokerConfig({ properties, overrides: { 'node.id': String(nodeId) } })
+    const getDefault = config.get.bind(config)
+    config.get = (name) => this.#settings[name] ?? getDefault(name)
     this.#shared = shared
     this.node = node
     this.world = world
@@ -195,9 +190,8 @@ export class Replica {
   }
 
   /** Changes a setting of the broker. */
-  set(name: string, value: number | boolean): void {
-    this.#settings[name] = String(value)
-    this.#config = loadConfig(this.#config.nodeId, this.#settings)
+  set<K extends BrokerConfigName>(name: K, value: BrokerSettings[K]): void {
+    this.#settings[name] = value
   }
 
   get segments() {

@@ -14,6 +14,7 @@ import type { Partition } from '../../src/replica/partition.ts'
 import { SharePartitions } from '../../src/share/share-partitions.ts'
 import { type ShareSession, ShareSessions } from '../../src/share/share-sessions.ts'
 import { AcknowledgeType, type DeadLetter, RecordState } from '../../src/share/shared-records.ts'
+import { ALL, openAll } from '../support/four-partitions.ts'
 import { appendTo, written } from '../support/partitions.ts'
 import { callHandler, contextFor, errorCodesIn } from '../support/virtual-handlers.ts'
 import { batchAt, configRecord, fail, TOPIC_ID, VirtualNode, watch } from '../support/virtual-node.ts'
@@ -595,4 +596,23 @@ test('records that were read for a state that has closed meanwhile are not deliv
   slow.resolve({ errorCode: NONE, buffers: [batchAt(0)], sizeInBytes: batchAt(0).length, nextOffset: 1, release })
   await world.settle()
   assert.deepEqual([outcome.value, release.mock.callCount()], [['0-1 #1'], 1])
+})
+
+test('share groups with the same member id keep their own sessions and partitions', async () => {
+  const { node, world } = await openAll()
+  const store = {
+    read: async () => ({ errorCode: ErrorCode.NONE, state: { stateEpoch: 0, startOffset: 0, batches: [] } })
+  } as never
+  const shared = new SharePartitions({ cluster: node, replicas: node.replicas, store, deadLetters: { write: fail } })
+  for (const groupId of ['a', 'b']) {
+    shared.sessions.create(groupId, 'member', { connectionId: groupId, owner: 'o' })
+    for (const one of ALL) shared.open(groupId, one)
+  }
+  shared.onDisconnected('a')
+  await world.settle()
+  assert.deepEqual(
+    shared.all().map(({ groupId }) => groupId),
+    [...'bbbb']
+  )
+  assert.equal(shared.sessions.size, 1)
 })

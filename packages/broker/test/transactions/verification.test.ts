@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ErrorCode } from '@odradek/protocol'
+import { AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, ErrorCode } from '@odradek/protocol'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import type { Partition } from '../../src/replica/partition.ts'
 import { TransactionVerification } from '../../src/transactions/verification.ts'
-import { COORDINATOR_ELSEWHERE, peersWith } from '../support/peers.ts'
-import { VirtualNode } from '../support/virtual-node.ts'
+import { ALL, FIRST, isFirst, namesWhere, openAll } from '../support/four-partitions.ts'
+import { answering, COORDINATOR_ELSEWHERE, peersWith } from '../support/peers.ts'
+import { idFor, partitionRecord, topicRecord, VirtualNode } from '../support/virtual-node.ts'
 
 const partition = {} as Partition
 const open = (): TransactionVerification =>
@@ -47,4 +49,50 @@ test('a verification is repeated after a change of the leader, which may have ta
   const guard = verification.begin(moving as Partition, { producerId: 7, producerEpoch: 1, adds: false }, 0)
   moving.leaderEpoch = 3
   assert.equal(verification.checkGuard(guard), ErrorCode.COORDINATOR_NOT_AVAILABLE)
+})
+
+test('the verdict of another broker counts only for its partition and its transaction', async () => {
+  const { node, partitions } = await openAll()
+  node.publish(
+    topicRecord('__transaction_state'),
+    partitionRecord({ topicId: idFor('__transaction_state'), leader: 2 })
+  )
+  const result = (transactionalId: string, errorCode: number) => ({
+    transactionalId,
+    topicResults: ALL.map(({ topic, partition }) => ({
+      name: topic,
+      resultsByPartition: [
+        { partitionIndex: partition, partitionErrorCode: isFirst(topic, partition) ? errorCode : ErrorCode.NONE }
+      ]
+    }))
+  })
+  for (const adds of [true, false]) {
+    const coordinator = answering(AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, ({ transactions }) => {
+      assertFields(transactions, [
+        {
+          transactionalId: 't',
+          producerId: 7,
+          producerEpoch: 1,
+          verifyOnly: !adds,
+          topics: ['events', 'others'].map((name) => ({ name, partitions: [0, 1] }))
+        }
+      ])
+      return {
+        errorCode: ErrorCode.NONE,
+        resultsByTransaction: [result('t', ErrorCode.INVALID_TXN_STATE), result('other', ErrorCode.NONE)]
+      }
+    })
+    const verification = new TransactionVerification(node, peersWith(coordinator), COORDINATOR_ELSEWHERE)
+    const verdict = await verification.verify(
+      { transactionalId: 't', producerId: 7, producerEpoch: 1, clientVersion: 0, partitions, adds },
+      { isAbandoned: false }
+    )
+
+    assert.deepEqual(
+      namesWhere(ALL, ({ topic, partition }) => verdict(topic, partition) !== ErrorCode.NONE),
+      [FIRST]
+    )
+    assert.equal(verification.failures, 1)
+    assert.equal(verdict('events', 2), ErrorCode.UNKNOWN_SERVER_ERROR, 'the response lacks this partition')
+  }
 })

@@ -135,7 +135,7 @@ for (const [what, peers, changes, expected] of [
   ['lacks the records of other brokers', [undefined], { hasReplica: false }, /lacks offsets/],
   ['lacks the records of brokers that share it', [same, other], { hasReplica: false }],
   ['has shown segments to a broker that shares it', [{ ...same, hasSegments: true }, undefined, undefined], {}],
-  ['is not that of most brokers', [other, same, other], { exists: false }, /not the store of broker 2, 4/]
+  ['is not that of most brokers', [other, same, other], { exists: false }, /not the store of broker (2, 4|4, 2)/]
 ] as const)
   replicaTest(
     `a store that ${what} is ${expected ? 'refused until it has a copy' : 'used'}`,
