@@ -32,7 +32,9 @@ async function openManager(replica: Replica) {
       await topic.append(0, topicData[0].partitionData[0].records ?? assert.fail())
       return { responses: [{ partitionResponses: [{}] }] }
     }),
-    answering(ListOffsetsRequest, ListOffsetsResponse, async () => ({ topics: [{ partitions: [{ offset: await topic.endOffset() }] }] })),
+    answering(ListOffsetsRequest, ListOffsetsResponse, async () => ({
+      topics: [{ partitions: [{ offset: await topic.endOffset() }] }]
+    })),
     answering(FetchRequest, FetchResponse, async ({ topics }) => {
       const records = await topic.read(0, topics[0].partitions[0].fetchOffset)
       return { responses: [{ partitions: [{ records }] }] }

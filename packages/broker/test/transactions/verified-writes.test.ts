@@ -1,7 +1,14 @@
 // Transactional records and offsets at a real log, with a coordinator whose responses the test gives.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ApiKey, ErrorCode, encodeBatch, restoreMark, WriteTxnMarkersRequest, WriteTxnMarkersResponse } from '@odradek/protocol'
+import {
+  ApiKey,
+  ErrorCode,
+  encodeBatch,
+  restoreMark,
+  WriteTxnMarkersRequest,
+  WriteTxnMarkersResponse
+} from '@odradek/protocol'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { produceHandler } from '../../src/handlers/00-produce.ts'
 import { addPartitionsToTxnHandler } from '../../src/handlers/24-add-partitions-to-txn.ts'
