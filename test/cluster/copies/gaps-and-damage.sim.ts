@@ -183,7 +183,7 @@ for (const [lost, skipped] of [
     log.read = (offset, options) => read(offset === skipped ? offset + 2 : offset, { ...options, maxBytes: 200 })
     steps.storage(1).truncate(segment(lost), 0)
     await steps.start(1)
-    await steps.until(() => !logOf(steps, 1).damage.awaitsRepair)
+    await steps.until(() => logOf(steps, 1).damage.stepsAside === 'never')
     assert.deepEqual(offsets(steps, 1), intact.toSpliced(lost, 2))
     assert.equal(steps.logged(/ERROR.*lacks records that are intact here/).length > 0, true)
     await steps.start(3)

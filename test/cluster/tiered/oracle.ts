@@ -55,7 +55,7 @@ export class TieredOracle {
       const batches = this.#history.batches(log)
       if (id !== this.badDiskId) this.#checkRemoteRecords(id, log, batches)
       // Such a log refuses producers.
-      if (log.damage.awaitsReplay) this.#seen.delete(log)
+      if (log.damage.skips !== undefined) this.#seen.delete(log)
       else this.#checkProducers(id, log, batches)
     }
   }

@@ -205,7 +205,7 @@ export class DiskFailover {
       const { partitionEpoch } = registration
       const key = `${topic.id}-${index}`
       const directoryId = this.#directoryToReport(replica, refused)
-      if (partition?.log.damage.awaitsRepair) isSettled = false
+      if (partition !== undefined && partition.log.damage.stepsAside !== 'never') isSettled = false
       let request = before.get(key)
       if (request?.partitionEpoch !== partitionEpoch) request = undefined
       if (directoryId !== undefined && directoryId !== request?.directoryId) {

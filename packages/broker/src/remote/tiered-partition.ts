@@ -218,7 +218,7 @@ export class TieredPartition implements SegmentSource {
     // A truncation may leave the log empty, also one that a full disk holds up.
     await log.whenIdle()
     if (log.status !== 'open') throw new Error(`its log is ${log.status}`)
-    if (log.damage.tornOffset !== undefined) throw new Error('its log is torn')
+    if (!log.damage.permits('lead')) throw new Error('its log is torn')
     if (log.logStartOffset === log.logEndOffset)
       await resumeLeader(this.#services, this.#chunks, partition, ending.signal)
     ending.signal.throwIfAborted()

@@ -12,7 +12,8 @@ import type { ClusterView } from '../cluster/cluster-view.ts'
 import { counter, type Family, gauge } from '../metrics/prometheus-text.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
-import { type Peers, Repairs, SCRUB_LOGGER } from './repairs.ts'
+import { Repairs, SCRUB_LOGGER } from './repairs.ts'
+import type { Peers } from './replica-copies.ts'
 
 /** The delay after the start, when a node has more important work. */
 const FIRST_MS = 600_000
@@ -64,9 +65,13 @@ export class Scrubber {
       const replica = this.#replicas.get(topic, partition)
       if (replica !== undefined) await this.repairs.correctEpochs(replica, segment, epochMismatches)
     }
-    for (const log of this.#logs.logs()) if (log.damage.segments.length > 0) this.repairs.add(log)
+
+    for (const log of this.#logs.logs()) {
+      if (log.damage.health !== 'intact') this.repairs.add(log)
+    }
     this.#compareGaps().catch(() => undefined)
-    // A request from before the start has nobody who waits for it.
+
+    // A request from before the start is not served, because nobody waits for it.
     let { request } = this
     if (request !== null) this.served = { request, failures: [...this.#logs.logs()].length, repairs: 0 }
     this.#unsubscribe = config.subscribe(() => {
@@ -75,6 +80,7 @@ export class Scrubber {
       request = this.request
       void this.#requested.run(() => this.#serveRequest())
     })
+
     if (config.get('odradek.scrub.bytes.per.second') > 0) this.#schedule(Math.min(FIRST_MS, this.#intervalMs / 4))
   }
 
@@ -88,8 +94,10 @@ export class Scrubber {
   /** Checks all logs at full speed, and tries to repair them. Returns the number of logs that could not be checked. */
   async scrub(): Promise<number> {
     let failures = 0
-    for (const partition of this.#partitions())
-      if (!(await this.#scrubLog(partition, { offset: 0, pace: this.#pacer(Infinity) }))) failures++
+    for (const partition of this.#partitions()) {
+      const result = await this.#scrubLog(partition, { offset: 0, pace: this.#pacer(Infinity) })
+      if (result === 'unchecked') failures++
+    }
     await this.repairs.runNow()
     return failures
   }
@@ -109,14 +117,15 @@ export class Scrubber {
     yield { name: 'odradek_offsets_without_copy', type: 'gauge', samples }
   }
 
-  /** Inherited gaps exist only at a start. */
+  /** Compares the gaps that the start has inherited with the other replicas, until all are verified. */
   async #compareGaps(): Promise<void> {
     const unverified = [...this.#logs.logs()].filter(({ damage }) => damage.hasUnverifiedGaps)
     const isLeft = (): boolean => unverified.some(({ damage, isClosed }) => damage.hasUnverifiedGaps && !isClosed)
     for (let delayMs = COMPARE_MS_MIN; isLeft(); delayMs = Math.min(1.5 * delayMs, COMPARE_MS_MAX)) {
       await sleep(this.#cluster.world, delayMs, this.#closing.signal)
-      for (const partition of this.#partitions())
+      for (const partition of this.#partitions()) {
         if (partition.log.damage.hasUnverifiedGaps) await this.repairs.compareGaps(partition)
+      }
     }
   }
 
@@ -195,22 +204,23 @@ export class Scrubber {
     }
   }
 
-  /** False when the log could not be checked. */
+  /** Reads the segments from `pass.offset` on. A log that is deleted meanwhile counts as checked. */
   async #scrubLog(
     partition: Partition,
     pass: { offset: number; pace: (bytes: number) => Promise<void>; onSegment?: (offset: number) => Promise<void> }
-  ): Promise<boolean> {
+  ): Promise<'checked' | 'unchecked'> {
     const { log } = partition
     const { signal } = this.#closing
     try {
       for (const segment of log.state.segments.slice(Math.max(log.state.segmentIndexFor(pass.offset), 0))) {
-        if (signal.aborted || log.directory.isStalled || log.directory.isOffline) return false
+        if (signal.aborted || log.directory.isStalled || log.directory.isOffline) return 'unchecked'
         if (segment.isRemoved || log.isClosed) continue
         await pass.onSegment?.(segment.baseOffset)
-        await this.repairs.correctEpochs(partition, segment, await scrubSegment(log, segment, pass.pace))
+        const epochMismatches = await scrubSegment(log, segment, pass.pace)
+        await this.repairs.correctEpochs(partition, segment, epochMismatches)
       }
       await log.remote?.scrub(pass.pace)
-      return true
+      return 'checked'
     } catch (error) {
       if (!signal.aborted && !log.isClosed)
         this.#cluster.world.logger.log(
@@ -218,7 +228,7 @@ export class Scrubber {
           SCRUB_LOGGER,
           `${log.name} could not be checked in this pass: ${errorText(error)}`
         )
-      return log.isClosed
+      return log.isClosed ? 'checked' : 'unchecked'
     }
   }
 

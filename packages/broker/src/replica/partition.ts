@@ -410,7 +410,7 @@ export class Partition implements RestingSource {
     if (this.isr.includes(replicaId)) return false
     const { damage } = this.log
     // Gaps can make it drop its log (missed-removals.ts), which may have the last copy of what is damaged here.
-    if (damage.isCompacted && damage.ranges.length > 0 && !damage.askedReplicas.includes(replicaId)) return true
+    if (damage.isCompacted && damage.ranges.length > 0 && !damage.wasAsked(replicaId)) return true
     return findQuota(this.#host, this, replicaId)?.isExceeded === true
   }
 
@@ -442,16 +442,14 @@ export class Partition implements RestingSource {
 
   /** A replica that has stepped aside fetches nothing, because its leader would take it back into the ISR. */
   get isWaitingForRepair(): boolean {
-    return (
-      this.log.damage.tornOffset !== undefined || (!this.isr.includes(this.#host.nodeId) && this.stepsAsideForRepair)
-    )
+    return !this.log.damage.permits('lead') || (!this.isr.includes(this.#host.nodeId) && this.stepsAsideForRepair)
   }
 
   /** Damage of old records is no reason to refuse new ones, which a log that awaits a replay does anyway. */
   get stepsAsideForRepair(): boolean {
-    const { awaitsRepair, awaitsReplay } = this.log.damage
+    const { stepsAside } = this.log.damage
     const otherCount = this.isr.length - Number(this.isr.includes(this.#host.nodeId))
-    return awaitsRepair && (awaitsReplay || otherCount >= this.effectiveMinIsr)
+    return stepsAside === 'always' || (stepsAside === 'ifOthersSuffice' && otherCount >= this.effectiveMinIsr)
   }
 
   /** True when the fetched records must not continue this log: see missed-removals.ts. */

@@ -103,7 +103,7 @@ export class Replication implements PartitionHost {
       topicId,
       partition,
       leaderEpoch,
-      endOffset: log.status === 'open' && log.damage.tornOffset === undefined ? log.logEndOffset : LOG_END_PENDING,
+      endOffset: log.status === 'open' && log.damage.permits('lead') ? log.logEndOffset : LOG_END_PENDING,
       epochs: log.leaderEpochs
     }))
   }
@@ -174,7 +174,7 @@ export class Replication implements PartitionHost {
   }
 
   mayLead(partition: Partition): boolean {
-    if (partition.log.damage.tornOffset !== undefined) return false
+    if (!partition.log.damage.permits('lead')) return false
     return this.#options.remote()?.mayLead(partition) ?? true
   }
 

@@ -1,7 +1,8 @@
 // Damages the files of a VirtualNode, and plays the other replicas for its repairs.
 import { ErrorCode, type FetchRequest, FetchResponse } from '@odradek/protocol'
 import { inspect, LogManager, type PartitionLog } from '@odradek/storage'
-import { type Peers, Repairs } from '../../src/repair/repairs.ts'
+import { Repairs } from '../../src/repair/repairs.ts'
+import type { Peers } from '../../src/repair/replica-copies.ts'
 import { batchAt, directoryOf, fail, TOPIC_ID, type VirtualNode } from './virtual-node.ts'
 
 export const BATCH_BYTES = batchAt(0).length

@@ -67,7 +67,7 @@ async function cleanRange(range: CleanableRange, options: CleanOptions, room: Bu
     room
   }
   if (generation !== log.state.generation) return undefined
-  await log.runTask(() => log.damage.note({ cleanedOffset: endOffset }, false))
+  await log.runTask(() => log.damage.saveNotes({ cleanedOffset: endOffset, sync: false }))
   let lacksRoom = false
   for (const group of groupSegments(log, cleanable)) {
     const output = await cleanGroup(log, group, context, options.slicer)

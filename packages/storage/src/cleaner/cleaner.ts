@@ -85,7 +85,7 @@ export class Cleaner {
   }
 
   #isUncleanable(log: PartitionLog): boolean {
-    return this.#uncleanable.get(log) === log.damage.repairCount || log.damage.segments.length > 0
+    return this.#uncleanable.get(log) === log.damage.repairCount || !log.damage.permits('clean')
   }
 
   #waitsForRoom(log: PartitionLog): boolean {
@@ -132,7 +132,7 @@ export class Cleaner {
     const { cleaner } = settings
     const slicer = new Slicer(node.world, {
       maxBytesPerSecond: () => settings.cleaner.maxBytesPerSecond,
-      isStopped: () => this.#isStopped || log.isClosed || log.directory.isOffline || log.damage.segments.length > 0
+      isStopped: () => this.#isStopped || log.isClosed || log.directory.isOffline || !log.damage.permits('clean')
     })
     const before = log.sizeInBytes
     const startMs = node.world.clock.monotonicMs()
@@ -191,7 +191,7 @@ export class Cleaner {
         log.directory.failUnlessFull(error, `cleaning ${log.path}`)
         return
       }
-      if (log.damage.segments.length === 0) this.#uncleanable.set(log, log.damage.repairCount)
+      if (log.damage.permits('clean')) this.#uncleanable.set(log, log.damage.repairCount)
       this.#manager.node.world.logger.log(
         'ERROR',
         LOGGER,

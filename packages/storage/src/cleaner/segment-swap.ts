@@ -40,7 +40,7 @@ export async function swapSegments(
       isSwapped = true
       try {
         const endOffset = log.state.segmentEnd(index + old.length - 1)
-        if (nextOffset < endOffset) await log.damage.note({ gaps: [{ startOffset: nextOffset, endOffset }] })
+        if (nextOffset < endOffset) await log.damage.saveNotes({ gaps: [{ startOffset: nextOffset, endOffset }] })
         await renameSegment(log, cleaned, CLEANED_SUFFIX, SWAP_SUFFIX)
       } catch (error) {
         if (isDiskFull(error)) await orOffline(log, undoSwap(log, output))

@@ -1,13 +1,28 @@
-// The known damage of one log. Whoever meets unreadable bytes only calls `suspect`; `inspect` (inspection.ts) decides,
-// and repair.ts mends. Until then reads of a damaged range fail, and the log is neither cleaned nor copied.
+// What is known about the damage of one log, and the only place where that changes. Whoever meets unreadable bytes
+// calls `suspect`, detect/inspection.ts decides, and repair/ mends. Everyone else asks `permits` (health.ts).
+//
+// The damaged ranges are in the segments. Beside them are three small states: `#skips`, `#tail` and `#search`.
 
-import { type OffsetSpan, SerialQueue } from '@odradek/base'
+import { assert, type OffsetSpan, SerialQueue } from '@odradek/base'
 import type { RecordBatch } from '@odradek/protocol'
 import { type DiskError, systemErrorCode, type World } from '@odradek/world'
-import { METADATA_TOPIC, parseSegmentFile, type TopicPartition } from '../directory/layout.ts'
-import { SEGMENT_NOTES } from '../directory/own-files.ts'
+import {
+  METADATA_TOPIC,
+  offsetName,
+  parseSegmentFile,
+  type TopicPartition
+} from '../directory/layout.ts'
+import { SEGMENT_NOTES, SKIPPED_SUFFIX } from '../directory/own-files.ts'
 import type { LogStateView } from '../log/log-state.ts'
 import type { DamagedRange, Segment } from '../segment/segment.ts'
+import {
+  type Action,
+  decideHealth,
+  HEALTH_RULES,
+  type Health,
+  PERMITTED_WITHOUT_SKIPS,
+  type StepsAside
+} from './health.ts'
 import { formatSegmentNotes, type SegmentNotes } from './segment-notes.ts'
 
 interface DamagedLog {
@@ -18,32 +33,55 @@ interface DamagedLog {
   readonly node: { readonly world: World; readonly onSuspect: ((topicPartition: TopicPartition) => void) | undefined }
 }
 
-export class LogDamage {
-  /** The cleaner and a repair write files of the same names. */
-  readonly rewrites = new SerialQueue()
-  /** The last repair found that no in-sync replica is better off. */
-  hasNoCopy = false
-  /** The replicas that the last repair has asked in vain. */
-  askedReplicas: readonly number[] = []
-  /** The start has found records missing that the last process knew nothing about. */
-  isNewAtStart = false
-  /** The base offsets of the segments in which recovery has skipped damaged batches; see replay.ts. */
-  skipped: readonly number[] = []
-  /** The first offset that may be missing from the producers and the indexes for that reason. */
-  skippedOffset = 0
-  /** Those of `skipped` for whose files the disk had no room. */
-  unsavedSkips: readonly number[] = []
-  /** Skipped batches beyond this offset are not known to have been synced and committed. */
-  tornAbove = Infinity
+/** The batches that the producers and the indexes lack until a replay. */
+export interface Skips {
+  /** The segments that have them, at least one. Each gets a `.skipped` file. */
+  readonly baseOffsets: readonly number[]
+  /** Those of `baseOffsets` whose file is not written yet. */
+  readonly unsaved: readonly number[]
+  /** No earlier batch was skipped. */
+  readonly firstOffset: number
+}
+
+/** What the start knew about the end of a log in which recovery has skipped batches. */
+export interface TailEvidence {
+  /** A damaged range that reaches beyond this offset may have been torn by the crash. */
+  readonly tornAbove: number
   /** The recovery point that the start has found. */
-  syncedAtStart = 0
-  /** See inherited-gaps.ts. */
-  hasUnverifiedGaps = false
-  repairCount = 0
-  /** A truncation voids what a running inspection or repair has read. */
-  truncationCount = 0
+  readonly syncedOffset: number
+}
+
+/** `settled`: the log ends where its files end. Otherwise the other replicas decide, and were `asked` or not yet. */
+type Tail = { readonly state: 'settled' } | ({ readonly state: 'unasked' | 'asked' } & TailEvidence)
+
+/** The search for a copy of the damaged ranges. It begins anew when they change. */
+interface Search {
+  readonly state: 'open' | 'noCopy'
+  /** The replicas that have looked into their logs in the last attempt. */
+  readonly askedReplicas: readonly number[]
+}
+
+const NEW_SEARCH: Search = { state: 'open', askedReplicas: [] }
+
+/** The `cleanedOffset` of a log that is known to have gaps of compaction, but must be cleaned from its start. */
+export const COMPACTED_MARK = 1
+
+export class LogDamage {
+  /** The cleaner and a repair write files of the same names, so they take turns. */
+  readonly rewrites = new SerialQueue()
   readonly #log: DamagedLog
+
+  #skips: Skips | undefined
+  /** Settled unless there are skips. */
+  #tail: Tail = { state: 'settled' }
+  #search = NEW_SEARCH
+
+  #isNewAtStart = false
+  #repairCount = 0
+  #truncationCount = 0
+
   #gaps: readonly OffsetSpan[] = []
+  #hasUnverifiedGaps = false
   #cleanedOffset = 0
   #copiedGapCount = 0
   /** The folder that has the notes. A move leaves them behind. */
@@ -53,7 +91,35 @@ export class LogDamage {
     this.#log = log
   }
 
-  /** Without those below the log start offset. */
+  // ---- health
+
+  get health(): Health {
+    return decideHealth({
+      hasWaitingSegments: this.#log.state.segments.some(isWaiting),
+      lacksRecords: this.ranges.length > 0,
+      hasSkips: this.#skips !== undefined,
+      isTailDamaged: this.tornOffset !== undefined,
+      hasNoCopy: this.hasNoCopy
+    })
+  }
+
+  permits(action: Action): boolean {
+    if (this.#skips === undefined && PERMITTED_WITHOUT_SKIPS.has(action)) return true
+    return HEALTH_RULES[this.health].permits.includes(action)
+  }
+
+  get stepsAside(): StepsAside {
+    return HEALTH_RULES[this.health].stepsAside
+  }
+
+  /** The segment is intact, and so are the producers and aborted transactions that its remote copy would get. */
+  mayCopy(segment: Segment): boolean {
+    return segment.damage.length === 0 && (this.permits('copy') || !this.unreplayed.includes(segment))
+  }
+
+  // ---- damaged ranges
+
+  /** The ranges that lack records, without those below the log start offset. */
   get ranges(): DamagedRange[] {
     const { segments, logStartOffset } = this.#log.state
     return segments
@@ -61,91 +127,32 @@ export class LogDamage {
       .filter(({ startOffset, endOffset }) => endOffset > Math.max(startOffset, logStartOffset))
   }
 
-  /** The segments that wait for an inspection or a repair. */
+  /** The segments that wait for an inspection, a repair or a replay. */
   get segments(): Segment[] {
-    const [first] = this.unreplayed
-    return this.#log.state.segments.filter((one) => one.isSuspect || one.damage.length > 0 || one === first)
+    const [firstUnreplayed] = this.unreplayed
+    return this.#log.state.segments.filter((segment) => isWaiting(segment) || segment === firstUnreplayed)
   }
 
-  /** The producers and the aborted transactions of the log may be wrong. */
-  get awaitsReplay(): boolean {
-    return this.skipped.length > 0
+  /** The start has found records missing that the last process knew nothing about. */
+  get isNewAtStart(): boolean {
+    return this.#isNewAtStart
   }
 
-  /** The segments from the first skipped batch on. */
-  get unreplayed(): Segment[] {
-    const { state } = this.#log
-    return this.awaitsReplay ? state.segments.slice(Math.max(state.segmentIndexFor(Math.min(...this.skipped)), 0)) : []
+  /** Grows whenever a repair has changed a file. */
+  get repairCount(): number {
+    return this.#repairCount
   }
 
-  /**
-   * The log ends here unless another replica has the next batches, because a power loss may have torn them. Until that
-   * is decided the replica neither leads nor fetches, and the controller does not learn its end.
-   */
-  get tornOffset(): number | undefined {
-    if (this.tornAbove === Infinity) return undefined
-    return this.ranges.find(({ endOffset }) => endOffset > this.tornAbove)?.startOffset
+  /** Grows with each truncation, which voids what a running inspection or repair has read. */
+  get truncationCount(): number {
+    return this.#truncationCount
   }
 
-  /** The log lacks records that another replica may have. */
-  get awaitsRepair(): boolean {
-    return !this.hasNoCopy && (this.awaitsReplay || this.ranges.length > 0)
-  }
-
-  /** The offsets before the base of a segment that are known to have no records. */
-  get gaps(): readonly OffsetSpan[] {
-    return this.#gaps
-  }
-
-  get isCompacted(): boolean {
-    const { config, state } = this.#log
-    return config.isCompact || Math.max(state.cleanedOffset, this.#cleanedOffset) > 0
-  }
-
-  get hasNotes(): boolean {
-    return this.#notedPath === this.#log.path
-  }
-
-  /** Only gaps tell a follower that its topic was once compacted. A single one may be a hole of its leader. */
-  beforeCopy(batches: readonly RecordBatch[]): void {
-    let offset = this.#log.state.logEndOffset
-    for (const { magic, count, nextOffset } of batches) {
-      // Old messages have no count, and an empty batch may stand for records that were given up.
-      if (magic >= 2 && count > 0 && nextOffset - offset > count) this.#copiedGapCount++
-      offset = nextOffset
-    }
-    if (this.#copiedGapCount > 1) this.#cleanedOffset ||= 1
-  }
-
+  /** Has the segment inspected. */
   suspect(segment: Segment): void {
     if (segment.isSuspect || segment.isRemoved) return
     segment.isSuspect = true
     this.#log.node.onSuspect?.(this.#log.topicPartition)
-  }
-
-  record(segment: Segment, ranges: readonly DamagedRange[]): void {
-    const { state } = this.#log
-    segment.damage = ranges
-    // The age of missing records is unknown, and retention must not give them up for all replicas too early.
-    segment.damagedUntilMs = (state.segments[state.segmentIndexFor(segment.baseOffset) + 1] ?? segment).lastModifiedMs
-    this.hasNoCopy = false
-    this.askedReplicas = []
-    state.filesMoved()
-  }
-
-  /** The producers were built without the batch at `offset`. `saveSkips` makes that last. */
-  requireReplay(offset: number): void {
-    const { state } = this.#log
-    const segment = state.segments[Math.max(state.segmentIndexFor(offset), 0)]
-    if (!this.#isAttended || this.skipped.includes(segment.baseOffset)) return
-    this.skippedOffset = Math.min(this.awaitsReplay ? this.skippedOffset : Infinity, offset)
-    this.skipped = [...this.skipped, segment.baseOffset]
-    this.unsavedSkips = [...this.unsavedSkips, segment.baseOffset]
-    this.suspect(segment)
-  }
-
-  get #isAttended(): boolean {
-    return this.#log.node.onSuspect !== undefined && this.#log.topicPartition.topic !== METADATA_TOPIC
   }
 
   /**
@@ -155,49 +162,266 @@ export class LogDamage {
   explains(error: unknown): boolean {
     const { state, path: folder } = this.#log
     const code = systemErrorCode(error)
-    if (!this.#isAttended) return false
-    if (code !== 'ENOENT' && code !== 'EIO') return false
+    if (!this.#canBeRepaired || (code !== 'ENOENT' && code !== 'EIO')) return false
+
     const { path = '' } = error as DiskError
     const file = parseSegmentFile(path.slice(folder.length + 1))
     const segment = state.segments.find(({ baseOffset }) => baseOffset === file?.baseOffset)
     if (segment === undefined || (code === 'EIO' && path !== segment.file.path)) return false
+
     this.suspect(segment)
     return true
   }
 
-  /** Ends the doubts: `holes` are those of `gaps` that should have records. */
+  /** Replaces the damaged ranges of a segment. */
+  record(segment: Segment, ranges: readonly DamagedRange[]): void {
+    const { state } = this.#log
+    segment.damage = ranges
+
+    // Missing records count as young as the next segment, so that retention does not give them up too early.
+    const next = state.segments[state.segmentIndexFor(segment.baseOffset) + 1] ?? segment
+    segment.damagedUntilMs = next.lastModifiedMs
+
+    this.#search = NEW_SEARCH
+    state.filesMoved()
+  }
+
+  onLossAtStart(): void {
+    this.#isNewAtStart = true
+  }
+
+  onRepaired(): void {
+    this.#repairCount++
+  }
+
+  onTruncation(): void {
+    this.#truncationCount++
+  }
+
+  /** A broker runs repairs for this log. */
+  get #canBeRepaired(): boolean {
+    return this.#log.node.onSuspect !== undefined && this.#log.topicPartition.topic !== METADATA_TOPIC
+  }
+
+  // ---- the search for a copy
+
+  /** No in-sync replica has the missing records. */
+  get hasNoCopy(): boolean {
+    return this.#search.state === 'noCopy'
+  }
+
+  wasAsked(replicaId: number): boolean {
+    return this.#search.askedReplicas.includes(replicaId)
+  }
+
+  /** A repair has left records missing. The verdict `noCopy` stays when a replica falls silent later. */
+  onSearchFailed({ askedReplicas, includesIsr }: { askedReplicas: readonly number[]; includesIsr: boolean }): void {
+    assert(this.ranges.length > 0, 'a search fails only for missing records')
+    assert(this.tornOffset === undefined, 'a torn log is truncated, and does not go on without a copy')
+    this.#search = { state: includesIsr ? 'noCopy' : this.#search.state, askedReplicas }
+  }
+
+  /** Forgets the verdict about records that were deleted meanwhile. */
+  endSearch(): void {
+    assert(this.ranges.length === 0, 'a search ends when no record is missing')
+    this.#search = { ...this.#search, state: 'open' }
+  }
+
+  // ---- a tail that may be torn
+
+  /** The log ends here unless another replica has the next batches. Undefined unless the log is `torn`. */
+  get tornOffset(): number | undefined {
+    const tail = this.#tail
+    if (tail.state === 'settled') return undefined
+    return this.ranges.find(({ endOffset }) => endOffset > tail.tornAbove)?.startOffset
+  }
+
+  /** settled → unasked, at the start. */
+  doubtTail(evidence: TailEvidence): void {
+    assert(this.#tail.state === 'settled', 'only the start doubts the tail of a log')
+    assert(this.#skips !== undefined, 'a tail is torn where recovery has skipped batches')
+    this.#tail = { state: 'unasked', ...evidence }
+  }
+
+  /** unasked or asked → asked. */
+  askForTail(): void {
+    assert(this.#tail.state !== 'settled', 'the replicas are asked for a tail that is in doubt')
+    this.#tail = { ...this.#tail, state: 'asked' }
+  }
+
+  /** The grounds on which a torn log may be truncated. */
+  assertTailMayBeDropped(): { tornOffset: number; syncedOffset: number } {
+    const { tornOffset } = this
+    assert(tornOffset !== undefined, 'only a torn log loses its tail')
+    assert(this.#tail.state === 'asked', 'the other replicas are asked before a torn tail is dropped')
+    return { tornOffset, syncedOffset: this.#tail.syncedOffset }
+  }
+
+  /** any → settled. Damage that is found from now on is no work of the crash, and never truncates the log. */
+  settleTail(): void {
+    assert(this.tornOffset === undefined, 'a tail is settled when its torn ranges are filled or dropped')
+    this.#tail = { state: 'settled' }
+  }
+
+  // ---- skipped batches
+
+  get skips(): Skips | undefined {
+    return this.#skips
+  }
+
+  /** The segments from the first skipped batch on. */
+  get unreplayed(): Segment[] {
+    if (this.#skips === undefined) return []
+    const { state } = this.#log
+    const first = state.segmentIndexFor(Math.min(...this.#skips.baseOffsets))
+    return state.segments.slice(Math.max(first, 0))
+  }
+
+  /** Sets the skips that the start has found so far. */
+  loadSkips(skips: Skips): void {
+    assert(skips.baseOffsets.length > 0, 'skipped batches are in a segment')
+    assert(this.#tail.state === 'settled', 'the skips are known before the tail is doubted')
+    this.#skips = skips
+  }
+
+  /** The producers were built without the batch at `offset`. `saveSkips` makes that last. */
+  requireReplay(offset: number): void {
+    const { state } = this.#log
+    const segment = state.segments[Math.max(state.segmentIndexFor(offset), 0)]
+    const { baseOffsets = [], unsaved = [], firstOffset = Infinity } = this.#skips ?? {}
+    if (!this.#canBeRepaired || baseOffsets.includes(segment.baseOffset)) return
+
+    this.#skips = {
+      baseOffsets: [...baseOffsets, segment.baseOffset],
+      unsaved: [...unsaved, segment.baseOffset],
+      firstOffset: Math.min(firstOffset, offset)
+    }
+    this.suspect(segment)
+  }
+
+  /** Writes the missing `.skipped` files. Neither a flush nor a clean stop succeeds without them. */
+  async saveSkips(): Promise<void> {
+    const { node, path } = this.#log
+    const unsaved = this.#skips?.unsaved ?? []
+    for (const offset of unsaved) {
+      await node.world.disk.writeFileAtomic(`${path}/${offsetName(offset)}${SKIPPED_SUFFIX}`, Buffer.alloc(0))
+    }
+
+    if (this.#skips === undefined) return
+    this.#skips = { ...this.#skips, unsaved: this.#skips.unsaved.filter((offset) => !unsaved.includes(offset)) }
+  }
+
+  /** The skipped batches are back or given up, and so are all later ones. */
+  get canReplay(): boolean {
+    return this.#skips !== undefined && !this.unreplayed.some(isWaiting)
+  }
+
+  /** skipped or skippedNoCopy → skipped, which stops the appends of a follower too. */
+  beginReplay(): Skips {
+    assert(this.#skips !== undefined && this.canReplay, 'a replay reads intact segments')
+    assert(this.#tail.state === 'settled', 'a replay needs the end of the log')
+    this.#search = { ...this.#search, state: 'open' }
+    return this.#skips
+  }
+
+  /** Leaves `skipped`: the producers and the indexes have all batches. */
+  finishReplay(): void {
+    assert(this.#skips !== undefined, 'a replay ends once')
+    assert(this.#tail.state === 'settled', 'a log without skips has a settled tail')
+    this.#skips = undefined
+  }
+
+  // ---- gaps, and their notes
+
+  /** The offsets before the base of a segment that are known to have no records. */
+  get gaps(): readonly OffsetSpan[] {
+    return this.#gaps
+  }
+
+  /** Some gaps are inherited, and were not compared with the other replicas yet. */
+  get hasUnverifiedGaps(): boolean {
+    return this.#hasUnverifiedGaps
+  }
+
+  /** The log is or was compacted, here or on another replica. */
+  get isCompacted(): boolean {
+    const { config, state } = this.#log
+    return config.isCompact || Math.max(state.cleanedOffset, this.#cleanedOffset) > 0
+  }
+
+  get hasNotes(): boolean {
+    return this.#notedPath === this.#log.path
+  }
+
+  /**
+   * Counts the gaps in the batches that a follower is about to append. Only they show that the topic was once
+   * compacted, and a single one may be a hole of the leader.
+   */
+  countCopiedGaps(batches: readonly RecordBatch[]): void {
+    let offset = this.#log.state.logEndOffset
+    for (const { magic, count, nextOffset } of batches) {
+      // Old messages have no count, and an empty batch may stand for records that were given up.
+      if (magic >= 2 && count > 0 && nextOffset - offset > count) this.#copiedGapCount++
+      offset = nextOffset
+    }
+    if (this.#copiedGapCount > 1) this.#cleanedOffset ||= COMPACTED_MARK
+  }
+
+  /** Ends the comparison of inherited gaps: `holes` are those that should have records. */
   settleGaps(holes: readonly OffsetSpan[]): void {
     const { state } = this.#log
-    this.hasUnverifiedGaps = false
-    // The cleaner may have noted a gap again since the comparison began.
+    this.#hasUnverifiedGaps = false
+
+    // Gaps are matched by their ends, because the cleaner may have noted one again since the comparison began.
     const ends = new Set(holes.map(({ endOffset }) => endOffset))
     this.#gaps = this.#gaps.filter(({ endOffset }) => !ends.has(endOffset))
+
     for (const { startOffset } of holes) this.suspect(state.segments[Math.max(state.segmentIndexFor(startOffset), 0)])
   }
 
-  restore({ gaps, cleanedOffset, hasDoubts = false }: SegmentNotes): void {
-    this.hasUnverifiedGaps = hasDoubts
+  loadNotes({ gaps, cleanedOffset, hasDoubts = false }: SegmentNotes): void {
+    this.#hasUnverifiedGaps = hasDoubts
     this.#gaps = gaps
     this.#cleanedOffset = cleanedOffset
     this.#notedPath = this.#log.path
   }
 
-  /** Runs in a task of the log, before the gaps exist. */
-  async note(
-    { gaps = [], cleanedOffset = 0, hasDoubts = this.hasUnverifiedGaps }: Partial<SegmentNotes> = {},
+  /** Writes the notes with these additions. Runs in a task of the log, before the gaps exist. */
+  async saveNotes({
+    gaps = [],
+    cleanedOffset = 0,
+    hasUnverifiedGaps = this.#hasUnverifiedGaps,
     sync = true
-  ): Promise<void> {
+  }: NewNotes = {}): Promise<void> {
     const { state, node, path } = this.#log
     const endsSegment = ({ startOffset, endOffset }: OffsetSpan): boolean =>
       endOffset === state.logEndOffset || state.segmentIndexFor(startOffset) < state.segmentIndexFor(endOffset)
     const isReplaced = (old: OffsetSpan): boolean =>
       gaps.some(({ startOffset, endOffset }) => startOffset <= old.startOffset && old.endOffset <= endOffset)
+
     this.#gaps = [...this.#gaps.filter((gap) => endsSegment(gap) && !isReplaced(gap)), ...gaps]
     this.#cleanedOffset = Math.max(this.#cleanedOffset, state.cleanedOffset, cleanedOffset)
-    this.hasUnverifiedGaps = hasDoubts
-    const damaged = state.segments.filter(({ damage }) => damage.length > 0).map(({ baseOffset }) => baseOffset)
-    const notes = formatSegmentNotes({ cleanedOffset: this.#cleanedOffset, gaps: this.#gaps, hasDoubts, damaged })
+    this.#hasUnverifiedGaps = hasUnverifiedGaps
+
+    const notes = formatSegmentNotes({
+      cleanedOffset: this.#cleanedOffset,
+      gaps: this.#gaps,
+      hasDoubts: hasUnverifiedGaps,
+      damaged: state.segments.filter(({ damage }) => damage.length > 0).map(({ baseOffset }) => baseOffset)
+    })
     await node.world.disk.writeFileAtomic(`${path}/${SEGMENT_NOTES}`, notes, { sync })
     this.#notedPath = path
   }
+}
+
+interface NewNotes {
+  readonly gaps?: readonly OffsetSpan[]
+  readonly cleanedOffset?: number
+  readonly hasUnverifiedGaps?: boolean
+  /** Default true. */
+  readonly sync?: boolean
+}
+
+function isWaiting({ isSuspect, damage }: Segment): boolean {
+  return isSuspect || damage.length > 0
 }

@@ -12,7 +12,7 @@ export interface SegmentNotes {
   /** A higher offset in cleaner-offset-checkpoint shows that a broker has cleaned the log without noting its gaps. */
   readonly cleanedOffset: number
   readonly gaps: readonly OffsetSpan[]
-  /** Some gaps are inherited, and were not compared with the other replicas yet. */
+  /** Some gaps are inherited, and were not compared with the other replicas yet. The name is part of the format. */
   readonly hasDoubts?: boolean
   /** The base offsets of damaged segments. */
   readonly damaged: readonly number[]

@@ -4,7 +4,6 @@
 import type { Uuid } from '@odradek/base'
 import { formatEpochCheckpoint, formatPartitionMetadata } from '../directory/checkpoints.ts'
 import { LEADER_EPOCH_CHECKPOINT, offsetName, PARTITION_METADATA, SNAPSHOT_SUFFIX } from '../directory/layout.ts'
-import { SKIPPED_SUFFIX } from '../directory/own-files.ts'
 import type { Segment } from '../segment/segment.ts'
 import type { LogStateView } from './log-state.ts'
 import type { PartitionLog } from './partition-log.ts'
@@ -30,7 +29,7 @@ export const NOT_SAVED = -1
 /** Resolves when everything below `wanted` is on disk, unless the log was truncated in the meantime. */
 export async function flushLog(log: PartitionLog, wanted: number): Promise<void> {
   const { state, files } = log
-  if (log.damage.unsavedSkips.length > 0) await saveSkips(log)
+  if (log.damage.skips?.unsaved.length) await log.damage.saveSkips()
   const offset = Math.min(wanted, state.logEndOffset)
   await log.writer.whenWritten(offset)
   const first = firstUnfinished(state)
@@ -61,13 +60,6 @@ export async function flushLog(log: PartitionLog, wanted: number): Promise<void>
   files.flushedMs = clock.monotonicMs()
   log.node.flushTimes?.record(files.flushedMs - startMs, files.flushedMs)
   log.onFlushed(target)
-}
-
-/** Until these files exist the log must be recovered again, so neither a flush nor a clean stop succeeds. */
-export async function saveSkips({ damage, node, path }: PartitionLog): Promise<void> {
-  for (const offset of damage.unsavedSkips)
-    await node.world.disk.writeFileAtomic(`${path}/${offsetName(offset)}${SKIPPED_SUFFIX}`, Buffer.alloc(0))
-  damage.unsavedSkips = []
 }
 
 /** The segment of the recovery point, or an earlier one that was sealed after its last sync. */

@@ -18,7 +18,7 @@ export interface TimestampAndOffset {
 }
 
 export function abortedTransactions(log: PartitionLog, from: number, to: number): AbortedTxn[] | Promise<AbortedTxn[]> {
-  if (log.damage.awaitsReplay)
+  if (!log.damage.permits('readCommitted'))
     return Promise.reject(new Error('the outcome of transactions is unknown until its repair'))
   const found: AbortedTxn[] = []
   for (let i = Math.max(log.state.segmentIndexFor(from), 0); i < log.state.segments.length; i++) {

@@ -141,8 +141,9 @@ export async function prepareCopy(
 ): Promise<{ indexes: SegmentIndexes; maxTimestamp: number }> {
   const { state } = log
   const endOffset = state.segmentEnd(state.segments.indexOf(segment))
-  if (segment.damage.length > 0 || log.damage.unreplayed.includes(segment))
-    throw new Error(`${segment.file.path} is damaged, and waits for its repair`)
+  if (!log.damage.mayCopy(segment)) throw new Error(`${segment.file.path} is damaged, and waits for its repair`)
+
+  const { truncationCount } = log.damage
   const rebuilt = new Segment(segment.baseOffset, segment.file, segment.lastModifiedMs)
   let nextOffset = segment.baseOffset
   const epochMismatches: DamagedRange[] = []
@@ -162,8 +163,12 @@ export async function prepareCopy(
     log.damage.suspect(segment)
     throw new Error(`${segment.file.path} is damaged: ${problem}`)
   }
-  // Nothing could correct them once the replicas have deleted their segments.
-  if (epochMismatches.length > 0) await log.node.correctEpochs?.(log.topicPartition, segment, epochMismatches)
+
+  // Wrong leader epochs are corrected now, while the other replicas still have the segment.
+  if (epochMismatches.length > 0 && truncationCount === log.damage.truncationCount) {
+    await log.node.correctEpochs?.(log.topicPartition, segment, epochMismatches)
+  }
+
   rebuilt.seal()
   const { txns } = await settled(log, () => abortedTxnsIn(log, state, segment, { from: 0, to: Infinity }))
   const indexes = {

@@ -16,7 +16,7 @@ import {
   withIndexes
 } from '../segment/segment-files.ts'
 import { loadAbortedTxns } from '../segment/txn-index-files.ts'
-import { saveEpochs, saveProducerSnapshot, saveSkips } from './log-flush.ts'
+import { saveEpochs, saveProducerSnapshot } from './log-flush.ts'
 import { type LogHistory, producersAt } from './log-tier.ts'
 import type { PartitionLog } from './partition-log.ts'
 
@@ -53,7 +53,7 @@ export async function truncateLog(log: PartitionLog, wanted: number): Promise<vo
   await dropSnapshots(log, (at) => at > offset)
   await loadProducers(log, state, offset)
   for (const baseOffset of state.producers.misreadSegments) log.damage.requireReplay(baseOffset)
-  await saveSkips(log)
+  await log.damage.saveSkips()
   state.producers.onHighWatermark(state.highWatermark)
   await saveEpochs(log, true)
   await log.node.world.disk.syncDir(log.path)
@@ -159,5 +159,5 @@ async function truncateSegment(log: PartitionLog, segment: Segment, offset: numb
   if (nextOffset === undefined) {
     segment.resumeAt(position, 0)
     log.damage.suspect(segment)
-  } else if (nextOffset < offset) await log.damage.note({ gaps: [{ startOffset: nextOffset, endOffset: offset }] })
+  } else if (nextOffset < offset) await log.damage.saveNotes({ gaps: [{ startOffset: nextOffset, endOffset: offset }] })
 }

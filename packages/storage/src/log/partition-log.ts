@@ -191,8 +191,7 @@ export class PartitionLog {
         ErrorCode.KAFKA_STORAGE_ERROR,
         `log directory ${this.directory.path} accepts no records (${this.directory.state})`
       )
-    // The copy that a follower needs may be above the high watermark until that follower is in sync.
-    if (this.damage.awaitsReplay && !(options.origin === 'replication' && this.damage.hasNoCopy))
+    if (!this.damage.permits(options.origin === 'replication' ? 'replicate' : 'append'))
       return this.#refusal(ErrorCode.KAFKA_STORAGE_ERROR, `${this.name} accepts no records until it is repaired`)
     const checked = validateAppend(this, records, options)
     const validated =
@@ -221,7 +220,7 @@ export class PartitionLog {
       const rejection = this.#checkProducer(checked.batches, options)
       if (rejection !== undefined) return this.#refusal(rejection.errorCode, rejection.message)
     }
-    if (options.origin === 'replication') this.damage.beforeCopy(batches)
+    if (options.origin === 'replication') this.damage.countCopiedGaps(batches)
     if (mustRoll)
       this.roll(
         options.now,
@@ -322,7 +321,7 @@ export class PartitionLog {
     this.#inBackground(async () => {
       if (snapshot) await saveProducerSnapshot(this, baseOffset, snapshot)
       await flushLog(this, offset)
-      if (this.damage.isCompacted && !this.damage.hasNotes) await this.damage.note({}, false)
+      if (this.damage.isCompacted && !this.damage.hasNotes) await this.damage.saveNotes({ sync: false })
     })
   }
 
@@ -507,7 +506,7 @@ export class PartitionLog {
   #truncate(truncate: () => Promise<void>): Promise<void> {
     if (this.status !== 'open') return Promise.reject(this.#unusable())
     this.status = 'truncating'
-    this.damage.truncationCount++
+    this.damage.onTruncation()
     let before: CheckpointedOffsets | undefined
     const task = async (): Promise<void> => {
       const { recoveryPoint, logStartOffset, cleanedOffset } = this.state

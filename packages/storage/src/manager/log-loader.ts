@@ -4,10 +4,9 @@
 
 import { atMost } from '@odradek/base'
 import type { FileStat } from '@odradek/world'
-import { findHoles, type LogOrigin } from '../damage/detect/holes.ts'
-import { inspect } from '../damage/detect/inspection.ts'
+import { findDamageAtStart } from '../damage/detect/at-start.ts'
+import type { LogOrigin } from '../damage/detect/holes.ts'
 import { parseEpochCheckpoint, parsePartitionMetadata } from '../directory/checkpoints.ts'
-import { isDiskFull } from '../directory/disk-full.ts'
 import type { TopicPartition } from '../directory/layout.ts'
 import {
   CLEANED_SUFFIX,
@@ -29,7 +28,7 @@ import type { LogDirectory, StorageNode } from '../directory/log-directory.ts'
 import { CHECKED_DIRECTORIES, SKIPPED_SUFFIX } from '../directory/own-files.ts'
 import { EpochCache } from '../log/epoch-cache.ts'
 import { type LogConfig, localRetention } from '../log/log-config.ts'
-import { NOT_SAVED, saveEpochs, saveSkips } from '../log/log-flush.ts'
+import { NOT_SAVED, saveEpochs } from '../log/log-flush.ts'
 import { PartitionLog } from '../log/partition-log.ts'
 import { loadProducers, recallUncommitted } from '../producers/producer-rebuild.ts'
 import { ProducerState } from '../producers/producer-state.ts'
@@ -157,12 +156,15 @@ class Loader {
       log.files.epochsVersion = NOT_SAVED
       await saveEpochs(log, false)
     }
-    log.damage.skipped = [...this.skipped]
-    if (holes !== undefined) await findHoles(log, holes)
-    const mayBeTorn = this.skipped.size > 0
-    if (this.isRepairable) this.#skipReplayedHoles(log)
-    if (this.skipped.size > 0)
-      await this.#inspectSkipped(log, knownSkips, mayBeTorn ? Math.max(safeOffset, foundStart) : Infinity)
+    await findDamageAtStart(log, {
+      origin: holes,
+      isRepairable: this.isRepairable,
+      savedSkips: knownSkips,
+      skips: this.skipped,
+      recoveryPoint: this.recoveryPoint,
+      highWatermark: this.highWatermark,
+      safeOffset: Math.max(safeOffset, foundStart)
+    })
     return log
   }
 
@@ -175,29 +177,6 @@ class Loader {
     const message = `The start offset ${logStartOffset} of ${this.path} in the checkpoint is damaged: the log begins at ${copied}`
     this.node.world.logger.log('WARN', 'kafka.log.UnifiedLog', message)
     return copied
-  }
-
-  /** Producers that were built across a hole or damage have missed its markers, and may take committed records for aborted. */
-  #skipReplayedHoles({ damage, state }: PartitionLog): void {
-    for (const baseOffset of state.producers.misreadSegments) this.skipped.add(baseOffset)
-    for (const { startOffset, endOffset } of damage.ranges)
-      if (endOffset > state.producers.loadedSnapshotOffset)
-        this.skipped.add(state.segments[state.segmentIndexFor(startOffset)].baseOffset)
-    damage.skipped = [...this.skipped]
-  }
-
-  async #inspectSkipped(log: PartitionLog, known: ReadonlySet<number>, safeOffset: number): Promise<void> {
-    const { damage, state } = log
-    damage.unsavedSkips = [...this.skipped.difference(known)]
-    await saveSkips(log).catch((error: unknown) => (isDiskFull(error) ? undefined : Promise.reject(error)))
-    const segments = state.segments.filter(({ baseOffset }) => this.skipped.has(baseOffset))
-    for (const segment of segments) await inspect(log, segment)
-    const first = segments.find(({ baseOffset }) => !known.has(baseOffset))?.damage.at(0)?.startOffset
-    if (known.size === 0) damage.skippedOffset = first ?? 0
-    damage.isNewAtStart ||= (first ?? Infinity) < Math.min(this.recoveryPoint, this.highWatermark)
-    damage.syncedAtStart = this.recoveryPoint
-    damage.tornAbove = Math.max(safeOffset, Math.min(...this.skipped))
-    log.updateHighWatermark(Math.min(log.highWatermark, damage.tornOffset ?? Infinity))
   }
 
   async #build(logEndOffset: number, isClean: boolean, now: number): Promise<PartitionLog> {

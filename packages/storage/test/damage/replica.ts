@@ -271,7 +271,7 @@ export class Replica {
 
   /** A repair has asked both replicas in vain, as `Repairs` notes it. */
   findNoCopy(): void {
-    Object.assign(this.log.damage, { hasNoCopy: true, askedReplicas: [1, 2] })
+    this.log.damage.onSearchFailed({ askedReplicas: [1, 2], includesIsr: true })
   }
 
   files(pattern: RegExp): string[] {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import type { World } from '@odradek/world'
-import { dropTornEnd } from '../../src/damage/repair/repair-log.ts'
+import { dropTornEnd, repairLog } from '../../src/damage/repair/repair-log.ts'
 import { offsetName } from '../../src/directory/layout.ts'
 import type { LogConfig } from '../../src/log/log-config.ts'
 import { LogManager } from '../../src/manager/log-manager.ts'
@@ -233,7 +233,10 @@ test('a replica keeps all synced bytes that recovery removes, also more than one
   const removed = Buffer.concat([Buffer.alloc(1024 * 1024, 1), intact.subarray(3 * BATCH_BYTES)])
   await disk.writeFileAtomic(segmentPath(0), Buffer.concat([intact.subarray(0, BATCH_BYTES), removed]))
   await crash()
-  const loaded = await loadReplica(undefined, dropTornEnd)
+  const loaded = await loadReplica(undefined, async (log) => {
+    await repairLog(log, { copies: [], givenUp: [] })
+    await dropTornEnd(log)
+  })
   assert.deepEqual(loaded, { lost: ['topic-0'], logEndOffset: 1 })
   const kept = (await disk.readdir('/data/topic-0')).find((name) => name.endsWith('.damaged')) ?? assert.fail()
   assert.ok(removed.equals(await disk.readFile(`/data/topic-0/${kept}`)))

@@ -8,6 +8,7 @@ import type { PartitionLog } from '../../log/partition-log.ts'
 import { OFFSET_ENTRY_BYTES } from '../../segment/offset-index.ts'
 import type { Segment } from '../../segment/segment.ts'
 import { scanSegment } from '../../segment/segment-scan.ts'
+import { COMPACTED_MARK } from '../log-damage.ts'
 import { isHole, readSegmentNotes } from '../segment-notes.ts'
 import { findDamagedRanges } from './damaged-ranges.ts'
 import { inspect } from './inspection.ts'
@@ -21,45 +22,71 @@ export interface LogOrigin {
   readonly isInherited: boolean
 }
 
+/** What is known of the end of one sealed segment. */
+interface SegmentEnd {
+  /** `gap`: compaction has removed the offsets. `unexplained`: intact batches end early, for an unknown reason. */
+  readonly verdict: 'complete' | 'suspect' | 'gap' | 'unexplained'
+  readonly missing: OffsetSpan
+}
+
 export async function findHoles(log: PartitionLog, { cleanerOffset, isInherited }: LogOrigin): Promise<void> {
   const { state, damage, node, config } = log
   if (state.segments.length === 1) return
+
   const notes = await readSegmentNotes(node.world.disk, log.path, cleanerOffset ?? 0)
-  if (notes !== undefined) damage.restore(notes)
+  if (notes !== undefined) damage.loadNotes(notes)
   const wasCompacted = config.isCompact || cleanerOffset !== undefined
+
   const gaps: OffsetSpan[] = []
   const unexplained = new Map<Segment, OffsetSpan>()
   await atMost(READS_MAX, [...state.segments.slice(0, -1).entries()], async ([index, segment]) => {
-    const { baseOffset, file, size } = segment
     const endOffset = state.segmentEnd(index)
-    if (endOffset <= state.logStartOffset || damage.skipped.includes(baseOffset)) return
-    const lastEnd = await readEndOffset(log, segment).catch(() => undefined)
-    const isReadable = lastEnd !== undefined && lastEnd <= endOffset
-    const missing = { startOffset: isReadable ? lastEnd : baseOffset, endOffset }
-    if (isReadable && !isHole(baseOffset, missing, damage.gaps)) return
-    if (notes !== undefined) segment.isSuspect = true
-    // Without notes the log is taken as it is. A follower has no cleaner offset for what its leader once compacted.
-    else if (wasCompacted && isReadable) gaps.push(missing)
-    else {
-      const found = await findDamagedRanges({ file, size, baseOffset, endOffset, isCompacted: true })
-      const gap = { startOffset: found.nextOffset, endOffset }
-      if (found.ranges.length > 0) segment.isSuspect = true
-      else if (wasCompacted || found.showsCompaction) gaps.push(gap)
-      else unexplained.set(segment, gap)
-    }
+    if (endOffset <= state.logStartOffset || damage.skips?.baseOffsets.includes(segment.baseOffset)) return
+
+    const { verdict, missing } = await examineEnd(log, segment, { endOffset, wasCompacted })
+    if (verdict === 'suspect') segment.isSuspect = true
+    else if (verdict === 'gap') gaps.push(missing)
+    else if (verdict === 'unexplained') unexplained.set(segment, missing)
   })
+
+  // A follower has no cleaner offset for what its leader once compacted, so the other segments may have to show that.
   const isCompacted = gaps.length > 0 || (await showsCompactionNear(log, unexplained))
   for (const [segment, gap] of unexplained) {
     if (isCompacted || isInherited) gaps.push(gap)
     else segment.isSuspect = true
   }
   if (!isCompacted && gaps.length > 0) logInheritedGaps(log, gaps)
-  const cleanedOffset = cleanerOffset ?? Number(isCompacted)
-  if (notes === undefined && (wasCompacted || gaps.length > 0))
-    await log
-      .runTask(() => damage.note({ gaps, cleanedOffset, hasDoubts: gaps.length > 0 }, gaps.length > 0))
-      .catch(() => undefined)
+
+  const hasGaps = gaps.length > 0
+  if (notes === undefined && (wasCompacted || hasGaps)) {
+    const cleanedOffset = cleanerOffset ?? (isCompacted ? COMPACTED_MARK : 0)
+    const first = { gaps, cleanedOffset, hasUnverifiedGaps: hasGaps, sync: hasGaps }
+    await log.runTask(() => damage.saveNotes(first)).catch(() => undefined)
+  }
+
   await inspectSuspects(log, notes?.damaged ?? [])
+}
+
+/** Compares the last batch of a sealed segment with `endOffset`, where the next segment begins. */
+async function examineEnd(
+  log: PartitionLog,
+  segment: Segment,
+  { endOffset, wasCompacted }: { endOffset: number; wasCompacted: boolean }
+): Promise<SegmentEnd> {
+  const { baseOffset, file, size } = segment
+  const lastEnd = await readEndOffset(log, segment).catch(() => undefined)
+  const isReadable = lastEnd !== undefined && lastEnd <= endOffset
+  const missing = { startOffset: isReadable ? lastEnd : baseOffset, endOffset }
+  if (isReadable && !isHole(baseOffset, missing, log.damage.gaps)) return { verdict: 'complete', missing }
+
+  // Notes name every gap. Without them a compacted log is taken as it is.
+  if (log.damage.hasNotes) return { verdict: 'suspect', missing }
+  if (wasCompacted && isReadable) return { verdict: 'gap', missing }
+
+  const found = await findDamagedRanges({ file, size, baseOffset, endOffset, isCompacted: true })
+  if (found.ranges.length > 0) return { verdict: 'suspect', missing }
+  const verdict = wasCompacted || found.showsCompaction ? 'gap' : 'unexplained'
+  return { verdict, missing: { startOffset: found.nextOffset, endOffset } }
 }
 
 function logInheritedGaps({ node, path }: PartitionLog, [first, ...others]: readonly OffsetSpan[]): void {
@@ -74,12 +101,13 @@ async function inspectSuspects(log: PartitionLog, knownOffsets: readonly number[
   for (const segment of state.segments) {
     const wasKnown = knownOffsets.includes(segment.baseOffset)
     if (wasKnown || segment.isSuspect) await inspect(log, segment)
-    if (!wasKnown && segment.damage.some(({ startOffset, endOffset }) => startOffset < endOffset))
-      damage.isNewAtStart = true
+
+    const lacksRecords = segment.damage.some(({ startOffset, endOffset }) => startOffset < endOffset)
+    if (lacksRecords && !wasKnown) damage.onLossAtStart()
   }
 }
 
-/** Reading all segments would delay the start of a large log. */
+/** True when a neighbour of a gap has unused offsets. Reading all segments would delay the start of a large log. */
 async function showsCompactionNear({ state }: PartitionLog, gaps: ReadonlyMap<Segment, OffsetSpan>): Promise<boolean> {
   const { segments } = state
   for (const [index, segment] of segments.entries()) {

@@ -3,42 +3,63 @@
 
 import type { OffsetSpan } from '@odradek/base'
 import { forEachRecord, type RecordBatch } from '@odradek/protocol'
-import { saveSkips } from '../../log/log-flush.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
-import { copiedBatches, type ReadCopy, unlessNoCopy } from '../repair/copies.ts'
+import { copiedBatches, type ReadCopy, tryCopy } from '../repair/copies.ts'
 import { KEY_BYTES_MAX, KEYS_MAX, type Outcome, trackOutcome } from '../repair/dropped-keys.ts'
 
 /** Turns the gaps that `copies` show to be holes into damage. Rejects when a copy does. */
 export async function compareGaps(log: PartitionLog, copies: readonly ReadCopy[]): Promise<void> {
   const { damage } = log
   const gaps = damage.gaps.filter(({ endOffset }) => endOffset > log.localLogStartOffset)
-  let holes: OffsetSpan[] = []
-  if (!damage.isCompacted) {
-    for (const gap of gaps) if (await hasAllOffsets(log, gap, copies)) holes.push(gap)
-  } else if (copies.length > 0) {
-    holes = gaps.sort((a, b) => a.startOffset - b.startOffset)
-    // A single replica may have missed a tombstone, and the cleaner may remove a value and its successor during a read.
-    for (const copy of [...copies, ...copies]) holes = await withLiveKeys(log, holes, copy)
-  }
+  const holes = damage.isCompacted ? await findCompactedHoles(log, gaps, copies) : await findHoles(log, gaps, copies)
+
   const unreplayed: OffsetSpan[] = []
-  for (const hole of holes) if (await hasTransactions(log, hole, copies)) unreplayed.push(hole)
+  for (const hole of holes) {
+    if (await hasTransactions(log, hole, copies)) unreplayed.push(hole)
+  }
+
   for (const { startOffset } of unreplayed) damage.requireReplay(startOffset)
   damage.settleGaps(holes)
-  await log.runTask(() => saveSkips(log).then(() => damage.note()))
+  await log.runTask(async () => {
+    await damage.saveSkips()
+    await damage.saveNotes()
+  })
+}
+
+/** The gaps of which the copies have all offsets. */
+async function findHoles(log: PartitionLog, gaps: OffsetSpan[], copies: readonly ReadCopy[]): Promise<OffsetSpan[]> {
+  const holes: OffsetSpan[] = []
+  for (const gap of gaps) {
+    const result = await tryCopy(async () => {
+      for await (const _ of copiedBatches(log, gap, { copies, acceptsGaps: false }));
+    })
+    if (result === 'copied') holes.push(gap)
+  }
+  return holes
+}
+
+/**
+ * The gaps in which every copy has a live key, both times that it is read. A single replica may have missed a
+ * tombstone, and the cleaner may remove a value and its successor during one read.
+ */
+async function findCompactedHoles(
+  log: PartitionLog,
+  gaps: OffsetSpan[],
+  copies: readonly ReadCopy[]
+): Promise<OffsetSpan[]> {
+  if (copies.length === 0) return []
+
+  let holes = gaps.toSorted((a, b) => a.startOffset - b.startOffset)
+  for (const copy of [...copies, ...copies]) holes = await withLiveKeys(log, holes, copy)
+  return holes
 }
 
 /** Producers that were built across such a hole may take committed records for aborted. */
 async function hasTransactions(log: PartitionLog, hole: OffsetSpan, copies: readonly ReadCopy[]): Promise<boolean> {
-  for await (const batch of copiedBatches(log, hole, { copies, acceptsGaps: true }))
+  for await (const batch of copiedBatches(log, hole, { copies, acceptsGaps: true })) {
     if (batch.isTransactional) return true
-  return false
-}
-
-function hasAllOffsets(log: PartitionLog, gap: OffsetSpan, copies: readonly ReadCopy[]): Promise<boolean> {
-  const readAll = async (): Promise<void> => {
-    for await (const _ of copiedBatches(log, gap, { copies, acceptsGaps: false }));
   }
-  return unlessNoCopy(readAll())
+  return false
 }
 
 /** The gaps in which the copy has the last committed value of a key, which no compaction removes. */
@@ -55,6 +76,7 @@ async function withLiveKeys(log: PartitionLog, gaps: readonly OffsetSpan[], copy
       if (gap !== undefined && value !== null && keys.size < KEYS_MAX) keys.set(name, { gap, outcome })
     })
   }
+
   const from = { copies: [copy], acceptsGaps: true }
   for (const [index, gap] of gaps.entries()) {
     for await (const batch of copiedBatches(log, gap, from)) pass(batch, gap)
@@ -64,6 +86,7 @@ async function withLiveKeys(log: PartitionLog, gaps: readonly OffsetSpan[], copy
       pass(batch)
     }
   }
+
   const holes = new Set(keys.values().flatMap(({ gap, outcome }) => (outcome.isCommitted ? [gap] : [])))
   return gaps.filter((gap) => holes.has(gap))
 }

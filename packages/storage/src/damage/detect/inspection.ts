@@ -11,28 +11,32 @@ import { addEpochMismatch } from './batch-epochs.ts'
 import { type ExaminedFile, findDamagedRanges } from './damaged-ranges.ts'
 import { IndexCheck } from './index-check.ts'
 
-/** A range without offsets and bytes stands for intact batches whose files must be written again. */
+/** Reads the segment with its indexes, and returns its damaged ranges and its batches of another leader epoch. */
 async function examine(log: PartitionLog, segment: Segment, file: ExaminedFile['file']) {
   const { state, damage } = log
   const { baseOffset, writtenSize: size } = segment
   const segmentEnd = state.segmentEnd(state.segmentIndexFor(baseOffset))
   const endOffset = Math.min(segmentEnd, state.writtenOffset)
   const isWhole = segment.isSealed && endOffset === segmentEnd
-  const indexes =
-    isWhole && size > 0 && endOffset <= state.recoveryPoint && segment.areIndexesSynced
-      ? await IndexCheck.open(log, segment)
-      : undefined
+
+  const hasFinalIndexes = isWhole && size > 0 && endOffset <= state.recoveryPoint && segment.areIndexesSynced
+  const indexes = hasFinalIndexes ? await IndexCheck.open(log, segment) : undefined
   const epochMismatches: DamagedRange[] = []
   const examined = { file, size, baseOffset, endOffset, isCompacted: damage.isCompacted }
   const { ranges, nextOffset } = await findDamagedRanges(examined, (batch, position) => {
     indexes?.pass(batch, position)
     addEpochMismatch(epochMismatches, log, batch, position)
   })
+
+  // A hole is a range with offsets and without bytes.
   const end = { position: size, endPosition: size, startOffset: nextOffset, endOffset }
   if (isWhole && isHole(baseOffset, end, damage.gaps)) ranges.push(end)
-  // The records of a deleted file can be read as long as it is open.
+
+  // A range with neither has the files written again. A deleted file can still be read while it is open.
   const isUnlinked = size > 0 && !(await log.node.world.disk.exists(segment.file.path))
-  if (isUnlinked || (ranges.length === 0 && indexes?.isRight === false)) ranges.push({ ...end, startOffset: endOffset })
+  const hasOnlyWrongIndexes = ranges.length === 0 && indexes?.isRight === false
+  if (isUnlinked || hasOnlyWrongIndexes) ranges.push({ ...end, startOffset: endOffset })
+
   return { ranges, epochMismatches }
 }
 
@@ -62,38 +66,41 @@ export async function scrubSegment(
     const restoreCache = file.pageCache?.spare?.(position, length)
     return file.read(position, target, offset, length).finally(restoreCache)
   }
-  try {
-    const { ranges, epochMismatches } = await examine(log, segment, { read })
-    if (!isUnchanged()) return []
-    if (ranges.length > 0) log.damage.suspect(segment)
-    return epochMismatches
-  } finally {
-    await file.close()
-  }
+
+  const { ranges, epochMismatches } = await examine(log, segment, { read }).finally(() => file.close())
+  if (!isUnchanged()) return []
+
+  if (ranges.length > 0) log.damage.suspect(segment)
+  return epochMismatches
 }
 
-/** The segment stays suspect when the log has changed meanwhile. */
+/** Records the damaged ranges of the segment. It stays suspect when the log has changed meanwhile. */
 export async function inspect(log: PartitionLog, segment: Segment): Promise<void> {
   const { damage, node } = log
   const isUnchanged = watchSegment(log, segment)
   segment.isSuspect = true
   await segment.renaming
-  if (segment.isSealed && (await node.world.disk.exists(segment.file.path)) && !segment.file.isBusy)
-    await segment.file.close()
+
+  // The file is opened again, because an operator may have put another one in its place.
+  const mayBeReplaced = segment.isSealed && (await node.world.disk.exists(segment.file.path))
+  if (mayBeReplaced && !segment.file.isBusy) await segment.file.close()
+
   const { ranges } = await examine(log, segment, {
     read: async (...range) => (isUnchanged() ? segment.file.read(...range) : 0)
   })
   const undecidedOffset = await findUndecidedOffset(log, ranges)
   if (!isUnchanged()) return
+
   segment.isSuspect = false
   if (JSON.stringify(ranges) === JSON.stringify(segment.damage)) return
   segment.undecidedOffset = undecidedOffset
   damage.record(segment, ranges)
+
   // The directory handles a failure. Without the notes the next start learns of the damage from the scrubber.
-  await log.runTask(() => damage.note()).catch(() => undefined)
+  await log.runTask(() => damage.saveNotes()).catch(() => undefined)
 }
 
-/** A missing segment takes its transaction index along, and with it the outcome of the transactions that were open. */
+/** The first offset of a transaction that was open at a hole. The missing segment has taken its outcome along. */
 async function findUndecidedOffset(log: PartitionLog, ranges: readonly DamagedRange[]): Promise<number> {
   const hole = ranges.find((range) => range.position === range.endPosition && range.startOffset < range.endOffset)
   if (hole === undefined) return Infinity

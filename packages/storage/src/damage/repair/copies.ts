@@ -12,6 +12,15 @@ export type ReadCopy = (offset: number) => Promise<Buffer | undefined>
 /** No copy has the next offset of a range. */
 export class NoCopy extends Error {}
 
+export type CopyResult = 'copied' | 'noCopy'
+
+export interface RepairSources {
+  /** In the order of preference. */
+  readonly copies: readonly ReadCopy[]
+  /** Offsets that the owner has given up, unless a copy has them. */
+  readonly givenUp: readonly OffsetSpan[]
+}
+
 export interface CopyOptions {
   /** In the order of preference. */
   readonly copies: readonly ReadCopy[]
@@ -34,12 +43,13 @@ export async function* copiedBatches(
       if (batches.length > 0) break
     }
     if (batches.length === 0) throw new NoCopy()
+
     yield* batches.filter(({ baseOffset }) => baseOffset < span.endOffset)
     startOffset = batches[batches.length - 1].nextOffset
   }
 }
 
-/** A last batch beyond `span` shows that compaction has removed the rest of it. */
+/** The first batches of `bytes` that continue `span`. One beyond it shows that compaction has removed the rest. */
 function usableBatches(
   log: PartitionLog,
   bytes: Buffer,
@@ -56,9 +66,11 @@ function usableBatches(
     ) {
       // One of two batches that overlap has a wrong offset.
       if (batch.baseOffset < offset) return batches.slice(0, -1)
+
       const follows = acceptsGaps || batch.magic < 2 || batch.baseOffset <= Math.max(offset, log.logStartOffset)
       const fits = batch.baseOffset >= span.endOffset || (batch.nextOffset <= span.endOffset && hasEpochOf(log, batch))
       if (!follows || !fits || !batch.isValid()) break
+
       batches.push(batch)
       offset = batch.nextOffset
     }
@@ -68,12 +80,13 @@ function usableBatches(
   return batches
 }
 
-export async function unlessNoCopy(work: Promise<unknown>): Promise<boolean> {
+/** Runs work that reads copies, and turns its {@link NoCopy} into a result. */
+export async function tryCopy(work: () => Promise<unknown>): Promise<CopyResult> {
   try {
-    await work
-    return true
+    await work()
+    return 'copied'
   } catch (error) {
-    if (error instanceof NoCopy) return false
+    if (error instanceof NoCopy) return 'noCopy'
     throw error
   }
 }

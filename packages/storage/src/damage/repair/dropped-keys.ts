@@ -7,8 +7,8 @@ import { forEachRecord, nextBatch, type RecordBatch } from '@odradek/protocol'
 import type { PartitionLog } from '../../log/partition-log.ts'
 import { parseEndTxnMarker } from '../../producers/control-record.ts'
 import { scanBatches } from '../../segment/segment-scan.ts'
+import { COMPACTED_MARK } from '../log-damage.ts'
 import type { ReadCopy } from './copies.ts'
-import { CLEANED_AFTER_COPY } from './rewrite.ts'
 
 /** One key proves a hole, so further ones are left out. */
 export const KEYS_MAX = 100_000
@@ -111,7 +111,7 @@ export class DroppedKeys {
   #isLeftOver({ baseOffset }: RecordBatch): boolean {
     const { state } = this.#log
     return (
-      state.cleanedOffset === CLEANED_AFTER_COPY && state.segments[state.segmentIndexFor(baseOffset)]?.damage.length > 0
+      state.cleanedOffset === COMPACTED_MARK && state.segments[state.segmentIndexFor(baseOffset)]?.damage.length > 0
     )
   }
 

@@ -10,37 +10,44 @@ import { loadProducers } from '../../producers/producer-rebuild.ts'
 import { unlinkIfThere } from '../../segment/segment-files.ts'
 import { scanBatches } from '../../segment/segment-scan.ts'
 import { watchSegment } from '../detect/inspection.ts'
-import { rewriteSegments } from './rewrite.ts'
+import { rewriteSegments, sealActiveSegment } from './rewrite.ts'
 
+/** The skips stay when the log changes meanwhile, and the next repair begins again. */
 export async function replaySkipped(log: PartitionLog): Promise<void> {
   const { damage, state, node } = log
-  if (!damage.awaitsReplay || damage.unreplayed.some((one) => one.isSuspect || one.damage.length > 0)) return
-  // This stops the appends of a follower too.
-  damage.hasNoCopy = false
-  // A truncation has removed all that was skipped.
-  if (state.logEndOffset <= damage.skippedOffset) return log.runTask(() => forgetSkips(log))
-  await log.runTask(async () => {
-    if (log.status === 'open') log.roll(node.world.clock.now())
-  })
+  const { firstOffset } = damage.beginReplay()
+
+  const areSkipsTruncated = state.logEndOffset <= firstOffset
+  if (areSkipsTruncated) return log.runTask(() => forgetSkips(log))
+
+  await sealActiveSegment(log)
   const isUnchanged = watchSegment(log, state.activeSegment)
   await log.flush()
+
+  // The new files of the segments have complete indexes.
   const segments = damage.unreplayed
-  if (segments.length > 1)
+  if (segments.length > 1) {
     await rewriteSegments(log, segments.slice(0, -1), {
+      replaces: [],
       batchesOf: ({ file, size }) => scanBatches(file, node.buffers, { from: 0, to: size })
     })
+  }
+
   await log.runTask(async () => {
     if (!isUnchanged() || state.activeSegment.size > 0) return
+
     await dropSnapshots(log, (offset) => offset > segments[0].baseOffset)
     await loadProducers(log, state, state.logEndOffset)
     state.producers.onHighWatermark(state.highWatermark)
     await saveProducerSnapshot(log, state.logEndOffset, state.producers.snapshot(), { sync: true })
+
     await forgetSkips(log)
   })
 }
 
 async function forgetSkips({ damage, node, path }: PartitionLog): Promise<void> {
-  for (const offset of damage.skipped) await unlinkIfThere(node, `${path}/${offsetName(offset)}${SKIPPED_SUFFIX}`)
-  damage.skipped = []
-  damage.unsavedSkips = []
+  for (const offset of damage.skips?.baseOffsets ?? []) {
+    await unlinkIfThere(node, `${path}/${offsetName(offset)}${SKIPPED_SUFFIX}`)
+  }
+  damage.finishReplay()
 }

@@ -1,7 +1,7 @@
 // Writes sealed segments again from given batches, with all their indexes, and swaps them in as the cleaner does.
 // Nothing is swapped before all are written. The damaged ones go last, so that a crash leaves the repair to be repeated.
 
-import type { OffsetSpan } from '@odradek/base'
+import { assert, type OffsetSpan } from '@odradek/base'
 import type { RecordBatch } from '@odradek/protocol'
 import { SegmentOutput } from '../../cleaner/segment-output.ts'
 import { swapSegments } from '../../cleaner/segment-swap.ts'
@@ -11,20 +11,22 @@ import { REPAIR_SUFFIX } from '../../directory/own-files.ts'
 import { producersAt } from '../../log/log-tier.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
 import type { ProducerState } from '../../producers/producer-state.ts'
-import type { Segment } from '../../segment/segment.ts'
+import type { DamagedRange, Segment } from '../../segment/segment.ts'
 import { abortedTxnsIn } from '../../segment/txn-index-files.ts'
 import { watchSegment } from '../detect/inspection.ts'
+import { COMPACTED_MARK } from '../log-damage.ts'
 import { NoCopy } from './copies.ts'
 
 const SEGMENT_BYTES_MAX = 2147483647
-/** An offset above 0 keeps the entry of the cleaner's checkpoint, which tells recovery to expect gaps. */
-export const CLEANED_AFTER_COPY = 1
 
 interface Rewrite {
+  /**
+   * What the new files may lack of the old ones: these damaged ranges, or anything. `all` is for the copy of a
+   * compacted log, which `DroppedKeys` has checked, and which may be less compacted.
+   */
+  readonly replaces: readonly DamagedRange[] | 'all'
   batchesOf(segment: Segment, span: OffsetSpan): AsyncIterable<RecordBatch>
   beforeSwap?(segment: Segment): Promise<void>
-  /** The batches may be less compacted than the old ones. */
-  readonly isCleanedAgain?: boolean
 }
 
 interface Replacement {
@@ -32,6 +34,12 @@ interface Replacement {
   /** More than one where a hole had several segments. */
   readonly outputs: SegmentOutput[]
   readonly isWanted: () => boolean
+}
+
+export function sealActiveSegment(log: PartitionLog): Promise<void> {
+  return log.runTask(async () => {
+    if (log.status === 'open') log.roll(log.node.world.clock.now())
+  })
 }
 
 /** `segments` are neighbours. */
@@ -44,23 +52,42 @@ export async function rewriteSegments(
   try {
     const producers = await producersAt(log, segments[0].baseOffset)
     for (const replacement of replacements) await write(log, replacement, producers, rewrite)
-    if (rewrite.isCleanedAgain) {
-      // A start ignores notes that are behind the checkpoint, and would take the holes for gaps of compaction.
-      await log.runTask(() => log.damage.note({ cleanedOffset: CLEANED_AFTER_COPY }))
-      log.state.cleaned(CLEANED_AFTER_COPY)
-      await writeCleanerOffsets(log.directory)
-    }
+
+    if (rewrite.replaces === 'all') await cleanFromStart(log)
+
     for (const replacement of replacements.toSorted((a, b) => a.old.damage.length - b.old.damage.length)) {
       await rewrite.beforeSwap?.(replacement.old)
+      if (replacement.isWanted()) assertReplaceable(replacement, rewrite)
       await swap(log, replacement)
     }
-    log.damage.repairCount++
-    await log.runTask(() => log.damage.note())
+
+    log.damage.onRepaired()
+    await log.runTask(() => log.damage.saveNotes())
   } finally {
     for (const output of replacements.flatMap(({ outputs }) => outputs)) await output.drop()
   }
 }
 
+/** Has the cleaner begin anew. Its checkpoint keeps an entry, which tells recovery to expect gaps. */
+async function cleanFromStart(log: PartitionLog): Promise<void> {
+  // The notes go first: a start ignores notes that are behind the checkpoint, and would take the holes for gaps.
+  await log.runTask(() => log.damage.saveNotes({ cleanedOffset: COMPACTED_MARK }))
+  log.state.cleaned(COMPACTED_MARK)
+  await writeCleanerOffsets(log.directory)
+}
+
+/** Stands right before the swap that cannot be undone. */
+function assertReplaceable({ old, outputs }: Replacement, { replaces }: Rewrite): void {
+  assert(old.isSealed, 'a replaced segment gets no more appends')
+  assert(outputs[0].segment.baseOffset === old.baseOffset, 'a replacement begins where the old segment does')
+  if (replaces === 'all') return
+
+  const damagedBytes = replaces.reduce((sum, { position, endPosition }) => sum + endPosition - position, 0)
+  const newBytes = outputs.reduce((sum, { segment }) => sum + segment.size, 0)
+  assert(newBytes >= old.size - damagedBytes, 'a replacement keeps all intact batches')
+}
+
+/** Writes the new files of one segment under temporary names. */
 async function write(
   log: PartitionLog,
   { old, outputs, isWanted }: Replacement,
@@ -73,21 +100,28 @@ async function write(
   }
   // Further segments are put in place before the old one goes, so they must not overlap its batches.
   const splitOffset = old.damage.find(({ endPosition }) => endPosition === old.size)?.startOffset ?? Infinity
+
   let output = await SegmentOutput.open(log, old.baseOffset, REPAIR_SUFFIX)
   outputs.push(output)
   try {
     for await (const batch of rewrite.batchesOf(old, span)) {
       if (!isWanted()) throw new Error('the log has changed')
-      if (!batch.isValid() || batch.baseOffset < output.nextOffset || batch.nextOffset > span.endOffset)
-        throw new Error(`${old.file.path} has further damage`)
+      const isInOrder = output.nextOffset <= batch.baseOffset && batch.nextOffset <= span.endOffset
+      if (!isInOrder || !batch.isValid()) throw new Error(`${old.file.path} has further damage`)
+
       const { size } = output.segment
-      if (size > 0 && size + batch.sizeInBytes > log.config.segmentBytes && batch.baseOffset >= splitOffset) {
+      const isFull = size > 0 && size + batch.sizeInBytes > log.config.segmentBytes
+      if (isFull && batch.baseOffset >= splitOffset) {
         await output.write()
         output = await SegmentOutput.open(log, batch.baseOffset, REPAIR_SUFFIX)
         outputs.push(output)
-      } else if (size + batch.sizeInBytes > SEGMENT_BYTES_MAX) throw new NoCopy()
+      } else if (size + batch.sizeInBytes > SEGMENT_BYTES_MAX) {
+        throw new NoCopy()
+      }
+
       output.segment.abortedTxns?.push(...(await abortedBy(log, old, batch, producers)))
-      if (output.add(batch.bytes(), batch)) await output.write()
+      const wantsWrite = output.add(batch.bytes(), batch)
+      if (wantsWrite) await output.write()
     }
     await output.write()
   } catch (error) {
@@ -96,6 +130,7 @@ async function write(
   }
 }
 
+/** Applies the batch to `producers`, and returns the transactions that it aborts. */
 async function abortedBy(log: PartitionLog, old: Segment, batch: RecordBatch, producers: ProducerState) {
   if (batch.producerId >= 0) {
     const completed = producers.apply(batch)
@@ -103,21 +138,24 @@ async function abortedBy(log: PartitionLog, old: Segment, batch: RecordBatch, pr
     return completed?.isAborted ? [completed] : []
   }
   if (batch.count > 0) return []
+
   // Only the old index knows the markers among offsets that were given up.
   const range = { from: batch.baseOffset, to: Infinity }
   const { txns } = await abortedTxnsIn(log, log.state, old, range).catch(() => ({ txns: [] }))
   return txns.filter(({ lastOffset }) => lastOffset < batch.nextOffset)
 }
 
+/** Puts the new segments in place, the last one first. The first one replaces the old segment. */
 async function swap(log: PartitionLog, { old, outputs, isWanted }: Replacement): Promise<void> {
   for (const output of outputs.toReversed()) {
     const { segment } = output
     await segment.file.rename(segment.path(log.path, LOG_SUFFIX + CLEANED_SUFFIX))
     await output.finish(old.lastModifiedMs)
     outputs.pop()
+
     // The range of the old segment shrinks, so an interrupted repair must look at it again.
     old.isSuspect = true
-    if (!(await swapSegments(log, output, outputs.length === 0 ? [old] : [], isWanted)))
-      throw new Error('the log has changed')
+    const isSwapped = await swapSegments(log, output, outputs.length === 0 ? [old] : [], isWanted)
+    if (!isSwapped) throw new Error('the log has changed')
   }
 }

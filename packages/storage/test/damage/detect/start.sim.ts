@@ -99,7 +99,7 @@ for (const config of [{}, COMPACT])
         for (const isReported of [true, false]) {
           await replica.restart()
           assert.equal(replica.isReported, isReported)
-          assert.equal(replica.log.damage.awaitsRepair, true)
+          assert.equal(replica.log.damage.health, 'damaged')
           assert.deepEqual(await replica.read(), expected)
         }
       },
@@ -125,9 +125,9 @@ for (const [text, isHole] of Object.entries({
     await replica.disk.unlink(NOTES).catch(() => undefined)
     for (const isReported of [isHole, false]) {
       await replica.restart()
-      const { awaitsRepair, hasUnverifiedGaps, isCompacted } = replica.log.damage
+      const { health, hasUnverifiedGaps, isCompacted } = replica.log.damage
       assert.equal(replica.isReported, isReported)
-      assert.equal(awaitsRepair, isHole)
+      assert.equal(health, isHole ? 'damaged' : 'intact')
       assert.equal(hasUnverifiedGaps, !isHole)
       assert.equal(isCompacted, !isHole)
     }
@@ -202,8 +202,7 @@ replicaTest(
       const { damage, lastStableOffset } = replica.log
       assert.equal(await replica.aborted(), '1-2')
       assert.equal(lastStableOffset, 5)
-      assert.equal(damage.awaitsReplay, false)
-      assert.equal(damage.hasNoCopy, false)
+      assert.equal(damage.health, 'intact')
       await replica.restart()
     }
   }
@@ -218,11 +217,10 @@ for (const [what, harm] of Object.entries<(replica: Replica) => unknown>({
       await harm(replica)
       for (const path of replica.files(/snapshot$/)) await replica.disk.unlink(path)
     })
-    assert.equal(replica.log.damage.awaitsReplay, true)
-    assert.equal(replica.log.damage.tornOffset, undefined)
+    assert.equal(replica.log.damage.health, 'skipped')
     await replica.repair(['x~ay!b'])
     assert.equal(await replica.aborted(), '0-1')
-    assert.equal(replica.log.damage.awaitsRepair, false)
+    assert.equal(replica.log.damage.health, 'intact')
   })
 
 for (const [what, harm] of Object.entries<(replica: Replica) => unknown>({

@@ -41,6 +41,15 @@ replicaTest('a patch is not written over records that have replaced the damaged 
   assert.equal(await replica.read(), 'ade')
 })
 
+replicaTest('a truncation during one patch voids the next patch of that segment too', 'abcde', async (replica) => {
+  for (const offset of [1, 3]) replica.flip(offset)
+  await replica.inspect()
+  const replaceRecords = () => replica.log.truncateTo(1).then(() => replica.write('fghi'))
+
+  await repairLog(replica.log, { copies: [interruptedCopy('abcde', replaceRecords)], givenUp: [] })
+  assert.equal(await replica.read(), 'afghi')
+})
+
 replicaTest('a repair fails when its patch cannot be synced', 'abc|d', async (replica) => {
   replica.flip(1)
   await replica.inspect()
@@ -130,12 +139,13 @@ replicaTest('a repair without room changes nothing, and is repeated', 'a|b|c', a
   assert.equal(await replica.read(), 'abc')
 })
 
-for (const when of ['reads', 'swaps'])
+for (const when of ['begins', 'reads', 'swaps'])
   replicaTest(`a truncation while a repair ${when} keeps the new records`, 'ab|c|d', async (replica) => {
     await lose(replica, 2)
     const { log } = replica
     const truncate = () => log.truncateTo(1).then(() => replica.write('ef|g'))
-    const copy = when === 'reads' ? interruptedCopy('abcd', truncate, { skip: 1 }) : copyOf('abcd')
+    const copy =
+      when === 'swaps' ? copyOf('abcd') : interruptedCopy('abcd', truncate, { skip: when === 'reads' ? 1 : 0 })
     if (when === 'swaps') replica.before({ operation: 'rename', path: /repair/ }, truncate)
 
     await assert.rejects(repairLog(log, { copies: [copy], givenUp: [] }), /log has changed/)
@@ -217,7 +227,7 @@ for (const [suffix, positions] of Object.entries({
         assert.equal(replica.suspicions, 1)
 
         await replica.inspect()
-        assert.equal(replica.log.damage.awaitsRepair, false, 'no record is missing')
+        assert.equal(replica.log.damage.health, 'suspect', 'no record is missing')
         await replica.repair([])
         assert.deepEqual(storage.peek(path), intact)
       }

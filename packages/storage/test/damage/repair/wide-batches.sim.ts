@@ -43,7 +43,7 @@ for (const [what, offset, byte, expected] of [
         replica.flip(offset, { byte })
         await replica.restart('kill')
         assert.equal(await replica.read(), 'abcdefghij')
-        assert.equal(replica.log.damage.awaitsRepair, false)
+        assert.equal(replica.log.damage.health, 'intact')
       },
       COMPACT
     )
@@ -87,6 +87,7 @@ replicaTest('each range that is given up keeps its own markers and bytes', 'x~ay
 replicaTest('a torn end that was synced and never committed is kept in a file', '', async (replica) => {
   replica.append('a(bc)d')
   await replica.restart('recover', () => replica.flip(1))
+  await replica.repair([])
   await dropTornEnd(replica.log)
   const sizes = replica.files(/damaged/).map((path) => replica.node.storage.peek(path).length)
   assert.equal(await replica.read(), 'a')
@@ -192,7 +193,7 @@ replicaTest(
   'a__b',
   async (replica) => {
     await replica.log.truncateTo(2)
-    await replica.log.damage.note()
+    await replica.log.damage.saveNotes()
     await replica.write('|c')
     await replica.restart()
     assert.equal(await replica.read(), 'a_c')

@@ -1,0 +1,68 @@
+// The last step of loading a log: finds its holes, and decides what the batches that recovery has skipped mean.
+
+import { isDiskFull } from '../../directory/disk-full.ts'
+import type { PartitionLog } from '../../log/partition-log.ts'
+import { findHoles, type LogOrigin } from './holes.ts'
+import { inspect } from './inspection.ts'
+
+export interface StartEvidence {
+  /** Given for the log of a known topic, whose segments are then checked for holes. */
+  readonly origin: LogOrigin | undefined
+  /** The log has other replicas. */
+  readonly isRepairable: boolean
+  /** The base offsets of the segments that have a `.skipped` file. */
+  readonly savedSkips: ReadonlySet<number>
+  /** Those, and the segments in which this recovery has skipped batches. */
+  readonly skips: ReadonlySet<number>
+  /** The offsets in the directory's checkpoints. */
+  readonly recoveryPoint: number
+  readonly highWatermark: number
+  /** No crash has torn the batches below this offset. */
+  readonly safeOffset: number
+}
+
+export async function findDamageAtStart(log: PartitionLog, evidence: StartEvidence): Promise<void> {
+  const { damage } = log
+  const { origin, skips, savedSkips, recoveryPoint, highWatermark } = evidence
+
+  // The search for holes passes over the segments with skips.
+  if (skips.size > 0) damage.loadSkips({ baseOffsets: [...skips], unsaved: [], firstOffset: 0 })
+  if (origin !== undefined) await findHoles(log, origin)
+
+  const allSkips = evidence.isRepairable ? skips.union(findMisreadSegments(log)) : skips
+  if (allSkips.size === 0) return
+
+  // On a full disk the next flush writes the files.
+  damage.loadSkips({ baseOffsets: [...allSkips], unsaved: [...allSkips.difference(savedSkips)], firstOffset: 0 })
+  await damage.saveSkips().catch((error: unknown) => {
+    if (!isDiskFull(error)) throw error
+  })
+
+  const segments = log.state.segments.filter(({ baseOffset }) => allSkips.has(baseOffset))
+  for (const segment of segments) await inspect(log, segment)
+
+  // Where an earlier start has skipped batches, nothing shows the first of them.
+  const firstNewOffset = segments.find(({ baseOffset }) => !savedSkips.has(baseOffset))?.damage.at(0)?.startOffset
+  if (firstNewOffset !== undefined && savedSkips.size === 0 && damage.skips !== undefined) {
+    damage.loadSkips({ ...damage.skips, firstOffset: firstNewOffset })
+  }
+  if (firstNewOffset !== undefined && firstNewOffset < Math.min(recoveryPoint, highWatermark)) damage.onLossAtStart()
+
+  // Only what recovery has skipped may be torn.
+  if (skips.size > 0) {
+    damage.doubtTail({ tornAbove: Math.max(evidence.safeOffset, Math.min(...allSkips)), syncedOffset: recoveryPoint })
+  }
+  log.updateHighWatermark(Math.min(log.highWatermark, damage.tornOffset ?? Infinity))
+}
+
+/**
+ * The base offsets of the segments whose damage lay in the way when the producers were loaded. The producers have
+ * missed its markers, and may take committed records for aborted.
+ */
+function findMisreadSegments({ damage, state }: PartitionLog): Set<number> {
+  const afterSnapshot = damage.ranges.filter(({ endOffset }) => endOffset > state.producers.loadedSnapshotOffset)
+  const baseOffsets = afterSnapshot.map(
+    ({ startOffset }) => state.segments[state.segmentIndexFor(startOffset)].baseOffset
+  )
+  return new Set([...state.producers.misreadSegments, ...baseOffsets])
+}
