@@ -242,7 +242,7 @@ test('files of LocalTieredStorage without their metadata are not passed over', a
   await assert.rejects(storage.findSegments(topicIdPartition, new Set(), signal), /lacks 0+100-.*restore that topic/)
 })
 
-test('LocalTieredStorage takes a missing transaction index for empty unless the segment has aborted records', async () => {
+test('LocalTieredStorage takes a missing transaction index for empty unless a marker may have aborted records', async () => {
   const storage = await onDisk.LocalTieredStorage(createWorld())
   const producer = { producerId: 1, producerEpoch: 0, timestamp: 1 }
   const records = encodeBatch({ ...producer, isTransactional: true, records: [{ value: Buffer.alloc(1_100_000) }] })
@@ -251,7 +251,9 @@ test('LocalTieredStorage takes a missing transaction index for empty unless the 
   )
   for (const [batches, expected] of [
     [[commit, records, abort], 'REMOTE_NOT_FOUND'],
-    [[abort, records, commit, abort], ''],
+    // Its records may be in an earlier segment.
+    [[abort, records, commit], 'REMOTE_NOT_FOUND'],
+    [[records, commit, abort], ''],
     [[commit, abort.subarray(0, 40)], ''],
     [[Buffer.alloc(100)], '']
   ] as const) {

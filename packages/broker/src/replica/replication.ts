@@ -104,7 +104,8 @@ export class Replication implements PartitionHost {
       partition,
       leaderEpoch,
       endOffset: log.status === 'open' && log.damage.permits('lead') ? log.logEndOffset : LOG_END_PENDING,
-      epochs: log.leaderEpochs
+      // A later epoch than the partition's comes from a damaged batch, and would win against longer logs.
+      epochs: log.leaderEpochs.filter(({ epoch }) => epoch <= leaderEpoch)
     }))
   }
 

@@ -14,6 +14,7 @@ import { fetchHandler } from '../../src/handlers/01-fetch.ts'
 import { ClientQuotas } from '../../src/quotas/client-quotas.ts'
 import { throttleMs } from '../../src/quotas/throttle.ts'
 import { Parking } from '../../src/request/parking.ts'
+import { damageBatch, repairWith } from '../support/damage.ts'
 import { appendTo, written } from '../support/partitions.ts'
 import { callHandler, contextFor } from '../support/virtual-handlers.ts'
 import { batchAt, brokerRecord, fail, idFor, TOPIC_ID, VirtualNode, watch } from '../support/virtual-node.ts'
@@ -130,10 +131,14 @@ test('only followers and the repair of a torn log get uncommitted records, and t
 
 test('damage is a retriable error while another replica may have the records, and a removed replica reports its removal', async () => {
   const refuse = (errorCode: number) => async () => ({ errorCode })
+  const withoutCopy = async ({ broker, log }: Bench) => {
+    await damageBatch(log, 0)
+    await repairWith(broker, log, { 2: CORRUPT_MESSAGE })
+  }
   const rows: [read: () => unknown, (bench: Bench) => unknown, number][] = [
     [refuse(CORRUPT_MESSAGE), () => undefined, KAFKA_STORAGE_ERROR],
     [refuse(CORRUPT_MESSAGE), ({ broker }) => broker.place({ replicas: [1] }), CORRUPT_MESSAGE],
-    [refuse(CORRUPT_MESSAGE), ({ log }) => Object.assign(log.damage, { hasNoCopy: true }), CORRUPT_MESSAGE],
+    [refuse(CORRUPT_MESSAGE), withoutCopy, CORRUPT_MESSAGE],
     [refuse(OFFSET_OUT_OF_RANGE), () => undefined, OFFSET_OUT_OF_RANGE],
     [refuse(OFFSET_MOVED_TO_TIERED_STORAGE), () => undefined, KAFKA_STORAGE_ERROR],
     [

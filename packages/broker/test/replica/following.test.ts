@@ -349,6 +349,13 @@ test('the controller learns the end of a leaderless log only when it is certain,
   assert.deepEqual(ends(), [])
 })
 
+test('a log reports no leader epoch that its partition has never had', async () => {
+  const { replication, log } = await openFollower({ leader: -1 })
+  log.append(batchAt(3, 3 + 64), { origin: 'replication', now: 1, leaderEpoch: 3 })
+
+  assertFields(replication.leaderlessLogEnds(), [{ endOffset: 4, epochs: [{ epoch: 3, startOffset: 0 }] }])
+})
+
 test('a torn log neither reports its end nor leads', async () => {
   const { node, replication, partition } = await openFollower({ leader: -1, isTorn: true })
   assertFields(replication.leaderlessLogEnds(), [{ endOffset: LOG_END_PENDING }])

@@ -65,15 +65,18 @@ export class FilesLayout implements RemoteStorage {
     } catch (error) {
       if (type !== 'transaction' || !isRemoteNotFound(error)) throw error
       // Kafka before 4.0 calls no index empty, so only the batches show that one is lost.
-      if (!segment.isTxnIndexEmpty && (await this.#hasAbortedRecords(segment, signal))) throw error
+      if (!segment.isTxnIndexEmpty && (await this.#mayHaveAbortedRecords(segment, signal))) throw error
       // The log is deleted first, so while it exists the segment has never had this index.
       return this.#store.getRange(fileKey(segment, 'log'), { position: 0, length: 0 }, signal)
     }
   }
 
-  /** A marker without records before it proves nothing, because it may need no entry. Readers report damaged batches. */
-  async #hasAbortedRecords(segment: RemoteSegment, signal: AbortSignal): Promise<boolean> {
-    const open = new Set<number>()
+  /**
+   * True for an abort marker, unless it directly follows another marker of its producer and so needs no entry. The
+   * records of a producer's first marker may be in an earlier segment. Readers report damaged batches.
+   */
+  async #mayHaveAbortedRecords(segment: RemoteSegment, signal: AbortSignal): Promise<boolean> {
+    const withoutRecords = new Set<number>()
     try {
       for (let position = 0, length = SCAN_BYTES; position < segment.sizeInBytes; ) {
         const bytes = await this.fetchSegment(segment, { position, length }, signal)
@@ -83,8 +86,10 @@ export class FilesLayout implements RemoteStorage {
         for (const batch of batches) {
           position += batch.sizeInBytes
           if (!batch.isTransactional || batch.count === 0) continue
-          if (!batch.isControl) open.add(batch.producerId)
-          else if (open.delete(batch.producerId) && decodeControlRecords(batch)[0]?.record.type === 'ABORT') return true
+          const isAbort = batch.isControl && decodeControlRecords(batch)[0]?.record.type === 'ABORT'
+          if (isAbort && !withoutRecords.has(batch.producerId)) return true
+          if (batch.isControl) withoutRecords.add(batch.producerId)
+          else withoutRecords.delete(batch.producerId)
         }
       }
     } catch (error) {

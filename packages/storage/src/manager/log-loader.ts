@@ -6,6 +6,7 @@ import { atMost } from '@odradek/base'
 import type { FileStat } from '@odradek/world'
 import { findDamageAtStart } from '../damage/detect/at-start.ts'
 import type { LogOrigin } from '../damage/detect/holes.ts'
+import { findLostStart, type StartOffsetEvidence } from '../damage/detect/lost-start.ts'
 import { parseEpochCheckpoint, parsePartitionMetadata } from '../directory/checkpoints.ts'
 import type { TopicPartition } from '../directory/layout.ts'
 import {
@@ -91,6 +92,7 @@ class Loader {
   segments: Segment[] = []
   snapshots: number[] = []
   logStartOffset: number
+  hasSavedEpochs = false
   #topicId: string | undefined
   /** Index files without a segment. */
   readonly #orphans: string[] = []
@@ -125,6 +127,7 @@ class Loader {
     await restoreTxnIndexes(this, this.#trustedWithoutIndexes(new Set(names)))
     const knownSkips = new Set(this.skipped)
     const lacksEpochs = this.epochs.entries.length === 0
+    this.hasSavedEpochs = !lacksEpochs
     // Without the leader epochs a repair may refuse the right batches, and must not wait for them for ever.
     const safeOffset = lacksEpochs ? 0 : Math.min(this.recoveryPoint, this.highWatermark)
     const recovered = await this.#loadSegments()
@@ -142,7 +145,8 @@ class Loader {
     }
     const { holes } = this.options
     const foundStart = this.segments[0].baseOffset
-    if (holes !== undefined && !this.#wasInRetention(deleted)) await this.#standInForFirstSegments(lacksEpochs)
+    const epochFile = !lacksEpochs ? 'intact' : names.includes(LEADER_EPOCH_CHECKPOINT) ? 'empty' : 'missing'
+    if (this.isRepairable && !this.#wasInRetention(deleted)) await this.#standInForFirstSegments(epochFile)
     if (this.options.config.tier === undefined)
       this.logStartOffset = Math.max(this.logStartOffset, this.segments[0].baseOffset)
     const { version } = this.epochs
@@ -377,27 +381,26 @@ class Loader {
     return deletedNames.some((name) => Number.parseInt(name, 10) < this.segments[0].baseOffset)
   }
 
-  /**
-   * A log whose first segments are gone would start later, and as a leader make the other replicas delete theirs. Its
-   * leader epochs still begin at the true start, so an empty segment stands in for them, which is then found as a hole.
-   */
-  async #standInForFirstSegments(lacksEpochs: boolean): Promise<void> {
+  /** Puts an empty segment in the place of first segments that are lost, which is then found as a hole. */
+  async #standInForFirstSegments(epochFile: StartOffsetEvidence['epochFile']): Promise<void> {
     const [first] = this.segments
-    const isTiered = this.options.config.isRemoteStorageEnabled
-    // The local part of a tiered log may begin anywhere, so only the indexes of a lost segment show it.
-    const orphanStart = this.#orphans.reduce((start, name) => Math.min(start, Number.parseInt(name, 10)), Infinity)
-    const knownStart = this.epochs.entries[0]?.startOffset ?? Infinity
-    const { wasCleanlyShutDown, holes, copiedStartOffset = 0 } = this.options
-    // Unlike Apache Kafka, a clean stop checkpoints every start offset. The recovery point shows that the checkpoints are still there.
-    const isStartExact = wasCleanlyShutDown && holes?.isInherited === false && this.recoveryPoint > 0
-    // A healthy log without records has no leader epochs either, so a lost checkpoint alone must not give it a hole.
-    const hasRecords = this.segments.some(({ size }) => size > 0)
-    const filesStart = isStartExact && hasRecords ? Math.max(this.logStartOffset, copiedStartOffset) : orphanStart
-    // Leader epochs that were read from the batches, now or at an earlier start, do not reach back to a lost segment.
-    const epochsStart = !isTiered && (lacksEpochs || knownStart > first.baseOffset) ? filesStart : knownStart
-    const startOffset = Math.max(this.logStartOffset, epochsStart, isTiered ? orphanStart : 0)
-    const lacksProducers = !this.snapshots.includes(first.baseOffset)
-    if (first.baseOffset <= startOffset || this.isOnlyReplica || (isTiered && !lacksProducers)) return
+    const { wasCleanlyShutDown, holes, config, copiedStartOffset = 0 } = this.options
+    const startOffset = findLostStart({
+      firstSegmentOffset: first.baseOffset,
+      hasRecords: this.segments.some(({ size }) => size > 0),
+      hasFirstSnapshot: this.snapshots.includes(first.baseOffset),
+      orphanOffset: this.#orphans.reduce((lowest, name) => Math.min(lowest, Number.parseInt(name, 10)), Infinity),
+      epochFile,
+      epochsOffset: this.epochs.entries[0]?.startOffset ?? Infinity,
+      logStartOffset: this.logStartOffset,
+      copiedStartOffset,
+      recoveryPoint: this.recoveryPoint,
+      wasCleanlyShutDown,
+      isInherited: holes?.isInherited !== false,
+      isTiered: config.isRemoteStorageEnabled
+    })
+    if (startOffset === undefined) return
+
     const segment = this.#newSegment(startOffset, first.lastModifiedMs)
     await segment.file.create()
     segment.seal()

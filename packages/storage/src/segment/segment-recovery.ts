@@ -38,6 +38,8 @@ export interface RecoveryHome extends SegmentHome, ProducerSource {
   readonly segments: Segment[]
   readonly snapshots: number[]
   readonly epochs: EpochCache
+  /** They were read from their file, which is synced before the recovery point moves. */
+  readonly hasSavedEpochs: boolean
   /** The base offsets of the segments in which this or an earlier recovery has skipped batches. */
   readonly skipped: Set<number>
   /** True when cleaning may have removed offsets between segments. */
@@ -103,6 +105,7 @@ export async function recoverSegments(
       isTrusted: next !== undefined && next.baseOffset <= home.recoveryPoint
     })
   }
+  recoveredEpochs.finish(home.isRepairable && home.hasSavedEpochs ? home.recoveryPoint : 0)
   for (const [at, epoch] of recoveredEpochs.corrections) await repairLeaderEpoch(home, at, epoch)
   const last = home.segments[home.segments.length - 1]
   last.isSealed = false

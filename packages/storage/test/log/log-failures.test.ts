@@ -317,10 +317,15 @@ replicaTest(
   }
 )
 
-replicaTest('a log without a copy for its skipped batches takes records only from its leader', '', async ({ log }) => {
-  Object.assign(log.damage, { skipped: [0], hasNoCopy: true })
+replicaTest('a log without a copy for its skipped batches takes records only from its leader', 'abc', async (replica) => {
+  replica.flip(1)
+  await replica.restart('recover')
+  await replica.repair([])
+  replica.findNoCopy()
+
+  const { log } = replica
   const codes = (['client', 'coordinator', 'replication'] as const).map(
-    (origin) => log.append(encode('a')[0], { origin, leaderEpoch: 0, now: 0 }).errorCode
+    (origin) => log.append(encode('abcd')[3], { origin, leaderEpoch: 0, now: 0 }).errorCode
   )
   assert.deepEqual(codes, [ErrorCode.KAFKA_STORAGE_ERROR, ErrorCode.KAFKA_STORAGE_ERROR, ErrorCode.NONE])
 })

@@ -40,7 +40,10 @@ interface BegunEpoch extends EpochEntry {
   readonly before: readonly EpochEntry[]
 }
 
-/** Reads epochs from batches. They never decrease, so a new one that the next batch contradicts is damage, unless the third has it again. */
+/**
+ * Reads the leader epochs from the batches. They never decrease, so a new one that the next batch contradicts is
+ * damage, unless the third batch has it again.
+ */
 export class RecoveredEpochs {
   /** The damaged batches that lie within one epoch, with that epoch. */
   readonly corrections = new Map<BatchPosition, number>()
@@ -59,6 +62,7 @@ export class RecoveredEpochs {
     const { epoch, startOffset } = entry
     this.#begun = undefined
     this.#contradicted = undefined
+
     if (contradicted?.epoch === epoch) {
       this.corrections.delete(contradicted.at)
       epochs.assign(epoch, contradicted.startOffset)
@@ -67,8 +71,18 @@ export class RecoveredEpochs {
       epochs.reset(begun.before.length > 0 ? begun.before : [{ epoch, startOffset: begun.startOffset }])
       if (epochs.epochForOffset(begun.startOffset) === epoch) this.corrections.set(begun.at, epoch)
     }
+
     if (epoch <= epochs.latestEpoch) return
     this.#begun = { ...entry, at, before: [...epochs.entries] }
     epochs.assign(epoch, startOffset)
+  }
+
+  /**
+   * Takes back an epoch that the last batch has begun below `savedOffset`, up to which the saved epochs are complete.
+   * No later batch can contradict it, and it would win an election against longer logs. The scrubber repairs the batch.
+   */
+  finish(savedOffset: number): void {
+    const begun = this.#begun
+    if (begun !== undefined && begun.startOffset < savedOffset) this.#epochs.reset(begun.before)
   }
 }

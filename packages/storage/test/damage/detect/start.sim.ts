@@ -1,5 +1,6 @@
 // What the start of a replicated log finds and reports.
 import assert from 'node:assert/strict'
+import { assertFields } from '@odradek/testkit/assert-fields'
 import { compareGaps, deleteOldSegments, dropTornEnd } from '../../../src/index.ts'
 import { COMPACT, copyOf, FOLDER, pathAt, type Replica, replicaTest, span, TIERED } from '../replica.ts'
 
@@ -13,7 +14,13 @@ const firstSegments: Record<
   'with the leader epochs left': ['recover', () => {}, '??cde'],
   'with the leader epochs': ['clean', ({ disk }) => disk.unlink(EPOCHS), '??cde'],
   'with an index left': ['recover', ({ disk }) => disk.rename(EPOCHS, pathAt(0, '.index')), '??cde'],
-  'with the leader epochs, after a crash': ['recover', ({ disk }) => disk.unlink(EPOCHS), 'cde'],
+  'with the leader epochs, after a crash': ['recover', ({ disk }) => disk.unlink(EPOCHS), '??cde'],
+  // A power loss after the retention leaves the same files.
+  'with the content of the leader epochs, after a crash': [
+    'recover',
+    ({ node }) => node.storage.truncate(EPOCHS, 0),
+    'cde'
+  ],
   'with the leader epochs, after Apache Kafka': [
     'clean',
     (replica) => Object.assign(replica, { isInherited: true }).disk.unlink(EPOCHS),
@@ -84,6 +91,31 @@ for (const [offset, bit] of [
         )
       }
     )
+
+for (const { text, epochs } of [
+  { text: 'a^bc', epochs: '0@0 1@1' },
+  { text: 'ab^c', epochs: '0@0 1@2' }
+])
+  replicaTest(
+    `recovery takes no higher epoch from the last batch of ${text} once it was synced`,
+    text,
+    async (replica) => {
+      replica.flip(2, { byte: 15, bit: 6 })
+      await replica.restart('recover')
+
+      assert.equal(replica.epochs, epochs)
+      assertFields(await replica.scrub(), [span(2, 3)])
+    }
+  )
+
+replicaTest('recovery takes a higher epoch from a last batch that was not synced', 'ab', async (replica) => {
+  await replica.restart()
+  const saved = await replica.disk.readFile(EPOCHS)
+  await replica.write('^c')
+  await replica.restart('kill', () => replica.disk.writeFileAtomic(EPOCHS, saved))
+
+  assert.equal(replica.epochs, '0@0 1@2')
+})
 
 for (const config of [{}, COMPACT])
   for (const [size, expected] of [
