@@ -131,14 +131,9 @@ test('only followers and the repair of a torn log get uncommitted records, and t
 
 test('damage is a retriable error while another replica may have the records, and a removed replica reports its removal', async () => {
   const refuse = (errorCode: number) => async () => ({ errorCode })
-  const withoutCopy = async ({ broker, log }: Bench) => {
-    await damageBatch(log, 0)
-    await repairWith(broker, log, { 2: CORRUPT_MESSAGE })
-  }
   const rows: [read: () => unknown, (bench: Bench) => unknown, number][] = [
     [refuse(CORRUPT_MESSAGE), () => undefined, KAFKA_STORAGE_ERROR],
     [refuse(CORRUPT_MESSAGE), ({ broker }) => broker.place({ replicas: [1] }), CORRUPT_MESSAGE],
-    [refuse(CORRUPT_MESSAGE), withoutCopy, CORRUPT_MESSAGE],
     [refuse(OFFSET_OUT_OF_RANGE), () => undefined, OFFSET_OUT_OF_RANGE],
     [refuse(OFFSET_MOVED_TO_TIERED_STORAGE), () => undefined, KAFKA_STORAGE_ERROR],
     [
@@ -158,6 +153,16 @@ test('damage is a retriable error while another replica may have the records, an
     duringRead(bench)
     assert.deepEqual([(await pending).errorCode, bench.broker.responseMemory.roomBytes], [errorCode, roomBytes])
   }
+})
+
+test('damage is no retriable error once no other replica has the records', async () => {
+  const { broker, log, fetch } = await openFetching()
+  await damageBatch(log, 0)
+  log.tail.clear()
+  assertFields(await fetch(), { errorCode: KAFKA_STORAGE_ERROR })
+
+  await repairWith(broker, log, { 2: CORRUPT_MESSAGE })
+  assertFields(await fetch(), { errorCode: CORRUPT_MESSAGE })
 })
 
 test('a follower gets nothing that its leader has read while it was deposed', async () => {

@@ -6,12 +6,7 @@
 import { assert, type OffsetSpan, SerialQueue } from '@odradek/base'
 import type { RecordBatch } from '@odradek/protocol'
 import { type DiskError, systemErrorCode, type World } from '@odradek/world'
-import {
-  METADATA_TOPIC,
-  offsetName,
-  parseSegmentFile,
-  type TopicPartition
-} from '../directory/layout.ts'
+import { METADATA_TOPIC, offsetName, parseSegmentFile, type TopicPartition } from '../directory/layout.ts'
 import { SEGMENT_NOTES, SKIPPED_SUFFIX } from '../directory/own-files.ts'
 import type { LogStateView } from '../log/log-state.ts'
 import type { DamagedRange, Segment } from '../segment/segment.ts'

@@ -317,18 +317,22 @@ replicaTest(
   }
 )
 
-replicaTest('a log without a copy for its skipped batches takes records only from its leader', 'abc', async (replica) => {
-  replica.flip(1)
-  await replica.restart('recover')
-  await replica.repair([])
-  replica.findNoCopy()
+replicaTest(
+  'a log without a copy for its skipped batches takes records only from its leader',
+  'abc',
+  async (replica) => {
+    replica.flip(1)
+    await replica.restart('recover')
+    await replica.repair([])
+    replica.findNoCopy()
 
-  const { log } = replica
-  const codes = (['client', 'coordinator', 'replication'] as const).map(
-    (origin) => log.append(encode('abcd')[3], { origin, leaderEpoch: 0, now: 0 }).errorCode
-  )
-  assert.deepEqual(codes, [ErrorCode.KAFKA_STORAGE_ERROR, ErrorCode.KAFKA_STORAGE_ERROR, ErrorCode.NONE])
-})
+    const { log } = replica
+    const codes = (['client', 'coordinator', 'replication'] as const).map(
+      (origin) => log.append(encode('abcd')[3], { origin, leaderEpoch: 0, now: 0 }).errorCode
+    )
+    assert.deepEqual(codes, [ErrorCode.KAFKA_STORAGE_ERROR, ErrorCode.KAFKA_STORAGE_ERROR, ErrorCode.NONE])
+  }
+)
 
 replicaTest('truncated offsets no longer count as copied, cleaned or deleted', 'abc', async ({ log }) => {
   const { state } = log

@@ -46,7 +46,10 @@ const failures: Record<string, [cause: (replica: Replica) => unknown, error: Reg
     ({ node, log }) => node.storage.flipBit(log.state.segments[0].file.path, 76, 2),
     /damaged/
   ],
-  'it waits for a replay': [({ log }) => log.damage.loadSkips({ baseOffsets: [0], unsaved: [], firstOffset: 0 }), /waits for its repair/],
+  'it waits for a replay': [
+    ({ log }) => log.damage.loadSkips({ baseOffsets: [0], unsaved: [], firstOffset: 0 }),
+    /waits for its repair/
+  ],
   'the epochs are missing': [({ log }) => log.replaceEpochs([]), /without a leader epoch/],
   'the file shrinks': [
     ({ node, log, storage }) =>
