@@ -28,32 +28,36 @@ export {
   partitionName
 } from './directory/layout.ts'
 export { type LogBounds, readLogBounds } from './directory/log-bounds.ts'
-export type { LogDirectory, StorageLimits } from './directory/log-directory.ts'
-export { defaultStorageLimits } from './directory/log-directory.ts'
+export type { LogDirectory } from './directory/log-directory.ts'
 export * from './directory/own-files.ts'
 export { findRemoteData } from './directory/remote-data.ts'
 export { SharedRun } from './directory/shared-run.ts'
+export { defaultStorageLimits, type StorageLimits } from './directory/storage-node.ts'
 export { EpochCache } from './log/epoch-cache.ts'
 export type { LogConfig, TierConfig } from './log/log-config.ts'
 export { decompressedBytesMax, defaultLogConfig, localRetention, mayHaveDelayedRecords } from './log/log-config.ts'
 export { logConfigFrom, logManagerSettingsFrom } from './log/log-config-from.ts'
 export { assignTopicId } from './log/log-flush.ts'
-export { ensureMaxTimestamp, firstRecordFrom, type TimestampAndOffset } from './log/log-lookup.ts'
-export type { ReadOptions, ReadResult } from './log/log-reader.ts'
+export { ensureMaxTimestamp, firstRecordFrom } from './log/log-lookup.ts'
 export {
   findOffsetGaps,
   type LogHistory,
   prepareCopy,
   producerSnapshotAt,
-  type RemoteLoad,
-  type RemoteRead,
-  type RemoteReadOptions,
-  type RemoteRecords,
   readAnyTier,
   recoverLocalEpochs
 } from './log/log-tier.ts'
 export type { AppendOptions, AppendResult, LogListener } from './log/log-types.ts'
 export { PartitionLog } from './log/partition-log.ts'
+export type {
+  ReadOptions,
+  ReadResult,
+  RemoteLoad,
+  RemoteRead,
+  RemoteReadOptions,
+  RemoteRecords,
+  TimestampAndOffset
+} from './log/read-types.ts'
 export { RecordsLoan } from './log/records-loan.ts'
 export { deleteOldSegments } from './log/retention.ts'
 export type { DirectoryInfo, LogManagerOptions } from './manager/log-manager.ts'

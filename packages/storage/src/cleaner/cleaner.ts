@@ -5,7 +5,7 @@ import { writeCleanerOffsets } from '../directory/directory-files.ts'
 import { isDiskFull } from '../directory/disk-full.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { deleteOldSegments } from '../log/retention.ts'
-import type { LogManager } from '../manager/log-manager.ts'
+import type { ManagedLogs } from '../manager/managed-logs.ts'
 import { cleanLog } from './clean-log.ts'
 import type { CleanableRange } from './cleanable.ts'
 import { cleanableRange, countDirtyBytes, isDue } from './cleanable.ts'
@@ -48,14 +48,14 @@ export class Cleaner {
         .filter((log) => this.#isUncleanable(log) || this.#postponed.has(log))
         .map((log) => ({ directory: log.directory.path, dirtyBytes: countDirtyBytes(log) }))
   }
-  readonly #manager: LogManager
+  readonly #manager: ManagedLogs
   #isStopped = false
   /** Logs with unreadable records, and their number of repairs at that time. */
   readonly #uncleanable = new WeakMap<PartitionLog, number>()
   /** Logs whose last pass lacked room. They are tried again when there is more, or after a time. */
   readonly #postponed = new WeakMap<PartitionLog, { untilMs: number; roomBytes: number }>()
 
-  constructor(manager: LogManager) {
+  constructor(manager: ManagedLogs) {
     this.#manager = manager
   }
 

@@ -2,7 +2,7 @@
 
 import type { Uuid } from '@odradek/base'
 import type { Disk } from '@odradek/world'
-import type { PartitionLog } from '../log/partition-log.ts'
+import type { LogStateView } from '../log/log-state.ts'
 import type { MetaProperties, OffsetEntry } from './checkpoints.ts'
 import {
   formatCleanShutdown,
@@ -21,10 +21,35 @@ import {
   META_PROPERTIES,
   METADATA_TOPIC,
   partitionName,
-  RECOVERY_POINT_CHECKPOINT
+  RECOVERY_POINT_CHECKPOINT,
+  type TopicPartition
 } from './layout.ts'
-import type { LogDirectory } from './log-directory.ts'
 import { LOG_START_OFFSET_COPY } from './own-files.ts'
+import type { StorageNode } from './storage-node.ts'
+
+/** What the checkpoints say about a log. */
+export interface CheckpointedLog {
+  readonly topicPartition: TopicPartition
+  readonly name: string
+  readonly path: string
+  readonly state: LogStateView
+  readonly logStartOffset: number
+  readonly logEndOffset: number
+  readonly highWatermark: number
+}
+
+/** The part of `LogDirectory` that its checkpoints are written from. */
+interface CheckpointedDirectory {
+  readonly path: string
+  readonly node: StorageNode
+  readonly logs: ReadonlySet<CheckpointedLog>
+  readonly inTransit: ReadonlyMap<CheckpointedLog, unknown>
+  readonly startOffsetsOfCopies: Map<string, OffsetEntry>
+  readonly departed: Map<string, Set<string>>
+  forgetting: Promise<void> | undefined
+  onDeparted(name: string): void
+  failUnlessFull(error: unknown, what: string): void
+}
 
 export async function readMetaProperties(disk: Disk, directory: string): Promise<MetaProperties | undefined> {
   const path = `${directory}/${META_PROPERTIES}`
@@ -65,7 +90,7 @@ export interface DirectoryCheckpoints {
 }
 
 /** By partition name. A damaged checkpoint counts as empty: recovery then scans more, and start offsets come from their copy. */
-export async function readCheckpoints(directory: LogDirectory): Promise<DirectoryCheckpoints> {
+export async function readCheckpoints(directory: CheckpointedDirectory): Promise<DirectoryCheckpoints> {
   return {
     recoveryPoints: await readCheckpoint(directory, RECOVERY_POINT_CHECKPOINT),
     logStartOffsets: await readCheckpoint(directory, LOG_START_OFFSET_CHECKPOINT),
@@ -83,7 +108,7 @@ export function namesIn(checkpoints: DirectoryCheckpoints): Set<string> {
 }
 
 /** If the checkpoint is intact and has no start offsets, the copy is that of earlier logs, and is removed. */
-export async function readCopiedStarts(directory: LogDirectory): Promise<Map<string, number> | undefined> {
+export async function readCopiedStarts(directory: CheckpointedDirectory): Promise<Map<string, number> | undefined> {
   const { disk } = directory.node.world
   if (!(await disk.exists(`${directory.path}/${LOG_START_OFFSET_COPY}`))) return undefined
   const path = `${directory.path}/${LOG_START_OFFSET_CHECKPOINT}`
@@ -93,7 +118,7 @@ export async function readCopiedStarts(directory: LogDirectory): Promise<Map<str
   return undefined
 }
 
-async function readCheckpoint(directory: LogDirectory, name: string): Promise<Map<string, number>> {
+async function readCheckpoint(directory: CheckpointedDirectory, name: string): Promise<Map<string, number>> {
   const { disk, logger } = directory.node.world
   const path = `${directory.path}/${name}`
   const offsets = new Map<string, number>()
@@ -109,7 +134,7 @@ async function readCheckpoint(directory: LogDirectory, name: string): Promise<Ma
 }
 
 export async function writeCheckpoint(
-  directory: LogDirectory,
+  directory: CheckpointedDirectory,
   name: string,
   entries: Iterable<OffsetEntry>,
   sync: boolean
@@ -129,7 +154,7 @@ export async function writeCheckpoint(
  * Removes the checkpoints of an earlier log of the same name. Its start offset or recovery point would make the next recovery drop records
  * of the new log, or trust records that must be scanned.
  */
-export async function forgetDeparted(directory: LogDirectory, name: string): Promise<void> {
+export async function forgetDeparted(directory: CheckpointedDirectory, name: string): Promise<void> {
   if (directory.startOffsetsOfCopies.delete(name)) directory.onDeparted(name)
   while (directory.departed.has(name)) {
     directory.forgetting ??= writeAllCheckpoints(directory).finally(() => {
@@ -143,8 +168,8 @@ export async function forgetDeparted(directory: LogDirectory, name: string): Pro
  * An interrupted truncation or a damaged segment can leave a checkpoint beyond the end of its log, where it would apply to the next
  * records. This writes the checkpoints again in that case. All logs of the directory must be open.
  */
-export async function lowerCheckpoints(directory: LogDirectory, found: DirectoryCheckpoints): Promise<void> {
-  const isBeyondEnd = ({ name, logEndOffset }: PartitionLog): boolean =>
+export async function lowerCheckpoints(directory: CheckpointedDirectory, found: DirectoryCheckpoints): Promise<void> {
+  const isBeyondEnd = ({ name, logEndOffset }: CheckpointedLog): boolean =>
     [found.recoveryPoints, found.highWatermarks, found.cleanerOffsets].some(
       (offsets) => (offsets.get(name) ?? 0) > logEndOffset
     )
@@ -154,7 +179,7 @@ export async function lowerCheckpoints(directory: LogDirectory, found: Directory
   )
 }
 
-async function writeAllCheckpoints(directory: LogDirectory): Promise<void> {
+async function writeAllCheckpoints(directory: CheckpointedDirectory): Promise<void> {
   await Promise.all(
     [writeRecoveryPoints, writeLogStartOffsets, writeHighWatermarks, writeCleanerOffsets].map((write) =>
       write(directory)
@@ -166,25 +191,25 @@ async function writeAllCheckpoints(directory: LogDirectory): Promise<void> {
  * The metadata log has no checkpoint here, because raft knows its offsets and it is always recovered. Neither has the copy of a log that is
  * being moved.
  */
-export function isCheckpointed(log: PartitionLog): boolean {
+export function isCheckpointed(log: CheckpointedLog): boolean {
   return log.topicPartition.topic !== METADATA_TOPIC && !log.path.endsWith(FUTURE_SUFFIX)
 }
 
-function checkpointed(directory: LogDirectory): PartitionLog[] {
+function checkpointed(directory: CheckpointedDirectory): CheckpointedLog[] {
   return [...directory.logs].filter(isCheckpointed)
 }
 
-function checkpointedOrInTransit(directory: LogDirectory): PartitionLog[] {
+function checkpointedOrInTransit(directory: CheckpointedDirectory): CheckpointedLog[] {
   return [...new Set([...checkpointed(directory), ...directory.inTransit.keys()])]
 }
 
-export async function writeRecoveryPoints(directory: LogDirectory): Promise<void> {
+export async function writeRecoveryPoints(directory: CheckpointedDirectory): Promise<void> {
   const entries = checkpointed(directory).map((log) => ({ ...log.topicPartition, offset: log.state.recoveryPoint }))
   await writeCheckpoint(directory, RECOVERY_POINT_CHECKPOINT, entries, true)
 }
 
 /** A start offset is written even if the first segment has it as its name, because a crash may undo the deletion of earlier segments. */
-export async function writeLogStartOffsets(directory: LogDirectory): Promise<void> {
+export async function writeLogStartOffsets(directory: CheckpointedDirectory): Promise<void> {
   const moved = checkpointedOrInTransit(directory).filter((log) => log.logStartOffset > 0)
   const entries = moved.map((log) => ({ ...log.topicPartition, offset: log.logStartOffset }))
   const ofCopies = directory.startOffsetsOfCopies.values()
@@ -192,12 +217,12 @@ export async function writeLogStartOffsets(directory: LogDirectory): Promise<voi
   if (entries.length > 0) await writeCheckpoint(directory, LOG_START_OFFSET_COPY, entries, false)
 }
 
-export async function writeHighWatermarks(directory: LogDirectory): Promise<void> {
+export async function writeHighWatermarks(directory: CheckpointedDirectory): Promise<void> {
   const entries = checkpointed(directory).map((log) => ({ ...log.topicPartition, offset: log.highWatermark }))
   await writeCheckpoint(directory, HIGH_WATERMARK_CHECKPOINT, entries, false)
 }
 
-export async function writeCleanerOffsets(directory: LogDirectory): Promise<void> {
+export async function writeCleanerOffsets(directory: CheckpointedDirectory): Promise<void> {
   const cleaned = checkpointedOrInTransit(directory).filter((log) => log.state.cleanedOffset > 0)
   const entries = cleaned.map((log) => ({ ...log.topicPartition, offset: log.state.cleanedOffset }))
   await writeCheckpoint(directory, CLEANER_CHECKPOINT, entries, true)

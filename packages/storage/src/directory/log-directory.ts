@@ -1,20 +1,14 @@
-// One directory of `log.dirs` in a running node, and the state that all directories of the node share. A failed operation takes the
-// directory offline until the node restarts; it is not retried, because the kernel may have dropped the pages after a failed fsync. A full
-// disk makes the directory read-only: reads continue, appends are refused, and it recovers when there is space.
+// One directory of `log.dirs` in a running node. A failed operation takes it offline until the node restarts, and is
+// not retried, because the kernel may have dropped the pages after a failed fsync. A full disk makes it read-only:
+// reads continue, appends are refused, and it recovers when there is space.
 
 import type { Uuid } from '@odradek/base'
-import { BufferPool, SerialQueue } from '@odradek/base'
-import { NamedFolders, patientDisk, systemMessage, type World } from '@odradek/world'
-import type { PartitionLog } from '../log/partition-log.ts'
-import { ReadAhead } from '../log/read-ahead.ts'
-import { TailCache } from '../log/tail-cache.ts'
-import { DelayedJobs } from '../manager/delayed-jobs.ts'
-import type { ProducerMemory } from '../producers/producer-memory.ts'
-import { descriptorShortage, FilePool } from '../segment/file-pool.ts'
-import type { DamagedRange, Segment } from '../segment/segment.ts'
-import { IndexCache } from '../segment/sparse-index.ts'
+import { SerialQueue } from '@odradek/base'
+import { NamedFolders, systemMessage } from '@odradek/world'
+import type { LogStateView } from '../log/log-state.ts'
 import type { OffsetEntry } from './checkpoints.ts'
 import {
+  type CheckpointedLog,
   type DirectoryCheckpoints,
   isCheckpointed,
   writeCleanerOffsets,
@@ -24,73 +18,27 @@ import {
 import { isDiskFull } from './disk-full.ts'
 import { CHECKPOINTS, partitionName, type TopicPartition } from './layout.ts'
 import { SharedRun } from './shared-run.ts'
+import type { StorageNode } from './storage-node.ts'
 import { SyncGroup } from './sync-group.ts'
 
-const MIB = 1024 * 1024
 const FAILOVER = 'Other in-sync replicas lead its partitions, where there are any'
 const BELOW_RESERVE = 'its free space is below odradek.disk.reserve.bytes, which is kept for the metadata'
 
-export interface StorageLimits {
-  /** Bytes of appended records kept in memory for readers at the end of a log. */
-  tailCacheBytes: number
-  /** Unused read buffers kept for the next read. */
-  readPoolBytes: number
-  /** Bytes that were read ahead of requests. */
-  readAheadBytes: number
-  indexCacheBytes: number
-  openFiles: number
+/** A log, as far as its directory and the watchers of that directory know it. */
+export interface DirectoryLog extends CheckpointedLog {
+  readonly ackOffset: number
+  readonly status: LogStatus
+  onDirectoryFailed(error: unknown): void
+  onDirectoryWritable(): void
+  completeActiveFiles(): Promise<void>
+  complete(): Promise<void>
+  abandon(): Promise<void>
 }
 
-export const defaultStorageLimits: StorageLimits = {
-  tailCacheBytes: 48 * MIB,
-  readPoolBytes: 32 * MIB,
-  readAheadBytes: 16 * MIB,
-  indexCacheBytes: 16 * MIB,
-  openFiles: 512
-}
+/** `truncating`: the end of the log is unknown until its listener's `onTruncate`. */
+export type LogStatus = 'open' | 'truncating' | 'failed' | 'closed'
 
-/** State that the logs of one node share. */
-export class StorageNode {
-  readonly world: World
-  readonly files: FilePool
-  readonly tail: TailCache
-  readonly buffers: BufferPool
-  readonly ahead: ReadAhead
-  readonly indexes: IndexCache
-  readonly jobs: DelayedJobs
-  /** `producer.id.expiration.ms`: a snapshot's older producers are not loaded. */
-  producerIdExpirationMs = 86400000
-  /** Undefined when producer ids have no limit. */
-  producerMemory: ProducerMemory | undefined
-  /** Refused appends by their cause; records without a key count singly, as in Apache Kafka. */
-  readonly invalidAppends = { magic: 0, crc: 0, 'offset-or-sequence': 0, 'no-key': 0 }
-  /** Set by the broker, which inspects and repairs the suspect segments of the log. */
-  onSuspect: ((topicPartition: TopicPartition) => void) | undefined
-  /** Set by the broker, which compares these batches with those of other replicas. */
-  correctEpochs: ((of: TopicPartition, segment: Segment, epochMismatches: DamagedRange[]) => Promise<void>) | undefined
-  /** Gets the duration of each flush that had something to sync. */
-  flushTimes: { record(durationMs: number, nowMs: number): void } | undefined
-
-  constructor(world: World, limits: Partial<StorageLimits> = {}) {
-    const all = { ...defaultStorageLimits, ...limits }
-    const shortage = descriptorShortage(() => this.files.closeIdle())
-    this.world = { ...world, disk: patientDisk(world.disk, world, shortage) }
-    this.files = new FilePool(this.world.disk, all.openFiles)
-    this.tail = new TailCache(all.tailCacheBytes)
-    this.buffers = new BufferPool(all.readPoolBytes)
-    this.ahead = new ReadAhead(world, this.buffers, all.readAheadBytes)
-    this.indexes = new IndexCache(all.indexCacheBytes)
-    this.jobs = new DelayedJobs(this.world)
-  }
-
-  /** Lets go of the buffers of a load that has ended. */
-  trimMemory(): void {
-    const nowMs = this.world.clock.monotonicMs()
-    for (const holder of [this.tail, this.ahead, this.buffers]) holder.trim(nowMs)
-  }
-}
-
-export type CheckpointedOffsets = Pick<PartitionLog['state'], 'recoveryPoint' | 'logStartOffset' | 'cleanedOffset'>
+export type CheckpointedOffsets = Pick<LogStateView, 'recoveryPoint' | 'logStartOffset' | 'cleanedOffset'>
 
 export type DirectoryState = 'online' | 'readOnly' | 'offline'
 
@@ -103,12 +51,12 @@ export class LogDirectory {
   state: DirectoryState = 'online'
   /** The reason why the directory is offline. */
   failure = ''
-  readonly logs = new Set<PartitionLog>()
+  readonly logs = new Set<DirectoryLog>()
   /**
    * Logs in the last step of a move from or to here, with the other directory. A crash may leave them in either one, so both keep their
    * checkpoints.
    */
-  readonly inTransit = new Map<PartitionLog, LogDirectory>()
+  readonly inTransit = new Map<DirectoryLog, LogDirectory>()
   /** The start offsets of copies that wait for another directory, by partition. Such a copy may become the log at a later start. */
   readonly startOffsetsOfCopies = new Map<string, OffsetEntry>()
   /** The number of logs that are being created here, so that parallel creations are distributed evenly. */
@@ -165,7 +113,7 @@ export class LogDirectory {
    * Checkpoints the offsets that a truncation has lowered. With the old ones the next start would take new records for synced, deleted or
    * cleaned.
    */
-  async keepLoweredOffsets(log: PartitionLog, before: CheckpointedOffsets): Promise<void> {
+  async keepLoweredOffsets(log: CheckpointedLog, before: CheckpointedOffsets): Promise<void> {
     if (!isCheckpointed(log)) return
     const { state } = log
     if (state.recoveryPoint < before.recoveryPoint) await this.#recoveryPointWrites.run()

@@ -6,28 +6,13 @@ import { formatEpochCheckpoint, formatPartitionMetadata } from '../directory/che
 import { LEADER_EPOCH_CHECKPOINT, offsetName, PARTITION_METADATA, SNAPSHOT_SUFFIX } from '../directory/layout.ts'
 import type { Segment } from '../segment/segment.ts'
 import type { LogStateView } from './log-state.ts'
-import type { PartitionLog } from './partition-log.ts'
-
-/** The content of the log's small files as last written. A file is written again when the log's state differs from it. */
-export interface SmallFiles {
-  /** The topic id in partition.metadata. */
-  topicId: Uuid | undefined
-  /** The version of the epoch cache that was last written to leader-epoch-checkpoint, and the last one that was synced. */
-  epochsVersion: number
-  syncedEpochsVersion: number
-  /** The start offset has moved since this log last had it checkpointed. */
-  hasStartMoved: boolean
-  /** True when the folder and its partition.metadata are durable. */
-  isFolderSynced: boolean
-  /** When the log was flushed last, by the monotonic clock. */
-  flushedMs: number
-}
+import type { OpenLog } from './open-log.ts'
 
 /** A version that no epoch cache has. */
 export const NOT_SAVED = -1
 
 /** Resolves when everything below `wanted` is on disk, unless the log was truncated in the meantime. */
-export async function flushLog(log: PartitionLog, wanted: number): Promise<void> {
+export async function flushLog(log: OpenLog, wanted: number): Promise<void> {
   const { state, files } = log
   if (log.damage.skips?.unsaved.length) await log.damage.saveSkips()
   const offset = Math.min(wanted, state.logEndOffset)
@@ -74,7 +59,7 @@ function isFinished(segment: Segment): boolean {
   return !segment.isSealed || segment.areIndexesSynced
 }
 
-export async function syncSegment(log: PartitionLog, segment: Segment): Promise<void> {
+export async function syncSegment(log: OpenLog, segment: Segment): Promise<void> {
   const { writtenSize } = segment
   if (segment.syncedSize === writtenSize) return
   await synced(log, segment.file.sync())
@@ -82,7 +67,7 @@ export async function syncSegment(log: PartitionLog, segment: Segment): Promise<
 }
 
 /** After any failed sync earlier writes may be lost, and no later sync would report it: the directory goes offline. */
-async function synced(log: PartitionLog, sync: Promise<void>): Promise<void> {
+async function synced(log: OpenLog, sync: Promise<void>): Promise<void> {
   try {
     await sync
   } catch (error) {
@@ -92,7 +77,7 @@ async function synced(log: PartitionLog, sync: Promise<void>): Promise<void> {
 }
 
 /** Writes the final files of a closing log, so that the next start needs no scan. */
-export async function closeLog(log: PartitionLog): Promise<void> {
+export async function closeLog(log: OpenLog): Promise<void> {
   const { disk } = log.directory.node.world
   const { producers, activeSegment: segment, epochs } = log.state
   await log.writer.whenWritten(log.logEndOffset)
@@ -113,7 +98,7 @@ export async function closeLog(log: PartitionLog): Promise<void> {
  * the folder of a running node find the same files as with Apache Kafka. The file of a later segment is created by its first write, which
  * may have to wait for the previous segment. Entries stay in memory for lookups until there are many.
  */
-export async function completeActiveFiles(log: PartitionLog): Promise<void> {
+export async function completeActiveFiles(log: OpenLog): Promise<void> {
   const { activeSegment: segment, segments, writtenOffset } = log.state
   if (!segment.file.isCreated) {
     if (segments.length > 1) return
@@ -125,7 +110,7 @@ export async function completeActiveFiles(log: PartitionLog): Promise<void> {
 }
 
 export async function saveProducerSnapshot(
-  log: PartitionLog,
+  log: OpenLog,
   offset: number,
   bytes: Buffer,
   options = { sync: false }
@@ -139,7 +124,7 @@ export async function saveProducerSnapshot(
 }
 
 /** Writes leader-epoch-checkpoint. Without a sync a crash may lose it; recovery then reads the epochs from the local batches. */
-export async function saveEpochs(log: PartitionLog, mustSync: boolean): Promise<void> {
+export async function saveEpochs(log: OpenLog, mustSync: boolean): Promise<void> {
   const { files } = log
   const { version, entries } = log.state.epochs
   if (version === (mustSync ? files.syncedEpochsVersion : files.epochsVersion)) return
@@ -156,13 +141,13 @@ export async function saveEpochs(log: PartitionLog, mustSync: boolean): Promise<
  * A log does this before it drops the epochs or segments below its start. With an older start it could not tell where
  * it has diverged from another replica, and a tiered one would take deleted records for remote ones.
  */
-export async function saveLogStart({ files, directory }: PartitionLog): Promise<void> {
+export async function saveLogStart({ files, directory }: OpenLog): Promise<void> {
   files.hasStartMoved = false
   if (!(await directory.keepLogStarts())) files.hasStartMoved = true
 }
 
 /** Written without a sync when the log is made: a crash before the first flush loses a log without records. */
-export async function savePartitionMetadata(log: PartitionLog): Promise<void> {
+export async function savePartitionMetadata(log: OpenLog): Promise<void> {
   if (log.topicId === undefined || log.topicId === log.files.topicId) return
   await log.node.world.disk.writeFileAtomic(`${log.path}/${PARTITION_METADATA}`, formatPartitionMetadata(log.topicId), {
     sync: false
@@ -171,12 +156,12 @@ export async function savePartitionMetadata(log: PartitionLog): Promise<void> {
 }
 
 /** Names the topic of a log that has lost its partition.metadata. After a failed write the next flush tries again. */
-export async function assignTopicId(log: PartitionLog, topicId: Uuid): Promise<void> {
+export async function assignTopicId(log: OpenLog, topicId: Uuid): Promise<void> {
   log.topicId = topicId
   await log.runTask(() => syncPartitionMetadata(log)).catch(() => undefined)
 }
 
-async function syncPartitionMetadata(log: PartitionLog): Promise<void> {
+async function syncPartitionMetadata(log: OpenLog): Promise<void> {
   await savePartitionMetadata(log)
   const file = await log.node.world.disk.open(`${log.path}/${PARTITION_METADATA}`, 'write')
   try {

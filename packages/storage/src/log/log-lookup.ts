@@ -8,16 +8,10 @@ import { scanSegment } from '../segment/segment-scan.ts'
 import type { AbortedTxn } from '../segment/txn-index.ts'
 import { collectAbortedTxns } from '../segment/txn-index.ts'
 import { abortedTxnsIn } from '../segment/txn-index-files.ts'
-import type { PartitionLog } from './partition-log.ts'
+import type { OpenLog } from './open-log.ts'
+import type { TimestampAndOffset } from './read-types.ts'
 
-export interface TimestampAndOffset {
-  timestamp: number
-  offset: number
-  /** -1 when the batch has none. */
-  leaderEpoch: number
-}
-
-export function abortedTransactions(log: PartitionLog, from: number, to: number): AbortedTxn[] | Promise<AbortedTxn[]> {
+export function abortedTransactions(log: OpenLog, from: number, to: number): AbortedTxn[] | Promise<AbortedTxn[]> {
   if (!log.damage.permits('readCommitted'))
     return Promise.reject(new Error('the outcome of transactions is unknown until its repair'))
   const found: AbortedTxn[] = []
@@ -30,7 +24,7 @@ export function abortedTransactions(log: PartitionLog, from: number, to: number)
 }
 
 /** Repeats the lookup if files of the log were replaced during it. */
-export async function settled<T>(log: PartitionLog, lookUp: () => Promise<T>): Promise<T> {
+export async function settled<T>(log: OpenLog, lookUp: () => Promise<T>): Promise<T> {
   for (;;) {
     const { generation } = log.state
     try {
@@ -42,7 +36,7 @@ export async function settled<T>(log: PartitionLog, lookUp: () => Promise<T>): P
   }
 }
 
-async function loadAndCollect(log: PartitionLog, from: number, to: number): Promise<AbortedTxn[]> {
+async function loadAndCollect(log: OpenLog, from: number, to: number): Promise<AbortedTxn[]> {
   const found: AbortedTxn[] = []
   for (const segment of log.state.segments.slice(Math.max(log.state.segmentIndexFor(from), 0))) {
     const { txns, isComplete } = await abortedTxnsIn(log, log.state, segment, { from, to })
@@ -54,11 +48,11 @@ async function loadAndCollect(log: PartitionLog, from: number, to: number): Prom
   return found
 }
 
-export function findOffsetForTimestamp(log: PartitionLog, timestamp: number): Promise<TimestampAndOffset | undefined> {
+export function findOffsetForTimestamp(log: OpenLog, timestamp: number): Promise<TimestampAndOffset | undefined> {
   return settled(log, () => searchForTimestamp(log, timestamp))
 }
 
-async function searchForTimestamp(log: PartitionLog, timestamp: number): Promise<TimestampAndOffset | undefined> {
+async function searchForTimestamp(log: OpenLog, timestamp: number): Promise<TimestampAndOffset | undefined> {
   await log.writer.whenWritten(log.logEndOffset)
   for (const segment of [...log.state.segments]) {
     if (segment.size === 0 && segment.damage.length === 0) continue
@@ -78,7 +72,7 @@ async function searchForTimestamp(log: PartitionLog, timestamp: number): Promise
 }
 
 async function findInSegment(
-  log: PartitionLog,
+  log: OpenLog,
   segment: Segment,
   timestamp: number
 ): Promise<TimestampAndOffset | undefined> {
@@ -109,12 +103,12 @@ export function firstRecordFrom(
   return found
 }
 
-export function findOffsetOfMaxTimestamp(log: PartitionLog): Promise<TimestampAndOffset | undefined> {
+export function findOffsetOfMaxTimestamp(log: OpenLog): Promise<TimestampAndOffset | undefined> {
   return settled(log, () => searchMaxTimestamp(log))
 }
 
 /** As in Apache Kafka, a deleted record counts until its segment is gone. */
-async function searchMaxTimestamp(log: PartitionLog): Promise<TimestampAndOffset | undefined> {
+async function searchMaxTimestamp(log: OpenLog): Promise<TimestampAndOffset | undefined> {
   await log.writer.whenWritten(log.logEndOffset)
   let latest: Segment | undefined
   for (const segment of [...log.state.segments]) {
@@ -134,7 +128,7 @@ async function searchMaxTimestamp(log: PartitionLog): Promise<TimestampAndOffset
 }
 
 /** The largest timestamp of a sealed segment is read from the end of its time index on request. */
-export async function ensureMaxTimestamp(log: PartitionLog, segment: Segment): Promise<void> {
+export async function ensureMaxTimestamp(log: OpenLog, segment: Segment): Promise<void> {
   if (segment.maxTimestamp >= 0 || segment.isIndexLoaded) return
   await ensureIndexes(log, segment)
 }

@@ -5,43 +5,14 @@
 // Segments are not read through mmap, because a failing disk would then end the process.
 
 import { ErrorCode, iterateBatches } from '@odradek/protocol'
-import type { FileRegion } from '@odradek/world'
 import { batchNextOffset, batchSize, readInt64, WALK_BYTES } from '../segment/batch-walk.ts'
 import type { Segment } from '../segment/segment.ts'
 import { withIndexes } from '../segment/segment-files.ts'
 import { lendRegion, mayLend, REGION_BYTES_MIN } from './log-region.ts'
-import type { PartitionLog } from './partition-log.ts'
+import type { OpenLog } from './open-log.ts'
 import type { AheadRange } from './read-ahead.ts'
+import type { ReadOptions, ReadResult } from './read-types.ts'
 import { sliceBatches } from './tail-cache.ts'
-
-export interface ReadOptions {
-  /** The largest number of bytes; with `minOneBatch` one batch may exceed it. */
-  maxBytes: number
-  /** Only batches below this offset are returned: the high watermark or the last stable offset. Omitted, the log is read to its end. */
-  endOffset?: number
-  minOneBatch?: boolean
-  /** The batches only go to a socket, so they may be returned as a `region`. */
-  takesRegion?: boolean
-  /** Verifies batches that come from a file. Clients do that themselves. */
-  checksCrcs?: boolean
-}
-
-export interface ReadResult {
-  /** 0, OFFSET_OUT_OF_RANGE, OFFSET_MOVED_TO_TIERED_STORAGE or KAFKA_STORAGE_ERROR. */
-  errorCode: number
-  /** Complete batches; the first one contains the requested offset. */
-  buffers: Buffer[]
-  /** The batches in their file, instead of `buffers`. */
-  region?: FileRegion
-  sizeInBytes: number
-  /** The offset after the last batch, where the next read continues. The requested offset when nothing was read. */
-  nextOffset: number
-  /**
-   * Returns the buffers to their pool. Call it at most once, when nothing refers to them any more, including the socket that sends them.
-   * Buffers that are never released are collected as garbage.
-   */
-  release?: () => void
-}
 
 /** A segment contains bytes that are not a valid batch. */
 class CorruptLogError extends Error {}
@@ -80,12 +51,12 @@ const REPEATS_MAX = 3
 const AHEAD_BYTES_MAX = 4 * 1024 * 1024
 
 export class LogReader {
-  readonly #log: PartitionLog
+  readonly #log: OpenLog
   readonly #positions: ReadPosition[] = []
   /** The offsets of the last reads that continued no other one. */
   #seeks: number[] = []
 
-  constructor(log: PartitionLog) {
+  constructor(log: OpenLog) {
     this.#log = log
   }
 

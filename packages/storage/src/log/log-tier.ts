@@ -9,48 +9,11 @@ import { loadProducers } from '../producers/producer-rebuild.ts'
 import { ProducerState } from '../producers/producer-state.ts'
 import { type DamagedRange, Segment } from '../segment/segment.ts'
 import { scanSegment } from '../segment/segment-scan.ts'
-import { type AbortedTxn, formatAbortedTxns } from '../segment/txn-index.ts'
+import { formatAbortedTxns } from '../segment/txn-index.ts'
 import { abortedTxnsIn } from '../segment/txn-index-files.ts'
-import { settled, type TimestampAndOffset } from './log-lookup.ts'
-import type { ReadOptions, ReadResult } from './log-reader.ts'
-import type { PartitionLog } from './partition-log.ts'
-
-export interface RemoteReadOptions extends ReadOptions {
-  readonly needsAborted?: boolean
-  /** The client whose share of the pending reads a poll uses. */
-  readonly owner?: string | undefined
-}
-
-export interface RemoteRead extends ReadResult {
-  readonly aborted?: readonly AbortedTxn[]
-}
-
-/** A read whose bytes are on their way from the store. */
-export interface RemoteLoad {
-  readonly isDone: boolean
-}
-
-/** The remote records of a log. Promises reject when the store or the metadata of its segments cannot be read. */
-export interface RemoteRecords {
-  /** Never waits. Waiting fetches of the partition are woken when the returned load is done. */
-  poll(offset: number, options: RemoteReadOptions): RemoteRead | RemoteLoad
-  read(offset: number, options: RemoteReadOptions): Promise<RemoteRead>
-  /** Includes those whose markers are local. */
-  abortedTransactions(from: number, to: number): Promise<AbortedTxn[]>
-  /** Searches the remote records, and then the local ones. */
-  offsetForTimestamp(timestamp: number): Promise<TimestampAndOffset | undefined>
-  offsetOfMaxTimestamp(): Promise<TimestampAndOffset | undefined>
-  /** -1 when the store has no record of the log. */
-  lastCopiedOffset(): Promise<number>
-  /** Checked batches from the one with `offset` on, also where local ones exist; undefined when no copy returns that offset. */
-  readCopy(offset: number): Promise<Buffer | undefined>
-  /** Never waits. Reads the copies of the segments below `endOffset` back, and calls `deleteOldSegments` with that evidence. */
-  offload(endOffset: number): void
-  /** Checks that the remote segments exist. With `pace` it also reads those that local segments could replace. */
-  scrub(pace?: (bytes: number) => Promise<void>): Promise<void>
-  /** Lets readers pass the lost offsets within `spans`, unless a replica has them. */
-  giveUp(spans: readonly OffsetSpan[], isElsewhere: (span: OffsetSpan) => Promise<boolean>): Promise<void>
-}
+import { settled } from './log-lookup.ts'
+import type { OpenLog } from './open-log.ts'
+import type { ReadOptions, ReadResult } from './read-types.ts'
 
 /** The state that a log needs from the records before its first segment. */
 export interface LogHistory {
@@ -73,7 +36,7 @@ const READ_BYTES = 1024 * 1024
 const INDEX_INTERVAL_BYTES_MAX = 64 * 1024
 
 /** Like `log.read`, and waits for the store when the records are only there. */
-export async function readAnyTier(log: PartitionLog, offset: number, options: ReadOptions): Promise<ReadResult> {
+export async function readAnyTier(log: OpenLog, offset: number, options: ReadOptions): Promise<ReadResult> {
   const local = await log.read(offset, options)
   const isRemote = local.errorCode === ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE
   return isRemote && log.remote !== undefined ? log.remote.read(offset, options) : local
@@ -83,7 +46,7 @@ export async function readAnyTier(log: PartitionLog, offset: number, options: Re
  * Reads the leader epochs of local records before the first known one from their batches. A recovery reads only the last segments, and a
  * crash may restore a start offset whose epochs were already dropped. A gap of compaction gets the epoch of the batch after it.
  */
-export async function recoverLocalEpochs(log: PartitionLog): Promise<void> {
+export async function recoverLocalEpochs(log: OpenLog): Promise<void> {
   const earlier = await settled(log, async () => {
     const epochs: EpochEntry[] = []
     const endOffset = log.leaderEpochs.at(0)?.startOffset ?? log.logEndOffset
@@ -107,12 +70,12 @@ export async function recoverLocalEpochs(log: PartitionLog): Promise<void> {
 }
 
 /** The producer state below `offset`, which is in the local log. */
-export function producerSnapshotAt(log: PartitionLog, offset: number): Promise<Buffer> {
+export function producerSnapshotAt(log: OpenLog, offset: number): Promise<Buffer> {
   return settled(log, async () => (await producersAt(log, offset)).snapshot())
 }
 
 /** Reads the files, and leaves the log's own producers unchanged. */
-export async function producersAt(log: PartitionLog, offset: number): Promise<ProducerState> {
+export async function producersAt(log: OpenLog, offset: number): Promise<ProducerState> {
   const producers = new ProducerState()
   const { segments, snapshots, logStartOffset } = log.state
   const forgetSnapshots = (isForgotten: (at: number) => boolean): void => log.state.forgetSnapshots(isForgotten)
@@ -121,7 +84,7 @@ export async function producersAt(log: PartitionLog, offset: number): Promise<Pr
 }
 
 /** The offsets within a segment for which it has no batch. None are known of a damaged one. */
-export async function findOffsetGaps(log: PartitionLog, segment: Segment): Promise<OffsetSpan[]> {
+export async function findOffsetGaps(log: OpenLog, segment: Segment): Promise<OffsetSpan[]> {
   const gaps: OffsetSpan[] = []
   const endOffset = log.state.segmentEnd(log.state.segments.indexOf(segment))
   let startOffset = segment.baseOffset
@@ -136,7 +99,7 @@ export async function findOffsetGaps(log: PartitionLog, segment: Segment): Promi
 
 /** Checks every batch of a sealed segment and builds its indexes from them. Rejects for a damaged segment. */
 export async function prepareCopy(
-  log: PartitionLog,
+  log: OpenLog,
   segment: Segment
 ): Promise<{ indexes: SegmentIndexes; maxTimestamp: number }> {
   const { state } = log

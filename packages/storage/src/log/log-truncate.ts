@@ -18,9 +18,9 @@ import {
 import { loadAbortedTxns } from '../segment/txn-index-files.ts'
 import { saveEpochs, saveProducerSnapshot } from './log-flush.ts'
 import { type LogHistory, producersAt } from './log-tier.ts'
-import type { PartitionLog } from './partition-log.ts'
+import type { OpenLog } from './open-log.ts'
 
-export async function truncateLog(log: PartitionLog, wanted: number): Promise<void> {
+export async function truncateLog(log: OpenLog, wanted: number): Promise<void> {
   // Records that remain and are only in memory are written first. When the disk accepts no more, the log ends where the file ends.
   await log.writer.whenWritten(Math.min(wanted, log.logEndOffset)).catch(() => undefined)
   if (log.directory.isOffline) throw new Error(`${log.directory.path} is offline`)
@@ -61,7 +61,7 @@ export async function truncateLog(log: PartitionLog, wanted: number): Promise<vo
 }
 
 /** The place of `offset` is found by the headers before it, and a damaged one would cut off intact batches. */
-async function inspectBefore({ state, damage }: PartitionLog, offset: number): Promise<void> {
+async function inspectBefore({ state, damage }: OpenLog, offset: number): Promise<void> {
   const index = state.segmentIndexFor(offset)
   const segment = state.segments[index]
   if (index < 0 || segment.baseOffset === offset) return
@@ -80,7 +80,7 @@ async function inspectBefore({ state, damage }: PartitionLog, offset: number): P
   damage.suspect(segment)
 }
 
-export async function truncateFully(log: PartitionLog, offset: number, history?: LogHistory): Promise<void> {
+export async function truncateFully(log: OpenLog, offset: number, history?: LogHistory): Promise<void> {
   await log.writer.stop(new Error(`the log restarts at ${offset}`))
   log.tail.clear()
   const first = log.newSegment(offset, log.node.world.clock.now())
@@ -98,7 +98,7 @@ export async function truncateFully(log: PartitionLog, offset: number, history?:
   log.writer.restart(offset)
 }
 
-async function adoptHistory(log: PartitionLog, { epochs, producerSnapshot }: LogHistory): Promise<void> {
+async function adoptHistory(log: OpenLog, { epochs, producerSnapshot }: LogHistory): Promise<void> {
   const { state, logStartOffset, logEndOffset } = log
   state.epochs.reset(epochs)
   state.epochs.truncateFromEnd(logEndOffset)
@@ -109,26 +109,26 @@ async function adoptHistory(log: PartitionLog, { epochs, producerSnapshot }: Log
 }
 
 /** The newest segment goes first, and all are gone before an earlier one is truncated: a crash must not leave a hole that recovery trusts. */
-export async function removeEnd(log: PartitionLog, segments: readonly Segment[]): Promise<void> {
+export async function removeEnd(log: OpenLog, segments: readonly Segment[]): Promise<void> {
   for (const segment of segments.toReversed()) await removeSegment(log, segment)
   if (segments.length > 0) await log.node.world.disk.syncDir(log.path)
 }
 
-export async function removeSegment(log: PartitionLog, segment: Segment): Promise<void> {
+export async function removeSegment(log: OpenLog, segment: Segment): Promise<void> {
   log.node.indexes.remove(segment.offsets)
   log.node.indexes.remove(segment.times)
   await segment.file.remove()
   await removeFiles(log, segment)
 }
 
-export async function dropSnapshots(log: PartitionLog, isDropped: (offset: number) => boolean): Promise<void> {
+export async function dropSnapshots(log: OpenLog, isDropped: (offset: number) => boolean): Promise<void> {
   const dropped = log.state.snapshots.filter(isDropped)
   for (const offset of dropped) await unlinkIfThere(log.node, `${log.path}/${offsetName(offset)}${SNAPSHOT_SUFFIX}`)
   log.state.forgetSnapshots(isDropped)
 }
 
 /** Removes everything at or after `offset` from the segment that holds it. The segment becomes the active one again. */
-async function truncateSegment(log: PartitionLog, segment: Segment, offset: number): Promise<void> {
+async function truncateSegment(log: OpenLog, segment: Segment, offset: number): Promise<void> {
   segment.isSealed = false
   if (!segment.file.isCreated) {
     segment.resetTo(0)

@@ -12,7 +12,8 @@ import { LogDamage } from '../damage/log-damage.ts'
 import type { EpochEntry } from '../directory/checkpoints.ts'
 import type { TopicPartition } from '../directory/layout.ts'
 import { LOG_SUFFIX, offsetName, partitionName } from '../directory/layout.ts'
-import type { CheckpointedOffsets, LogDirectory, StorageNode } from '../directory/log-directory.ts'
+import type { CheckpointedOffsets, DirectoryLog, LogDirectory, LogStatus } from '../directory/log-directory.ts'
+import type { StorageNode } from '../directory/storage-node.ts'
 import { parseEndTxnMarker } from '../producers/control-record.ts'
 import type { ProducerStateEntry } from '../producers/producer-snapshot.ts'
 import type { ProducerRejection } from '../producers/producer-state.ts'
@@ -21,20 +22,19 @@ import { Segment } from '../segment/segment.ts'
 import type { AbortedTxn } from '../segment/txn-index.ts'
 import type { LogConfig } from './log-config.ts'
 import { toRecordsConfig } from './log-config.ts'
-import type { SmallFiles } from './log-flush.ts'
 import { closeLog, completeActiveFiles, flushLog, saveEpochs, saveProducerSnapshot, syncSegment } from './log-flush.ts'
-import type { TimestampAndOffset } from './log-lookup.ts'
 import { abortedTransactions, findOffsetForTimestamp, findOffsetOfMaxTimestamp } from './log-lookup.ts'
-import type { ReadOptions, ReadResult } from './log-reader.ts'
 import { LogReader } from './log-reader.ts'
 import type { LogStateView } from './log-state.ts'
 import { LogState } from './log-state.ts'
-import type { LogHistory, RemoteRecords } from './log-tier.ts'
+import type { LogHistory } from './log-tier.ts'
 import { removeSegment, truncateFully, truncateLog } from './log-truncate.ts'
 import type { AppendOptions, AppendResult, LogListener, PartitionLogState } from './log-types.ts'
 import { refusedAppend, repeatedAppend } from './log-types.ts'
 import type { WriterOwner } from './log-writer.ts'
 import { LogWriter } from './log-writer.ts'
+import type { OpenLog, SmallFiles } from './open-log.ts'
+import type { ReadOptions, ReadResult, RemoteRecords, TimestampAndOffset } from './read-types.ts'
 import type { RecordsLoan } from './records-loan.ts'
 import { drawRollJitter, isOffsetTooFar, shouldRoll } from './roll-policy.ts'
 import { LogTail } from './tail-cache.ts'
@@ -49,7 +49,7 @@ const DETACHED: WriterOwner = {
 
 const NO_ERRORS: readonly RecordError[] = []
 
-export class PartitionLog {
+export class PartitionLog implements OpenLog, DirectoryLog {
   readonly topicPartition: TopicPartition
   /** `topic-partition` */
   readonly name: string
@@ -81,8 +81,7 @@ export class PartitionLog {
   #isFlushQueued = false
   #completion: Promise<void> | undefined
   #unfinishedTruncation: (() => Promise<void>) | undefined
-  /** `truncating`: the end of the log is unknown until the listener's `onTruncate`. */
-  status: 'open' | 'truncating' | 'failed' | 'closed' = 'open'
+  status: LogStatus = 'open'
   readonly #tasks = new SerialQueue()
 
   constructor(loaded: PartitionLogState) {

@@ -25,8 +25,9 @@ import {
   TIME_INDEX_SUFFIX,
   TXN_INDEX_SUFFIX
 } from '../directory/layout.ts'
-import type { LogDirectory, StorageNode } from '../directory/log-directory.ts'
+import type { LogDirectory } from '../directory/log-directory.ts'
 import { CHECKED_DIRECTORIES, SKIPPED_SUFFIX } from '../directory/own-files.ts'
+import type { StorageNode } from '../directory/storage-node.ts'
 import { EpochCache } from '../log/epoch-cache.ts'
 import { type LogConfig, localRetention } from '../log/log-config.ts'
 import { NOT_SAVED, saveEpochs } from '../log/log-flush.ts'

@@ -27,8 +27,8 @@ import {
   partitionName,
   RECOVERY_POINT_CHECKPOINT
 } from '../directory/layout.ts'
-import type { StorageLimits } from '../directory/log-directory.ts'
-import { LogDirectory, StorageNode } from '../directory/log-directory.ts'
+import { LogDirectory } from '../directory/log-directory.ts'
+import { type StorageLimits, StorageNode } from '../directory/storage-node.ts'
 import type { LogConfig } from '../log/log-config.ts'
 import { savePartitionMetadata } from '../log/log-flush.ts'
 import type { PartitionLog } from '../log/partition-log.ts'

@@ -9,7 +9,7 @@ import { PROBE_FILE } from '../directory/own-files.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { deleteOldSegments } from '../log/retention.ts'
 import type { DelayedJobs } from './delayed-jobs.ts'
-import type { LogManager } from './log-manager.ts'
+import type { ManagedLogs } from './managed-logs.ts'
 
 /** A job checks its interval at least this often, because the setting may have changed. */
 const INTERVAL_CHECK_MS = 60_000
@@ -22,12 +22,12 @@ const RESERVE_SHARE_MAX = 0.05
 const PROBE_BYTES = 4096
 
 export class LogScheduler {
-  readonly #manager: LogManager
+  readonly #manager: ManagedLogs
   readonly #cleaner: Cleaner
   readonly #jobs: DelayedJobs
   #isWatchingSpace = false
 
-  constructor(manager: LogManager) {
+  constructor(manager: ManagedLogs) {
     this.#manager = manager
     this.#jobs = manager.node.jobs
     this.#cleaner = new Cleaner(manager)

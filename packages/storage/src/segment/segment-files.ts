@@ -3,7 +3,7 @@
 
 import { isDiskFull } from '../directory/disk-full.ts'
 import { INDEX_SUFFIX, SEGMENT_SUFFIXES, TIME_INDEX_SUFFIX } from '../directory/layout.ts'
-import type { StorageNode } from '../directory/log-directory.ts'
+import type { StorageNode } from '../directory/storage-node.ts'
 import { WALK_BYTES } from './batch-walk.ts'
 import { Segment } from './segment.ts'
 import { findBatch, scanSegment } from './segment-scan.ts'

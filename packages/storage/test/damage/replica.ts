@@ -14,7 +14,7 @@ import {
 import { simulate } from '@odradek/testkit'
 import { sleep } from '@odradek/world'
 import type { SimNode, Simulation } from '@odradek/world/sim'
-import type { StorageLimits } from '../../src/directory/log-directory.ts'
+import type { StorageLimits } from '../../src/directory/storage-node.ts'
 import {
   type DamagedRange,
   type FindOwner,
