@@ -24,7 +24,7 @@ export const tieredMutants: MutantsBySimulation = {
       name: 'tiered: a restart moves the start offset to the local one',
       breaks: 'S1',
       file: 'packages/storage/src/manager/log-loader.ts',
-      edits: [['this.options.config.tier === undefined', 'true']]
+      edits: [['options.config.tier === undefined', 'true']]
     },
     {
       name: 'tiered: a new replica forgets the leader epochs',

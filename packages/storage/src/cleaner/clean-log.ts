@@ -1,6 +1,6 @@
-// Cleans one log. The dirty range is read for the latest offset of each key, the surviving records are written into new segments, and
-// these are swapped in. Reads continue meanwhile; truncation, retention or deletion of the log makes the swap void. A crash at any point
-// leaves either the old segments or the new ones (log-loader.ts finishes the swap).
+// Cleans one log. The dirty range is read for the latest offset of each key, the surviving records are written into
+// new segments, and these are swapped in. Reads continue meanwhile; truncation, retention or deletion of the log makes
+// the swap void. A crash leaves either the old segments or the new ones (interrupted-work.ts finishes the swap).
 
 import { deletableEnd } from '@odradek/base'
 import type { RecordBatch } from '@odradek/protocol'
@@ -11,6 +11,7 @@ import type { PartitionLog } from '../log/partition-log.ts'
 import { parseEndTxnMarker } from '../producers/control-record.ts'
 import type { Segment } from '../segment/segment.ts'
 import { scanBatches } from '../segment/segment-scan.ts'
+import { TIME_ENTRY_BYTES } from '../segment/time-index.ts'
 import type { FilterContext, LastRecord } from './batch-filter.ts'
 import { filterBatch } from './batch-filter.ts'
 import type { CleanableRange } from './cleanable.ts'
@@ -49,8 +50,11 @@ async function cleanRange(range: CleanableRange, options: CleanOptions, room: Bu
   const { log, firstUncleanableOffset } = range
   const now = log.node.world.clock.now()
   const { generation } = log.state
+
   const keys = await latestOffsets(range, options, room)
   options.onKeysRead(keys.utilization)
+
+  // The pass ends where the map of keys does.
   const endOffset = keys.latestOffset + 1
   const cleanable = log.state.segments.filter(
     (segment) => segment.baseOffset < endOffset && segment.baseOffset < firstUncleanableOffset
@@ -67,18 +71,26 @@ async function cleanRange(range: CleanableRange, options: CleanOptions, room: Bu
     room
   }
   if (generation !== log.state.generation) return undefined
+
+  // The notes come first, so that a start knows of the gaps that this pass makes.
   await log.runTask(() => log.damage.saveNotes({ cleanedOffset: endOffset, sync: false }))
+
   let lacksRoom = false
   for (const group of groupSegments(log, cleanable)) {
     const output = await cleanGroup(log, group, context, options.slicer)
     if (output.lacksRoom) {
-      // Later segments may shrink enough to fit. The skipped ones keep records that need their tombstones and markers.
+      // The pass goes on, because later segments may shrink enough to fit. It removes no more tombstones and markers,
+      // which the records of this group still need.
       lacksRoom = true
       context.removalHoldMs = Infinity
-    } else if (await swapSegments(log, output, group, () => isSuperseded(log, group[0].baseOffset, endOffset)))
-      options.onSwapped?.()
-    else return undefined
+      continue
+    }
+
+    const isSwapped = await swapSegments(log, output, group, () => isSuperseded(log, group[0].baseOffset, endOffset))
+    if (!isSwapped) return undefined
+    options.onSwapped?.()
   }
+
   if (lacksRoom) throw new NoRoom(log)
   return endOffset
 }
@@ -89,15 +101,10 @@ function isSuperseded({ highWatermark, damage }: PartitionLog, startOffset: numb
   return deletableEnd({ startOffset, endOffset }, { unwanted }) === endOffset
 }
 
-/** Existing batches were accepted under earlier settings, so a batch of up to twice the limit is valid and a larger one is damaged. */
+/** The limit of a decompressed batch: twice that of appends, because it was accepted under earlier settings. */
 function cleanedBytesMax({ config }: PartitionLog): number {
-  return (
-    2 *
-    Math.max(
-      decompressedBytesMax(config),
-      decompressedBytesMax({ ...config, decompressionRatioMax: defaultLogConfig.decompressionRatioMax })
-    )
-  )
+  const withDefaultRatio = { ...config, decompressionRatioMax: defaultLogConfig.decompressionRatioMax }
+  return 2 * Math.max(decompressedBytesMax(config), decompressedBytesMax(withDefaultRatio))
 }
 
 /** The latest offset of each key in the dirty range, up to the memory limit. */
@@ -114,23 +121,27 @@ async function latestOffsets(
   const dirty = log.state.segments.filter(
     (segment, i) => log.state.segmentEnd(i) > firstDirtyOffset && segment.baseOffset < firstUncleanableOffset
   )
+
   for (const segment of dirty) {
-    let isChecked = false
+    let areIndexesChecked = false
     for await (const batch of batchesIn(log, segment)) {
       await slicer.pause(batch.sizeInBytes)
-      // By a damaged transaction index, aborted values would replace committed ones. A suspicion voids the swaps.
-      if (!isChecked && isAbortMarker(batch)) {
-        isChecked = true
+
+      // The first abort marker has the indexes checked, and a suspicion voids the swaps. With a damaged transaction
+      // index, aborted values would replace committed ones.
+      if (!areIndexesChecked && isAbortMarker(batch)) {
+        areIndexesChecked = true
         await scrubSegment(log, segment, async (bytes) => slicer.pause(bytes))
       }
-      if (batch.isControl) transactions.passMarker(batch)
-      else if (
-        !transactions.passData(batch) &&
-        batch.lastOffset >= firstDirtyOffset &&
-        !putKeys(batch, firstDirtyOffset, keys, { limit, room })
-      )
-        return keys
-      if (batch.lastOffset >= firstDirtyOffset) keys.latestOffset = Math.max(keys.latestOffset, batch.lastOffset)
+
+      const isDirty = batch.lastOffset >= firstDirtyOffset
+      if (batch.isControl) {
+        transactions.passMarker(batch)
+      } else {
+        const isAborted = transactions.passData(batch)
+        if (isDirty && !isAborted && putKeys(batch, firstDirtyOffset, keys, { limit, room }) === 'full') return keys
+      }
+      if (isDirty) keys.latestOffset = Math.max(keys.latestOffset, batch.lastOffset)
     }
   }
   return keys
@@ -140,18 +151,22 @@ function isAbortMarker(batch: RecordBatch): boolean {
   return batch.isControl && batch.count > 0 && parseEndTxnMarker(batch)?.isAbort === true
 }
 
-/** The batches of a sealed segment. Offsets are not covered by the CRC, so this checks that they ascend and belong to this segment. */
+/** The batches of a sealed segment, with a check of their CRCs and of their offsets, which no CRC covers. */
 async function* batchesIn(log: PartitionLog, segment: Segment): AsyncGenerator<RecordBatch, void> {
   let next = segment.baseOffset
   const { generation } = log.state
   const index = log.state.segments.indexOf(segment)
   if (index < 0) throw new Stopped()
   const end = log.state.segmentEnd(index)
+
   try {
     for await (const batch of scanBatches(segment.file, log.node.buffers, { from: 0, to: segment.writtenSize })) {
-      if (batch.baseOffset < next || batch.lastOffset < batch.baseOffset || batch.lastOffset >= end)
+      const isInOrder = next <= batch.baseOffset && batch.baseOffset <= batch.lastOffset && batch.lastOffset < end
+      if (!isInOrder) {
         throw new Error(`a batch of ${segment.file.path} has offsets ${batch.baseOffset} to ${batch.lastOffset}`)
-      // A damaged key would remove the values of another, and a cleaned batch gets a new CRC, which would hide damage.
+      }
+
+      // A damaged key would remove the values of another, and the new CRC of a cleaned batch would hide damage.
       if (!batch.isValid()) throw new Error(`the batch at offset ${batch.baseOffset} is damaged`)
       next = batch.nextOffset
       yield batch
@@ -162,22 +177,28 @@ async function* batchesIn(log: PartitionLog, segment: Segment): AsyncGenerator<R
   }
 }
 
-/** False when the map is full: the range ends after the last added key. */
-function putKeys(batch: RecordBatch, from: number, keys: KeyMap, output: { limit: number; room: Buffer }): boolean {
+/** Adds the keys from offset `from` on. When the map is full, the pass ends after the last added key. */
+function putKeys(
+  batch: RecordBatch,
+  from: number,
+  keys: KeyMap,
+  output: { limit: number; room: Buffer }
+): 'added' | 'full' {
   const { count, magic } = batch
-  if (magic < 2) return true
+  if (magic < 2) return 'added'
+
   const reader = openRecords(batch, output.limit, output.room)
   for (let i = 0; i < count; i++) {
     reader.next()
     const offset = batch.baseOffset + reader.offsetDelta
     if (reader.keyLength < 0 || offset < from) continue
-    if (keys.isFull) return false
+    if (keys.isFull) return 'full'
     keys.put(reader.buffer, reader.keyStart, reader.keyStart + reader.keyLength, offset)
   }
-  return true
+  return 'added'
 }
 
-/** The producer state must still find the last sequence and epoch of every active producer in the log. */
+/** The last record of each active producer, which stays so that the log keeps its sequence and epoch. */
 function lastRecordsByProducer(log: PartitionLog): Map<number, LastRecord> {
   const records = new Map<number, LastRecord>()
   for (const { producerId, producerEpoch, batches } of log.state.producers.entries) {
@@ -191,29 +212,33 @@ function lastRecordsByProducer(log: PartitionLog): Map<number, LastRecord> {
 function groupSegments(log: PartitionLog, segments: readonly Segment[]): Segment[][] {
   const { segmentIndexBytes } = log.config
   const segmentBytes = Math.min(log.config.segmentBytes, log.directory.backgroundRoomBytes)
-  // A gap that may be a hole could no longer be found within a segment.
+
+  // No group spans an unverified gap, because a hole could no longer be found within a segment.
   const unverified = log.damage.hasUnverifiedGaps ? log.damage.gaps : []
   const keptBases = new Set(unverified.map(({ endOffset }) => endOffset))
+
   const groups: Segment[][] = []
   let bytes = 0
   let entries = 0
-  segments.forEach((segment) => {
+  for (const segment of segments) {
     const group = groups[groups.length - 1]
     const end = log.state.segmentEnd(log.state.segments.indexOf(segment))
     const fits =
       group !== undefined &&
       !keptBases.has(segment.baseOffset) &&
       bytes + segment.size <= segmentBytes &&
-      (entries + segment.times.count) * 12 <= segmentIndexBytes &&
+      (entries + segment.times.count) * TIME_ENTRY_BYTES <= segmentIndexBytes &&
       end - group[0].baseOffset <= INT32_MAX
+
     if (fits) group.push(segment)
     else groups.push([segment])
     bytes = (fits ? bytes : 0) + segment.size
     entries = (fits ? entries : 0) + segment.times.count
-  })
+  }
   return groups
 }
 
+/** Writes the surviving records of the segments into one `.cleaned` segment, or drops that when it lacks room. */
 async function cleanGroup(
   log: PartitionLog,
   group: readonly Segment[],
@@ -223,20 +248,25 @@ async function cleanGroup(
   const output = await SegmentOutput.open(log, group[0].baseOffset)
   try {
     for (const segment of group) {
-      context.transactions.add(
-        await log.abortedTransactions(segment.baseOffset, log.state.segmentEnd(log.state.segments.indexOf(segment)))
-      )
+      const endOffset = log.state.segmentEnd(log.state.segments.indexOf(segment))
+      context.transactions.add(await log.abortedTransactions(segment.baseOffset, endOffset))
+
       for await (const batch of batchesIn(log, segment)) {
         await slicer.pause(batch.sizeInBytes)
         const kept = filterBatch(batch, context)
-        if (kept !== undefined && !output.lacksRoom && output.add(kept, batch)) await output.tryWrite()
+        if (kept === undefined || output.lacksRoom) continue
+
+        const wantsWrite = output.add(kept, batch)
+        if (wantsWrite) await output.tryWrite()
       }
     }
+
     output.segment.abortedTxns = context.transactions.kept.splice(0)
-    if (await output.tryWrite()) await output.finish(group[group.length - 1].lastModifiedMs)
+    const isWritten = await output.tryWrite()
+    if (isWritten) await output.finish(group[group.length - 1].lastModifiedMs)
     else await output.drop()
   } catch (error) {
-    // the partial files must not keep a full disk full
+    // The partial files must not keep a full disk full.
     await output.drop().catch(() => undefined)
     throw error
   }

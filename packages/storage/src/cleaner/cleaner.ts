@@ -66,9 +66,12 @@ export class Cleaner {
   /** Cleans the logs that need it, then deletes old segments of compacted logs. */
   async runOnce(): Promise<void> {
     if (!this.#manager.settings.cleaner.isEnabled) return
-    while (!this.#isStopped && (await this.#cleanDirtiest())) {
-      // tries the next log
+
+    while (!this.#isStopped) {
+      const hasCleaned = await this.#cleanDirtiest()
+      if (!hasCleaned) break
     }
+
     for (const log of this.#compactedLogs()) {
       if (this.#isStopped) return
       await this.#guarded(log, async () => {
@@ -78,7 +81,8 @@ export class Cleaner {
   }
 
   #compactedLogs(): PartitionLog[] {
-    // Logs that are being moved are skipped: the copy could get a key's value before one pass and miss its tombstone after another.
+    // Logs that are being moved are left out. The copy could get a value before one pass, and miss its tombstone
+    // after another.
     return [...this.#manager.logs()].filter(
       (log) => log.config.isCompact && log.status === 'open' && !this.#manager.isMoving(log)
     )
@@ -98,18 +102,17 @@ export class Cleaner {
     const { clock, logger } = log.node.world
     const remedy =
       'Free some space, move logs away, or lower segment.bytes for the future; the cleaner tries again by itself'
+    const cause = `${log.directory.path} has no room for a cleaned segment beside the old one`
     if (!this.#postponed.has(log))
-      logger.log(
-        'WARN',
-        LOGGER,
-        `${log.name} cannot be compacted, because ${log.directory.path} has no room for a cleaned segment beside the old one. ${remedy}`
-      )
+      logger.log('WARN', LOGGER, `${log.name} cannot be compacted, because ${cause}. ${remedy}`)
+
     this.#postponed.set(log, { untilMs: clock.monotonicMs() + POSTPONE_MS, roomBytes: Math.max(roomBytes, 0) })
   }
 
   async #cleanDirtiest(): Promise<boolean> {
     const now = this.#manager.node.world.clock.now()
     this.stats.lastRunMs = now
+
     let dirtiest: CleanableRange | undefined
     let dirtyRatioMax = 0
     for (const log of this.#compactedLogs()) {
@@ -118,10 +121,12 @@ export class Cleaner {
         const range = await cleanableRange(log, now)
         if (range === undefined) return
         dirtyRatioMax = Math.max(dirtyRatioMax, range.dirtyRatio)
-        if (isDue(range) && (dirtiest === undefined || range.dirtyRatio > dirtiest.dirtyRatio)) dirtiest = range
+        const isDirtier = dirtiest === undefined || range.dirtyRatio > dirtiest.dirtyRatio
+        if (isDue(range) && isDirtier) dirtiest = range
       })
     }
     this.stats.dirtyRatioMax = dirtyRatioMax
+
     return dirtiest !== undefined && (await this.#clean(dirtiest))
   }
 
@@ -134,6 +139,7 @@ export class Cleaner {
       maxBytesPerSecond: () => settings.cleaner.maxBytesPerSecond,
       isStopped: () => this.#isStopped || log.isClosed || log.directory.isOffline || !log.damage.permits('clean')
     })
+
     const before = log.sizeInBytes
     const startMs = node.world.clock.monotonicMs()
     const sizes = log.state.segments.map(({ baseOffset, size }) => ({ baseOffset, size }))
@@ -141,6 +147,7 @@ export class Cleaner {
     const onKeysRead = (utilization: number): void => {
       keyMapUtilization = utilization
     }
+
     let cleanedOffset: number | undefined
     await this.#guarded(log, async (onSwapped) => {
       cleanedOffset = await cleanLog(range, {
@@ -154,9 +161,11 @@ export class Cleaner {
       this.#postponed.delete(log)
       await writeCleanerOffsets(log.directory)
     })
+
     const { stats } = this
     stats.ioBytes += slicer.totalBytes
     if (cleanedOffset === undefined) return false
+
     const recopied = bytesBelow(log.state.segments, cleanedOffset) / Math.max(1, bytesBelow(sizes, cleanedOffset))
     stats.lastPass = {
       durationMs: node.world.clock.monotonicMs() - startMs,
@@ -173,7 +182,7 @@ export class Cleaner {
     return cleanedOffset > range.firstDirtyOffset
   }
 
-  /** A change of the log's files explains a failure, unless it is a swap of the cleaner itself. */
+  /** Runs work on a log, and handles its failure. `work` reports its own swaps, which explain no failure. */
   async #guarded(log: PartitionLog, work: (onSwapped: () => void) => Promise<void>): Promise<void> {
     let { generation } = log.state
     const roomBytes = log.directory.backgroundRoomBytes
@@ -182,15 +191,16 @@ export class Cleaner {
     } catch (error) {
       if (error instanceof NoRoom || isDiskFull(error)) this.#postpone(log, Number.isFinite(roomBytes) ? roomBytes : 0)
       if (error instanceof NoRoom || isFileInUse(error) || log.damage.explains(error)) return
-      if (error instanceof Stopped || log.isClosed || log.directory.isOffline || generation !== log.state.generation)
-        return
-      if (
-        typeof (error as { code?: unknown }).code === 'string' &&
-        /^E[A-Z]+$/.test((error as { code: string }).code)
-      ) {
+
+      const hasLogChanged = log.isClosed || log.directory.isOffline || generation !== log.state.generation
+      if (error instanceof Stopped || hasLogChanged) return
+
+      if (isSystemError(error)) {
         log.directory.failUnlessFull(error, `cleaning ${log.path}`)
         return
       }
+
+      // The records themselves cannot be cleaned. Known damage stops the cleaner anyway.
       if (log.damage.permits('clean')) this.#uncleanable.set(log, log.damage.repairCount)
       this.#manager.node.world.logger.log(
         'ERROR',
@@ -200,6 +210,11 @@ export class Cleaner {
       )
     }
   }
+}
+
+function isSystemError(error: unknown): boolean {
+  const { code } = error as { code?: unknown }
+  return typeof code === 'string' && /^E[A-Z]+$/.test(code)
 }
 
 function bytesBelow(

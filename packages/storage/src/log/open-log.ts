@@ -1,5 +1,5 @@
-// What the parts of `PartitionLog` know about it: log-flush.ts, log-lookup.ts, log-reader.ts, log-tier.ts and
-// log-truncate.ts. They neither append nor change its status. partition-log.ts explains the members.
+// What the parts of `PartitionLog` know about it: those that flush, read, search, truncate and check. They neither
+// append nor change its status. partition-log.ts explains the members.
 
 import type { Uuid } from '@odradek/base'
 import type { LogDamage } from '../damage/log-damage.ts'
@@ -31,6 +31,7 @@ export interface SmallFiles {
 
 export interface OpenLog {
   readonly topicPartition: TopicPartition
+  readonly name: string
   topicId: Uuid | undefined
   readonly node: StorageNode
   readonly directory: LogDirectory

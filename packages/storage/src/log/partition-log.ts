@@ -1,9 +1,9 @@
-// The log of one partition. `append` checks the records, assigns offsets, patches the bytes in place, updates the state and queues the
-// bytes. The writer writes them to the file, and `onWritten` tells the replica which records may be acknowledged. Reads below
-// `writtenOffset` come from the tail cache as a plain value, or from the file as a promise.
+// The log of one partition. `append` checks the records, assigns offsets, patches the bytes in place, updates the state
+// and queues the bytes. The writer writes them to the file, and `onWritten` tells the replica which records may be
+// acknowledged. Reads below `writtenOffset` come from the tail cache as a plain value, or from the file as a promise.
 //
-// One owner: the event loop of the node. Maintenance that takes several turns (flush, truncation, deletion, cleaning, close)
-// runs one after the other in `runTask`. A log in a failed directory refuses everything until the node starts again.
+// One owner: the event loop of the node. Maintenance that takes several turns (flush, truncation, deletion, cleaning,
+// close) runs one after the other in `runTask`. A log in a failed directory refuses everything until the next start.
 
 import { OdradekError, SerialQueue, type Uuid } from '@odradek/base'
 import type { RecordBatch, RecordError, RecordsConfig, ValidatedRecords } from '@odradek/protocol'
@@ -14,12 +14,11 @@ import type { TopicPartition } from '../directory/layout.ts'
 import { LOG_SUFFIX, offsetName, partitionName } from '../directory/layout.ts'
 import type { CheckpointedOffsets, DirectoryLog, LogDirectory, LogStatus } from '../directory/log-directory.ts'
 import type { StorageNode } from '../directory/storage-node.ts'
-import { parseEndTxnMarker } from '../producers/control-record.ts'
 import type { ProducerStateEntry } from '../producers/producer-snapshot.ts'
-import type { ProducerRejection } from '../producers/producer-state.ts'
 import { LogFile } from '../segment/file-pool.ts'
 import { Segment } from '../segment/segment.ts'
 import type { AbortedTxn } from '../segment/txn-index.ts'
+import { checkProducer } from './check-producer.ts'
 import type { LogConfig } from './log-config.ts'
 import { toRecordsConfig } from './log-config.ts'
 import { closeLog, completeActiveFiles, flushLog, saveEpochs, saveProducerSnapshot, syncSegment } from './log-flush.ts'
@@ -66,9 +65,9 @@ export class PartitionLog implements OpenLog, DirectoryLog {
   writer: LogWriter
   /** True while a copy receives its last records before it replaces the log's files. No task may begin then. */
   isAboutToMove = false
-  /** The time beyond their delete horizon for which the cleaner keeps tombstones and markers, because a replica may lack them. */
+  /** How long the cleaner keeps tombstones and markers beyond their delete horizon, for a replica that lacks them. */
   removalHoldMs = 0
-  /** Returns the offset from which retention by time and size keeps all records, because they wait for their delivery. */
+  /** Returns the offset from which retention keeps all records, because they wait for their delivery. */
   retainedFrom: (() => number) | undefined
   /** Set by the broker while the log is tiered. */
   remote: RemoteRecords | undefined
@@ -182,49 +181,56 @@ export class PartitionLog implements OpenLog, DirectoryLog {
 
   // ---- appending
 
+  /** Appends the records, or refuses them. All checks come first, so a refusal changes nothing. */
   append(records: Buffer, options: AppendOptions): AppendResult {
-    // the reserve of a full directory is for the metadata, without which the node could not continue
-    const usesReserve = options.origin === 'raft' && this.status === 'open' && this.directory.state === 'readOnly'
-    if (!this.isWritable && !usesReserve)
-      return this.#refusal(
-        ErrorCode.KAFKA_STORAGE_ERROR,
-        `log directory ${this.directory.path} accepts no records (${this.directory.state})`
-      )
-    if (!this.damage.permits(options.origin === 'replication' ? 'replicate' : 'append'))
-      return this.#refusal(ErrorCode.KAFKA_STORAGE_ERROR, `${this.name} accepts no records until it is repaired`)
+    const { origin, now } = options
+    const isReplication = origin === 'replication'
+
+    const obstacle = this.#findObstacle(origin)
+    if (obstacle !== undefined) return this.#refusal(ErrorCode.KAFKA_STORAGE_ERROR, obstacle)
+
+    // Check the batches, and give them their offsets.
     const checked = validateAppend(this, records, options)
     const validated =
       checked.errorCode === ErrorCode.NONE && options.rewrite !== undefined ? options.rewrite(checked) : checked
-    if (validated.errorCode !== ErrorCode.NONE)
+    if (validated.errorCode !== ErrorCode.NONE) {
       return this.#refusal(validated.errorCode, validated.message, validated.recordErrors)
+    }
     const { batches } = validated
     if (batches.length === 0) return this.#refusal(ErrorCode.NONE, null)
+
+    // Check that they fit into one segment. The batches of a leader are spread over several.
     const bytes = validated.records.length
     const lastOffset = batches[batches.length - 1].lastOffset
-    const coming = { bytes, lastOffset, maxTimestamp: validated.maxTimestampMs, now: options.now }
-    const mustRoll =
-      !this.isAboutToMove && shouldRoll(this.state.activeSegment, this.config, this.#rollJitterMs, coming)
-    if (options.origin === 'replication' && batches.length > 1 && !this.isAboutToMove) {
-      if (mustRoll || bytes > this.config.segmentBytes) return this.#appendEach(batches, options)
+    const coming = { bytes, lastOffset, maxTimestamp: validated.maxTimestampMs, now }
+    const mayRoll = !this.isAboutToMove
+    const mustRoll = mayRoll && shouldRoll(this.state.activeSegment, this.config, this.#rollJitterMs, coming)
+    const exceedsSegment = bytes > this.config.segmentBytes
+    if (isReplication && batches.length > 1 && mayRoll && (mustRoll || exceedsSegment)) {
+      return this.#appendEach(batches, options)
     }
-    if (bytes > this.config.segmentBytes && options.origin !== 'replication') {
+    if (exceedsSegment && !isReplication) {
       const message = `Message batch size is ${bytes} bytes in append, which exceeds the segment size of ${this.config.segmentBytes}`
       return this.#refusal(ErrorCode.RECORD_LIST_TOO_LARGE, message)
     }
-    // A rewrite puts control batches around the client's batch.
+
+    // Check the producer of the client's batch, around which a rewrite has put control batches.
     const firstOfResult = (options.rewrite && batches.find(({ isControl }) => !isControl)) ?? batches[0]
-    if (options.origin !== 'replication' && firstOfResult.producerId >= 0) {
-      const duplicate = options.origin === 'client' ? this.state.producers.findDuplicate(firstOfResult) : undefined
+    if (!isReplication && firstOfResult.producerId >= 0) {
+      const duplicate = origin === 'client' ? this.state.producers.findDuplicate(firstOfResult) : undefined
       if (duplicate !== undefined) return repeatedAppend(duplicate, this.logStartOffset)
-      const rejection = this.#checkProducer(checked.batches, options)
+
+      const rejection = checkProducer(this, checked.batches, options)
       if (rejection !== undefined) return this.#refusal(rejection.errorCode, rejection.message)
     }
-    if (options.origin === 'replication') this.damage.countCopiedGaps(batches)
-    if (mustRoll)
-      this.roll(
-        options.now,
-        isOffsetTooFar(this.state.activeSegment, lastOffset) ? batches[0].baseOffset : this.logEndOffset
-      )
+
+    // Nothing fails from here on.
+    if (isReplication) this.damage.countCopiedGaps(batches)
+    if (mustRoll) {
+      const isTooFar = isOffsetTooFar(this.state.activeSegment, lastOffset)
+      this.roll(now, isTooFar ? batches[0].baseOffset : this.logEndOffset)
+    }
+
     const result: AppendResult = {
       errorCode: ErrorCode.NONE,
       message: null,
@@ -235,40 +241,40 @@ export class PartitionLog implements OpenLog, DirectoryLog {
       logStartOffset: this.logStartOffset,
       duplicate: false
     }
-    this.#take(validated, options.now, validated.records.buffer === records.buffer ? options.loan : undefined)
-    if (options.origin !== 'raft') this.directory.spend(bytes)
+    const isInCallersMemory = validated.records.buffer === records.buffer
+    this.#take(validated, now, isInCallersMemory ? options.loan : undefined)
+    if (origin !== 'raft') this.directory.spend(bytes)
     return result
   }
 
-  /**
-   * A leader's range may be larger than the space left in a segment, or than a whole segment. An error in the middle is returned with the
-   * offsets of the batches before it, which were appended.
-   */
-  #appendEach(batches: readonly RecordBatch[], options: AppendOptions): AppendResult {
-    let taken: AppendResult | undefined
-    for (const batch of batches) {
-      const result = this.append(batch.bytes(), options)
-      if (taken === undefined && result.errorCode !== ErrorCode.NONE) return result
-      if (result.errorCode !== ErrorCode.NONE)
-        return { ...result, baseOffset: taken!.baseOffset, lastOffset: taken!.lastOffset }
-      taken = { ...(taken ?? result), lastOffset: result.lastOffset }
-    }
-    return taken!
+  /** Why the log takes no records of that origin now; undefined when it does. */
+  #findObstacle(origin: AppendOptions['origin']): string | undefined {
+    const { directory } = this
+
+    // The metadata may use the reserve of a full directory, because the node could not continue without it.
+    const usesReserve = origin === 'raft' && this.status === 'open' && directory.state === 'readOnly'
+    if (!this.isWritable && !usesReserve)
+      return `log directory ${directory.path} accepts no records (${directory.state})`
+
+    const isPermitted = this.damage.permits(origin === 'replication' ? 'replicate' : 'append')
+    return isPermitted ? undefined : `${this.name} accepts no records until it is repaired`
   }
 
-  #checkProducer(batches: readonly RecordBatch[], options: AppendOptions): ProducerRejection | undefined {
-    if (batches.length > 1)
-      return { errorCode: ErrorCode.INVALID_RECORD, message: 'a producer with an id appends one batch at a time' }
-    const batch = batches[0]
-    if (!batch.isControl) {
-      const { producers } = this.state
-      const isClient = options.origin === 'client'
-      const rejection = producers.checkData(batch, isClient, options.verification)
-      if (rejection !== undefined || !isClient || producers.entry(batch.producerId) !== undefined) return rejection
-      return this.node.producerMemory?.admit(this, batch, options)
+  /**
+   * Appends a leader's batches one by one, so that segments can roll between them. An error in the middle is returned
+   * with the offsets of the batches before it, which were appended.
+   */
+  #appendEach(batches: readonly RecordBatch[], options: AppendOptions): AppendResult {
+    const first = this.append(batches[0].bytes(), options)
+    if (first.errorCode !== ErrorCode.NONE) return first
+
+    let { lastOffset } = first
+    for (const batch of batches.slice(1)) {
+      const result = this.append(batch.bytes(), options)
+      if (result.errorCode !== ErrorCode.NONE) return { ...result, baseOffset: first.baseOffset, lastOffset }
+      lastOffset = result.lastOffset
     }
-    const marker = parseEndTxnMarker(batch)
-    return marker && this.state.producers.checkMarker(batch, marker.coordinatorEpoch, options.transactionVersion ?? 0)
+    return { ...first, lastOffset }
   }
 
   /** Updates the state for the batches and queues their bytes. It must not fail. */
@@ -277,13 +283,15 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     const { batches } = validated
     const segment = state.activeSegment
     const position = segment.size
+
     const epochsVersion = state.epochs.version
     const producerCount = state.producers.size
     state.append(batches, this.config.indexIntervalBytes, now)
-    if (state.producers.size > producerCount)
-      this.node.producerMemory?.onAdded(state.producers.size - producerCount, now)
+    const newProducers = state.producers.size - producerCount
+    if (newProducers > 0) this.node.producerMemory?.onAdded(newProducers, now)
     if (state.epochs.version !== epochsVersion) this.#saveEpochsSoon()
-    // A move to another directory pauses the writer, and takes the last records from the tail.
+
+    // Lent bytes bypass the tail cache, except while a move pauses the writer and takes the last records from there.
     const isLent = loan !== undefined && !this.writer.isPaused && this.tail.skips(this.node.world.clock.monotonicMs())
     const bytes = isLent
       ? validated.records
@@ -299,13 +307,14 @@ export class PartitionLog implements OpenLog, DirectoryLog {
   // ---- segments
 
   /**
-   * Begins a new segment at the log's end, or at `baseOffset` where the next batch of a leader is too far from it for an index.
-   * The old one's files are completed and synced in the background.
+   * Begins a new segment at the log's end, or at `baseOffset` where the next batch of a leader is too far from it for
+   * an index. The old one's files are completed and synced in the background.
    */
   roll(now: number, baseOffset = this.logEndOffset): void {
     const { state } = this
     const sealed = state.activeSegment
     if (baseOffset === sealed.baseOffset) return
+
     const offset = state.logEndOffset
     const next = this.newSegment(baseOffset, now)
     this.#rollJitterMs = drawRollJitter(this.config, this.node.world.random)
@@ -314,6 +323,7 @@ export class PartitionLog implements OpenLog, DirectoryLog {
       this.#inBackground(() => removeSegment(this, sealed))
       return
     }
+
     sealed.seal()
     const snapshot = this.#snapshotForRoll()
     state.addSegment(next)
@@ -346,8 +356,8 @@ export class PartitionLog implements OpenLog, DirectoryLog {
   }
 
   /**
-   * Takes over the files of `future`, a copy of this log in another directory with all its data (at least in memory), and gives up its own
-   * files. Appends and reads notice nothing, because it happens in one turn.
+   * Takes over the files of `future`, a copy of this log in another directory with all its data (at least in memory),
+   * and gives up its own files. Appends and reads notice nothing, because it happens in one turn.
    */
   adopt(future: PartitionLog, cleanedOffset: number): void {
     const { writer } = this
@@ -488,14 +498,14 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     return this.#truncate(() => truncateLog(this, offset))
   }
 
-  /** A leader that appended nothing leaves an epoch without records. The next follower state must not claim that epoch. */
+  /** Drops the epoch of a leader that has appended nothing, which it must not claim as a follower. */
   #forgetEmptyEpochs(): void {
     this.#changeEpochs(() => this.state.epochs.truncateFromEnd(this.logEndOffset))
   }
 
   /**
-   * Drops everything; the log continues at `offset` (for a follower that is far behind, or a snapshot that replaces a metadata log). With
-   * `history` the records before it are in the remote store.
+   * Drops everything; the log continues at `offset` (for a follower that is far behind, or a snapshot that replaces a
+   * metadata log). With `history` the records before it are in the remote store.
    */
   truncateFullyAndStartAt(offset: number, history?: LogHistory): Promise<void> {
     return this.#truncate(() => truncateFully(this, offset, this.config.tier && history))
@@ -612,8 +622,8 @@ export class PartitionLog implements OpenLog, DirectoryLog {
   // ---- events of the writer and the directory
 
   /**
-   * Cleaning leaves gaps, so recovery cannot tell a lost end of one segment from a gap before the next. In a compacted log a new segment
-   * therefore starts only after the previous one is on disk.
+   * Makes the new segment of a compacted log wait until the previous one is on disk. Cleaning leaves gaps, so recovery
+   * could not tell a lost end of that one from a gap.
    */
   beforeFirstWrite(segment: Segment): Promise<void> | undefined {
     const { segments } = this.state
@@ -661,9 +671,11 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     this.directory.failUnlessFull(error, `write to ${this.path}`)
     if (this.directory.isOffline) return
     void this.writer.stop(error)
-    // A write failed in the middle: the file and all state return to the last complete write. A running truncation already does that.
-    if (this.status !== 'truncating')
+
+    // The file and all state return to the last complete write. A running truncation already does that.
+    if (this.status !== 'truncating') {
       this.#truncate(() => truncateLog(this, this.state.writtenOffset)).catch(() => undefined)
+    }
     this.#listener?.onFailed(error)
   }
 

@@ -1,18 +1,16 @@
-// All logs of a node in its log directories. It opens them (with locks and recovery), creates and deletes them, and runs periodic work:
-// checkpoints, retention, flushing, producer expiry, cleaning. The metadata log is in one of the directories, but its owner opens it
-// through `openMetadataLog`.
+// All logs of a node in its log directories. It opens them (with locks and recovery), creates and deletes them, and
+// runs periodic work: checkpoints, retention, flushing, producer expiry, cleaning. The metadata log is in one of the
+// directories, but its owner opens it through `openMetadataLog`.
 
-import { atMost, Lru, OdradekError, type Uuid } from '@odradek/base'
+import { atMost, OdradekError, type Uuid } from '@odradek/base'
 import { systemErrorCode, type World } from '@odradek/world'
 import type { CleanerStats } from '../cleaner/cleaner.ts'
-import { readCheckedDirectories, removeSegmentNotes, writeCheckedDirectories } from '../damage/segment-notes.ts'
+import { readCheckedDirectories, writeCheckedDirectories } from '../damage/segment-notes.ts'
 import type { DirectoryCheckpoints } from '../directory/directory-files.ts'
 import {
   forgetDeparted,
   lowerCheckpoints,
   namesIn,
-  readCheckpoints,
-  readCopiedStarts,
   takeCleanShutdown,
   writeCleanShutdown,
   writeHighWatermarks,
@@ -21,12 +19,7 @@ import {
 } from '../directory/directory-files.ts'
 import { checkIdentities, lockDirectory, readIdentity } from '../directory/identity.ts'
 import type { TopicPartition } from '../directory/layout.ts'
-import {
-  METADATA_TOPIC,
-  parsePartitionDirectory,
-  partitionName,
-  RECOVERY_POINT_CHECKPOINT
-} from '../directory/layout.ts'
+import { METADATA_TOPIC, partitionName, RECOVERY_POINT_CHECKPOINT } from '../directory/layout.ts'
 import { LogDirectory } from '../directory/log-directory.ts'
 import { type StorageLimits, StorageNode } from '../directory/storage-node.ts'
 import type { LogConfig } from '../log/log-config.ts'
@@ -34,16 +27,15 @@ import { savePartitionMetadata } from '../log/log-flush.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { ProducerMemory } from '../producers/producer-memory.ts'
 import type { RequiredRecords } from '../segment/segment-recovery.ts'
+import { type FoundFuture, loadDirectory, restoreCleanedOffset } from './directory-loader.ts'
 import { removeInPlace, renameAway, StrayBounds } from './log-folders.ts'
 import { openLog } from './log-loader.ts'
 import { LogMoves } from './log-moves.ts'
+import { LogPlacement } from './log-placement.ts'
 import { LogScheduler } from './log-scheduler.ts'
 import type { LogManagerSettings } from './log-settings.ts'
 import { defaultLogManagerSettings } from './log-settings.ts'
 import { type FindOwner, findLostRecords, type LostRecords } from './lost-records.ts'
-
-const PREFERRED_PATHS_MAX = 20_000
-const TOPIC_LENGTH_MAX = 249
 
 const LOGGER = 'kafka.log.LogManager'
 
@@ -92,14 +84,6 @@ interface OpenDirectory {
   brokerEpoch: number | undefined
 }
 
-/** The copy of a log that an interrupted move has left. */
-interface FoundFuture {
-  directory: LogDirectory
-  path: string
-  topicPartition: TopicPartition
-  checkpoints: DirectoryCheckpoints
-}
-
 export class LogManager {
   readonly node: StorageNode
   readonly settings: LogManagerSettings
@@ -115,8 +99,7 @@ export class LogManager {
   metadataDirectory: LogDirectory | undefined
   #metadataFolder: string | undefined
   readonly #moves: LogMoves
-  /** The paths that were chosen for logs before their creation, by name. */
-  readonly #preferredPaths = new Lru<string, string>(PREFERRED_PATHS_MAX)
+  readonly #placement: LogPlacement
   readonly #foundFutures: FoundFuture[] = []
   /** The settings of topics in the metadata; undefined for other topics, and for all of them until the metadata is loaded. */
   #knownConfigFor: (topic: string) => LogConfig | undefined = () => undefined
@@ -138,6 +121,7 @@ export class LogManager {
     if (producersMax) this.node.producerMemory = new ProducerMemory({ world, producersMax, logs: () => this.logs() })
     this.settings = { ...defaultLogManagerSettings }
     this.updateSettings(options.settings ?? {})
+    this.#placement = new LogPlacement(() => this.liveDirectories, options.isCordoned)
     this.#scheduler = new LogScheduler(this)
     this.#moves = new LogMoves(this.node, this.#scheduler, () => this.settings.moveMaxBytesPerSecond)
   }
@@ -190,10 +174,13 @@ export class LogManager {
     const checked = folder === undefined ? undefined : await readCheckedDirectories(disk, folder)
     const name = ({ directory }: OpenDirectory): string => directory.directoryId ?? directory.path
     const isInherited = (opened: OpenDirectory): boolean => checked?.includes(name(opened)) === false
+
     const checkpoints = await Promise.all(this.#opened.map((one) => this.#loadDirectory(one, isInherited(one))))
     this.#requireDirectory()
     if (this.#isLoadingStopped) return
     await this.#loadFutures()
+
+    // The owner learns of lost records before the checkpoints, their only evidence, are written again.
     const loaded = this.#opened.flatMap((opened, index) => {
       const found = checkpoints[index]
       return found === undefined ? [] : [{ ...opened, checkpoints: found }]
@@ -202,6 +189,7 @@ export class LogManager {
       findLostRecords({ ...one, logs: this.#logsByName, findOwner: this.#findOwner })
     )
     if (lost.length > 0) await onLost?.(lost)
+
     for (const { directory, checkpoints } of loaded) await lowerCheckpoints(directory, checkpoints)
     if (folder !== undefined && loaded.some(isInherited)) await writeCheckedDirectories(disk, folder, loaded.map(name))
     this.#requireDirectory()
@@ -282,7 +270,9 @@ export class LogManager {
   }
 
   #onOffline(directory: LogDirectory, error: unknown): void {
-    for (const [name, log] of this.#logsByName) if (log.directory === directory) this.#logsByName.delete(name)
+    for (const [name, log] of this.#logsByName) {
+      if (log.directory === directory) this.#logsByName.delete(name)
+    }
     this.#options.onDirectoryOffline?.(directoryInfo(directory), error)
     if (this.liveDirectories.length === 0 && this.#loading === 'done')
       this.node.world.halt('all log directories are offline', error)
@@ -296,60 +286,31 @@ export class LogManager {
     isInherited: boolean
   ): Promise<DirectoryCheckpoints | undefined> {
     if (directory.isOffline) return undefined
-    const { world } = this.node
-    const { disk, logger, clock } = world
+    const { logger, clock } = this.node.world
     const started = clock.monotonicMs()
+
     try {
-      if (isInherited) await removeSegmentNotes(disk, directory.path)
-      const checkpoints = await readCheckpoints(directory)
-      const names = await disk.readdir(directory.path)
-      const needsCopy = checkpoints.logStartOffsets.size === 0 || (wasClean && !isInherited)
-      const copiedStarts = needsCopy ? await readCopiedStarts(directory) : undefined
-      if (!wasClean && names.some((name) => parsePartitionDirectory(name)?.kind === 'live')) {
-        logger.log(
-          'INFO',
-          LOGGER,
-          `Attempting recovery for all logs in ${directory.path} since no clean shutdown file was found`
-        )
-      }
-      await atMost(this.settings.recoveryConcurrency * 4, names, async (entry) => {
-        const folder = parsePartitionDirectory(entry)
-        if (folder === undefined || folder.topic === METADATA_TOPIC || this.#isLoadingStopped) return
-        const topicPartition = { topic: folder.topic, partition: folder.partition }
-        const name = partitionName(folder.topic, folder.partition)
-        const path = `${directory.path}/${entry}`
-        if (!(await disk.stat(path)).isDirectory) {
-          logger.log('WARN', LOGGER, `${path} has the name of a log but is not a folder: it is ignored`)
-          return
-        }
-        if (folder.kind === 'delete')
-          this.#scheduler.removeLater(directory, path, this.#configFor(folder.topic).fileDeleteDelayMs)
-        if (folder.kind === 'future') this.#foundFutures.push({ directory, path, topicPartition, checkpoints })
-        if (folder.kind !== 'live') return
-        const log = await openLog({
-          directory,
-          path,
-          topicPartition,
-          config: this.#configFor(folder.topic),
-          wasCleanlyShutDown: wasClean,
-          recoveryPoint: checkpoints.recoveryPoints.get(name) ?? 0,
-          logStartOffset: checkpoints.logStartOffsets.get(name) ?? 0,
-          copiedStartOffset: copiedStarts?.get(name),
-          highWatermark: checkpoints.highWatermarks.get(name) ?? 0,
-          hasOtherReplicas: (this.#findOwner?.(topicPartition)?.replicaCount ?? 0) > 1,
-          holes: this.#knownConfigFor(folder.topic) && {
-            cleanerOffset: checkpoints.cleanerOffsets.get(name),
-            isInherited
-          },
-          mayHaveGaps: this.#knownConfigFor(folder.topic) === undefined || checkpoints.cleanerOffsets.has(name)
-        })
-        restoreCleanedOffset(log, checkpoints)
-        this.#strayBounds.onLoaded(log, checkpoints)
-        this.#add(log)
+      const checkpoints = await loadDirectory(directory, {
+        wasClean,
+        isInherited,
+        concurrency: this.settings.recoveryConcurrency * 4,
+        isStopped: () => this.#isLoadingStopped,
+        configFor: (topic) => this.#configFor(topic),
+        isKnown: (topic) => this.#knownConfigFor(topic) !== undefined,
+        hasOtherReplicas: (topicPartition) => (this.#findOwner?.(topicPartition)?.replicaCount ?? 0) > 1,
+        onLog: (log, found) => {
+          this.#strayBounds.onLoaded(log, found)
+          this.#add(log)
+        },
+        onFuture: (future) => this.#foundFutures.push(future),
+        onDeletedFolder: (path, topic) =>
+          this.#scheduler.removeLater(directory, path, this.#configFor(topic).fileDeleteDelayMs)
       })
       if (this.#isLoadingStopped) return undefined
-      for (const name of namesIn(checkpoints))
+
+      for (const name of namesIn(checkpoints)) {
         if (this.#logsByName.get(name)?.directory !== directory) directory.onDeparted(name)
+      }
       logger.log(
         'INFO',
         LOGGER,
@@ -371,14 +332,19 @@ export class LogManager {
     for (const found of this.#foundFutures.splice(0)) {
       const { directory, path, topicPartition } = found
       const log = this.get(topicPartition)
-      if (log !== undefined && (await this.#moves.hasReplaced(log, path))) {
+
+      if (log === undefined) {
+        if (this.#mayHaveOriginal(topicPartition)) directory.keepCheckpointsOfCopy(topicPartition, found.checkpoints)
+        else await this.#promoteFuture(found)
+      } else if (await this.#moves.hasReplaced(log, path)) {
         this.#logsByName.delete(log.name)
         await this.#renameAway(log, 'delete')
         await this.#promoteFuture(found)
-      } else if (log !== undefined && log.directory !== directory) await this.#moves.resume(log, directory, path)
-      else if (log !== undefined) await this.node.world.disk.removeTree(path)
-      else if (this.#mayHaveOriginal(topicPartition)) directory.keepCheckpointsOfCopy(topicPartition, found.checkpoints)
-      else await this.#promoteFuture(found)
+      } else if (log.directory !== directory) {
+        await this.#moves.resume(log, directory, path)
+      } else {
+        await this.node.world.disk.removeTree(path)
+      }
     }
   }
 
@@ -443,7 +409,9 @@ export class LogManager {
     await this.#leaving.get(name)
     const existing = this.#logsByName.get(name)
     if (existing !== undefined) return existing
-    const directory = this.#chooseDirectory(options.directory ?? this.#takePreferredPath(name))
+
+    const directory =
+      options.directory === undefined ? this.#placement.choose(name) : this.#placement.find(options.directory)
     let log: PartitionLog | undefined
     directory.logsInMaking++
     try {
@@ -452,6 +420,7 @@ export class LogManager {
         directory.setReadOnly(`${stray.path} cannot be renamed`)
         throw new OdradekError('STORAGE_NO_DIRECTORY', `the stray log ${stray.path} is in the way`)
       }
+
       await forgetDeparted(directory, name)
       const { path, isNew } = await directory.folders.create(name)
       log = await openLog({
@@ -468,7 +437,8 @@ export class LogManager {
       })
       log.topicId = options.topicId
       await savePartitionMetadata(log)
-      // The failure has removed only the logs that were there before.
+
+      // A directory that has failed meanwhile has removed only the logs that were there before.
       if (directory.isOffline) throw new OdradekError('STORAGE_NO_DIRECTORY', `${directory.path} has gone offline`)
       this.#add(log)
       void log.completeActiveFiles()
@@ -485,36 +455,8 @@ export class LogManager {
   }
 
   /** The log will be created in this directory, if that is usable then. */
-  preferDirectory({ topic, partition }: TopicPartition, path: string): void {
-    if (topic.length <= TOPIC_LENGTH_MAX) this.#preferredPaths.set(partitionName(topic, partition), path)
-  }
-
-  #takePreferredPath(name: string): string | undefined {
-    const path = this.#preferredPaths.get(name)
-    this.#preferredPaths.delete(name)
-    const isUsable = this.liveDirectories.some((directory) => directory.path === path && directory.isWritable)
-    return path !== undefined && isUsable && this.#options.isCordoned?.(path) !== true ? path : undefined
-  }
-
-  #chooseDirectory(path: string | undefined): LogDirectory {
-    const usable = this.liveDirectories.filter((directory) => directory.isWritable)
-    if (path !== undefined) {
-      const named = usable.find((directory) => directory.path === path)
-      if (named === undefined)
-        throw new OdradekError('STORAGE_NO_DIRECTORY', `${path} is not a usable directory of log.dirs`)
-      return named
-    }
-    const open = usable.filter((directory) => this.#options.isCordoned?.(directory.path) !== true)
-    // The controller has assigned the replica already, so a cordoned directory is better than none.
-    const [first] = (open.length > 0 ? open : usable).sort(
-      (a, b) => a.logs.size + a.logsInMaking - (b.logs.size + b.logsInMaking)
-    )
-    if (first === undefined)
-      throw new OdradekError(
-        'STORAGE_NO_DIRECTORY',
-        'no directory of log.dirs accepts new logs: all are offline, full or hanging'
-      )
-    return first
+  preferDirectory(topicPartition: TopicPartition, path: string): void {
+    this.#placement.prefer(topicPartition, path)
   }
 
   /** Logs of partitions that have another log in use; the owner of the metadata removes them. */
@@ -550,10 +492,10 @@ export class LogManager {
     try {
       if (kind === 'stray') await this.#strayBounds.write(log)
       const target = await renameAway(log, kind)
-      if (kind === 'stray') {
-        if (target === undefined) this.#unrenamed.add(log)
-        else this.#unrenamed.delete(log)
-      } else if (target === undefined) await removeInPlace(log)
+
+      if (kind === 'stray' && target === undefined) this.#unrenamed.add(log)
+      else if (kind === 'stray') this.#unrenamed.delete(log)
+      else if (target === undefined) await removeInPlace(log)
       else this.#scheduler.removeLater(directory, target, log.config.fileDeleteDelayMs)
       return target ?? log.path
     } catch (error) {
@@ -573,7 +515,7 @@ export class LogManager {
         'STORAGE_NO_LOG',
         `there is no log of ${partitionName(topicPartition.topic, topicPartition.partition)} here`
       )
-    await this.#moves.start(log, this.#chooseDirectory(path))
+    await this.#moves.start(log, this.#placement.find(path))
   }
 
   /** Resolves when the log is not being moved. */
@@ -703,12 +645,6 @@ async function abandonLogs(directory: LogDirectory): Promise<void> {
   await Promise.all([...directory.logs].map((log) => log.abandon()))
   // A log whose loading has failed is not among them.
   directory.node.files.closeIdle()
-}
-
-/** A checkpoint beyond the end of the log was written for other records, so the whole log is cleaned again. */
-function restoreCleanedOffset(log: PartitionLog, { cleanerOffsets }: DirectoryCheckpoints): void {
-  const offset = cleanerOffsets.get(log.name) ?? 0
-  log.state.cleaned(offset <= log.logEndOffset ? offset : 0)
 }
 
 function directoryInfo(directory: LogDirectory): DirectoryInfo {
