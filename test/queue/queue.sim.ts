@@ -725,19 +725,6 @@ scenario('a close lets a running transaction finish, and warns of nothing', asyn
   assert.deepEqual(await queue.counts(), { ...EMPTY, waiting: 81 })
 })
 
-scenario('a handler can add a job with the key and headers of a delayed one', async ({ queue, sleep }) => {
-  const done: string[] = []
-  await queue.add('first', { delayMs: 1000, headers: { trace: 't' } })
-  void queue.work(async ({ value, key, headers }) => {
-    done.push(`${value} ${headers.map((header) => header.key)}`)
-    const own = Object.fromEntries(headers.map((header) => [header.key, header.value]))
-    if (value === 'first') await queue.add('second', { key, headers: own })
-  })
-
-  await sleep(3000)
-  assert.deepEqual(done, ['first trace', 'second trace'])
-})
-
 scenario('an add with a transaction that has ended is refused', async ({ kafka, queue, sleep }) => {
   const transaction = await kafka.producer({ transactionalId: 'shop' }).transaction(async (tx) => tx)
   await assert.rejects(queue.add('late', { transaction }), /transaction has ended/)

@@ -1,7 +1,7 @@
 // Deployments that change the option `retry` of a run while records wait in its retry topics.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { backoff, type ConsumerRecord, type RunOptions, retryTopics, simulateKafka, string, topic } from 'odradek'
+import { type Admin, backoff, type ConsumerRecord, type RunOptions, retryTopics, simulateKafka, string, topic } from 'odradek'
 
 type Retry = RunOptions['retry']
 type Handler = (record: ConsumerRecord<Buffer, string>) => unknown
@@ -11,6 +11,7 @@ interface Scene {
   deploy(retry: Retry, handler: Handler, name?: string): () => Promise<void>
   send(name: string, value: string, headers?: Record<string, string>): Promise<unknown>
   sleep(ms: number): Promise<void>
+  readonly admin: Admin
 }
 
 const config = { 'offsets.topic.num.partitions': 1, 'share.coordinator.state.topic.num.partitions': 1 }
@@ -30,6 +31,7 @@ function scenario(name: string, body: (scene: Scene) => Promise<void>): void {
 
         await body({
           sleep: cluster.sleep,
+          admin: kafka.admin(),
           send: (name, value, headers) => producer.send(name, { value, headers }),
           deploy(retry, handler, name = 'orders') {
             const typed = topic(name, { value: serde })
@@ -70,6 +72,20 @@ for (const [name, { before, after }] of Object.entries(changes)) {
     assert.deepEqual(handled, ['orders:tea'])
   })
 }
+
+scenario('a former retry topic can be deleted when its records are finished', async (scene) => {
+  await scene.send('orders', 'tea')
+  const stop = scene.deploy(waiting, fail)
+  await scene.sleep(10_000)
+  await stop()
+
+  const stopNext = scene.deploy(undefined, () => {})
+  await scene.sleep(45_000)
+  await scene.admin.deleteTopics(['orders.retry.1'])
+  await scene.sleep(35_000)
+  await stopNext()
+  assert.equal((await scene.admin.listTopics()).has('orders.retry.1'), false)
+})
 
 scenario('a run finishes the records of a canary with more delays that was rolled back', async (scene) => {
   const handled: unknown[] = []

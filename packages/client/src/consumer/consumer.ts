@@ -240,7 +240,11 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     }
   }
 
-  /** Returns records one by one. Ending the loop commits finished records and, when the stream has subscribed, leaves the group. */
+  /**
+   * Returns records one by one. Asking for the next record finishes the last one, so a reader that asks ahead, such as
+   * `pipeline`, needs `ack: 'manual'`. Ending the loop commits finished records and, when the stream has subscribed,
+   * leaves the group.
+   */
   stream<SK = K, SV = V>(
     to?: Topic<SK, SV, never, never> | SubscribeTo,
     options: StreamOptions = {}
@@ -482,7 +486,6 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       world: this.#world,
       maxPollRecords: this.#settings['max.poll.records'],
       groupId: this.#settings['group.id'] ?? '',
-      commitsAutomatically: this.commitsAutomatically,
       take: async (options) => {
         this.#enter()
         try {

@@ -24,7 +24,6 @@ export interface ConsumerEngine<K, V> {
   readonly world: World
   readonly maxPollRecords: number
   readonly groupId: string
-  readonly commitsAutomatically: boolean
   take(options: TakeOptions): Promise<{ records: ConsumerRecord<K, V>[]; taken: Taken[] }>
   /** Called before partitions are revoked. */
   setDrain(drain: Drain | undefined): void

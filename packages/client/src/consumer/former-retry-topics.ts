@@ -1,7 +1,7 @@
 // Finds the retry topics in which a run with other options has left records of the group: one with more delays, with
-// other names, or with retry topics at all. The run then reads them too.
+// other names, or with retry topics at all. The run then reads them too, until none waits there.
 //
-// The group's offsets name the candidates, and one record of each shows whether it is a retry topic, and of what.
+// The group's offsets name the candidates, and the next record of each shows whether it is a retry topic, and of what.
 import { FetchRequest, FetchResponse } from '@odradek/protocol'
 import type { Cluster } from '../network/cluster.ts'
 import { sleep } from '../network/retry.ts'
@@ -10,10 +10,10 @@ import { FetchedRecords } from './fetched-records.ts'
 import { listLogOffsets } from './log-offsets.ts'
 import { PartitionState } from './partition-state.ts'
 import type { ConsumerRecord } from './record.ts'
-import type { RetryStage, RetryTopicsRun } from './retry-topics.ts'
+import type { RetryTopicsRun } from './retry-topics.ts'
 import type { Subscriber } from './subscriber.ts'
 
-type GroupOffset = TopicPartition & { readonly offset: number }
+export type GroupOffset = TopicPartition & { readonly offset: number }
 
 interface Watch {
   readonly cluster: Cluster
@@ -39,32 +39,32 @@ export async function withFormerRetryTopics(running: Promise<void>, watch: Watch
 }
 
 async function keepLooking(watch: Watch, signal: AbortSignal): Promise<void> {
-  const stages = new Map<string, RetryStage | undefined>()
+  const ordinary = new Set<string>()
   while (!signal.aborted) {
     // A check that fails, as in an outage, is made up for by the next one.
-    if (watch.subscriber.isAutomatic) await look(watch, stages, signal).catch(() => {})
+    if (watch.subscriber.isAutomatic) await look(watch, ordinary, signal).catch(() => {})
     await sleep(watch.cluster.world, CHECK_INTERVAL_MS, signal).catch(() => {})
   }
 }
 
-/** `stages` has the topics whose record was read, with undefined for those that are no retry topics. */
-async function look(watch: Watch, stages: Map<string, RetryStage | undefined>, signal: AbortSignal): Promise<void> {
+/** `ordinary` has the topics that have turned out to be no retry topics. */
+async function look(watch: Watch, ordinary: Set<string>, signal: AbortSignal): Promise<void> {
   const { cluster, subscriber, retries } = watch
   const offsets = await watch.listGroupOffsets(signal)
 
   const former = new Set<string>()
   for (const groupOffset of offsets) {
     const { topic } = groupOffset
-    if (subscriber.hasOwn(topic)) continue
+    if (subscriber.hasOwn(topic) || ordinary.has(topic) || former.has(topic)) continue
 
-    if (!stages.has(topic)) {
-      // A topic that this client may not read is left out.
-      const record = await readLastPassed(cluster, groupOffset, signal).catch(() => undefined)
-      if (record !== undefined) stages.set(topic, retries.readStage(record))
-    }
+    // A topic that this client may not read is left out.
+    const record = await readNext(cluster, groupOffset, signal).catch(() => undefined)
+    if (record === undefined) continue
 
-    const stage = stages.get(topic)
-    if (stage !== undefined && subscriber.hasOwn(stage.origin)) {
+    const stage = retries.readStage(record)
+    if (stage === undefined) {
+      ordinary.add(topic)
+    } else if (subscriber.hasOwn(stage.origin)) {
       retries.addFormer(topic, stage)
       former.add(topic)
     }
@@ -73,8 +73,8 @@ async function look(watch: Watch, stages: Map<string, RetryStage | undefined>, s
   if (!signal.aborted) subscriber.include([...former].sort())
 }
 
-/** The record before the group's offset, or else the first one. A job that is set aside lies before that offset. */
-async function readLastPassed(
+/** Undefined if the group has read the partition to its end. */
+async function readNext(
   cluster: Cluster,
   groupOffset: GroupOffset,
   signal: AbortSignal
@@ -84,7 +84,7 @@ async function readLastPassed(
     signal,
     isolationLevel: 'read_uncommitted'
   })
-  const fetchOffset = Math.max(offset - 1, starts.get(partitionKey(topic, partition)) ?? 0)
+  const fetchOffset = Math.max(offset, starts.get(partitionKey(topic, partition)) ?? 0)
 
   const node = cluster.current.topics.get(topic)?.partitions[partition].leaderId ?? -1
   const body = { topics: [{ topic, partitions: [{ partition, fetchOffset, partitionMaxBytes: 65_536 }] }] }

@@ -1,7 +1,6 @@
 // Delivers records one by one on request, so that a slow reader also slows down fetching. A record is finished when the next one is
 // requested, or by `ack()` (with `ack: 'manual'` only then). Ending the loop by break or an error leaves the last record unfinished unless
 // it was acknowledged; then finished records are committed.
-
 import { Readable } from 'node:stream'
 import { ReadableStream } from 'node:stream/web'
 import { warnAsConsumer } from '../logging.ts'
@@ -10,7 +9,6 @@ import { endsWithin } from '../network/retry.ts'
 import { invalidConfig } from '../options.ts'
 import type { ConsumerEngine } from './engine.ts'
 import type { PartitionState } from './partition-state.ts'
-import { createReadAheadCheck, READS_AHEAD } from './read-ahead.ts'
 import type { ConsumerRecord } from './record.ts'
 import type { RebalanceListener } from './types.ts'
 
@@ -41,7 +39,6 @@ export class RecordStream<K = Buffer, V = Buffer>
   readonly #signal: AbortSignal | undefined
   readonly #isManual: boolean
   readonly #ownsSubscription: boolean
-  readonly #refuseReadAhead: (() => void) | undefined
   /** Records from the fetcher that are not delivered yet. */
   #pulled: Pulled<K, V>[] = []
   #at = 0
@@ -58,17 +55,10 @@ export class RecordStream<K = Buffer, V = Buffer>
     this.#signal = options.signal
     this.#isManual = options.ack === 'manual'
     this.#ownsSubscription = ownsSubscription
-    this.#refuseReadAhead = engine.commitsAutomatically && !this.#isManual ? createReadAheadCheck() : undefined
     engine.setDrain((states, limitMs) => this.#drain(states, limitMs))
   }
 
   async next(): Promise<IteratorResult<ConsumerRecord<K, V>, undefined>> {
-    try {
-      this.#refuseReadAhead?.()
-    } catch (error) {
-      await this.#endBy(error)
-    }
-
     this.#finishCurrent()
     this.#cameBack?.()
     for (;;) {
@@ -112,7 +102,10 @@ export class RecordStream<K = Buffer, V = Buffer>
   }
 
   #requireManual(): void {
-    if (!this.#isManual) throw invalidConfig(READS_AHEAD)
+    if (!this.#isManual)
+      throw invalidConfig(
+        "Pipelines read ahead: create the stream with { ack: 'manual' } and call record.ack() when a record is finished"
+      )
   }
 
   async #pull(): Promise<void> {
@@ -138,14 +131,11 @@ export class RecordStream<K = Buffer, V = Buffer>
       this.#pulled = pulled
       this.#at = 0
     } catch (error) {
-      if (!signal?.aborted) await this.#endBy(error)
+      if (signal?.aborted) return
+      // Closes the stream, because a loop does not close an iterator that throws.
+      await this.#end().catch(() => {})
+      throw error
     }
-  }
-
-  /** Closes the stream and throws, because a loop does not close an iterator that throws. */
-  async #endBy(error: unknown): Promise<never> {
-    await this.#end().catch(() => {})
-    throw error
   }
 
   #shift(): Pulled<K, V> | undefined {

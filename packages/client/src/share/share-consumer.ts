@@ -4,7 +4,6 @@
 // As in the consumer, everything runs in one event loop, and there is one poll at a time. With implicit acknowledgement
 // the next poll, a commit or close accepts the records of the last poll. `run` and `stream` use a ShareWorker instead.
 import type { ShareConsumerSettings } from '@odradek/config'
-import { listShareGroupOffsets } from '../admin/share-groups.ts'
 import type { PollMetrics } from '../consumer/consumer-metrics.ts'
 import { ConsumerRecords, type Taken } from '../consumer/consumer-records.ts'
 import { Turn } from '../consumer/engine.ts'
@@ -12,7 +11,6 @@ import { withFormerRetryTopics } from '../consumer/former-retry-topics.ts'
 import { PartitionState } from '../consumer/partition-state.ts'
 import { PollTimer } from '../consumer/poll-timer.ts'
 import { PollWait } from '../consumer/poll-wait.ts'
-import { createReadAheadCheck } from '../consumer/read-ahead.ts'
 import type { ConsumerRecord } from '../consumer/record.ts'
 import { isRetryTopics, type RetryTopicsRun, withRetryTopics } from '../consumer/retry-topics.ts'
 import { Subscriber, type SubscribeTo } from '../consumer/subscriber.ts'
@@ -36,6 +34,7 @@ import { ShareFetcher } from './share-fetcher.ts'
 import { ShareMembership } from './share-membership.ts'
 import { shareMetrics } from './share-metrics.ts'
 import type { SharePartition } from './share-partition.ts'
+import { listUnfinished } from './unfinished-offsets.ts'
 import { Aside, type AsideOptions } from './worker/aside.ts'
 import {
   type AnyRunOptions,
@@ -244,8 +243,9 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   }
 
   /**
-   * Returns records one by one, and renews their locks. Ending the loop releases records that were not accepted and, when the stream has subscribed, leaves the
-   * group.
+   * Returns records one by one, and renews their locks. Asking for the next record accepts the last one, so a reader
+   * that asks ahead, such as `pipeline`, needs `ack: 'manual'`. Ending the loop releases records that were not accepted
+   * and, when the stream has subscribed, leaves the group.
    */
   stream<SK = K, SV = V>(
     to?: Typed<SK, SV>,
@@ -290,7 +290,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
           cluster: this.#cluster,
           subscriber: this.#subscriber,
           retries,
-          listGroupOffsets: (signal) => this.#listGroupOffsets(signal)
+          listGroupOffsets: (signal) => listUnfinished(this.#cluster, this.#groupId, signal)
         })
       } finally {
         this.#deserializers.retries = undefined
@@ -354,9 +354,6 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     if (this.#closed !== undefined) return
 
     const isManual = options.ack === 'manual'
-    const refuseReadAhead = isManual ? undefined : createReadAheadCheck()
-    refuseReadAhead?.()
-
     const runner = new StreamRunner({ isManual, unacknowledgedMax: this.#settings['max.poll.records'] })
     const work = this.#beginWork(runner, this.#createFailures({}, undefined), options)
     const { worker } = work
@@ -366,7 +363,6 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
       for (let record = await runner.next(); record !== undefined; record = await runner.next()) {
         this.#gave.mark()
         yield record as ConsumerRecord<K, V>
-        refuseReadAhead?.()
       }
     } finally {
       worker.stop()
@@ -506,16 +502,6 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
 
   #assignedTopics(): string[] {
     return this.#fetcher.assigned.flatMap(({ topicId }) => this.#cluster.topicName(topicId) ?? [])
-  }
-
-  async #listGroupOffsets(signal: AbortSignal) {
-    const [offsets] = (await listShareGroupOffsets(this.#cluster, [this.#groupId], { signal })).values()
-
-    // A partition has no offset until its first job is finished, so only its key names it.
-    return Array.from(offsets, ([key, known]) => {
-      const dash = key.lastIndexOf('-')
-      return { topic: key.slice(0, dash), partition: Number(key.slice(dash + 1)), offset: known?.startOffset ?? 0 }
-    })
   }
 
   async #take(timeoutMs: number, signal: AbortSignal | undefined): Promise<ConsumerRecords<K, V>> {
