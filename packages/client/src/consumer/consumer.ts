@@ -81,9 +81,9 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   readonly #handover: Handover
   readonly #wait: PollWait
   #isPolling = false
-  #isKickDue = false
-  /** Most polls have no work for the group, and a new signal for each would cost as much as many records. */
-  #nextBound = new AbortController()
+  #isUpdateDue = false
+  /** Ends the next work for the group. It is kept until there is some, because a signal for each poll is costly. */
+  #groupWorkStop = new AbortController()
   #closed: Promise<void> | undefined
   readonly #pollTimer: PollTimer
   readonly #closing: Closing
@@ -107,9 +107,11 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     this.#deadLetters = init.deadLetters
     this.#interceptors = new ConsumerInterceptors(settings['interceptor.classes'], cluster.world.logger)
     this.#assignors = resolveAssignors(settings['partition.assignment.strategy'])
+
     const groupId = settings['group.id'] || undefined
     if (groupId === undefined && init.given.has('enable.auto.commit') && settings['enable.auto.commit'])
       throw invalidConfig('enable.auto.commit needs a group.id')
+
     const isReadCommitted = this.#isolation === 'read_committed'
     const onError = (error: KafkaError): void => this.#wait.fail(error)
     const refresh = (topic: string): void => this.#subscriber.refresh(topic)
@@ -119,14 +121,17 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       this.#fetcher.pump()
       wake()
     }
+
     this.#handover = this.#createHandover()
     if (groupId !== undefined) {
       this.#membership = createMembership({ ...init, groupId, assignors: this.#assignors, host: this.#createHost() })
       this.#offsets = this.#createOffsetStore(groupId, this.#membership)
     }
+
     const usesPoll = (): boolean => this.#handover.drain === undefined
     this.#commits = new Commits({ cluster, settings, assignment: this.#assignment, store: this.#offsets, usesPoll })
     this.commitsAutomatically = this.#commits.isAutomatic
+
     const strategy = parseResetStrategy(settings['auto.offset.reset'])
     const resetStrategyFor = (topic: string) => this.#deserializers.retries?.resetStrategyFor(topic) ?? strategy
     this.#positions = new Positions({
@@ -140,6 +145,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       refresh,
       onError
     })
+
     this.#metrics = new ConsumerMetrics(cluster.metrics, cluster.networkMetrics)
     this.#fetcher = new Fetcher({
       cluster,
@@ -154,6 +160,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       onOutOfRange: (state) => this.#positions.outOfRange(state),
       onError
     })
+
     this.#subscriber = this.#createSubscriber(onError)
     this.#metrics.watch(() => this.lag())
   }
@@ -169,6 +176,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     if (this.#membership === undefined)
       throw invalidConfig('To subscribe, give a group.id; without one, assign partitions')
     if (this.#subscriber.isManual) throw illegalState('Partitions were assigned with assign(): unsubscribe first')
+
     const { retries } = this.#deserializers
     this.#subscriber.subscribe(to as SubscribeTo, retries && ((names) => retries.expand(names)))
     this.#handover.listener = listener
@@ -193,7 +201,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     this.#assignment.replace(partitions)
     this.#subscriber.assign(partitions)
     this.#fetcher.sweep()
-    this.#kick()
+    this.#updateFetches()
   }
 
   assignment(): TopicPartition[] {
@@ -227,12 +235,15 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   /** Returns available records, or the first ones that arrive within `timeoutMs`; at most max.poll.records. */
   async poll(options: PollOptions | number = {}): Promise<ConsumerRecords<K, V>> {
     const { timeoutMs = POLL_TIMEOUT_MS, signal } = typeof options === 'number' ? { timeoutMs: options } : options
-    this.#enter()
+    this.#beginPoll()
     try {
+      // A poll finishes the records of the last one.
       for (const state of this.#assignment.states()) state.unfinished.clear()
+
       const records: ConsumerRecord<K, V>[] = []
       const taken = await this.#take(records, { timeoutMs, signal, max: this.#settings['max.poll.records'] })
-      // A partition may have several ranges, and a loop may break between them.
+
+      // Each range is unfinished until it is iterated over: a partition may have several, and a loop may break between.
       for (const { state, from } of taken) state.unfinished.add(records[from].offset)
       return new ConsumerRecords(records, taken, this.#assignment.takeSkipped())
     } finally {
@@ -293,7 +304,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     const { offset, leaderEpoch = -1 } = typeof to === 'number' ? { offset: to } : to
     requireOffset(offset)
     this.#assignment.require(target).seek(offset, leaderEpoch, leaderEpoch >= 0 ? 'validating' : 'fetching')
-    this.#kickSoon()
+    this.#updateFetchesSoon()
   }
 
   /** Without partitions, it applies to all assigned ones. */
@@ -328,7 +339,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
 
   resume(partitions: readonly Named<TopicPartition>[]): void {
     for (const partition of partitions) this.#assignment.require(partition).isPaused = false
-    this.#kickSoon()
+    this.#updateFetchesSoon()
   }
 
   paused(): TopicPartition[] {
@@ -487,7 +498,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       maxPollRecords: this.#settings['max.poll.records'],
       groupId: this.#settings['group.id'] ?? '',
       take: async (options) => {
-        this.#enter()
+        this.#beginPoll()
         try {
           const records: ConsumerRecord<K, V>[] = []
           const taken = await this.#take(records, options)
@@ -516,49 +527,64 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     }
   }
 
+  /** The loop of every poll. Appends records to `records`, and resolves to their ranges by partition. */
   async #take(records: ConsumerRecord<K, V>[], options: TakeOptions): Promise<Taken[]> {
     const { timeoutMs, signal, max } = options
     const deadlineMs = this.#now() + timeoutMs
+    const findDeserializers = this.#deserializers.find
     this.#metrics.polled()
     this.#armPollTimer()
+
     for (;;) {
       signal?.throwIfAborted()
       if (this.#closed !== undefined) return []
       this.#wait.throwPending()
+
+      // Join or rebalance, commit, and find the positions of new partitions.
       await this.#workForGroup(deadlineMs, signal)
       if (this.#closed !== undefined) return []
       this.#commits.autoCommitWhenDue()
       this.#positions.update(true)
       this.#wait.throwPending()
-      const typesFor = this.#deserializers.find
-      let found = max > 0 ? this.#fetcher.collect(max, typesFor, records, options.maxOf) : []
+
+      // Take what has arrived, and fetch more while the program works on it.
+      let found = max > 0 ? this.#fetcher.collect(max, findDeserializers, records, options.maxOf) : []
       this.#fetcher.pump()
-      const loading = warmUp(records, found, typesFor)
+
+      // Wait for the schemas that these records need.
+      const loading = warmUp(records, found, findDeserializers)
       if (loading !== undefined) {
         found = await holdUntilLoaded(loading, records, found, this.#waiting(signal))
         if (found.length === 0) continue
       }
+
       const taken = this.#interceptors.consume(records as ConsumerRecord<unknown, unknown>[], found)
       if (taken.length > 0) {
         publish('consumer:records', () => ({ clientId: this.#cluster.metrics.clientId, records: records.length }))
         return taken
       }
+
+      // Sleep until a response arrives or something else changes.
       const leftMs = deadlineMs - this.#now()
       if (options.until?.() || leftMs <= 0) return taken
       await this.#wait.changed(leftMs, signal)
     }
   }
 
+  /** Does the membership's pending work, such as a join, until the poll's deadline. The next poll continues it. */
   async #workForGroup(deadlineMs: number, signal: AbortSignal | undefined): Promise<void> {
     if (this.#membership === undefined || !this.#subscriber.isAutomatic) return
-    const bound = this.#nextBound
-    const work = this.#membership.poll(bound.signal)
+
+    const stop = this.#groupWorkStop
+    const work = this.#membership.poll(stop.signal)
     if (work === undefined) return
-    this.#nextBound = new AbortController()
-    const onAbort = (): void => bound.abort(signal?.reason)
-    const timer = this.#world.timers.schedule(Math.max(0, deadlineMs - this.#now()), () => bound.abort(timeUp))
-    this.#wait.onWake(() => this.#wait.isWokenUp && bound.abort(timeUp))
+
+    this.#groupWorkStop = new AbortController()
+    const onAbort = (): void => stop.abort(signal?.reason)
+    const timer = this.#world.timers.schedule(Math.max(0, deadlineMs - this.#now()), () => stop.abort(timeUp))
+    this.#wait.onWake(() => this.#wait.isWokenUp && stop.abort(timeUp))
     signal?.addEventListener('abort', onAbort, { once: true })
+
     try {
       await work
     } catch (error) {
@@ -576,7 +602,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     return { world: this.#world, wait: this.#wait, timeoutMs: this.#cluster.requestTimeoutMs, signal, isClosed }
   }
 
-  #enter(): void {
+  /** Throws unless this is the only poll of an open consumer with something to read. */
+  #beginPoll(): void {
     this.#ensureOpen()
     if (this.#isPolling) throw illegalState('Another poll (or stream, or run) of this consumer is running')
     if (!this.#subscriber.isAutomatic && !this.#subscriber.isManual)
@@ -588,34 +615,35 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     if (this.#closed !== undefined) throw closedError()
   }
 
-  #kick(): void {
+  /** Finds missing positions and sends fetches, after partitions or their leaders have changed. */
+  #updateFetches(): void {
     this.#positions.onMetadata()
     this.#positions.update()
     this.#fetcher.pump()
     this.#wait.wake()
   }
 
-  /** Programs seek or resume their partitions in a loop, and a kick looks at all partitions. */
-  #kickSoon(): void {
-    if (this.#isKickDue) return
-    this.#isKickDue = true
+  /** Does that once after the current code, because programs seek or resume many partitions in a loop. */
+  #updateFetchesSoon(): void {
+    if (this.#isUpdateDue) return
+    this.#isUpdateDue = true
     void Promise.resolve().then(() => {
-      this.#isKickDue = false
+      this.#isUpdateDue = false
       this.#fetcher.sweep()
-      this.#kick()
+      this.#updateFetches()
     })
   }
 
   #onMetadata(): void {
     if (this.#closed !== undefined) return
     this.#membership?.onMetadata()
-    this.#kick()
+    this.#updateFetches()
   }
 
   #resetTo(partitions: readonly Named<TopicPartition>[], kind: 'earliest' | 'latest'): void {
     const targets = partitions.length > 0 ? partitions : this.#assignment.list()
     for (const partition of targets) this.#assignment.require(partition).requestReset({ kind })
-    this.#kickSoon()
+    this.#updateFetchesSoon()
   }
 
   get #isolation(): Isolation {
@@ -647,7 +675,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       onAssigned: () => {
         this.#metrics.assigned()
         this.#subscriber.refreshMissing()
-        this.#kick()
+        this.#updateFetches()
       },
       onError: (error) => this.#wait.fail(error),
       log: (message, error) => this.#log('WARN', message, error)
@@ -682,10 +710,12 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       if (signal?.aborted) ending.abort(error)
       if (!ending.signal.aborted) this.#log('WARN', 'The consumer did not close cleanly', error)
     }
+
     this.#pollTimer.cancel()
     this.#positions.close()
     this.#subscriber.close()
     await endsWithin(this.#world, this.#fetcher.close(1000), Math.min(1000, ending.leftMs))
+
     ending.done(LEFT_ALONE)
     this.#assignment.replace([])
     this.#interceptors.close()
@@ -695,8 +725,10 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   async #end(ending: Ending, leaves: boolean | undefined): Promise<void> {
     // Without a broker the signal has aborted already, but handlers must still finish and heartbeats stop.
     await unlessAborted(this.#unsubscribing ?? Promise.resolve(), ending.signal).catch(() => {})
-    if (this.#subscriber.isAutomatic) await this.#leave(ending, leaves)
-    else {
+
+    if (this.#subscriber.isAutomatic) {
+      await this.#leave(ending, leaves)
+    } else {
       await this.#handover.finish([...this.#assignment.states()], ending.workMs)
       if (this.commitsAutomatically) await this.#commits.finished({ signal: ending.signal, isAutomatic: true })
     }

@@ -120,7 +120,7 @@ interface SentFetch {
 }
 
 /** The next fetch of one broker. */
-interface Wanted {
+interface FetchPlan {
   readonly states: PartitionState[]
   maxWaitMs: number
 }
@@ -159,7 +159,7 @@ export class Fetcher {
     return bytes
   }
 
-  /** Appends up to `max` records to `out`. A partition's error is thrown only while `out` is empty. */
+  /** Appends up to `max` records to `out`, and up to `maxOf` of a partition. A partition's error is thrown only while `out` is empty. */
   collect<K, V>(
     max: number,
     deserializersOf: (topic: string) => Deserializers<K, V>,
@@ -176,30 +176,30 @@ export class Fetcher {
         hasDrained = true
         continue
       }
+
       // Later data of a partition waits for earlier data.
       if (!state.canDeliver) continue
-      const from = out.length
       const room = left?.get(state) ?? maxOf?.(state) ?? max
       left?.set(state, room)
       if (room <= 0) continue
+
+      const from = out.length
       try {
         fetched.take(Math.min(room, max - from), deserializersOf(state.topic), out)
       } catch (error) {
         if (from > 0) break
         throw error
       }
-      left?.set(state, room - (out.length - from))
-      if (out.length > from || fetched.isDrained) {
-        if (out.length > from) state.skippedFrom = undefined
-        else if (fetched.nextOffset > state.position.offset) state.skippedFrom ??= state.position.offset
-        const epoch = fetched.lastEpoch >= 0 ? fetched.lastEpoch : state.position.epoch
-        state.position = { offset: Math.max(state.position.offset, fetched.nextOffset), epoch }
-      }
-      if (out.length > from) taken.push({ state, from, to: out.length })
+
+      const count = out.length - from
+      left?.set(state, room - count)
+      if (count > 0 || fetched.isDrained) advancePosition(fetched, count)
+      if (count > 0) taken.push({ state, from, to: out.length })
       if (fetched.isDrained) hasDrained = true
       // Later responses must not move the position past the damage, which the next call reports.
       if (fetched.isDamaged) break
     }
+
     if (hasDrained) this.sweep()
     if (out.length > 0) this.#options.metrics.handedOut(out.length)
     return taken
@@ -211,7 +211,9 @@ export class Fetcher {
     const room = this.#room()
     if (room <= 0) return
     const now = this.#options.cluster.world.clock.monotonicMs()
-    for (const [nodeId, wanted] of this.#wanted(now)) if (wanted.states.length > 0) this.#send(nodeId, wanted, room)
+    for (const [nodeId, plan] of this.#planFetches(now)) {
+      if (plan.states.length > 0) this.#send(nodeId, plan, room)
+    }
   }
 
   /** Ends the sessions and drops requests in flight. */
@@ -220,6 +222,7 @@ export class Fetcher {
     this.#isClosed = true
     this.#alarms.cancel()
     this.#arrived = []
+
     const { cluster } = this.#options
     const ends = [...this.#nodes].map(async ([nodeId, { session }]) => {
       const final = session.final()
@@ -228,23 +231,30 @@ export class Fetcher {
       const body = { ...this.#body(), ...final, maxWaitMs: 0, topics: [], forgottenTopicsData: [] }
       const version = connection.versionFor(FetchRequest)
       if (version < 7) return
+
       // The response waits behind a fetch on the same connection that waits for records.
       const isBehind = connection.inFlight > 0
       const ended = connection.send(FetchRequest, FetchResponse, body, { version, timeoutMs })
       if (isBehind) ended.catch(() => {})
       else await ended
     })
+
     // A broker drops sessions that are not used: nothing is lost when this fails.
     await Promise.allSettled(ends)
     this.#closing.abort()
   }
 
-  /** Paused partitions may fill the buffer. The others keep some room, because the reader may resume only after it has got their records. */
+  /**
+   * The bytes that may still be fetched. Paused partitions may fill the buffer. The others keep some room, because the
+   * reader may resume only after it has got their records.
+   */
   #room(): number {
     const { bufferBytesMax, partitionMaxBytes } = this.#options
     let reserve = Math.min(bufferBytesMax, partitionMaxBytes)
-    for (const { state, sizeInBytes } of this.#arrived)
-      if (!state.isPaused && !state.isHeld && !state.isBlocked) reserve -= sizeInBytes
+    for (const { state, sizeInBytes } of this.#arrived) {
+      const isBeingRead = !state.isPaused && !state.isHeld && !state.isBlocked
+      if (isBeingRead) reserve -= sizeInBytes
+    }
     return Math.max(bufferBytesMax - this.bufferedBytes, reserve)
   }
 
@@ -259,31 +269,38 @@ export class Fetcher {
   }
 
   /**
-   * A partition that is paused or has a full buffer is left out, and cannot be fetched again before the response for the others, which may
-   * have no records. Their wait is therefore short at first, and grows with the time that the reader takes for the last records.
+   * Chooses the partitions for the next fetch of each free broker.
+   *
+   * A partition that is paused or has a full buffer is left out, and cannot be fetched again before the response for
+   * the others, which may have no records. Their wait is therefore short at first, and grows with the time that the
+   * reader takes for the last records.
    */
-  #wanted(now: number): Map<number, Wanted> {
+  #planFetches(now: number): Map<number, FetchPlan> {
     const { cluster, partitionMaxBytes, maxWaitMs } = this.#options
-    const byNode = new Map<number, Wanted>()
+    const byNode = new Map<number, FetchPlan>()
+
     for (const state of this.#options.states()) {
       if (!(state.canFetch || state.isPaused) || state.retryAtMs > now) continue
+
       const isLeftOut = state.isPaused || state.bufferedBytes >= partitionMaxBytes
       const leader = cluster.findLeader(state.topic, state.partition)
       if (leader === undefined) {
         if (!isLeftOut) this.#options.refresh(state.topic)
         continue
       }
+
       const nodeId = this.#readReplica(state, leader.nodeId, now)
       const node = this.#nodes.get(nodeId)
-      if (node?.isBusy === true || (node?.retryAtMs ?? 0) > now) continue
-      const wanted = byNode.get(nodeId) ?? { states: [], maxWaitMs }
-      byNode.set(nodeId, wanted)
-      if (isLeftOut)
-        wanted.maxWaitMs = Math.min(
-          wanted.maxWaitMs,
-          Math.max(SHORTEST_WAIT_MS, Math.floor((now - state.arrivedAtMs) / 2))
-        )
-      else wanted.states.push(state)
+      if (node !== undefined && (node.isBusy || node.retryAtMs > now)) continue
+
+      const plan = byNode.get(nodeId) ?? { states: [], maxWaitMs }
+      byNode.set(nodeId, plan)
+      if (isLeftOut) {
+        const shortWaitMs = Math.max(SHORTEST_WAIT_MS, Math.floor((now - state.arrivedAtMs) / 2))
+        plan.maxWaitMs = Math.min(plan.maxWaitMs, shortWaitMs)
+      } else {
+        plan.states.push(state)
+      }
     }
     return byNode
   }
@@ -291,38 +308,37 @@ export class Fetcher {
   /** The follower that the leader recommended (KIP-392), while the recommendation is recent and the follower available. */
   #readReplica(state: PartitionState, leaderId: number, now: number): number {
     if (state.preferredReplica < 0) return leaderId
-    const isThere = this.#options.cluster.current.nodes.has(state.preferredReplica)
-    const isInSync =
-      this.#options.cluster
-        .findPartition(state.topic, state.partition)
-        ?.offlineReplicas.includes(state.preferredReplica) !== true
-    if (isThere && isInSync && now < state.preferredUntilMs) return state.preferredReplica
+
+    const { cluster } = this.#options
+    const { topic, partition, preferredReplica } = state
+    const isOffline = cluster.findPartition(topic, partition)?.offlineReplicas.includes(preferredReplica)
+    const isAvailable = cluster.current.nodes.has(preferredReplica) && !isOffline
+    if (isAvailable && now < state.preferredUntilMs) return preferredReplica
+
     state.preferredReplica = -1
     return leaderId
   }
 
-  #send(nodeId: number, wanted: Wanted, room: number): void {
+  /** Sends the fetch, or connects first and then plans again. */
+  #send(nodeId: number, plan: FetchPlan, room: number): void {
     const { cluster } = this.#options
-    let node = this.#nodes.get(nodeId)
-    if (node === undefined) {
-      node = { session: new FetchSession(), isBusy: false, failures: 0, idleResponses: 0, retryAtMs: 0 }
-      this.#nodes.set(nodeId, node)
-    }
-    const at = node
-    at.isBusy = true
+    const node = this.#nodes.get(nodeId) ?? createNodeFetch()
+    this.#nodes.set(nodeId, node)
+    node.isBusy = true
+
     const connection = cluster.peek(nodeId)
     if (connection !== undefined) {
-      this.#request(at, nodeId, connection, wanted, room)
+      this.#request(node, nodeId, connection, plan, room)
       return
     }
+
     cluster.connection(nodeId, { signal: this.#closing.signal }).then(
       () => {
-        at.isBusy = false
-        at.failures = 0
-        // Other partitions may be fetched now.
+        node.isBusy = false
+        node.failures = 0
         this.pump()
       },
-      (error) => this.#failed(at, nodeId, wanted.states, error)
+      (error) => this.#onRequestFailure(node, nodeId, plan.states, error)
     )
   }
 
@@ -330,7 +346,7 @@ export class Fetcher {
     node: NodeFetch,
     nodeId: number,
     connection: ClientConnection,
-    { states, maxWaitMs }: Wanted,
+    { states, maxWaitMs }: FetchPlan,
     room: number
   ): void {
     const { cluster, partitionMaxBytes } = this.#options
@@ -348,6 +364,8 @@ export class Fetcher {
       })
       sent.set(state.key, { state, version: state.fetchVersion, offset: state.fetchOffset, topicId })
     }
+
+    // The session reduces the partitions to those that have changed since its last request.
     const now = cluster.world.clock.monotonicMs()
     let request: SessionRequest
     let version: number
@@ -356,9 +374,10 @@ export class Fetcher {
       request = node.session.next(wanted)
       if (!request.usesTopicIds) version = Math.min(version, TOPIC_ID_VERSION - 1)
     } catch (error) {
-      this.#failed(node, nodeId, states, error)
+      this.#onRequestFailure(node, nodeId, states, error)
       return
     }
+
     const { sessionId, sessionEpoch } = request
     const body = {
       ...this.#body(),
@@ -366,7 +385,7 @@ export class Fetcher {
       maxBytes: Math.max(1, Math.min(this.#options.maxBytes, room)),
       sessionId,
       sessionEpoch,
-      topics: grouped(request.send).map(({ topic, topicId, partitions }) => ({
+      topics: groupByTopic(request.send).map(({ topic, topicId, partitions }) => ({
         topic,
         topicId,
         partitions: partitions.map(({ partition, currentLeaderEpoch, fetchOffset }) => ({
@@ -376,17 +395,18 @@ export class Fetcher {
           partitionMaxBytes
         }))
       })),
-      forgottenTopicsData: grouped(request.forget).map(({ topic, topicId, partitions }) => ({
+      forgottenTopicsData: groupByTopic(request.forget).map(({ topic, topicId, partitions }) => ({
         topic,
         topicId,
         partitions: partitions.map(({ partition }) => partition)
       }))
     }
+
     connection.send(FetchRequest, FetchResponse, body, { version, signal: this.#closing.signal }).then(
       (response) => this.#onResponse(node, nodeId, { sent, atMs: now, maxWaitMs }, response),
       (error) => {
         node.session.onFailure()
-        this.#failed(node, nodeId, states, error)
+        this.#onRequestFailure(node, nodeId, states, error)
       }
     )
   }
@@ -400,48 +420,68 @@ export class Fetcher {
   #onResponse(node: NodeFetch, nodeId: number, { sent, atMs, maxWaitMs }: SentFetch, response: FetchResponse): void {
     node.isBusy = false
     if (this.#isClosed) return
+
     const now = this.#options.cluster.world.clock.monotonicMs()
-    if (!node.session.onResponse(response.errorCode, response.sessionId)) {
-      node.failures++
-      // The first failure after a broker has dropped the session needs no delay.
-      if (node.failures > 1) node.retryAtMs = this.#later(node.failures - 2)
-      if (response.errorCode === ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR)
-        for (const { state } of sent.values()) this.#options.refresh(state.topic)
-      this.pump()
+    const isAccepted = node.session.onResponse(response.errorCode, response.sessionId)
+    if (!isAccepted) {
+      this.#onSessionError(node, sent, response.errorCode)
       return
     }
     node.failures = 0
-    let isIdle = true
-    const endpoints = response.nodeEndpoints.map(({ nodeId: id, host, port, rack }) => ({ id, host, port, rack }))
+
+    let isEmpty = true
     const hints: LeaderHint[] = []
     const topicNames = node.session.topicNames()
     for (const { topic, topicId, partitions } of response.responses) {
       // Brokers before 3.1 support topic ids, but answer with names.
       const name = topic === '' ? topicNames.get(topicId as Uuid) : topic
       if (name === undefined) continue
+
       for (const data of partitions) {
         const asked = sent.get(partitionKey(name, data.partitionIndex))
         if (asked === undefined) continue
-        if (data.errorCode !== ErrorCode.NONE || (data.records?.length ?? 0) > 0) isIdle = false
+        if (data.errorCode !== ErrorCode.NONE || (data.records?.length ?? 0) > 0) isEmpty = false
+
+        // A revocation or a seek has overtaken this fetch.
         if (asked.state.isGone || asked.state.fetchVersion !== asked.version) continue
+
         if (data.errorCode === ErrorCode.NONE) asked.state.topicId = asked.topicId
         else asked.hasFailed = true
         this.#onPartition(asked.state, asked.offset, data, nodeId, now)
+
         const { leaderId, leaderEpoch } = data.currentLeader
-        if (leaderId >= 0 && leaderEpoch >= 0)
+        if (leaderId >= 0 && leaderEpoch >= 0) {
           hints.push({ topic: name, partition: data.partitionIndex, leaderId, leaderEpoch })
+        }
       }
     }
-    // A session leaves out the partitions that have not changed.
-    for (const { state, version, hasFailed } of sent.values())
+
+    // The ends of all partitions are up to date, because a session only leaves out those that have not changed.
+    for (const { state, version, hasFailed } of sent.values()) {
       if (!hasFailed && state.fetchVersion === version) state.endSeenAtMs = atMs
+    }
+
     if (hints.length > 0) {
+      const endpoints = response.nodeEndpoints.map(({ nodeId: id, host, port, rack }) => ({ id, host, port, rack }))
       this.#options.cluster.updateLeaders(hints, endpoints)
       this.#options.onLeaders()
     }
+
     const isShortened = maxWaitMs < Math.min(NOTICEABLE_WAIT_MS, this.#options.maxWaitMs)
-    this.#pace(node, isIdle && !isShortened && now - atMs < maxWaitMs / 2)
+    const isEarly = !isShortened && now - atMs < maxWaitMs / 2
+    this.#pace(node, isEmpty && isEarly)
     this.#options.wake()
+    this.pump()
+  }
+
+  /** Fetches again in a new session. The first time needs no delay, because brokers drop sessions routinely. */
+  #onSessionError(node: NodeFetch, sent: SentFetch['sent'], errorCode: number): void {
+    node.failures++
+    if (node.failures > 1) node.retryAtMs = this.#backOff(node.failures - 2)
+
+    if (errorCode === ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR) {
+      for (const { state } of sent.values()) this.#options.refresh(state.topic)
+    }
     this.pump()
   }
 
@@ -449,7 +489,7 @@ export class Fetcher {
   #pace(node: NodeFetch, isEmptyAndEarly: boolean): void {
     node.idleResponses = isEmptyAndEarly ? node.idleResponses + 1 : 0
     if (node.idleResponses < IDLE_RESPONSES) return
-    node.retryAtMs = this.#later(node.idleResponses - IDLE_RESPONSES)
+    node.retryAtMs = this.#backOff(node.idleResponses - IDLE_RESPONSES)
   }
 
   #onPartition(state: PartitionState, offset: number, data: FetchedPartition, nodeId: number, now: number): void {
@@ -458,6 +498,7 @@ export class Fetcher {
       this.#onPartitionError(state, errorCode, now)
       return
     }
+
     if (data.highWatermark >= 0) state.highWatermark = data.highWatermark
     if (data.lastStableOffset >= 0) state.lastStableOffset = data.lastStableOffset
     if (data.logStartOffset >= 0) state.logStartOffset = data.logStartOffset
@@ -465,6 +506,7 @@ export class Fetcher {
       state.preferredReplica = data.preferredReadReplica
       state.preferredUntilMs = now + this.#options.metadataMaxAgeMs
     }
+
     if (data.records === null || data.records.length === 0) return
     const fetched = new FetchedRecords(state, offset, data, this.#options)
     state.bufferedBytes += fetched.sizeInBytes
@@ -472,63 +514,83 @@ export class Fetcher {
     this.#options.metrics.fetched(fetched.sizeInBytes)
     state.fetchOffset = fetched.endOffset
     // The bytes contain no whole batch at or after the offset, so that an immediate retry would loop.
-    if (fetched.endOffset === offset) state.retryAtMs = this.#later(0)
+    if (fetched.endOffset === offset) state.retryAtMs = this.#backOff(0)
     this.#arrived.push(fetched)
   }
 
   #onPartitionError(state: PartitionState, errorCode: number, now: number): void {
-    state.retryAtMs = this.#later(0)
+    state.retryAtMs = this.#backOff(0)
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
       // A follower may be behind the leader, so the leader decides.
       if (state.preferredReplica >= 0) {
         state.preferredReplica = -1
         state.retryAtMs = 0
-      } else if (state.bufferedBytes === 0 && !state.waitsForWork(now)) this.#options.onOutOfRange(state)
+      } else if (state.bufferedBytes === 0 && !state.waitsForWork(now)) {
+        this.#options.onOutOfRange(state)
+      }
       return
     }
+
     if (failedRead.has(errorCode)) this.#onReadFailure(state, errorCode)
     if (staleLeader.has(errorCode)) {
       state.preferredReplica = -1
       if (errorCode !== ErrorCode.UNKNOWN_LEADER_EPOCH) this.#options.refresh(state.topic)
       return
     }
+
     if (errorCode === ErrorCode.UNKNOWN_SERVER_ERROR) return
     const error = new KafkaError(errorCode, { message: `${state.key}: ${new KafkaError(errorCode).message}` })
     if (!error.retriable) this.#options.onError(error)
   }
 
-  /** These errors are retried without a limit, so only the log shows why no records arrive. */
+  /** Warns once of repeated failures. They are retried without a limit, so only the log shows why no records arrive. */
   #onReadFailure(state: PartitionState, errorCode: number): void {
     const offset = state.fetchOffset
     const last = this.#readFailures.get(state)
     const count = last?.offset === offset ? last.count + 1 : 1
     this.#readFailures.set(state, { offset, count })
     if (count !== READ_FAILURES_TO_WARN) return
+
     const message = `The broker fails to read ${state.key} at offset ${offset} with ${new KafkaError(errorCode).code} (its log has the cause)`
     this.#options.cluster.world.logger.log('WARN', 'odradek.client.Fetcher', message)
   }
 
-  #failed(node: NodeFetch, nodeId: number, states: readonly PartitionState[], error: unknown): void {
+  #onRequestFailure(node: NodeFetch, nodeId: number, states: readonly PartitionState[], error: unknown): void {
     node.isBusy = false
     if (this.#isClosed) return
-    node.retryAtMs = this.#later(node.failures++)
+    node.retryAtMs = this.#backOff(node.failures++)
     const { cluster } = this.#options
     for (const state of states) {
       if (state.preferredReplica === nodeId) state.preferredReplica = -1
       this.#options.refresh(state.topic)
     }
     cluster.invalidate()
+
     const failure = toKafkaError(error)
     if (failure.code === 'PROTOCOL_VIOLATION' || failure.code === 'UNSUPPORTED_VERSION') this.#options.onError(failure)
   }
 
-  #later(failures: number): number {
+  /** The time at which a back-off ends. An alarm fetches again then. */
+  #backOff(failures: number): number {
     const { backoff, world } = this.#options.cluster
     return this.#alarms.after(backoffMs(backoff, failures, world))
   }
 }
 
-function grouped(
+function createNodeFetch(): NodeFetch {
+  return { session: new FetchSession(), isBusy: false, failures: 0, idleResponses: 0, retryAtMs: 0 }
+}
+
+/** Moves the position behind what was read. Data without records, such as markers, counts as skipped. */
+function advancePosition({ state, nextOffset, lastEpoch }: FetchedRecords, recordCount: number): void {
+  const { offset, epoch } = state.position
+  if (recordCount > 0) state.skippedFrom = undefined
+  else if (nextOffset > offset) state.skippedFrom ??= offset
+
+  state.position = { offset: Math.max(offset, nextOffset), epoch: lastEpoch >= 0 ? lastEpoch : epoch }
+}
+
+function groupByTopic(
   partitions: readonly SessionPartition[]
 ): { topic: string; topicId: Uuid | undefined; partitions: SessionPartition[] }[] {
   const topics = new Map<string, { topic: string; topicId: Uuid | undefined; partitions: SessionPartition[] }>()

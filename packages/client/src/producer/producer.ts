@@ -94,6 +94,7 @@ export type Transaction = Pick<Producer, 'send' | 'sendBatch'> & {
   sendOffsets(offsets: readonly OffsetToCommit[], group: GroupMetadata | string, options?: CallOptions): Promise<void>
 }
 
+type AnyTopic = TopicLike<unknown, unknown>
 type AnyRecord = ProducerRecord<unknown, unknown>
 
 const FOREIGN_CALL =
@@ -123,7 +124,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   #isCallOfTx = false
   /** The unfinished work that has joined the open transaction. An abort replaces the set. */
   #joined = new Set<Promise<unknown>>()
-  #isIdentifying = false
+  #isRequestingId = false
   #fatal: KafkaError | undefined
   #closing: Promise<void> | undefined
   /** The last commit. */
@@ -137,6 +138,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     super(cluster)
     const { settings } = options
     const config = producerConfig(options)
+
     this.clientId = clientId
     this.#world = cluster.world
     this.#cluster = cluster
@@ -146,6 +148,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     this.#partitioner = checkPartitioner(settings['partitioner.class'])
     const interceptors = checkInterceptors(settings['interceptor.classes'])
     if (interceptors.length > 0) this.#interceptors = new Interceptors(interceptors, cluster.world.logger)
+
     const {
       'batch.size': batchBytes,
       'linger.ms': lingerMs,
@@ -167,15 +170,17 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       compressionLevel,
       isTransactional
     })
+
     const metrics = new ProducerMetrics(cluster.metrics, cluster.networkMetrics)
     if (config.isIdempotent) this.#identity = new IdentityKeeper(isTransactional)
     if (isTransactional) {
       const timeoutMs = settings['transaction.timeout.ms']
       const identity = this.#identity as IdentityKeeper
       const wake = (): void => this.#sender.wake()
-      const onFailure = (error: KafkaError, isFatal: boolean): void => this.#drop(error, isFatal)
+      const onFailure = (error: KafkaError, isFatal: boolean): void => this.#failTransactionRecords(error, isFatal)
       this.#transactions = new TransactionManager({ cluster, transactionalId, timeoutMs, identity, wake, onFailure })
     }
+
     const { acks, retries, inFlightMax } = config
     this.#sender = new Sender({
       world: cluster.world,
@@ -184,15 +189,17 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       identity: this.#identity,
       transactions: this.#transactions,
       options: { acks, retries, inFlightMax, requestBytesMax, requestTimeoutMs, deliveryTimeoutMs, clientId },
-      hooks: { onRelease: () => this.#onRelease(), requestIdentity: () => this.#identify() },
+      hooks: { onRelease: () => this.#onMemoryFreed(), requestIdentity: () => this.#requestProducerId() },
       metrics
     })
+
     this.#waiting = new WaitingRoom(
       cluster.world,
       { maxBlockMs: settings['max.block.ms'], memoryBytes: settings['buffer.memory'] },
-      (record) => this.#takeKnown(record)
+      (record) => this.#appendWaiting(record)
     )
     this.#lists = new ListSender(this.#waiting)
+
     this.#topics = new TopicTable({
       cluster,
       stickyBytes: batchBytes,
@@ -230,19 +237,19 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
    * no serialized sizes.
    */
   send<T extends SendTarget>(first: T & Fitting<T>, ...rest: SendArguments<T>): Promise<RecordMetadata> {
-    const isApart =
-      typeof first === 'string' ||
-      (typeof first === 'object' && first !== null && 'name' in first && !('topic' in first))
-    const topic = (isApart ? first : (first as RecordWithTopic<unknown, unknown> | undefined)?.topic) as TopicLike<
-      unknown,
-      unknown
-    >
-    const record = (isApart ? rest[0] : first) as AnyRecord
-    const options = (isApart ? rest[1] : rest[0]) as SendOptions | SendCallback | undefined
+    // The call is send(topic, record, options) or send({ topic, ...record }, options).
+    const isTopicFirst = isTopic(first)
+    const topic = (isTopicFirst ? first : (first as RecordWithTopic<unknown, unknown> | undefined)?.topic) as AnyTopic
+    const record = (isTopicFirst ? rest[0] : first) as AnyRecord
+    const options = (isTopicFirst ? rest[1] : rest[0]) as SendOptions | SendCallback | undefined
+
     if (this.#isForeignCall) return refuseCall(FOREIGN_CALL, options)
     if (typeof options === 'object') warnOfNames('send()', options, ['signal'], this.#world.logger)
+
+    // The waiting records of an earlier sendBatch go first, to keep the order.
     if (this.#lists.isWaiting) this.#lists.drain(topicName(topic))
     if (typeof options !== 'function') return this.#send(topic, record, options?.signal)
+
     const sent = this.#send(topic, record, undefined)
     report(sent, options)
     return sent
@@ -255,9 +262,11 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     options: SendOptions = {}
   ): Promise<RecordMetadata[]> {
     if (this.#isForeignCall) return refuseCall(FOREIGN_CALL)
-    const target = topic as TopicLike<unknown, unknown>
+
+    const target = topic as AnyTopic
     const { signal } = options
     const nowMs = this.#world.clock.now()
+
     const send = (index: number) => {
       this.#accumulator.isInList = true
       const sent = this.#send(target, records[index] as AnyRecord, signal, nowMs)
@@ -506,8 +515,9 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     }
   }
 
+  /** Serializes a record and sends it. Every error becomes a rejection. */
   #send(
-    topic: TopicLike<unknown, unknown>,
+    topic: AnyTopic,
     record: AnyRecord,
     signal: AbortSignal | undefined,
     nowMs?: number
@@ -515,7 +525,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     try {
       const interceptors = this.#interceptors
       if (interceptors === undefined) return this.#sendPrepared(this.#prepare(topic, record, nowMs), signal)
-      return this.#quietly(
+
+      return this.#trackInTransaction(
         interceptors.around(topic, record, (target, changed) =>
           this.#sendPrepared(this.#prepare(target, changed, nowMs), signal)
         )
@@ -523,72 +534,84 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     } catch (error) {
       const transactions = this.#transactions
       if (transactions?.reportsFailures) transactions.batchFailed(toKafkaError(error))
-      return this.#quietly(Promise.reject(error))
+      return this.#trackInTransaction(Promise.reject(error))
     }
   }
 
   /**
-   * The commit reports failures within a transaction, so the promises of its records can be ignored. Outside of one only the promise
-   * reports them.
+   * Lets the open transaction fail with the record. The commit then reports that, so a program can ignore the promise.
+   * Outside of a transaction only the promise reports it.
    */
-  #quietly(promise: Promise<RecordMetadata>): Promise<RecordMetadata> {
+  #trackInTransaction(promise: Promise<RecordMetadata>): Promise<RecordMetadata> {
     const transactions = this.#transactions
     if (transactions?.reportsFailures) promise.catch((error) => transactions.batchFailed(toKafkaError(error)))
     return promise
   }
 
-  #prepare(target: TopicLike<unknown, unknown>, record: AnyRecord, nowMs: number | undefined): PreparedRecord {
+  #prepare(target: AnyTopic, record: AnyRecord, nowMs: number | undefined): PreparedRecord {
     this.#throwIfUnusable()
     this.#transactions?.checkSend()
     return this.#preparer.prepare(target, record, nowMs)
   }
 
+  /** Appends the record to a batch, or lets it wait in its order for its topic's metadata or for memory. */
   #sendPrepared(record: PreparedRecord, signal: AbortSignal | undefined): Promise<RecordMetadata> {
     const { topic } = record
     const waiting = this.#waiting
     const state = this.#topics.get(topic)
-    if (state !== undefined && waiting.isWaitingFor(topic)) this.#release(state)
-    if (state === undefined || (record.partition ?? 0) >= state.partitionCount)
-      return this.#quietly(waiting.forTopic(record, signal, () => this.#lookUp(topic)))
-    if (signal?.aborted) return this.#quietly(Promise.reject(signal.reason))
-    const delivery = waiting.isShort ? undefined : this.#take(record, state)
-    if (delivery !== undefined) return signal === undefined ? delivery : this.#quietly(unlessAborted(delivery, signal))
-    const promise = this.#quietly(waiting.forMemory(record, signal))
+
+    // Earlier records that have waited for this topic go first.
+    if (state !== undefined && waiting.isWaitingFor(topic)) this.#releaseWaiting(state)
+    if (!hasPartitionOf(state, record)) {
+      return this.#trackInTransaction(waiting.forTopic(record, signal, () => this.#lookUp(topic)))
+    }
+    if (signal?.aborted) return this.#trackInTransaction(Promise.reject(signal.reason))
+
+    // While earlier records wait for memory, a smaller one must not pass them.
+    const delivery = waiting.isShort ? undefined : this.#append(record, state)
+    if (delivery !== undefined) return signal === undefined ? delivery : this.#trackInTransaction(unlessAborted(delivery, signal))
+
+    const delayed = this.#trackInTransaction(waiting.forMemory(record, signal))
     this.#accumulator.isShort = true
     this.#sender.wake()
-    return promise
+    return delayed
   }
 
   /** Appends a waiting record whose topic has become known. */
-  #takeKnown(record: PreparedRecord): Delivery | undefined {
+  #appendWaiting(record: PreparedRecord): Delivery | undefined {
     const state = this.#topics.get(record.topic)
-    if (state === undefined || (record.partition ?? 0) >= state.partitionCount)
-      throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, {
-        message: `${record.topic} has no partition ${record.partition ?? 0}`
-      })
-    return this.#take(record, state)
+    if (!hasPartitionOf(state, record)) {
+      const message = `${record.topic} has no partition ${record.partition ?? 0}`
+      throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, { message })
+    }
+    return this.#append(record, state)
   }
 
-  #take(record: PreparedRecord, state: TopicState): Delivery | undefined {
+  /** Appends the record to a batch of its partition. Undefined if there is no memory for a new batch. */
+  #append(record: PreparedRecord, state: TopicState): Delivery | undefined {
     const isSticky = record.partition === undefined && this.#partitioner === undefined && !this.#usesKey(record.key)
-    const queue =
-      state.queues[
-        isSticky ? state.sticky.current(state.available, state.partitionCount) : this.#choosePartition(record, state)
-      ]
+    const partition = isSticky
+      ? state.sticky.current(state.available, state.partitionCount)
+      : this.#choosePartition(record, state)
+    const queue = state.queues[partition]
+
+    // A record with an invalid deliverAt gets its own batch, because the broker refuses the whole batch.
     const isAlone = record.headers !== undefined && this.#delays.inspect(record) === 'alone'
-    const batch =
-      (isAlone ? undefined : this.#accumulator.findRoom(queue, record.sizeMax)) ??
-      this.#accumulator.open(queue, this.#world.clock.monotonicMs(), record.sizeMax)
+    const openBatch = isAlone ? undefined : this.#accumulator.findRoom(queue, record.sizeMax)
+    const batch = openBatch ?? this.#accumulator.open(queue, this.#world.clock.monotonicMs(), record.sizeMax)
     if (batch === undefined) return undefined
+
     const index = batch.append(record.timestamp, record.key, record.value, record.headers)
     if (isAlone) batch.seal()
     if (isSticky) state.sticky.appended(record.sizeMax, this.#accumulator.isFull(batch))
+
     // A new batch starts to linger; the previous one, if any, is full.
     if (index === 0) {
       state.usedAtMs = batch.createdMs
       this.#transactions?.add(queue as PartitionQueue)
       this.#sender.wake()
     }
+
     if (isHeard('producer:send')) this.#publishSend(queue, record)
     return new Delivery(batch, index, record.timestamp)
   }
@@ -603,8 +626,10 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
 
   #choosePartition(record: PreparedRecord, { name, partitionCount, available }: TopicState): number {
     if (record.partition !== undefined) return record.partition
+
     const { key, value, given } = record
     if (this.#partitioner === undefined) return partitionOfKey(key as Exclude<Bytes, null>, partitionCount)
+
     const context: PartitionerContext = {
       topic: name,
       key: given.key ?? null,
@@ -614,21 +639,24 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       partitionCount,
       availablePartitions: available
     }
+
     const partition = this.#partitioner(context)
     if (Number.isInteger(partition) && partition >= 0 && partition < partitionCount) return partition
     throw invalidConfig(`The partitioner returned ${partition}, but ${name} has partitions 0 to ${partitionCount - 1}`)
   }
 
-  #release({ name, partitionCount }: TopicState): void {
+  /** Appends the records that have waited for the topic's metadata. */
+  #releaseWaiting({ name, partitionCount }: TopicState): void {
     if (!this.#waiting.release(name, partitionCount)) return
     this.#accumulator.isShort = this.#waiting.isShort
     this.#sender.wake()
   }
 
+  /** Requests the topic's metadata, again and again while records wait for it. */
   #lookUp(topic: string): void {
     this.#findTopic(topic, this.#waiting.firstPartition(topic), { timeoutMs: this.#waiting.timeLeftMs(topic) }).then(
       (state) => {
-        this.#release(state)
+        this.#releaseWaiting(state)
         if (this.#waiting.topicKnown(topic, state.partitionCount)) this.#lookUp(topic)
       },
       (error) => {
@@ -647,6 +675,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       this.#topics.refresh()
       this.#sender.wake()
     })
+
     const world = this.#world
     const options = {
       world,
@@ -656,11 +685,13 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       backoff: this.#cluster.backoff,
       obstacle: () => this.#cluster.obstacle
     }
+
     return retrying(options, async (own, failures) => {
       await this.#cluster.metadata([name], { allowAutoTopicCreation: true, refresh: failures > 0, signal: own })
       const state = this.#topics.get(name)
-      if (state !== undefined) this.#release(state)
+      if (state !== undefined) this.#releaseWaiting(state)
       if (state !== undefined && partition < state.partitionCount) return state
+
       const { errorCode = ErrorCode.NONE } = this.#cluster.current.topics.get(name) ?? {}
       const code = errorCode === ErrorCode.NONE ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : errorCode
       const absent =
@@ -673,17 +704,20 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     })
   }
 
-  #onRelease(): void {
+  /** Appends the records that have waited for memory. */
+  #onMemoryFreed(): void {
     if (!this.#waiting.isShort) return
     this.#waiting.pump()
     this.#accumulator.isShort = this.#waiting.isShort
   }
 
-  #identify(): void {
+  /** Requests the producer id for idempotence. A transactional producer gets its own from `initTransactions`. */
+  #requestProducerId(): void {
     const identity = this.#identity
-    if (this.#isIdentifying || identity === undefined || this.#transactions !== undefined || this.#fatal !== undefined)
-      return
-    this.#isIdentifying = true
+    const needsId = identity !== undefined && this.#transactions === undefined
+    if (!needsId || this.#isRequestingId || this.#fatal !== undefined) return
+
+    this.#isRequestingId = true
     const body = { transactionalId: null, transactionTimeoutMs: 0x7fffffff }
     this.#cluster
       .call({ anyNode: true }, InitProducerIdRequest, InitProducerIdResponse, body, {
@@ -695,17 +729,17 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
         (cause) => {
           const error = toKafkaError(cause)
           // Ends only the wait: the batches have their own deadlines.
-          if (error.errorCode !== ErrorCode.REQUEST_TIMED_OUT) this.#refuse(error)
+          if (error.errorCode !== ErrorCode.REQUEST_TIMED_OUT) this.#failAll(error)
         }
       )
       .finally(() => {
-        this.#isIdentifying = false
+        this.#isRequestingId = false
         this.#sender.wake()
       })
   }
 
   /** After a failed transaction unsent records fail at once instead of at their timeout, when the requests in flight are done. */
-  #drop(error: KafkaError, isFatal: boolean): void {
+  #failTransactionRecords(error: KafkaError, isFatal: boolean): void {
     this.#world.timers.defer(() => {
       if (!isFatal && !this.#transactions?.isAbortable) return
       this.#waiting.rejectAll(error)
@@ -715,7 +749,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   /** Nothing can be sent now. Later records try again, because an ACL or the credentials may have been corrected. */
-  #refuse(error: KafkaError): void {
+  #failAll(error: KafkaError): void {
     this.#waiting.rejectAll(error)
     this.#sender.failAll(error)
   }
@@ -723,6 +757,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   async #flush(): Promise<void> {
     const accumulator = this.#accumulator
     this.#lists.drain()
+
     accumulator.flushes++
     try {
       this.#sender.wake()
@@ -746,14 +781,19 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
         if (running.size > 0) await endsWithin(this.#world, Promise.all(running), DELAY_CHECK_MS)
       }
       const done = (isOpen ? this.abortTransaction() : flushed()).catch(() => {})
+
+      // Without a time limit the wait goes on as long as brokers acknowledge batches.
       for (let before = -1; before !== this.#sender.acknowledged; ) {
         before = this.#sender.acknowledged
-        if ((await endsWithin(this.#world, done, idleTimeoutMs)) || timeoutMs !== Infinity) break
+        const isDone = await endsWithin(this.#world, done, idleTimeoutMs)
+        if (isDone || timeoutMs !== Infinity) break
       }
     }
+
     this.#fatal ??= error
     this.#waiting.rejectAll(error)
     this.#sender.failAll(error)
+
     this.#sender.close()
     this.#unlisten?.()
     this.#cluster.close()
@@ -771,6 +811,17 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     if (this.#transactions === undefined) throw stateError('This producer has no transactional.id')
     return this.#transactions
   }
+}
+
+/** True if the topic is known, with the partition that the record names, if any. */
+function hasPartitionOf(state: TopicState | undefined, record: PreparedRecord): state is TopicState {
+  return state !== undefined && (record.partition ?? 0) < state.partitionCount
+}
+
+/** True for a name or a typed topic, and false for a record that names its topic. */
+function isTopic(first: unknown): boolean {
+  if (typeof first === 'string') return true
+  return typeof first === 'object' && first !== null && 'name' in first && !('topic' in first)
 }
 
 /** The last argument of `send` may be a callback, which then gets the error. */

@@ -137,8 +137,9 @@ export class Sender {
 
   /** Fails the batches that were never sent, after an aborted transaction. */
   failUnsent(error: KafkaError): void {
-    for (const batch of [...this.#accumulator.incomplete])
+    for (const batch of [...this.#accumulator.incomplete]) {
       if (batch.attempts === 0 && !batch.isInFlight) this.#fail(batch, error, true)
+    }
   }
 
   close(): void {
@@ -149,40 +150,51 @@ export class Sender {
   #run(): void {
     const now = this.#now()
     this.#expire(now)
-    if (this.#isIdentified()) this.#sendReady(now)
+    if (this.#ensureProducerId()) this.#sendReady(now)
+
     const [oldest] = this.#accumulator.incomplete
     // A timer that comes too early only causes another run, which costs less than a new timer for each request.
     if (oldest !== undefined) this.#armAt(this.#accumulator.deadlineMs(oldest))
     else this.#disarm()
   }
 
-  #isIdentified(): boolean {
+  /** False while the producer lacks the id or epoch that its batches need. It then requests one. */
+  #ensureProducerId(): boolean {
     const identity = this.#identity
     if (identity === undefined || this.#accumulator.active.size === 0) return true
+
     const isIdentified = identity.refresh(this.#unresolved)
-    for (const queue of this.#unresolved) if (!queue.isUnresolved) this.#unresolved.delete(queue)
+    for (const queue of this.#unresolved) {
+      if (!queue.isUnresolved) this.#unresolved.delete(queue)
+    }
+
     if (!isIdentified) this.#hooks.requestIdentity()
     return isIdentified
   }
 
+  /** Groups the partitions with a ready batch by their leaders, and sends to each leader. */
   #sendReady(now: number): void {
     const byNode = new Map<number, PartitionQueue[]>()
     const leaderless = new Set<string>()
     this.#accumulator.isIdle = this.requestsInFlight === 0
+
     for (const queue of this.#accumulator.active) {
       if (!this.#accumulator.isReady(queue, now)) {
         this.#armAt(this.#accumulator.readyAtMs(queue))
         continue
       }
+
       const leader = this.#cluster.findLeader(queue.topic, queue.partition)
       if (leader === undefined) {
         leaderless.add(queue.topic)
         continue
       }
+
       const queues = byNode.get(leader.nodeId)
       if (queues === undefined) byNode.set(leader.nodeId, [queue])
       else queues.push(queue)
     }
+
     for (const [nodeId, queues] of byNode) this.#sendTo(nodeId, queues, now)
     if (leaderless.size > 0) this.#refreshMetadata(leaderless, now)
   }
@@ -196,14 +208,16 @@ export class Sender {
       else this.#connect(nodeId, node, queues)
       return
     }
+
     while (node.inFlight < this.#options.inFlightMax) {
       const batches = this.#drain(queues, now)
       if (batches.length === 0) break
       node.blockedSinceMs = undefined
       this.#request(connection, node, batches)
     }
-    if (node.inFlight >= this.#options.inFlightMax && queues.some((queue) => queue.batches.length > 0))
-      node.blockedSinceMs ??= now
+
+    const isSaturated = node.inFlight >= this.#options.inFlightMax
+    if (isSaturated && queues.some((queue) => queue.batches.length > 0)) node.blockedSinceMs ??= now
   }
 
   /**
@@ -216,11 +230,14 @@ export class Sender {
     for (let i = 0; i < queues.length; i++) {
       const queue = queues[(start + i) % queues.length]
       if (!this.#mayDrain(queue, now)) continue
+
       const [first] = queue.batches
-      if (batches.length > 0 && bytes + first.sizeInBytes > this.#options.requestBytesMax) {
+      const isRequestFull = batches.length > 0 && bytes + first.sizeInBytes > this.#options.requestBytesMax
+      if (isRequestFull) {
         this.#rotation = (start + i) % queues.length
         break
       }
+
       this.#identity?.assign(queue, first)
       this.#accumulator.take(queue)
       first.isInFlight = true
@@ -233,8 +250,11 @@ export class Sender {
 
   #mayDrain(queue: PartitionQueue, now: number): boolean {
     if (!this.#accumulator.isReady(queue, now)) return false
+
     // The last retry is not spent on metadata that is being replaced.
-    if (this.#isRefreshing && queue.batches[0].attempts >= Math.max(1, this.#options.retries)) return false
+    const isLastRetry = queue.batches[0].attempts >= Math.max(1, this.#options.retries)
+    if (isLastRetry && this.#isRefreshing) return false
+
     if (this.#options.inFlightMax === 1 && queue.inFlight > 0) return false
     if (this.#identity !== undefined && !this.#identity.maySend(queue, queue.batches[0])) return false
     return this.#transactions?.maySend(queue) ?? true
@@ -246,6 +266,7 @@ export class Sender {
     const max = this.#versionMax(topicData)
     const transactionalId = this.#transactions?.transactionalId ?? null
     const body = { transactionalId, acks, timeoutMs: requestTimeoutMs, topicData }
+
     node.inFlight++
     this.#metrics.sent(batches, this.#now())
     publish('producer:request', () => ({
@@ -253,6 +274,7 @@ export class Sender {
       address: connection.address,
       batches: batches.length
     }))
+
     const settled = (handle: () => void): void => {
       node.inFlight--
       for (const batch of batches) {
@@ -262,6 +284,7 @@ export class Sender {
       handle()
       this.wake()
     }
+
     const options = { maxVersion: max, timeoutMs: requestTimeoutMs, expectsResponse: acks !== 0 }
     connection.send<ProduceRequest, ProduceResponse>(ProduceRequest, ProduceResponse, body, options).then(
       (response: ProduceResponse | undefined) => settled(() => this.#onResponse(batches, topicData, response)),
@@ -289,7 +312,7 @@ export class Sender {
 
   // ---- results
 
-  /** The topic ids in the response come from the request, because the cluster may no longer know them. */
+  /** Settles each batch by its result. Topic ids are looked up in `asked`, because the cluster may have forgotten them. */
   #onResponse(
     batches: readonly ProducerBatch[],
     asked: readonly TopicData[],
@@ -299,6 +322,7 @@ export class Sender {
       for (const batch of batches) this.#acknowledge(batch, -1, -1)
       return
     }
+
     const byPartition = new Map<string, PartitionResponse>()
     const names = new Map(asked.map(({ topicId, name }) => [topicId, name]))
     const hints: LeaderHint[] = []
@@ -306,10 +330,12 @@ export class Sender {
       const topic = name === '' ? (names.get(topicId) ?? '') : name
       for (const each of partitionResponses) {
         byPartition.set(partitionKey(topic, each.index), each)
-        if (isMetadataError(each.errorCode) && each.currentLeader.leaderId >= 0)
+        if (isMetadataError(each.errorCode) && each.currentLeader.leaderId >= 0) {
           hints.push({ topic, partition: each.index, ...each.currentLeader })
+        }
       }
     }
+
     const moved = hints.length === 0 ? undefined : this.#learnLeaders(hints, response)
     const stale = new Set<string>()
     for (const batch of batches) {
@@ -318,14 +344,16 @@ export class Sender {
       if (reply === undefined) {
         const message = `The broker's response has no result for ${topic}-${partition}`
         this.#onError(batch, new KafkaError(ErrorCode.NETWORK_EXCEPTION, { message }), undefined)
-      } else if (reply.errorCode === ErrorCode.NONE) this.#acknowledge(batch, reply.baseOffset, reply.logAppendTimeMs)
-      else {
+      } else if (reply.errorCode === ErrorCode.NONE) {
+        this.#acknowledge(batch, reply.baseOffset, reply.logAppendTimeMs)
+      } else {
         const error = new KafkaError(reply.errorCode, { message: reply.errorMessage })
         const isNewLeader = moved?.has(partitionKey(topic, partition)) ?? false
         if (isMetadataError(error.errorCode) && !isNewLeader) stale.add(topic)
         this.#onError(batch, error, reply, isNewLeader)
       }
     }
+
     if (stale.size > 0) this.#refreshMetadata(stale, this.#now())
   }
 
@@ -345,6 +373,7 @@ export class Sender {
     if (error.retriable) this.#refreshMetadata(new Set(batches.map(({ queue }) => queue.topic)), this.#now())
   }
 
+  /** Acknowledges, splits, retries or fails a batch, as `judge` decides. */
   #onError(
     batch: ProducerBatch,
     error: KafkaError,
@@ -352,6 +381,7 @@ export class Sender {
     isNewLeader = false
   ): void {
     if (batch.isDone) return
+
     const { queue } = batch
     const identity = this.#identity
     const verdict = judge({ error, batch, identity, logStartOffset: response?.logStartOffset ?? -1 })
@@ -363,6 +393,7 @@ export class Sender {
       this.#split(batch)
       return
     }
+
     if (verdict === 'restart') {
       if (error.errorCode === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER && batch.attempts > 0) {
         this.#askWhetherWritten(batch)
@@ -370,21 +401,23 @@ export class Sender {
       }
       identity?.requestRestart(queue)
     }
+
     if (verdict !== 'fail' && batch.attempts < this.#options.retries) {
-      const now = this.#now()
-      batch.retryAtMs =
-        isNewLeader && batch.attempts < PROMPT_ATTEMPTS
-          ? now
-          : now + backoffMs(this.#cluster.backoff, batch.attempts, this.#world)
+      const needsBackoff = !isNewLeader || batch.attempts >= PROMPT_ATTEMPTS
+      const delayMs = needsBackoff ? backoffMs(this.#cluster.backoff, batch.attempts, this.#world) : 0
+      batch.retryAtMs = this.#now() + delayMs
       batch.attempts++
       this.#metrics.retried(batch)
       this.#lastError = error
       this.#accumulator.putBack(batch)
       return
     }
+
     const recordErrors = new Map<number, KafkaError>()
-    for (const { batchIndex, batchIndexErrorMessage: message } of response?.recordErrors ?? [])
+    for (const { batchIndex, batchIndexErrorMessage: message } of response?.recordErrors ?? []) {
       recordErrors.set(batchIndex, new KafkaError(error.errorCode, { message: message ?? error.message }))
+    }
+
     // The refusal only means that this attempt wrote nothing. The result of an earlier attempt, or of a broken connection, is unknown.
     const wasNotWritten = response !== undefined && verdict === 'fail' && batch.attempts === 0
     this.#fail(batch, error, wasNotWritten, recordErrors.size > 0 ? recordErrors : undefined)
@@ -403,12 +436,14 @@ export class Sender {
     batch.attempts++
     batch.retryAtMs = Infinity
     this.#accumulator.putBack(batch)
+
     const settle = (producers: readonly ProducerState[] | undefined): void => {
       if (batch.isDone) return
       const isOurs = (each: ProducerState): boolean =>
         each.producerId === identity?.producerId && each.producerEpoch === identity.producerEpoch
       const known = producers?.find(isOurs)
-      if (known !== undefined && !isAfter(lastSequence, known.lastSequence)) {
+      const wasWritten = known !== undefined && !isAfter(lastSequence, known.lastSequence)
+      if (wasWritten) {
         this.#accumulator.remove(batch)
         this.#acknowledge(batch, -1, -1)
       } else {
@@ -417,6 +452,7 @@ export class Sender {
       }
       this.wake()
     }
+
     describeProducers(this.#cluster, [{ topic, partition }], { timeoutMs: this.#options.requestTimeoutMs })
       .outcomes()
       .then(
@@ -442,6 +478,7 @@ export class Sender {
     batch.acknowledge(baseOffset, logAppendTimeMs)
     this.acknowledged++
     this.#release(batch)
+
     const { topic, partition } = batch.queue
     publish('producer:acknowledge', () => ({
       clientId: this.#options.clientId,
@@ -465,10 +502,12 @@ export class Sender {
       this.#identity?.failed(queue, batch, wasNotWritten)
       if (queue.isUnresolved) this.#unresolved.add(queue)
     }
+
     this.#metrics.failed(batch)
     this.#transactions?.batchFailed(error)
     batch.fail(error, recordErrors)
     this.#release(batch)
+
     const { topic, partition } = queue
     publish('producer:error', () => ({
       clientId: this.#options.clientId,
@@ -484,7 +523,7 @@ export class Sender {
     this.#hooks.onRelease()
   }
 
-  /** Ordered from oldest to newest, so that the search can stop at the first one with time left. */
+  /** Fails the batches beyond delivery.timeout.ms. The oldest come first, so the first with time left ends the search. */
   #expire(now: number): void {
     for (const batch of this.#accumulator.incomplete) {
       if (this.#accumulator.deadlineMs(batch) > now) return
@@ -516,12 +555,14 @@ export class Sender {
     )
   }
 
-  /** A retry would not help, so the batches for this broker fail now. */
+  /** Fails the batches for a broker that has refused the login, because a retry would not help. */
   #refuse(queues: readonly PartitionQueue[], error: KafkaError): void {
-    for (const { batches } of queues) for (const batch of [...batches]) this.#fail(batch, error, batch.attempts === 0)
+    for (const { batches } of queues) {
+      for (const batch of [...batches]) this.#fail(batch, error, batch.attempts === 0)
+    }
   }
 
-  /** One request at a time, with increasing delays while the problem remains. */
+  /** Requests new metadata: one request at a time, with increasing delays while the problem remains. */
   #refreshMetadata(topics: ReadonlySet<string>, now: number): void {
     for (const topic of topics) this.#cluster.invalidate(topic)
     if (this.#isRefreshing) return
@@ -529,6 +570,7 @@ export class Sender {
       this.#armAt(this.#refreshAtMs)
       return
     }
+
     this.#isRefreshing = true
     this.#cluster
       // Sending records recreates a deleted topic, when the broker creates topics automatically.
@@ -561,6 +603,7 @@ export class Sender {
     return node
   }
 
+  /** Schedules a run for that time, unless an earlier one is scheduled. */
   #armAt(atMs: number): void {
     if (atMs >= this.#timerAtMs || this.#isClosed) return
     this.#timer?.cancel()
