@@ -5,7 +5,7 @@ export const clientMutants: MutantsBySimulation = {
     {
       name: 'the client commits unfinished records',
       breaks: 'G2',
-      file: 'packages/client/src/consumer/partition-state.ts',
+      file: 'packages/client/src/consumer/fetch/partition-state.ts',
       edits: [['return this.unfinished.first ?? this.deliveredOffset', 'return this.position.offset']]
     }
   ],

@@ -99,7 +99,7 @@ export type {
   MemberAssignment,
   MemberSubscription,
   RebalanceProtocol
-} from './consumer/assignors/types.ts'
+} from './consumer/group/assignors/types.ts'
 export type { Consumer } from './consumer/consumer.ts'
 export type { ConsumerRecords } from './consumer/consumer-records.ts'
 export type { ConsumerInterceptor } from './consumer/interceptors.ts'
@@ -111,21 +111,21 @@ export type {
   StreamsStatus,
   StreamsTaskIds,
   StreamsTasks
-} from './consumer/membership/streams-group.ts'
+} from './consumer/group/streams-group.ts'
 export type { ConsumerOptions } from './consumer/options.ts'
 export type { ConsumerRecord } from './consumer/record.ts'
-export { retryTopics } from './consumer/retry-topics.ts'
-export { backoff, type Handler, type HandlerContext } from './consumer/run.ts'
+export { retryTopics } from './consumer/run/retry-topics.ts'
+export { backoff, type Handler, type HandlerContext } from './consumer/run/run.ts'
 export type {
   HandlerFailure,
   RetryPolicy,
   RetryTopics,
   RetryTopicsOptions,
   RunOptions
-} from './consumer/run-options.ts'
-export type { RecordStream, StreamOptions } from './consumer/stream.ts'
-export type { SubscribeTo } from './consumer/subscriber.ts'
-export type { ConsumeTransaction, ConsumeTransactionOptions } from './consumer/transactional-work.ts'
+} from './consumer/run/run-options.ts'
+export type { RecordStream, StreamOptions } from './consumer/run/stream.ts'
+export type { SubscribeTo } from './consumer/group/subscriber.ts'
+export type { ConsumeTransaction, ConsumeTransactionOptions } from './consumer/run/transactional-work.ts'
 export type {
   CloseOptions,
   CommitCallback,

@@ -22,7 +22,7 @@ import {
   type ConsumeTransaction,
   type ConsumeTransactionOptions,
   TransactionalWork
-} from './consumer/transactional-work.ts'
+} from './consumer/run/transactional-work.ts'
 import { createDeadLetterSender, type DeadLetterSender } from './failures/copies.ts'
 import type { LogMethods } from './logging.ts'
 import type { FindBrokers } from './network/bootstrap.ts'

@@ -3,7 +3,7 @@
 import { illegalState } from '../errors.ts'
 import { requirePartitions } from '../partition-checks.ts'
 import { type Named, partitionKey, type TopicPartition, toTopicName } from '../types.ts'
-import { PartitionState } from './partition-state.ts'
+import { PartitionState } from './fetch/partition-state.ts'
 import type { SkippedOffsets, TopicPartitionOffset } from './types.ts'
 
 export class Assignment {

@@ -2,7 +2,7 @@
 // them when the iteration ends by itself; a break or an error leaves the current record unfinished. Records that are not iterated are
 // finished by the next poll.
 import { partitionKey, type TopicPartition } from '../types.ts'
-import type { PartitionState } from './partition-state.ts'
+import type { PartitionState } from './fetch/partition-state.ts'
 import type { ConsumerRecord } from './record.ts'
 import type { SkippedOffsets } from './types.ts'
 

@@ -2,8 +2,8 @@
 // acquired offset may have no record (a gap, which is reported to the broker). Synchronous and lazy.
 import type { ShareFetchResponse } from '@odradek/protocol'
 import type { Taken } from '../consumer/consumer-records.ts'
-import { type Deserializers, FetchedRecords } from '../consumer/fetched-records.ts'
-import { PartitionState } from '../consumer/partition-state.ts'
+import { type Deserializers, FetchedRecords } from '../consumer/fetch/fetched-records.ts'
+import { PartitionState } from '../consumer/fetch/partition-state.ts'
 import type { ConsumerRecord } from '../consumer/record.ts'
 import type { AnyRecord, SharePartition } from './share-partition.ts'
 

@@ -1,7 +1,7 @@
 // The options of a share consumer and its public types.
 import type { ShareConsumerSettings } from '@odradek/config'
 import type { ConsumerRecord } from '../consumer/record.ts'
-import type { RunOptions } from '../consumer/run-options.ts'
+import type { RunOptions } from '../consumer/run/run-options.ts'
 import type { KafkaError } from '../errors.ts'
 import type { ClientOptions } from '../options.ts'
 import type { Deserializer } from '../serdes/serde.ts'

@@ -8,8 +8,8 @@ import {
   ShareGroupHeartbeatRequest,
   ShareGroupHeartbeatResponse
 } from '@odradek/protocol'
-import { ConsumerMember, type TopicIdPartitions } from '../consumer/membership/consumer-member.ts'
-import { HeartbeatLoop } from '../consumer/membership/heartbeat-loop.ts'
+import { ConsumerMember, type TopicIdPartitions } from '../consumer/group/consumer-member.ts'
+import { HeartbeatLoop } from '../consumer/group/heartbeat-loop.ts'
 import { KafkaError, toKafkaError } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { backoffMs } from '../network/retry.ts'

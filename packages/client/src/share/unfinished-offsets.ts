@@ -2,7 +2,7 @@
 import { setAsideTopic } from '@odradek/base'
 import { listShareGroupOffsets } from '../admin/share-groups.ts'
 import { describeTopics } from '../admin/topics.ts'
-import type { GroupOffset } from '../consumer/former-retry-topics.ts'
+import type { GroupOffset } from '../consumer/run/former-retry-topics.ts'
 import type { Cluster } from '../network/cluster.ts'
 
 export async function listUnfinished(cluster: Cluster, groupId: string, signal: AbortSignal): Promise<GroupOffset[]> {

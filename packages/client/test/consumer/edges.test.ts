@@ -15,7 +15,7 @@ import {
 } from '@odradek/protocol'
 import { createSimulation } from '@odradek/world/sim'
 import { Consumer } from '../../src/consumer/consumer.ts'
-import { topicNames } from '../../src/consumer/subscriber.ts'
+import { topicNames } from '../../src/consumer/group/subscriber.ts'
 import { resolveOptions } from '../../src/options.ts'
 import { FakeCluster, settled } from '../support/fake-cluster.ts'
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ClientConnection } from '@odradek/transport'
 import type { ConsumerRecord } from '../../src/consumer/record.ts'
-import type { RunOptions } from '../../src/consumer/run-options.ts'
+import type { RunOptions } from '../../src/consumer/run/run-options.ts'
 import { settled } from '../support/fake-cluster.ts'
 import { answerGroup, reading } from '../support/reading.ts'
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ApiKey, ErrorCode, type FetchRequest } from '@odradek/protocol'
 import { createSimulation } from '@odradek/world/sim'
-import { Alarms } from '../../src/consumer/alarms.ts'
+import { Alarms } from '../../src/consumer/fetch/alarms.ts'
 import { Kafka } from '../../src/index.ts'
 import { ProduceCluster } from '../support/produce-log.ts'
 

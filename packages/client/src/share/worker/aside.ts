@@ -5,7 +5,7 @@
 // stop another worker claims it by writing it again under its own name, and the first such record wins.
 // Races can run a job twice, but only the end of a job writes a tombstone.
 import { ErrorCode } from '@odradek/protocol'
-import type { Deserializers } from '../../consumer/fetched-records.ts'
+import type { Deserializers } from '../../consumer/fetch/fetched-records.ts'
 import { legacyRecord } from '../../consumer/record.ts'
 import { toKafkaError } from '../../errors.ts'
 import type { DeadLetterSender } from '../../failures/copies.ts'

@@ -1,8 +1,8 @@
 // The side of `run`: calls the program's handler for a job, and turns its result or its error into an outcome.
 import { copyRecord, overrideFields } from '../../consumer/record.ts'
-import type { RetryTopicsRun } from '../../consumer/retry-topics.ts'
-import { backoff } from '../../consumer/run.ts'
-import { type RunOptions, valid } from '../../consumer/run-options.ts'
+import type { RetryTopicsRun } from '../../consumer/run/retry-topics.ts'
+import { backoff } from '../../consumer/run/run.ts'
+import { type RunOptions, valid } from '../../consumer/run/run-options.ts'
 import { toKafkaError } from '../../errors.ts'
 import { describeRecord, type FailedAttempt, type Failures, PermanentError } from '../../failures/failures.ts'
 import type { Closing } from '../../network/closing.ts'

@@ -7,7 +7,7 @@
 // All decisions are taken in `#step`, once in a turn of the event loop, so that one request serves many jobs.
 import { setMaxListeners } from 'node:events'
 import { exactBackoffMs, type TimerHandle } from '@odradek/world'
-import { loadAgain } from '../../consumer/warm-up.ts'
+import { loadAgain } from '../../consumer/fetch/warm-up.ts'
 import { closedError, illegalState } from '../../errors.ts'
 import { describeRecord } from '../../failures/failures.ts'
 import type { Closing } from '../../network/closing.ts'

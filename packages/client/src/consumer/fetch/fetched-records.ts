@@ -1,0 +1,287 @@
+// The data of one partition in one response to Fetch, read batch by batch: CRC, control batches, aborted transactions (read_committed), all
+// codecs and formats. Synchronous and lazy: only the records requested by `take` are decoded.
+//
+// A batch may begin before the requested offset; earlier records are skipped. After a batch the next offset is the one after its last
+// offset, even when the log cleaner has removed that record. Damage causes an error at its offset, after the records before it were
+// delivered.
+import {
+  decodeControlRecords,
+  decompress,
+  ErrorCode,
+  type FetchResponse,
+  forEachRecord,
+  nextBatch,
+  type RecordBatch,
+  RecordDecodeError,
+  RecordReader,
+  TooLargeToDecompress
+} from '@odradek/protocol'
+import { KafkaError } from '../../errors.ts'
+import type { Deserializer } from '../../serdes/serde.ts'
+import type { PartitionState } from './partition-state.ts'
+import { ConsumerRecord, legacyRecord, type RecordSource } from '../record.ts'
+
+export type FetchedPartition = FetchResponse['responses'][number]['partitions'][number]
+
+export interface DecodeSettings {
+  readonly checksCrc: boolean
+  readonly isReadCommitted: boolean
+  /** Decompressed bytes allowed for one batch. */
+  readonly decompressedBytesMax?: number
+}
+
+/** A few kilobytes may decompress to gigabytes. Producers of this package limit a batch to max.request.size before compression. */
+const DECOMPRESSED_BYTES_MAX = 256 * 1024 * 1024
+
+export interface Deserializers<K, V> {
+  readonly key?: Deserializer<K>
+  readonly value?: Deserializer<V>
+}
+
+/** Replaces the tracking in `unfinished` with callbacks. */
+export type RecordHooks = Required<Pick<RecordSource<unknown, unknown>, 'onAck' | 'deliveryCountOf'>>
+
+const RECORDS_AT = 61
+
+export class FetchedRecords {
+  readonly state: PartitionState
+  /** `fetchVersion` of the partition state when the response arrived. */
+  readonly version: number
+  readonly sizeInBytes: number
+  /** The offset of the next record. */
+  nextOffset: number
+  /** The epoch of the last batch that was started; -1 for none. */
+  lastEpoch = -1
+  /** The last offset of the batch that was started last; Infinity when its header is damaged. */
+  batchLastOffset = Number.POSITIVE_INFINITY
+  /** The offset after the last one in this data. */
+  readonly endOffset: number
+  readonly #topicId: string | undefined
+  readonly #bytes: Buffer
+  readonly #settings: DecodeSettings
+  readonly #hooks: RecordHooks | undefined
+  readonly #aborted: { producerId: number; firstOffset: number }[]
+  readonly #abortedProducers = new Set<number>()
+  #position = 0
+  #batch: RecordBatch | undefined
+  #reader: RecordReader | undefined
+  #source: RecordSource<unknown, unknown> | undefined
+  #legacy: ConsumerRecord<unknown, unknown>[] | undefined
+  #read = 0
+  /** A batch that is half open or half read cannot be continued, so each later `take` throws this. */
+  #damage: unknown
+
+  constructor(
+    state: PartitionState,
+    fetchOffset: number,
+    data: Pick<FetchedPartition, 'records' | 'abortedTransactions'>,
+    settings: DecodeSettings,
+    hooks?: RecordHooks
+  ) {
+    this.state = state
+    this.#topicId = state.topicId
+    this.#hooks = hooks
+    this.version = state.fetchVersion
+    this.nextOffset = fetchOffset
+    this.#bytes = data.records ?? Buffer.alloc(0)
+    this.sizeInBytes = this.#bytes.length
+    this.#settings = settings
+    this.#aborted = (data.abortedTransactions ?? []).toSorted((a, b) => a.firstOffset - b.firstOffset)
+    this.endOffset = nextFetchOffset(this.#bytes, fetchOffset)
+  }
+
+  get isStale(): boolean {
+    return this.state.isGone || this.state.fetchVersion !== this.version
+  }
+
+  get isDamaged(): boolean {
+    return this.#damage !== undefined
+  }
+
+  get isDrained(): boolean {
+    return this.#batch === undefined && this.#position >= this.#bytes.length
+  }
+
+  /**
+   * Appends up to `max` records to `out`. Throws KafkaError CORRUPT_MESSAGE (or another error for the damage) only when it has appended
+   * none.
+   */
+  take<K, V>(max: number, deserializers: Deserializers<K, V>, out: ConsumerRecord<K, V>[]): number {
+    if (this.#damage !== undefined) throw this.#damage
+    const start = out.length
+    try {
+      while (out.length - start < max) {
+        if (this.#batch === undefined && !this.#openBatch(deserializers)) break
+        this.#takeFromBatch(max - (out.length - start), out as ConsumerRecord<unknown, unknown>[])
+      }
+    } catch (error) {
+      this.#damage = this.#failure(error)
+      if (out.length === start) throw this.#damage
+    }
+    return out.length - start
+  }
+
+  #takeFromBatch(max: number, out: ConsumerRecord<unknown, unknown>[]): void {
+    const batch = this.#batch as RecordBatch
+    const reader = this.#reader
+    if (reader === undefined) {
+      const legacy = this.#legacy ?? []
+      for (let taken = 0; taken < max && this.#read < legacy.length; taken++) {
+        const record = legacy[this.#read++]
+        out.push(record)
+        this.nextOffset = record.offset + 1
+      }
+      if (this.#read === legacy.length)
+        this.#closeBatch(batch.magic < 2 ? Math.max(this.nextOffset, batch.lastOffset + 1) : batch.nextOffset)
+      return
+    }
+    const source = this.#source as RecordSource<unknown, unknown>
+    this.lastEpoch = batch.partitionLeaderEpoch
+    const { baseOffset, baseTimestamp, isLogAppendTime, maxTimestamp, count } = batch
+    let left = max
+    while (this.#read < count && left > 0) {
+      reader.next()
+      this.#read++
+      const offset = baseOffset + reader.offsetDelta
+      if (offset < this.nextOffset) continue
+      out.push(
+        new ConsumerRecord(
+          source,
+          offset,
+          isLogAppendTime ? maxTimestamp : baseTimestamp + reader.timestampDelta,
+          reader
+        )
+      )
+      this.nextOffset = offset + 1
+      left--
+    }
+    if (this.#read < count) return
+    if (!reader.isAtEnd)
+      throw new RecordDecodeError(ErrorCode.INVALID_RECORD, 'the batch has more records than it declares')
+    this.#closeBatch(batch.nextOffset)
+  }
+
+  #closeBatch(nextOffset: number): void {
+    this.lastEpoch = (this.#batch as RecordBatch).partitionLeaderEpoch
+    if (nextOffset > this.nextOffset) this.nextOffset = nextOffset
+    this.#batch = undefined
+    this.#reader = undefined
+    this.#legacy = undefined
+    this.#source = undefined
+  }
+
+  /** Opens the next batch with records; false when there is none. */
+  #openBatch<K, V>(deserializers: Deserializers<K, V>): boolean {
+    for (;;) {
+      this.batchLastOffset = Number.POSITIVE_INFINITY
+      const batch = nextBatch(this.#bytes, this.#position, this.#bytes.length)
+      if (batch === undefined) {
+        // Brokers cut the response at its size limit.
+        this.#position = this.#bytes.length
+        return false
+      }
+      this.batchLastOffset = batch.lastOffset
+      if (this.#settings.checksCrc) batch.ensureValid()
+      this.#batch = batch
+      this.#read = 0
+      // Also for control batches: a marker ends its transaction even if the records are not in these bytes.
+      const isAborted = this.#isAborted(batch)
+      const isSkipped = batch.isControl || (batch.magic >= 2 && batch.nextOffset <= this.nextOffset) || isAborted
+      if (batch.isControl) this.#noteMarker(batch)
+      this.#position += batch.sizeInBytes
+      if (isSkipped) {
+        this.#closeBatch(batch.nextOffset)
+        continue
+      }
+      this.#openRecords(batch, deserializers)
+      return true
+    }
+  }
+
+  #openRecords<K, V>(batch: RecordBatch, { key, value }: Deserializers<K, V>): void {
+    const { topic, partition } = this.state
+    const { state } = this
+    const { version } = state
+    const hooks = this.#hooks ?? {
+      onAck(offset: number): void {
+        if (state.version === version) state.unfinished.finish(offset)
+      }
+    }
+    const { partitionLeaderEpoch: leaderEpoch, timestampType } = batch
+    const topicId = this.#topicId
+    const source: RecordSource<unknown, unknown> = {
+      topic,
+      topicId,
+      partition,
+      leaderEpoch,
+      timestampType,
+      isTransactional: batch.isTransactional,
+      producerId: batch.producerId,
+      key,
+      value,
+      ...hooks
+    }
+    this.#source = source
+    const outputBytesMax = this.#settings.decompressedBytesMax ?? DECOMPRESSED_BYTES_MAX
+    if (batch.magic < 2) {
+      const records: ConsumerRecord<unknown, unknown>[] = []
+      const visit = (record: Parameters<typeof legacyRecord>[1]): void => {
+        if (record.offset >= this.nextOffset) records.push(legacyRecord(source, record))
+      }
+      forEachRecord(batch, visit, { outputBytesMax })
+      this.#legacy = records
+      return
+    }
+    if (batch.count < 0)
+      throw new RecordDecodeError(ErrorCode.INVALID_RECORD, `a batch declares ${batch.count} records`)
+    if (!batch.isCompressed) {
+      this.#reader = new RecordReader(batch.buffer, batch.position + RECORDS_AT, batch.end)
+      return
+    }
+    const compressed = batch.buffer.subarray(batch.position + RECORDS_AT, batch.end)
+    const bytes = batch.count === 0 ? Buffer.alloc(0) : this.#decompress(batch, compressed, outputBytesMax)
+    this.#reader = new RecordReader(bytes, 0, bytes.length)
+  }
+
+  #decompress(batch: RecordBatch, compressed: Buffer, outputBytesMax: number): Buffer {
+    return decompress(batch.compression, compressed, { outputBytesMax, largeWindowBytesMax: outputBytesMax })
+  }
+
+  /** The broker lists the aborted transactions that reach into these bytes by their first offsets; markers end them. */
+  #isAborted(batch: RecordBatch): boolean {
+    if (!this.#settings.isReadCommitted || !batch.hasProducerId) return false
+    while (this.#aborted.length > 0 && this.#aborted[0].firstOffset <= batch.lastOffset)
+      this.#abortedProducers.add((this.#aborted.shift() as { producerId: number }).producerId)
+    return batch.isTransactional && this.#abortedProducers.has(batch.producerId)
+  }
+
+  #noteMarker(batch: RecordBatch): void {
+    if (!this.#settings.isReadCommitted) return
+    const [marker] = decodeControlRecords(batch)
+    if (marker?.record.type === 'ABORT') this.#abortedProducers.delete(batch.producerId)
+  }
+
+  #failure(error: unknown): unknown {
+    if (!(error instanceof RecordDecodeError)) return error
+    const at = `${this.state.key} at offset ${this.nextOffset}`
+    const hint = error instanceof TooLargeToDecompress ? ' (the limit is decompressedBytesMax of the consumer)' : ''
+    const message = `The records of ${at} cannot be read (seek past them to continue): ${error.message}${hint}`
+    return new KafkaError(error.errorCode, { message, cause: error, retriable: false })
+  }
+}
+
+/** The offset after the last complete batch. Reads only headers, and stops at a damaged or truncated one. */
+function nextFetchOffset(bytes: Buffer, fetchOffset: number): number {
+  let end = fetchOffset
+  try {
+    for (let position = 0; ; ) {
+      const batch = nextBatch(bytes, position, bytes.length)
+      if (batch === undefined) return end
+      end = Math.max(end, batch.nextOffset)
+      position += batch.sizeInBytes
+    }
+  } catch (error) {
+    if (error instanceof RecordDecodeError) return end
+    throw error
+  }
+}

@@ -1,0 +1,605 @@
+// Fetches records ahead of the reader, with one request in flight to each broker and a limit for the buffered bytes.
+//
+// `collect` returns records that have arrived, in order within a partition, and alternates between partitions; `pump` sends the requests
+// that are allowed. The states of the partitions decide what is fetched and delivered, so that pause, seek and revocation take effect at
+// once. `bufferedBytes` exceeds `bufferBytesMax` by at most one response of each broker, and by the data of paused or blocked partitions.
+
+import type { Uuid } from '@odradek/base'
+import type { ConsumerSettings } from '@odradek/config'
+import { ErrorCode, FetchRequest, FetchResponse, IsolationLevel } from '@odradek/protocol'
+import { type ClientConnection, FetchSession, type SessionPartition, type SessionRequest } from '@odradek/transport'
+import { KafkaError, toKafkaError } from '../../errors.ts'
+import type { Cluster } from '../../network/cluster.ts'
+import type { LeaderHint } from '../../network/metadata.ts'
+import { backoffMs } from '../../network/retry.ts'
+import { partitionKey } from '../../types.ts'
+import { Alarms } from './alarms.ts'
+import type { ConsumerMetrics } from '../consumer-metrics.ts'
+import { type Deserializers, type FetchedPartition, FetchedRecords } from './fetched-records.ts'
+import type { PartitionState } from './partition-state.ts'
+import type { ConsumerRecord } from '../record.ts'
+
+export interface FetcherOptions {
+  readonly cluster: Cluster
+  readonly minBytes: number
+  readonly maxBytes: number
+  readonly maxWaitMs: number
+  readonly partitionMaxBytes: number
+  readonly bufferBytesMax: number
+  readonly isReadCommitted: boolean
+  readonly checksCrc: boolean
+  readonly decompressedBytesMax?: number
+  readonly rackId: string
+  readonly metadataMaxAgeMs: number
+  readonly metrics: ConsumerMetrics
+  readonly states: () => Iterable<PartitionState>
+  /** Called when records have arrived, or when another change concerns a waiting poll. */
+  readonly wake: () => void
+  /** The known metadata of this topic is outdated. */
+  readonly refresh: (topic: string) => void
+  /** A response has named new leaders, whose logs may lack records that were read. */
+  readonly onLeaders: () => void
+  readonly onOutOfRange: (state: PartitionState) => void
+  readonly onError: (error: KafkaError) => void
+}
+
+const PREFETCH_BYTES = 32 * 1024 * 1024
+
+export function fetcherSettings(
+  settings: ConsumerSettings,
+  prefetchBytes = Math.min(PREFETCH_BYTES, settings['fetch.max.bytes'])
+): Pick<FetcherOptions, FetcherSetting> {
+  return {
+    minBytes: settings['fetch.min.bytes'],
+    maxBytes: settings['fetch.max.bytes'],
+    maxWaitMs: settings['fetch.max.wait.ms'],
+    partitionMaxBytes: settings['max.partition.fetch.bytes'],
+    bufferBytesMax: prefetchBytes,
+    checksCrc: settings['check.crcs'],
+    rackId: settings['client.rack'],
+    metadataMaxAgeMs: settings['metadata.max.age.ms']
+  }
+}
+
+type FetcherSetting =
+  | 'minBytes'
+  | 'maxBytes'
+  | 'maxWaitMs'
+  | 'partitionMaxBytes'
+  | 'bufferBytesMax'
+  | 'checksCrc'
+  | 'rackId'
+  | 'metadataMaxAgeMs'
+
+interface NodeFetch {
+  readonly session: FetchSession
+  isBusy: boolean
+  failures: number
+  /** The number of consecutive empty responses that came without a wait. */
+  idleResponses: number
+  retryAtMs: number
+}
+
+/** The records of one partition in one `collect`. */
+interface Taken {
+  readonly state: PartitionState
+  readonly from: number
+  readonly to: number
+}
+
+const staleLeader: ReadonlySet<number> = new Set([
+  ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  ErrorCode.REPLICA_NOT_AVAILABLE,
+  ErrorCode.KAFKA_STORAGE_ERROR,
+  ErrorCode.FENCED_LEADER_EPOCH,
+  ErrorCode.OFFSET_NOT_AVAILABLE,
+  ErrorCode.UNKNOWN_LEADER_EPOCH,
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.UNKNOWN_TOPIC_ID,
+  ErrorCode.INCONSISTENT_TOPIC_ID
+])
+
+const failedRead: ReadonlySet<number> = new Set([
+  ErrorCode.CORRUPT_MESSAGE,
+  ErrorCode.KAFKA_STORAGE_ERROR,
+  ErrorCode.UNKNOWN_SERVER_ERROR
+])
+
+interface SentPartition {
+  readonly state: PartitionState
+  readonly version: number
+  readonly offset: number
+  readonly topicId: Uuid | undefined
+  hasFailed?: boolean
+}
+
+interface SentFetch {
+  readonly sent: ReadonlyMap<string, SentPartition>
+  readonly atMs: number
+  readonly maxWaitMs: number
+}
+
+/** The next fetch of one broker. */
+interface FetchPlan {
+  readonly states: PartitionState[]
+  maxWaitMs: number
+}
+
+const SHORTEST_WAIT_MS = 2
+/** A broker's timers are not exact enough to tell whether it has waited for less than this. */
+const NOTICEABLE_WAIT_MS = 10
+const IDLE_RESPONSES = 5
+/** A failed disk causes fewer, until another replica leads. */
+const READ_FAILURES_TO_WARN = 10
+/** The first Fetch version that names topics by id. */
+const TOPIC_ID_VERSION = 13
+
+export class Fetcher {
+  readonly #options: FetcherOptions
+  readonly #nodes = new Map<number, NodeFetch>()
+  /** In the order of arrival; a partition may appear twice. */
+  #arrived: FetchedRecords[] = []
+  #isClosed = false
+  readonly #closing = new AbortController()
+  readonly #alarms: Alarms
+  readonly #readFailures = new WeakMap<PartitionState, { readonly offset: number; readonly count: number }>()
+
+  constructor(options: FetcherOptions) {
+    this.#options = options
+    this.#alarms = new Alarms(options.cluster.world, () => {
+      this.pump()
+      options.wake()
+    })
+  }
+
+  /** The size of the data that can still be delivered. */
+  get bufferedBytes(): number {
+    let bytes = 0
+    for (const fetched of this.#arrived) bytes += fetched.sizeInBytes
+    return bytes
+  }
+
+  /** Appends up to `max` records to `out`, and up to `maxOf` of a partition. A partition's error is thrown only while `out` is empty. */
+  collect<K, V>(
+    max: number,
+    deserializersOf: (topic: string) => Deserializers<K, V>,
+    out: ConsumerRecord<K, V>[],
+    maxOf?: (state: PartitionState) => number
+  ): Taken[] {
+    const taken: Taken[] = []
+    const left = maxOf && new Map<PartitionState, number>()
+    let hasDrained = false
+    for (const fetched of this.#arrived) {
+      if (out.length >= max) break
+      const { state } = fetched
+      if (fetched.isStale) {
+        hasDrained = true
+        continue
+      }
+
+      // Later data of a partition waits for earlier data.
+      if (!state.canDeliver) continue
+      const room = left?.get(state) ?? maxOf?.(state) ?? max
+      left?.set(state, room)
+      if (room <= 0) continue
+
+      const from = out.length
+      try {
+        fetched.take(Math.min(room, max - from), deserializersOf(state.topic), out)
+      } catch (error) {
+        if (from > 0) break
+        throw error
+      }
+
+      const count = out.length - from
+      left?.set(state, room - count)
+      if (count > 0 || fetched.isDrained) advancePosition(fetched, count)
+      if (count > 0) taken.push({ state, from, to: out.length })
+      if (fetched.isDrained) hasDrained = true
+      // Later responses must not move the position past the damage, which the next call reports.
+      if (fetched.isDamaged) break
+    }
+
+    if (hasDrained) this.sweep()
+    if (out.length > 0) this.#options.metrics.handedOut(out.length)
+    return taken
+  }
+
+  /** Sends the requests that are currently allowed. */
+  pump(): void {
+    if (this.#isClosed) return
+    const room = this.#room()
+    if (room <= 0) return
+    const now = this.#options.cluster.world.clock.monotonicMs()
+    for (const [nodeId, plan] of this.#planFetches(now)) {
+      if (plan.states.length > 0) this.#send(nodeId, plan, room)
+    }
+  }
+
+  /** Ends the sessions and drops requests in flight. */
+  async close(timeoutMs: number): Promise<void> {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    this.#alarms.cancel()
+    this.#arrived = []
+
+    const { cluster } = this.#options
+    const ends = [...this.#nodes].map(async ([nodeId, { session }]) => {
+      const final = session.final()
+      const connection = cluster.peek(nodeId)
+      if (final === undefined || connection === undefined) return
+      const body = { ...this.#body(), ...final, maxWaitMs: 0, topics: [], forgottenTopicsData: [] }
+      const version = connection.versionFor(FetchRequest)
+      if (version < 7) return
+
+      // The response waits behind a fetch on the same connection that waits for records.
+      const isBehind = connection.inFlight > 0
+      const ended = connection.send(FetchRequest, FetchResponse, body, { version, timeoutMs })
+      if (isBehind) ended.catch(() => {})
+      else await ended
+    })
+
+    // A broker drops sessions that are not used: nothing is lost when this fails.
+    await Promise.allSettled(ends)
+    this.#closing.abort()
+  }
+
+  /**
+   * The bytes that may still be fetched. Paused partitions may fill the buffer. The others keep some room, because the
+   * reader may resume only after it has got their records.
+   */
+  #room(): number {
+    const { bufferBytesMax, partitionMaxBytes } = this.#options
+    let reserve = Math.min(bufferBytesMax, partitionMaxBytes)
+    for (const { state, sizeInBytes } of this.#arrived) {
+      const isBeingRead = !state.isPaused && !state.isHeld && !state.isBlocked
+      if (isBeingRead) reserve -= sizeInBytes
+    }
+    return Math.max(bufferBytesMax - this.bufferedBytes, reserve)
+  }
+
+  /** Drops the buffered data that was delivered, and that of partitions that are no longer read. */
+  sweep(): void {
+    const left: FetchedRecords[] = []
+    for (const fetched of this.#arrived) {
+      if (!fetched.isStale && !fetched.isDrained) left.push(fetched)
+      else if (!fetched.isStale) fetched.state.bufferedBytes -= fetched.sizeInBytes
+    }
+    this.#arrived = left
+  }
+
+  /**
+   * Chooses the partitions for the next fetch of each free broker.
+   *
+   * A partition that is paused or has a full buffer is left out, and cannot be fetched again before the response for
+   * the others, which may have no records. Their wait is therefore short at first, and grows with the time that the
+   * reader takes for the last records.
+   */
+  #planFetches(now: number): Map<number, FetchPlan> {
+    const { cluster, partitionMaxBytes, maxWaitMs } = this.#options
+    const byNode = new Map<number, FetchPlan>()
+
+    for (const state of this.#options.states()) {
+      if (!(state.canFetch || state.isPaused) || state.retryAtMs > now) continue
+
+      const isLeftOut = state.isPaused || state.bufferedBytes >= partitionMaxBytes
+      const leader = cluster.findLeader(state.topic, state.partition)
+      if (leader === undefined) {
+        if (!isLeftOut) this.#options.refresh(state.topic)
+        continue
+      }
+
+      const nodeId = this.#readReplica(state, leader.nodeId, now)
+      const node = this.#nodes.get(nodeId)
+      if (node !== undefined && (node.isBusy || node.retryAtMs > now)) continue
+
+      const plan = byNode.get(nodeId) ?? { states: [], maxWaitMs }
+      byNode.set(nodeId, plan)
+      if (isLeftOut) {
+        const shortWaitMs = Math.max(SHORTEST_WAIT_MS, Math.floor((now - state.arrivedAtMs) / 2))
+        plan.maxWaitMs = Math.min(plan.maxWaitMs, shortWaitMs)
+      } else {
+        plan.states.push(state)
+      }
+    }
+    return byNode
+  }
+
+  /** The follower that the leader recommended (KIP-392), while the recommendation is recent and the follower available. */
+  #readReplica(state: PartitionState, leaderId: number, now: number): number {
+    if (state.preferredReplica < 0) return leaderId
+
+    const { cluster } = this.#options
+    const { topic, partition, preferredReplica } = state
+    const isOffline = cluster.findPartition(topic, partition)?.offlineReplicas.includes(preferredReplica)
+    const isAvailable = cluster.current.nodes.has(preferredReplica) && !isOffline
+    if (isAvailable && now < state.preferredUntilMs) return preferredReplica
+
+    state.preferredReplica = -1
+    return leaderId
+  }
+
+  /** Sends the fetch, or connects first and then plans again. */
+  #send(nodeId: number, plan: FetchPlan, room: number): void {
+    const { cluster } = this.#options
+    const node = this.#nodes.get(nodeId) ?? createNodeFetch()
+    this.#nodes.set(nodeId, node)
+    node.isBusy = true
+
+    const connection = cluster.peek(nodeId)
+    if (connection !== undefined) {
+      this.#request(node, nodeId, connection, plan, room)
+      return
+    }
+
+    cluster.connection(nodeId, { signal: this.#closing.signal }).then(
+      () => {
+        node.isBusy = false
+        node.failures = 0
+        this.pump()
+      },
+      (error) => this.#onRequestFailure(node, nodeId, plan.states, error)
+    )
+  }
+
+  #request(
+    node: NodeFetch,
+    nodeId: number,
+    connection: ClientConnection,
+    { states, maxWaitMs }: FetchPlan,
+    room: number
+  ): void {
+    const { cluster, partitionMaxBytes } = this.#options
+    const wanted = new Map<string, SessionPartition>()
+    const sent = new Map<string, SentPartition>()
+    for (const state of states) {
+      const topicId = cluster.topicId(state.topic)
+      wanted.set(state.key, {
+        topic: state.topic,
+        topicId,
+        partition: state.partition,
+        currentLeaderEpoch: cluster.findLeader(state.topic, state.partition)?.leaderEpoch ?? -1,
+        fetchOffset: state.fetchOffset,
+        partitionMaxBytes
+      })
+      sent.set(state.key, { state, version: state.fetchVersion, offset: state.fetchOffset, topicId })
+    }
+
+    // The session reduces the partitions to those that have changed since its last request.
+    const now = cluster.world.clock.monotonicMs()
+    let request: SessionRequest
+    let version: number
+    try {
+      version = connection.versionFor(FetchRequest, { min: 4 })
+      request = node.session.next(wanted)
+      if (!request.usesTopicIds) version = Math.min(version, TOPIC_ID_VERSION - 1)
+    } catch (error) {
+      this.#onRequestFailure(node, nodeId, states, error)
+      return
+    }
+
+    const { sessionId, sessionEpoch } = request
+    const body = {
+      ...this.#body(),
+      maxWaitMs,
+      maxBytes: Math.max(1, Math.min(this.#options.maxBytes, room)),
+      sessionId,
+      sessionEpoch,
+      topics: groupByTopic(request.send).map(({ topic, topicId, partitions }) => ({
+        topic,
+        topicId,
+        partitions: partitions.map(({ partition, currentLeaderEpoch, fetchOffset }) => ({
+          partition,
+          currentLeaderEpoch,
+          fetchOffset,
+          partitionMaxBytes
+        }))
+      })),
+      forgottenTopicsData: groupByTopic(request.forget).map(({ topic, topicId, partitions }) => ({
+        topic,
+        topicId,
+        partitions: partitions.map(({ partition }) => partition)
+      }))
+    }
+
+    connection.send(FetchRequest, FetchResponse, body, { version, signal: this.#closing.signal }).then(
+      (response) => this.#onResponse(node, nodeId, { sent, atMs: now, maxWaitMs }, response),
+      (error) => {
+        node.session.onFailure()
+        this.#onRequestFailure(node, nodeId, states, error)
+      }
+    )
+  }
+
+  #body() {
+    const { minBytes, maxBytes, maxWaitMs, isReadCommitted, rackId } = this.#options
+    const isolationLevel = isReadCommitted ? IsolationLevel.READ_COMMITTED : IsolationLevel.READ_UNCOMMITTED
+    return { replicaId: -1, maxWaitMs, minBytes, maxBytes, isolationLevel, rackId }
+  }
+
+  #onResponse(node: NodeFetch, nodeId: number, { sent, atMs, maxWaitMs }: SentFetch, response: FetchResponse): void {
+    node.isBusy = false
+    if (this.#isClosed) return
+
+    const now = this.#options.cluster.world.clock.monotonicMs()
+    const isAccepted = node.session.onResponse(response.errorCode, response.sessionId)
+    if (!isAccepted) {
+      this.#onSessionError(node, sent, response.errorCode)
+      return
+    }
+    node.failures = 0
+
+    let isEmpty = true
+    const hints: LeaderHint[] = []
+    const topicNames = node.session.topicNames()
+    for (const { topic, topicId, partitions } of response.responses) {
+      // Brokers before 3.1 support topic ids, but answer with names.
+      const name = topic === '' ? topicNames.get(topicId as Uuid) : topic
+      if (name === undefined) continue
+
+      for (const data of partitions) {
+        const asked = sent.get(partitionKey(name, data.partitionIndex))
+        if (asked === undefined) continue
+        if (data.errorCode !== ErrorCode.NONE || (data.records?.length ?? 0) > 0) isEmpty = false
+
+        // A revocation or a seek has overtaken this fetch.
+        if (asked.state.isGone || asked.state.fetchVersion !== asked.version) continue
+
+        if (data.errorCode === ErrorCode.NONE) asked.state.topicId = asked.topicId
+        else asked.hasFailed = true
+        this.#onPartition(asked.state, asked.offset, data, nodeId, now)
+
+        const { leaderId, leaderEpoch } = data.currentLeader
+        if (leaderId >= 0 && leaderEpoch >= 0) {
+          hints.push({ topic: name, partition: data.partitionIndex, leaderId, leaderEpoch })
+        }
+      }
+    }
+
+    // The ends of all partitions are up to date, because a session only leaves out those that have not changed.
+    for (const { state, version, hasFailed } of sent.values()) {
+      if (!hasFailed && state.fetchVersion === version) state.endSeenAtMs = atMs
+    }
+
+    if (hints.length > 0) {
+      const endpoints = response.nodeEndpoints.map(({ nodeId: id, host, port, rack }) => ({ id, host, port, rack }))
+      this.#options.cluster.updateLeaders(hints, endpoints)
+      this.#options.onLeaders()
+    }
+
+    const isShortened = maxWaitMs < Math.min(NOTICEABLE_WAIT_MS, this.#options.maxWaitMs)
+    const isEarly = !isShortened && now - atMs < maxWaitMs / 2
+    this.#pace(node, isEmpty && isEarly)
+    this.#options.wake()
+    this.pump()
+  }
+
+  /** Fetches again in a new session. The first time needs no delay, because brokers drop sessions routinely. */
+  #onSessionError(node: NodeFetch, sent: SentFetch['sent'], errorCode: number): void {
+    node.failures++
+    if (node.failures > 1) node.retryAtMs = this.#backOff(node.failures - 2)
+
+    if (errorCode === ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR) {
+      for (const { state } of sent.values()) this.#options.refresh(state.topic)
+    }
+    this.pump()
+  }
+
+  /** Brokers normally wait before an empty response; one that does not is polled with a delay. */
+  #pace(node: NodeFetch, isEmptyAndEarly: boolean): void {
+    node.idleResponses = isEmptyAndEarly ? node.idleResponses + 1 : 0
+    if (node.idleResponses < IDLE_RESPONSES) return
+    node.retryAtMs = this.#backOff(node.idleResponses - IDLE_RESPONSES)
+  }
+
+  #onPartition(state: PartitionState, offset: number, data: FetchedPartition, nodeId: number, now: number): void {
+    const { errorCode } = data
+    if (errorCode !== ErrorCode.NONE) {
+      this.#onPartitionError(state, errorCode, now)
+      return
+    }
+
+    if (data.highWatermark >= 0) state.highWatermark = data.highWatermark
+    if (data.lastStableOffset >= 0) state.lastStableOffset = data.lastStableOffset
+    if (data.logStartOffset >= 0) state.logStartOffset = data.logStartOffset
+    if (data.preferredReadReplica >= 0 && data.preferredReadReplica !== nodeId) {
+      state.preferredReplica = data.preferredReadReplica
+      state.preferredUntilMs = now + this.#options.metadataMaxAgeMs
+    }
+
+    if (data.records === null || data.records.length === 0) return
+    const fetched = new FetchedRecords(state, offset, data, this.#options)
+    state.bufferedBytes += fetched.sizeInBytes
+    state.arrivedAtMs = now
+    this.#options.metrics.fetched(fetched.sizeInBytes)
+    state.fetchOffset = fetched.endOffset
+    // The bytes contain no whole batch at or after the offset, so that an immediate retry would loop.
+    if (fetched.endOffset === offset) state.retryAtMs = this.#backOff(0)
+    this.#arrived.push(fetched)
+  }
+
+  #onPartitionError(state: PartitionState, errorCode: number, now: number): void {
+    state.retryAtMs = this.#backOff(0)
+    if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
+      // A follower may be behind the leader, so the leader decides.
+      if (state.preferredReplica >= 0) {
+        state.preferredReplica = -1
+        state.retryAtMs = 0
+      } else if (state.bufferedBytes === 0 && !state.waitsForWork(now)) {
+        this.#options.onOutOfRange(state)
+      }
+      return
+    }
+
+    if (failedRead.has(errorCode)) this.#onReadFailure(state, errorCode)
+    if (staleLeader.has(errorCode)) {
+      state.preferredReplica = -1
+      if (errorCode !== ErrorCode.UNKNOWN_LEADER_EPOCH) this.#options.refresh(state.topic)
+      return
+    }
+
+    if (errorCode === ErrorCode.UNKNOWN_SERVER_ERROR) return
+    const error = new KafkaError(errorCode, { message: `${state.key}: ${new KafkaError(errorCode).message}` })
+    if (!error.retriable) this.#options.onError(error)
+  }
+
+  /** Warns once of repeated failures. They are retried without a limit, so only the log shows why no records arrive. */
+  #onReadFailure(state: PartitionState, errorCode: number): void {
+    const offset = state.fetchOffset
+    const last = this.#readFailures.get(state)
+    const count = last?.offset === offset ? last.count + 1 : 1
+    this.#readFailures.set(state, { offset, count })
+    if (count !== READ_FAILURES_TO_WARN) return
+
+    const message = `The broker fails to read ${state.key} at offset ${offset} with ${new KafkaError(errorCode).code} (its log has the cause)`
+    this.#options.cluster.world.logger.log('WARN', 'odradek.client.Fetcher', message)
+  }
+
+  #onRequestFailure(node: NodeFetch, nodeId: number, states: readonly PartitionState[], error: unknown): void {
+    node.isBusy = false
+    if (this.#isClosed) return
+    node.retryAtMs = this.#backOff(node.failures++)
+    const { cluster } = this.#options
+    for (const state of states) {
+      if (state.preferredReplica === nodeId) state.preferredReplica = -1
+      this.#options.refresh(state.topic)
+    }
+    cluster.invalidate()
+
+    const failure = toKafkaError(error)
+    if (failure.code === 'PROTOCOL_VIOLATION' || failure.code === 'UNSUPPORTED_VERSION') this.#options.onError(failure)
+  }
+
+  /** The time at which a back-off ends. An alarm fetches again then. */
+  #backOff(failures: number): number {
+    const { backoff, world } = this.#options.cluster
+    return this.#alarms.after(backoffMs(backoff, failures, world))
+  }
+}
+
+function createNodeFetch(): NodeFetch {
+  return { session: new FetchSession(), isBusy: false, failures: 0, idleResponses: 0, retryAtMs: 0 }
+}
+
+/** Moves the position behind what was read. Data without records, such as markers, counts as skipped. */
+function advancePosition({ state, nextOffset, lastEpoch }: FetchedRecords, recordCount: number): void {
+  const { offset, epoch } = state.position
+  if (recordCount > 0) state.skippedFrom = undefined
+  else if (nextOffset > offset) state.skippedFrom ??= offset
+
+  state.position = { offset: Math.max(offset, nextOffset), epoch: lastEpoch >= 0 ? lastEpoch : epoch }
+}
+
+function groupByTopic(
+  partitions: readonly SessionPartition[]
+): { topic: string; topicId: Uuid | undefined; partitions: SessionPartition[] }[] {
+  const topics = new Map<string, { topic: string; topicId: Uuid | undefined; partitions: SessionPartition[] }>()
+  for (const partition of partitions) {
+    const { topic, topicId } = partition
+    const key = `${topic}/${topicId ?? ''}`
+    const known = topics.get(key)
+    if (known === undefined) topics.set(key, { topic, topicId, partitions: [partition] })
+    else known.partitions.push(partition)
+  }
+  return [...topics.values()]
+}

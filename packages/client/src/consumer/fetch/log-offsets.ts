@@ -1,0 +1,40 @@
+// Start and end offsets of logs and offsets for timestamps, requested from the leaders. Works for any partition.
+import type { OffsetSpec } from '../../admin/offsets.ts'
+import { listOffsets } from '../../admin/offsets.ts'
+import type { Cluster } from '../../network/cluster.ts'
+import { invalidConfig, quoted } from '../../options.ts'
+import type { CallOptions, TopicPartition } from '../../types.ts'
+import type { OffsetAndTimestamp } from '../types.ts'
+
+export type Isolation = 'read_committed' | 'read_uncommitted'
+type Options = CallOptions & { readonly isolationLevel: Isolation }
+
+export async function listLogOffsets(
+  cluster: Cluster,
+  partitions: readonly TopicPartition[],
+  spec: OffsetSpec & string,
+  options: Options
+): Promise<Map<string, number>> {
+  const queries = partitions.map(({ topic, partition }) => ({ topic, partition, spec }))
+  const listed = await listOffsets(cluster, queries, options)
+  return new Map([...listed].map(([key, { offset }]) => [key, offset]))
+}
+
+export async function offsetsForTimes(
+  cluster: Cluster,
+  times: readonly (TopicPartition & { readonly timestamp: number })[],
+  options: Options
+): Promise<Map<string, OffsetAndTimestamp | undefined>> {
+  // Negative numbers stand for positions in a log (-1: its end) and are not times.
+  for (const { timestamp } of times)
+    if (!Number.isSafeInteger(timestamp) || timestamp < 0)
+      throw invalidConfig(`A time must be a whole number of ms from 0 on, not ${quoted(timestamp)}`)
+  const queries = times.map(({ topic, partition, timestamp }) => ({ topic, partition, spec: { timestamp } }))
+  const listed = await listOffsets(cluster, queries, options)
+  return new Map(
+    [...listed].map(([key, { offset, timestamp, leaderEpoch }]) => [
+      key,
+      offset < 0 ? undefined : { offset, timestamp, leaderEpoch }
+    ])
+  )
+}

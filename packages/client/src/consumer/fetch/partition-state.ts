@@ -1,0 +1,217 @@
+// The state of one assigned partition: its position, whether it can be read, and which records are finished. Synchronous. `version`
+// increases with every jump of the position: records delivered before it no longer count. `fetchVersion` also increases when buffered data
+// is dropped: data fetched for an older version is useless.
+//
+// initializing → (committed offset known) validating | fetching; → (none) resetting → fetching. A new leader epoch changes fetching back
+// to validating, until the log is known to contain the records that were read (KIP-320).
+import type { Uuid } from '@odradek/base'
+import { partitionKey } from '../../types.ts'
+import { Chain } from '../run/chain.ts'
+import type { Isolation } from './log-offsets.ts'
+
+export interface Position {
+  /** The offset of the next record to fetch or deliver. */
+  readonly offset: number
+  /** The leader epoch of the last record read; -1 when unknown. */
+  readonly epoch: number
+}
+
+export type ResetStrategy =
+  | { readonly kind: 'earliest' | 'latest' }
+  | { readonly kind: 'by_duration'; readonly durationMs: number }
+
+export type PartitionPhase = 'initializing' | 'resetting' | 'validating' | 'fetching'
+
+const WORK_WAIT_MS = 60_000
+
+export class PartitionState {
+  readonly topic: string
+  readonly partition: number
+  readonly key: string
+  phase: PartitionPhase = 'initializing'
+  version = 0
+  fetchVersion = 0
+  /** The position of the next record to deliver. */
+  position: Position = { offset: -1, epoch: -1 }
+  /** The topic id of the position, once a broker has confirmed it: a recreated topic has another id. */
+  topicId: Uuid | undefined
+  /** The next offset to fetch; it is ahead of `position` by the buffered records. */
+  fetchOffset = -1
+  bufferedBytes = 0
+  /** The monotonic time at which its last records arrived, ms. */
+  arrivedAtMs = Number.NEGATIVE_INFINITY
+  reset: ResetStrategy | undefined
+  isPaused = false
+  /** Where the position began to pass offsets without records for the reader, such as markers and aborted records. */
+  skippedFrom: number | undefined
+  /** The first of the records that the position has passed and that still wait for their deserializer. */
+  loadingFrom: Position | undefined
+  /** The partition waits until its next record is due (retry topics). */
+  isHeld = false
+  /** Handlers are idle, and none may take the records of this partition. Like a paused one, it leaves room for others. */
+  isBlocked = false
+  /** The number of its records that wait for a handler of `run`. */
+  waitingCount = 0
+  /** The partition is no longer assigned; code that still refers to it stops. */
+  isGone = false
+  /** True during a revocation: no more records are delivered. */
+  isLeaving = false
+  /** The position was checked against the log of this leader epoch. */
+  validatedEpoch = -1
+  /** The monotonic time of the next attempt, ms. */
+  retryAtMs = 0
+  highWatermark = -1
+  lastStableOffset = -1
+  /** The monotonic time of the last fetch that confirmed these two, ms: that of its request, as a response may be late. */
+  endSeenAtMs = Number.NEGATIVE_INFINITY
+  logStartOffset = -1
+  preferredReplica = -1
+  preferredUntilMs = 0
+  /** The first delivered and unfinished record, when each record is tracked. */
+  readonly unfinished = new UnfinishedOffsets()
+  /** The time since which a forced jump has been waiting. */
+  #jumpDueMs: number | undefined
+
+  constructor(topic: string, partition: number) {
+    this.topic = topic
+    this.partition = partition
+    this.key = partitionKey(topic, partition)
+  }
+
+  /** Changes the position and drops buffered records. */
+  seek(offset: number, epoch = -1, phase: PartitionPhase = 'fetching'): void {
+    this.position = { offset, epoch }
+    this.loadingFrom = undefined
+    this.topicId = undefined
+    this.dropFetched()
+    this.phase = phase
+    this.reset = undefined
+    this.retryAtMs = 0
+    this.version++
+    this.unfinished.clear()
+  }
+
+  requestReset(strategy: ResetStrategy): void {
+    this.reset = strategy
+    this.topicId = undefined
+    this.phase = 'resetting'
+    this.preferredReplica = -1
+    this.retryAtMs = 0
+    this.dropFetched()
+    this.version++
+    this.unfinished.clear()
+  }
+
+  /** Requests the committed offset again, as for a new partition. */
+  forgetPosition(): void {
+    this.seek(-1, -1, 'initializing')
+  }
+
+  /** Drops the records that are not delivered yet, and fetches them again. */
+  dropFetched(): void {
+    this.position = this.loadingFrom ?? this.position
+    this.loadingFrom = undefined
+    this.fetchOffset = this.position.offset
+    this.bufferedBytes = 0
+    this.skippedFrom = undefined
+    this.fetchVersion++
+    this.#jumpDueMs = undefined
+  }
+
+  /**
+   * A jump of the position that the log forces waits for delivered and unfinished records, but only for a limited time, because finishing
+   * them may depend on further records.
+   */
+  waitsForWork(now: number): boolean {
+    if (this.unfinished.first === undefined) return false
+    this.#jumpDueMs ??= now
+    return now - this.#jumpDueMs < WORK_WAIT_MS
+  }
+
+  get hasPosition(): boolean {
+    return this.phase === 'fetching' || this.phase === 'validating'
+  }
+
+  lag(isolation: Isolation): number | undefined {
+    const end = isolation === 'read_committed' ? this.lastStableOffset : this.highWatermark
+    return !this.hasPosition || end < 0 ? undefined : Math.max(0, end - this.position.offset)
+  }
+
+  get canFetch(): boolean {
+    return this.phase === 'fetching' && !this.isPaused && !this.isHeld && !this.isLeaving
+  }
+
+  get canDeliver(): boolean {
+    return this.canFetch && !this.isGone
+  }
+
+  /** The offset up to which all records are finished; undefined before the first record. */
+  get finishedOffset(): number | undefined {
+    if (!this.hasPosition) return undefined
+    return this.unfinished.first ?? this.deliveredOffset
+  }
+
+  /** The offset after the last delivered record. */
+  get deliveredOffset(): number {
+    return (this.loadingFrom ?? this.position).offset
+  }
+}
+
+/** Consecutive offsets, without `to`. */
+interface OffsetRange {
+  from: number
+  to: number
+  next: OffsetRange | undefined
+}
+
+/** Offsets that are delivered in order and finished in any order. */
+export class UnfinishedOffsets {
+  #ranges = new Chain<OffsetRange>()
+  readonly #done = new Set<number>()
+
+  get first(): number | undefined {
+    return this.#ranges.first?.from
+  }
+
+  /** The last offset that is finished although an earlier one is not; -1 for none. */
+  get lastDone(): number {
+    let last = -1
+    for (const offset of this.#done) if (offset > last) last = offset
+    return last
+  }
+
+  add(offset: number): void {
+    const { last } = this.#ranges
+    if (last !== undefined && last.to === offset) last.to++
+    else this.#ranges.push({ from: offset, to: offset + 1, next: undefined })
+  }
+
+  finish(offset: number): void {
+    let range = this.#ranges.first
+    if (range === undefined || offset < range.from) return
+    if (offset !== range.from) {
+      this.#done.add(offset)
+      return
+    }
+    do {
+      if (++range.from >= range.to) this.#ranges.shift()
+      range = this.#ranges.first
+    } while (range !== undefined && this.#done.size > 0 && this.#done.delete(range.from))
+  }
+
+  /** Adds an unfinished record before all others. */
+  addFirst(offset: number): void {
+    if (this.first !== undefined && offset >= this.first) return
+    this.#ranges.unshift({ from: offset, to: offset + 1, next: undefined })
+  }
+
+  /** Finishes all records up to and including this offset. */
+  finishUpTo(offset: number): void {
+    while (this.first !== undefined && this.first <= offset) this.finish(this.first)
+  }
+
+  clear(): void {
+    this.#ranges = new Chain()
+    this.#done.clear()
+  }
+}

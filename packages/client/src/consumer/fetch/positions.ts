@@ -1,0 +1,375 @@
+// Finds the positions of assigned partitions from which fetching can start: committed offsets or auto.offset.reset, checked against the
+// leader's log after a change of leader (KIP-320). `update` starts the necessary requests and returns; their results go into the states,
+// unless the partition was moved or revoked meanwhile.
+
+import { ErrorCode, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse } from '@odradek/protocol'
+import { listOffsets, type OffsetSpec } from '../../admin/offsets.ts'
+import { KafkaError, toKafkaError } from '../../errors.ts'
+import { warnAsConsumer } from '../../logging.ts'
+import type { Cluster } from '../../network/cluster.ts'
+import { backoffMs, endsWithin } from '../../network/retry.ts'
+import { addTo, partitionKey } from '../../types.ts'
+import { Alarms } from './alarms.ts'
+import type { OffsetStore } from '../group/offsets.ts'
+import type { PartitionState, ResetStrategy } from './partition-state.ts'
+import type { TopicPartitionOffset } from '../types.ts'
+
+export interface PositionsOptions {
+  readonly cluster: Cluster
+  readonly offsets: OffsetStore | undefined
+  /** undefined for no reset. */
+  readonly resetStrategyFor: (topic: string) => ResetStrategy | undefined
+  readonly isReadCommitted: boolean
+  readonly states: () => Iterable<PartitionState>
+  readonly onReady: () => void
+  readonly refresh: (topic: string) => void
+  readonly onReset?: (position: TopicPartitionOffset) => void
+  readonly onError: (error: KafkaError) => void
+}
+
+const LATE_RESET_MS = 1000
+
+export class Positions {
+  readonly #options: PositionsOptions
+  /** Partitions with a request in flight, and the version that it belongs to. */
+  readonly #busy = new Map<PartitionState, number>()
+  readonly #resets = new Set<Promise<void>>()
+  readonly #closing = new AbortController()
+  readonly #alarms: Alarms
+  /** Partitions without a starting position: each poll tries again and reports it again. */
+  readonly #withoutOffset = new WeakSet<PartitionState>()
+
+  constructor(options: PositionsOptions) {
+    this.#options = options
+    this.#alarms = new Alarms(options.cluster.world, () => this.update())
+  }
+
+  /** True when every partition has a position, or currently needs none. */
+  get isReady(): boolean {
+    for (const state of this.#options.states()) if (state.phase !== 'fetching') return false
+    return true
+  }
+
+  /**
+   * Waits briefly for the partitions whose start is still asked for while others have theirs; undefined without any. A
+   * commit without them would leave their start to the next consumer, which may begin at their end.
+   */
+  lateResets(timeoutMs = Infinity): Promise<unknown> | undefined {
+    const { states, cluster } = this.#options
+    const isLate = [...states()].some(({ hasPosition }) => hasPosition) && this.#resets.size > 0
+    return isLate
+      ? endsWithin(cluster.world, Promise.allSettled(this.#resets), Math.min(LATE_RESET_MS, timeoutMs / 4))
+      : undefined
+  }
+
+  /** `isPoll`: the application had the opportunity to seek, so a partition without a starting position is an error now. */
+  update(isPoll = false): void {
+    if (this.#closing.signal.aborted || this.isReady) return
+    const now = this.#options.cluster.world.clock.monotonicMs()
+    const due: Record<'initializing' | 'resetting' | 'validating', PartitionState[]> = {
+      initializing: [],
+      resetting: [],
+      validating: []
+    }
+    for (const state of this.#options.states()) {
+      if (state.phase === 'fetching') continue
+      if (this.#busy.get(state) === state.version) continue
+      if (state.retryAtMs > now && !(isPoll && this.#withoutOffset.delete(state))) continue
+      due[state.phase].push(state)
+    }
+    const { offsets, resetStrategyFor } = this.#options
+    const canStart =
+      isPoll || offsets !== undefined || due.initializing.every(({ topic }) => resetStrategyFor(topic) !== undefined)
+    if (due.initializing.length > 0 && canStart) this.#initialize(due.initializing)
+    this.#resetAll(due.resetting)
+    if (due.validating.length > 0) this.#validateAll(due.validating)
+  }
+
+  /** Leaders may have changed, and topics may have been deleted and created again. */
+  onMetadata(): void {
+    const { cluster } = this.#options
+    for (const state of this.#options.states()) {
+      this.#startAnew(state)
+      if (state.phase !== 'fetching' && state.phase !== 'validating') continue
+      const leader = cluster.findLeader(state.topic, state.partition)
+      if (leader === undefined || leader.leaderEpoch <= state.validatedEpoch) continue
+      if (state.position.epoch >= 0 && state.position.epoch < leader.leaderEpoch) state.phase = 'validating'
+      else state.validatedEpoch = leader.leaderEpoch
+    }
+  }
+
+  /** The topic was recreated: the offsets of the old one would skip the first records of the new one. */
+  #startAnew(state: PartitionState): void {
+    const { cluster, resetStrategyFor } = this.#options
+    const topicId = cluster.topicId(state.topic)
+    if (state.topicId === undefined || topicId === undefined || topicId === state.topicId) return
+    const message = `${state.topic} was deleted and recreated: the earlier records of ${state.key} are gone`
+    warnAsConsumer(cluster, message)
+    state.validatedEpoch = -1
+    if (resetStrategyFor(state.topic) === undefined) state.forgetPosition()
+    else state.requestReset({ kind: 'earliest' })
+  }
+
+  /** The position is not in the log. */
+  outOfRange(state: PartitionState): void {
+    const { resetStrategyFor, onError } = this.#options
+    const strategy = resetStrategyFor(state.topic)
+    if (strategy !== undefined) {
+      const { topic, partition, key, fetchOffset: offset } = state
+      const message = `${key} has no offset ${offset}, so its position is reset (auto.offset.reset is ${strategy.kind})`
+      this.#options.cluster.world.logger.log('INFO', 'odradek.client.Consumer', message)
+      this.#options.onReset?.({ topic, partition, offset })
+      state.requestReset(strategy)
+      // Limits repeated requests to a broker that finds every position out of range.
+      this.#retryLater([state])
+      return
+    }
+    onError(
+      new KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, {
+        message: `${state.key} has no offset ${state.fetchOffset} (auto.offset.reset is none: seek to continue)`
+      })
+    )
+  }
+
+  close(): void {
+    this.#closing.abort()
+    this.#alarms.cancel()
+  }
+
+  #run(states: readonly PartitionState[], work: () => Promise<void>): void {
+    const { onReady, onError } = this.#options
+    for (const state of states) this.#busy.set(state, state.version)
+    const versions = states.map(({ version }) => version)
+    work()
+      .catch((error) => {
+        if (this.#closing.signal.aborted) return
+        const failure = toKafkaError(error)
+        if (failure.fatal) onError(failure)
+        this.#retryLater(states)
+      })
+      .finally(() => {
+        states.forEach((state, at) => {
+          if (this.#busy.get(state) === versions[at]) this.#busy.delete(state)
+        })
+        if (this.#closing.signal.aborted) return
+        this.update()
+        onReady()
+      })
+  }
+
+  #retryLater(states: readonly PartitionState[]): void {
+    const { world, backoff } = this.#options.cluster
+    const waitMs = backoffMs(backoff, 0, world)
+    const atMs = this.#alarms.after(waitMs)
+    for (const state of states) state.retryAtMs = atMs
+  }
+
+  #initialize(states: readonly PartitionState[]): void {
+    const { offsets } = this.#options
+    if (offsets === undefined) {
+      for (const state of states) this.#start(state, undefined)
+      this.update()
+      return
+    }
+    this.#run(states, async () => {
+      const versions = new Map(states.map((state) => [state, state.version]))
+      const committed = await offsets.fetch(states, { signal: this.#closing.signal })
+      for (const state of states) {
+        if (state.isGone || state.phase !== 'initializing' || state.version !== versions.get(state)) continue
+        const found = committed.get(state.key)
+        this.#start(state, found === undefined ? undefined : { offset: found.offset, epoch: found.leaderEpoch ?? -1 })
+      }
+    })
+  }
+
+  #start(state: PartitionState, committed: { offset: number; epoch: number } | undefined): void {
+    const { resetStrategyFor, onError, cluster } = this.#options
+    const strategy = resetStrategyFor(state.topic)
+    if (committed !== undefined) {
+      state.seek(committed.offset, committed.epoch, committed.epoch >= 0 ? 'validating' : 'fetching')
+    } else if (strategy !== undefined) state.requestReset(strategy)
+    else {
+      state.retryAtMs = cluster.world.clock.monotonicMs() + cluster.backoff.initialMs
+      this.#withoutOffset.add(state)
+      const message = `${state.key} has no committed offset and auto.offset.reset is none: commit or seek to one`
+      onError(
+        new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, { code: 'NO_OFFSET_FOR_PARTITION', message, retriable: false })
+      )
+    }
+  }
+
+  /** Groups requests by leader, so that one slow leader does not delay the others. A partition without a leader waits for metadata. */
+  #resetAll(states: readonly PartitionState[]): void {
+    const { cluster, refresh } = this.#options
+    const byLeader = new Map<number, PartitionState[]>()
+    for (const state of states) {
+      const known = cluster.findPartition(state.topic, state.partition)
+      if (cluster.current.topics.get(state.topic) === undefined || (known?.leaderId ?? 0) < 0) {
+        refresh(state.topic)
+        continue
+      }
+      const leaderId = known?.leaderId ?? -1
+      addTo(byLeader, leaderId, state)
+    }
+    for (const group of byLeader.values()) {
+      this.#run(group, () => {
+        const reset = this.#reset(group).finally(() => this.#resets.delete(reset))
+        this.#resets.add(reset)
+        return reset
+      })
+    }
+  }
+
+  async #reset(states: readonly PartitionState[]): Promise<void> {
+    const { cluster, isReadCommitted } = this.#options
+    const now = cluster.world.clock.now()
+    const resetOffsetSpec = (strategy: ResetStrategy | undefined): OffsetSpec =>
+      strategy?.kind === 'by_duration'
+        ? { timestamp: Math.max(0, now - strategy.durationMs) }
+        : (strategy?.kind ?? 'latest')
+    const versions = new Map(states.map((state) => [state, state.version]))
+    const queries = states.map(({ topic, partition, reset }) => ({ topic, partition, spec: resetOffsetSpec(reset) }))
+    const isolationLevel = isReadCommitted ? 'read_committed' : 'read_uncommitted'
+    const { values, errors } = await listOffsets(cluster, queries, {
+      isolationLevel,
+      signal: this.#closing.signal
+    }).outcomes()
+    const failure = [...errors.values()].find(({ fatal }) => fatal) ?? [...errors.values()][0]
+    for (const state of states) {
+      const found = values.get(state.key)
+      if (found === undefined || state.isGone || state.phase !== 'resetting' || state.version !== versions.get(state))
+        continue
+      // There is no record from that time on, so reading starts with the next one.
+      if (found.offset < 0) {
+        const isEmpty = state.reset?.kind === 'latest'
+        state.requestReset({ kind: 'latest' })
+        if (isEmpty) this.#retryLater([state])
+      } else state.seek(found.offset, found.leaderEpoch ?? -1)
+    }
+    if (failure !== undefined) throw failure
+  }
+
+  #validateAll(states: readonly PartitionState[]): void {
+    const { cluster } = this.#options
+    const byNode = new Map<number, PartitionState[]>()
+    let hasReady = false
+    for (const state of states) {
+      const leader = cluster.findLeader(state.topic, state.partition)
+      if (leader === undefined) {
+        this.#options.refresh(state.topic)
+        continue
+      }
+      if (leader.leaderEpoch < 0 || state.position.epoch < 0) {
+        state.phase = 'fetching'
+        state.validatedEpoch = leader.leaderEpoch
+        hasReady = true
+        continue
+      }
+      addTo(byNode, leader.nodeId, state)
+    }
+    for (const [nodeId, group] of byNode) this.#run(group, () => this.#validate(nodeId, group))
+    if (hasReady) this.#options.onReady()
+  }
+
+  async #validate(nodeId: number, states: readonly PartitionState[]): Promise<void> {
+    const { cluster } = this.#options
+    const versions = new Map(states.map((state) => [state, state.version]))
+    const epochs = new Map(
+      states.map((state) => [state, cluster.findLeader(state.topic, state.partition)?.leaderEpoch ?? -1])
+    )
+    const topics = [...Map.groupBy(states, ({ topic }) => topic)].map(([topic, group]) => ({
+      topic,
+      partitions: group.map((state) => ({
+        partition: state.partition,
+        currentLeaderEpoch: epochs.get(state) ?? -1,
+        leaderEpoch: state.position.epoch
+      }))
+    }))
+    const { signal } = this.#closing
+    let response: OffsetForLeaderEpochResponse
+    try {
+      const body = { replicaId: -1, topics }
+      response = await cluster.attempt(
+        { node: nodeId },
+        OffsetForLeaderEpochRequest,
+        OffsetForLeaderEpochResponse,
+        body,
+        {
+          signal,
+          minVersion: 3
+        }
+      )
+    } catch (error) {
+      if (toKafkaError(error).errorCode === ErrorCode.UNSUPPORTED_VERSION) {
+        // Brokers before 2.3 tell the end of an epoch only to other brokers, so the positions stay unchecked, as in Java's client.
+        for (const state of states) {
+          if (state.phase !== 'validating' || state.version !== versions.get(state)) continue
+          state.phase = 'fetching'
+          state.validatedEpoch = epochs.get(state) ?? -1
+        }
+        return
+      }
+      for (const { topic } of states) this.#options.refresh(topic)
+      throw error
+    }
+    const responses = new Map(
+      response.topics.flatMap(({ topic, partitions }) =>
+        partitions.map((each) => [partitionKey(topic, each.partition), each] as const)
+      )
+    )
+    let failure: KafkaError | undefined
+    for (const state of states) {
+      const reply = responses.get(state.key)
+      if (state.isGone || state.phase !== 'validating' || state.version !== versions.get(state)) continue
+      if (reply === undefined)
+        failure ??= new KafkaError(ErrorCode.UNKNOWN_LEADER_EPOCH, {
+          message: `${state.key}: the leader did not answer`
+        })
+      else if (reply.errorCode === ErrorCode.NONE) this.#validated(state, reply, epochs.get(state) ?? -1)
+      else {
+        this.#options.refresh(state.topic)
+        failure ??= new KafkaError(reply.errorCode, {
+          message: `${state.key}: ${new KafkaError(reply.errorCode).message}`
+        })
+      }
+    }
+    if (failure !== undefined) throw failure
+  }
+
+  #validated(state: PartitionState, response: { endOffset: number; leaderEpoch: number }, leaderEpoch: number): void {
+    const { cluster, resetStrategyFor, onError } = this.#options
+    // A leader that was elected during the request may have a shorter log, so it is asked next.
+    if ((cluster.findLeader(state.topic, state.partition)?.leaderEpoch ?? -1) > leaderEpoch) return
+    const strategy = resetStrategyFor(state.topic)
+    const isKnown = response.endOffset >= 0 && response.leaderEpoch >= 0
+    if (isKnown && response.endOffset >= state.position.offset) {
+      state.phase = 'fetching'
+      state.validatedEpoch = leaderEpoch
+      // Records fetched beyond the point where the logs diverge may only exist on the old leader.
+      if (response.endOffset < state.fetchOffset) state.dropFetched()
+      return
+    }
+    if (state.waitsForWork(cluster.world.clock.monotonicMs())) {
+      this.#retryLater([state])
+      return
+    }
+    // The log was truncated below the position, and other records have the same offsets.
+    if (strategy === undefined) {
+      const where = isKnown
+        ? `the logs diverge at offset ${response.endOffset}`
+        : 'the offset where the logs diverge is unknown'
+      state.phase = 'fetching'
+      state.validatedEpoch = leaderEpoch
+      onError(
+        new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, {
+          code: 'LOG_TRUNCATED',
+          retriable: false,
+          message: `${state.key} lost records that were read before offset ${state.position.offset} in epoch ${state.position.epoch}: ${where} (seek to continue)`
+        })
+      )
+    } else if (isKnown) {
+      state.seek(response.endOffset, response.leaderEpoch)
+      state.validatedEpoch = leaderEpoch
+    } else state.requestReset(strategy)
+  }
+}

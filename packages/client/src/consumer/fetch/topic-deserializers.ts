@@ -1,0 +1,63 @@
+// The deserializers of a consumer's topics: those of a typed topic, or else those of the settings.
+import { invalidConfig } from '../../options.ts'
+import type { Deserializer } from '../../serdes/serde.ts'
+import type { Topic } from '../../topic.ts'
+import type { Deserializers } from './fetched-records.ts'
+import type { RetryTopicsRun } from '../run/retry-topics.ts'
+
+type Settings = Readonly<Record<'key.deserializer' | 'value.deserializer', unknown>>
+
+export class TopicDeserializers<K, V> {
+  /** The retry topics of the current run. */
+  retries: RetryTopicsRun | undefined
+  readonly #defaults: Deserializers<K, V>
+  readonly #typed = new Map<string, Deserializers<K, V>>()
+
+  constructor(settings: Settings) {
+    this.#defaults = {
+      key: fromSetting(settings, 'key.deserializer'),
+      value: fromSetting(settings, 'value.deserializer')
+    }
+  }
+
+  /** Takes the typed topics of a subscription. Earlier ones stay while their records can still be delivered. */
+  subscribe(to: unknown, assignedTopics: readonly string[]): void {
+    const needed = new Set(assignedTopics.map((topic) => this.retries?.findOrigin(topic) ?? topic))
+    for (const name of this.#typed.keys()) {
+      if (!needed.has(name)) this.#typed.delete(name)
+    }
+
+    for (const each of Array.isArray(to) ? to : [to]) {
+      const isTyped = typeof each === 'object' && each !== null && 'name' in each && 'key' in each
+      if (!isTyped) continue
+
+      const { name, key, value } = each as Topic<K, V>
+      this.#typed.set(name, { key, value })
+    }
+  }
+
+  /** A retry topic has the bytes of its original topic, so they are read as that topic's, and under its name. */
+  readonly find = (topic: string): Deserializers<K, V> => {
+    const origin = this.retries?.findOrigin(topic)
+    const found = this.#typed.get(origin ?? topic) ?? this.#defaults
+    if (origin === undefined) return found
+
+    return { key: found.key && forTopic(found.key, origin), value: found.value && forTopic(found.value, origin) }
+  }
+}
+
+function forTopic<T>(deserializer: Deserializer<T>, topic: string): Deserializer<T> {
+  return {
+    deserialize: (bytes) => deserializer.deserialize(bytes, topic),
+    load: (bytes, _, part) => deserializer.load?.(bytes, topic, part),
+    withHeaders: deserializer.withHeaders?.bind(deserializer)
+  }
+}
+
+/** Kafka's setting contains class names; here it is an object. */
+function fromSetting<T>(settings: Settings, name: keyof Settings): Deserializer<T> | undefined {
+  const given = settings[name]
+  if (given === null || given === undefined || given === '') return undefined
+  if (typeof given === 'object' && 'deserialize' in given) return given as Deserializer<T>
+  throw invalidConfig(`${name} is an object with a deserialize method, as string() and json() give`)
+}

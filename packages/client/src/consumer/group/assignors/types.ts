@@ -1,0 +1,44 @@
+// The interface of assignors of classic groups. The leader of the group runs the assignor with the subscriptions of all members.
+import type { TopicPartition } from '../../../types.ts'
+
+export interface AssignorPartition extends TopicPartition {
+  /** The racks of the partition's replicas, if they are known. */
+  readonly racks: readonly string[]
+}
+
+export interface MemberSubscription {
+  readonly memberId: string
+  readonly topics: readonly string[]
+  readonly groupInstanceId?: string | null
+  readonly rackId?: string | null
+  readonly ownedPartitions: readonly TopicPartition[]
+  /** -1: not known. */
+  readonly generationId: number
+  readonly userData: Buffer | null
+}
+
+export interface MemberAssignment {
+  readonly partitions: readonly TopicPartition[]
+  readonly userData?: Buffer | null
+}
+
+export interface AssignorInput {
+  /** The partitions of existing topics, in order. */
+  readonly partitions: ReadonlyMap<string, readonly AssignorPartition[]>
+  readonly members: ReadonlyMap<string, MemberSubscription>
+}
+
+export type RebalanceProtocol = 'eager' | 'cooperative'
+
+export interface ConsumerAssignor {
+  /** The common name in the group: `range`. */
+  readonly name: string
+  /** cooperative: a member keeps its remaining partitions during a rebalance. Default: eager only. */
+  readonly protocols?: readonly RebalanceProtocol[]
+  /** Sent with the subscription of this member. */
+  userData?(topics: readonly string[]): Buffer | null
+  /** Asked at each join, for a session longer than `session.timeout.ms`. At most `max.poll.interval.ms` is granted. */
+  sessionTimeoutMs?(): number
+  assign(input: AssignorInput): ReadonlyMap<string, MemberAssignment> | Promise<ReadonlyMap<string, MemberAssignment>>
+  onAssignment?(assignment: MemberAssignment, generationId: number): void
+}

@@ -1,0 +1,103 @@
+// Decides which offsets a consumer commits and when: manual commits, and automatic ones of finished records. offsets.ts sends them.
+
+import type { ConsumerSettings } from '@odradek/config'
+import { closedError } from '../../errors.ts'
+import { warnAsConsumer } from '../../logging.ts'
+import type { Cluster } from '../../network/cluster.ts'
+import { invalidConfig } from '../../options.ts'
+import { requireOffsets } from '../../partition-checks.ts'
+import { type Named, type TopicPartition, withNames } from '../../types.ts'
+import type { Assignment } from '../assignment.ts'
+import type { CommitOptions, OffsetStore } from './offsets.ts'
+import type { CommitCallback, TopicPartitionOffset } from '../types.ts'
+
+export interface CommitsOptions {
+  readonly cluster: Cluster
+  readonly settings: ConsumerSettings
+  readonly assignment: Assignment
+  /** undefined without a group. */
+  readonly store: OffsetStore | undefined
+  /** True when records are read with poll, and not with stream or run. */
+  readonly usesPoll: () => boolean
+}
+
+export class Commits {
+  /** enable.auto.commit, in a group. */
+  readonly isAutomatic: boolean
+  readonly #options: CommitsOptions
+  #nextCommitMs = 0
+
+  constructor(options: CommitsOptions) {
+    this.#options = options
+    this.isAutomatic = options.store !== undefined && options.settings['enable.auto.commit']
+    this.#startInterval()
+  }
+
+  /** Throws without a group. */
+  get store(): OffsetStore {
+    const { store } = this.#options
+    if (store === undefined) throw invalidConfig('This consumer has no group.id: there is no group to keep offsets')
+    return store
+  }
+
+  consumed(): TopicPartitionOffset[] {
+    return this.#options.assignment.consumed(this.#options.usesPoll())
+  }
+
+  /** Checks the offsets of a manual commit, and marks the records before them as finished. */
+  prepare(given: readonly Named<TopicPartitionOffset>[] = this.consumed()): readonly TopicPartitionOffset[] {
+    const { cluster, assignment, usesPoll } = this.#options
+    const offsets = withNames<TopicPartitionOffset>(given)
+    // Listeners may commit while the consumer closes.
+    if (cluster.isClosed) throw closedError()
+    requireOffsets(offsets)
+    assignment.finishBefore(offsets, usesPoll())
+    return offsets
+  }
+
+  inBackground(offsets: readonly TopicPartitionOffset[], callback: CommitCallback | undefined): void {
+    const report = (error: Error | undefined): void => {
+      if (callback !== undefined) callback(error, offsets)
+      else if (error !== undefined) this.#warn('Offsets were not committed', error)
+    }
+    // An error in the callback becomes an unhandled rejection and affects nothing else.
+    void this.store.commit(offsets, { tries: 1 }).then(
+      () => {
+        this.#options.assignment.noteCommitted(offsets)
+        report(undefined)
+      },
+      (error) => report(error instanceof Error ? error : new Error(String(error)))
+    )
+  }
+
+  autoCommitWhenDue(): void {
+    if (!this.isAutomatic || this.#options.cluster.world.clock.monotonicMs() < this.#nextCommitMs) return
+    this.#startInterval()
+    this.autoCommit()
+  }
+
+  autoCommit(): void {
+    if (!this.isAutomatic) return
+    this.finished({ tries: 1, isAutomatic: true }).catch(
+      (error) => this.#options.cluster.isClosed || this.#warn('The automatic commit failed', error)
+    )
+  }
+
+  /** Commits finished records if commits are automatic. Resolves when earlier commits are over too. */
+  async finished(options: CommitOptions, only?: readonly TopicPartition[]): Promise<void> {
+    const { assignment, store } = this.#options
+    const offsets = this.isAutomatic ? assignment.finished(only, this.store.isInDoubt) : []
+    if (offsets.length === 0) return await store?.settled()
+    await this.store.commit(offsets, options)
+    assignment.noteCommitted(offsets)
+  }
+
+  #startInterval(): void {
+    const { cluster, settings } = this.#options
+    this.#nextCommitMs = cluster.world.clock.monotonicMs() + settings['auto.commit.interval.ms']
+  }
+
+  #warn(message: string, error: unknown): void {
+    warnAsConsumer(this.#options.cluster, message, error)
+  }
+}

@@ -1,0 +1,116 @@
+// Adds and revokes partitions: handlers end, finished records are committed, listeners are called, in that order. This happens inside poll
+// (membership.ts), or while the consumer leaves its group; then one deadline applies to all of it (network/ending.ts).
+import { publish } from '../../diagnostics.ts'
+import type { KafkaError } from '../../errors.ts'
+import type { Cluster } from '../../network/cluster.ts'
+import type { Ending } from '../../network/ending.ts'
+import { endsWithin, unlessAborted } from '../../network/retry.ts'
+import type { TopicPartition } from '../../types.ts'
+import type { Assignment } from '../assignment.ts'
+import { type Drain, toListenerError } from '../run/engine.ts'
+import type { CommitOptions } from './offsets.ts'
+import type { PartitionState } from '../fetch/partition-state.ts'
+import type { RebalanceListener } from '../types.ts'
+
+/** How long a rebalance waits for gaps before finished records. If a gap stays, the records after it are delivered again. */
+const GAPS_MS = 5_000
+
+export interface HandoverOptions {
+  readonly cluster: Cluster
+  readonly assignment: Assignment
+  /** Commits when commits are automatic, otherwise waits for running commits. */
+  readonly commitFinished: (options: CommitOptions, only: readonly TopicPartition[]) => Promise<void>
+  readonly maxPollIntervalMs: number
+  readonly onRemoved: () => void
+  readonly onAssigned: () => void
+  readonly onError: (error: KafkaError) => void
+  readonly log: (message: string, error?: unknown) => void
+}
+
+export class Handover {
+  readonly #options: HandoverOptions
+  listener: RebalanceListener = {}
+  drain: Drain | undefined
+  #revoking: Promise<void> = Promise.resolve()
+
+  constructor(options: HandoverOptions) {
+    this.#options = options
+  }
+
+  /** `ending` is set when the consumer leaves its group. */
+  async revoke(partitions: readonly TopicPartition[], ending?: Ending): Promise<void> {
+    // A poll that the end of the consumer has interrupted may still be revoking partitions, and finishes first.
+    if (ending !== undefined) await unlessAborted(this.#revoking, ending.signal).catch(() => {})
+    const revoked = this.#revoke(partitions, ending)
+    this.#revoking = revoked.catch(() => {})
+    await revoked
+  }
+
+  async #revoke(partitions: readonly TopicPartition[], ending: Ending | undefined): Promise<void> {
+    const { assignment, cluster, maxPollIntervalMs, commitFinished, log, onError, onRemoved } = this.#options
+    const states = assignment.pick(partitions)
+    if (states.length === 0) return
+    this.#report('consumer:revoke', partitions)
+    await this.finish(states, ending?.workMs ?? maxPollIntervalMs)
+    const timeoutMs = ending?.leftMs ?? Math.min(cluster.apiTimeoutMs, maxPollIntervalMs)
+    const committed = commitFinished({ timeoutMs, signal: ending?.signal, isAutomatic: true }, partitions)
+    await unlessAborted(committed, ending?.signal).catch((error) => {
+      if (!ending?.signal.aborted) log('The last commit of revoked partitions failed', error)
+    })
+    try {
+      const reported = Promise.resolve(this.listener.onRevoked?.(partitions))
+      const toldMs = ending?.leftMs ?? maxPollIntervalMs
+      if (!(await endsWithin(cluster.world, reported, toldMs)))
+        log(`onRevoked has not ended within ${Math.round(toldMs)} ms`)
+    } catch (error) {
+      if (ending === undefined) onError(toListenerError(error))
+      else log('A rebalance listener threw while the consumer left its group', error)
+    }
+    assignment.remove(partitions)
+    onRemoved()
+  }
+
+  /**
+   * No further records of these partitions are delivered. A handler that hangs delays the others only for this time; its records remain
+   * unfinished.
+   */
+  async finish(states: readonly PartitionState[], timeoutMs: number): Promise<void> {
+    for (const state of states) state.isLeaving = true
+    const drained = this.drain?.(states, Math.min(GAPS_MS, timeoutMs))
+    if (drained === undefined || (await endsWithin(this.#options.cluster.world, drained, timeoutMs))) return
+    this.#options.log(`Handlers still run after ${Math.round(timeoutMs)} ms: their partitions are revoked anyway`)
+  }
+
+  async lose(partitions: readonly TopicPartition[]): Promise<void> {
+    const { assignment, onError, onRemoved } = this.#options
+    const states = assignment.pick(partitions)
+    if (states.length === 0) return
+    this.#report('consumer:lose', partitions)
+    for (const state of states) state.isLeaving = true
+    assignment.remove(partitions)
+    onRemoved()
+    try {
+      await (this.listener.onLost ?? this.listener.onRevoked)?.call(this.listener, partitions)
+    } catch (error) {
+      onError(toListenerError(error))
+    }
+  }
+
+  async assign(partitions: readonly TopicPartition[]): Promise<void> {
+    const states = this.#options.assignment.add(partitions)
+    this.#report('consumer:assign', partitions)
+    // Nothing is read before the listener has returned, because it may seek.
+    for (const state of states) state.isLeaving = true
+    try {
+      await this.listener.onAssigned?.(partitions)
+    } catch (error) {
+      this.#options.onError(toListenerError(error))
+    }
+    for (const state of states) state.isLeaving = false
+    this.#options.onAssigned()
+  }
+
+  #report(event: 'consumer:assign' | 'consumer:revoke' | 'consumer:lose', partitions: readonly TopicPartition[]): void {
+    publish(event, () => ({ clientId: this.#options.cluster.metrics.clientId, partitions }))
+  }
+}

@@ -1,0 +1,338 @@
+// Committed offsets of one group: OffsetCommit and OffsetFetch with the retries for temporary errors. Commits of one consumer are sent one
+// after the other, so that an older one never overwrites a newer one.
+import type { Uuid } from '@odradek/base'
+import {
+  ErrorCode,
+  OffsetCommitRequest,
+  OffsetCommitResponse,
+  OffsetFetchRequest,
+  OffsetFetchResponse
+} from '@odradek/protocol'
+import { UNKNOWN_TOPIC_MS } from '../../admin/driver.ts'
+import { publish } from '../../diagnostics.ts'
+import { KafkaError } from '../../errors.ts'
+import type { Cluster } from '../../network/cluster.ts'
+import { type CallOptions, partitionKey, type TopicPartition } from '../../types.ts'
+import type { ConsumerGroupMetadata, OffsetAndMetadata, TopicPartitionOffset } from '../types.ts'
+
+export interface OffsetStoreOptions {
+  readonly cluster: Cluster
+  readonly groupId: string
+  /** The current identity for commits. */
+  readonly identity: () => ConsumerGroupMetadata
+  /** True for a member of a KIP-848 group. */
+  readonly isConsumerProtocol: () => boolean
+  readonly onCommitted: (offsets: readonly TopicPartitionOffset[]) => void
+  /** The group does not know this member, or has fenced its epoch. */
+  readonly onFenced: (error: KafkaError) => void
+  /** The id of the topic that the offsets belong to; undefined when it is unknown. */
+  readonly findTopicId: (partition: TopicPartition) => Uuid | undefined
+}
+
+export interface CommitOptions extends CallOptions {
+  /** Default: until the deadline. */
+  readonly tries?: number
+  /** An automatic commit. Partitions of deleted topics are then left out. */
+  readonly isAutomatic?: boolean
+}
+
+/** An offset with the id of its topic, because a topic may be deleted and created again with the same name. */
+interface OwnedOffset extends TopicPartitionOffset {
+  readonly topicId: Uuid | undefined
+}
+
+const unknownTopic: ReadonlySet<number> = new Set([
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.UNKNOWN_TOPIC_ID,
+  ErrorCode.INCONSISTENT_TOPIC_ID
+])
+
+/** How long a request may still arrive after its connection has ended, as a multiple of request.timeout.ms. */
+const DOUBT_TIMES = 2
+
+const fenced: ReadonlySet<number> = new Set([
+  ErrorCode.UNKNOWN_MEMBER_ID,
+  ErrorCode.ILLEGAL_GENERATION,
+  ErrorCode.REBALANCE_IN_PROGRESS,
+  ErrorCode.FENCED_INSTANCE_ID,
+  ErrorCode.STALE_MEMBER_EPOCH
+])
+
+/** The group continued without this commit: other members will repeat the work. */
+export function isFenced(error: unknown): boolean {
+  return error instanceof KafkaError && fenced.has(error.errorCode)
+}
+
+export class OffsetStore {
+  readonly #options: OffsetStoreOptions
+  #last: Promise<unknown> = Promise.resolve()
+  #inDoubtUntilMs = -Infinity
+
+  constructor(options: OffsetStoreOptions) {
+    this.#options = options
+  }
+
+  /**
+   * A recent commit got no response. It may still arrive on another connection after a newer one, and move the group back. Automatic commits
+   * are therefore repeated, as Java's client always does.
+   */
+  get isInDoubt(): boolean {
+    return this.#options.cluster.world.clock.monotonicMs() < this.#inDoubtUntilMs
+  }
+
+  /** Resolves when all commits up to now have succeeded or failed. */
+  async settled(): Promise<void> {
+    await this.#last
+  }
+
+  commit(offsets: readonly TopicPartitionOffset[], options: CommitOptions = {}): Promise<void> {
+    if (offsets.length === 0) return this.#last.then(() => {})
+    const asked = this.#options.identity()
+    const owned = offsets.map((each) => ({ ...each, topicId: this.#options.findTopicId(each) }))
+    const commit = this.#last
+      .then(() => this.#commit(owned, asked, options))
+      .then(() => this.#options.onCommitted(offsets))
+    this.#last = commit.catch(() => {})
+    return commit
+  }
+
+  async fetch(
+    partitions: readonly TopicPartition[],
+    options: CallOptions = {}
+  ): Promise<Map<string, OffsetAndMetadata | undefined>> {
+    const { cluster, groupId } = this.#options
+    const target = { coordinator: groupId, type: 'group' } as const
+    return cluster.retry(`Fetching the committed offsets of group ${groupId}`, options, async (signal) => {
+      const ids = topicIds(cluster, partitions)
+      let version = 0
+      const body = (chosen: number) => {
+        version = chosen
+        return this.#fetchBody(partitions, chosen, ids)
+      }
+      const maxVersion = ids === undefined ? 9 : undefined
+      const response = await cluster.attempt(target, OffsetFetchRequest, OffsetFetchResponse, body, {
+        signal,
+        maxVersion
+      })
+      try {
+        return readFetched(response, version, groupId, cluster)
+      } catch (error) {
+        cluster.noticeError(target, error)
+        const isTopicUnknown = error instanceof KafkaError && unknownTopic.has(error.errorCode)
+        if (isTopicUnknown) await cluster.metadata(distinctTopics(partitions), { refresh: true, signal })
+        throw withNewerEpoch(error)
+      }
+    })
+  }
+
+  #fetchBody(partitions: readonly TopicPartition[], version: number, ids: ReadonlyMap<string, string> | undefined) {
+    const { groupId, identity, isConsumerProtocol } = this.#options
+    const topics = byTopic(partitions).map(([name, list]) => ({
+      name,
+      topicId: ids?.get(name),
+      partitionIndexes: list.map(({ partition }) => partition)
+    }))
+    // Brokers before 2.5 return the offsets from before an open transaction.
+    if (version < 8) return { groupId, topics, requireStable: version >= 7 }
+    const member = isConsumerProtocol() ? { memberId: identity().memberId, memberEpoch: identity().generationId } : {}
+    return { groups: [{ groupId, topics, ...member }], requireStable: true }
+  }
+
+  /** `asked` is the identity of this consumer when the commit was requested. */
+  async #commit(owned: readonly OwnedOffset[], asked: ConsumerGroupMetadata, options: CommitOptions): Promise<void> {
+    const { cluster, groupId } = this.#options
+    const target = { coordinator: groupId, type: 'group' } as const
+    const topicDeadlineMs = cluster.world.clock.monotonicMs() + UNKNOWN_TOPIC_MS
+    let tries = options.tries ?? Infinity
+    let sent = asked
+    const isStill = (): boolean => {
+      const { memberId, generationId } = this.#options.identity()
+      return memberId === sent.memberId && generationId === sent.generationId
+    }
+    try {
+      await cluster.retry(`Committing offsets of group ${groupId}`, options, async (signal) => {
+        tries--
+        const current = this.#options.identity()
+        // The member was removed in the meantime. An empty group would accept the commit without an identity, although other members may
+        // already read the partitions.
+        if (asked.generationId >= 0 && current.generationId < 0) throw lostError()
+        sent = current
+        // Offsets of a deleted topic are invalid for a new topic with its name.
+        const offsets = owned.filter((each) => !isOfEarlierTopic(cluster, each))
+        if (offsets.length === 0) return
+        const response = await this.#sendCommit(offsets, current, signal)
+        const unknown = response.topics.filter(({ partitions }) =>
+          partitions.some(({ errorCode }) => unknownTopic.has(errorCode))
+        )
+        if (unknown.length > 0) await cluster.metadata(distinctTopics(offsets), { refresh: true, signal })
+        const goneTopics = new Set(offsets.filter((each) => isGone(cluster, each)).map(({ topic }) => topic))
+        const isNoMatter = (topic: string): boolean => options.isAutomatic === true && goneTopics.has(topic)
+        const error = commitError(response, this.#options.isConsumerProtocol(), isNoMatter)
+        if (error === undefined) {
+          publish('consumer:commit', () => ({ clientId: cluster.metrics.clientId, groupId, offsets }))
+          return
+        }
+        cluster.noticeError(target, error)
+        // The commit was sent before the next generation began. This member belongs to it, and owns its partitions until it revokes them.
+        const { memberId } = current
+        const isOvertaken =
+          error.errorCode === ErrorCode.ILLEGAL_GENERATION &&
+          !isStill() &&
+          this.#options.identity().memberId === memberId
+        const isHopeless = unknownTopic.has(error.errorCode) && cluster.world.clock.monotonicMs() > topicDeadlineMs
+        const retriable = tries > 0 && !isHopeless && (error.retriable || isOvertaken)
+        throw retriable === error.retriable
+          ? error
+          : new KafkaError(error.errorCode, { message: error.message, cause: error, retriable })
+      })
+    } catch (error) {
+      if (isFenced(error) && isStill()) this.#options.onFenced(error as KafkaError)
+      throw error
+    }
+  }
+
+  async #sendCommit(
+    offsets: readonly OwnedOffset[],
+    identity: ConsumerGroupMetadata,
+    signal: AbortSignal
+  ): Promise<OffsetCommitResponse> {
+    const { cluster, groupId } = this.#options
+    const ids = topicIds(cluster, offsets)
+    const topics = byTopic(offsets).map(([name, list]) => ({
+      name,
+      topicId: ids?.get(name),
+      partitions: list.map(({ partition, offset, leaderEpoch, metadata }) => ({
+        partitionIndex: partition,
+        committedOffset: offset,
+        committedLeaderEpoch: leaderEpoch ?? -1,
+        committedMetadata: metadata ?? ''
+      }))
+    }))
+    const { memberId, generationId, groupInstanceId } = identity
+    const body = { groupId, generationIdOrMemberEpoch: generationId, memberId, groupInstanceId, topics }
+    const bounds = { signal, minVersion: 2, maxVersion: ids === undefined ? 9 : undefined }
+    const target = { coordinator: groupId, type: 'group' } as const
+    try {
+      const response = await cluster.attempt(target, OffsetCommitRequest, OffsetCommitResponse, body, bounds)
+      // The cluster may no longer know these ids.
+      const nameByTopicId = new Map(topics.map(({ name, topicId }) => [topicId, name]))
+      return {
+        ...response,
+        topics: response.topics.map((each) => ({ ...each, name: each.name || (nameByTopicId.get(each.topicId) ?? '') }))
+      }
+    } catch (cause) {
+      this.#inDoubtUntilMs = cluster.world.clock.monotonicMs() + DOUBT_TIMES * cluster.requestTimeoutMs
+      throw cause
+    }
+  }
+}
+
+function distinctTopics(partitions: readonly TopicPartition[]): string[] {
+  return [...new Set(partitions.map(({ topic }) => topic))]
+}
+
+function isGone(cluster: Cluster, owned: OwnedOffset): boolean {
+  const { errorCode } = cluster.current.topics.get(owned.topic) ?? {}
+  return errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION || isOfEarlierTopic(cluster, owned)
+}
+
+function isOfEarlierTopic(cluster: Cluster, { topic, topicId }: OwnedOffset): boolean {
+  const current = cluster.topicId(topic)
+  return topicId !== undefined && current !== undefined && current !== topicId
+}
+
+function fencedMessage(errorCode: number): string {
+  return `The offsets were not committed: the group has rebalanced and assigned the partitions to other members (${new KafkaError(errorCode).message})`
+}
+
+function lostError(): KafkaError {
+  return new KafkaError(ErrorCode.UNKNOWN_MEMBER_ID, {
+    message: fencedMessage(ErrorCode.UNKNOWN_MEMBER_ID),
+    retriable: false
+  })
+}
+
+/** Undefined unless all ids are known, because a request uses either names or ids. */
+function topicIds(cluster: Cluster, partitions: readonly TopicPartition[]): ReadonlyMap<string, string> | undefined {
+  const ids = new Map<string, string>()
+  for (const { topic } of partitions) {
+    const id = cluster.topicId(topic)
+    if (id === undefined) return undefined
+    ids.set(topic, id)
+  }
+  return ids
+}
+
+function byTopic<P extends TopicPartition>(partitions: readonly P[]): [string, P[]][] {
+  return [...Map.groupBy(partitions, ({ topic }) => topic)]
+}
+
+/** Heartbeats bring the newer epoch, or make the member join again: its partitions are then lost and the commit is no longer needed. */
+function withNewerEpoch(error: unknown): unknown {
+  const isOld =
+    error instanceof KafkaError && (error.code === 'STALE_MEMBER_EPOCH' || error.code === 'UNKNOWN_MEMBER_ID')
+  return isOld ? new KafkaError(error.errorCode, { message: error.message, cause: error, retriable: true }) : error
+}
+
+function commitError(
+  response: OffsetCommitResponse,
+  isConsumerProtocol: boolean,
+  isNoMatter: (topic: string) => boolean
+): KafkaError | undefined {
+  let worst: KafkaError | undefined
+  for (const { name, topicId, partitions } of response.topics) {
+    for (const { partitionIndex, errorCode } of partitions) {
+      if (errorCode === ErrorCode.NONE) continue
+      const topic = name || topicId
+      if (unknownTopic.has(errorCode) && isNoMatter(topic)) continue
+      const isFenced = fenced.has(errorCode)
+      // A KIP-848 member retries a stale epoch with its newer one. A classic member retries a commit that met a rebalance.
+      const isPassing = errorCode === ErrorCode.REBALANCE_IN_PROGRESS && !isConsumerProtocol
+      const retriable =
+        isPassing || (errorCode === ErrorCode.STALE_MEMBER_EPOCH ? isConsumerProtocol : isFenced ? false : undefined)
+      const message = isFenced
+        ? fencedMessage(errorCode)
+        : `${partitionKey(topic, partitionIndex)}: ${new KafkaError(errorCode).message}`
+      const error = new KafkaError(errorCode, { message, retriable })
+      if (worst === undefined || (worst.retriable && error.fatal)) worst = error
+    }
+  }
+  return worst
+}
+
+function readFetched(
+  response: OffsetFetchResponse,
+  version: number,
+  groupId: string,
+  cluster: Cluster
+): Map<string, OffsetAndMetadata | undefined> {
+  const group = version < 8 ? response : response.groups.find((each) => each.groupId === groupId)
+  if (group === undefined)
+    throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, {
+      code: 'PROTOCOL_VIOLATION',
+      message: `The coordinator did not answer for group ${groupId}`
+    })
+  if (group.errorCode !== ErrorCode.NONE) throw new KafkaError(group.errorCode)
+  const offsets = new Map<string, OffsetAndMetadata | undefined>()
+  for (const topic of group.topics) {
+    const name = version >= 10 && 'topicId' in topic ? cluster.topicName(topic.topicId) : topic.name
+    if (name === undefined) continue
+    for (const { partitionIndex, committedOffset, committedLeaderEpoch, metadata, errorCode } of topic.partitions) {
+      const key = partitionKey(name, partitionIndex)
+      // Temporary: the offsets belong to an open transaction, or the topic is new.
+      if (errorCode !== ErrorCode.NONE)
+        throw new KafkaError(errorCode, { message: `${key}: ${new KafkaError(errorCode).message}` })
+      offsets.set(
+        key,
+        committedOffset < 0
+          ? undefined
+          : {
+              offset: committedOffset,
+              metadata: metadata ?? '',
+              ...(committedLeaderEpoch < 0 ? {} : { leaderEpoch: committedLeaderEpoch })
+            }
+      )
+    }
+  }
+  return offsets
+}

@@ -1,0 +1,81 @@
+// The interface between stream or run and their consumer, and small helpers of consumer.ts.
+import { ErrorCode } from '@odradek/protocol'
+import type { World } from '@odradek/world'
+import { KafkaError, toKafkaError } from '../../errors.ts'
+import type { Closing } from '../../network/closing.ts'
+import type { Ending } from '../../network/ending.ts'
+import type { Taken } from '../consumer-records.ts'
+import type { PartitionState } from '../fetch/partition-state.ts'
+import type { ConsumerRecord } from '../record.ts'
+
+export const timeUp = Symbol('the time of this poll is over')
+
+export interface TakeOptions {
+  readonly timeoutMs: number
+  readonly signal?: AbortSignal
+  readonly max: number
+  /** The limit for a partition. It is asked once, when the partition has records. */
+  readonly maxOf?: (state: PartitionState) => number
+  /** Called after each event; true ends the wait. */
+  readonly until?: () => boolean
+}
+
+export interface ConsumerEngine<K, V> {
+  readonly world: World
+  readonly maxPollRecords: number
+  readonly groupId: string
+  take(options: TakeOptions): Promise<{ records: ConsumerRecord<K, V>[]; taken: Taken[] }>
+  /** Called before partitions are revoked. */
+  setDrain(drain: Drain | undefined): void
+  readonly wake: () => void
+  readonly closing: Closing
+  /** Called when a loop gets a record. */
+  gave(): void
+  /** True after close() was called: no more records are delivered. */
+  isClosing(): boolean
+  ending(what: string, timeoutMs: number): Ending
+  commitFinished(ending: Ending): Promise<void>
+  /** If the consumer is closing, this resolves when it has closed. */
+  unsubscribe(ending: Ending): Promise<void>
+}
+
+/**
+ * Resolves when no record of the partitions is in progress. For up to `limitMs` this includes waiting records before finished ones, which
+ * would otherwise be delivered again.
+ */
+export type Drain = (states: readonly PartitionState[], limitMs: number) => Promise<void>
+
+/** Remembers whether an event happened in the current turn of the event loop. */
+export class Turn {
+  readonly #world: World
+  readonly #onEnd: (() => void) | undefined
+  #isNow = false
+
+  constructor(world: World, onEnd?: () => void) {
+    this.#onEnd = onEnd
+    this.#world = world
+  }
+
+  get isNow(): boolean {
+    return this.#isNow
+  }
+
+  mark(): void {
+    if (this.#isNow) return
+    this.#isNow = true
+    this.#world.timers.defer(() => {
+      this.#isNow = false
+      this.#onEnd?.()
+    })
+  }
+}
+
+export function toListenerError(error: unknown): KafkaError {
+  if (error instanceof KafkaError) return error
+  return new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, {
+    code: 'REBALANCE_LISTENER_FAILED',
+    message: `A rebalance listener threw: ${toKafkaError(error).message}`,
+    cause: error,
+    retriable: false
+  })
+}

@@ -1,0 +1,101 @@
+// Finds the retry topics in which a run with other options has left records of the group: one with more delays, with
+// other names, or with retry topics at all. The run then reads them too, until none waits there.
+//
+// The group's offsets name the candidates, and the next record of each shows whether it is a retry topic, and of what.
+import { FetchRequest, FetchResponse } from '@odradek/protocol'
+import type { Cluster } from '../../network/cluster.ts'
+import { sleep } from '../../network/retry.ts'
+import { partitionKey, type TopicPartition } from '../../types.ts'
+import { FetchedRecords } from '../fetch/fetched-records.ts'
+import { listLogOffsets } from '../fetch/log-offsets.ts'
+import { PartitionState } from '../fetch/partition-state.ts'
+import type { ConsumerRecord } from '../record.ts'
+import type { RetryTopicsRun } from './retry-topics.ts'
+import type { Subscriber } from '../group/subscriber.ts'
+
+export type GroupOffset = TopicPartition & { readonly offset: number }
+
+interface Watch {
+  readonly cluster: Cluster
+  readonly subscriber: Subscriber
+  readonly retries: RetryTopicsRun
+  readonly listGroupOffsets: (signal: AbortSignal) => Promise<readonly GroupOffset[]>
+}
+
+const CHECK_INTERVAL_MS = 30_000
+/** The last version of Fetch that names topics. */
+const BY_NAME = 12
+
+/** Looks at once, and then regularly until `running` settles: the other run may come and go beside this one. */
+export async function withFormerRetryTopics(running: Promise<void>, watch: Watch): Promise<void> {
+  const stop = new AbortController()
+  void keepLooking(watch, stop.signal)
+  try {
+    await running
+  } finally {
+    stop.abort()
+    watch.subscriber.include([])
+  }
+}
+
+async function keepLooking(watch: Watch, signal: AbortSignal): Promise<void> {
+  const ordinary = new Set<string>()
+  while (!signal.aborted) {
+    // A check that fails, as in an outage, is made up for by the next one.
+    if (watch.subscriber.isAutomatic) await look(watch, ordinary, signal).catch(() => {})
+    await sleep(watch.cluster.world, CHECK_INTERVAL_MS, signal).catch(() => {})
+  }
+}
+
+/** `ordinary` has the topics that have turned out to be no retry topics. */
+async function look(watch: Watch, ordinary: Set<string>, signal: AbortSignal): Promise<void> {
+  const { cluster, subscriber, retries } = watch
+  const offsets = await watch.listGroupOffsets(signal)
+
+  const former = new Set<string>()
+  for (const groupOffset of offsets) {
+    const { topic } = groupOffset
+    if (subscriber.hasOwn(topic) || ordinary.has(topic) || former.has(topic)) continue
+
+    // A topic that this client may not read is left out.
+    const record = await readNext(cluster, groupOffset, signal).catch(() => undefined)
+    if (record === undefined) continue
+
+    const stage = retries.readStage(record)
+    if (stage === undefined) {
+      ordinary.add(topic)
+    } else if (subscriber.hasOwn(stage.origin)) {
+      retries.addFormer(topic, stage)
+      former.add(topic)
+    }
+  }
+
+  if (!signal.aborted) subscriber.include([...former].sort())
+}
+
+/** Undefined if the group has read the partition to its end. */
+async function readNext(
+  cluster: Cluster,
+  groupOffset: GroupOffset,
+  signal: AbortSignal
+): Promise<ConsumerRecord | undefined> {
+  const { topic, partition, offset } = groupOffset
+  const starts = await listLogOffsets(cluster, [groupOffset], 'earliest', {
+    signal,
+    isolationLevel: 'read_uncommitted'
+  })
+  const fetchOffset = Math.max(offset, starts.get(partitionKey(topic, partition)) ?? 0)
+
+  const node = cluster.current.topics.get(topic)?.partitions[partition].leaderId ?? -1
+  const body = { topics: [{ topic, partitions: [{ partition, fetchOffset, partitionMaxBytes: 65_536 }] }] }
+  const { responses } = await cluster.attempt({ node }, FetchRequest, FetchResponse, body, {
+    signal,
+    maxVersion: BY_NAME
+  })
+
+  const records: ConsumerRecord[] = []
+  const settings = { checksCrc: true, isReadCommitted: false }
+  const state = new PartitionState(topic, partition)
+  new FetchedRecords(state, fetchOffset, responses[0].partitions[0], settings).take(1, {}, records)
+  return records[0]
+}

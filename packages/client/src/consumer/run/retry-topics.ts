@@ -1,0 +1,377 @@
+// Retries that do not block other records: a record whose handler failed is copied to a retry topic and handled again from there after a
+// delay. It is finished only when the copy is acknowledged: nothing is lost, and a crash in between duplicates it. Partitions of retry
+// topics wait by `isHeld` while polling continues. The name of the topic determines the number of the retry. The headers, which any
+// producer can write, only contain the origin and the due time, and no record waits longer than the delay of its topic.
+import { ErrorCode } from '@odradek/protocol'
+import { type TimerHandle, warnOfNames } from '@odradek/world'
+import { type ConfigEntry, describeConfigs } from '../../admin/configs.ts'
+import { createTopics, describeTopics } from '../../admin/topics.ts'
+import { type DeadLetter, describeFailure } from '../../failures/copies.ts'
+import type { Cluster } from '../../network/cluster.ts'
+import { invalidConfig } from '../../options.ts'
+import type { CallOptions } from '../../types.ts'
+import type { PartitionState, ResetStrategy } from '../fetch/partition-state.ts'
+import { type ConsumerRecord, overrideFields } from '../record.ts'
+import type { RetryTopics, RetryTopicsOptions, RunOptions } from './run-options.ts'
+import { type SubscribeTo, topicNames } from '../group/subscriber.ts'
+
+type AnyRecord = ConsumerRecord<unknown, unknown>
+type Origin = Pick<AnyRecord, 'topic' | 'partition' | 'offset' | 'timestamp'>
+
+/** What a retry topic holds: the records of `origin` that have failed `attempt` times. */
+export interface RetryStage {
+  readonly origin: string
+  readonly attempt: number
+}
+
+const TOPICS_MAX = 100
+/** The longest delay that timers support. */
+const DELAY_MAX_MS = 2 ** 31 - 1
+/** A new retry topic keeps a record at least this long after it is due. It is Kafka's default retention. */
+const RETENTION_MS_MIN = 7 * 86_400_000
+const INHERITED_SETTINGS = ['min.insync.replicas', 'max.message.bytes']
+
+const header = {
+  topic: 'retry.original.topic',
+  partition: 'retry.original.partition',
+  offset: 'retry.original.offset',
+  timestamp: 'retry.original.timestamp',
+  retryTopic: 'retry.topic',
+  groupId: 'retry.group.id',
+  attempt: 'retry.attempt',
+  dueMs: 'retry.due.ms',
+  errorName: 'retry.error.name',
+  errorMessage: 'retry.error.message'
+} as const
+const headerNames: ReadonlySet<string> = new Set(Object.values(header))
+
+/** Retries a failed handler later, through a retry topic for each delay, while the run continues with the next record. */
+export function retryTopics(options: RetryTopicsOptions): RetryTopics {
+  warnOfNames('retryTopics()', options, ['delaysMs', 'topic', 'create'])
+  const { delaysMs, topic = defaultName, create = false } = options
+  if (!Array.isArray(delaysMs) || delaysMs.length < 1 || delaysMs.length > TOPICS_MAX)
+    throw invalidConfig(`delaysMs must have 1 to ${TOPICS_MAX} delays`)
+  for (const delay of delaysMs)
+    if (!Number.isInteger(delay) || delay < 0 || delay > DELAY_MAX_MS)
+      throw invalidConfig(`A delay must be a whole number of ms from 0 to ${DELAY_MAX_MS}, not ${delay}`)
+  return { delaysMs: [...delaysMs], topic, create }
+}
+
+function defaultName(topic: string, attempt: number): string {
+  return `${topic}.retry.${attempt}`
+}
+
+export function isRetryTopics(retry: object | undefined): retry is RetryTopics {
+  return retry !== undefined && 'delaysMs' in retry
+}
+
+/** Calls `start` after the retry topics of the options, if any, exist. */
+export function withRetryTopics(
+  cluster: Cluster,
+  groupId: string,
+  to: SubscribeTo | undefined,
+  { retry, signal }: Pick<RunOptions, 'retry' | 'signal'>,
+  start: (retries: RetryTopicsRun) => Promise<void>
+): Promise<void> {
+  // A run without retry topics may still have to finish those of an earlier one.
+  if (!isRetryTopics(retry)) {
+    return start(new RetryTopicsRun(cluster, groupId, { delaysMs: [], topic: defaultName, create: false }))
+  }
+
+  const retries = new RetryTopicsRun(cluster, groupId, retry)
+  // Closing the consumer ends a run without an error, also while it creates its topics.
+  return retries.prepare(to, signal).then(
+    () => start(retries),
+    (error) => (cluster.isClosed && error.code === 'CLIENT_CLOSED' ? undefined : Promise.reject(error))
+  )
+}
+
+/** The retry topics of one run. */
+export class RetryTopicsRun {
+  readonly #cluster: Cluster
+  readonly #groupId: string
+  readonly #topics: RetryTopics
+  readonly #origins = new Map<string, RetryStage>()
+  readonly #created = new Map<string, Promise<void>>()
+  /** The retry topics of each topic, followed by those of an earlier run with more delays. */
+  readonly #withFormer = new Map<string, string[]>()
+  /** Retry topics whose retention outlasts their delay. */
+  readonly #checked = new Set<string>()
+  readonly #waiting = new Map<PartitionState, TimerHandle>()
+  /** The due times of records that had to wait. */
+  readonly #dueMs = new WeakMap<AnyRecord, number>()
+
+  constructor(cluster: Cluster, groupId: string, topics: RetryTopics) {
+    this.#cluster = cluster
+    this.#groupId = groupId
+    this.#topics = topics
+  }
+
+  /** Called before the subscription, which could make brokers create missing topics with other settings. */
+  async prepare(to: SubscribeTo | undefined, signal: AbortSignal | undefined): Promise<void> {
+    if (to === undefined)
+      throw invalidConfig('run also subscribes to the retry topics: pass the topics by name or by a RegExp')
+    if (typeof to === 'object' && 'regex' in to)
+      throw invalidConfig(
+        `The coordinator matches { regex: "${to.regex}" }, but run must know the topics of retries: pass a RegExp, which the client matches, such as new RegExp('^(?:${to.regex})$')`
+      )
+    const names = to instanceof RegExp ? [] : topicNames(to)
+    this.expand(names)
+    try {
+      if (this.#topics.create) await Promise.all(names.map((name) => this.#create(name, signal)))
+
+      // These requests wait through an outage, as the run would.
+      const waiting = { signal, timeoutMs: Infinity }
+      const all = to instanceof RegExp ? (await this.#cluster.metadata(undefined, waiting)).topics.keys() : []
+      const origins = [...names, ...[...all].filter((name) => name.search(to as RegExp) >= 0)]
+      await Promise.all(origins.map((name) => this.#findFormerTopics(name, waiting)))
+    } catch (error) {
+      if (!signal?.aborted) throw error
+    }
+  }
+
+  /** Finds the further retry topics of an earlier run, in which records may still wait. It skips those of others. */
+  async #findFormerTopics(origin: string, options: CallOptions): Promise<void> {
+    const names = this.#namesOfDelays(origin)
+    for (let next = this.#nextName(origin, names); next !== undefined; next = this.#nextName(origin, names)) {
+      const { topics } = await this.#cluster.metadata([next], { ...options, allowAutoTopicCreation: false })
+      if (topics.get(next)?.errorCode !== ErrorCode.NONE) break
+
+      const describing = describeTopics(this.#cluster, [next], { ...options, includeAuthorizedOperations: true })
+      const described = (await describing.outcomes()).values.get(next)
+      if (described === undefined || described.authorizedOperations?.includes('READ') === false) break
+      names.push(next)
+    }
+    this.#withFormer.set(origin, names)
+  }
+
+  /** Undefined if the program's function has no further name. */
+  #nextName(origin: string, names: readonly string[]): string | undefined {
+    try {
+      const name = this.#topics.topic(origin, names.length + 1)
+      const isNew = typeof name === 'string' && name !== origin && !names.includes(name)
+      return isNew && names.length < TOPICS_MAX ? name : undefined
+    } catch {
+      return undefined
+    }
+  }
+
+  /**
+   * The stage of the record's topic, if the record is a copy that a run has written there. The headers alone do not
+   * show that, because a handler may pass them on to any topic. Copies of earlier versions do not name their topic.
+   */
+  readStage(record: AnyRecord): RetryStage | undefined {
+    const origin = record.header(header.topic)?.toString()
+    const attempt = parseHeaderNumber(record.header(header.attempt))
+    if (origin === undefined || attempt === undefined) return undefined
+
+    const writtenTo = record.header(header.retryTopic)?.toString() ?? defaultName(origin, attempt)
+    return writtenTo === record.topic ? { origin, attempt } : undefined
+  }
+
+  addFormer(topic: string, stage: RetryStage): void {
+    this.#origins.set(topic, stage)
+  }
+
+  /** The original topic of a retry topic; undefined for other topics. */
+  findOrigin(topic: string): string | undefined {
+    return this.#origins.get(topic)?.origin
+  }
+
+  /** Starts at the earliest offset, so that records from before the first commit are not skipped. */
+  resetStrategyFor(topic: string): ResetStrategy | undefined {
+    return this.#origins.has(topic) ? { kind: 'earliest' } : undefined
+  }
+
+  /** All retry topics that the run reads for a topic. */
+  #namesFor(topic: string): string[] {
+    return this.#withFormer.get(topic) ?? this.#namesOfDelays(topic)
+  }
+
+  #namesOfDelays(topic: string): string[] {
+    return this.#topics.delaysMs.map((_, at) => this.#topics.topic(topic, at + 1))
+  }
+
+  /** Adds the retry topics. A pattern may match both: retry topics of another topic get none of their own. */
+  expand(names: readonly string[]): string[] {
+    const retries = new Set(names.flatMap((name) => this.#namesFor(name)))
+    const origins = names.filter((name) => !retries.has(name))
+    if (origins.length === 0 && names.length > 0) throw invalidConfig('A retry topic needs another name than its topic')
+    const all = new Set(origins)
+    for (const origin of origins) {
+      this.#namesFor(origin).forEach((name, at) => {
+        if (all.has(name))
+          throw invalidConfig(`"${name}" would be the retry topic of two topics or attempts: each needs its own`)
+        all.add(name)
+        this.#origins.set(name, { origin, attempt: at + 1 })
+      })
+    }
+    return [...all].sort()
+  }
+
+  /** The number of attempts before the record reached this topic. */
+  attemptsBefore(record: AnyRecord): number {
+    return this.#origins.get(record.topic)?.attempt ?? 0
+  }
+
+  /** True for a retry of another group that shares the retry topics. This group skips it. */
+  isForeign(record: AnyRecord): boolean {
+    const known = this.#origins.get(record.topic)
+    if (known === undefined) return false
+
+    // A former topic is only known by its name, so its records have to name this group.
+    const groupId = record.header(header.groupId)
+    return groupId === undefined ? known.attempt > this.#topics.delaysMs.length : String(groupId) !== this.#groupId
+  }
+
+  /** The original topic, partition, offset and timestamp of the record. */
+  readOrigin(record: AnyRecord): Origin {
+    const known = this.#origins.get(record.topic)
+    if (known === undefined) return record
+    const partition = parseHeaderNumber(record.header(header.partition))
+    const offset = parseHeaderNumber(record.header(header.offset))
+    if (partition === undefined || offset === undefined) return record
+
+    const timestamp = parseHeaderNumber(record.header(header.timestamp)) ?? record.timestamp
+    return { topic: known.origin, partition, offset, timestamp }
+  }
+
+  /** The record for a handler, which sees the same timestamp in every attempt. */
+  withOriginalTimestamp<K, V>(record: ConsumerRecord<K, V>): ConsumerRecord<K, V> {
+    const { timestamp } = this.readOrigin(record)
+    return timestamp === record.timestamp ? record : overrideFields(record, { timestamp })
+  }
+
+  /** The time until the record is due; 0 or less if it is. */
+  waitMs(record: AnyRecord): number {
+    const known = this.#origins.get(record.topic)
+    if (known === undefined) return 0
+
+    const now = this.#cluster.world.clock.now()
+    return this.#dueTime(record, now + (this.#topics.delaysMs[known.attempt - 1] ?? DELAY_MAX_MS)) - now
+  }
+
+  retryHeaders(record: AnyRecord): AnyRecord['headers'] {
+    return this.#origins.has(record.topic) ? record.headers.filter(({ key }) => !headerNames.has(key)) : record.headers
+  }
+
+  /** True when the partition has to wait; `wake` is called at the end. */
+  holds(state: PartitionState, record: AnyRecord, wake: () => void): boolean {
+    if (state.isHeld) return true
+    const waitMs = this.waitMs(record)
+    if (waitMs <= 0) return false
+    state.isHeld = true
+    const timer = this.#cluster.world.timers.schedule(waitMs, () => {
+      this.#waiting.delete(state)
+      state.isHeld = false
+      wake()
+    })
+    this.#waiting.set(state, timer)
+    return true
+  }
+
+  /** The copy for the retry topic that follows the failed attempt. Undefined after the last one. */
+  async createCopy(record: AnyRecord, error: unknown, attempt: number): Promise<DeadLetter | undefined> {
+    const origin = this.readOrigin(record)
+    const first = this.#origins.get(record.topic)?.origin ?? record.topic
+    if (attempt > this.#topics.delaysMs.length) return undefined
+    if (this.#topics.create) await this.#create(first)
+    const topic = this.#topics.topic(first, attempt)
+    await this.#checkRetention(topic, this.#topics.delaysMs[attempt - 1])
+
+    const reason = describeFailure(error)
+    const headers = [
+      ...this.retryHeaders(record),
+      { key: header.topic, value: origin.topic },
+      { key: header.partition, value: String(origin.partition) },
+      { key: header.offset, value: String(origin.offset) },
+      { key: header.groupId, value: this.#groupId },
+      { key: header.attempt, value: String(attempt) },
+      { key: header.dueMs, value: String(this.#cluster.world.clock.now() + this.#topics.delaysMs[attempt - 1]) },
+      { key: header.errorName, value: reason.name },
+      { key: header.errorMessage, value: reason.message },
+      { key: header.timestamp, value: String(origin.timestamp) },
+      { key: header.retryTopic, value: topic }
+    ]
+    return { topic, key: record.rawKey, value: record.rawValue, headers }
+  }
+
+  /** Refuses a topic that would delete a copy before it is due. */
+  async #checkRetention(topic: string, delayMs: number): Promise<void> {
+    if (this.#checked.has(topic)) return
+
+    const settings = await this.#readSettings(topic)
+    const retentionMs = Number(settings?.get('retention.ms')?.value)
+    const isDeleting = settings?.get('cleanup.policy')?.value?.includes('delete') && retentionMs >= 0
+    if (isDeleting && retentionMs <= delayMs) {
+      throw invalidConfig(
+        `A retry would be deleted before its delay of ${delayMs} ms is over: raise retention.ms of ${topic}`
+      )
+    }
+    this.#checked.add(topic)
+  }
+
+  /** Undefined if they cannot be read, as without the right DescribeConfigs. */
+  async #readSettings(name: string, signal?: AbortSignal): Promise<ReadonlyMap<string, ConfigEntry> | undefined> {
+    const { values } = await describeConfigs(this.#cluster, [{ type: 'TOPIC', name }], { signal }).outcomes()
+    return [...values.values()][0]?.entries
+  }
+
+  close(): void {
+    for (const [state, timer] of this.#waiting) {
+      timer.cancel()
+      state.isHeld = false
+    }
+    this.#waiting.clear()
+  }
+
+  #dueTime(record: AnyRecord, latestMs: number): number {
+    let dueMs = this.#dueMs.get(record)
+    if (dueMs !== undefined) return dueMs
+    dueMs = this.isForeign(record) ? 0 : Math.min(parseHeaderNumber(record.header(header.dueMs)) ?? 0, latestMs)
+    this.#dueMs.set(record, dueMs)
+    return dueMs
+  }
+
+  /** Creates the retry topics once for each original topic. */
+  #create(origin: string, signal?: AbortSignal): Promise<void> {
+    let created = this.#created.get(origin)
+    if (created === undefined) {
+      created = this.#createAll(origin, signal).then((isThere) => {
+        if (!isThere) this.#created.delete(origin)
+      })
+      created.catch(() => this.#created.delete(origin))
+      this.#created.set(origin, created)
+    }
+    return created
+  }
+
+  async #createAll(origin: string, signal: AbortSignal | undefined): Promise<boolean> {
+    const { topics } = await this.#cluster.metadata([origin], { signal, refresh: true })
+    const partitions = topics.get(origin)?.partitions ?? []
+    if (partitions.length === 0) return false
+    const shape = { numPartitions: partitions.length, replicationFactor: partitions[0].replicas.length || undefined }
+    const names = this.#namesOfDelays(origin)
+
+    const settings = await this.#readSettings(origin, signal)
+    const own = INHERITED_SETTINGS.filter((name) => settings?.get(name)?.source === 'DYNAMIC_TOPIC_CONFIG')
+    const inherited = Object.fromEntries(own.map((name) => [name, String(settings?.get(name)?.value)]))
+    const keptMs = Number(settings?.get('retention.ms')?.value ?? 0)
+    const wanted = names.map((name, at) => {
+      const isEndless = keptMs < 0 || keptMs > Number.MAX_SAFE_INTEGER
+      const retentionMs = isEndless ? -1 : Math.max(keptMs, RETENTION_MS_MIN) + this.#topics.delaysMs[at]
+      return { name, ...shape, configs: { ...inherited, 'retention.ms': String(retentionMs) } }
+    })
+
+    const { errors } = await createTopics(this.#cluster, wanted, { signal }).outcomes()
+    for (const error of errors.values()) if (error.errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS) throw error
+    // Lets consumers with a pattern subscription find the new topics immediately.
+    if (errors.size < names.length) await this.#cluster.metadata(names, { signal, refresh: true })
+    return true
+  }
+}
+
+function parseHeaderNumber(value: Buffer | null | undefined): number | undefined {
+  const number = value === null || value === undefined || value.length === 0 ? Number.NaN : Number(value.toString())
+  return Number.isSafeInteger(number) && number >= 0 ? number : undefined
+}

@@ -1,0 +1,429 @@
+// Runs handlers concurrently and in order within a lane, which is a partition or a key. A record is finished when its handler has
+// succeeded or its dead letter is written; commits never skip an unfinished record. A record that fails finally without a dead letter
+// topic ends the run with its error, uncommitted.
+import { exactBackoffMs, warnOfNames, warnProcess } from '@odradek/world'
+import { closedError, timedOut } from '../../errors.ts'
+import type { DeadLetterSender } from '../../failures/copies.ts'
+import { Failures } from '../../failures/failures.ts'
+import { END_TIMEOUT_MS } from '../../network/ending.ts'
+import { sleep, unlessAborted } from '../../network/retry.ts'
+import { Chain } from './chain.ts'
+import { type ConsumerEngine, Turn } from './engine.ts'
+import { HandlerBacklog } from './handler-backlog.ts'
+import type { PartitionState } from '../fetch/partition-state.ts'
+import { type ConsumerRecord, copyRecord } from '../record.ts'
+import type { RetryTopicsRun } from './retry-topics.ts'
+import type { RetryPolicy, RunOptions } from './run-options.ts'
+import { loadAgain } from '../fetch/warm-up.ts'
+
+export interface HandlerContext {
+  /** Aborts when the run ends or the partition was lost to another member. */
+  readonly signal: AbortSignal
+  /** Starts at 1 and continues across retry topics. */
+  readonly attempt: number
+}
+
+export type Handler<K, V> = (record: ConsumerRecord<K, V>, context: HandlerContext) => unknown
+
+/** Doubled for each retry, up to the maximum. */
+export function backoff(retries: number, options: { initialMs?: number; maxMs?: number } = {}): RetryPolicy {
+  warnOfNames('backoff()', options, ['initialMs', 'maxMs'])
+  if (typeof options !== 'object') warnProcess(`backoff() takes { initialMs, maxMs }, and ignores ${options}`)
+
+  const { initialMs = 100, maxMs = Math.max(10_000, initialMs) } = options
+  if (!(initialMs >= 0 && maxMs >= 0)) {
+    warnProcess(`backoff() takes numbers of ms from 0 on, and ignores initialMs ${initialMs} and maxMs ${maxMs}`)
+    return backoff(retries)
+  }
+
+  return { retries, delayMs: (attempt) => exactBackoffMs({ initialMs, maxMs }, attempt - 2) }
+}
+
+interface Work<K, V> {
+  readonly state: PartitionState
+  readonly version: number
+  readonly record: ConsumerRecord<K, V>
+  readonly lane: Lane<K, V>
+  next: Work<K, V> | undefined
+}
+
+interface Lane<K, V> {
+  readonly name: string
+  /** Waiting work, in order; the first item may run. */
+  readonly works: Chain<Work<K, V>>
+  next: Lane<K, V> | undefined
+}
+
+/** One of the concurrent handlers, with its current work. */
+interface Worker<K, V> {
+  work: Work<K, V>
+}
+
+const POLL_MS = 1000
+
+export async function runHandlers<K, V>(
+  engine: ConsumerEngine<K, V>,
+  handler: Handler<K, V>,
+  options: RunOptions,
+  deadLetters: (() => DeadLetterSender) | undefined,
+  retries?: RetryTopicsRun
+): Promise<void> {
+  const max = options.concurrency?.max ?? 1
+  await new Runner(engine, handler, options, max, deadLetters, retries).run()
+}
+
+class Runner<K, V> {
+  readonly #engine: ConsumerEngine<K, V>
+  readonly #handler: Handler<K, V>
+  readonly #options: RunOptions
+  readonly #max: number
+  readonly #usesRecordsAgain: boolean
+  readonly #failures: Failures
+  readonly #retries: RetryTopicsRun | undefined
+  readonly #stop = new AbortController()
+  readonly #lanes = new Map<string, Lane<K, V>>()
+  readonly #ready = new Chain<Lane<K, V>>()
+  /** Lanes of paused partitions. */
+  readonly #held = new Set<Lane<K, V>>()
+  readonly #running = new Set<Worker<K, V>>()
+  /** One signal for all handlers of a partition, because one for each would cost more than the rest of a record. */
+  readonly #aborts = new Map<PartitionState, AbortController>()
+  readonly #backlog: HandlerBacklog
+  readonly #turn: Turn
+  #failure: { readonly error: unknown } | undefined
+  #idle: (() => void)[] = []
+  #endRest: (() => void) | undefined
+
+  constructor(
+    engine: ConsumerEngine<K, V>,
+    handler: Handler<K, V>,
+    options: RunOptions,
+    max: number,
+    deadLetters: (() => DeadLetterSender) | undefined,
+    retries: RetryTopicsRun | undefined
+  ) {
+    this.#engine = engine
+    this.#handler = handler
+    this.#options = options
+    this.#max = max
+    this.#usesRecordsAgain = options.retry !== undefined || options.deadLetter !== undefined
+    this.#backlog = new HandlerBacklog(Math.max(max, engine.maxPollRecords))
+    this.#turn = new Turn(engine.world, () => this.#endRest?.())
+    this.#failures = new Failures({
+      ...options,
+      world: engine.world,
+      groupId: engine.groupId,
+      loggerName: 'odradek.client.Consumer',
+      retries,
+      createSender: deadLetters
+    })
+    this.#retries = retries
+  }
+
+  async run(): Promise<void> {
+    const { signal, endTimeoutMs = END_TIMEOUT_MS } = this.#options
+    this.#engine.closing.runTimeoutMs = this.#options.endTimeoutMs
+    const onAbort = (): void => this.#stop.abort(signal?.reason)
+    this.#stop.signal.addEventListener('abort', () => this.#onStop(), { once: true })
+    if (signal?.aborted) onAbort()
+    else signal?.addEventListener('abort', onAbort, { once: true })
+    this.#engine.setDrain((states, limitMs) => {
+      const revoked = new Set(states)
+      return this.#drain((state) => revoked.has(state), limitMs)
+    })
+    while (!this.#stop.signal.aborted && !this.#engine.isClosing()) await this.#runOnce()
+    this.#stop.abort(closedError())
+    signal?.removeEventListener('abort', onAbort)
+    const ending = this.#engine.ending('Ending the run', endTimeoutMs)
+    try {
+      await this.#end(ending.workMs)
+      this.#retries?.close()
+      await this.#engine.commitFinished(ending).catch((error) => this.#fail(error))
+      await this.#engine.unsubscribe(ending).catch((error) => this.#fail(error))
+      await this.#failures.close(ending.leftMs)
+    } finally {
+      ending.done(this.#engine.isClosing() ? undefined : 'The last offsets may not be committed')
+      this.#engine.setDrain(undefined)
+      this.#engine.closing.runTimeoutMs = undefined
+    }
+    if (this.#failure !== undefined) throw this.#failure.error
+  }
+
+  #onStop(): void {
+    for (const controller of this.#aborts.values()) controller.abort(this.#stop.signal.reason)
+    this.#aborts.clear()
+    this.#keepGaps(() => true)
+  }
+
+  async #end(workMs: number): Promise<void> {
+    const drained = this.#drain(() => true, workMs)
+    if (await this.#engine.closing.awaitHandlers(drained, workMs)) return
+
+    // The caller that closes the consumer already gets the error.
+    if (!this.#engine.isClosing()) this.#fail(timedOut(`Ending ${this.#running.size} handlers that still run`, workMs))
+    for (const controller of this.#aborts.values()) controller.abort(this.#stop.signal.reason)
+    this.#running.clear()
+    this.#checkIdle()
+  }
+
+  async #runOnce(): Promise<void> {
+    const hadIdleHandler = this.#hasIdleHandler
+    this.#backlog.markBlocked(hadIdleHandler)
+    try {
+      const { records, taken } = await this.#engine.take({
+        timeoutMs: POLL_MS,
+        signal: this.#stop.signal,
+        max: Number.POSITIVE_INFINITY,
+        maxOf: this.#backlog.rooms(hadIdleHandler && this.#options.concurrency?.by === 'key'),
+        until: () => (!hadIdleHandler && this.#hasIdleHandler) || [...this.#held].some((lane) => !this.#isHeld(lane))
+      })
+      for (const { state, from, to } of taken) this.#enqueue(state, records.slice(from, to))
+      this.#abortLost()
+      const rest = taken.length > 0 && this.#rest()
+      this.#dispatch()
+      if (rest) await rest
+    } catch (error) {
+      if (!this.#stop.signal.aborted) this.#fail(error)
+    }
+  }
+
+  /**
+   * Resolves when the handlers need records, or at the end of this turn of the event loop. Quick handlers are done
+   * before that, which saves the timer and the listeners of a waiting poll.
+   */
+  #rest(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#endRest = resolve
+      this.#turn.mark()
+    })
+  }
+
+  #wake(): void {
+    this.#endRest?.()
+    this.#engine.wake()
+  }
+
+  #enqueue(state: PartitionState, records: readonly ConsumerRecord<K, V>[]): void {
+    const common = this.#options.concurrency?.by === 'key' ? undefined : this.#lane(state, null)
+    const { version, unfinished } = state
+    this.#backlog.add(state, records.length)
+    for (let at = 0; at < records.length; at++) {
+      const record = records[at]
+      const lane = common ?? this.#lane(state, record.rawKey)
+      unfinished.add(record.offset)
+      lane.works.push({ state, version, record, lane, next: undefined })
+    }
+  }
+
+  #lane(state: PartitionState, key: Buffer | null): Lane<K, V> {
+    const name = key === null ? state.key : `${state.key}/${key.toString('latin1')}`
+    let lane = this.#lanes.get(name)
+    if (lane === undefined) {
+      lane = { name, works: new Chain(), next: undefined }
+      this.#lanes.set(name, lane)
+      this.#ready.push(lane)
+    }
+    return lane
+  }
+
+  #isHeld(lane: Lane<K, V>): boolean {
+    const work = lane.works.first
+    if (work === undefined || work.state.isGone) return false
+    return work.state.isPaused || this.#retries?.holds(work.state, work.record, this.#engine.wake) === true
+  }
+
+  #partitionSignal(state: PartitionState): AbortSignal {
+    let controller = this.#aborts.get(state)
+    if (controller === undefined) {
+      controller = new AbortController()
+      this.#aborts.set(state, controller)
+    }
+    return controller.signal
+  }
+
+  #abortLost(): void {
+    for (const [state, controller] of this.#aborts)
+      if (state.isGone) {
+        controller.abort()
+        this.#aborts.delete(state)
+      }
+  }
+
+  get #hasIdleHandler(): boolean {
+    return this.#running.size < this.#max
+  }
+
+  #dispatch(): void {
+    for (const lane of this.#held) if (!this.#isHeld(lane) && this.#held.delete(lane)) this.#ready.push(lane)
+    while (this.#hasIdleHandler) {
+      const work = this.#takeWork()
+      if (work === undefined) return
+      const worker = { work }
+      this.#running.add(worker)
+      this.#engine.closing.runHandlers(() => this.#runWorker(worker))
+    }
+  }
+
+  #takeWork(): Work<K, V> | undefined {
+    for (;;) {
+      const lane = this.#ready.shift()
+      if (lane === undefined) return undefined
+      if (this.#isHeld(lane)) {
+        this.#held.add(lane)
+        continue
+      }
+      const work = lane.works.shift()
+      if (work === undefined) {
+        this.#lanes.delete(lane.name)
+        continue
+      }
+      if (this.#backlog.add(work.state, -1) === 0) this.#wake()
+      if (!work.state.isGone && work.state.version === work.version) return work
+      this.#ready.unshift(lane)
+    }
+  }
+
+  /** Handles records as long as one is ready, so that a record costs no promise but that of its handler. */
+  async #runWorker(worker: Worker<K, V>): Promise<void> {
+    do {
+      const { state, version, record } = worker.work
+      const signal = this.#partitionSignal(state)
+      const original = this.#usesRecordsAgain ? copyRecord(record) : record
+      try {
+        try {
+          await this.#call(record, signal, 1)
+        } catch (error) {
+          await this.#retry({ record, original }, signal, error)
+        }
+        if (state.version === version) state.unfinished.finish(record.offset)
+      } catch (error) {
+        this.#abandon(worker.work, signal, error)
+      }
+    } while (this.#advance(worker))
+    this.#running.delete(worker)
+    if (this.#running.size === this.#max - 1) this.#wake()
+    this.#checkIdle()
+  }
+
+  /** Returns false when no further work is ready. */
+  #advance(worker: Worker<K, V>): boolean {
+    const { state, lane } = worker.work
+    if (this.#held.size > 0) this.#dispatch()
+    if (lane.works.first !== undefined) this.#ready.push(lane)
+    else this.#lanes.delete(lane.name)
+    const work = this.#takeWork()
+    if (this.#hasIdleHandler && this.#backlog.isHalfEmpty(state)) this.#wake()
+    if (work === undefined) return false
+    worker.work = work
+    this.#checkIdle()
+    return true
+  }
+
+  #call(record: ConsumerRecord<K, V>, signal: AbortSignal, attempt: number): unknown {
+    if (this.#retries?.isForeign(record)) return undefined
+
+    const { closing } = this.#engine
+    closing.isInHandler = true
+    try {
+      const original = this.#retries?.withOriginalTimestamp(record) ?? record
+      return this.#handler(original, { signal, attempt: (this.#retries?.attemptsBefore(record) ?? 0) + attempt })
+    } finally {
+      closing.isInHandler = false
+    }
+  }
+
+  #abandon({ lane, state }: Work<K, V>, signal: AbortSignal, error: unknown): void {
+    if (!signal.aborted) this.#fail(error)
+    // Later records of the lane must not overtake the unfinished one. A partition that was assigned again begins with it.
+    this.#forgetQueued((other) => other.lane === lane && other.state === state)
+  }
+
+  /** The program gets the same `record` in each attempt, but always with the bytes of `original`. */
+  async #retry(
+    { record, original }: Record<'record' | 'original', ConsumerRecord<K, V>>,
+    signal: AbortSignal,
+    error: unknown
+  ): Promise<void> {
+    const restore = () => (Object.isFrozen(record) ? copyRecord(original) : Object.assign(record, copyRecord(original)))
+    const before = this.#retries?.attemptsBefore(record) ?? 0
+    for (let attempt = 1; !signal.aborted; attempt++) {
+      const step = await this.#failures.handle({ record: restore(), error, attempt: before + attempt })
+      if (step.kind === 'copied') return
+      if (step.kind === 'endRun') break
+
+      await sleep(this.#engine.world, step.delayMs, signal)
+      await unlessAborted(loadAgain(this.#engine.world, original), signal)
+      try {
+        await this.#call(restore(), signal, attempt + 1)
+        return
+      } catch (next) {
+        error = next
+      }
+    }
+    throw error
+  }
+
+  /** Waits for the handlers of revoked partitions, or of all partitions at the end. */
+  async #drain(goes: (state: PartitionState) => boolean, limitMs: number): Promise<void> {
+    this.#keepGaps(goes)
+    this.#dispatch()
+    const timer = this.#engine.world.timers.schedule(limitMs, () => {
+      this.#forgetQueued(({ state }) => goes(state))
+      this.#checkIdle()
+    })
+    const isQueued = (): boolean => this.#queued().some(({ state }) => goes(state))
+    await this.#whenIdle(() => ![...this.#running].some(({ work }) => goes(work.state)) && !isQueued())
+    timer.cancel()
+  }
+
+  /**
+   * Drops waiting records, which other members will read, unless a later record of their partition is finished or in progress: the later
+   * one would otherwise be delivered again.
+   */
+  #keepGaps(goes: (state: PartitionState) => boolean): void {
+    const last = new Map<PartitionState, number>()
+    for (const { state } of this.#queued()) if (!last.has(state)) last.set(state, state.unfinished.lastDone)
+    for (const { work } of this.#running) last.set(work.state, Math.max(work.record.offset, last.get(work.state) ?? -1))
+    this.#forgetQueued(({ state, record }) => {
+      return goes(state) && (record.offset > (last.get(state) ?? -1) || state.isPaused || state.isHeld)
+    })
+  }
+
+  #queued(): Work<K, V>[] {
+    return [...this.#lanes.values()].flatMap(({ works }) => works.toArray())
+  }
+
+  #forgetQueued(goes: (work: Work<K, V>) => boolean): void {
+    for (const lane of this.#lanes.values()) {
+      for (const { state } of lane.works.remove(goes)) this.#backlog.add(state, -1)
+      if (lane.works.first === undefined && ![...this.#running].some(({ work }) => work.lane === lane)) {
+        this.#lanes.delete(lane.name)
+        this.#held.delete(lane)
+      }
+    }
+    this.#ready.remove(({ works }) => works.first === undefined)
+  }
+
+  #checkIdle(): void {
+    if (this.#idle.length > 0) for (const check of [...this.#idle]) check()
+  }
+
+  #whenIdle(isIdle: () => boolean): Promise<void> {
+    return new Promise((resolve) => {
+      const check = (): void => {
+        if (!isIdle()) return
+        this.#idle = this.#idle.filter((each) => each !== check)
+        resolve()
+      }
+      this.#idle.push(check)
+      check()
+    })
+  }
+
+  #fail(error: unknown): void {
+    this.#failure ??= { error }
+    this.#forgetQueued(() => true)
+    this.#stop.abort(error)
+    this.#wake()
+  }
+}

@@ -1,0 +1,221 @@
+// Delivers records one by one on request, so that a slow reader also slows down fetching. A record is finished when the next one is
+// requested, or by `ack()` (with `ack: 'manual'` only then). Ending the loop by break or an error leaves the last record unfinished unless
+// it was acknowledged; then finished records are committed.
+import { Readable } from 'node:stream'
+import { ReadableStream } from 'node:stream/web'
+import { warnAsConsumer } from '../../logging.ts'
+import { END_TIMEOUT_MS, type Ending } from '../../network/ending.ts'
+import { endsWithin } from '../../network/retry.ts'
+import { invalidConfig } from '../../options.ts'
+import type { ConsumerEngine } from './engine.ts'
+import type { PartitionState } from '../fetch/partition-state.ts'
+import type { ConsumerRecord } from '../record.ts'
+import type { RebalanceListener } from '../types.ts'
+
+export interface StreamOptions {
+  /** Ends the loop without an error. */
+  readonly signal?: AbortSignal
+  /**
+   * `manual`: only `record.ack()` finishes a record. Use it with `toReadable()` and `toReadableStream()` of the stream, which feed streams
+   * of Node and the web.
+   */
+  readonly ack?: 'auto' | 'manual'
+  /** As for `run`. */
+  readonly listener?: RebalanceListener
+}
+
+interface Pulled<K, V> {
+  readonly state: PartitionState
+  readonly version: number
+  readonly record: ConsumerRecord<K, V>
+}
+
+const POLL_MS = 60_000
+
+export class RecordStream<K = Buffer, V = Buffer>
+  implements AsyncIterableIterator<ConsumerRecord<K, V>>, AsyncDisposable
+{
+  readonly #engine: ConsumerEngine<K, V>
+  readonly #signal: AbortSignal | undefined
+  readonly #isManual: boolean
+  readonly #ownsSubscription: boolean
+  /** Records from the fetcher that are not delivered yet. */
+  #pulled: Pulled<K, V>[] = []
+  #at = 0
+  /** Records of paused partitions. */
+  #parked: Pulled<K, V>[] = []
+  #current: Pulled<K, V> | undefined
+  readonly #seen = new Set<PartitionState>()
+  #ended: Promise<void> | undefined
+  /** Called when the reader requests the next record, or ends the iteration. */
+  #cameBack: (() => void) | undefined
+
+  constructor(engine: ConsumerEngine<K, V>, options: StreamOptions, ownsSubscription: boolean) {
+    this.#engine = engine
+    this.#signal = options.signal
+    this.#isManual = options.ack === 'manual'
+    this.#ownsSubscription = ownsSubscription
+    engine.setDrain((states, limitMs) => this.#drain(states, limitMs))
+  }
+
+  async next(): Promise<IteratorResult<ConsumerRecord<K, V>, undefined>> {
+    this.#finishCurrent()
+    this.#cameBack?.()
+    for (;;) {
+      if (this.#ended !== undefined || this.#signal?.aborted || this.#engine.isClosing()) {
+        await this.#end()
+        return { done: true, value: undefined }
+      }
+      const pulled = this.#shift()
+      if (pulled !== undefined) {
+        this.#current = pulled
+        this.#engine.gave()
+        return { done: false, value: pulled.record }
+      }
+      await this.#pull()
+    }
+  }
+
+  async return(): Promise<IteratorResult<ConsumerRecord<K, V>, undefined>> {
+    await this.#end()
+    return { done: true, value: undefined }
+  }
+
+  /** For pipelines of Node, which read ahead: use `ack: 'manual'` and `record.ack()` when a record is finished. */
+  toReadable(): Readable {
+    this.#requireManual()
+    return Readable.from(this)
+  }
+
+  /** Like toReadable, for web streams. */
+  toReadableStream(): ReadableStream<ConsumerRecord<K, V>> {
+    this.#requireManual()
+    return ReadableStream.from(this) as ReadableStream<ConsumerRecord<K, V>>
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#end()
+  }
+
+  #requireManual(): void {
+    if (!this.#isManual)
+      throw invalidConfig(
+        "Pipelines read ahead: create the stream with { ack: 'manual' } and call record.ack() when a record is finished"
+      )
+  }
+
+  async #pull(): Promise<void> {
+    const signal = this.#signal
+    const until = (): boolean => this.#parked.some(({ state }) => !state.isPaused)
+    try {
+      for (const state of this.#seen) if (state.isGone) this.#seen.delete(state)
+      const { records, taken } = await this.#engine.take({
+        timeoutMs: POLL_MS,
+        signal,
+        max: this.#engine.maxPollRecords,
+        until
+      })
+      const pulled: Pulled<K, V>[] = []
+      for (const { state, from, to } of taken) {
+        this.#seen.add(state)
+        for (let at = from; at < to; at++) {
+          const record = records[at]
+          state.unfinished.add(record.offset)
+          pulled.push({ state, version: state.version, record })
+        }
+      }
+      this.#pulled = pulled
+      this.#at = 0
+    } catch (error) {
+      if (signal?.aborted) return
+      // Closes the stream, because a loop does not close an iterator that throws.
+      await this.#end().catch(() => {})
+      throw error
+    }
+  }
+
+  #shift(): Pulled<K, V> | undefined {
+    if (this.#parked.length > 0) {
+      const at = this.#parked.findIndex(({ state }) => !state.isPaused)
+      if (at >= 0) {
+        const [pulled] = this.#parked.splice(at, 1)
+        if (isCurrent(pulled)) return pulled
+        return this.#shift()
+      }
+    }
+    while (this.#at < this.#pulled.length) {
+      const pulled = this.#pulled[this.#at++]
+      if (!isCurrent(pulled)) continue
+      if (!pulled.state.isPaused) return pulled
+      this.#parked.push(pulled)
+    }
+    return undefined
+  }
+
+  #finishCurrent(): void {
+    const current = this.#current
+    this.#current = undefined
+    if (current === undefined || this.#isManual) return
+    const { state, version, record } = current
+    if (!state.isGone && state.version === version) state.unfinished.finish(record.offset)
+  }
+
+  /**
+   * Undelivered records are dropped, so that others read them. In a rebalance the reader is inside `next`, and its last record is
+   * finished. When the consumer is closed the reader may still handle a record, which is finished when it returns.
+   */
+  async #drain(states: readonly PartitionState[], limitMs: number): Promise<void> {
+    const gone = new Set(states)
+    this.#pulled = this.#pulled.slice(this.#at).filter(({ state }) => !gone.has(state))
+    this.#at = 0
+    this.#parked = this.#parked.filter(({ state }) => !gone.has(state))
+    if (this.#current === undefined || !gone.has(this.#current.state)) return
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#cameBack = resolve
+    const waitMs = Math.round(this.#engine.closing.loopMs(limitMs))
+    if (await endsWithin(this.#engine.world, promise, waitMs)) return
+    const message = `The loop has not asked for its next record for ${waitMs} ms: its current record stays uncommitted`
+    warnAsConsumer(this.#engine, message)
+  }
+
+  #end(): Promise<void> {
+    this.#ended ??= this.#finish()
+    return this.#ended
+  }
+
+  async #finish(): Promise<void> {
+    this.#current = undefined
+    this.#cameBack?.()
+    const ending = this.#engine.ending('Ending the stream', END_TIMEOUT_MS)
+    try {
+      await this.#leave(ending)
+    } finally {
+      ending.done(this.#engine.isClosing() ? undefined : 'The last offsets may not be committed')
+      this.#engine.setDrain(undefined)
+    }
+  }
+
+  async #leave(ending: Ending): Promise<void> {
+    if (this.#ownsSubscription || this.#engine.isClosing()) {
+      await this.#engine.unsubscribe(ending)
+      return
+    }
+    await this.#engine.commitFinished(ending).finally(() => this.#rewind())
+  }
+
+  /** Records that were taken and are not finished are read again. */
+  #rewind(): void {
+    for (const state of this.#seen) {
+      const first = state.unfinished.first
+      if (!state.isGone && first !== undefined) state.seek(first, state.position.epoch)
+    }
+  }
+}
+
+function isCurrent({ state, version }: Pulled<unknown, unknown>): boolean {
+  return !state.isGone && !state.isLeaving && state.version === version
+}

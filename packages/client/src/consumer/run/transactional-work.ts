@@ -1,0 +1,171 @@
+// Consumes, transforms and produces exactly once: one batch of records, its results and its offsets are in one transaction. After a
+// failure the consumer returns to the start of the batch. Temporary errors (a rebalance, a coordinator that moves) are retried with the
+// partitions that are assigned then.
+import { isError } from '@odradek/base'
+import type { World } from '@odradek/world'
+import { closedError, illegalState, KafkaError, toKafkaError } from '../../errors.ts'
+import { backoffMs, sleep } from '../../network/retry.ts'
+import type { Producer, Transaction } from '../../producer/producer.ts'
+import { UNTIL_IDLE } from '../../producer/transaction-turns.ts'
+import { partitionKey, type TopicPartition } from '../../types.ts'
+import type { Consumer } from '../consumer.ts'
+import type { ConsumerRecords } from '../consumer-records.ts'
+import type { PollOptions } from '../types.ts'
+
+export interface ConsumeTransaction<K, V> extends Pick<Transaction, 'send' | 'sendBatch'> {
+  readonly records: ConsumerRecords<K, V>
+}
+
+export interface ConsumeTransactionOptions extends PollOptions {
+  /**
+   * The transactional id of the producer that is created for the consumer. A stable id immediately ends transactions that a crash left
+   * open. Default: a new one.
+   */
+  readonly transactionalId?: string
+  /** The number of retries after temporary errors. Default 10. */
+  readonly retries?: number
+}
+
+const BACKOFF = { initialMs: 100, maxMs: 1000 }
+
+/** The temporary errors: the group has rebalanced, or a broker requests an abort. */
+const passing: ReadonlySet<string> = new Set([
+  'ILLEGAL_GENERATION',
+  'UNKNOWN_MEMBER_ID',
+  'STALE_MEMBER_EPOCH',
+  'FENCED_MEMBER_EPOCH',
+  'REBALANCE_IN_PROGRESS',
+  'TRANSACTION_ABORTABLE',
+  'CONCURRENT_TRANSACTIONS'
+])
+
+const isPassing = (error: unknown): boolean =>
+  error instanceof KafkaError && (error.retriable || passing.has(error.code))
+
+export class TransactionalWork<K, V> {
+  readonly #consumer: Consumer<K, V>
+  readonly #world: World
+  readonly #makeProducer: (transactionalId: string | undefined) => Producer
+  #producer: Producer | undefined
+  #isRunning = false
+  #isStopped = false
+  /** The records of a commit that has failed and may have taken effect. */
+  #inDoubt: ConsumerRecords<K, V> | undefined
+
+  constructor(consumer: Consumer<K, V>, world: World, makeProducer: (transactionalId: string | undefined) => Producer) {
+    this.#consumer = consumer
+    this.#world = world
+    this.#makeProducer = makeProducer
+  }
+
+  /** Begins no further transaction, and waits for the running one, which needs its consumer until the commit. */
+  async stop(timeoutMs: number): Promise<void> {
+    this.#isStopped = true
+    await this.#producer?.[UNTIL_IDLE](timeoutMs)
+  }
+
+  async close(timeoutMs: number): Promise<void> {
+    await this.#producer?.close({ timeoutMs })
+  }
+
+  /** Resolves to the number of records; 0 means that none arrived in time and `body` was not called. */
+  async run(
+    body: (transaction: ConsumeTransaction<K, V>) => Promise<unknown>,
+    options: ConsumeTransactionOptions
+  ): Promise<number> {
+    if (this.#isStopped) throw closedError()
+
+    // Two calls would share the consumer's position, and one would commit the records of the other.
+    if (this.#isRunning) throw illegalState('Another transaction of this consumer is running: await it first')
+
+    this.#isRunning = true
+    try {
+      return await this.#runWithRetries(body, options)
+    } finally {
+      this.#isRunning = false
+    }
+  }
+
+  async #runWithRetries(
+    body: (transaction: ConsumeTransaction<K, V>) => Promise<unknown>,
+    options: ConsumeTransactionOptions
+  ): Promise<number> {
+    const { retries = 10, signal, timeoutMs } = options
+    if (this.#producer === undefined && options.transactionalId !== undefined) {
+      // Offsets in the open transaction of a crashed predecessor keep the consumer from reading, until this id has aborted it.
+      this.#producer = this.#makeProducer(options.transactionalId)
+      // The first transaction tries again, and reports the failure.
+      this.#producer.initTransactions().catch(() => {})
+    }
+    for (let failures = 0; ; failures++) {
+      try {
+        if (this.#inDoubt !== undefined) await this.#skipCommitted(this.#inDoubt, signal)
+      } catch (error) {
+        if (isPassing(error) && failures < retries) continue
+        throw error
+      }
+      const records = await this.#consumer.poll({ signal, timeoutMs })
+      if (records.isEmpty || this.#isStopped) return 0
+      this.#producer ??= this.#makeProducer(options.transactionalId)
+      let isCommitting = false
+      try {
+        await this.#producer.transaction(
+          async ({ sendOffsets, ...sending }) => {
+            await body({ records, ...sending })
+
+            // The offsets are sent first, because the coordinator's refusal of a fenced member is worth a retry.
+            const offsets = this.#offsetsToCommit(records)
+            await sendOffsets(offsets, this.#consumer.groupMetadata(), { signal })
+            requireOffsetForEach(records.partitions, offsets)
+            isCommitting = true
+          },
+          { signal }
+        )
+        return records.count
+      } catch (error) {
+        if (isCommitting) await this.#skipCommitted(records, signal).catch(() => this.#putBack(records))
+        else this.#putBack(records)
+        if (isPassing(error) && failures < retries) {
+          await sleep(this.#world, backoffMs(BACKOFF, failures, this.#world), signal)
+          continue
+        }
+        // The producer may be fenced or unusable, so the next transaction gets a new one.
+        const producer = this.#producer
+        this.#producer = undefined
+        await producer.close().catch(() => {})
+        throw isError(error) ? error : toKafkaError(error)
+      }
+    }
+  }
+
+  #offsetsToCommit(records: ConsumerRecords<K, V>) {
+    const read = new Set(records.partitions.map(({ topic, partition }) => partitionKey(topic, partition)))
+    return this.#consumer.consumedOffsets().filter(({ topic, partition }) => read.has(partitionKey(topic, partition)))
+  }
+
+  /** After a failed commit the group's offsets decide where to continue. No transaction begins until they are known. */
+  async #skipCommitted(records: ConsumerRecords<K, V>, signal: AbortSignal | undefined): Promise<void> {
+    this.#inDoubt = records
+    const assigned = this.#consumer.assignment().filter((topicPartition) => records.records(topicPartition).length > 0)
+    if (assigned.length > 0) this.#putBack(records, await this.#consumer.committed(assigned, { signal }))
+    this.#inDoubt = undefined
+  }
+
+  #putBack(records: ConsumerRecords<K, V>, committed?: ReadonlyMap<string, { offset: number } | undefined>): void {
+    const assigned = new Set(this.#consumer.assignment().map(({ topic, partition }) => partitionKey(topic, partition)))
+    for (const topicPartition of records.partitions) {
+      const key = partitionKey(topicPartition.topic, topicPartition.partition)
+      const [first] = records.records(topicPartition)
+      if (assigned.has(key))
+        this.#consumer.seek(topicPartition, Math.max(first.offset, committed?.get(key)?.offset ?? 0))
+    }
+  }
+}
+
+/** Without its offset, the records of a partition would be transformed again. */
+function requireOffsetForEach(read: readonly TopicPartition[], offsets: readonly TopicPartition[]): void {
+  const toKey = ({ topic, partition }: TopicPartition) => partitionKey(topic, partition)
+  const missing = new Set(read.map(toKey)).difference(new Set(offsets.map(toKey)))
+  if (missing.size > 0)
+    throw illegalState(`The consumer gave up ${[...missing]} during the transaction, which is aborted`)
+}

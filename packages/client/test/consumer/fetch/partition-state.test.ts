@@ -1,0 +1,61 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { assertFields } from '@odradek/testkit/assert-fields'
+import { HandlerBacklog } from '../../../src/consumer/run/handler-backlog.ts'
+import { PartitionState, UnfinishedOffsets } from '../../../src/consumer/fetch/partition-state.ts'
+
+for (const jump of ['seek', 'reset'])
+  test(`a ${jump} keeps nothing of the old position`, () => {
+    const state = Object.assign(new PartitionState('a', 0), {
+      topicId: 'old',
+      retryAtMs: 9,
+      bufferedBytes: 9,
+      skippedFrom: 9
+    })
+    state.unfinished.add(1)
+    assert.deepEqual(
+      [0, 59_999, 60_000].map((now) => state.waitsForWork(now)),
+      [true, true, false]
+    )
+    if (jump === 'seek') state.seek(5)
+    else state.requestReset({ kind: 'latest' })
+    assertFields(
+      { ...state },
+      { topicId: undefined, retryAtMs: 0, bufferedBytes: 0, skippedFrom: undefined, version: 1, fetchVersion: 1 }
+    )
+    state.unfinished.add(5)
+    assert.deepEqual([state.unfinished.first, state.waitsForWork(60_000)], [5, true])
+  })
+
+test('a partition delivers nothing while it is paused, held, leaving or gone', () => {
+  for (const flag of ['isPaused', 'isHeld', 'isLeaving', 'isGone']) {
+    const state = new PartitionState('a', 0)
+    state.seek(0)
+    assert.deepEqual([state.canDeliver, Object.assign(state, { [flag]: true }).canDeliver], [true, false], flag)
+  }
+})
+
+test('offsets that are finished or added a second time change nothing', () => {
+  const offsets = new UnfinishedOffsets()
+  for (const offset of [0, 1, 2, 3]) offsets.add(offset)
+  for (const offset of [0, 0]) offsets.finish(offset)
+  for (const offset of [1, 2]) offsets.addFirst(offset)
+  assert.deepEqual([offsets.first, offsets.lastDone], [1, -1])
+  for (const offset of [3, 2]) offsets.finish(offset)
+  assert.equal(offsets.lastDone, 3)
+  offsets.finish(1)
+  assert.equal(offsets.first, undefined)
+})
+
+test('a stuck partition leaves the others their share of the backlog, and gives up its own when it is empty', () => {
+  const backlog = new HandlerBacklog(100)
+  const [stuck, other] = [0, 1].map((partition) => new PartitionState('a', partition))
+  backlog.add(stuck, 60)
+  backlog.markBlocked(true)
+  assert.deepEqual(
+    [stuck.isBlocked, backlog.rooms(false)(stuck), backlog.rooms(true)(stuck), backlog.rooms(false)(other)],
+    [true, 0, 40, 50]
+  )
+  backlog.add(stuck, -60)
+  assert.deepEqual([stuck.isBlocked, backlog.rooms(false)(other)], [false, 100])
+})

@@ -1,0 +1,90 @@
+// The state of a member of a streams group: no task is forgotten when a response is lost.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { ErrorCode, StreamsGroupHeartbeatResponse } from '@odradek/protocol'
+import { StreamsMember } from '../../../src/consumer/group/streams-member.ts'
+
+const respond = (memberEpoch: number, partitions?: number[], statusCode?: number) =>
+  StreamsGroupHeartbeatResponse.create({
+    memberEpoch,
+    ...(partitions && { activeTasks: [{ subtopologyId: '0', partitions }], standbyTasks: [], warmupTasks: [] }),
+    status: statusCode === undefined ? null : [{ statusCode, statusDetail: '' }]
+  })
+
+const partitionsOf = (member: StreamsMember) => member.target?.active.flatMap(({ partitions }) => partitions)
+
+function reconcile(member: StreamsMember): void {
+  if (member.target !== undefined) member.own(member.target)
+  member.target = undefined
+}
+
+test('accepted tasks are confirmed once', () => {
+  const member = new StreamsMember()
+  assert.equal(member.next().isJoining, true)
+  member.onResponse(respond(1, [0, 1]))
+  assert.deepEqual(partitionsOf(member), [0, 1])
+  reconcile(member)
+  assert.deepEqual(member.next().owned?.active, [{ subtopologyId: '0', partitions: [0, 1] }])
+  member.onResponse(respond(1))
+  assert.equal(member.next().owned, null)
+  assert.equal(member.target, undefined)
+})
+
+test('after a lost answer the member asks for all its tasks and keeps those that it has', () => {
+  const member = new StreamsMember()
+  member.next()
+  member.onResponse(respond(1, [0]))
+  reconcile(member)
+  member.next()
+  member.onResponseLost()
+  assert.deepEqual([member.next().memberEpoch, member.committerEpoch, member.hasLostPartitions], [0, 1, false])
+  member.onResponse(respond(2, [0, 1]))
+  assert.deepEqual(partitionsOf(member), [0, 1])
+  reconcile(member)
+  assert.deepEqual([member.next().memberEpoch, member.hasNews], [2, true])
+})
+
+test('a group that becomes ready reports its tasks again', () => {
+  const member = new StreamsMember()
+  member.next()
+  member.onResponse(respond(1, [], 5))
+  reconcile(member)
+  assert.equal(member.isReady, false)
+  member.next()
+  member.onResponse(respond(1))
+  assert.equal(member.target?.isReady, true)
+})
+
+test('a fenced member has lost its tasks, and answers to earlier requests are ignored', () => {
+  const member = new StreamsMember()
+  member.next()
+  member.onResponse(respond(3, [0]))
+  member.next()
+  member.fence()
+  member.onResponse(respond(4, [0, 1]))
+  assert.deepEqual([member.memberEpoch, member.committerEpoch, member.target], [0, 3, undefined])
+  member.hasLostPartitions = false
+  member.next()
+  assert.equal(
+    member.onResponse(StreamsGroupHeartbeatResponse.create({ errorCode: ErrorCode.UNKNOWN_MEMBER_ID })).kind,
+    'fenced'
+  )
+})
+
+test('tasks arrive also when they went to a heartbeat that the member had given up', () => {
+  const member = new StreamsMember()
+  let [assigned, joins] = [[0], 0]
+  const beat = () => {
+    const { isJoining } = member.next()
+    if (isJoining) joins++
+    member.onResponse(respond(1, isJoining ? assigned : undefined))
+    reconcile(member)
+  }
+  beat()
+  member.next()
+  member.onResponseLost()
+  beat()
+  assigned = [0, 1]
+  for (let count = 0; count < 200; count++) beat()
+  assert.deepEqual([member.owned.active[0].partitions, joins], [[0, 1], 3])
+})
