@@ -92,6 +92,8 @@ export type {
   TransactionDescription,
   TransactionListing
 } from './admin/transactions.ts'
+export type { Consumer } from './consumer/consumer.ts'
+export type { ConsumerRecords } from './consumer/consumer-records.ts'
 export type {
   AssignorInput,
   AssignorPartition,
@@ -100,9 +102,6 @@ export type {
   MemberSubscription,
   RebalanceProtocol
 } from './consumer/group/assignors/types.ts'
-export type { Consumer } from './consumer/consumer.ts'
-export type { ConsumerRecords } from './consumer/consumer-records.ts'
-export type { ConsumerInterceptor } from './consumer/interceptors.ts'
 export type {
   ServedPartitions,
   StreamsApplication,
@@ -112,6 +111,8 @@ export type {
   StreamsTaskIds,
   StreamsTasks
 } from './consumer/group/streams-group.ts'
+export type { SubscribeTo } from './consumer/group/subscriber.ts'
+export type { ConsumerInterceptor } from './consumer/interceptors.ts'
 export type { ConsumerOptions } from './consumer/options.ts'
 export type { ConsumerRecord } from './consumer/record.ts'
 export { retryTopics } from './consumer/run/retry-topics.ts'
@@ -124,7 +125,6 @@ export type {
   RunOptions
 } from './consumer/run/run-options.ts'
 export type { RecordStream, StreamOptions } from './consumer/run/stream.ts'
-export type { SubscribeTo } from './consumer/group/subscriber.ts'
 export type { ConsumeTransaction, ConsumeTransactionOptions } from './consumer/run/transactional-work.ts'
 export type {
   CloseOptions,

@@ -1,7 +1,16 @@
 // Deployments that change the option `retry` of a run while records wait in its retry topics.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type Admin, backoff, type ConsumerRecord, type RunOptions, retryTopics, simulateKafka, string, topic } from 'odradek'
+import {
+  type Admin,
+  backoff,
+  type ConsumerRecord,
+  type RunOptions,
+  retryTopics,
+  simulateKafka,
+  string,
+  topic
+} from 'odradek'
 
 type Retry = RunOptions['retry']
 type Handler = (record: ConsumerRecord<Buffer, string>) => unknown

@@ -32,31 +32,34 @@ function scenario(name: string, body: (kafka: Kafka, sleep: (ms: number) => Prom
 }
 
 for (const [kind, create] of Object.entries(consumers)) {
-  scenario(`with manual acks, a ${kind} finishes no record that the sink of a pipeline has not written`, async (kafka, sleep) => {
-    const written = new Set<string>()
-    const createSink = (room: number) =>
-      new Writable({
-        objectMode: true,
-        write(record: ConsumerRecord, _, done) {
-          void sleep(10).then(() => {
-            if (room-- === 0) return done(new Error('The disk is full'))
-            written.add(String(record.value))
-            record.ack()
-            done()
-          })
+  scenario(
+    `with manual acks, a ${kind} finishes no record that the sink of a pipeline has not written`,
+    async (kafka, sleep) => {
+      const written = new Set<string>()
+      const createSink = (room: number) =>
+        new Writable({
+          objectMode: true,
+          write(record: ConsumerRecord, _, done) {
+            void sleep(10).then(() => {
+              if (room-- === 0) return done(new Error('The disk is full'))
+              written.add(String(record.value))
+              record.ack()
+              done()
+            })
+          }
+        })
+
+      await using manual = create(kafka)
+      await assert.rejects(pipeline(manual.stream('orders', { ack: 'manual' }), createSink(3)), /disk is full/)
+      await manual.close()
+
+      // A function at the end of a pipeline is a loop like any other.
+      await pipeline(create(kafka).stream('orders'), async (source: Source) => {
+        for await (const { value } of source) {
+          if (written.add(String(value)).size === VALUES.length) break
         }
       })
-
-    await using manual = create(kafka)
-    await assert.rejects(pipeline(manual.stream('orders', { ack: 'manual' }), createSink(3)), /disk is full/)
-    await manual.close()
-
-    // A function at the end of a pipeline is a loop like any other.
-    await pipeline(create(kafka).stream('orders'), async (source: Source) => {
-      for await (const { value } of source) {
-        if (written.add(String(value)).size === VALUES.length) break
-      }
-    })
-    assert.deepEqual(written, new Set(VALUES))
-  })
+      assert.deepEqual(written, new Set(VALUES))
+    }
+  )
 }

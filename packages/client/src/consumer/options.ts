@@ -6,8 +6,8 @@ import type { Cluster } from '../network/cluster.ts'
 import type { ClientOptions } from '../options.ts'
 import type { Deserializer } from '../serdes/serde.ts'
 import type { ConsumerAssignor } from './group/assignors/types.ts'
-import type { ConsumerInterceptor } from './interceptors.ts'
 import type { StreamsApplication } from './group/streams-group.ts'
+import type { ConsumerInterceptor } from './interceptors.ts'
 import type { TopicPartitionOffset } from './types.ts'
 
 type Replaced =

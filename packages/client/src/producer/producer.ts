@@ -516,12 +516,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   /** Serializes a record and sends it. Every error becomes a rejection. */
-  #send(
-    topic: AnyTopic,
-    record: AnyRecord,
-    signal: AbortSignal | undefined,
-    nowMs?: number
-  ): Promise<RecordMetadata> {
+  #send(topic: AnyTopic, record: AnyRecord, signal: AbortSignal | undefined, nowMs?: number): Promise<RecordMetadata> {
     try {
       const interceptors = this.#interceptors
       if (interceptors === undefined) return this.#sendPrepared(this.#prepare(topic, record, nowMs), signal)
@@ -569,7 +564,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
 
     // While earlier records wait for memory, a smaller one must not pass them.
     const delivery = waiting.isShort ? undefined : this.#append(record, state)
-    if (delivery !== undefined) return signal === undefined ? delivery : this.#trackInTransaction(unlessAborted(delivery, signal))
+    if (delivery !== undefined)
+      return signal === undefined ? delivery : this.#trackInTransaction(unlessAborted(delivery, signal))
 
     const delayed = this.#trackInTransaction(waiting.forMemory(record, signal))
     this.#accumulator.isShort = true

@@ -20,11 +20,11 @@ import {
   shareWorkerField
 } from '@odradek/protocol'
 import type { ClientConnection } from '@odradek/transport'
-import { Alarms } from '../consumer/fetch/alarms.ts'
 import type { Taken } from '../consumer/consumer-records.ts'
+import { Alarms } from '../consumer/fetch/alarms.ts'
 import type { Deserializers } from '../consumer/fetch/fetched-records.ts'
-import type { TopicIdPartitions } from '../consumer/group/consumer-member.ts'
 import { PartitionState } from '../consumer/fetch/partition-state.ts'
+import type { TopicIdPartitions } from '../consumer/group/consumer-member.ts'
 import type { ConsumerRecord } from '../consumer/record.ts'
 import { KafkaError, toKafkaError } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'

@@ -18,8 +18,8 @@ import {
 } from '@odradek/protocol'
 import { KafkaError } from '../../errors.ts'
 import type { Deserializer } from '../../serdes/serde.ts'
-import type { PartitionState } from './partition-state.ts'
 import { ConsumerRecord, legacyRecord, type RecordSource } from '../record.ts'
+import type { PartitionState } from './partition-state.ts'
 
 export type FetchedPartition = FetchResponse['responses'][number]['partitions'][number]
 

@@ -13,11 +13,11 @@ import type { Cluster } from '../../network/cluster.ts'
 import type { LeaderHint } from '../../network/metadata.ts'
 import { backoffMs } from '../../network/retry.ts'
 import { partitionKey } from '../../types.ts'
-import { Alarms } from './alarms.ts'
 import type { ConsumerMetrics } from '../consumer-metrics.ts'
+import type { ConsumerRecord } from '../record.ts'
+import { Alarms } from './alarms.ts'
 import { type Deserializers, type FetchedPartition, FetchedRecords } from './fetched-records.ts'
 import type { PartitionState } from './partition-state.ts'
-import type { ConsumerRecord } from '../record.ts'
 
 export interface FetcherOptions {
   readonly cluster: Cluster

@@ -9,10 +9,10 @@ import { warnAsConsumer } from '../../logging.ts'
 import type { Cluster } from '../../network/cluster.ts'
 import { backoffMs, endsWithin } from '../../network/retry.ts'
 import { addTo, partitionKey } from '../../types.ts'
-import { Alarms } from './alarms.ts'
 import type { OffsetStore } from '../group/offsets.ts'
-import type { PartitionState, ResetStrategy } from './partition-state.ts'
 import type { TopicPartitionOffset } from '../types.ts'
+import { Alarms } from './alarms.ts'
+import type { PartitionState, ResetStrategy } from './partition-state.ts'
 
 export interface PositionsOptions {
   readonly cluster: Cluster

@@ -2,8 +2,8 @@
 import { invalidConfig } from '../../options.ts'
 import type { Deserializer } from '../../serdes/serde.ts'
 import type { Topic } from '../../topic.ts'
-import type { Deserializers } from './fetched-records.ts'
 import type { RetryTopicsRun } from '../run/retry-topics.ts'
+import type { Deserializers } from './fetched-records.ts'
 
 type Settings = Readonly<Record<'key.deserializer' | 'value.deserializer', unknown>>
 

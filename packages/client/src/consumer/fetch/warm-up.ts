@@ -4,9 +4,9 @@ import type { RecordHeader } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { endsWithin } from '../../network/retry.ts'
 import { keepRecords, type Taken } from '../consumer-records.ts'
-import type { Deserializers } from './fetched-records.ts'
 import type { PollWait } from '../poll-wait.ts'
 import { type ConsumerRecord, readSource } from '../record.ts'
+import type { Deserializers } from './fetched-records.ts'
 
 interface RawRecord {
   readonly rawKey: Buffer | null

@@ -21,6 +21,7 @@ import { warnAsConsumer } from '../../logging.ts'
 import type { Cluster } from '../../network/cluster.ts'
 import { unlessAborted } from '../../network/retry.ts'
 import { partitionKey, type TopicPartition } from '../../types.ts'
+import type { ConsumerGroupMetadata } from '../types.ts'
 import type {
   AssignorPartition,
   ConsumerAssignor,
@@ -28,7 +29,6 @@ import type {
   MemberSubscription,
   RebalanceProtocol
 } from './assignors/types.ts'
-import type { ConsumerGroupMetadata } from '../types.ts'
 import type { LeaveOptions, Membership, MembershipHost, Subscription } from './membership.ts'
 
 export interface ClassicOptions {

@@ -8,8 +8,8 @@ import { invalidConfig } from '../../options.ts'
 import { requireOffsets } from '../../partition-checks.ts'
 import { type Named, type TopicPartition, withNames } from '../../types.ts'
 import type { Assignment } from '../assignment.ts'
-import type { CommitOptions, OffsetStore } from './offsets.ts'
 import type { CommitCallback, TopicPartitionOffset } from '../types.ts'
+import type { CommitOptions, OffsetStore } from './offsets.ts'
 
 export interface CommitsOptions {
   readonly cluster: Cluster

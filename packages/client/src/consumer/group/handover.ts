@@ -7,10 +7,10 @@ import type { Ending } from '../../network/ending.ts'
 import { endsWithin, unlessAborted } from '../../network/retry.ts'
 import type { TopicPartition } from '../../types.ts'
 import type { Assignment } from '../assignment.ts'
-import { type Drain, toListenerError } from '../run/engine.ts'
-import type { CommitOptions } from './offsets.ts'
 import type { PartitionState } from '../fetch/partition-state.ts'
+import { type Drain, toListenerError } from '../run/engine.ts'
 import type { RebalanceListener } from '../types.ts'
+import type { CommitOptions } from './offsets.ts'
 
 /** How long a rebalance waits for gaps before finished records. If a gap stays, the records after it are delivered again. */
 const GAPS_MS = 5_000

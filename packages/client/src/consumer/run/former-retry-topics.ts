@@ -9,9 +9,9 @@ import { partitionKey, type TopicPartition } from '../../types.ts'
 import { FetchedRecords } from '../fetch/fetched-records.ts'
 import { listLogOffsets } from '../fetch/log-offsets.ts'
 import { PartitionState } from '../fetch/partition-state.ts'
+import type { Subscriber } from '../group/subscriber.ts'
 import type { ConsumerRecord } from '../record.ts'
 import type { RetryTopicsRun } from './retry-topics.ts'
-import type { Subscriber } from '../group/subscriber.ts'
 
 export type GroupOffset = TopicPartition & { readonly offset: number }
 

@@ -11,9 +11,9 @@ import type { Cluster } from '../../network/cluster.ts'
 import { invalidConfig } from '../../options.ts'
 import type { CallOptions } from '../../types.ts'
 import type { PartitionState, ResetStrategy } from '../fetch/partition-state.ts'
+import { type SubscribeTo, topicNames } from '../group/subscriber.ts'
 import { type ConsumerRecord, overrideFields } from '../record.ts'
 import type { RetryTopics, RetryTopicsOptions, RunOptions } from './run-options.ts'
-import { type SubscribeTo, topicNames } from '../group/subscriber.ts'
 
 type AnyRecord = ConsumerRecord<unknown, unknown>
 type Origin = Pick<AnyRecord, 'topic' | 'partition' | 'offset' | 'timestamp'>

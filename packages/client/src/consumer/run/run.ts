@@ -7,14 +7,14 @@ import type { DeadLetterSender } from '../../failures/copies.ts'
 import { Failures } from '../../failures/failures.ts'
 import { END_TIMEOUT_MS } from '../../network/ending.ts'
 import { sleep, unlessAborted } from '../../network/retry.ts'
+import type { PartitionState } from '../fetch/partition-state.ts'
+import { loadAgain } from '../fetch/warm-up.ts'
+import { type ConsumerRecord, copyRecord } from '../record.ts'
 import { Chain } from './chain.ts'
 import { type ConsumerEngine, Turn } from './engine.ts'
 import { HandlerBacklog } from './handler-backlog.ts'
-import type { PartitionState } from '../fetch/partition-state.ts'
-import { type ConsumerRecord, copyRecord } from '../record.ts'
 import type { RetryTopicsRun } from './retry-topics.ts'
 import type { RetryPolicy, RunOptions } from './run-options.ts'
-import { loadAgain } from '../fetch/warm-up.ts'
 
 export interface HandlerContext {
   /** Aborts when the run ends or the partition was lost to another member. */

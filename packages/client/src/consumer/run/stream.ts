@@ -7,10 +7,10 @@ import { warnAsConsumer } from '../../logging.ts'
 import { END_TIMEOUT_MS, type Ending } from '../../network/ending.ts'
 import { endsWithin } from '../../network/retry.ts'
 import { invalidConfig } from '../../options.ts'
-import type { ConsumerEngine } from './engine.ts'
 import type { PartitionState } from '../fetch/partition-state.ts'
 import type { ConsumerRecord } from '../record.ts'
 import type { RebalanceListener } from '../types.ts'
+import type { ConsumerEngine } from './engine.ts'
 
 export interface StreamOptions {
   /** Ends the loop without an error. */

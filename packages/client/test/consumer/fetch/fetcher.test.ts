@@ -3,7 +3,17 @@ import { test } from 'node:test'
 import { OdradekError } from '@odradek/base'
 import { BatchLayout } from '@odradek/protocol'
 import { assertFields } from '@odradek/testkit/assert-fields'
-import { A0, A1, BACKOFF_MS, failure, LOST, OTHER_ID, refusal, TOPIC_ID, watch } from '../../support/scripted-brokers.ts'
+import {
+  A0,
+  A1,
+  BACKOFF_MS,
+  failure,
+  LOST,
+  OTHER_ID,
+  refusal,
+  TOPIC_ID,
+  watch
+} from '../../support/scripted-brokers.ts'
 import { about, assigned, batch } from '../../support/scripted-consumer.ts'
 
 function withInt32(position: number, value: number): Buffer {

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { assertFields } from '@odradek/testkit/assert-fields'
-import { HandlerBacklog } from '../../../src/consumer/run/handler-backlog.ts'
 import { PartitionState, UnfinishedOffsets } from '../../../src/consumer/fetch/partition-state.ts'
+import { HandlerBacklog } from '../../../src/consumer/run/handler-backlog.ts'
 
 for (const jump of ['seek', 'reset'])
   test(`a ${jump} keeps nothing of the old position`, () => {

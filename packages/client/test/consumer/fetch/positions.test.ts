@@ -9,11 +9,11 @@ import {
   type OffsetFetchRequest
 } from '@odradek/protocol'
 import { Assignment } from '../../../src/consumer/assignment.ts'
-import { Handover } from '../../../src/consumer/group/handover.ts'
-import { ConsumerMember } from '../../../src/consumer/group/consumer-member.ts'
-import { OffsetStore } from '../../../src/consumer/group/offsets.ts'
 import { PartitionState, type ResetStrategy } from '../../../src/consumer/fetch/partition-state.ts'
 import { Positions } from '../../../src/consumer/fetch/positions.ts'
+import { ConsumerMember } from '../../../src/consumer/group/consumer-member.ts'
+import { Handover } from '../../../src/consumer/group/handover.ts'
+import { OffsetStore } from '../../../src/consumer/group/offsets.ts'
 import { FakeCluster, settled } from '../../support/fake-cluster.ts'
 
 const ID = 'AAAAAAAAQACAAAAAAAAAAQ'

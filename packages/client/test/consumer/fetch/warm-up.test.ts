@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createSimulation } from '@odradek/world/sim'
 import { PartitionState } from '../../../src/consumer/fetch/partition-state.ts'
-import { PollWait } from '../../../src/consumer/poll-wait.ts'
 import { untilLoaded, warmUp } from '../../../src/consumer/fetch/warm-up.ts'
+import { PollWait } from '../../../src/consumer/poll-wait.ts'
 
 const plain = { deserialize: (bytes: Buffer) => String(bytes) }
 const recordsOf = (...values: (string | null)[]) =>

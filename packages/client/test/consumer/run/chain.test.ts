@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng } from '@odradek/base'
-import { Chain } from '../../../src/consumer/run/chain.ts'
 import { UnfinishedOffsets } from '../../../src/consumer/fetch/partition-state.ts'
+import { Chain } from '../../../src/consumer/run/chain.ts'
 
 interface Item {
   readonly id: number
