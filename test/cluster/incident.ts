@@ -1,5 +1,6 @@
 // The steps of an incident in a simulated cluster: an operator's commands, and brokers that stop and start. Each step runs virtual time
 // until it is done. The topic is not watched by the oracles, because some incidents lose records on purpose.
+
 import assert from 'node:assert/strict'
 import type { BrokerServer } from '@odradek/broker'
 import {
@@ -17,6 +18,7 @@ import {
 } from '@odradek/protocol'
 import { sweepSeeds } from '@odradek/testkit'
 import { type ClusterOptions, SimCluster } from './sim-cluster.ts'
+import { assertNodesHaveListedFiles } from './unlisted-files.ts'
 
 export const ORDERS = 'orders'
 
@@ -34,6 +36,7 @@ export function incident(title: string, options: ClusterOptions, scenario: (step
     await cluster.settle()
     cluster.oracles.length = 0
     await scenario(new Incident(cluster, lines))
+    assertNodesHaveListedFiles(cluster.servers)
   })
 }
 

@@ -1,9 +1,11 @@
 // A year of a cluster: what operators and applications do to it, in a random order, against a plain model.
 // A step does all that the model says, or refuses with its cause. To add steps, list a file of steps/ in STEPS.
+
 import assert from 'node:assert/strict'
 import { errorText } from '@odradek/base'
 import { sweepSeeds } from '@odradek/testkit'
 import type { Simulation } from '@odradek/world/sim'
+import { assertNodesHaveListedFiles } from '../unlisted-files.ts'
 import { Life, type Outcome, type Step } from './life.ts'
 import { assertSameContents, DAY_MS } from './model.ts'
 import { Nodes } from './nodes.ts'
@@ -71,6 +73,7 @@ async function live(sim: Simulation): Promise<void> {
   try {
     for (const step of [...FIRST_STEPS, ...drawn]) await take(life, step)
     await assertClusterMatchesModel(life)
+    assertNodesHaveListedFiles(life.nodes.all)
     for (const step of LAST_STEPS) await take(life, step)
   } catch (cause) {
     throw new Error([errorText(cause), ...life.story].join('\n'), { cause })

@@ -1,5 +1,6 @@
 // A tiered partition under the faults of its brokers and of its store. No record is gone before its retention, every replica serves the
 // same records and outcomes of transactions, and nothing is left in the store afterwards (tiered/oracle.ts checks after every event).
+
 import assert from 'node:assert/strict'
 import { createPrng, type Prng } from '@odradek/base'
 import { CONFIG_RESOURCE_TOPIC } from '@odradek/metadata'
@@ -15,6 +16,7 @@ import { FaultBudget } from '../fault-budget.ts'
 import { ORDERS } from '../incident.ts'
 import { operate, operationOf } from '../operator.ts'
 import { hostOf, PORT, SimCluster, TOPIC } from '../sim-cluster.ts'
+import { assertNodesHaveListedFiles } from '../unlisted-files.ts'
 import { useZeroCopy } from '../zero-copy.ts'
 import { CompactedTopic } from './compacted-topic.ts'
 import { abortedBatches, History, type WrittenBatch } from './history.ts'
@@ -420,6 +422,7 @@ class Run {
 
   /** S4: half-written copies go by themselves, and all objects go with their records, also when the leader dies meanwhile. */
   async end(): Promise<void> {
+    assertNodesHaveListedFiles(this.#cluster.servers)
     const [cluster, store] = [this.#cluster, this.#store]
     const { ending, isUnclean } = this.#menu
     if (!isUnclean && ending !== 'expire') await this.#until('half-written copies are gone', () => this.#isStoreWhole)
