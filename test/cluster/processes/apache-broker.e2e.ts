@@ -1,10 +1,13 @@
 // A broker of Apache Kafka with a controller of Odradek: it registers, forwards requests to the controller, and leads its partitions.
+
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { readFileSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { VERSION } from '@odradek/base'
 import { Kafka, string, topic } from '../../../packages/client/src/index.ts'
+import { readExtensions } from '../../../packages/operations/src/cluster/extensions.ts'
 import { eventually } from '../../client/eventually.ts'
 import { ProcessCluster } from '../../interop/support/cluster.ts'
 import { kafkaClassPath, toolchain } from '../../interop/support/toolchains.ts'
@@ -36,6 +39,7 @@ test('brokers of Apache Kafka and Odradek form one cluster under a controller of
     for (const partition of [0, 1, 2, 3]) await producer.send(orders, { value: `by way of ${id}`, partition })
     const leaders = (await admin.describeTopics(['orders'])).get('orders')?.partitions.map(({ leader }) => leader?.id)
     assert.deepEqual(new Set(leaders), new Set([2, 3]))
+    assert.equal((await readExtensions(admin, id)).version, id === 2 ? 'Apache Kafka' : VERSION)
   }
   await t.test('emptied segments are repaired from Apache Kafka, which asks for Read', () => repairFromApache(cluster))
 })
