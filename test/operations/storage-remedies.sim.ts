@@ -1,6 +1,6 @@
 // The doctor's remedies for disks, folders, damaged records and tiered storage.
 import assert from 'node:assert/strict'
-import { giveUpRecords, scrubCluster } from '@odradek/operations/checkup'
+import { examineCluster, giveUpRecords, scrubCluster } from '@odradek/operations/checkup'
 import { examineDirectories } from '../../packages/odradek/src/examine-directory.ts'
 import { TIERED_SETTINGS } from '../cluster/tiered/requests.ts'
 import { assertHealthy, examinedBy, follow } from './follow.ts'
@@ -226,6 +226,21 @@ scenario('the remedies for the store of tiered storage', TIERED, async (site) =>
     for (const name of marks.keys()) if (name.startsWith(prefix)) marks.delete(name)
   })
   await assertHealthy(site)
+})
+
+scenario('copies that catch up after a failure are not held up', TIERED, async (site) => {
+  const isHeldUp = async () =>
+    (await examineCluster(site.clients)).findings.some(({ check }) => check === 'tiered-storage-held-up')
+  await site.configureCluster('remote.log.manager.copy.max.bytes.per.second', 200)
+  site.store.conditions.isAway = true
+  await createOrders(site, [1], { 'remote.storage.enable': true })
+  while (!(await isHeldUp())) await site.pass(3000)
+
+  site.store.conditions.isAway = false
+  while (site.store.segments.size === 0) await site.pass(1000)
+  await site.pass(1000)
+  assert.ok(site.store.segments.size < 5, 'some segments still wait')
+  assert.equal(await isHeldUp(), false)
 })
 
 scenario('the remedies for records that tiered storage has lost', TIERED, async (site) => {

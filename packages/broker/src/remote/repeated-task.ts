@@ -12,11 +12,14 @@ const REMINDER_MS = 600_000
 
 type Services = Pick<RemoteServices, 'world' | 'config' | 'log'>
 
+/** Long work calls `onProgress` after each part, which ends the report of an earlier failure. */
+export type Work = (onProgress: () => void) => Promise<void>
+
 export class RepeatedTask {
   heldUp: HeldUp | undefined
   readonly #services: Services
   readonly #subject: string
-  readonly #work: () => Promise<void>
+  readonly #work: Work
   readonly #signal: AbortSignal
   #loggedMs: number | undefined
   #failures = 0
@@ -25,7 +28,7 @@ export class RepeatedTask {
   #isWoken = false
 
   /** `subject` completes "… is held up". */
-  constructor(services: Services, subject: string, work: () => Promise<void>, signal: AbortSignal) {
+  constructor(services: Services, subject: string, work: Work, signal: AbortSignal) {
     this.#services = services
     this.#subject = subject
     this.#work = work
@@ -50,7 +53,7 @@ export class RepeatedTask {
     this.#timer = undefined
     this.#isWoken = false
     try {
-      await this.#work()
+      await this.#work(() => this.#onSuccess())
       this.#onSuccess()
       this.#failures = 0
       this.#schedule(this.#isWoken ? 0 : config.get('remote.log.manager.task.interval.ms'))

@@ -17,7 +17,7 @@ import { resumeLeader } from './read/resume-leader.ts'
 import type { SegmentChunks } from './read/segment-chunks.ts'
 import type { TieredStatus } from './remote-metrics.ts'
 import type { RemoteServices, TieredReplica } from './remote-services.ts'
-import { RepeatedTask } from './repeated-task.ts'
+import { RepeatedTask, type Work } from './repeated-task.ts'
 import { CopyChecks } from './verify/copy-checks.ts'
 import type { StoreGuard } from './verify/store-check.ts'
 
@@ -175,13 +175,13 @@ export class TieredPartition implements SegmentSource {
     const copier = new SegmentCopier(services, this.#storeCheck, replica)
     const offload = new SegmentOffload(services, this.#storeCheck, { ...replica, checks: this.checks, copier })
     const role: Role = { leaderEpoch, kind, ending, tasks: [], offload, copier, overdueOffset: 0, hasCaughtUp: false }
-    const repeat = (subject: string, work: () => Promise<void>): void => {
-      const run = async (): Promise<void> => {
+    const repeat = (subject: string, work: Work): void => {
+      const run: Work = async (onProgress) => {
         // Partitions whose tasks run at about the same time share one read.
         await this.refresh(role.hasCaughtUp ? services.config.get('remote.log.manager.task.interval.ms') / 2 : 0)
         signal.throwIfAborted()
         role.hasCaughtUp = true
-        await work()
+        await work(onProgress)
       }
       role.tasks.push(new RepeatedTask(services, subject, run, signal))
     }
@@ -193,7 +193,7 @@ export class TieredPartition implements SegmentSource {
       return role
     }
     if (kind === 'leader') {
-      repeat(`Copying ${log.name} to the remote store`, () => copier.copyAll())
+      repeat(`Copying ${log.name} to the remote store`, (onCopied) => copier.copyAll(onCopied))
       repeat(`The deletion of remote segments of ${log.name}`, () => this.#expire(role, copier))
     }
     const adoption = new EpochAdoption(this.#chunks, log)

@@ -34,9 +34,11 @@ export class SegmentCopier {
   }
 
   /** The caller has caught up with the metadata. */
-  async copyAll(): Promise<void> {
-    for (let next = await this.#nextSegment(); next !== undefined; next = await this.#nextSegment())
+  async copyAll(onCopied?: () => void): Promise<void> {
+    for (let next = await this.#nextSegment(); next !== undefined; next = await this.#nextSegment()) {
       await this.copy(next)
+      onCopied?.()
+    }
   }
 
   async copy(local: Segment): Promise<void> {
