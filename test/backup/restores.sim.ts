@@ -36,7 +36,7 @@ scenario(
     await site.runJob(async ({ archive }) => {
       const [first] = (await archive.list()).finished
       const whole = await archive.readManifest(first)
-      const topics = whole.topics.filter(({ name }) => name !== 'orders')
+      const topics = whole.topics.flatMap(({ inherited, ...topic }) => (topic.name === 'orders' ? [] : topic))
       await archive.finish({ ...whole, version: 1, number: 2, topics, leftOut: undefined })
     }, FOLDER)
 
@@ -44,6 +44,7 @@ scenario(
     await site.assertRefused({ skippedTopics: ['ordres'] }, /has a topic ordres/)
     await site.restore({ skippedTopics: ['orders'] })
     assert.deepEqual(await site.listTopics(), ['selected'])
+    assert.match(site.story.join(), /selected gets retention.ms=604800000 .* does not say what the old brokers had/)
 
     await site.restore({ skipsExisting: true })
     assert.equal(await site.contents(), '0:a')

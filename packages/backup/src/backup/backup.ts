@@ -7,7 +7,7 @@ import type { BackupJob, Job } from '../job.ts'
 import { ClusterCopy, type TopicSummary } from './cluster-copy.ts'
 import { readSettings } from './cluster-settings.ts'
 import { EarlierBackups } from './earlier-backups.ts'
-import { findLosses, traceMetadata } from './losses.ts'
+import { findLosses, type Loss, traceMetadata } from './losses.ts'
 import { isGood, listProblems, listWarnings } from './omissions.ts'
 import { checkKeep, type Keep, planPruning, prune } from './prune.ts'
 import { addMark, removeMarks, reportGoodBackup, reportHolds } from './tell-cluster.ts'
@@ -35,10 +35,11 @@ interface BackupResult {
 const POOL_BYTES = 48 * 1024 * 1024
 
 export async function backUp(given: Job, options: BackupOptions = {}): Promise<BackupResult> {
-  const { archive, cluster, reporter } = given
+  const { archive, cluster } = given
   const { keep, isDryRun = false, isFull = false } = options
   if (keep !== undefined) checkKeep(keep)
 
+  // Find out where the location and the cluster stand.
   await using lease = isDryRun ? undefined : await Lease.take(cluster.world, archive.objects, 'write')
   const earlier = new EarlierBackups(given, (await archive.list()).finished)
   const number = earlier.nextNumber
@@ -47,39 +48,58 @@ export async function backUp(given: Job, options: BackupOptions = {}): Promise<B
   const { settings, lastBackupMs, marks, holds } = await readSettings(given)
   const identity = { clusterId, generation, ...traceMetadata(previous, { number, generation, marks }) }
 
+  // Copy the records, and compare them with what the earlier backups have.
   const job: BackupJob = { ...given, number, lastBackupMs, lease, isFull, buffers: new BufferPool(POOL_BYTES) }
   const copy = new ClusterCopy(job, options, earlier)
   const content = isDryRun ? await copy.plan() : await copy.run()
   const manifest: Manifest = { version: FORMAT_VERSION, number, ...identity, ...content, settings }
-  for (const warning of listWarnings(content.leftOut)) reporter.warn(warning)
-  const problems = listProblems(manifest)
-  const topics = copy.summary.filter(({ topic }) => !COORDINATOR_TOPICS.includes(topic))
-  const result = { number, topics, bytes: copy.bytes, problems }
+  for (const warning of listWarnings(content.leftOut)) job.reporter.warn(warning)
 
   const losses = await findLosses(earlier, { manifest, divergedIds: copy.divergedIds })
-  for (const { backup, topics: lost } of losses) {
-    reporter.warn(
-      `The cluster may have lost records of ${lost.join(', ')}. Backup ${backup.number} has them, and is held.`
-    )
-  }
+  for (const loss of losses) job.reporter.warn(describeLoss(loss))
 
-  if (lease === undefined) {
-    const plan =
-      keep && (await planPruning(job, manifest, { ...keep, held: losses.map(({ backup }) => backup.number) }))
-    return { ...result, pruned: plan?.removed.map((listed) => listed.number) ?? [] }
-  }
+  const topics = copy.summary.filter(({ topic }) => !COORDINATOR_TOPICS.includes(topic))
+  const result = { number, topics, bytes: copy.bytes, problems: listProblems(manifest) }
+  if (lease === undefined) return { ...result, pruned: await previewPruning(job, manifest, { keep, losses }) }
 
-  const isMarked = await addMark(job, manifest.timeMs)
-  const markMs = isMarked ? manifest.timeMs : marks.find((timeMs) => timeMs === previous?.markMs)
-  await lease.renew()
-  // The holds come first, because the next run compares the cluster with this backup, and sees no loss.
-  for (const loss of losses) await archive.hold(loss.backup, loss.topics)
-  await archive.finish({ ...manifest, markMs })
-
-  if (isMarked) await removeMarks(job, marks, previous)
+  await store({ ...job, lease }, manifest, { previous, marks, losses })
   if (isGood(manifest)) await reportGoodBackup(job, manifest)
   await reportHolds(job, holds)
   return { ...result, pruned: keep === undefined ? [] : await prune({ ...job, lease }, manifest, keep) }
+}
+
+function describeLoss({ backup, topics }: Loss): string {
+  return `The cluster may have lost records of ${topics.join(', ')}. Backup ${backup.number} has them, and is held.`
+}
+
+/** The numbers of the backups that a real run would remove. */
+async function previewPruning(
+  job: Job,
+  manifest: Manifest,
+  { keep, losses }: { keep: Keep | undefined; losses: readonly Loss[] }
+): Promise<number[]> {
+  if (keep === undefined) return []
+
+  const plan = await planPruning(job, manifest, { ...keep, held: losses.map(({ backup }) => backup.number) })
+  return plan?.removed.map(({ number }) => number) ?? []
+}
+
+/** Finishes the backup. After a crash at any step, the cluster has the mark of the location's newest finished one. */
+async function store(
+  job: Job & { readonly lease: Lease },
+  manifest: Manifest,
+  { previous, marks, losses }: { previous: Manifest | undefined; marks: readonly number[]; losses: readonly Loss[] }
+): Promise<void> {
+  const { archive, lease } = job
+  const isMarked = await addMark(job, manifest.timeMs)
+  const markMs = isMarked ? manifest.timeMs : marks.find((timeMs) => timeMs === previous?.markMs)
+
+  // The holds come first, because the next run compares the cluster with this backup, and sees no loss.
+  await lease.renew()
+  for (const { backup, topics } of losses) await archive.hold(backup, topics)
+  await archive.finish({ ...manifest, markMs })
+
+  if (isMarked) await removeMarks(job, marks, previous)
 }
 
 /** Returns who the cluster is, unless the location belongs to another one. */

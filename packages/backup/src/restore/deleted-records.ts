@@ -17,7 +17,7 @@ export function checkDeletedRecords({ options, reporter }: Planning, logs: reado
     const message = [
       'These records were deleted between two backups, perhaps before that time, so nothing was written:',
       ...listLines(ranges, ', which --with-deleted --dry-run lists'),
-      '--with-deleted brings them back. Delete again those that must stay erased, with kafka-delete-records.'
+      '--with-deleted brings them back. Delete again those that must stay erased, with kafka-delete-records, and move the groups that stand below the new start to it.'
     ]
     throw new OdradekError('BACKUP_REFUSED', message.join('\n'))
   }

@@ -18,7 +18,7 @@ import { checkSavedAcls } from './saved-acls.ts'
 import { type Contents, scanBackup } from './scan-backup.ts'
 import { reportMissingJobs } from './set-aside.ts'
 import { chooseSources, earlierTopic, type Source } from './sources.ts'
-import { checkTargets, createTarget, releaseTopics, type Target } from './targets.ts'
+import { checkTargets, createTarget, releaseTopics, type Target, warnOfUnknownRetention } from './targets.ts'
 
 export type PlannedTopic = Target & Contents
 
@@ -58,6 +58,7 @@ export async function planRestore(job: Job, options: RestoreOptions): Promise<Pl
   const targets = free.map((source) => createTarget(planning, source, brokers))
   const begun = targets.filter(({ name }) => existing.has(name))
   await checkTargets(job, targets, brokers)
+  await warnOfUnknownRetention(planning, targets)
 
   const ofGroups = replication && findTopic(base, GROUP_METADATA_TOPIC)
   const originals = free.map((source) => earlierTopic(source) ?? source.topic)

@@ -5,7 +5,8 @@ import { decodeRecords } from '@odradek/protocol'
 import type { ListedBackup } from '../archive/archive.ts'
 import { type Manifest, type SavedLog, type SavedTopic, savedLogs } from '../archive/manifest.ts'
 import { type OffsetCommit, offsetCommits } from '../coordinator-logs.ts'
-import { type Copy, describeBackup, History, leftOutTopics } from './history.ts'
+import { reportLeftOut, reportPruned, warnOfHolds, warnOfNamesakes } from './absent-topics.ts'
+import { type Copy, History, leftOutTopics } from './history.ts'
 import type { Planning } from './options.ts'
 import { unlessDamaged } from './pieces.ts'
 
@@ -16,8 +17,6 @@ export interface Source extends Copy {
   readonly asOfMs: number
 }
 
-const NAMESAKE_BACKUPS_MAX = 100
-
 /** `base` has the settings, ACLs and quotas of the time. */
 export async function chooseSources(
   planning: Planning,
@@ -27,29 +26,42 @@ export async function chooseSources(
   const history = await History.read(planning, backups)
   const base = (history.previous ?? history.next)!
   const saved = new Set([...history.before.keys(), ...history.after.keys()])
+  checkNamesAreSaved(planning, { saved, base })
 
-  const isLeftOut = (name: string) => leftOutTopics(base).some((topic) => topic.name === name)
-  const unknown = [...(topics ?? []), ...skippedTopics.filter((name) => !isLeftOut(name))].filter(
-    (name) => !saved.has(name)
-  )
-  if (unknown.length > 0) {
-    if (!planning.options.isPartial) planning.gaps.throwIfAny()
-    const { location } = planning.archive
-    throw new OdradekError('BACKUP_REFUSED', `No backup in ${location} has a topic ${unknown.join(', ')}.`)
-  }
-
+  const wanted = [...new Set(topics ?? saved)].filter((name) => !skippedTopics.includes(name))
   const sources: Source[] = []
-  for (const name of [...new Set(topics ?? saved)].sort()) {
-    const source = skippedTopics.includes(name) ? undefined : await chooseSource(planning, history, name)
+  for (const name of wanted.sort()) {
+    const source = await chooseSource(planning, history, name)
     if (source !== undefined) sources.push(source)
   }
-  if (topics !== undefined) sources.push(...(await chooseSetAside(planning, history, sources)))
 
-  if (topics === undefined) reportPruned(planning, history, backups)
-  if (topics === undefined) reportLeftOut(planning, { base, sources, namesakes: history.namesakes })
-  else await warnOfNamesakes(planning, sources, backups)
+  const isWholeCluster = topics === undefined
+  if (isWholeCluster) {
+    reportPruned(planning, history, backups)
+    reportLeftOut(planning, { base, sources, namesakes: history.namesakes })
+  } else {
+    sources.push(...(await chooseSetAside(planning, history, sources)))
+    await warnOfNamesakes(planning, sources, backups)
+  }
+
   await warnOfHolds(planning, { sources, base }, backups)
   return { sources, base }
+}
+
+/** Refuses a name in --topic or --skip-topic that no backup has. */
+function checkNamesAreSaved(
+  { archive, gaps, options }: Planning,
+  { saved, base }: { saved: ReadonlySet<string>; base: Manifest }
+): void {
+  const { topics = [], skippedTopics = [] } = options
+  const isLeftOut = (name: string) => leftOutTopics(base).some((topic) => topic.name === name)
+  const named = [...topics, ...skippedTopics.filter((name) => !isLeftOut(name))]
+  const unknown = named.filter((name) => !saved.has(name))
+  if (unknown.length === 0) return
+
+  // A damaged backup may have the topic, and is the better explanation.
+  if (!options.isPartial) gaps.throwIfAny()
+  throw new OdradekError('BACKUP_REFUSED', `No backup in ${archive.location} has a topic ${unknown.join(', ')}.`)
 }
 
 /** The same topic in the backup before the wanted time. */
@@ -167,101 +179,4 @@ async function findBeginning({ archive }: Planning, logs: readonly SavedLog[]): 
     beginning.lacksStart ||= record?.offset !== 0
   }
   return beginning
-}
-
-/** Adds the gap of a time whose backups are pruned: the next one lacks the topics that were deleted since that time. */
-function reportPruned({ gaps, options }: Planning, history: History, backups: readonly ListedBackup[]): void {
-  const { previous, next } = history
-  if (next === undefined || previous?.timeMs === options.asOfMs) return
-
-  const firstNumber = (previous?.number ?? 0) + 1
-  const between = backups.filter(({ number }) => firstNumber <= number && number < next.number)
-  if (between.length >= next.number - firstNumber) return
-
-  const where = previous === undefined ? 'before' : `between ${describeBackup(previous)} and`
-  gaps.add(`The backups ${where} ${describeBackup(next)} are pruned, so topics of that time may be missing.`)
-}
-
-/** Names each topic of the cluster that `base` lacks. One that its user did not choose to leave out is a gap. */
-function reportLeftOut(
-  { gaps, options, reporter }: Planning,
-  { base, sources, namesakes }: { base: Manifest; sources: readonly Source[]; namesakes: History['namesakes'] }
-): void {
-  const backup = `Backup ${base.number}`
-  const leftOut = new Map(leftOutTopics(base).map(({ name, reason }) => [name, reason]))
-  const numbers = new Map(sources.map(({ topic, manifest }) => [topic.name, manifest.number]))
-
-  for (const { topic, manifest } of sources.filter(({ manifest }) => manifest.number < base.number)) {
-    const doubt = leftOut.has(topic.name) ? '' : ` If it was deleted, add --skip-topic ${topic.name}.`
-    reporter.warn(`${backup} lacks ${topic.name}, which comes from ${describeBackup(manifest)}.${doubt}`)
-  }
-
-  const unwanted: string[] = []
-  for (const [name, reason] of leftOut) {
-    if (options.skippedTopics?.includes(name) || (numbers.get(name) ?? 0) > base.number) continue
-
-    if (reason === 'noRight') gaps.add(`${backup} had no right to read ${name}.`)
-    if (reason === 'noRight' || numbers.has(name)) continue
-
-    const namesake = namesakes.get(name)?.manifest
-    if (namesake !== undefined) {
-      const advice = `Add --skip-topic ${name}, and then restore that one with --topic ${name}`
-      gaps.add(
-        `${name} was restored or created again after backup ${namesake.number}, which has the earlier one. ${advice}.`
-      )
-    } else if (reason === 'beingRestored') {
-      gaps.add(`${backup} lacks ${name}, whose restore from another location had not finished.`)
-    } else {
-      unwanted.push(name)
-    }
-  }
-  if (unwanted.length > 0)
-    reporter.warn(`${backup} left out these topics, so they are not restored: ${unwanted.join(', ')}.`)
-
-  const wantedAll = base.leftOut?.selection === undefined
-  if (wantedAll && base.leftOut?.hiddenTopics === 'unknown')
-    gaps.add(`${backup} lacks topics that its user could not see.`)
-}
-
-/** Clients often create a deleted topic again, and the last backup then has that one. */
-async function warnOfNamesakes(
-  { archive, reporter }: Planning,
-  sources: readonly Source[],
-  backups: readonly ListedBackup[]
-): Promise<void> {
-  const unwarned = new Set(sources)
-  const older = backups.filter(({ number }) => sources.some(({ manifest }) => number < manifest.number))
-
-  for (const listed of older.slice(-NAMESAKE_BACKUPS_MAX).reverse()) {
-    // The restore does not need these backups, so their damage does not stop it.
-    const manifest = await archive.readManifest(listed).catch(() => undefined)
-    const ids = new Map(manifest?.topics.map(({ name, topicId }) => [name, topicId]))
-
-    for (const source of unwarned) {
-      const { name, topicId } = source.topic
-      if (listed.number >= source.manifest.number || (ids.get(name) ?? topicId) === topicId) continue
-
-      unwarned.delete(source)
-      reporter.warn(`${name} was deleted and created again. For the earlier topic, add --backup ${listed.number}.`)
-    }
-  }
-}
-
-/** Names the held backups that have records which the cluster had lost before the backups that are restored. */
-async function warnOfHolds(
-  { archive, options, reporter }: Planning,
-  { sources, base }: { sources: readonly Source[]; base: Manifest },
-  backups: readonly ListedBackup[]
-): Promise<void> {
-  const isWanted = (name: string) => (options.topics?.includes(name) ?? true) && !options.skippedTopics?.includes(name)
-  const oldestUsed = new Map(sources.map(({ topic, earlier, manifest }) => [topic.name, (earlier ?? manifest).number]))
-
-  for (const held of backups.filter(({ isHeld }) => isHeld)) {
-    const lost = await archive.readLostTopics(held)
-    const lacking = lost.filter((name) => isWanted(name) && (oldestUsed.get(name) ?? base.number) > held.number)
-    if (lacking.length === 0) continue
-
-    const loss = `The cluster may have lost records of ${lacking.join(', ')}, which this restore then lacks too`
-    reporter.warn(`${loss}. Get them with --backup ${held.number} --topic NAME --as NEW.`)
-  }
 }

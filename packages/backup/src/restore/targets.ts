@@ -51,6 +51,26 @@ export function createTarget({ options, reporter }: Planning, source: Source, br
   return { name, source, mark, replicationFactor, configs, effective, interim }
 }
 
+/** Version 1 of the format lacks the brokers' own settings, so another cluster may keep the records for less long. */
+export async function warnOfUnknownRetention({ admin, reporter }: Planning, targets: readonly Target[]): Promise<void> {
+  const inheriting = targets.filter(
+    ({ source, configs }) =>
+      (earlierTopic(source) ?? source.topic).inherited === undefined &&
+      !('retention.ms' in configs && 'cleanup.policy' in configs)
+  )
+  if (inheriting.length === 0) return
+
+  const { clusterId } = await admin.describeCluster()
+  for (const { name, source, effective } of inheriting) {
+    if (source.manifest.clusterId === clusterId) continue
+
+    const values = `retention.ms=${effective['retention.ms']} and cleanup.policy=${effective['cleanup.policy']}`
+    reporter.warn(
+      `${name} gets ${values}. Its backup does not say what the old brokers had: --config sets other values.`
+    )
+  }
+}
+
 /** Lets the controller validate both the final and the interim settings. */
 export async function checkTargets(job: Job, targets: readonly Target[], brokers: Brokers): Promise<void> {
   const finished = targets.map((target) => ({ ...target, interim: {} }))

@@ -64,11 +64,14 @@ export async function readNodeVersion({ admin }: TaskClients, { brokers, isRunni
   )
 }
 
-export function findNode({ nodes }: Membership, id: number): ClusterNode {
-  const node = nodes.find((one) => one.id === id)
-  if (node === undefined)
-    throw new Refusal('NOT_FOUND', `The cluster has no node ${id}, only ${nodes.map((one) => one.id).join(', ')}`)
+export function findNode(membership: Membership, id: number): ClusterNode {
+  const node = membership.nodes.find((one) => one.id === id)
+  if (node === undefined) throw unknownNodeError(membership, id)
   return node
+}
+
+export function unknownNodeError({ nodes }: Membership, id: number): Refusal {
+  return new Refusal('NOT_FOUND', `The cluster has no node ${id}, only ${nodes.map((one) => one.id).join(', ')}`)
 }
 
 /** The voters beside a node, and how many of them follow the leader. */

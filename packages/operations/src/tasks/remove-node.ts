@@ -5,9 +5,9 @@ import { sleep } from '@odradek/world'
 import { untilPropagated } from '../cluster/propagation.ts'
 import { Refusal } from '../refusal.ts'
 import { planCordon } from './cordon.ts'
-import { readBrokerSettings, readBrokers, readLayout, readMinimums, readStates } from './layout.ts'
+import { type PartitionState, readBrokerSettings, readBrokers, readLayout, readMinimums, readStates } from './layout.ts'
 import { moveSteps, withRunningMoves } from './move-step.ts'
-import { type ClusterNode, findNode, type Membership, otherVoters, readMembership } from './nodes.ts'
+import { type ClusterNode, findNode, type Membership, otherVoters, readMembership, unknownNodeError } from './nodes.ts'
 import { applyMoves, sharingWarnings, type Target } from './sharing.ts'
 import {
   ignoring,
@@ -29,28 +29,18 @@ export interface Removal {
 const STOP_LOOK_MS = 2000
 
 export async function planRemoval(clients: TaskClients, removal: Removal): Promise<Task> {
-  const { id, successor } = removal
+  const { id } = removal
   const membership = await readMembership(clients)
-  const heir = successor === undefined ? undefined : findNode(membership, successor)
-  if (heir !== undefined && (!heir.isRunning || heir.id === id))
-    throw new Refusal('CONFLICT', `Node ${id} can only be replaced with another node that runs`)
-  const known = membership.nodes.find((one) => one.id === id)
-  const canDropVote = known?.vote !== undefined && (await checkVote(clients, membership, known))
-  const moves = await planEmptying(clients, removal)
-  // A broker that was unregistered too early is known only by its replicas.
-  const node = moves.length === 0 ? findNode(membership, id) : known
-  const steps = moveSteps(clients, moves, () => planEmptying(clients, removal))
-  const dropVote = { text: `Remove node ${id} from the voters`, run: () => removeVote(clients, id) }
-  // A dead voter goes first, because it makes the majority larger for as long as the copies take.
-  if (canDropVote) steps.splice(node?.isRunning ? steps.length : 0, 0, dropVote)
-  if (node?.isRunning) steps.push(stopStep(clients, removal))
-  if (node?.vote !== undefined && !canDropVote) steps.push(dropVote)
-  if (node !== undefined) steps.push({ text: `Unregister node ${id}`, run: () => unregister(clients, node) })
-  const { all } = otherVoters(membership, id)
-  const warning = `With ${counted(all, 'voter')} left, no controller may fail: add one with odradek start --join HOST:PORT --voter.`
-  const warnings = node?.vote !== undefined && all < 3 ? [warning] : []
-  warnings.push(...sharingWarnings(moves, await readBrokers(clients.admin)))
+  checkSuccessor(membership, removal)
 
+  // A broker that was unregistered too early is known only by its replicas.
+  const node = membership.nodes.find((one) => one.id === id)
+  const canDropVote = node?.vote !== undefined && (await checkVote(clients, membership, node))
+  const moves = await planEmptying(clients, removal)
+  if (node === undefined && moves.length === 0) throw unknownNodeError(membership, id)
+
+  const steps = orderSteps(clients, removal, { node, moves, canDropVote })
+  const warnings = [...voterWarnings(membership, node), ...sharingWarnings(moves, await readBrokers(clients.admin))]
   const targets = applyMoves(await readStates(clients.admin), moves)
   const note = await describeSpareNodes(clients, targets)
   const task = { moves, steps, warnings, note, result: `Node ${id} is removed.` }
@@ -58,12 +48,45 @@ export async function planRemoval(clients: TaskClients, removal: Removal): Promi
   const isLeaving = (broker: number) => machineId(broker) === id
   const cordon = await planCordon(clients, { isLeaving, targets, isLasting: false })
   if (cordon === undefined) return task
+
   // The controller drops the cordon when it unregisters the broker, so only an unfinished removal has one to lift.
-  return {
-    ...task,
-    steps: [{ text: `Keep new replicas off node ${id}`, run: cordon.set }, ...steps],
-    cleanUp: cordon.lift
-  }
+  const setCordon = { text: `Keep new replicas off node ${id}`, run: cordon.set }
+  return { ...task, steps: [setCordon, ...steps], cleanUp: cordon.lift }
+}
+
+function checkSuccessor(membership: Membership, { id, successor }: Removal): void {
+  if (successor === undefined) return
+
+  const isUsable = findNode(membership, successor).isRunning && successor !== id
+  if (!isUsable) throw new Refusal('CONFLICT', `Node ${id} can only be replaced with another node that runs`)
+}
+
+function orderSteps(
+  clients: TaskClients,
+  removal: Removal,
+  { node, moves, canDropVote }: { node: ClusterNode | undefined; moves: readonly Move[]; canDropVote: boolean }
+): Step[] {
+  const copies = moveSteps(clients, moves, () => planEmptying(clients, removal))
+  if (node === undefined) return copies
+
+  const { id } = node
+  const dropVote = node.vote ? [{ text: `Remove node ${id} from the voters`, run: () => removeVote(clients, id) }] : []
+  const awaitStop = stopStep(clients, removal)
+  const last = { text: `Unregister node ${id}`, run: () => unregister(clients, node) }
+
+  // A dead voter goes first, because it makes the majority larger for as long as the copies take.
+  if (!node.isRunning) return [...dropVote, ...copies, last]
+  return canDropVote ? [...copies, ...dropVote, awaitStop, last] : [...copies, awaitStop, ...dropVote, last]
+}
+
+function voterWarnings(membership: Membership, node: ClusterNode | undefined): string[] {
+  if (node === undefined) return []
+
+  const { all } = otherVoters(membership, node.id)
+  const advice = 'add one with odradek start --join HOST:PORT --voter'
+  // A voter that a recovery has given up has no vote any more.
+  const areTooFew = all === 2 || (all < 2 && node.vote !== undefined)
+  return areTooFew ? [`With ${counted(all, 'voter')} left, no controller may fail: ${advice}.`] : []
 }
 
 async function describeSpareNodes({ admin }: TaskClients, targets: readonly Target[]): Promise<string | undefined> {
@@ -89,6 +112,7 @@ async function checkVote({ admin }: TaskClients, membership: Membership, node: C
           ? 'Make the quorum dynamic first: kafka-features upgrade --feature kraft.version=1'
           : `Give a new machine its address, and run there: odradek start --join HOST:PORT --replace ${id}`)
     )
+
   const settings = isRunning && brokers.includes(id) ? await readBrokerSettings(admin, id) : undefined
   const rejoins = settings?.get('controller.quorum.auto.join.enable')?.value === 'true'
   checkMajority(membership, id, rejoins)
@@ -116,12 +140,14 @@ async function planEmptying({ admin }: TaskClients, { id, successor }: Removal):
   const { partitions, brokers, usable } = await readLayout(admin)
   const isLeaving = (broker: number): boolean => machineId(broker) === id
   const held = partitions.filter(({ holders }) => holders.some(isLeaving))
+
   const offline = held.filter(({ leader }) => leader === undefined)
   if (offline.length > 0)
     throw new Refusal(
       'CONFLICT',
       `There is no leader to copy ${namePartitions(offline)} from, and node ${id} may have the only copy. Start it; if it is lost, elect another replica (kafka-leader-election --election-type unclean) or delete the topic`
     )
+
   const staying = usable.filter((broker) => !isLeaving(broker.id))
   const fits = (replicas: readonly number[], brokers: typeof usable): boolean =>
     brokers.filter((broker) => !replicas.includes(broker.id)).length >= replicas.filter(isLeaving).length
@@ -131,18 +157,20 @@ async function planEmptying({ admin }: TaskClients, { id, successor }: Removal):
       command: 'add a node with odradek start --join HOST:PORT, or keep fewer replicas with odradek cluster replicas',
       page: 'add a node or change the replication factor, on the page Nodes'
     })
-  const leaving = [...new Set(held.flatMap(({ holders }) => holders.filter(isLeaving)))]
-  const heirs = staying.filter((broker) => machineId(broker.id) === successor)
-  const { inherited = [], spread = [] } = Object.groupBy(partitions, ({ replicas }) =>
-    replicas.some(isLeaving) && fits(replicas, heirs) && !replicas.some((one) => machineId(one) === successor)
-      ? 'inherited'
-      : 'spread'
-  )
+
+  // The successor takes each partition that it has no replica of, and has enough brokers for.
+  const isOfSuccessor = (broker: number): boolean => machineId(broker) === successor
+  const ofSuccessor = staying.filter((broker) => isOfSuccessor(broker.id))
+  const goesToSuccessor = ({ replicas }: PartitionState): boolean =>
+    replicas.some(isLeaving) && fits(replicas, ofSuccessor) && !replicas.some(isOfSuccessor)
+  const inherited = partitions.filter(goesToSuccessor)
+  const spread = partitions.filter((one) => !goesToSuccessor(one))
 
   // The planner also gets the brokers that take no replica, because it has to know their racks.
   const onto = (open: typeof usable) =>
     brokers.map((broker) => ({ ...broker, isClosed: !open.some((one) => one.id === broker.id) }))
-  const moves = [...planDrain(inherited, onto(heirs), leaving), ...planDrain(spread, onto(staying), leaving)]
+  const leaving = [...new Set(held.flatMap(({ holders }) => holders.filter(isLeaving)))]
+  const moves = [...planDrain(inherited, onto(ofSuccessor), leaving), ...planDrain(spread, onto(staying), leaving)]
   return withRunningMoves(moves, held)
 }
 
