@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { BrokerServer } from '@odradek/broker'
 import { loadBrokerConfig } from '@odradek/config'
+import { RequestFaults } from '@odradek/embedded/request-faults'
 import { formatStorage, MetadataImage } from '@odradek/metadata'
 import { CreateTopicsRequest, CreateTopicsResponse } from '@odradek/protocol'
 import type { SimulatedStore } from '@odradek/remote/sim'
@@ -25,6 +26,8 @@ export interface ClusterOptions {
   readonly releaseVersion?: string
   /** Replaces the remote store that `settings` name. */
   readonly remoteStore?: SimulatedStore
+  /** Enables `inject`. */
+  readonly hasFaults?: boolean
 }
 
 export const TOPIC = 'events'
@@ -39,6 +42,8 @@ export class SimServer {
   readonly node: SimNode
   server: BrokerServer | undefined
   remoteStore: SimulatedStore | undefined
+  /** Set before the first start, where a test makes requests fail. Each process gets its own. */
+  faults: RequestFaults | undefined
   /** Takes the next halt or failed start, after which the node stays down. */
   onExpectedHalt: ((error: unknown) => void) | undefined
   #isStopping = false
@@ -78,7 +83,9 @@ export class SimServer {
     this.server = undefined
     this.#isStopping = false
     const { config } = loadBrokerConfig({ properties: this.properties })
-    BrokerServer.start({ world, config, remoteStorage: this.remoteStore?.connect(world.timers) }).then(
+    this.faults &&= new RequestFaults(world.timers)
+    const remoteStorage = this.remoteStore?.connect(world.timers)
+    BrokerServer.start({ world, config, remoteStorage, interceptor: this.faults }).then(
       (server) => {
         if (process.isAlive) this.server = server
       },
@@ -148,6 +155,8 @@ export class SimCluster {
     const { servers } = cluster
     for (const server of servers) await sim.complete(server.format(options.releaseVersion))
     for (const server of servers) server.remoteStore = options.remoteStore
+    for (const server of options.hasFaults ? cluster.brokers : [])
+      server.faults = new RequestFaults(server.node.world.timers)
     for (const server of servers) server.boot()
     await sim.run({ until: () => servers.every(({ server }) => server !== undefined), maxVirtualMs: 60_000 })
     await sim.complete(

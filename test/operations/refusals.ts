@@ -1,17 +1,17 @@
-// Makes calls of an admin fail.
+// Makes each call of an admin fail in turn.
 import assert from 'node:assert/strict'
-import { type Admin, KafkaError } from '@odradek/client'
+import { KafkaError } from '@odradek/client'
 import { ErrorCode } from '@odradek/protocol'
 import { KeyedResult } from '../../packages/client/src/admin/keyed-result.ts'
 
 /** The result of any call: it rejects when it is awaited, and its outcomes have one failed item. */
-export function refusal(code: keyof typeof ErrorCode = 'POLICY_VIOLATION'): never {
-  const errors = new Map([['item', new KafkaError(ErrorCode[code], { message: 'refused by the test' })]])
-  return new KeyedResult(Promise.resolve({ values: new Map(), errors })) as never
+function refusal(): KeyedResult<never> {
+  const errors = new Map([['item', new KafkaError(ErrorCode.POLICY_VIOLATION, { message: 'refused by the test' })]])
+  return new KeyedResult(Promise.resolve({ values: new Map<string, never>(), errors }))
 }
 
 /** A view of `target` whose calls return the result of `replace`, unless that is undefined. */
-export function intercepted<T extends object>(target: T, replace: (method: string) => unknown): T {
+function intercepted<T extends object>(target: T, replace: (method: string) => unknown): T {
   return new Proxy(target, {
     get(_, name) {
       const member = Reflect.get(target, name)
@@ -20,9 +20,6 @@ export function intercepted<T extends object>(target: T, replace: (method: strin
     }
   })
 }
-
-export const refusing = (admin: Admin, method: keyof Admin, code?: keyof typeof ErrorCode): Admin =>
-  intercepted(admin, (called) => (called === method ? refusal(code) : undefined))
 
 /**
  * Repeats `work`, and each time refuses the first call from a line of the source that has not had a refusal yet.

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { Kafka } from '@odradek/client'
 import { INHERITED_SETTING, loadBrokerConfig } from '@odradek/config'
+import { type ActiveFault, type ApiName, injectInto, type RequestFault } from '@odradek/embedded/request-faults'
 import { formatStorage } from '@odradek/metadata'
 import { Catalog, type Clients, LagWatch } from '@odradek/operations'
 import {
@@ -35,6 +36,7 @@ export function scenario(name: string, options: ClusterOptions, run: (site: Site
     const cluster = await SimCluster.start(sim, {
       ...options,
       remoteStore,
+      hasFaults: true,
       settings: { ...SMALL, ...options.settings }
     })
     await cluster.settle()
@@ -69,6 +71,30 @@ export class Site {
 
   pass = (ms: number): Promise<void> => sleep(this.clients.world, ms)
 
+  /** As `inject` of the embedded broker, for the brokers that run now, or for one of them. */
+  inject(api: ApiName, fault: RequestFault, brokerId?: number): ActiveFault {
+    const brokers = this.cluster.brokers.filter(({ id }) => id === (brokerId ?? id))
+    return injectInto(
+      brokers.flatMap(({ faults }) => faults ?? []),
+      api,
+      fault
+    )
+  }
+
+  /** Creates a topic whose partitions have these replicas. */
+  async create(name: string, ...replicas: number[][]): Promise<void> {
+    await this.clients.admin.createTopics([{ name, replicasAssignments: { ...replicas } }])
+    await this.pass(500)
+  }
+
+  /** The replicas in their order, by partition. */
+  replicas(topic = TOPIC): (readonly number[])[] {
+    return Array.from(
+      (this.cluster.image.topic(topic) ?? assert.fail(topic)).partitions.entries(),
+      ([, one]) => one.replicas
+    )
+  }
+
   async run(
     task: Promise<Task>,
     { throttle, watch }: { throttle?: number; watch?: (progress: TaskProgress, cancel: () => void) => void } = {}
@@ -95,6 +121,11 @@ export class Site {
 
   storage(id: number) {
     return this.cluster.brokers[id - 1].node.storage
+  }
+
+  async configureCluster(name: string, value: string | number): Promise<void> {
+    await this.clients.admin.incrementalAlterConfigs([{ type: 'BROKER', name: '', ops: [{ name, value }] }])
+    await this.pass(500)
   }
 
   /** Changes a setting of a topic, or of the broker with that id. */

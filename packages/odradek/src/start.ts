@@ -1,23 +1,10 @@
 // odradek start: starts a broker without any preparation.
-import { existsSync } from 'node:fs'
-import { dirname, resolve } from 'node:path'
-import { parseArgs } from 'node:util'
-import { closest, isWildcard, OdradekError } from '@odradek/base'
-import {
-  developmentProperties,
-  logLevelsFrom,
-  splitOnce,
-  tierOptionProperties,
-  variablesInForce
-} from '@odradek/config'
-import { checkHost, isLocalAddress, listenAt, openController } from '@odradek/server/client-listener'
-import { DEFAULT_CONSOLE_ADDRESS } from '@odradek/server/node-console'
-import { DEFAULT_REGISTRY_ADDRESS } from '@odradek/server/node-registry'
-import type { Started, StartOptions } from '@odradek/server/start-options'
-import type { LogLevel } from '@odradek/world'
+import { OdradekError } from '@odradek/base'
+import { variablesInForce } from '@odradek/config'
+import type { Started } from '@odradek/server/start-options'
 import type { OptionSpec } from './commands/support/arguments.ts'
-import { wholeNumber } from './commands/support/positions.ts'
-import { LOG_LEVELS, startOptions } from './start-options.ts'
+import { startOptions } from './start-options.ts'
+import { planStart, type StartPlan } from './start-plan.ts'
 
 const usage = `usage: odradek start [options]
 
@@ -25,16 +12,13 @@ ${Object.entries<OptionSpec>(startOptions)
   .map(([name, { value, help }]) => `  ${`--${name}${value === undefined ? '' : ` ${value}`}`.padEnd(23)}${help}`)
   .join('\n')}`
 
-const DEFAULT_PORT = 9092
-const BROKERS_MAX = 32
-
 export async function start(args: readonly string[]): Promise<number> {
   if (args.includes('--help') || args.includes('-h')) {
     console.log(usage)
     return 0
   }
   try {
-    return await run(readOptions(args))
+    return await run(await planStart(args))
   } catch (error) {
     if (!(error instanceof OdradekError) || error.code !== 'USAGE') throw error
     console.error(`${error.message}\n\n${usage}`)
@@ -42,204 +26,19 @@ export async function start(args: readonly string[]): Promise<number> {
   }
 }
 
-function readOptions(args: readonly string[]): StartOptions {
-  const values = parse(args)
-  const overrides = new Map(values.tier === undefined ? [] : Object.entries(tierOptionProperties(tierUrl(values.tier))))
-  for (const text of values.override ?? []) {
-    const [key, value] = splitOnce(text)
-    if (value === undefined) throw new OdradekError('USAGE', `--override must be KEY=VALUE, not ${text}`)
-    overrides.set(key, value)
-  }
-  const port = values.port === undefined ? DEFAULT_PORT : wholeNumber(values.port)
-  if (!(port <= 65535)) throw new OdradekError('USAGE', `--port must be a number from 0 to 65535, not ${values.port}`)
-  if (values.console !== undefined) overrides.set('odradek.console.listener', parseConsoleListener(values.console))
-  const brokers = values.brokers === undefined ? 1 : wholeNumber(values.brokers)
-  if (!(brokers >= 1 && brokers <= BROKERS_MAX))
-    throw new OdradekError('USAGE', `--brokers must be a number from 1 to ${BROKERS_MAX}, not ${values.brokers}`)
-  if (values.cores !== undefined) overrides.set('odradek.cores', checkCores(values.cores, brokers))
-  if (values.config !== undefined && ((values.port ?? values.data ?? values.host) !== undefined || brokers > 1)) {
-    throw new OdradekError(
-      'USAGE',
-      '--host, --port, --data and --brokers belong to the development node; with --config set listeners and log.dirs by --override'
-    )
-  }
-  if (values.secure === true && (values.config !== undefined || brokers > 1))
-    throw new OdradekError(
-      'USAGE',
-      '--secure is for one development node: a properties file configures the security of its listeners itself'
-    )
-  const data = resolve(values.data ?? 'data')
-  const typed = developmentProperties({ port, dataDir: data })
-  // The node needs its controller, which a user who sets the listeners for clients does not think of.
-  const listeners = overrides.get('listeners')
-  if (
-    values.config === undefined &&
-    brokers === 1 &&
-    !overrides.has('controller.listener.names') &&
-    listeners?.includes('CONTROLLER:') === false
-  )
-    overrides.set('listeners', `${listeners},${typed.listeners.split(',')[1]}`)
-  const names = [
-    ...(values.port === undefined ? [] : ['listeners']),
-    ...(values.port === undefined || values.join !== undefined ? [] : ['controller.quorum.bootstrap.servers']),
-    ...(values.data === undefined ? [] : ['log.dirs'])
-  ]
-  return {
-    config: values.config,
-    // explicit options override environment variables
-    overrides: brokers > 1 ? overrides : new Map([...names.map((name) => [name, typed[name]] as const), ...overrides]),
-    data,
-    port,
-    ...readMembership(values),
-    hostToCheck: overrides.has('advertised.listeners') || isWildcard(values.host ?? '') ? undefined : values.host,
-    brokers,
-    // A broker on a free port is one of many, and leaves the well-known port of the console alone too.
-    defaultConsole: { ...DEFAULT_CONSOLE_ADDRESS, ...(port === 0 ? { port } : { isDefault: true }) },
-    defaultRegistry: { ...DEFAULT_REGISTRY_ADDRESS, ...(port === 0 ? { port } : { isDefault: true }) },
-    isEphemeral: values.ephemeral ?? false,
-    isSecure: values.secure ?? false,
-    logLevel: readLogLevel(values['log-level']?.toUpperCase())
-  }
-}
-
-function readLogLevel(typed: string | undefined): StartOptions['logLevel'] {
-  if (typed !== undefined && !LOG_LEVELS.includes(typed))
-    throw new OdradekError('USAGE', `--log-level must be one of ${LOG_LEVELS.join(', ')}`)
-  return (typed as LogLevel | undefined) ?? logLevelsFrom(process.env).root ?? (process.stdout.isTTY ? 'WARN' : 'INFO')
-}
-
-function readMembership(values: ReturnType<typeof parse>): Pick<StartOptions, 'host' | 'isVoter' | 'join'> {
-  const { join: address, host, voter: isVoter = false, 'command-config': clientFile, 'dry-run': isDryRun } = values
-  const demand = (holds: boolean, message: string): void => {
-    if (!holds) throw new OdradekError('USAGE', message)
-  }
-  if (address !== undefined || isVoter) {
-    const isLasting = (values.brokers ?? values.ephemeral) === undefined && values.port !== '0'
-    demand(isLasting, '--join and --voter are for one node that stays: leave out --brokers, --ephemeral and --port 0')
-    const isNamed = host !== undefined && !isWildcard(host)
-    const needsNoName = address !== undefined && (values.config !== undefined || isLocalAddress(address))
-    demand(isNamed || needsNoName, 'Give --host the name or address by which other nodes and clients know this machine')
-  }
-  if (address === undefined) {
-    const isPlain = (values.replace ?? clientFile ?? isDryRun ?? values['share-settings']) === undefined
-    demand(isPlain, '--replace, --share-settings, --command-config and --dry-run need --join HOST:PORT')
-    return { host, isVoter }
-  }
-  demand(/^[^\s/]+:\d+$/.test(address), `--join must be the HOST:PORT of a broker, not ${address}`)
-  const replaced = values.replace === undefined ? undefined : wholeNumber(values.replace)
-  demand(!Number.isNaN(replaced), `--replace must be the id of a node, not ${values.replace}`)
-  const adminFile = values.secure ? `${resolve(values.data ?? 'data')}-secure/admin.properties` : undefined
-  if (adminFile !== undefined && !existsSync(adminFile))
-    throw new OdradekError(
-      'JOIN_REFUSED',
-      `A secured cluster demands its credentials: copy the folder data-secure of its first node to ${dirname(adminFile)}`
-    )
-  const sharesSettings = values['share-settings']
-  return { host, isVoter, join: { address, replaced, isDryRun, sharesSettings, clientFile: clientFile ?? adminFile } }
-}
-
-function checkCores(text: string, brokers: number): string {
-  if (text !== 'all' && !(wholeNumber(text) >= 1))
-    throw new OdradekError('USAGE', `--cores must be all, or a number of at least 1, not ${text}`)
-  if (brokers > 1 && text !== '1')
-    throw new OdradekError('USAGE', '--cores is for one node, and --brokers for a cluster on this machine: choose one')
-  return text
-}
-
-function tierUrl(text: string): string {
-  if (text.trim() === '') throw new OdradekError('USAGE', '--tier must be s3://bucket/prefix or a folder')
-  // As absolute paths, `~/archive` and `s3:/bucket` would pass the check of the setting.
-  return /^~|^s3:|:\/\//i.test(text) ? text : resolve(text)
-}
-
-function parseConsoleListener(text: string): string {
-  if (text.trim().toLowerCase() === 'off') return 'off'
-  const port = wholeNumber(text)
-  if (!(port <= 65535)) throw new OdradekError('USAGE', `--console must be a port from 0 to 65535 or off, not ${text}`)
-  return `${DEFAULT_CONSOLE_ADDRESS.host}:${port}`
-}
-
-function parse(args: readonly string[]) {
-  for (const arg of args) {
-    const [, name] = /^--([^=]+)/.exec(arg) ?? []
-    if (name === undefined || Object.hasOwn(startOptions, name)) continue
-    const meant = closest(name, Object.keys(startOptions))
-    throw new OdradekError(
-      'USAGE',
-      `odradek start has no option --${name}${meant === undefined ? '' : `: did you mean --${meant}?`}`
-    )
-  }
-  try {
-    return parseArgs({
-      args: [...args],
-      options: {
-        config: { type: 'string' },
-        override: { type: 'string', multiple: true },
-        data: { type: 'string' },
-        host: { type: 'string' },
-        port: { type: 'string' },
-        brokers: { type: 'string' },
-        cores: { type: 'string' },
-        join: { type: 'string' },
-        voter: { type: 'boolean' },
-        replace: { type: 'string' },
-        'share-settings': { type: 'boolean' },
-        'command-config': { type: 'string' },
-        'dry-run': { type: 'boolean' },
-        tier: { type: 'string' },
-        ephemeral: { type: 'boolean' },
-        secure: { type: 'boolean' },
-        console: { type: 'string' },
-        'log-level': { type: 'string' }
-      }
-    }).values
-  } catch (error) {
-    throw new OdradekError('USAGE', (error as Error).message, { cause: error })
-  }
-}
-
 /** The broker's modules are only loaded by a process that runs one. */
-async function run(options: StartOptions): Promise<number> {
-  const { data, port, host, isEphemeral, isSecure } = options
-  if (opensSecuredData(options))
-    console.log(
-      `WARNING: ${data} was used with --secure. Without that option, clients need no password and ACLs do not apply.`
-    )
-  const secured = isSecure ? (await import('@odradek/server/secure')).secureNode({ data, port, host }) : undefined
-  const hosted = host === undefined ? {} : await hostSettings(host, options, secured?.properties.listeners)
-  const overrides = new Map([
-    ...options.overrides,
-    ...Object.entries(secured?.properties ?? {}),
-    ...given(options.overrides),
-    ...Object.entries(hosted)
-  ])
+async function run({ options, overrides, clientFile, warnings }: StartPlan): Promise<number> {
+  for (const warning of warnings) console.log(warning)
+
+  const { isEphemeral } = options
   const variables = variablesInForce(process.env, overrides)
   const tier = overrides.get('rsm.config.url')
   const onStarted = (started: Started): void =>
-    console.log(welcome(started, { isEphemeral, variables, clientFile: secured?.clientFile, tier }))
+    console.log(welcome(started, { isEphemeral, variables, clientFile, tier }))
+
   if (options.brokers === 1)
     return await (await import('@odradek/server/start-broker')).startBroker({ ...options, overrides, onStarted })
   return await (await import('@odradek/server/start-cluster')).startCluster({ ...options, onStarted })
-}
-
-async function hostSettings(host: string, options: StartOptions, secured?: string): Promise<Record<string, string>> {
-  const warning = await checkHost(host, options.brokers)
-  if (warning !== undefined) console.log(warning)
-  const { listeners } = developmentProperties({ port: options.port, dataDir: options.data })
-  const settings = listenAt(host, secured ?? options.overrides.get('listeners') ?? listeners)
-  if (options.overrides.has('advertised.listeners')) delete settings['advertised.listeners']
-  if (options.isVoter || options.join !== undefined) return openController(settings)
-  return options.brokers === 1 ? settings : {}
-}
-
-function opensSecuredData({ data, config, brokers, isSecure, isEphemeral }: StartOptions): boolean {
-  if (isSecure || isEphemeral || config !== undefined || brokers > 1) return false
-  return existsSync(`${data}-secure/admin.properties`) && existsSync(`${data}/meta.properties`)
-}
-
-/** Explicit settings take precedence over those of --secure, except for the listeners that `--port` sets. */
-function given(overrides: ReadonlyMap<string, string>): [string, string][] {
-  return [...overrides].filter(([key, value]) => key !== 'listeners' || !value.startsWith('PLAINTEXT://'))
 }
 
 interface StartSettings {

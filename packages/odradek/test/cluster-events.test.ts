@@ -1,26 +1,19 @@
 // An incident can be reconstructed from the controller's log, and from the metadata log by `odradek cluster events`.
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { formatAddress } from '@odradek/base'
 import { eventually } from '@odradek/testkit'
-import type { CommandIo } from '../src/commands/support/io.ts'
+import { createNodeWorld } from '@odradek/world/node'
+import { eventsAtController } from '../src/commands/support/metadata-log.ts'
 import { Kafka, startKafka } from '../src/index.ts'
-import { main } from '../src/main.ts'
+import { runCommand } from './support/run-command.ts'
 
 async function events(...args: string[]): Promise<string[]> {
-  let text = ''
-  const print = (more: string) => (text += more)
-  const io = {
-    out: print,
-    err: print,
-    cwd: '/',
-    env: {},
-    signal: new AbortController().signal,
-    drained: async () => true
-  }
-  assert.equal(await main(['cluster', 'events', ...args], io as unknown as CommandIo), 0, text)
+  const { code, text } = await runCommand(['cluster', 'events', ...args])
+  assert.equal(code, 0, text)
   return text.split('\n').flatMap((line) => (line === '' ? [] : JSON.parse(line).message.replace(/ \([\w-]{22}\)/, '')))
 }
 
@@ -54,6 +47,16 @@ test('topics, settings and reassignments are told in order, without secrets', as
   assert.deepEqual(await events('-b', cluster.bootstrapServers, '--warnings'), [])
   assert.deepEqual(await events('-b', cluster.bootstrapServers, '--since', '2200-01-01'), [])
   assert.equal((await admin.describeMetadataQuorum()).observers.length, 1)
+
+  // A history is not cut short by a controller that has been elected meanwhile.
+  const quorum = await admin.describeMetadataQuorum()
+  const access = {
+    address: formatAddress(quorum.nodes[0].listeners[0]),
+    settings: {},
+    logger: createNodeWorld({ logLevel: 'OFF' }).logger
+  }
+  const outdated = eventsAtController({ ...access, quorum: { ...quorum, leaderEpoch: 0 } })
+  await assert.rejects(Array.fromAsync(outdated), { code: 'METADATA_LOG_UNREADABLE', message: /FENCED_LEADER_EPOCH/ })
 })
 
 test('a log whose beginning is deleted is told from its oldest snapshot on, over the network and from the disk', async (t) => {
@@ -75,4 +78,9 @@ test('a log whose beginning is deleted is told from its oldest snapshot on, over
     return remote
   })
   assert.equal(told.at(-1), 'Topic t99 was created with 1 partition of 1 replica')
+
+  const copy = join(dataDir, 'copy', '__cluster_metadata-0')
+  mkdirSync(copy, { recursive: true })
+  writeFileSync(join(copy, '00000000000000000002.log'), '')
+  assert.match((await runCommand(['cluster', 'events', '--dir', copy])).text, /has no snapshot/)
 })

@@ -1,14 +1,11 @@
 // The node that `odradek start` asks for, and the options with which it starts none.
-// Runs alone, because it replaces imports.
 import assert from 'node:assert/strict'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
-import { after, type TestContext, test } from 'node:test'
-import { OdradekError } from '@odradek/base'
-import type { StartOptions } from '@odradek/server/start-options'
+import { after, test } from 'node:test'
 import { assertFields } from '@odradek/testkit/assert-fields'
-import { importWith } from './fake/imports.ts'
+import { planStart } from '../src/start-plan.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'odradek-start-'))
 after(() => rmSync(folder, { recursive: true }))
@@ -17,28 +14,13 @@ for (const name of ['used/meta', 'used-secure/admin', 'plain/meta', 'new-secure/
   writeFileSync(join(folder, `${name}.properties`), '')
 }
 
-const EXIT_CODE = 7
 const CONTROLLER = 'CONTROLLER://127.0.0.1:9093'
-const SECURED = { listeners: `SASL_SSL://127.0.0.1:9092,${CONTROLLER}`, 'super.users': 'User:admin' }
-let started: Record<string, unknown> | undefined
-const starting = (kind: string) => async (options: StartOptions) => {
-  if (options.config === 'broken') throw new OdradekError('CONFIG_INVALID', 'broken')
-  started = { kind, ...options, overrides: Object.fromEntries(options.overrides) }
-  return EXIT_CODE
-}
-const { start } = await importWith('odradek/src/start.ts', {
-  '@odradek/server/start-broker': { startBroker: starting('node') },
-  '@odradek/server/start-cluster': { startCluster: starting('cluster') },
-  '@odradek/server/secure': { secureNode: () => ({ properties: SECURED }) }
-})
 
-async function run(t: TestContext, line: string) {
-  let text = ''
-  for (const name of ['log', 'error'] as const) t.mock.method(console, name, (more: string) => (text += more))
-  const code = await start(line.split(' ').map((word) => word.replace(/^@(.*)/, (_, name) => join(folder, name))))
-  const options = started
-  started = undefined
-  return { code, text, options }
+/** `@NAME` in the line is a folder. */
+async function plan(line: string) {
+  const args = line.split(' ').map((word) => word.replace(/^@(.*)/, (_, name) => join(folder, name)))
+  const { options, overrides, warnings } = await planStart(args)
+  return { ...options, overrides: Object.fromEntries(overrides), warnings }
 }
 
 const JOIN = '--join 127.0.0.1:1'
@@ -55,7 +37,7 @@ const joining = (more: object) => ({
 const LISTENERS = 'PLAINTEXT://127.0.0.1:5,CONTROLLER://127.0.0.1:6'
 
 for (const [line, expected] of Object.entries({
-  '--log-level warn': { kind: 'node', overrides: {}, isEphemeral: false, isVoter: false, logLevel: 'WARN' },
+  '--log-level warn': { brokers: 1, overrides: {}, isEphemeral: false, isVoter: false, logLevel: 'WARN' },
   '--ephemeral --cores 2': { isEphemeral: true, overrides: { 'odradek.cores': '2' } },
   '--cores all --console off': { overrides: { 'odradek.cores': 'all', 'odradek.console.listener': 'off' } },
   '--port 0': { defaultConsole: { host: '127.0.0.1', port: 0 }, defaultRegistry: { host: '127.0.0.1', port: 0 } },
@@ -65,7 +47,7 @@ for (const [line, expected] of Object.entries({
   },
   '--data a --override log.dirs=b=c': { overrides: { 'log.dirs': 'b=c' } },
   '--brokers 3 --port 5 --data a --cores 1 --override listeners=A://:1': {
-    kind: 'cluster',
+    brokers: 3,
     overrides: { 'odradek.cores': '1', listeners: 'A://:1' }
   },
   '--override listeners=A://:1': { overrides: { listeners: `A://:1,${CONTROLLER}` } },
@@ -85,11 +67,6 @@ for (const [line, expected] of Object.entries({
     overrides: { listeners: 'PLAINTEXT://127.0.0.2:9092,CONTROLLER://127.0.0.2:9093' }
   },
   [`--host 127.0.0.2 ${JOIN}`]: { overrides: { listeners: 'PLAINTEXT://127.0.0.2:9092,CONTROLLER://127.0.0.2:9093' } },
-  '--secure --port 9092 --override super.users=User:ann': {
-    isSecure: true,
-    overrides: { ...SECURED, 'super.users': 'User:ann', 'controller.quorum.bootstrap.servers': '127.0.0.1:9093' }
-  },
-  '--secure --host 127.0.0.2': { overrides: { ...SECURED, listeners: `SASL_SSL://127.0.0.2:9092,${CONTROLLER}` } },
   [`${JOIN} --port 5 --voter`]: { ...joining({}), isVoter: true, overrides: { listeners: LISTENERS } },
   [`${JOIN} --replace 3 --dry-run`]: joining({ replaced: 3, isDryRun: true }),
   [`${JOIN} --share-settings`]: joining({ sharesSettings: true }),
@@ -97,12 +74,23 @@ for (const [line, expected] of Object.entries({
   [`${JOIN} --secure --data @new --command-config a`]: joining({ clientFile: 'a' }),
   '--join far.invalid:1 --config a': joining({ address: 'far.invalid:1' })
 }))
-  test(`starts what its options describe: ${line}`, async (t) => {
-    const { code, options, text } = await run(t, line)
-    assert.deepEqual([code, options], [EXIT_CODE, { ...options, ...expected }], text)
+  test(`starts what its options describe: ${line}`, async () => {
+    const planned = await plan(line)
+    assert.deepEqual(planned, { ...planned, ...expected })
   })
 
-test('options that contradict each other, or would have no effect, start nothing', async (t) => {
+test('a secured node keeps the host and the settings that are given', async () => {
+  assertFields((await plan('--secure --data @own --port 9092 --override super.users=User:ann')).overrides, {
+    listeners: `SASL_SSL://127.0.0.1:9092,${CONTROLLER}`,
+    'super.users': 'User:ann',
+    'controller.quorum.bootstrap.servers': '127.0.0.1:9093'
+  })
+
+  const { overrides } = await plan('--secure --data @own --host 127.0.0.2')
+  assert.equal(overrides.listeners, `SASL_SSL://127.0.0.2:9092,${CONTROLLER}`)
+})
+
+test('options that contradict each other, or would have no effect, start nothing', async () => {
   for (const line of [
     ...['--port 65536', '--port', '--console x', '--brokers 0', '--brokers 33', '--cores 0', '--cores 2 --brokers 2'],
     ...['--tier=', '--override a', '--log-level loud', '--secure --brokers 2'],
@@ -111,21 +99,19 @@ test('options that contradict each other, or would have no effect, start nothing
     ...['--join far.invalid:1', '--join a --config a'],
     ...['--ephemeral', '--brokers 1', '--port 0', '--replace x'].map((rest) => `${JOIN} ${rest}`)
   ]) {
-    const { code, options, text } = await run(t, line)
-    assert.deepEqual([code, options, text.includes('usage: ')], [1, undefined, true], line)
+    await assert.rejects(plan(line), { code: 'USAGE' }, line)
   }
-  await assert.rejects(run(t, `${JOIN} --secure --data @plain`), { code: 'JOIN_REFUSED' })
-  await assert.rejects(run(t, '--config broken'), { code: 'CONFIG_INVALID' })
+  await assert.rejects(plan(`${JOIN} --secure --data @plain`), { code: 'JOIN_REFUSED' })
 })
 
-test('only data that was secured and is now served without passwords causes a warning', async (t) => {
+test('only data that was secured and is now served without passwords causes a warning', async () => {
   for (const rest of ['@used', '@plain', '@new', '@used --secure', '@used --ephemeral', '@used --brokers 2'])
-    assert.equal((await run(t, `--data ${rest}`)).text.includes('WARNING'), rest === '@used', rest)
+    assert.equal((await plan(`--data ${rest}`)).warnings.length > 0, rest === '@used', rest)
 })
 
-test('a tier is an absolute folder, and a mistyped address does not become one', async (t) => {
+test('a tier is an absolute folder, and a mistyped address does not become one', async () => {
   for (const tier of ['archive', 's3://bucket', 's3:/bucket', '~/archive'])
-    assertFields((await run(t, `--tier ${tier}`)).options, {
+    assertFields(await plan(`--tier ${tier}`), {
       overrides: { 'rsm.config.url': tier === 'archive' ? resolve(tier) : tier }
     })
 })
