@@ -18,7 +18,7 @@ const BROKERS_MAX = 32
 export interface StartPlan {
   readonly options: StartOptions
   /** The settings of `options`, with those that --secure and --host add for a single node. */
-  readonly overrides: ReadonlyMap<string, string>
+  readonly overrides: StartOptions['overrides']
   /** The properties of the admin's client, with --secure. */
   readonly clientFile: string | undefined
   readonly warnings: readonly string[]
