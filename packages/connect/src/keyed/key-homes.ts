@@ -30,19 +30,17 @@ export class KeyHomes {
     return this.#foreignTopics.has(topic)
   }
 
-  /** The numbers of partitions that the topic may have had at a displaced record. Undefined for any other record. */
-  findFormerCounts(record: KeyedRecord & { readonly topic: string }, partitionCount: number): number[] | undefined {
+  /** The most partitions that the topic can have had at a displaced record. Undefined for any other record. */
+  findFormerCountMax(record: KeyedRecord & { readonly topic: string }, partitionCount: number): number | undefined {
     if (partitionCount <= 1 || record.partition >= partitionCount || this.isForeign(record.topic)) return undefined
     const key = record.rawKey
     if (key === null) return undefined
     const hash = hashKey(key)
     if (hash % partitionCount === record.partition) return undefined
 
-    const counts: number[] = []
-    for (let count = record.partition + 1; count < partitionCount; count++) {
-      if (hash % count === record.partition) counts.push(count)
+    for (let count = partitionCount - 1; count > record.partition; count--) {
+      if (hash % count === record.partition) return count
     }
-    if (counts.length > 0) return counts
     this.#foreignTopics.add(record.topic)
     return undefined
   }

@@ -23,7 +23,7 @@ export class MovedKeys {
   see(record: MovableRecord, { partitionCount, horizonMs }: { partitionCount: number; horizonMs: number }): void {
     const { topic, timestamp } = record
     const isOld = timestamp < horizonMs
-    const isDisplaced = this.#homes.findFormerCounts(record, partitionCount) !== undefined
+    const isDisplaced = this.#homes.findFormerCountMax(record, partitionCount) !== undefined
     if (isOld && isDisplaced) this.#displaced.add(topic)
 
     const oldForm = this.#oldForms.get(topic)

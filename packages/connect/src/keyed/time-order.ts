@@ -36,6 +36,13 @@ export type OrderedRecord = Pick<
 const sizeOf = ({ rawKey, rawValue }: OrderedRecord): number =>
   RECORD_BYTES + (rawKey?.length ?? 0) + (rawValue?.length ?? 0)
 
+/** Whether the displaced record may be the later one all the same, because its producer did not know of the new partitions yet. */
+function mayBeOfStaleProducer(displaced: OrderedRecord, other: OrderedRecord): boolean {
+  const leadMs = displaced.timestamp - other.timestamp
+  const isSameProducer = (displaced.producerId ?? -1) >= 0 && displaced.producerId === other.producerId
+  return !isSameProducer && leadMs >= 0 && leadMs <= STALE_PRODUCER_MS
+}
+
 /** The waiting records of a partition. */
 class Queue<Item extends OrderedRecord> {
   readonly source: TopicPartition
@@ -44,8 +51,10 @@ class Queue<Item extends OrderedRecord> {
   #taken = 0
   #keyForm: string | undefined
   #leastCount: number | undefined
-  /** The last waiting record from a time when the topic had fewer partitions, and how many it may have had. */
-  #displaced: { readonly record: Item; readonly counts: readonly number[] } | undefined
+  /** The last waiting records from times when the topic had fewer partitions, by the most that it can have had. */
+  readonly #displaced = new Map<number, Item>()
+  /** So many of the last records have not been looked at by `findDisplaced`. */
+  #unseen = 0
 
   constructor({ topic, partition }: TopicPartition) {
     this.source = { topic, partition }
@@ -65,7 +74,7 @@ class Queue<Item extends OrderedRecord> {
   }
 
   get hasDisplaced(): boolean {
-    return this.#displaced !== undefined
+    return this.#displaced.size > 0
   }
 
   get firstKeyForm(): string {
@@ -73,26 +82,27 @@ class Queue<Item extends OrderedRecord> {
     return this.#keyForm
   }
 
-  /** Whether a waiting record was written before the topic grew, and the first one of `queue` afterwards. */
-  hasEarlierThan(queue: Queue<Item>): boolean {
-    const other = queue.first
-    if (this.#displaced === undefined || other === undefined) return false
-    const { record, counts } = this.#displaced
-    if (queue.#firstLeastCount <= counts[counts.length - 1]) return false
-
-    const leadMs = record.timestamp - other.timestamp
-    const isSameProducer = (record.producerId ?? -1) >= 0 && record.producerId === other.producerId
-    const mayBeOfStaleProducer = !isSameProducer && leadMs >= 0 && leadMs <= STALE_PRODUCER_MS
-    return !mayBeOfStaleProducer
+  findDisplaced(homes: KeyHomes, partitionCount: number): void {
+    for (const record of this.#records.slice(Math.max(this.#taken, this.#records.length - this.#unseen))) {
+      const countMax = homes.findFormerCountMax(record, partitionCount)
+      if (countMax !== undefined) this.#displaced.set(countMax, record)
+    }
+    this.#unseen = 0
   }
 
-  /** `formerCounts` are those of a displaced record. Its predecessors narrow them down. */
-  push(record: Item, formerCounts: readonly number[] | undefined): void {
-    if (formerCounts !== undefined) {
-      const common = formerCounts.filter((count) => this.#displaced?.counts.includes(count))
-      this.#displaced = { record, counts: common.length > 0 ? common : formerCounts }
-    }
+  /** Whether a waiting record was written before the topic grew, and the first one of `queue` afterwards. */
+  hasEarlierThan(queue: Queue<Item>): boolean {
+    const { first } = queue
+    if (first === undefined) return false
 
+    for (const [countMax, record] of this.#displaced) {
+      if (countMax < queue.#firstLeastCount && !mayBeOfStaleProducer(record, first)) return true
+    }
+    return false
+  }
+
+  push(record: Item): void {
+    this.#unseen++
     if (this.#taken > 0) this.#records = this.#records.slice(this.#taken)
     this.#taken = 0
     this.#records.push(record)
@@ -104,7 +114,9 @@ class Queue<Item extends OrderedRecord> {
     this.bytes -= sizeOf(record)
     this.#keyForm = undefined
     this.#leastCount = undefined
-    if (record === this.#displaced?.record) this.#displaced = undefined
+    for (const [countMax, last] of this.#displaced) {
+      if (last === record) this.#displaced.delete(countMax)
+    }
     return record
   }
 }
@@ -144,7 +156,7 @@ export class TimeOrder<Item extends OrderedRecord = ConsumerRecord> {
   /** Returns the records whose turn it is. After an error all polled records wait. */
   async merge(polled: readonly Item[]): Promise<readonly Item[]> {
     const assigned = Map.groupBy(this.#log.assignment(), ({ topic }) => topic)
-    for (const record of polled) this.#enqueue(record, assigned.get(record.topic)?.length ?? 0)
+    for (const record of polled) this.#enqueue(record)
     // After an empty poll, the log that is waited for may have become shorter.
     if (polled.length === 0) this.#ends = new Map()
     this.#settle()
@@ -157,7 +169,11 @@ export class TimeOrder<Item extends OrderedRecord = ConsumerRecord> {
     return [...waiting].flatMap(([topic, queues]) => {
       const keys = assigned.get(topic)?.map(topicPartitionKey) ?? []
       if (this.#grown.has(topic) || keys.some(isAwaited)) return []
-      return keys.length === 1 ? this.#takeAll(queues[0]) : this.#takeEarliest(topic, queues, unfinished)
+      if (keys.length === 1) return this.#takeAll(queues[0])
+
+      // Only here is it certain that no waiting record was written to a topic with more partitions.
+      for (const queue of queues) queue.findDisplaced(this.#homes, keys.length)
+      return this.#takeEarliest(topic, queues, unfinished)
     })
   }
 
@@ -178,11 +194,11 @@ export class TimeOrder<Item extends OrderedRecord = ConsumerRecord> {
     this.#ends = new Map()
   }
 
-  #enqueue(record: Item, partitionCount: number): void {
+  #enqueue(record: Item): void {
     const key = topicPartitionKey(record)
     const queue = this.#queues.get(key) ?? new Queue<Item>(record)
     this.#queues.set(key, queue)
-    queue.push(record, this.#homes.findFormerCounts(record, partitionCount))
+    queue.push(record)
 
     const isBeyondEnds = this.#ends.size > 0 && record.offset >= (this.#ends.get(key) ?? 0)
     if (isBeyondEnds) this.#ends = new Map()
