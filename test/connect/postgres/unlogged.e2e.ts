@@ -77,6 +77,23 @@ postgresTest(
   }
 )
 
+postgresTest('a table is copied again for changes within its types, and for those that hide', async (database) => {
+  const after = await follow(database, COPIES)
+  await after(`CREATE TYPE e AS ENUM ('x'); CREATE DOMAIN d AS e; CREATE TYPE pair AS (a int, b int);
+    CREATE TABLE t (id int PRIMARY KEY, ds d[], pair pair, twice int GENERATED ALWAYS AS (2 * id) STORED);
+    INSERT INTO t VALUES (1, '{x}', '(1,2)')`)
+  const copied = async (statement: string) =>
+    (await after(statement)).records.filter((record) => record.startsWith('r'))
+
+  assert.deepEqual(await copied("ALTER TYPE e RENAME VALUE 'x' TO 'z'"), ['r 1 - 1|z|(1,2)'])
+  assert.deepEqual(await copied('ALTER TYPE pair DROP ATTRIBUTE a, ADD ATTRIBUTE c int'), ['r 1 - 1|z|(2,)'])
+  assert.deepEqual(await copied('ALTER TABLE t ALTER twice DROP EXPRESSION'), ['r 1 - 1|z|(2,)|2'])
+  const renamedBack = await copied(
+    'ALTER TABLE t RENAME twice TO n; UPDATE t SET n = 3; ALTER TABLE t RENAME n TO twice'
+  )
+  assert.deepEqual([...renamedBack, ...(await copied('SELECT'))], ['r 1 - 1|z|(2,)|3'])
+})
+
 postgresTest('by default no table is copied again, since a copy may only append', async (database) => {
   const after = await follow(database, { 'skipped.operations': 'none' })
   await after('CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)')

@@ -15,7 +15,7 @@ import type { Session } from './session.ts'
 import { followSignal } from './signals.ts'
 import type { Snapshot } from './snapshot.ts'
 import { Drift } from './unlogged/table-versions.ts'
-import { findWaiting, isUnderOtherName, withOwed } from './unlogged/table-watch.ts'
+import { findWaiting, isThoughtTrue, isUnderOtherName, withOwed } from './unlogged/table-watch.ts'
 
 const VISIBILITY_CHECKS_MAX = 100
 const VISIBILITY_CHECK_MS = 50
@@ -252,6 +252,7 @@ export class Changes {
     if (!this.#session.settings.isCaptured(relation)) return
     await this.#awaitDefinition(relation)
     const present = await describeTable(this.#session, relation.id)
+    if (present !== undefined) this.#reportFormerColumn(relation, present)
     const known = present ?? earlier?.known
     const stored = present && { ...present, columns: present.columns.filter(({ isGenerated }) => !isGenerated) }
     const key = relation.key.length > 0 ? relation.key : renamedKey(relation, stored ?? earlier?.envelopes.relation)
@@ -280,6 +281,22 @@ export class Changes {
       `a captured table has changes under its other name ${relation.schema}.${relation.name}, which its topic lacks: see unlogged.changes`
     )
     this.position = withOwed(this.position, Drift.ROWS, relation.id)
+  }
+
+  /** A column may get another name and its own back between two looks at the catalog. Only the log shows that. */
+  #reportFormerColumn(relation: Relation, present: CatalogTable): void {
+    const { settings, warn } = this.#session
+    const table = `${relation.schema}.${relation.name}`
+    const isFormer = ({ name }: Column): boolean =>
+      settings.hasColumn(`${table}.${name}`) && !present.columns.some((column) => column.name === name)
+    const former = relation.columns.find(isFormer)
+    if (former === undefined || !isThoughtTrue(settings, this.position, relation)) return
+
+    this.position = withOwed(this.position, Drift.VALUES, relation.id)
+    if (!settings.copiesAgain)
+      warn(
+        `${table} has changes in its former column ${former.name}, so copies may keep old values. To copy the table again, restart the source with unlogged.changes=snapshot`
+      )
   }
 
   #isWhollyCopied(relation: Relation): boolean {

@@ -11,7 +11,7 @@ export interface ColumnFacts {
   readonly isUnique: boolean
   /** Whether ADD COLUMN has given the existing rows a default. */
   readonly hasFilledRows: boolean
-  /** The labels of its enum, with their ids. */
+  /** The labels of the enums in its type, with their ids. The attributes of composite types count as labels with the id 0. */
   readonly labels: readonly (readonly [id: number, label: string])[]
 }
 
@@ -28,19 +28,31 @@ export interface PartitionFacts {
 export interface TableFacts extends PublishedTable {
   /** Changes with TRUNCATE, VACUUM FULL and each ALTER TABLE that rewrites the rows. */
   readonly file: number
+  /** The highest number of all its columns, also of generated ones, which can become ordinary. */
+  readonly lastColumn: number
   /** Only the columns whose values records have. */
   readonly columns: readonly ColumnFacts[]
   /** Only the partitions whose changes the log gives to this table. */
   readonly partitions: readonly PartitionFacts[]
 }
 
+/** For the column `a`: its type and all types within that, and their labels. */
+const LABELS = `ARRAY(
+  WITH RECURSIVE used (type) AS (
+    SELECT a.atttypid UNION SELECT part FROM used JOIN pg_type t ON t.oid = type, LATERAL (
+      SELECT greatest(typelem, typbasetype) UNION ALL SELECT rngsubtype FROM pg_range WHERE rngtypid = t.oid
+      UNION ALL SELECT atttypid FROM pg_attribute WHERE attrelid = typrelid AND attnum > 0) parts (part) WHERE part <> 0)
+  SELECT json_build_array(id, label) FROM (
+    SELECT e.oid::int8, enumlabel::text FROM used JOIN pg_enum e ON enumtypid = type
+    UNION ALL SELECT 0, t.oid || '.' || attnum FROM used JOIN pg_type t ON t.oid = type JOIN pg_attribute ON attrelid = typrelid
+      WHERE attnum > 0 AND NOT attisdropped) labels (id, label) ORDER BY id, label)`
+
 const FACTS = `
-  SELECT c.oid::int8 AS id, c.relfilenode::int8 AS file,
+  SELECT c.oid::int8 AS id, c.relfilenode::int8 AS file, c.relnatts AS "lastColumn",
     ARRAY(SELECT json_build_object('number', attnum, 'name', attname, 'alteredBy', a.xmin::text, 'hasFilledRows', atthasmissing,
             'isUnique', EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisunique AND attnum = ANY (indkey)),
-            'labels', ARRAY(SELECT json_build_array(e.oid::int8, enumlabel) FROM pg_enum e
-                            WHERE enumtypid IN (t.oid, t.typelem, t.typbasetype) ORDER BY e.oid))
-          FROM pg_attribute a JOIN pg_type t ON t.oid = atttypid
+            'labels', ${LABELS})
+          FROM pg_attribute a
           WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped AND attgenerated = '' ORDER BY attnum) AS columns,
     ARRAY(WITH RECURSIVE tree AS (
             SELECT inhrelid, xmin::text AS attacher FROM pg_inherits

@@ -79,7 +79,7 @@ function toVersion(table: TableFacts, hasCustomKey: boolean, earlier?: TableVers
     ...table.columns.flatMap(({ labels }) => labels.map(([id]) => id))
   ]
   const newestId = earlier?.newestId ?? ids.reduce((a, b) => Math.max(a, b), 0)
-  const lastColumn = earlier?.lastColumn ?? table.columns.at(-1)?.number ?? 0
+  const lastColumn = earlier?.lastColumn ?? table.lastColumn
 
   const partitions = table.partitions.filter(({ id }) => id <= newestId).map(({ id, file }) => [id, file])
   const names = table.columns
@@ -131,7 +131,8 @@ export function findDrift(
   const isRewritten = present.file !== earlier.file && present.columns !== earlier.columns
   let cause: string
   if (isRewritten) cause = 'was rewritten by ALTER TABLE'
-  else if (present.names !== earlier.names) cause = 'has a dropped or renamed column, or a renamed label of an enum'
+  else if (present.names !== earlier.names)
+    cause = 'has a dropped or renamed column, or a changed enum or composite type'
   else if (newColumns.some(isFilled)) cause = 'has a new column with a default'
   else if (newColumns.length > 0 && earlier.hasFormerNames) cause = 'has a new column, which may have a former name'
   else if (newPartitions.some(({ hasBroughtRows }) => hasBroughtRows)) cause = 'has an attached partition with rows'

@@ -132,6 +132,12 @@ export function isUnderOtherName(settings: SourceSettings, position: Position, r
   return hasCurrentName && !isCurrent && !isCopyWaiting
 }
 
+/** Whether the table is watched, and its topic neither lacks changes nor waits for a copy. */
+export function isThoughtTrue(settings: SourceSettings, position: Position, table: Relation): boolean {
+  const version = parseVersions(position.versions).get(versionName(settings, table))
+  return version?.id === table.id && version.owed === Drift.NONE && findWaiting(position, table.id) === Drift.NONE
+}
+
 const hasCustomKeyIn = ({ customKeys }: SourceSettings, { schema, name, columns }: TableFacts): boolean =>
   customKeys.some(({ matches }) => columns.some((column) => matches(`${schema}.${name}.${column.name}`)))
 
