@@ -117,6 +117,7 @@ function isSameScalar(expected: string, found: string): boolean {
     case 'text as timestamp':
       return isSameTime([foundKind, foundText], [kind, text])
     case 'text as json':
+      if (text === 'null') return foundText === 'null'
       return /^[[{"]/.test(text) && isDeepStrictEqual(parsedJson(expected), parsedJson(found))
     case 'json as json':
     case 'json as text':
@@ -126,23 +127,28 @@ function isSameScalar(expected: string, found: string): boolean {
   }
 }
 
+/** PostgreSQL spells the bytes of a column that has become jsonb in hexadecimal. */
+function isSameAsHex(expected: Value, inJson: Value | undefined): boolean {
+  const hex = typeof inJson === 'string' ? /^text \\x([\da-f]*)$/.exec(inJson)?.[1] : undefined
+  return hex !== undefined && typeof expected === 'string' && isSameScalar(expected, `bytes ${hex}`)
+}
+
 /** For scalars and lists of them. */
 export function isSame(expected: Value, found: Value): boolean {
   if (expected === null || found === null) return expected === found
   if (Array.isArray(expected)) {
     const items = parsedJson(found) ?? found
-    return (
-      Array.isArray(items) && items.length === expected.length && expected.every((item, i) => isSame(item, items[i]))
-    )
+    if (!Array.isArray(items) || items.length !== expected.length) return false
+
+    const isInJson = typeof found === 'string'
+    return expected.every((item, i) => isSame(item, items[i]) || (isInJson && isSameAsHex(item, items[i])))
   }
 
   if (typeof expected !== 'string' || typeof found !== 'string') return false
   const inJson = found.startsWith('json ') ? parsedJson(found) : undefined
   const isBase64 =
     expected.startsWith('bytes ') && inJson === `text ${Buffer.from(split(expected)[1], 'hex').toString('base64')}`
-  // PostgreSQL spells the bytes of a column that has become jsonb in hexadecimal.
-  const hex = typeof inJson === 'string' ? /^text \\x([\da-f]*)$/.exec(inJson)?.[1] : undefined
-  if (hex !== undefined) return inJson === expected || isSameScalar(expected, `bytes ${hex}`)
+  if (isSameAsHex(expected, inJson)) return true
   return isBase64 || isSameScalar(expected, found) || (typeof inJson === 'string' && isSameScalar(expected, inJson))
 }
 

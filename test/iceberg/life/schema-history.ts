@@ -91,8 +91,10 @@ export class SchemaHistory implements History {
     assert.deepEqual(rows.map(({ n }) => n).sort(), numbers.toSorted(), 'the copy has other records than the topic')
 
     // A sink may drop only the fields that a later version has removed.
+    // The converter adds a number to the name of a oneof.
+    const reported = leftOut.map((name) => name.replace(/_\d+$/, ''))
     const mayBeLeftOut = (field: Field): boolean =>
-      leftOut.includes(field.name) && !hasField(this.#versions[this.#versions.length - 1].fields, field)
+      reported.includes(field.name) && !hasField(this.#versions[this.#versions.length - 1].fields, field)
     const rules = { followsRenames, mayBeLeftOut, hasSchema: this.#options.format.registry !== undefined }
     for (const row of rows) {
       const difference = findDifference(this.#sent[numbers.indexOf(String(row.n))], row, rules)
