@@ -1,15 +1,14 @@
 // The options of `odradek table` for columns and bad records, on a real broker. DuckDB's view of them is in guide.e2e.ts.
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
 import { existsSync, mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { promisify } from 'node:util'
 import { SchemaRegistry } from '@odradek/schema-registry'
 import { createNodeWorld } from '@odradek/world/node'
 import { Kafka, startKafka } from 'odradek'
 import { findTable, readTable } from './support/fake-lake.ts'
+import { runToSuccess } from './support/run-command.ts'
 
 const cwd = realpathSync(mkdtempSync(join(tmpdir(), 'odradek-columns-')))
 const broker = await startKafka({ schemaRegistry: true })
@@ -28,10 +27,8 @@ const env = {
   ODRADEK_BROKERS: broker.bootstrapServers,
   ODRADEK_SCHEMA_REGISTRY: broker.schemaRegistryUrl
 }
-const program = join(import.meta.dirname, '../../packages/odradek/bin/odradek.mjs')
 
-const table = (line: string) =>
-  promisify(execFile)(process.execPath, [program, 'table', ...line.split(' '), '--to', 'lake', '-e'], { cwd, env })
+const table = (line: string) => runToSuccess(['table', ...line.split(' '), '--to', 'lake', '-e'], { cwd, env })
 const load = (name: string) => findTable(createNodeWorld(), FOLDER, name)
 const read = (name: string) => load(name).then(readTable)
 const send = (topic: string, ...values: (string | Buffer)[]) =>

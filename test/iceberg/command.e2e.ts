@@ -1,4 +1,4 @@
-// `odradek table` as a process, on a folder and on a real S3 server (moto).
+// `odradek table` on a folder and on a real S3 server (moto).
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { cpSync, mkdtempSync, realpathSync, rmSync } from 'node:fs'
@@ -14,6 +14,7 @@ import { createBucket, startS3 } from '../../examples/collaboration/servers/s3.t
 import { serverOrSkip } from '../connect/local-servers.ts'
 import { eventually } from '../connect/worker.ts'
 import { BUCKET, findTable, readTable } from './support/fake-lake.ts'
+import { runToSuccess } from './support/run-command.ts'
 
 const cwd = realpathSync(mkdtempSync(join(tmpdir(), 'odradek-table-')))
 const { server, skip } = await serverOrSkip(startS3)
@@ -37,11 +38,12 @@ const env = {
   AWS_SECRET_ACCESS_KEY: 'secret'
 }
 
-function run(line: string, input = '') {
+const run = (line: string, input = '') => runToSuccess(line.split(' '), { cwd, env, input })
+
+/** A process of its own, which a test can kill. */
+function start(line: string) {
   const args = [join(import.meta.dirname, '../../packages/odradek/bin/odradek.mjs'), ...line.split(' ')]
-  const running = promisify(execFile)(process.execPath, args, { cwd, env, signal: ended.signal })
-  running.child.stdin?.end(input)
-  return running
+  return promisify(execFile)(process.execPath, args, { cwd, env, signal: ended.signal })
 }
 
 const read = (name: string, catalog: Settings = FOLDER) => findTable(createNodeWorld(), catalog, name).then(readTable)
@@ -75,7 +77,7 @@ test('a price that is whole in the first record still gets a column for fraction
 
 test('a second writer is refused until the first is killed, and a topic may be created again', async () => {
   await Promise.all([send('orders', 0), send('orders', 1)])
-  const first = run('table orders --to lake --interval 0')
+  const first = start('table orders --to lake --interval 0')
   await eventually(async () => assert.equal((await read('orders')).length, 2))
   await assert.rejects(run('table orders --to lake -e'), /another odradek table is writing/)
   await kafka.admin().deleteTopics(['orders'])
@@ -127,7 +129,7 @@ test('a table in S3 has one writer at a time too', { skip }, async () => {
   await createBucket(server, 'lake')
   const count = async () => (await read('far', { ...BUCKET, 'iceberg.catalog.s3.endpoint': server.url })).length
   await send('far', 0)
-  const first = run('table far --to s3://lake')
+  const first = start('table far --to s3://lake')
   await eventually(async () => assert.equal(await count(), 1))
   await send('far', 1)
   await assert.rejects(run('table far --to s3://lake -e'), /another odradek table is writing/)

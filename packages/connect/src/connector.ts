@@ -148,14 +148,18 @@ export interface CopyState {
   readonly hasRows: boolean
   /** From a table that stores the ids of its topics: whether it has only an earlier topic of this name. */
   readonly hasEarlierTopic?: boolean
+  /** From a table that counts its commits. */
+  readonly commits?: number
+  /** Whether the content of a record chooses its table, so that a table may begin in the middle of a topic. */
+  readonly isRouted?: boolean
   /** Whether anything but this topic's records removes its rows in ordinary use. */
   readonly hasOtherWriters?: boolean
 }
 
-/** Lets a keyed copy notice that its topic was created again, or that its table was emptied while its offsets have stayed. */
+/** Lets a keyed copy notice that its topic was created again, or that its table lacks records before its offsets. */
 export interface CopyWatch {
-  /** Before records of the topic are written to the table. Throws at a loss that is not accepted. */
-  check(source: TopicIdentity, state: CopyState): Promise<void>
+  /** Before records of the topic are written to the table. Throws at a loss that is not accepted. `lookAgain` is for a state that may be old. */
+  check(source: TopicIdentity, state: CopyState, lookAgain?: () => Promise<CopyState>): Promise<void>
   /** Before a commit that leaves the table empty, and after one that leaves rows. */
   note(source: TopicIdentity, state: CopyState): Promise<void>
 }

@@ -1,15 +1,14 @@
 // What a copy with one row for each key can trust of its topic: the PostgreSQL sink and the Iceberg sink in a worker, and `odradek table`.
 import assert from 'node:assert/strict'
-import { rmSync } from 'node:fs'
+import { cpSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { Readable } from 'node:stream'
-import type { TestContext } from 'node:test'
+import { after, type TestContext } from 'node:test'
 import { murmur2 } from '@odradek/base'
 import { type ConnectObject, JsonConverter, type Schema } from '@odradek/connect'
 import { createNodeWorld } from '@odradek/world/node'
 import { startKafka } from 'odradek'
-import { main } from '../../../packages/odradek/src/main.ts'
 import { findTable, readTable } from '../../iceberg/support/fake-lake.ts'
+import { runCommand } from '../../iceberg/support/run-command.ts'
 import { eventually, TestWorker } from '../worker.ts'
 import { postgresTest, type TestDatabase } from './server.ts'
 
@@ -24,6 +23,16 @@ const COMPACTED = {
 }
 const converter = new JsonConverter({})
 const world = createNodeWorld()
+const broker = await startKafka({
+  config: {
+    'group.initial.rebalance.delay.ms': 0,
+    'group.consumer.heartbeat.interval.ms': 100,
+    'group.consumer.min.heartbeat.interval.ms': 100,
+    'auto.create.topics.enable': false,
+    'log.cleaner.backoff.ms': 20
+  }
+})
+after(() => broker.close())
 
 type Row = { readonly id: number; readonly n: number }
 type KeyType = 'INT32' | 'INT64'
@@ -45,19 +54,15 @@ function toRecord(id: number, n: number | undefined, { keyType = 'INT32' as KeyT
 
 /** A topic and its three copies. The connectors are stopped between their runs. */
 async function setUp(database: TestDatabase, context: TestContext, topic: object = {}) {
-  const config = {
-    'group.initial.rebalance.delay.ms': 0,
-    'group.consumer.heartbeat.interval.ms': 100,
-    'group.consumer.min.heartbeat.interval.ms': 100,
-    'auto.create.topics.enable': false,
-    'log.cleaner.backoff.ms': 20
-  }
-  const broker = await startKafka({ config })
   const worker = await TestWorker.start({
     bootstrapServers: broker.bootstrapServers,
-    worker: { 'consumer.fetch.max.wait.ms': '20' }
+    worker: { 'consumer.fetch.max.wait.ms': '20', 'consumer.retry.backoff.ms': '10' }
   })
-  context.after(() => worker[Symbol.asyncDispose]().then(() => broker.close()))
+  context.after(async () => {
+    await worker.herder.stop()
+    await admin.deleteTopics([TOPIC])
+    await worker[Symbol.asyncDispose]()
+  })
   const admin = worker.kafka.admin()
   const producer = worker.kafka.producer()
   await admin.createTopics([{ name: TOPIC, ...topic }])
@@ -145,19 +150,8 @@ async function setUp(database: TestDatabase, context: TestContext, topic: object
     table: (...flags: string[]) => copies.follow('-e', ...flags),
 
     async follow(...flags: string[]) {
-      let errors = ''
-      const code = await main(['table', TOPIC, '--to', worker.folder, ...flags], {
-        out: () => undefined,
-        err: (text) => (errors += text),
-        drained: async () => true,
-        input: Readable.from([]),
-        signal: AbortSignal.timeout(PATIENCE_MS),
-        cwd: worker.folder,
-        env: { ODRADEK_BROKERS: broker.bootstrapServers },
-        isOutputTerminal: false,
-        isErrorTerminal: false,
-        isInputTerminal: false
-      })
+      const options = { cwd: worker.folder, env: { ODRADEK_BROKERS: broker.bootstrapServers } }
+      const { code, stderr: errors } = await runCommand(['table', TOPIC, '--to', worker.folder, ...flags], options)
       return { code, errors }
     },
 
@@ -454,3 +448,36 @@ postgresTest(
     await copies.failsWith('jdbc', cause)
   }
 )
+
+postgresTest('a sink stops at another table, and at one that was put back', async (database, context) => {
+  const copies = await setUp(database, context)
+  const [table, backup] = ['lake', 'backup'].map((name) => join(copies.worker.folder, name))
+  const advance = async (id: number, more: Record<string, string> = {}) => {
+    await copies.send(toRecord(id, 0))
+    await copies.start(more)
+    for (const name of SINKS) await copies.hasCommitted(name, id + 1)
+    await copies.stop()
+  }
+  await advance(0)
+  cpSync(table, backup, { recursive: true })
+  await advance(1)
+
+  await copies.send(toRecord(2, 0))
+  const other = { 'table.name.format': 'other', 'iceberg.tables': 'other' }
+  await copies.start(other)
+  for (const name of SINKS) await copies.failsWith(name, /other\S* has not got the last records/)
+  await copies.stop()
+
+  rmSync(table, { recursive: true })
+  cpSync(backup, table, { recursive: true })
+  await copies.start()
+  await copies.failsWith('lake', /lake was put back to an earlier state/)
+  await copies.stop()
+  await copies.worker.request('DELETE', '/connectors/lake/offsets')
+  await copies.reach(ids(3).map((id) => ({ id, n: 0 })))
+
+  await advance(3, { ...other, 'errors.lost.records.until': '2100-01-01T00:00Z' })
+  await copies.send(toRecord(4, 0))
+  await copies.start()
+  for (const name of SINKS) await copies.failsWith(name, /has not got the last records/)
+})

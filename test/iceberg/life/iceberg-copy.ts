@@ -1,7 +1,6 @@
 // A copy by `odradek table`, which DuckDB reads.
 import { join } from 'node:path'
-import { Readable } from 'node:stream'
-import { main } from '../../../packages/odradek/src/main.ts'
+import { runCommand } from '../support/run-command.ts'
 import type { Copy, History } from './history.ts'
 import type { FileReader } from './reader.ts'
 
@@ -20,19 +19,7 @@ export function icebergCopy(history: History, { folder, env, reader }: Options):
 
   return {
     async run() {
-      let errors = ''
-      const code = await main([...command, ...flags], {
-        out: () => undefined,
-        err: (text) => (errors += text),
-        drained: async () => true,
-        input: Readable.from([]),
-        signal: AbortSignal.timeout(60_000),
-        cwd: folder,
-        env,
-        isOutputTerminal: false,
-        isErrorTerminal: false,
-        isInputTerminal: false
-      })
+      const { code, stderr: errors } = await runCommand([...command, ...flags], { cwd: folder, env })
       warnings.push(errors)
       if (code !== 0) return errors
 

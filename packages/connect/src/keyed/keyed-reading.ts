@@ -98,6 +98,7 @@ export class KeyedReading {
     this.notes = new TableNotes({
       offsets: host.offsets,
       connector,
+      settings,
       isWhole: (topic) => this.#wholeTopics.has(topic),
       isContinued: (topic) => this.#continuedTopics.has(topic),
       onLoss: (loss) => this.#onLoss(loss),

@@ -5,7 +5,7 @@
 //   snapshot    A new copy reads the changes of a database, whose first records are gone. For other topics that is ordinary.
 //   moved       A compacted topic has gaps, and old records of keys that have moved since (moved-keys.ts).
 //   recreated   The copy has rows of an earlier topic with the same name (table-notes.ts).
-//   emptied     The copy has lost its rows, but not its position (table-notes.ts).
+//   emptied     The table was emptied, put back or replaced, but the position has stayed (table-notes.ts).
 //
 // The watch sees each record before the copy does. What it knows of a position is a checkpoint, which the copy stores.
 

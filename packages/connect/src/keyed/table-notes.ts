@@ -1,19 +1,31 @@
-// Notices that a copy and its position no longer belong together: the topic was created again, or the table was emptied.
+// Notices that a copy and its position no longer belong together: the topic was created again, or the table was emptied, put back
+// to an earlier state, or replaced in the settings.
 //
 // A group loses its offsets with their topic, and a table loses everything with its rows. So what a copy has last known of both
-// is kept in the worker's offsets, where no source has this name.
+// is kept in the worker's offsets, where no source has this name. Each topic has a note, and one more for each of its tables.
 
+import { hash } from 'node:crypto'
 import type { CopyState, CopyWatch, TopicIdentity } from '../connector.ts'
 import type { TaskOffsets } from '../offsets/offset-store.ts'
+import type { Settings } from '../settings.ts'
 import { type Loss, recreatedTopicLoss } from './loss-watch.ts'
 
 const CACHED_MAX = 10_000
+const NAMING_SETTINGS = /table\.name|^collection\.name|to\.tables|^iceberg\.tables$|^transforms/
 
-type Note = { readonly topicId: string | null; readonly hasRows: boolean }
+type Subject = { readonly topic: string; readonly table?: string }
+type Note = {
+  /** The digest of the settings that have last chosen the tables. */
+  readonly naming: string
+  readonly topicId?: string | null
+  readonly hasRows?: boolean
+  readonly commits?: number
+}
 
 interface Options {
   readonly offsets: TaskOffsets
   readonly connector: string
+  readonly settings: Settings
   /** Whether this task alone reads the topic. Other tasks would delete rows unseen. */
   isWhole(topic: string): boolean
   /** Whether the task has begun the topic at offsets that a copy has committed, and nobody has set. */
@@ -25,43 +37,44 @@ interface Options {
 export class TableNotes implements CopyWatch {
   readonly #options: Options
   readonly #owner: string
-  /** By topic and table: the notes that this task has confirmed. */
+  readonly #naming: string
+  /** The notes that this task has written. */
   readonly #known = new Map<string, Note>()
 
   constructor(options: Options) {
+    const naming = Object.entries(options.settings).filter(([name]) => NAMING_SETTINGS.test(name))
     this.#options = options
     this.#owner = `odradek.copy:${options.connector}`
+    this.#naming = hash('sha256', JSON.stringify(naming.sort()), 'base64url').slice(0, 8)
   }
 
-  async check(source: TopicIdentity, state: CopyState): Promise<void> {
+  async check(source: TopicIdentity, given: CopyState, lookAgain = async () => given): Promise<void> {
     const { isWhole, isContinued, onLoss } = this.#options
     const { topic, topicId } = source
-    const { table, hasRows, hasEarlierTopic, hasOtherWriters } = state
-    const known = this.#known.get(cacheKey(topic, table))
-    const note = known ?? (await this.#load(topic, table))
+    const { table } = given
+    const known = this.#known.get(cacheKey({ topic, table }))
+    if (known === undefined) await this.#options.offsets.refresh().catch(this.#warn)
+    const note = known ?? (await this.#load({ topic, table }))
+    const state = findSetback(note, given) === undefined ? given : await lookAgain()
 
     const isOtherTopic = Boolean(topicId && note?.topicId) && note?.topicId !== topicId
-    if (hasRows && (hasEarlierTopic ?? isOtherTopic)) onLoss(recreatedTopicLoss(topic, table))
+    if (state.hasRows && (state.hasEarlierTopic ?? isOtherTopic)) onLoss(recreatedTopicLoss(topic, table))
 
-    const hasLostRows = note?.hasRows === true && !hasRows && !hasOtherWriters && isWhole(topic)
+    const isNewlyNamed = known === undefined && (await this.#isNewlyNamed(topic, note, state))
+    const event = isNewlyNamed ? 'has not got the last records' : findSetback(note, state)
     const isInMidTopic = !isOtherTopic && (known !== undefined || isContinued(topic))
-    if (hasLostRows && isInMidTopic)
-      onLoss({
-        kind: 'emptied',
-        cause: `the table ${table} was dropped or emptied, but the connector's offsets of ${topic} have stayed, so the table would lack the earlier rows`
-      })
+    if (event !== undefined && isInMidTopic && isWhole(topic)) {
+      const cause = `the table ${table} ${event}, but the connector's offsets of ${topic} have stayed, so it would lack earlier changes`
+      onLoss({ kind: 'emptied', cause })
+    }
 
-    await this.note(source, state)
+    // The table counts as one of these settings only with its first commit, as the topic does.
+    await this.#noteTable(source, state, note?.naming ?? '')
   }
 
-  async note({ topic, topicId }: TopicIdentity, { table, hasRows }: CopyState): Promise<void> {
-    const key = cacheKey(topic, table)
-    const [known, note] = [this.#known.get(key), { topicId: topicId ?? null, hasRows }]
-    if (known?.topicId === note.topicId && known.hasRows === hasRows) return
-
-    await this.#options.offsets.put(this.#owner, [{ partition: { topic, table }, offset: note }]).catch(this.#warn)
-    if (this.#known.size >= CACHED_MAX) this.forget()
-    this.#known.set(key, note)
+  async note(source: TopicIdentity, state: CopyState): Promise<void> {
+    await this.#noteTable(source, state, this.#naming)
+    await this.#store({ topic: source.topic }, { naming: this.#naming })
   }
 
   /** Another task may write the notes from now on. */
@@ -69,10 +82,33 @@ export class TableNotes implements CopyWatch {
     this.#known.clear()
   }
 
-  async #load(topic: string, table: string): Promise<Note | undefined> {
-    const { offsets } = this.#options
-    await offsets.refresh().catch(this.#warn)
-    return (await offsets.get(this.#owner, { topic, table })) as Note | undefined
+  /** Whether the topic went elsewhere under earlier settings. An unknown table that has rows may only have been renamed. */
+  async #isNewlyNamed(topic: string, note: Note | undefined, { hasRows, isRouted }: CopyState): Promise<boolean> {
+    if (isRouted || (!note?.naming && hasRows)) return false
+
+    const { naming = this.#naming } = (await this.#load({ topic })) ?? {}
+    return naming !== this.#naming && naming !== note?.naming
+  }
+
+  #noteTable(
+    { topic, topicId }: TopicIdentity,
+    { table, hasRows, commits = 0 }: CopyState,
+    naming: string
+  ): Promise<void> {
+    return this.#store({ topic, table }, { naming, topicId: topicId ?? null, hasRows, commits })
+  }
+
+  async #store(subject: Subject, note: Note): Promise<void> {
+    const key = cacheKey(subject)
+    if (JSON.stringify(this.#known.get(key)) === JSON.stringify(note)) return
+
+    await this.#options.offsets.put(this.#owner, [{ partition: subject, offset: note }]).catch(this.#warn)
+    if (this.#known.size >= CACHED_MAX) this.forget()
+    this.#known.set(key, note)
+  }
+
+  async #load(subject: Subject): Promise<Note | undefined> {
+    return (await this.#options.offsets.get(this.#owner, subject)) as Note | undefined
   }
 
   /** A worker that has only sinks may never have needed its offsets, so the copy goes on without them. */
@@ -82,4 +118,10 @@ export class TableNotes implements CopyWatch {
     )
 }
 
-const cacheKey = (topic: string, table: string): string => `${topic} ${table}`
+const cacheKey = ({ topic, table = '' }: Subject): string => `${topic} ${table}`
+
+/** What has happened to a table that has less than its note says. */
+function findSetback(note: Note | undefined, { hasRows, commits = 0, hasOtherWriters }: CopyState): string | undefined {
+  if (note?.hasRows && !hasRows && !hasOtherWriters) return 'was dropped or emptied'
+  return commits < (note?.commits ?? 0) ? 'was put back to an earlier state' : undefined
+}

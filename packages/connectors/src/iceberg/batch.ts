@@ -4,7 +4,7 @@ import { topicPartitionKey } from '@odradek/base'
 import { DataError, type SinkRecord } from '@odradek/connect'
 import type { RowChange } from './changes.ts'
 import type { TableWriter } from './data/table-writer.ts'
-import { createWriter, type Lake, storeFiles } from './lake.ts'
+import { createWriter, type Lake, loadTable, storeFiles } from './lake.ts'
 import { type EarlierEnd, type Range, type Source, TableOffsets } from './offsets.ts'
 import type { SourceWatch } from './source-watch.ts'
 import type { TableFile } from './table/manifests.ts'
@@ -56,7 +56,12 @@ export class Batch {
   /** Before the first record of a partition. */
   async begin(source: Source, { offset }: SinkRecord): Promise<void> {
     if (this.#ranges.has(source)) return
-    await this.#lake.context.copyWatch?.check(source, this.#offsets.copyState(source))
+    // The topic's former task may have committed since the table was loaded.
+    const lookAgain = async () => {
+      const table = (await loadTable(this.#lake, this.table.name)) ?? this.table
+      return new TableOffsets(table, this.#lake.settings).copyState(source)
+    }
+    await this.#lake.context.copyWatch?.check(source, this.#offsets.copyState(source), lookAgain)
 
     const stored = this.#offsets.next(source)
     this.#ranges.set(source, { stored, next: stored })

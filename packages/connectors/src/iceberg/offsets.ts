@@ -111,6 +111,8 @@ export class TableOffsets {
     return {
       table: name,
       hasRows: branchHead(metadata, this.#settings.forTable(name).branch) !== undefined,
+      commits: this.read().commits,
+      isRouted: this.#settings['iceberg.tables.route-field'] !== undefined,
       hasEarlierTopic: !hasChosen && this.#hasOnlyEarlierTopic(source)
     }
   }

@@ -29,7 +29,8 @@ const WAYS_ON = {
   moved:
     'For a true copy, have the source send all rows to a new topic. If no row was deleted since, add --accept-loss',
   recreated:
-    'For a true copy, write a new table with --name NEW_TABLE. To keep the rows, add --accept-loss. ' +
+    'For a true copy, have the source send all rows again, and write a new table with --name NEW_TABLE. ' +
+    'To keep the rows, add --accept-loss. ' +
     'If the topic was restored from a backup, add --sink iceberg.restored.records=skip'
 }
 

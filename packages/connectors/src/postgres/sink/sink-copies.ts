@@ -18,15 +18,21 @@ interface Copy {
 export class WatchedCopies {
   readonly #database: Database
   readonly #watch: CopyWatch
+  readonly #isRouted: boolean
   readonly #copies = new Map<string, Copy>()
 
   constructor(
     database: Database,
     watch: CopyWatch,
-    { rows, sharesTable }: { rows: readonly FittedRow[]; sharesTable(record: SinkRecord): boolean }
+    {
+      rows,
+      isRouted,
+      sharesTable
+    }: { rows: readonly FittedRow[]; isRouted: boolean; sharesTable(record: SinkRecord): boolean }
   ) {
     this.#database = database
     this.#watch = watch
+    this.#isRouted = isRouted
 
     for (const { record, table, action } of rows) {
       const { topicId, originalTopic: topic = record.topic } = record
@@ -66,6 +72,6 @@ export class WatchedCopies {
       table
     ])
     copy.hasRows = hasRows === 't'
-    return { table, hasRows: copy.hasRows, hasOtherWriters: isShared || hasCascade === 't' }
+    return { table, hasRows: copy.hasRows, isRouted: this.#isRouted, hasOtherWriters: isShared || hasCascade === 't' }
   }
 }

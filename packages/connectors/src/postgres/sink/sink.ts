@@ -189,7 +189,8 @@ class TableSink implements Sink {
 
     const { copyWatch } = this.#context
     const sharesTable = (record: SinkRecord): boolean => this.#sharesTable(record)
-    const copies = copyWatch && new WatchedCopies(database, copyWatch, { rows, sharesTable })
+    const isRouted = this.#settings.nameParts.some((part) => part.includes('{source.'))
+    const copies = copyWatch && new WatchedCopies(database, copyWatch, { rows, isRouted, sharesTable })
     await copies?.beforeWrite()
 
     const unfilled = new Set<FittedRow>()
