@@ -40,7 +40,7 @@ const env = {
 
 const run = (line: string, input = '') => runToSuccess(line.split(' '), { cwd, env, input })
 
-/** A process of its own, which a test can kill. */
+/** A process of its own, which a test can kill, and which has the variables for the local S3. */
 function start(line: string) {
   const args = [join(import.meta.dirname, '../../packages/odradek/bin/odradek.mjs'), ...line.split(' ')]
   return promisify(execFile)(process.execPath, args, { cwd, env, signal: ended.signal })
@@ -132,9 +132,9 @@ test('a table in S3 has one writer at a time too', { skip }, async () => {
   const first = start('table far --to s3://lake')
   await eventually(async () => assert.equal(await count(), 1))
   await send('far', 1)
-  await assert.rejects(run('table far --to s3://lake -e'), /another odradek table is writing/)
+  await assert.rejects(start('table far --to s3://lake -e'), /another odradek table is writing/)
   first.child.kill('SIGINT')
   await first
-  await run('table far --to s3://lake -e')
+  await start('table far --to s3://lake -e')
   assert.equal(await count(), 2)
 })

@@ -128,7 +128,7 @@ function isSameScalar(expected: string, found: string): boolean {
 }
 
 /** PostgreSQL spells the bytes of a column that has become jsonb in hexadecimal. */
-function isSameAsHex(expected: Value, inJson: Value | undefined): boolean {
+export function isSameAsHex(expected: Value, inJson: Value | undefined): boolean {
   const hex = typeof inJson === 'string' ? /^text \\x([\da-f]*)$/.exec(inJson)?.[1] : undefined
   return hex !== undefined && typeof expected === 'string' && isSameScalar(expected, `bytes ${hex}`)
 }
@@ -138,10 +138,9 @@ export function isSame(expected: Value, found: Value): boolean {
   if (expected === null || found === null) return expected === found
   if (Array.isArray(expected)) {
     const items = parsedJson(found) ?? found
-    if (!Array.isArray(items) || items.length !== expected.length) return false
-
-    const isInJson = typeof found === 'string'
-    return expected.every((item, i) => isSame(item, items[i]) || (isInJson && isSameAsHex(item, items[i])))
+    return (
+      Array.isArray(items) && items.length === expected.length && expected.every((item, i) => isSame(item, items[i]))
+    )
   }
 
   if (typeof expected !== 'string' || typeof found !== 'string') return false

@@ -1,6 +1,6 @@
 // The model of records with a schema: shapes, their random evolution, and what a copy must have for a value of a shape.
 import type { Dice } from './dice.ts'
-import { columnsFor, isRow, isSame, parsedJson, type Row, show, type Value } from './meaning.ts'
+import { columnsFor, isRow, isSame, isSameAsHex, parsedJson, type Row, show, type Value } from './meaning.ts'
 
 export interface Field {
   /** All names that the field has had, the newest last. The versions of a field share this list. */
@@ -218,6 +218,7 @@ export function findDifference(datum: Datum, stored: Value, outer: Rules): strin
   if (stored === null) return datum === null || (!rules.hasSchema && !hasScalar(datum)) ? undefined : difference()
   if (datum === null) return difference()
   if (datum.kind === 'scalar') {
+    if (outer.isInJson && isSameAsHex(datum.meaning, stored)) return undefined
     const isBytesInJson = outer.isInJson && datum.meaning.startsWith('bytes ') && String(stored).startsWith('text ')
     const found = isBytesInJson ? `json ${JSON.stringify(String(stored).slice('text '.length))}` : stored
     return isSame(datum.meaning, stored) || isSame(datum.meaning, found) ? undefined : difference()

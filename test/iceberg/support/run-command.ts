@@ -1,4 +1,5 @@
 // Runs `odradek` in the process of the test, which spares each run the start of Node and the loading of the code.
+import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { main } from '../../../packages/odradek/src/main.ts'
 
@@ -11,6 +12,9 @@ interface Options {
 }
 
 export async function runCommand(args: readonly string[], { cwd, env, input = '' }: Options) {
+  // The client of S3 reads the variables of the process, so it would ignore the endpoint and the keys in `env`.
+  assert.ok(!args.some((arg) => arg.includes('s3://')), 'a command with a bucket needs a process of its own')
+
   const printed = { stdout: '', stderr: '' }
   const code = await main([...args], {
     out: (text) => (printed.stdout += text),
