@@ -138,8 +138,11 @@ export async function inlineEnums(lib) {
 /** The large constants of plain data. Their rows are found by name or number, so a bundler can drop none. */
 const largeTables = {
   'protocol/index.js': ['clientSchemasJson', 'serverSchemasJson', 'apiTable', 'errorTable'],
-  'config/index.js': ['clientRows']
+  'config/index.js': ['clientRows'],
+  'client/index.js': ['adminCalls']
 }
+/** The constants of the same module from which a table is put together, in their order. */
+const tableParts = { adminCalls: ['call', 'validated', 'described', 'quotaRetried', 'grouped', 'partitions'] }
 
 /** Replaces those tables by compressed JSON. */
 export async function compressTables(lib) {
@@ -153,14 +156,19 @@ export async function compressTables(lib) {
   )
   for (const [module, names] of Object.entries(largeTables))
     edit(join(lib, module), (code) => {
-      const tables = constantsOf(parseAst(code)).filter(({ id }) => names.includes(id.name))
+      const constants = constantsOf(parseAst(code))
+      const tables = constants.filter(({ id }) => names.includes(id.name))
       assert.equal(tables.length, names.length, `${module} lacks one of ${names}`)
-      return replaceValues(code, tables, compressed)
+
+      const partNames = names.flatMap((name) => tableParts[name] ?? [])
+      const parts = constants.filter(({ id }) => partNames.includes(id.name))
+      const declarations = parts.map(({ start, end }) => `const ${code.slice(start, end)};`).join('')
+      return replaceValues(code, tables, (literal) => compressed(literal, declarations))
     })
 }
 
-function compressed(literal) {
-  const value = runInThisContext(`(LONG_MAX) => (${literal})`)(2 ** 63)
+function compressed(literal, declarations) {
+  const value = runInThisContext(`(LONG_MAX) => { ${declarations} return (${literal}) }`)(2 ** 63)
   const json = JSON.stringify(value)
   assert.deepEqual(JSON.parse(json), value)
   const bytes = `Buffer.from('${brotliCompressSync(json).toString('base64')}', 'base64')`

@@ -125,9 +125,13 @@ function emitInterface(name: string, fields: FieldSchema[], message: MessageSche
 const betweenNodes =
   /^(AllocateProducerIds|AlterPartition|AssignReplicasToDirs|\w+QuorumEpoch|BrokerHeartbeat|\w+Registration|Envelope|FetchSnapshot|\w+ShareGroupState\w*|UpdateRaftVoter|Vote)(Request|Response)$/
 
+/** Files of a node, requests of ZooKeeper's times, and other messages that the client does not send. */
+const notOfClients =
+  /^(AbortedTxn|AlterConfigs|ControlledShutdown|DefaultPrincipalData|LeaderAndIsr|ProducerSnapshot|QuorumStateData|StopReplica|SubscriptionInfoData|UpdateMetadata)(Request|Response)?$/
+
 /** A bundle of the client has none of these. Every message works in either file. */
 const isForServers = ({ name, type }: MessageSchema): boolean =>
-  /^(metadata|coordinator-)/.test(type) || betweenNodes.test(name)
+  /^(metadata|coordinator-)/.test(type) || betweenNodes.test(name) || notOfClients.test(name)
 
 function schemasFile(listed: MessageSchema[]): string {
   return `{\n${listed.map(({ name }) => `${JSON.stringify(name)}:${JSON.stringify(schemas[name])}`).join(',\n')}\n}\n`
