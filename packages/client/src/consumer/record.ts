@@ -20,6 +20,12 @@ export interface RecordSource<K, V> {
   readonly deliveryCountOf?: ((offset: number) => number) | undefined
 }
 
+/** Where the parts of a record lie in a buffer. */
+type RecordBytes = Pick<
+  RecordReader,
+  'buffer' | 'keyStart' | 'keyLength' | 'valueStart' | 'valueLength' | 'headersStart' | 'headerCount'
+>
+
 const noHeaders: readonly RecordHeader[] = Object.freeze([])
 const noBytes = Buffer.alloc(0)
 
@@ -44,10 +50,7 @@ export class ConsumerRecord<K = Buffer, V = Buffer> {
     source: RecordSource<K, V>,
     offset: number,
     timestamp: number,
-    at: Pick<
-      RecordReader,
-      'buffer' | 'keyStart' | 'keyLength' | 'valueStart' | 'valueLength' | 'headersStart' | 'headerCount'
-    >,
+    at: RecordBytes,
     headers?: readonly RecordHeader[]
   ) {
     this.offset = offset
@@ -178,12 +181,22 @@ export function overrideFields<K, V>(
 
 /** The same record with bytes of its own. A handler may write to its bytes, and must not change a retry by that. */
 export function copyRecord<K, V>(record: ConsumerRecord<K, V>): ConsumerRecord<K, V> {
-  const { rawKey: key, rawValue: value, offset, timestamp } = record
+  const at: RecordBytes = Object(record)
   const headers = record.headers.map((header) => ({
     key: header.key,
     value: header.value && Buffer.from(header.value)
   }))
-  return legacyRecord(readSource(record), { key, value, offset, timestamp, headers })
+
+  // One copy takes the key and the value, which follows it closely.
+  const start = at.keyLength < 0 ? at.valueStart : at.keyStart
+  const end = at.valueLength < 0 ? start + Math.max(0, at.keyLength) : at.valueStart + at.valueLength
+  const buffer = Buffer.allocUnsafe(end - start)
+  at.buffer.copy(buffer, 0, start, end)
+
+  const { keyLength, valueLength } = at
+  const valueStart = at.valueStart - start
+  const own = { buffer, keyStart: 0, keyLength, valueStart, valueLength, headersStart: 0, headerCount: 0 }
+  return new ConsumerRecord(readSource(record), record.offset, record.timestamp, own, headers)
 }
 
 export function readSource<K, V>(record: ConsumerRecord<K, V>): RecordSource<K, V> {
