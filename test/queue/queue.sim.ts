@@ -341,8 +341,13 @@ scenario('a failed job keeps a readable error, whatever its handler throws', asy
   void queue.work(({ value }) => Promise.reject(thrown[value]), { attempts: 1 })
   await sleep(3000)
 
+  const failed = await queue.listFailed()
   assert.deepEqual(
-    (await queue.listFailed()).map(({ error }) => error.message),
+    failed.map(({ error }) => error.name),
+    ['AggregateError', 'Error', 'Error', 'Error']
+  )
+  assert.deepEqual(
+    failed.map(({ error }) => error.message),
     [
       'connect ECONNREFUSED ::1:5432, connect ECONNREFUSED 127.0.0.1:5432',
       'duplicate key',

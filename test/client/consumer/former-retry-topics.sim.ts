@@ -28,8 +28,8 @@ const config = { 'offsets.topic.num.partitions': 1, 'share.coordinator.state.top
 const serde = { ...string(), deserialize: (bytes: Buffer, name: string) => `${name}:${bytes}` }
 const fail = () => Promise.reject(new Error('a bug'))
 
-function scenario(name: string, body: (scene: Scene) => Promise<void>): void {
-  for (const kind of ['consumer', 'share consumer']) {
+function scenario(name: string, body: (scene: Scene) => Promise<void>, kinds = ['consumer', 'share consumer']): void {
+  for (const kind of kinds) {
     test(`${name} (${kind})`, () =>
       simulateKafka({ brokers: 1, config }, async (cluster) => {
         const kafka = cluster.kafka({ logger: {} })
@@ -95,6 +95,30 @@ scenario('a former retry topic can be deleted when its records are finished', as
   await stopNext()
   assert.equal((await scene.admin.listTopics()).has('orders.retry.1'), false)
 })
+
+scenario(
+  'a former retry topic is read until the jobs that were set aside from it are finished',
+  async (scene) => {
+    const ops = [{ name: 'share.partition.max.record.locks', value: '100' }]
+    await scene.admin.incrementalAlterConfigs([{ type: 'GROUP', name: 'g', ops }])
+    await Promise.all(Array.from({ length: 90 }, (_, index) => scene.send('orders', String(index))))
+    const stop = scene.deploy(retryTopics({ delaysMs: [40_000], create: true }), fail)
+    await scene.sleep(15_000)
+    await stop()
+    assert.ok((await scene.admin.listTopics()).has('orders.retry.1.set-aside'))
+
+    const handled = new Set<unknown>()
+    const stopNext = scene.deploy(undefined, ({ value }) => handled.add(value))
+    await scene.sleep(70_000)
+    assert.equal(handled.size, 90)
+
+    await scene.admin.deleteTopics(['orders.retry.1'])
+    await scene.sleep(10_000)
+    await stopNext()
+    assert.equal((await scene.admin.listTopics()).has('orders.retry.1'), false)
+  },
+  ['share consumer']
+)
 
 scenario('a run finishes the records of a canary with more delays that was rolled back', async (scene) => {
   const handled: unknown[] = []

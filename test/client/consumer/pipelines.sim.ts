@@ -53,6 +53,12 @@ for (const [kind, create] of Object.entries(consumers)) {
       await assert.rejects(pipeline(manual.stream('orders', { ack: 'manual' }), createSink(3)), /disk is full/)
       await manual.close()
 
+      // The sink fails at the last record, while the pipeline waits for a further one.
+      const stop = new AbortController()
+      const sink = createSink(VALUES.length - written.size - 1).once('error', () => stop.abort())
+      const source = create(kafka).stream('orders', { ack: 'manual', signal: stop.signal })
+      await assert.rejects(pipeline(source, sink), /disk is full/)
+
       // A function at the end of a pipeline is a loop like any other.
       await pipeline(create(kafka).stream('orders'), async (source: Source) => {
         for await (const { value } of source) {

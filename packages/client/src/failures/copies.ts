@@ -4,7 +4,7 @@
 import { inspect } from 'node:util'
 import { errorText, isError } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
-import { KafkaError, toKafkaError } from '../errors.ts'
+import { KafkaError } from '../errors.ts'
 import type { Producer, ProducerOptions } from '../producer/producer.ts'
 
 export interface DeadLetter {
@@ -56,7 +56,7 @@ export function isTooLarge(error: unknown): boolean {
 /** The name and message of a handler's error for headers, with limited length. */
 export function describeFailure(error: unknown): { readonly name: string; readonly message: string } {
   const message = String(readMessage(error))
-  const { name } = isError(error) ? error : toKafkaError(message)
+  const name = isError(error) ? error.name : 'Error'
   return { name: String(name).slice(0, MESSAGE_MAX), message: message.slice(0, MESSAGE_MAX) }
 }
 

@@ -290,7 +290,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
           cluster: this.#cluster,
           subscriber: this.#subscriber,
           retries,
-          listGroupOffsets: (signal) => listUnfinished(this.#cluster, this.#groupId, signal)
+          listGroupOffsets: (signal) => this.#listUnfinished(signal)
         })
       } finally {
         this.#deserializers.retries = undefined
@@ -499,6 +499,14 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   }
 
   // ---- internals
+
+  #listUnfinished(signal: AbortSignal) {
+    const isSkipped = (topic: string) => this.#subscriber.hasOwn(topic)
+    return listUnfinished(
+      { cluster: this.#cluster, groupId: this.#groupId, createReader: this.#createReader, isSkipped },
+      signal
+    )
+  }
 
   #assignedTopics(): string[] {
     return this.#fetcher.assigned.flatMap(({ topicId }) => this.#cluster.topicName(topicId) ?? [])

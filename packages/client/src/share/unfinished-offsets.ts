@@ -1,25 +1,49 @@
-// The partitions in which a share group may have unfinished jobs, each with the offset of a record to look at.
-import { setAsideTopic } from '@odradek/base'
+// The partitions in which a share group has unfinished jobs, each with the offset of a record to look at.
 import { listShareGroupOffsets } from '../admin/share-groups.ts'
-import { describeTopics } from '../admin/topics.ts'
 import type { GroupOffset } from '../consumer/run/former-retry-topics.ts'
 import type { Cluster } from '../network/cluster.ts'
+import { AsideLog, type AsideLogOptions } from './worker/aside-log.ts'
 
-export async function listUnfinished(cluster: Cluster, groupId: string, signal: AbortSignal): Promise<GroupOffset[]> {
-  const [offsets] = (await listShareGroupOffsets(cluster, [groupId], { signal })).values()
+interface Query {
+  readonly cluster: Cluster
+  readonly groupId: string
+  readonly createReader: AsideLogOptions['createReader'] | undefined
+  readonly isSkipped: (topic: string) => boolean
+}
 
-  // A partition has no offset until its first job is finished, so only its key names it.
-  const partitions = Array.from(offsets, ([key, known]) => {
+export async function listUnfinished(query: Query, signal: AbortSignal): Promise<GroupOffset[]> {
+  const [offsets] = (await listShareGroupOffsets(query.cluster, [query.groupId], { signal })).values()
+
+  const unfinished: GroupOffset[] = []
+  const finishedTopics = new Map<string, GroupOffset[]>()
+  for (const [key, known] of offsets) {
+    // A partition has no offset until its first job is finished, so only its key names it.
     const dash = key.lastIndexOf('-')
-    return { topic: key.slice(0, dash), partition: Number(key.slice(dash + 1)), offset: 0, known }
-  })
+    const first = { topic: key.slice(0, dash), partition: Number(key.slice(dash + 1)), offset: 0 }
+    if (query.isSkipped(first.topic)) continue
 
-  // The offsets count a job that is set aside as finished.
-  const asideTopics = new Set(partitions.map(({ topic }) => setAsideTopic(topic)))
-  const existing = (await describeTopics(cluster, [...asideTopics], { signal }).outcomes()).values
+    if (known?.lag === 0) finishedTopics.set(first.topic, [...(finishedTopics.get(first.topic) ?? []), first])
+    else unfinished.push({ ...first, offset: known?.startOffset ?? 0 })
+  }
 
-  return partitions.flatMap(({ known, ...first }) => {
-    if (known === null || existing.has(setAsideTopic(first.topic))) return first
-    return known.lag === 0 ? [] : { ...first, offset: known.startOffset }
-  })
+  // The offsets count a job that is set aside as finished. It moves there first, so this order misses none.
+  for (const [topic, partitions] of finishedTopics) {
+    if (await mayHaveAsideJobs(query, topic, signal)) unfinished.push(...partitions)
+  }
+  return unfinished
+}
+
+async function mayHaveAsideJobs(query: Query, jobsTopic: string, signal: AbortSignal): Promise<boolean> {
+  const { cluster, groupId, createReader } = query
+  if (createReader === undefined) return false
+
+  const log = new AsideLog({ cluster, groupId, jobsTopic, createReader })
+  try {
+    await log.catchUp(signal)
+    return log.entries.size > 0
+  } catch {
+    return true
+  } finally {
+    await log.close()
+  }
 }
