@@ -1,169 +1,148 @@
-// The topics with source offsets, in a cluster that is a plain object.
+// The topics for the offsets of sources, and the reader of an internal topic.
 import assert from 'node:assert/strict'
-import { type TestContext, test } from 'node:test'
-import { setImmediate } from 'node:timers/promises'
+import { test } from 'node:test'
+import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
 import { ensureTopic } from '../../src/distributed/internal-topics.ts'
 import { OffsetTopics } from '../../src/distributed/source-offsets.ts'
-import { TopicLog } from '../../src/distributed/topic-log.ts'
-import { FakeHost } from '../worker/fakes.ts'
 
-const WORKER = { 'offset.storage.topic': 'shared' }
-const PARTITION = { id: 1 }
+const WORKER = {
+  'offset.storage.topic': 'shared',
+  'offset.storage.replication.factor': '1',
+  'offset.storage.partitions': '2'
+}
+const at = (position: number | null) => [{ partition: { file: 'a' }, offset: position === null ? null : { position } }]
 
-function createAdmin(policy: string, existing: readonly string[] = ['shared', 'own']) {
-  const created: object[] = []
-  return {
-    created,
-    listTopics: async () => new Set(existing),
-    describeConfigs: async () => new Map([['', { entries: new Map([['cleanup.policy', { value: policy }]]) }]]),
-    createTopics(topics: object[]) {
-      created.push(...topics)
-      return { outcomes: async () => ({ errors: new Map() }) }
-    },
-    close: async () => {}
-  }
+function open(cluster: SimulatedCluster) {
+  const machine = cluster.machine('worker')
+  const kafka = cluster.connect(machine.world)
+  const topics = new OffsetTopics({ world: machine.world, kafka, worker: WORKER, clientId: 'c', isReadCommitted: true })
+  return { machine, kafka, topics, shared: topics.shared, own: topics.of({ 'offsets.storage.topic': 'own' }) }
 }
 
-async function start(t: TestContext) {
-  const logs: Record<string, object[]> = { shared: [], own: [], second: [] }
-  const isolationLevels: string[] = []
-  /** The last stable offset, while a transaction is open. */
-  const stable = { offset: Infinity }
-  const close = async (): Promise<void> => {}
-  const consumer = (settings: Record<string, string>) => {
-    isolationLevels.push(settings['isolation.level'])
-    let log: object[] = []
-    let position = 0
-    return {
-      partitionsFor: async () => [{ partition: 0 }],
-      assign: ([{ topic }]: { topic: string }[]) => (log = logs[topic]),
-      seekToBeginning() {},
-      position: async () => position,
-      poll: () =>
-        setImmediate().then(() =>
-          log.slice(position, stable.offset).map((record) => ({ ...record, partition: 0, offset: position++ }))
-        ),
-      close
-    }
-  }
-  const send = async (topic: string, { key, value }: { key: string; value: Buffer | null }) =>
-    logs[topic].push({ rawKey: Buffer.from(key), rawValue: value })
-  const listOffsets = async ([{ topic }]: { topic: string }[], { isolationLevel }: { isolationLevel: string }) => [
-    {
-      partition: 0,
-      offset: Math.min(logs[topic].length, isolationLevel === 'read_committed' ? stable.offset : Infinity)
-    }
-  ]
-  const kafka = {
-    consumer,
-    producer: () => ({ send, close }),
-    admin: () => ({ ...createAdmin('compact'), listOffsets })
-  }
-  const { world } = new FakeHost()
-  const topics = new OffsetTopics({
-    world,
-    kafka: kafka as never,
-    worker: WORKER,
-    clientId: 'c',
-    isReadCommitted: true
-  })
-  t.after(() => topics.stop())
-  await topics.start()
-  return {
-    topics,
-    shared: topics.shared,
-    own: topics.of({ 'offsets.storage.topic': 'own' }),
-    isolationLevels,
-    stable,
-    logs
-  }
+async function start(cluster: SimulatedCluster) {
+  const opened = open(cluster)
+  await ensureTopic(cluster.admin, WORKER, 'offset')
+  await opened.topics.start()
+  return opened
 }
 
-test("a connector's own topic overrides that of the workers, and both are read without aborted offsets", async (t) => {
-  const { shared, own, isolationLevels } = await start(t)
-  await own.put('c', [{ partition: PARTITION, offset: { at: 2 } }])
-  await shared.put('c', [{ partition: PARTITION, offset: { at: 1 } }])
+function scenario(name: string, run: (cluster: SimulatedCluster) => Promise<void>): void {
+  test(name, () => withCluster({ settings: { 'auto.create.topics.enable': 'false' } }, run))
+}
+
+scenario(
+  "each own topic overrides the workers' topic, from which a deleted offset does not come back",
+  async (cluster) => {
+    const { topics, shared, own } = await start(cluster)
+    const stores = [own, topics.of({ 'offsets.storage.topic': 'second' }), shared]
+    for (const [position, store] of stores.entries()) await store.put('c', at(position))
+    await own.put('other', at(9))
+
+    for (const [position, store] of stores.entries()) {
+      await store.refresh()
+      assert.deepEqual(store.offsetEntries('c'), at(position))
+      assert.deepEqual(store.get('c', { file: 'a' }), { position })
+    }
+
+    await own.put('c', at(null))
+    await own.refresh()
+    assert.deepEqual(own.offsetEntries('c'), [])
+  }
+)
+
+scenario(
+  "an offset behind another task's open transaction is awaited, and an aborted one does not count",
+  async (cluster) => {
+    const { shared } = await start(cluster)
+    const producer = cluster.kafka.producer({ transactionalId: 'other' })
+    await producer.initTransactions()
+    producer.beginTransaction()
+    for (const partition of [0, 1]) await producer.send('shared', { partition, key: '["d",{"file":"a"}]', value: '{}' })
+    await shared.put('c', at(1))
+
+    void cluster.sleep(2000).then(() => producer.abortTransaction())
+    await shared.refresh()
+    assert.deepEqual(shared.offsetEntries('c'), at(1))
+    assert.deepEqual(shared.offsetEntries('d'), [])
+  }
+)
+
+scenario('an own topic that cannot be read leaves no clients, and is opened again', async (cluster) => {
+  const { machine, topics, own } = await start(cluster)
+  {
+    using _ = cluster.inject('ListOffsets', { error: 'TOPIC_AUTHORIZATION_FAILED' })
+    await assert.rejects(own.refresh(), /authoriz/i)
+  }
   await own.refresh()
-  assert.deepEqual(own.get('c', PARTITION), { at: 2 })
-  assert.deepEqual(isolationLevels, ['read_committed', 'read_committed'])
+
+  await topics.stop()
+  assert.equal(await machine.openConnections(), 0)
 })
 
-test('a deleted offset does not come back from the topic of the workers', async (t) => {
-  const { own } = await start(t)
-  for (const offset of [{ at: 2 }, null]) await own.put('c', [{ partition: PARTITION, offset }])
-  await own.refresh()
-  assert.equal(own.get('c', PARTITION), undefined)
-})
-
-test('the topic is created compacted and with its replicas, and one with a retention is refused', async () => {
-  const admin = createAdmin('compact', [])
-  await ensureTopic(admin as never, { ...WORKER, 'offset.storage.replication.factor': '2' }, 'offset')
-  assert.deepEqual(admin.created, [
-    { name: 'shared', numPartitions: 25, replicationFactor: 2, configs: { 'cleanup.policy': 'compact' } }
-  ])
-  for (const policy of ['delete', 'compact,delete'])
-    await assert.rejects(ensureTopic(createAdmin(policy) as never, WORKER, 'offset'), /set cleanup.policy=compact/)
-})
-
-test("a committed offset behind another task's open transaction is awaited", async (t) => {
-  const { shared, stable } = await start(t)
-  stable.offset = 0
-  await shared.put('c', [{ partition: PARTITION, offset: { at: 1 } }])
-  const found = shared.refresh().then(() => shared.get('c', PARTITION))
-  for (let turn = 0; turn < 5; turn++) await setImmediate()
-  stable.offset = Infinity
-  assert.deepEqual(await found, { at: 1 })
-})
-
-test('without automatic creation a missing internal topic is an error, and an existing one is used', async () => {
-  const worker = { ...WORKER, 'internal.topics.automatic.creation.enable': 'false' }
-  const admin = createAdmin('compact', [])
-  await assert.rejects(ensureTopic(admin as never, worker, 'offset'), /shared does not exist/)
-  assert.deepEqual(admin.created, [])
-  await ensureTopic(createAdmin('compact') as never, worker, 'offset')
-})
-
-test('an own topic that cannot be read leaves no clients, and is opened again', async (t) => {
-  const { own } = await start(t)
-  t.mock.method(TopicLog.prototype, 'start', async () => assert.fail('away'), { times: 1 })
-  const stop = t.mock.method(TopicLog.prototype, 'stop')
-  await assert.rejects(own.refresh(), /away/)
-  await own.refresh()
-  assert.equal(stop.mock.callCount(), 1)
-})
-
-test("a failure of the workers' topic stops a deletion but no write, and its foreign records hide no offset", async (t) => {
-  const { own, shared, logs } = await start(t)
-  for (const key of ['', '{', '7', '["c"]']) logs.shared.push({ rawKey: Buffer.from(key), rawValue: Buffer.from('{}') })
-  t.mock.method(shared, 'put', async () => assert.fail('away'))
-  const entries = [{ partition: PARTITION, offset: { at: 1 } }]
-  await own.put('c', entries)
-  await assert.rejects(own.put('c', [{ partition: PARTITION, offset: null }]), /away/)
-  await own.refresh()
-  assert.deepEqual(own.offsetEntries('c'), entries)
-})
-
-test('a topic that cannot be created is an error, unless another worker was first', async () => {
-  const create = (code: string, worker = {}) => {
-    const outcomes = async () => ({ errors: new Map([['shared', { code, message: code }]]) })
-    return ensureTopic(
-      { ...createAdmin('', []), createTopics: () => ({ outcomes }) } as never,
-      { ...WORKER, ...worker },
-      'offset'
+scenario(
+  "a failure of the workers' topic stops a deletion but no write, and its foreign records hide no offset",
+  async (cluster) => {
+    const { own } = await start(cluster)
+    await cluster.kafka.producer().sendBatch(
+      'shared',
+      ['', '{', '7', '["c"]'].map((key) => ({ key, value: '{}' }))
     )
-  }
-  await create('TOPIC_ALREADY_EXISTS')
-  await assert.rejects(create('POLICY_VIOLATION'), /cannot be created: POLICY_VIOLATION/)
-  for (const count of ['0', '-2', 'x'])
-    await assert.rejects(create('', { 'offset.storage.partitions': count }), /Invalid value/)
-})
+    await cluster.admin.incrementalAlterConfigs([
+      { type: 'TOPIC', name: 'shared', ops: [{ name: 'max.message.bytes', value: '20' }] }
+    ])
 
-test('each own topic has its own offsets, which a listing prefers to those of the workers', async (t) => {
-  const { topics, shared, own, logs } = await start(t)
-  const stores = [own, topics.of({ 'offsets.storage.topic': 'second' }), shared]
-  const entries = (at: number) => [{ partition: PARTITION, offset: { at } }]
-  for (const [at, store] of stores.entries()) await store.put('c', entries(at))
-  await own.put('other', entries(9))
-  for (const store of stores) await store.refresh()
-  assert.deepEqual([stores.map((store) => store.offsetEntries('c')), logs.second.length], [[0, 1, 2].map(entries), 1])
-})
+    await own.put('c', at(1))
+    await assert.rejects(own.put('c', at(null)), { code: 'MESSAGE_TOO_LARGE' })
+    await own.refresh()
+    assert.deepEqual(own.offsetEntries('c'), at(1))
+  }
+)
+
+scenario(
+  'a topic is created compacted unless that is off or refused, and one with a retention is not used',
+  async (cluster) => {
+    const admin = open(cluster).kafka.admin()
+    const ensure = (more = {}) => ensureTopic(admin, { ...WORKER, ...more }, 'offset')
+    const noCreation = { 'internal.topics.automatic.creation.enable': 'false' }
+
+    await assert.rejects(ensure(noCreation), /shared does not exist/)
+    await assert.rejects(ensure({ 'offset.storage.replication.factor': '2' }), /cannot be created/)
+    for (const count of ['0', '-2', 'x']) {
+      await assert.rejects(ensure({ 'offset.storage.partitions': count }), /Invalid value/)
+    }
+
+    // One of the two finds that the other was first.
+    await Promise.all([ensure(), ensure()])
+    await ensure(noCreation)
+
+    for (const value of ['delete', 'compact,delete']) {
+      await cluster.admin.incrementalAlterConfigs([
+        { type: 'TOPIC', name: 'shared', ops: [{ name: 'cleanup.policy', value }] }
+      ])
+      await assert.rejects(ensure(), /set cleanup.policy=compact/)
+    }
+  }
+)
+
+scenario(
+  'a start waits for its topic and for all records, but not for ever, and not beyond a stop',
+  async (cluster) => {
+    await assert.rejects(open(cluster).topics.start(), /do not know the topic shared/)
+
+    const stopped = open(cluster).topics
+    void cluster.sleep(250).then(() => stopped.stop())
+    await assert.rejects(stopped.start(), /the worker stops/)
+
+    void cluster.sleep(1000).then(() => ensureTopic(cluster.admin, WORKER, 'offset'))
+    const first = open(cluster)
+    await first.topics.start()
+    await first.shared.put('c', at(1))
+    await first.topics.stop()
+
+    const { topics, shared } = open(cluster)
+    const outage = cluster.inject('Fetch', { close: 'before' })
+    void cluster.sleep(2500).then(outage.remove)
+    await topics.start()
+    assert.deepEqual(shared.offsetEntries('c'), at(1))
+  }
+)

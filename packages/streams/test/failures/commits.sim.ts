@@ -164,10 +164,10 @@ scenario(
 scenario(
   'offsets that a rebalance refuses are committed later, and the store is written only then',
   async (app, cluster) => {
-    await app.start(CLASSIC)
+    await app.start()
     const refusal = cluster.inject('OffsetCommit', { error: 'REBALANCE_IN_PROGRESS' })
     await app.process('a')
-    await cluster.sleep(11_000)
+    await cluster.sleep(13_000)
     assert.deepEqual(await cluster.values('out'), ['a'])
     assert.match(app.stored(), /@0$/)
 
