@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Consumer, ConsumerRecord } from '@odradek/client'
+import { partial } from '@odradek/testkit/partial'
 import { Groups } from '../src/checkpoints.ts'
 import { formatCheckpoint, formatOffsetSync } from '../src/formats.ts'
 import { createPair, failure, outcomes, topics, world } from './pairs.ts'
@@ -69,7 +70,7 @@ test('the offset syncs of a deleted copy move no group beyond the end of the new
   pair.readInternalTopic = async (_, topic, onRecord) => {
     const { key, value } = formatOffsetSync({ topic: 'orders', partition: 0, upstreamOffset: 59, downstreamOffset: 49 })
     if (topic === pair.syncs.topic)
-      onRecord({ rawKey: key, rawValue: value, header: () => undefined } as unknown as ConsumerRecord)
+      onRecord(partial<ConsumerRecord>({ rawKey: key, rawValue: value, header: () => undefined }))
     return { close: async () => undefined } as Consumer
   }
   const groups = new Groups(world, pair, () => undefined)
@@ -106,7 +107,7 @@ test('a stored checkpoint stands in for a group that is away, but not beyond a k
   pair.readInternalTopic = async (_, topic, onRecord) => {
     if (topic === pair.syncs.topic) return {} as Consumer
     for (const { key, value } of [{ key: Buffer.of(1), value: Buffer.of(1) }, ...stored.map(formatCheckpoint)])
-      onRecord({ rawKey: key, rawValue: value, header() {} } as never)
+      onRecord(partial({ rawKey: key, rawValue: value, header() {} }))
     throw failure('AWAY', true)
   }
   const warnings: string[] = []

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
+import { partial } from '@odradek/testkit/partial'
 import { processingFailed } from '../src/errors.ts'
 import { decideOnFailure } from '../src/thread/failed-records.ts'
 
@@ -11,6 +12,6 @@ test('a decision that cannot be followed is refused with advice, and leaves no u
     [() => Promise.reject(new Error('late')), /cannot be async/],
     [() => 'deadLetter', /set errorsDeadLetterQueueTopicName/]
   ] as const)
-    assert.throws(() => decideOnFailure({ settings, onRecordFailure } as never, error, failed), advice)
+    assert.throws(() => decideOnFailure(partial({ settings, onRecordFailure }), error, failed), advice)
   await setImmediate()
 })

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { KafkaError } from '@odradek/client'
 import { ErrorCode } from '@odradek/protocol'
 import { FakeCalls } from '@odradek/testkit/fake-calls'
+import { partial } from '@odradek/testkit/partial'
 import { RecordQueues } from '../src/processor/record-queues.ts'
 import { type Restoration, seekToStores } from '../src/restore/restorer.ts'
 import { StandbyReader } from '../src/restore/standby-reader.ts'
@@ -40,7 +41,7 @@ function createCollector({ refusal, onRecordFailure, transactionalId, generation
   const consumer = { groupMetadata: () => ({ generationId }), commitSync: async () => events.push('commit') }
   const settings = { 'application.id': 'app', 'errors.dead.letter.queue.topic.name': '' }
   const options = { producer: {}, settings, onRecordFailure }
-  const collector = new RecordCollector({ producer: () => producer } as never, options as never, transactionalId)
+  const collector = new RecordCollector(partial({ producer: () => producer }), options as never, transactionalId)
   const send = (topic: string): void => collector.send({ topic, key: null, value: null, timestamp: 1, headers: [] })
   const sendAndCommit = (topic: string): Promise<boolean> => {
     send(topic)
@@ -233,7 +234,7 @@ test('a transaction with records and no offsets is not committed, and a reset fo
     send: (topic: string, _: unknown, onSent: (error: null, place: object) => void) =>
       onSent(null, { topic, partition: 0, offset: 6 })
   }
-  const collector = new RecordCollector({ producer: () => producer } as never, { settings: {} } as never, 't')
+  const collector = new RecordCollector(partial({ producer: () => producer }), partial({ settings: {} }), 't')
   const send = (topic: string, length = 0) =>
     collector.send({ topic, key: null, value: { length } as Buffer, timestamp: 1, headers: [] })
   const state = () => [collector.hasRecords, collector.wantsCommit, collector.writtenOffset('second', 0)]

@@ -1,9 +1,9 @@
 // Logins and listeners while passwords are guessed, tokens expire, and keys or certificates are replaced.
-
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode } from '@odradek/protocol'
 import type { MadeCertificate } from '@odradek/security'
+import { partial } from '@odradek/testkit/partial'
 import { Authentication } from '../../src/authentication/authentication.ts'
 import { checkCertificateChange } from '../../src/authentication/certificate-change.ts'
 import { TokenLogins } from '../../src/authentication/delegation-tokens.ts'
@@ -24,7 +24,7 @@ test('each failed login of an address doubles its delay, until a success or a mi
   authentication.onSuccess('a')
   assert.equal(refuse(), 100)
   const refused = watch(
-    respondWithFailure({ world, authentication } as never, contextFor(36, 2), '', {}).then(world.clock.monotonicMs)
+    respondWithFailure(partial({ world, authentication }), contextFor(36, 2), '', {}).then(world.clock.monotonicMs)
   )
   await world.advance(60_001)
   assert.deepEqual([refuse(), refused.value], [100, 100])

@@ -13,6 +13,7 @@ import {
   scramMechanism
 } from '@odradek/security'
 import { assertFields } from '@odradek/testkit/assert-fields'
+import { partial } from '@odradek/testkit/partial'
 import { TokenLogins, tokensCode } from '../../src/authentication/delegation-tokens.ts'
 import { tlsSettings } from '../../src/authentication/listener-tls.ts'
 import { controllerSecurity, interBrokerSecurity } from '../../src/authentication/peer-security.ts'
@@ -227,7 +228,7 @@ test('neither an anonymous client nor one with a delegation token may ask for to
   const user = (isByToken: boolean) => new Identity({ ...anonymous(''), proof: 'SCRAM-SHA-256', isByToken })
   const refused = ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED
   assert.deepEqual(
-    [anonymous(''), user(true), user(false)].map((identity) => tokensCode({ identity } as never)),
+    [anonymous(''), user(true), user(false)].map((identity) => tokensCode(partial({ identity }))),
     [refused, refused, 0]
   )
 })
@@ -400,10 +401,13 @@ describe('with certificates,', () => {
       [`${TWO}ssl.principal.mapping.rules`]: 'RULE:^CN=(x),.*$/$1/'
     })
     const identify = (index: number, peerCertificate?: Buffer) => {
-      const identity = node.authentication.identify(node.config.listeners[index], {
-        remoteAddress: '127.0.0.2',
-        peerCertificate
-      } as never)
+      const identity = node.authentication.identify(
+        node.config.listeners[index],
+        partial({
+          remoteAddress: '127.0.0.2',
+          peerCertificate
+        })
+      )
       return typeof identity === 'object' ? `${identity.name} ${identity.proof} ${identity.host}` : identity
     }
     const { raw } = new X509Certificate(old.certificate)

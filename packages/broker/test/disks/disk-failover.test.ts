@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { DIRECTORY_LOST } from '@odradek/metadata'
 import { type AssignReplicasToDirsRequest, ErrorCode } from '@odradek/protocol'
+import { partial } from '@odradek/testkit/partial'
 import { DirectoryAssignments, type ReplicaLog } from '../../src/lifecycle/directory-assignments.ts'
 import { DiskFailover } from '../../src/lifecycle/disk-failover.ts'
 import { DiskWatchdog } from '../../src/lifecycle/disk-watchdog.ts'
@@ -226,7 +227,7 @@ test('directory assignments wait for a registration, go one request at a time, a
     brokerEpoch: () => brokerEpoch
   })
   const add = (partition: number, directory?: object) =>
-    assignments.add({ topicId: TOPIC_ID, partition, log: directory && ({ directory } as never) })
+    assignments.add({ topicId: TOPIC_ID, partition, log: directory && partial({ directory }) })
   const during = (ms: number) => world.advance(ms).then(() => [sent.splice(0), assignments.size])
   for (const partition of [0, 1]) add(partition, { directoryId: 'a' })
   add(2, {})

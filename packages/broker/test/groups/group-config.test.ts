@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { developmentProperties, loadBrokerConfig } from '@odradek/config'
 import type { MetadataImage } from '@odradek/metadata'
+import { partial } from '@odradek/testkit/partial'
 import { groupConfigFrom } from '../../src/groups/group-config.ts'
 import { shareSettings } from '../../src/share/share-settings.ts'
 
@@ -111,7 +112,7 @@ test('a share group reads its own settings within the limits of the broker', () 
     ['share.renew.acknowledge.enable', 'False'],
     ['share.record.lock.duration.ms', 'not a number']
   ])
-  const image = { configs: () => own } as unknown as MetadataImage
+  const image = partial<MetadataImage>({ configs: () => own })
   const { deliveriesMax, canRenew, lockDurationMs } = shareSettings({ config, image }, 'g')
   assert.deepEqual(
     { deliveriesMax, canRenew, lockDurationMs },

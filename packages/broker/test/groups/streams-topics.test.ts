@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CreateTopicsResponse, ErrorCode } from '@odradek/protocol'
+import { partial } from '@odradek/testkit/partial'
 import { StreamsTopics } from '../../src/groups/streams-topics.ts'
 import { type Outcome, scriptedCluster } from '../support/scripted-cluster.ts'
 
@@ -10,7 +11,7 @@ test('the members of a streams group learn why a topic was not created, and it i
     CreateTopicsResponse.create({ topics: [{ name: 't', errorCode, errorMessage: null }] })
   )
   const topics = new StreamsTopics({ world, createTopics: request })
-  const begin = () => topics.begin([{ name: 't' }], 1_000, { identity: { owner: '' } } as never)
+  const begin = () => topics.begin([{ name: 't' }], 1_000, partial({ identity: { owner: '' } }))
   for (const problem of ['t (lost)', 't (POLICY_VIOLATION)', undefined]) {
     assert.equal(begin(), undefined)
     await world.advance(999)

@@ -16,6 +16,7 @@ import {
   SyncGroupRequest,
   SyncGroupResponse
 } from '@odradek/protocol'
+import { partial } from '@odradek/testkit/partial'
 import { aliveBrokers } from '../../src/cluster/endpoints.ts'
 import { TopicCreation } from '../../src/cluster/topic-creation.ts'
 import type { BrokerContext } from '../../src/node/broker-context.ts'
@@ -267,7 +268,7 @@ test('a broker lists itself, fenced or not, and no other fenced broker', () => {
   }
   const brokers = new Map([registration(3, false), registration(2, true), registration(1, true)])
   const context = { listenerName: 'PLAINTEXT' } as RequestContext
-  const broker = { nodeId: 1, image: { brokers }, ownEndpoint: () => undefined } as unknown as BrokerContext
+  const broker = partial<BrokerContext>({ nodeId: 1, image: { brokers }, ownEndpoint: () => undefined })
   assert.deepEqual(
     aliveBrokers(broker, context).map(({ nodeId }) => nodeId),
     [1, 3]

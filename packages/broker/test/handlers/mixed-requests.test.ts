@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode, encodeBatch, restoreMark } from '@odradek/protocol'
 import { assertFields } from '@odradek/testkit/assert-fields'
+import { partial } from '@odradek/testkit/partial'
 import type { Need } from '../../src/access/authorizer.ts'
 import { produceHandler } from '../../src/handlers/00-produce.ts'
 import { listOffsetsHandler } from '../../src/handlers/02-list-offsets.ts'
@@ -64,7 +65,7 @@ test('a restore is refused whole for one batch with a producer', async () => {
   const { partition, log } = await openBroker()
   partition.reconfigure({ ...log.config, retentionMs: restoreMark(0) }, 1)
   const restore = (second: Buffer) =>
-    appendRestored(partition, Buffer.concat([batchAt(2), second]), { now: 1 } as never)?.errorCode
+    appendRestored(partition, Buffer.concat([batchAt(2), second]), partial({ now: 1 }))?.errorCode
   assert.deepEqual(
     [
       restore(encodeBatch({ ...PRODUCER, baseOffset: 3, baseSequence: 0, records: [{ value: 'v' }] })),

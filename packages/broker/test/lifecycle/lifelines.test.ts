@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeBrokerProcess } from '@odradek/metadata'
 import type { ApiVersionsRequest } from '@odradek/protocol'
+import { partial } from '@odradek/testkit/partial'
 import { PeerConnection } from '@odradek/transport'
 import { Lifelines } from '../../src/lifecycle/lifelines.ts'
 import { fail, never, VirtualNode } from '../support/virtual-node.ts'
@@ -28,7 +29,7 @@ test('a broker introduces itself to each other voter again after a failure, a lo
   const lifelines = new Lifelines({
     world,
     config,
-    metadata: { membership: { voters } as never },
+    metadata: { membership: partial({ voters }) },
     security: undefined,
     listener: { host: '0.0.0.0', port: 9092 },
     brokerEpoch: () => state.brokerEpoch

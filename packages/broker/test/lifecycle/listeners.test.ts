@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
+import { partial } from '@odradek/testkit/partial'
 import { SocketServer } from '@odradek/transport'
 import { Listeners } from '../../src/node/listeners.ts'
 import { ClientQuotas } from '../../src/quotas/client-quotas.ts'
@@ -39,7 +40,7 @@ async function bindListeners(t: TestContext, ...further: string[]) {
   const binding = Listeners.bind({
     world,
     config,
-    authentication: { listeners: security } as never,
+    authentication: partial({ listeners: security }),
     quotas: new ClientQuotas(config)
   })
   /** The listeners that are still bound at the moment at which `work` ends. */

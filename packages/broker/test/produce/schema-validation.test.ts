@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { COMPRESSION_TYPES, type EncodeBatchOptions, ErrorCode, encodeBatch, type RecordInput } from '@odradek/protocol'
+import { partial } from '@odradek/testkit/partial'
 import { createNodeWorld } from '@odradek/world/node'
 import type { BatchCheck, BatchVerdict } from '../../src/index.ts'
 import type { RecordsRefusal } from '../../src/produce/produce-records.ts'
@@ -184,7 +185,7 @@ test('a batch that awaits its schema holds up only later ones of its partition, 
   const isRefused = (partition: Partition, fields = {}, refusal?: RecordsRefusal) =>
     validation.refusal(partition, batch(fields), {
       partition,
-      validated: { errorCode: ErrorCode.NONE } as never,
+      validated: partial({ errorCode: ErrorCode.NONE }),
       refusal
     }) !== undefined
   const earlier = { baseSequence: 0 }

@@ -9,6 +9,7 @@ import {
   ProduceResponse
 } from '@odradek/protocol'
 import { REMOTE_LOG_METADATA_TOPIC } from '@odradek/remote'
+import { partial } from '@odradek/testkit/partial'
 import { RemoteLogManager } from '../../src/remote/remote-log-manager.ts'
 import { answering, peersWith } from '../support/peers.ts'
 import { away, before, ID, INTERVAL_MS, type Replica, replicaTest } from './replica.ts'
@@ -41,13 +42,15 @@ async function openManager(replica: Replica) {
     })
   )
   peers.close = () => void Object.assign(state, { isClosed: true })
-  const manager = await RemoteLogManager.open({
-    ...replica.services,
-    image: () => image,
-    cluster: { image, whenCaughtUp: async () => true },
-    replicas: { get: (name: string) => (name === ID.topic ? partition : undefined) },
-    peers
-  } as never)
+  const manager = await RemoteLogManager.open(
+    partial({
+      ...replica.services,
+      image: () => image,
+      cluster: { image, whenCaughtUp: async () => true },
+      replicas: { get: (name: string) => (name === ID.topic ? partition : undefined) },
+      peers
+    })
+  )
   const update = (changes = {}, ms = 400) => {
     manager.updatePartition(Object.assign(partition, changes))
     return replica.sleep(ms)

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode, encodeBatch, restoreMark } from '@odradek/protocol'
+import { partial } from '@odradek/testkit/partial'
 import { ReplicatedLog } from '../../src/groups/replicated-log.ts'
 import { appendRestored } from '../../src/produce/restored-batches.ts'
 import type { Partition } from '../../src/replica/partition.ts'
@@ -396,7 +397,7 @@ test('a restore takes whole, intact batches once, with enough in-sync replicas',
   const partition = await partitions.open(TOGETHER, { minInsyncReplicas: 2 })
   partition.log.updateConfig({ ...partition.log.config, retentionMs: restoreMark(0) })
   const batch = () => encodeBatch({ records: [{ value: 'v' }], timestamp: 1 })
-  const restore = (records: Buffer | null) => appendRestored(partition, records, { now: 1 } as never)?.errorCode
+  const restore = (records: Buffer | null) => appendRestored(partition, records, partial({ now: 1 }))?.errorCode
   for (const records of [null, Buffer.alloc(100), Buffer.concat([batch(), batch().subarray(0, -1)])])
     assert.equal(restore(records), ErrorCode.INVALID_RECORD)
   assert.equal(restore(batch().fill(7, 30, 31)), ErrorCode.CORRUPT_MESSAGE)

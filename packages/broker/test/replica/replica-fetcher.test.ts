@@ -3,6 +3,8 @@ import { test } from 'node:test'
 import type { BrokerConfig } from '@odradek/config'
 import { ErrorCode, encodeBatch, type FetchRequest, FetchResponse, ListOffsetsRequest } from '@odradek/protocol'
 import type { RecordsLoan } from '@odradek/storage'
+import type { Some } from '@odradek/testkit/partial'
+import { partial } from '@odradek/testkit/partial'
 import type { SendOptions } from '@odradek/transport'
 import type { World } from '@odradek/world'
 import { createSimulation } from '@odradek/world/sim'
@@ -13,7 +15,7 @@ import { type LeaderLine, ReplicaFetcher } from '../../src/replica/replica-fetch
 const TOPIC_ID = 'AAAAAAAAAAAAAAAAAAAAZQ'
 
 function fetcherOf(world: World, line: object, get = (_setting: string) => 500): ReplicaFetcher {
-  const config = { nodeId: 2, get } as unknown as BrokerConfig
+  const config = partial<BrokerConfig>({ nodeId: 2, get })
   const events = new ReplicaEvents(world)
   return new ReplicaFetcher({ world, config, events, leaderId: 1, line: line as LeaderLine, brokerEpoch: () => 1 })
 }
@@ -31,7 +33,7 @@ test('a follower that truncates its log begins a new session: its leader reports
     async truncateToMatch({ endOffset }: { endOffset: number }) {
       Object.assign(log, { logEndOffset: endOffset, ackOffset: endOffset })
     }
-  }
+  } satisfies Some<Partition>
   const sessionEpochs: number[] = []
   const line = {
     async request(_request: unknown, _response: unknown, body: { sessionEpoch: number }) {
@@ -59,7 +61,7 @@ test('a truncation that keeps failing is retried with a growing delay', async ()
     fetcher.add(partition)
     throw new Error('the log is unusable')
   }
-  const partition = { topicId: TOPIC_ID, partition: 0, leaderEpoch: 1, log, truncateToMatch } as unknown as Partition
+  const partition = partial<Partition>({ topicId: TOPIC_ID, partition: 0, leaderEpoch: 1, log, truncateToMatch })
   const partitions = [{ partitionIndex: 0, divergingEpoch: { epoch: 0, endOffset: 1 } }]
   const line = {
     request: async () => FetchResponse.create({ sessionId: 7, responses: [{ topicId: TOPIC_ID, partitions }] }),
@@ -88,7 +90,14 @@ test('a leader that is down is logged once per outage, however often its followe
   }
   const fetcher = fetcherOf(sim.node('follower').world, line)
   const log = { logStartOffset: 0, logEndOffset: 3, ackOffset: 3, latestEpoch: 0 }
-  const partition = { topic: 'events', topicId: TOPIC_ID, partition: 0, leaderEpoch: 1, isLeader: false, log }
+  const partition = {
+    topic: 'events',
+    topicId: TOPIC_ID,
+    partition: 0,
+    leaderEpoch: 1,
+    isLeader: false,
+    log
+  } satisfies Some<Partition>
   fetcher.add(partition as unknown as Partition)
   await sim.advance(2_000)
   fetcher.close()
@@ -110,7 +119,7 @@ test('a follower ignores the answer to a fetch of an earlier leader epoch', asyn
     isLeader: false,
     log,
     truncateToMatch
-  }
+  } satisfies Some<Partition>
   const line = {
     async request() {
       if (partition.leaderEpoch++ > 1) return new Promise(() => undefined)
@@ -134,7 +143,14 @@ test('a fetch looks only at partitions that have changed, and at all of them eve
     const log = { logStartOffset: 0, logEndOffset: 3, ackOffset: 3, latestEpoch: 0 }
     const appendFetched = () =>
       void Object.assign(log, { logEndOffset: log.logEndOffset + 1, ackOffset: log.ackOffset + 1 })
-    const own = { topic: 'events', topicId: TOPIC_ID, partition, leaderEpoch: 1, log, appendFetched }
+    const own = {
+      topic: 'events',
+      topicId: TOPIC_ID,
+      partition,
+      leaderEpoch: 1,
+      log,
+      appendFetched
+    } satisfies Some<Partition>
     return Object.defineProperty(own, 'isWaitingForQuota', { get: () => void looks++ })
   })
   const named: string[] = []
@@ -173,14 +189,16 @@ test('a follower fetches from a new leader as soon as the records of the previou
   let requests = 0
   const line = { request: () => new Promise(() => requests++), close() {} }
   const fetcher = fetcherOf(sim.node('follower').world, line, () => 1000)
-  fetcher.add({
-    topic: 'events',
-    topicId: TOPIC_ID,
-    partition: 0,
-    leaderEpoch: 1,
-    log,
-    whenWritten
-  } as unknown as Partition)
+  fetcher.add(
+    partial<Partition>({
+      topic: 'events',
+      topicId: TOPIC_ID,
+      partition: 0,
+      leaderEpoch: 1,
+      log,
+      whenWritten
+    })
+  )
   await sim.advance(10)
   assert.equal(requests, 0)
   log.ackOffset = 3
@@ -212,15 +230,17 @@ test('a follower with a slow disk fetches as soon as its write ends, not after t
     close() {}
   }
   const fetcher = fetcherOf(world, line, (setting) => (setting === 'replica.fetch.backoff.ms' ? 1000 : 500))
-  fetcher.add({
-    topic: 'events',
-    topicId: TOPIC_ID,
-    partition: 0,
-    leaderEpoch: 1,
-    log,
-    whenWritten,
-    appendFetched
-  } as unknown as Partition)
+  fetcher.add(
+    partial<Partition>({
+      topic: 'events',
+      topicId: TOPIC_ID,
+      partition: 0,
+      leaderEpoch: 1,
+      log,
+      whenWritten,
+      appendFetched
+    })
+  )
   await sim.advance(590)
   assert.equal(requests, 1)
   await sim.advance(50)
@@ -262,7 +282,7 @@ for (const { label, logEndOffset, events } of [
       async startAnewAt(offset: number) {
         log.logEndOffset = offset
       }
-    }
+    } satisfies Some<Partition>
     fetcher.add(partition as unknown as Partition)
     await sim.advance(100)
     fetcher.close()
@@ -287,7 +307,7 @@ test('a follower stops with one error when its leader has moved the records to t
     close() {}
   }
   const fetcher = fetcherOf(sim.node('follower').world, line)
-  fetcher.add({ topic: 'events', topicId: TOPIC_ID, partition: 0, leaderEpoch: 1, log, fail } as unknown as Partition)
+  fetcher.add(partial<Partition>({ topic: 'events', topicId: TOPIC_ID, partition: 0, leaderEpoch: 1, log, fail }))
   await sim.advance(5_000)
   assert.deepEqual(failures, [ErrorCode.KAFKA_STORAGE_ERROR])
   assert.match(logged.join('\n'), /^.*events-0 cannot be replicated.*tiered storage.*no remote store.*$/)
@@ -312,8 +332,15 @@ test('a follower gives the memory of a response back only when its log has writt
     close() {}
   }
   const fetcher = fetcherOf(sim.node('follower').world, line)
-  const own = { topic: 'events', topicId: TOPIC_ID, partition: 0, leaderEpoch: 1, log, appendFetched }
-  fetcher.add({ ...own, mayHaveMissedRemovals: () => false } as unknown as Partition)
+  const own = {
+    topic: 'events',
+    topicId: TOPIC_ID,
+    partition: 0,
+    leaderEpoch: 1,
+    log,
+    appendFetched
+  } satisfies Some<Partition>
+  fetcher.add(partial<Partition>({ ...own, mayHaveMissedRemovals: () => false }))
   await sim.advance(1_000)
   fetcher.close()
   assert.deepEqual([loans.length, givenBack], [1, 0])
@@ -343,7 +370,7 @@ test("a follower beyond the leader's end truncates only by an offset that the le
       leaderEpoch: 1,
       log,
       truncateTo: (offset: number) => truncations.push(offset)
-    }
+    } satisfies Some<Partition>
     const partitions = [{ partitionIndex: 0, errorCode: ErrorCode.OFFSET_OUT_OF_RANGE }]
     const responses = [
       { errorCode: ErrorCode.FETCH_SESSION_ID_NOT_FOUND },

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { createPrng } from '@odradek/base'
+import { partial } from '@odradek/testkit/partial'
 import type { World } from '@odradek/world'
 import { type Deadline, Deadlines, NOT_QUEUED } from '../../src/replica/deadlines.ts'
 
@@ -9,7 +10,7 @@ class HandTime {
   now = 0
   #timers: { atMs: number; callback: () => void; isOver: boolean }[] = []
 
-  readonly world = {
+  readonly world = partial<World>({
     clock: { monotonicMs: () => this.now },
     timers: {
       schedule: (delayMs: number, callback: () => void) => {
@@ -18,7 +19,7 @@ class HandTime {
         return { cancel: () => (timer.isOver = true) }
       }
     }
-  } as unknown as World
+  })
 
   get pending(): number {
     return this.#timers.filter(({ isOver }) => !isOver).length

@@ -9,6 +9,7 @@ import {
   ErrorCode,
   encodeBatch
 } from '@odradek/protocol'
+import { partial } from '@odradek/testkit/partial'
 import type { World } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
 import { connectionLimitsFrom, openLogFilesFrom, requestMemoryFrom, responseMemoryFrom } from '../../src/node/limits.ts'
@@ -69,7 +70,7 @@ describe('limits of connections', () => {
         asked.push(options.backlog)
         return Promise.resolve({ ...options, close: () => Promise.resolve() })
       }
-      const world = { ...createNodeWorld({}), network: { listen } } as unknown as World
+      const world = partial<World>({ ...createNodeWorld({}), network: { listen } })
       const authentication = { listeners: { open: () => undefined, close: () => undefined } } as never
       const listeners = await Listeners.bind({
         world,

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import * as protocol from '@odradek/protocol'
 import { ApiKey, encodeResponseFrame, planMessage } from '@odradek/protocol'
+import { partial } from '@odradek/testkit/partial'
 import { brokerHandlers, controllerHandlers } from '../../src/node/handler-tables.ts'
 import { isCountedRequest } from '../../src/request/large-requests.ts'
 import { isFromFollower } from '../../src/request/request-limits.ts'
@@ -68,7 +69,7 @@ test('the offsets of many groups are fetched, and many groups deleted, in slices
 test('only the fetchers of brokers pass the queue of large requests', () => {
   const passes = (clientId: string, mayAct?: boolean, apiKey: number = ApiKey.FETCH) => {
     const authorizer = mayAct === undefined ? undefined : { permits: () => mayAct }
-    return isFromFollower({ authorizer } as never, {} as never, { apiKey, clientId })
+    return isFromFollower(partial({ authorizer }), {} as never, { apiKey, clientId })
   }
   assert.deepEqual([passes('node-1-fetcher'), passes('broker-2-fetcher-0', true)], [true, true])
   const others = [passes('node-1-fetcher', false), passes('consumer'), passes('node-1-fetcher', true, ApiKey.METADATA)]

@@ -12,6 +12,7 @@ import {
   ReadShareGroupStateSummaryResponse
 } from '@odradek/protocol'
 import { assertFields } from '@odradek/testkit/assert-fields'
+import { partial } from '@odradek/testkit/partial'
 import type { Partition } from '../../src/replica/partition.ts'
 import { DeadLetters } from '../../src/share/dead-letters.ts'
 import { SharePartition } from '../../src/share/share-partition.ts'
@@ -37,7 +38,7 @@ test('the state is asked for ten times while its coordinator is away, and once w
         results: [{ partitions: [{ errorCode, startOffset: 5, stateBatches: [] }] }]
       }))
       if (requests === 0) bench.state.leader = -1
-      const coordinator = { partitionFor: () => 0 } as unknown as ShareCoordinator
+      const coordinator = partial<ShareCoordinator>({ partitionFor: () => 0 })
       const peers = peersWith(
         answering(ReadShareGroupStateRequest, ReadShareGroupStateResponse, bench.request),
         answering(ReadShareGroupStateSummaryRequest, ReadShareGroupStateSummaryResponse, bench.request)
@@ -157,7 +158,7 @@ test('a dead letter is repeated while that can help, and one that is given up is
     }
     const peers = peersWith(answering(ProduceRequest, ProduceResponse, request))
     const letters = new DeadLetters(cluster, peers, { create: async () => new Map([[name, creation]]) })
-    const from = { topic: 't', partition: 0, log } as unknown as Partition
+    const from = partial<Partition>({ topic: 't', partition: 0, log })
     await finish(letters.write('g', from, [{ ...RANGE, deliveryCount: 1, isRejected: true }], () => isWanted))
     assert.match(world.errors.join(), reason ?? /^$/)
     assertFields(letters.counts.get('g'), reason ? { records: 0, failures: 1 } : { records: 1, failures: 0 })

@@ -2,6 +2,7 @@
 import { generateKeyPairSync, sign } from 'node:crypto'
 import { BrokerConfig } from '@odradek/config'
 import { type CertificateOptions, makeCertificate, type SaslMechanism } from '@odradek/security'
+import { partial } from '@odradek/testkit/partial'
 import type { ServerConnection } from '@odradek/transport'
 import type { AuditEvent } from '../../src/access/audit-log.ts'
 import { Authentication } from '../../src/authentication/authentication.ts'
@@ -62,7 +63,7 @@ export class SecuredNode {
       world: Object.assign(this.world, { network: {} }),
       config: this.config,
       image: () => this.image as never,
-      audit: { logOnce: (event: AuditEvent) => this.audited.push(event) } as never
+      audit: partial({ logOnce: (event: AuditEvent) => this.audited.push(event) })
     })
   }
 

@@ -8,6 +8,7 @@ import {
   WriteTxnMarkersRequest,
   WriteTxnMarkersResponse
 } from '@odradek/protocol'
+import { partial } from '@odradek/testkit/partial'
 import type { Partition } from '../../src/replica/partition.ts'
 import type { RequestContext } from '../../src/request/handler.ts'
 import { MarkerSender } from '../../src/transactions/marker-sender.ts'
@@ -98,7 +99,7 @@ test('a batch that its coordinator has not confirmed is refused with an error th
     [ErrorCode.NONE, ErrorCode.INVALID_PRODUCER_ID_MAPPING, { producerId: 8 }],
     [ErrorCode.NONE, ErrorCode.INVALID_PRODUCER_ID_MAPPING, { producerEpoch: 0 }]
   ]
-  const partition = { topic: 't', partition: 0, log: { state: { producers: { entry() {} } } } } as unknown as Partition
+  const partition = partial<Partition>({ topic: 't', partition: 0, log: { state: { producers: { entry() {} } } } })
   const batch = ({ producerId, producerEpoch }: typeof usual) => {
     const fields = { producerId, producerEpoch, baseSequence: 0, isTransactional: true, timestamp: 1 }
     return { partition, data: { index: 0, records: encodeBatch({ ...fields, records: [{ value: 'v' }] }) } }

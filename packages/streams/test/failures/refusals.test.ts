@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { string } from '@odradek/client'
+import { partial } from '@odradek/testkit/partial'
 import { createSimulation } from '@odradek/world/sim'
 import { decodeAssignmentInfo } from '../../src/assignment/assignment-info.ts'
 import {
@@ -156,7 +157,7 @@ test('an iteration fails when its store moves away', () => {
 })
 
 test('a failed disk is not taken for the lock of another process', async () => {
-  const lock = (code: string) => tryLock({ disk: { lock: () => Promise.reject({ code }) } } as never, '/state')
+  const lock = (code: string) => tryLock(partial({ disk: { lock: () => Promise.reject({ code }) } }), '/state')
   assert.equal(await lock('EBUSY'), undefined)
   await assert.rejects(lock('EIO'), { code: 'EIO' })
 })

@@ -1,11 +1,11 @@
 // Stores that hold their changes back until the commit. cached-changes.json has the output of Java's TopologyTestDriver 4.3.1 with its default cache for the
 // same topologies and records: time of the input, topic, key, value, timestamp and headers of each record that came out.
-
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { number, string, topic } from '@odradek/client'
+import { partial } from '@odradek/testkit/partial'
 import { StreamsBuilder } from '../../src/dsl/streams-builder.ts'
 import { SessionWindows, SlidingWindows, TimeWindows, type Windowed } from '../../src/dsl/windows.ts'
 import { Origin } from '../../src/processor/record.ts'
@@ -222,7 +222,7 @@ test('the changelog of suppress restores only the results that were not emitted'
     changelog.push({ key, value, timestamp: 0, headers })
   const [first, restored] = [0, 1].map(() => {
     const buffer = new SuppressBuffer<string, string>('s', text)
-    buffer.init({ serdes: {}, changelogTopic: 's', log, open: () => new MemoryBytes() } as never)
+    buffer.init(partial({ serdes: {}, changelogTopic: 's', log, open: () => new MemoryBytes() }))
     return buffer
   })
   const release = (buffer: typeof first, untilTime: number): string[] => {

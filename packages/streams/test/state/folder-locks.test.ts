@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { FakeCalls } from '@odradek/testkit/fake-calls'
+import { partial } from '@odradek/testkit/partial'
 import type { World } from '@odradek/world'
 import { readOptions, type StreamsOptions } from '../../src/runtime/options.ts'
 import { DiskStorage } from '../../src/state/disk/disk-storage.ts'
@@ -28,7 +29,7 @@ function createDisk(size = 4096) {
     writeFileAtomic() {},
     removeTree() {}
   })
-  return { calls, disk, world: { ...calls.world, disk } as unknown as World }
+  return { calls, disk, world: partial<World>({ ...calls.world, disk }) }
 }
 
 function createFolder(t: TestContext, options: StreamsOptions = {}, size?: number) {

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { TopicPartition } from '@odradek/client'
 import { FakeCalls } from '@odradek/testkit/fake-calls'
+import { partial } from '@odradek/testkit/partial'
 import { TaskExecutor } from '../../src/thread/task-executor.ts'
 import { TimeSlices } from '../../src/thread/time-slices.ts'
 
@@ -42,17 +43,21 @@ function create(idleMs = 0) {
   /** By `topic isolation` and `topic upstream`. */
   const agesMs: Record<string, number> = {}
   const collector = { isFull: false, drain: calls.method('drain') }
-  const slices = new TimeSlices({ clock: { monotonicMs: nowMs }, timers: calls.world.timers } as never)
-  const executor = new TaskExecutor({
-    settings: { 'max.task.idle.ms': idleMs },
-    tasks: { running: () => slots },
-    collector,
-    slices,
-    metrics,
-    freshMs: () => FRESH_MS,
-    consumer: { caughtUpAgoMs: ({ topic }: TopicPartition, isolation = 'own') => agesMs[`${topic} ${isolation}`] ?? 0 },
-    upstream: { caughtUpAgoMs: (topic: string) => agesMs[`${topic} upstream`] ?? 0 }
-  } as never)
+  const slices = new TimeSlices(partial({ clock: { monotonicMs: nowMs }, timers: calls.world.timers }))
+  const executor = new TaskExecutor(
+    partial({
+      settings: { 'max.task.idle.ms': idleMs },
+      tasks: { running: () => slots },
+      collector,
+      slices,
+      metrics,
+      freshMs: () => FRESH_MS,
+      consumer: {
+        caughtUpAgoMs: ({ topic }: TopicPartition, isolation = 'own') => agesMs[`${topic} ${isolation}`] ?? 0
+      },
+      upstream: { caughtUpAgoMs: (topic: string) => agesMs[`${topic} upstream`] ?? 0 }
+    })
+  )
   const process = (takesRecords = true) => calls.complete(executor.process({ takesRecords }))
   return { calls, tasks, agesMs, collector, slices, executor, process, turns: () => calls.trace(/^[ab]$/).join('') }
 }

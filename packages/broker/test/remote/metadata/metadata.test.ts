@@ -1,5 +1,4 @@
 // The replay of __remote_log_metadata, and the requests for its partitions.
-
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
@@ -12,6 +11,7 @@ import {
   ProduceRequest,
   ProduceResponse
 } from '@odradek/protocol'
+import { partial } from '@odradek/testkit/partial'
 import { MetadataTopic } from '../../../src/remote/metadata/metadata-topic.ts'
 import { RemoteLogMetadataManager } from '../../../src/remote/metadata/remote-log-metadata.ts'
 import { RemoteSegments } from '../../../src/remote/metadata/remote-segments.ts'
@@ -190,15 +190,17 @@ function openTopic(changes: object = {}) {
     calls.push(`${wait.isForAll ? 'all have' : 'one has'} ${wait.offset}`)
     wait.onResult(state.acksError)
   }
-  const topic = new MetadataTopic({
-    world: { clock: { now: () => 0 } },
-    replicas: { get: () => partition, awaitAcks },
-    image: () => ({
-      topic: () => (state.exists ? { partitions: new Map([[0, { ...state, leaderEpoch: 3 }]]) } : undefined)
-    }),
-    peers,
-    createTopics: async ([name]: string[]) => new Map([[name, ErrorCode.INVALID_REPLICATION_FACTOR]])
-  } as never)
+  const topic = new MetadataTopic(
+    partial({
+      world: { clock: { now: () => 0 } },
+      replicas: { get: () => partition, awaitAcks },
+      image: () => ({
+        topic: () => (state.exists ? { partitions: new Map([[0, { ...state, leaderEpoch: 3 }]]) } : undefined)
+      }),
+      peers,
+      createTopics: async ([name]: string[]) => new Map([[name, ErrorCode.INVALID_REPLICATION_FACTOR]])
+    })
+  )
   const useAll = async () => {
     const results: string[] = []
     for (const use of [

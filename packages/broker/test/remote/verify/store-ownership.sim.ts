@@ -1,9 +1,9 @@
 // Whether a broker may write to its store and delete from it.
-
 import assert from 'node:assert/strict'
 import { REMOTE_LOG_METADATA_TOPIC } from '@odradek/base'
 import { MetadataImage } from '@odradek/metadata'
 import { DescribeConfigsRequest, DescribeConfigsResponse } from '@odradek/protocol'
+import { partial } from '@odradek/testkit/partial'
 import { OrphanedSegments } from '../../../src/remote/copy/orphaned-segments.ts'
 import { StoreCheck } from '../../../src/remote/verify/store-check.ts'
 import { StoreMark } from '../../../src/remote/verify/store-mark.ts'
@@ -342,7 +342,7 @@ replicaTest(
     await replica.sleep(100_000)
     storage.readMark('', replica.signal).catch(({ code }) => ended.push(code))
     storage
-      .copySegment({} as never, { readLog: async () => {} } as never, replica.signal)
+      .copySegment({} as never, partial({ readLog: async () => {} }), replica.signal)
       .catch(({ name }) => ended.push(name))
     const after = async (ms: number) => {
       await replica.sleep(ms)
