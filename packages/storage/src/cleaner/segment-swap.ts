@@ -1,8 +1,9 @@
-// Replaces segments by a cleaned one, in Kafka's steps, so that a crash can happen after each: `.cleaned` becomes `.swap` (from here on the
-// new segment is valid), the old ones become `.deleted`, and `.swap` loses its suffix.
+// Replaces segments by a cleaned one, in Kafka's steps, so that a crash can happen after each: `.cleaned` becomes
+// `.swap` (from here on the new segment is valid), the old ones become `.deleted`, and `.swap` loses its suffix.
 //
-// A node never continues beside a `.swap` file, because the next start would put it in the place of segments that later passes have
-// written. A swap that fails is undone while the old segments exist; afterwards the directory goes offline, and the next start completes it.
+// A node never continues beside a `.swap` file, because the next start would put it in the place of segments that later
+// passes have written. A swap that fails is undone while the old segments exist; afterwards the directory goes offline,
+// and the next start completes it.
 
 import { sleep } from '@odradek/world'
 import { isDiskFull } from '../directory/disk-full.ts'
@@ -16,7 +17,10 @@ import type { SegmentOutput } from './segment-output.ts'
 const RENAME_ATTEMPTS_MAX = 20
 const RENAME_RETRY_MS = 500
 
-/** False when the old segments are gone or `isWanted` objects: the output is dropped. Without old ones it fills a hole. */
+/**
+ * Puts the output in the place of `old`, or into a hole if that is empty. Returns false and drops the output when the
+ * old segments are gone or `isWanted` objects.
+ */
 export async function swapSegments(
   log: PartitionLog,
   output: SegmentOutput,
@@ -26,6 +30,7 @@ export async function swapSegments(
   const { segment: cleaned, nextOffset } = output
   let isSwapped = false
   await cleaned.file.create()
+
   const renamed = Promise.withResolvers<void>()
   cleaned.renaming = renamed.promise
   try {
@@ -37,6 +42,7 @@ export async function swapSegments(
         await output.drop()
         return
       }
+
       isSwapped = true
       try {
         const endOffset = log.state.segmentEnd(index + old.length - 1)
@@ -46,6 +52,7 @@ export async function swapSegments(
         if (isDiskFull(error)) await orOffline(log, undoSwap(log, output))
         throw error
       }
+
       log.state.replaceFiles(index, old.length, cleaned)
       log.tail.forgetBelow(log.state.segmentEnd(index))
       await orOffline(log, completeSwap(log, cleaned, old))

@@ -14,7 +14,7 @@ import type { LogWriter } from './log-writer.ts'
 import type { ReadOptions, ReadResult, RemoteRecords } from './read-types.ts'
 import type { LogTail } from './tail-cache.ts'
 
-/** The content of the log's small files as last written. A file is written again when the log's state differs from it. */
+/** The content of the log's small files as last written. A file is written again when the state differs. */
 export interface SmallFiles {
   /** The topic id in partition.metadata. */
   topicId: Uuid | undefined

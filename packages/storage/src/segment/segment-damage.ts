@@ -1,5 +1,5 @@
-// What recovery does about damage that a crash cannot have caused: it corrects a base offset or leader epoch that its neighbours prove, and
-// keeps the bytes that it removes from a log. Apache Kafka ignores the files with those bytes.
+// What recovery does about damage that a crash cannot have caused: it corrects a base offset or leader epoch that its
+// neighbours prove, and keeps the bytes that it removes from a log. Apache Kafka ignores the files with those bytes.
 
 import { BatchLayout } from '@odradek/protocol'
 import type { BatchPosition } from '../damage/detect/batch-epochs.ts'

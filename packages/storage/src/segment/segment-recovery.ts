@@ -1,6 +1,6 @@
-// Recovery after an unclean stop: scans segments batch by batch with CRC, rebuilds their indexes, the epoch cache and the
-// producer state, and ends the log before the first bad batch. Removed bytes that may be the last copy of committed records are kept.
-// In a replicated log, damage that intact batches follow is skipped instead, and left to damage/repair.
+// Recovery after an unclean stop: scans the segments with their CRCs, rebuilds their indexes, the leader epochs and the
+// producers, and ends the log before the first bad batch. Removed bytes that may be the last copy of committed records
+// are kept. In a replicated log, damage that intact batches follow is skipped instead, and left to damage/repair.
 
 import { type BufferPool, OdradekError } from '@odradek/base'
 import { RecoveredEpochs } from '../damage/detect/batch-epochs.ts'
@@ -26,7 +26,7 @@ import { type BatchVisitor, scanSegment } from './segment-scan.ts'
 const INT32_MAX = 2147483647
 const CHUNK_BYTES = 1024 * 1024
 
-/** The part of the metadata log that is known to be committed and synced. The start fails without it, and changes no batch. */
+/** The metadata that is known to be committed and synced. A start that lacks it fails, and changes no batch. */
 export interface RequiredRecords {
   readonly endOffset: number
   /** The log is the metadata of a single node. */
@@ -58,20 +58,22 @@ export interface RecoveryHome extends SegmentHome, ProducerSource {
   readonly highWatermark: number
 }
 
-/** Recovers the segments from index `first` on. Returns the end of the log. `misordered` are known to have wrong offsets. */
+/** Recovers the segments from index `first` on, and returns the end of the log. `misordered` have wrong offsets. */
 export async function recoverSegments(
   home: RecoveryHome,
   first: number,
   misordered: readonly Segment[] = []
 ): Promise<number> {
-  // Newer snapshots may contain batches that no longer exist.
+  // Load the producers at the first segment. Newer snapshots go, because they may contain batches that are lost.
   await dropSnapshotsAfter(home, home.segments[first].baseOffset)
   await loadProducers(home, home, home.segments[first].baseOffset)
+
   let nextOffset = home.segments[first].baseOffset
   const recoveredEpochs = new RecoveredEpochs(home.epochs)
   for (let i = first; i < home.segments.length; i++) {
     const segment = home.segments[i]
     if (i > first) await snapshotAt(home, segment.baseOffset)
+
     const fileBytes = segment.size
     const next = home.segments[i + 1]
     const epochs = [...home.epochs.entries]
@@ -80,7 +82,9 @@ export async function recoverSegments(
       next,
       isMisordered: misordered.includes(segment)
     })
-    // The recovery point of a compacted log may lie in a gap.
+
+    // Wrong offsets are corrected, or else skipped, and the recovery begins again. The checkpoints show the end of the
+    // last segment, unless they may lie in a gap.
     const knownEnd =
       next?.baseOffset ??
       (home.mayHaveGaps ? undefined : Math.max(home.recoveryPoint, home.highWatermark, home.required?.endOffset ?? 0))
@@ -91,28 +95,31 @@ export async function recoverSegments(
       segment.resumeAt(fileBytes, 0)
       return recoverSegments(home, first, isCorrected ? misordered : [...misordered, segment])
     }
+
+    // End the log at missing records. Bad bytes after the last offset of a closed segment are only truncated.
     nextOffset = endOffset
-    // Bytes after the last offset of a closed segment are only cut off.
-    if (
-      (problem !== undefined && endOffset !== next?.baseOffset) ||
-      (!home.mayHaveGaps && isShort(segment, endOffset, next))
-    ) {
+    const endsAtBadBatch = problem !== undefined && endOffset !== next?.baseOffset
+    const endsEarly = !home.mayHaveGaps && isShort(segment, endOffset, next)
+    if (endsAtBadBatch || endsEarly) {
       const why = problem ?? `the next segment begins at ${next.baseOffset}; the records before it were not on disk`
       await endLogAt(home, i, { endOffset, why, fileBytes })
     }
+
     await finishFiles(home, segment, {
       fileBytes,
       isTrusted: next !== undefined && next.baseOffset <= home.recoveryPoint
     })
   }
+
   recoveredEpochs.finish(home.isRepairable && home.hasSavedEpochs ? home.recoveryPoint : 0)
   for (const [at, epoch] of recoveredEpochs.corrections) await repairLeaderEpoch(home, at, epoch)
+
   const last = home.segments[home.segments.length - 1]
   last.isSealed = false
   return Math.max(nextOffset, last.baseOffset)
 }
 
-/** True when offsets are missing before the next segment. A gap that is too large for one segment comes from compaction on some node. */
+/** True when offsets are missing before the next segment. More than one segment can have are a gap of compaction. */
 function isShort(segment: Segment, endOffset: number, next: Segment | undefined): boolean {
   return next !== undefined && next.baseOffset > endOffset && next.baseOffset - segment.baseOffset <= INT32_MAX
 }
@@ -131,10 +138,13 @@ async function endLogAt(
   const { required, segments } = home
   const segment = segments[index]
   const later = segments.slice(index + 1)
-  // Other bytes at the very end may be the remains of a write that failed.
+
+  // A wrong CRC or later segments show damage. Other bytes at the very end may be the remains of a failed write.
   const isDamage = later.length > 0 || why.startsWith('CRC')
-  if (required !== undefined && (endOffset < required.endOffset || (home.refusesDamage && isDamage)))
+  if (required !== undefined && (endOffset < required.endOffset || (home.refusesDamage && isDamage))) {
     throw metadataIsDamaged(required, `${segment.file.path} is damaged at offset ${endOffset} (${why})`)
+  }
+
   const mayBeCommitted = isDamage || endOffset < home.highWatermark
   const isKept = endOffset < home.recoveryPoint || (home.isOnlyReplica && mayBeCommitted)
   const kept = isKept
@@ -142,7 +152,8 @@ async function endLogAt(
     : ''
   const message = `${segment.file.path} ends at offset ${endOffset} after recovery: ${why}${kept}`
   home.node.world.logger.log('WARN', 'kafka.log.UnifiedLog', message)
-  // The damage stays in the file until the later segments are gone: only it tells the next recovery that they follow a hole.
+
+  // The later segments go first, because only the damage tells the next recovery that they follow a hole.
   await dropSegments(home, index + 1, isKept)
   if (!isKept || segment.writtenSize === fileBytes) return
   await keepDamagedBytes(home, segment, {
@@ -152,7 +163,7 @@ async function endLogAt(
   })
 }
 
-/** Reads the segment up to its first bad batch that is not skipped, where its size ends afterwards. The `.log` stays unchanged. */
+/** Reads the segment up to its first bad batch that is not skipped, and ends it there. The `.log` stays unchanged. */
 async function rebuildFromBatches(
   home: RecoveryHome,
   segment: Segment,
@@ -166,6 +177,7 @@ async function rebuildFromBatches(
   segment.indexState = 'inMemory'
   segment.abortedTxnsSaved = 0
   segment.abortedTxnsSynced = 0
+
   let nextOffset = minOffset
   let isOutOfOrder = false
   let hasSkipped = false
@@ -175,10 +187,13 @@ async function rebuildFromBatches(
     const isMisplaced = baseOffset < nextOffset || lastOffset < baseOffset || lastOffset > offsetMax
     if (isMisplaced || (baseOffset > nextOffset && !home.mayHaveGaps)) isOutOfOrder = true
     if (isMisplaced || (isOutOfOrder && hasSkipped)) return false
+
     segment.addBatch(lastOffset, batch.maxTimestamp, batch.sizeInBytes, indexIntervalBytes)
-    // An epoch may have begun among skipped batches. Only copies of that epoch are then sure to precede this batch.
+
+    // After skipped batches a new epoch starts at the first of them, because it may have begun there.
     const startOffset = home.skipped.size > 0 ? Math.min(producers.mapEndOffset, baseOffset) : baseOffset
     epochs.pass({ epoch: partitionLeaderEpoch, startOffset }, { segment, position })
+
     if (batch.producerId >= 0) {
       const completed = producers.apply(batch)
       if (completed?.isAborted) segment.abortedTxns!.push(completed)
@@ -186,15 +201,17 @@ async function rebuildFromBatches(
     nextOffset = lastOffset + 1
     producers.mapEndOffset = nextOffset
   }
+
   const scan = (from: number, to = size) => scanSegment(segment.file, node.buffers, { from, to, checkCrc: true }, visit)
   let ranges = isMisordered ? await findSkippable(home, segment, { size }) : []
   let scanned = await scan(0, ranges.at(0)?.position)
-  // A wrong base offset is corrected without another replica, if its neighbours allow that.
-  if (home.isRepairable && !isOutOfOrder && !isMisordered)
-    ranges = await findSkippable(home, segment, {
-      size,
-      intactEnd: scanned.problem === undefined ? nextOffset : undefined
-    })
+
+  // Find the ranges to skip. Wrong offsets wait for a second round, because their neighbours may correct them.
+  if (home.isRepairable && !isOutOfOrder && !isMisordered) {
+    const intactEnd = scanned.problem === undefined ? nextOffset : undefined
+    ranges = await findSkippable(home, segment, { size, intactEnd })
+  }
+
   for (const [index, range] of ranges.entries()) {
     if (range.position !== scanned.validBytes) break
     hasSkipped = true
@@ -204,6 +221,7 @@ async function rebuildFromBatches(
     nextOffset = range.endOffset
     scanned = await scan(range.endPosition, ranges.at(index + 1)?.position)
   }
+
   segment.writtenSize = scanned.validBytes
   return { endOffset: nextOffset, problem: scanned.problem, isOutOfOrder }
 }
@@ -227,7 +245,7 @@ async function findSkippable(
   return ranges.filter((range) => range.startOffset < range.endOffset && (range.endPosition < size || isFollowed))
 }
 
-/** Cuts the `.log` after its valid batches and writes the indexes, with a sync if no later recovery would build them again. */
+/** Truncates the `.log` after its valid batches, and writes the indexes, with a sync if no recovery will redo them. */
 async function finishFiles(
   home: RecoveryHome,
   segment: Segment,
@@ -279,7 +297,7 @@ async function dropSnapshotsAfter(home: RecoveryHome, offset: number): Promise<v
   home.forgetSnapshots((snapshot) => snapshot > offset)
 }
 
-/** The newest segment goes first, because a compacted log could not tell the hole of an interrupted removal from its own gaps. */
+/** Removes the newest segment first, because a compacted log would take the hole of a crash in between for a gap. */
 async function dropSegments(home: RecoveryHome, from: number, isKept: boolean): Promise<void> {
   if (from >= home.segments.length) return
   for (const segment of home.segments.splice(from).reverse()) {

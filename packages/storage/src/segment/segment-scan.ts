@@ -36,7 +36,7 @@ export interface ScanResult {
 export type BatchVisitor = (batch: RecordBatch, position: number) => unknown
 
 export async function scanSegment(
-  file: LogFile,
+  file: Pick<LogFile, 'read'>,
   buffers: BufferPool,
   options: ScanOptions,
   visit: BatchVisitor
@@ -73,7 +73,7 @@ export async function scanSegment(
 
 /** The batches of `[from, to)`, each valid until the next one is requested. Throws CORRUPT_MESSAGE for invalid bytes. */
 export async function* scanBatches(
-  file: LogFile,
+  file: Pick<LogFile, 'read'>,
   buffers: BufferPool,
   range: { from: number; to: number }
 ): AsyncGenerator<RecordBatch, void> {
@@ -141,7 +141,7 @@ const LOOK_BYTES = 64 * 1024
  * there is none. Only headers are read.
  */
 export async function findBatch(
-  file: LogFile,
+  file: Pick<LogFile, 'read'>,
   buffers: BufferPool,
   range: { from: number; to: number },
   offset: number

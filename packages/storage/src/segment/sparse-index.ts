@@ -164,10 +164,12 @@ export abstract class SparseIndex {
   }
 }
 
+type CachedIndex = Pick<SparseIndex, 'cachedBytes' | 'dropCached'>
+
 /** Bounds the index bytes that lookups brought back from file, over all logs of a node. */
 export class IndexCache {
   readonly #budgetBytes: number
-  readonly #entries = new Map<SparseIndex, number>()
+  readonly #entries = new Map<CachedIndex, number>()
   #totalBytes = 0
 
   constructor(budgetBytes: number) {
@@ -175,7 +177,7 @@ export class IndexCache {
   }
 
   /** Adds the indexes of one segment, which are looked up together. They stay until others are added, even above the budget. */
-  add(...indexes: readonly SparseIndex[]): void {
+  add(...indexes: readonly CachedIndex[]): void {
     for (const index of indexes) {
       this.remove(index)
       const bytes = index.cachedBytes
@@ -191,7 +193,7 @@ export class IndexCache {
     }
   }
 
-  remove(index: SparseIndex): void {
+  remove(index: CachedIndex): void {
     const bytes = this.#entries.get(index)
     if (bytes === undefined) return
     this.#entries.delete(index)

@@ -7,6 +7,7 @@ import { formatOffsetCheckpoint, parseOffsetCheckpoint } from '../../src/directo
 import { logManagerSettingsFrom } from '../../src/log/log-config-from.ts'
 import { LogManager } from '../../src/manager/log-manager.ts'
 import { formatProducerSnapshot } from '../../src/producers/producer-snapshot.ts'
+import { DiskHooks } from '../hooked-disk.ts'
 import {
   append,
   batchOf,
@@ -90,14 +91,14 @@ test('a log whose directory goes offline during its creation is refused, and can
   await manager.shutdown({ clean: true })
 })
 
-test('a log is deleted at once when the disk has no room for the longer name of its folder', async (t) => {
+test('a log is deleted at once when the disk has no room for the longer name of its folder', async () => {
   const world = memoryWorld()
-  const rename = t.mock.method(world.disk, 'rename')
-  const manager = await openManager(world, { logDirs: DIRS })
+  const hooks = new DiskHooks()
+  const manager = await openManager({ ...world, disk: hooks.wrap(world.disk) }, { logDirs: DIRS })
   const log = await createLog(manager)
   append(log, batchOf(['a']))
   await log.flush()
-  rename.mock.mockImplementationOnce(() => Promise.reject(Object.assign(new Error('no space'), { code: 'ENOSPC' })))
+  hooks.before({ operation: 'rename' }, () => Promise.reject(Object.assign(new Error('no space'), { code: 'ENOSPC' })))
   await manager.delete(log.topicPartition)
   assert.equal(log.directory.isOffline, false)
   assert.doesNotMatch(String(await world.disk.readdir(log.directory.path)), new RegExp(log.name))

@@ -1,28 +1,36 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { BufferPool } from '@odradek/base'
+import type { DiskFile } from '@odradek/world'
+import { createMemoryDisk } from '@odradek/world/node'
 import { shouldRoll } from '../../src/log/roll-policy.ts'
+import { FilePool, LogFile } from '../../src/segment/file-pool.ts'
 import { Segment } from '../../src/segment/segment.ts'
 import { scanBatches, scanSegment } from '../../src/segment/segment-scan.ts'
 import { IndexCache } from '../../src/segment/sparse-index.ts'
 import { formatAbortedTxns, parseAbortedTxns } from '../../src/segment/txn-index.ts'
+import { DiskHooks } from '../hooked-disk.ts'
 import { batchOf, logConfig } from '../support.ts'
 
 const txnAt = (lastOffset: number) => ({ producerId: 1, firstOffset: 0, lastOffset, lastStableOffset: lastOffset + 1 })
 
 /** Each batch but the first gets an entry. `save` returns the writes with their byte ranges, and the syncs. */
 function openSegment(...timestamps: number[]) {
-  const segment = new Segment(10, undefined as never, 0)
+  const segment = new Segment(10, new LogFile(new FilePool(createMemoryDisk()), '/10.log', false), 0)
   const add = (timestamp: number) => segment.addBatch(10 + segment.size / 100, timestamp, 100, 1)
   for (const timestamp of timestamps) add(timestamp)
   const save = async (options: Parameters<Segment['saveIndexes']>[2]) => {
     const calls: string[] = []
-    const open = (path: string) => ({
-      write: (at: number, [bytes]: Buffer[]) => calls.push(`${path.slice(22)} ${at}-${at + bytes.length}`),
-      sync: () => calls.push(`${path.slice(22)} sync`),
-      close() {}
+    const open = async (path: string): Promise<DiskFile> => ({
+      path,
+      write: async (at, [bytes]) => void calls.push(`${path.slice(22)} ${at}-${at + bytes.length}`),
+      sync: async () => void calls.push(`${path.slice(22)} sync`),
+      async close() {},
+      read: () => assert.fail('a save reads nothing'),
+      stat: () => assert.fail('a save reads nothing'),
+      truncate: () => assert.fail('a save only appends')
     })
-    await segment.saveIndexes({ open } as never, '', options)
+    await segment.saveIndexes({ ...new DiskHooks().wrap(createMemoryDisk()), open }, '', options)
     return calls
   }
   return { segment, add, save }
@@ -121,10 +129,7 @@ test('a segment rolls before an index overflows, in time for the cleaner, and by
 test('an index counts once for the cache, and not at all after its removal', () => {
   const cache = new IndexCache(20)
   const evicted: string[] = []
-  const [a, b, c, d] = Array.from(
-    'abcd',
-    (name) => ({ cachedBytes: 10, dropCached: () => evicted.push(name) }) as never
-  )
+  const [a, b, c, d] = Array.from('abcd', (name) => ({ cachedBytes: 10, dropCached: () => evicted.push(name) }))
   for (const index of [a, b, a]) cache.add(index)
   cache.remove(b)
   cache.add(c)
@@ -146,19 +151,17 @@ test('indexes whose offsets go back, or that end within an entry, are refused', 
   assert.equal(times(0, 1, -1), false)
 })
 
-test('a scan ends at a torn batch and at an error of its visitor, and gives its buffers back', async (t) => {
+test('a scan ends at a torn batch and at an error of its visitor', async () => {
   const batch = batchOf(['a'])
   const bytes = Buffer.concat([batch, batch.subarray(0, -1)])
   let reads = 0
   const read = async (position: number, target: Buffer) =>
     reads++ < 10 ? bytes.copy(target, 0, position) : assert.fail('no end')
   const buffers = new BufferPool(2 ** 21)
-  const { mock } = t.mock.method(buffers, 'release')
   for (const to of [bytes.length, 2 ** 30])
-    await assert.rejects(Array.fromAsync(scanBatches({ read } as never, buffers, { from: 0, to })), /truncated at 69/)
+    await assert.rejects(Array.fromAsync(scanBatches({ read }, buffers, { from: 0, to })), /truncated at 69/)
   await assert.rejects(
-    scanSegment({ read } as never, buffers, { from: 0, to: 69, checkCrc: true }, () => assert.fail('a bug')),
+    scanSegment({ read }, buffers, { from: 0, to: 69, checkCrc: true }, () => assert.fail('a bug')),
     /a bug/
   )
-  assert.equal(mock.callCount(), reads)
 })

@@ -77,7 +77,7 @@ export async function findDamagedRanges(
   return { ranges, nextOffset: at.offset, showsCompaction }
 }
 
-/** The batches since the last jump are damaged too if `batch` has some of their offsets, or nothing explains the jump. */
+/** The damage begins at the last jump if `batch` has offsets from after it, or if nothing explains that jump. */
 function startOfDamage(found: { at: Boundary; jump?: Boundary; batch?: RecordBatch; mayJump: boolean }): Boundary {
   const { at, jump, batch, mayJump } = found
   if (jump === undefined) return at

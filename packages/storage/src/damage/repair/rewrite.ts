@@ -1,5 +1,5 @@
 // Writes sealed segments again from given batches, with all their indexes, and swaps them in as the cleaner does.
-// Nothing is swapped before all are written. The damaged ones go last, so that a crash leaves the repair to be repeated.
+// Nothing is swapped before all are written. The damaged ones go last, so that a crash leaves the damage known.
 
 import { assert, type OffsetSpan } from '@odradek/base'
 import type { RecordBatch } from '@odradek/protocol'
