@@ -1,7 +1,7 @@
 // Evidence that saved chunks are still the beginning of the cluster's log.
 //
-// Offsets and leader epochs are none: both repeat after a node has returned to a copy of its files. Settings are none
-// either, because they may have been different between two backups. Only records count:
+// Offsets and leader epochs prove nothing: both repeat after a node has returned to a copy of its files. Nor do
+// settings, because they may have been different between two backups. Only records count:
 //  - The tail: the last saved batches are still there, unchanged. It costs one small fetch.
 //  - A comparison of all records. Compaction may have removed some, but no key without a tombstone that the backup has.
 import { createHash } from 'node:crypto'
