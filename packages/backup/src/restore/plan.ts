@@ -181,13 +181,10 @@ function withinLog(position: GroupPosition, selections: Contents['selections']):
 }
 
 /** Records keep their timestamps, so retention would delete those of an old backup minutes after their restore. */
-function warnOfRetention(
-  { cluster, options, reporter }: Planning,
-  { name, effective, selections }: PlannedTopic
-): void {
+function warnOfRetention({ cluster, reporter }: Planning, { name, effective, selections }: PlannedTopic): void {
   const retentionMs = Number(effective['retention.ms'])
   const expires = effective['cleanup.policy'].includes('delete') && retentionMs >= 0
-  if (!expires || options.configs?.['retention.ms'] !== undefined) return
+  if (!expires) return
   if (!selections.some(({ oldestMs }) => oldestMs < cluster.world.clock.now() - retentionMs)) return
 
   const advice = 'Restore with --config retention.ms=-1 to keep them'

@@ -9,7 +9,7 @@ import { type Brokers, MIN_ISR } from './brokers.ts'
 import { createMark, findExisting } from './marks.ts'
 import type { Planning } from './options.ts'
 import { earlierTopic, type Source } from './sources.ts'
-import { findValuesToKeep, interimSettings } from './topic-settings.ts'
+import { findShortened, findValuesToKeep, interimSettings } from './topic-settings.ts'
 
 export interface Target {
   readonly name: string
@@ -27,7 +27,7 @@ export interface Target {
 /** A controller refuses a request that makes more than 10,000 records. */
 const RECORDS_AT_ONCE = 2_000
 
-export function createTarget({ options, reporter }: Planning, source: Source, brokers: Brokers): Target {
+export function createTarget({ gaps, options, reporter }: Planning, source: Source, brokers: Brokers): Target {
   const earlier = earlierTopic(source)
   const saved = earlier ?? source.topic
   const manifest = (earlier && source.earlier) ?? source.manifest
@@ -35,6 +35,15 @@ export function createTarget({ options, reporter }: Planning, source: Source, br
 
   if (!isDeepStrictEqual(saved.configs, source.topic.configs)) {
     reporter.warn(`${name} gets its settings of backup ${manifest.number}. They changed before the next one.`)
+  }
+
+  // A value for all topics is meant for those that inherit theirs.
+  const isOnlyTopic = options.topics?.length === 1
+  for (const setting of isOnlyTopic ? [] : findShortened(saved, options.configs)) {
+    const advice = `Add --skip-topic ${name}, and restore it by itself with --topic ${name}`
+    gaps.addWithRemedy(
+      `${name} has its own ${setting}=${saved.configs[setting]}, and may lose records by --config. ${advice}.`
+    )
   }
 
   const own = { ...saved.configs, ...options.configs }
@@ -66,7 +75,7 @@ export async function warnOfUnknownRetention({ admin, reporter }: Planning, targ
 
     const values = `retention.ms=${effective['retention.ms']} and cleanup.policy=${effective['cleanup.policy']}`
     reporter.warn(
-      `${name} gets ${values}. Its backup does not say what the old brokers had: --config sets other values.`
+      `${name} gets ${values}. Its backup does not say what the old brokers had: give the new ones the same settings first.`
     )
   }
 }

@@ -54,6 +54,13 @@ export function findValuesToKeep(topic: SavedTopic, manifest: Manifest, brokers:
   return Object.fromEntries(known.filter(isAtRisk))
 }
 
+/** The topic's own settings that `given` replaces with values by which it would remove more records. */
+export function findShortened({ configs }: SavedTopic, given: Configs = {}): string[] {
+  const removesMore = (name: string): boolean =>
+    name in configs && name in given && !DURABILITY[name]({ original: configs[name], offered: given[name] })
+  return ['retention.ms', 'retention.bytes', 'cleanup.policy'].filter(removesMore)
+}
+
 /** `effective` has the final settings together with the inherited ones. */
 export function interimSettings({ configs, effective }: { configs: Configs; effective: Configs }): Configs {
   const replaced = Object.entries(INTERIM_IF_SET).filter(([name]) => name in configs)
