@@ -338,7 +338,9 @@ const obstacles: Record<string, (replica: Replica, close: () => void) => unknown
   'the producer snapshot is damaged': (replica) => replica.parts(0).get('producerSnapshot')?.fill(1),
   'the stored epochs are others': (replica) => replica.parts(0).set('leaderEpoch', Buffer.from('0\n1\n0 0\n')),
   'its epoch ends': ({ storage }, close) => before(storage, 'fetchIndex', close),
-  'its log is torn': ({ log }) => Object.defineProperty(log.damage, 'tornOffset', { value: 0 })
+  'its log is torn': ({ log }) => {
+    log.damage.permits = () => false
+  }
 }
 for (const [what, cause] of Object.entries(obstacles))
   replicaTest(`an empty replica does not lead when ${what}`, '', async (replica) => {
