@@ -1,6 +1,6 @@
 // Numbers that may only fall. A file has at most 700 lines, a function at most 70 (in sources and scripts; a test suite is one function).
 // No file imports itself through the values of others, and ever fewer through their types.
-// ratchet.json holds today's exceptions; test/house/ratchet.test.ts compares. After making something smaller:
+// ratchet.json holds today's exceptions; test/house/ratchet.slow.test.ts compares. After making something smaller:
 //
 //   node scripts/check/ratchet.ts --write
 

@@ -41,9 +41,6 @@ process.env.TEST_RUN_DIR = runDir
 process.on('exit', () => rmSync(runDir, { recursive: true, force: true }))
 /** The quick end-to-end tests with the widest coverage: the README, whole brokers, unmodified clients. */
 const quickEndToEnd = /(house\/readme|odradek\/test\/(odradek|node-clients))\.e2e\.ts$/
-/** Unit tests that take several seconds each. */
-const slowUnits =
-  /\/(operations\/failure-paths|every-version|stalled-disk|test-controls|doctor|kafkajs-types|waiting-room|mirror|distributed|standalone|exactly-once|kept-state|first-start|share-groups|console-access|lifecycle\/cluster|quotas\/quotas|cluster\/transactions|parked-responses|odradek\/test\/cluster|house\/(unused|ratchet)|dead-letters|random-operations|records-bombs|server-heap|fetch\/(parking|fetch)|kafkajs\/test\/applications|connect\/https|secured-cluster|preferred-leaders|hostile\/bad-input|console\/test\/(changes|broker-metrics)|streams\/(streams|queries)|broker\/test\/disks\/damaged-files)\.test\.ts$/
 /** Files of half a minute or more, whose names would let them start among the last. */
 const lateAndLong = /\/packages\/.*\/(command|tasks|transcripts|doubled-controller|leaks|lying-broker)\.(e2e|sim)\.ts$/
 
@@ -64,7 +61,7 @@ const files = chosen.filter((file) => !unfit.includes(file))
 const ofKind = (kind: Kind): string[] => files.filter((file) => kindOf(file) === kind)
 // Slow files come first: a long file at the end would leave a core idle.
 const units = files.filter((file) => file.endsWith('.test.ts'))
-const slow = [...ofKind('fuzz'), ...units.filter((file) => slowUnits.test(withSlashes(file)))]
+const slow = [...ofKind('fuzz'), ...units.filter(isSlowUnit)]
 const batches = [...slow.map((file) => [file]), ...toBatches(units.filter((file) => !slow.includes(file)))]
 const endToEnd = longestFirst(ofKind('e2e').reverse())
 const needsToolchains = !isQuick && endToEnd.length > 0
@@ -127,11 +124,13 @@ function withSlashes(path: string): string {
   return path.replaceAll('\\', '/')
 }
 
+/** Such a file takes several seconds. */
+function isSlowUnit(file: string): boolean {
+  return file.endsWith('.slow.test.ts')
+}
+
 function isQuickFile(file: string): boolean {
-  return (
-    (['unit', 'golden'].includes(kindOf(file)) && !slowUnits.test(withSlashes(file))) ||
-    quickEndToEnd.test(withSlashes(file))
-  )
+  return (['unit', 'golden'].includes(kindOf(file)) && !isSlowUnit(file)) || quickEndToEnd.test(withSlashes(file))
 }
 
 function leftOut(): string {

@@ -6,7 +6,7 @@ import * as shim from 'odradek/kafkajs'
 
 export const original = createRequire(import.meta.url)('kafkajs') as typeof real
 
-/** The tests use the types of kafkajs; kafkajs-types.test.ts checks that odradek/kafkajs fits them. */
+/** The tests use the types of kafkajs; kafkajs-types.slow.test.ts checks that odradek/kafkajs fits them. */
 export type KafkaJS = Pick<
   typeof real,
   | 'Kafka'

@@ -1,4 +1,4 @@
-// An application as it was written for kafkajs, typed by its package. kafkajs-types.test.ts compiles it a second time with the one import
+// An application as it was written for kafkajs, typed by its package. kafkajs-types.slow.test.ts compiles it a second time with the one import
 // changed.
 import {
   AssignerProtocol,
